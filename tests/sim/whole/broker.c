@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "metadata/alone.h"
 #include "tests/sim/whole/impl.h"
 
 static void on_ready(void *arg, struct broker *broker)
@@ -78,7 +79,13 @@ static void boot(struct env *env, void *arg)
         .stopped = on_stopped,
         .arg = b,
     };
-    (void)env;
+    if (b->goes_alone) {
+        if (env_file_write_whole(env, "/data/" ALONE_FILE, "0\n", 2) !=
+            ERR_OK) {
+            sim_fail(b->world->sim, "b%d cannot be told to go on alone", b->at);
+        }
+        b->goes_alone = false;
+    }
     b->ready = b->stopping = false;
     options.config = config_of(b);
     for (unsigned i = 0; i < options.n_shards; i++) {

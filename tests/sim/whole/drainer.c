@@ -26,10 +26,11 @@ struct drainer {
 static void again(struct drainer *d)
 {
     struct prng *rng = &d->client.prng;
+    uint64_t most = d->client.world->plan.change_ms_max;
     uint64_t ms = !d->sure                ? prng_between(rng, 100, 2000)
-                  : d->request != DRAINS  ? prng_between(rng, 1000, 10000)
-                  : d->want == DRAIN_NONE ? prng_between(rng, 1000, 40000)
-                                          : prng_between(rng, 3000, 60000);
+                  : d->request != DRAINS  ? prng_between(rng, 1000, most / 2)
+                  : d->want == DRAIN_NONE ? prng_between(rng, 1000, 2 * most)
+                                          : prng_between(rng, 3000, 3 * most);
     env_timer_start(&d->timer, ms);
 }
 

@@ -15,6 +15,7 @@
 struct commit_seen {
     struct commit_seen *next;
     uint64_t id;
+    int64_t key; /* of its member */
     int64_t offset;
     int32_t generation;
     uint64_t sent_ns;
@@ -32,6 +33,11 @@ struct commits_seen {
 struct generation_seen {
     uint64_t plan;      /* its number; 0: nobody was given it */
     uint64_t synced_ns; /* when the first member was */
+    /* of the consumer protocol: who has a partition at this epoch */
+    struct owner_seen {
+        int64_t key;
+        uint64_t told_ns; /* 0: nobody was told */
+    } owners[PARTS_MAX];
 };
 
 struct group_seen {
@@ -125,6 +131,41 @@ void group_synced(struct world *w, int group, int32_t generation, uint64_t plan,
     }
 }
 
+/* ---- epochs -------------------------------------------------------------- */
+void group_assigned(struct world *w, int group, int32_t epoch, int64_t key,
+                    const bool given[PARTS_MAX])
+{
+    struct group_seen *g = group_of(w, group);
+    struct owner_seen *owners = generation_of(g, epoch)->owners;
+    for (int i = 0; i < PARTS_MAX; i++) {
+        if (given[i] && owners[i].told_ns == 0) {
+            owners[i] = (struct owner_seen){key, sim_now_ns(w->sim)};
+        } else if (given[i] && owners[i].key != key) {
+            sim_fail(w->sim,
+                     "g%d: at epoch %d members %lld and %lld have t%d-%d",
+                     group, epoch, (long long)owners[i].key, (long long)key,
+                     part_topic(i), part_index(i));
+        }
+    }
+    if (epoch > g->newest) {
+        g->newest = epoch;
+        w->result.rebalances++;
+    }
+}
+
+/* Another member had the partition, at a later epoch, when this was sent. */
+static bool is_given_away(const struct group_seen *g, int part,
+                          const struct commit_seen *c)
+{
+    for (int32_t n = g->newest; n > c->generation; n--) {
+        const struct owner_seen *o = &g->generations[n].owners[part];
+        if (o->told_ns != 0 && o->told_ns < c->sent_ns && o->key != c->key) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- commits ------------------------------------------------------------- */
 uint64_t group_commit_id(struct world *w, int group)
 {
@@ -132,12 +173,13 @@ uint64_t group_commit_id(struct world *w, int group)
 }
 
 void group_commit_sent(struct world *w, int group, int part, uint64_t id,
-                       int32_t generation, int64_t offset)
+                       int64_t key, int32_t generation, int64_t offset)
 {
     struct commits_seen *p = &group_of(w, group)->parts[part];
     struct commit_seen *c = calloc(1, sizeof *c);
     *c = (struct commit_seen){.next = p->all,
                               .id = id,
+                              .key = key,
                               .offset = offset,
                               .generation = generation,
                               .sent_ns = sim_now_ns(w->sim)};
@@ -210,7 +252,7 @@ void group_commit_done(struct world *w, int group, int part, uint64_t id,
         case COMMIT_ACKED:
             break;
     }
-    if (is_fenced(g, c->generation, c->sent_ns)) {
+    if (is_fenced(g, c->generation, c->sent_ns) || is_given_away(g, part, c)) {
         sim_fail(w->sim,
                  "g%d t%d-%d: a commit of generation %d was taken after %d",
                  group, part_topic(part), part_index(part), c->generation,
@@ -276,6 +318,22 @@ void group_read(struct world *w, int group, int part, int64_t offset)
 }
 
 /* ---- the end ------------------------------------------------------------- */
+static bool has_one_owner_each(const struct world *w, int group)
+{
+    for (int t = 0; t < w->plan.n_topics; t++) {
+        for (int k = 0; k < w->n_parts_of[t]; k++) {
+            int owners = 0;
+            for (int i = group; i < w->n_members; i += w->plan.n_groups) {
+                owners += member_has(w->members[i], part_of(t, k));
+            }
+            if (owners != 1) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 bool group_done(struct world *w, int group)
 {
     const struct group_seen *g = group_of(w, group);
@@ -293,7 +351,7 @@ bool group_done(struct world *w, int group)
         }
         other = generation;
     }
-    return true;
+    return has_one_owner_each(w, group);
 }
 
 void group_print(struct world *w, int group)

@@ -67,6 +67,9 @@ struct keyed_plan {
     const char *dirty_ratio;
 };
 
+enum group_protocol { PROTOCOL_CLASSIC, PROTOCOL_CONSUMER };
+#define CONSUMER_SESSION_MS 5000
+
 /* What a seed decides before anything runs. */
 struct plan {
     int n_brokers;
@@ -75,9 +78,10 @@ struct plan {
     int n_topics, n_partitions[TOPICS_MAX];
     int replication[TOPICS_MAX];
     int n_idempotent, n_plain, n_consumers, n_groups, n_members, n_admins;
+    enum group_protocol protocols[GROUPS_MAX];
     bool moves;  /* replicas of partitions */
     bool drains; /* and all of a broker's */
-    bool wipes;  /* a broker loses its disk */
+    int wipes;   /* brokers that lose their disks, in one moment */
     bool spread; /* brokers have two data directories */
     bool upkeep; /* the cluster moves replicas by itself */
     int n_transactors;
@@ -85,6 +89,7 @@ struct plan {
     int rotten;      /* the one broker whose disk may rot, with FAULT_ROT */
     uint32_t faults; /* mask of fault_kind */
     uint64_t fault_ms_min, fault_ms_max; /* between two */
+    uint64_t change_ms_max; /* between two moves; a drain lasts for some */
     uint64_t chaos_ns;
     uint64_t stop_ns; /* of it; the same, unless cut short */
     /* Faults come in storms, with calm between them. */
@@ -117,6 +122,7 @@ struct whole_broker {
     bool ready, stopping;
     unsigned n_shards; /* of the next start */
     bool may_fail;     /* a disk fault was planted: it may end itself */
+    bool goes_alone;   /* `cluster force-recover` precedes its next start */
     bool second_fails; /* its second data directory does */
     bool lacks_disk;   /* or did since its start */
     unsigned doubted; /* the newest start that may read a rotten log; 0: none */
@@ -336,6 +342,7 @@ void member_add(struct world *w, int at, int group);
 struct sim_node *member_node(const struct member *m);
 /* It is in its group as long as nothing happens; *generation of it. */
 bool member_settled(const struct member *m, int32_t *generation);
+bool member_has(const struct member *m, int part);
 void member_free(struct member *m);
 void member_print(const struct member *m);
 
@@ -367,6 +374,24 @@ void txn_reader_print(const struct txn_reader *r);
 void transactor_free(struct transactor *t);
 void txn_reader_free(struct txn_reader *r);
 
+/* ---- what is true of a log with transactions: txn_log.c -------------------
+ */
+#define TXN_PRODUCERS_MAX 64
+struct txn_log { /* one partition, as far as it was read; begins zeroed */
+    int n;
+    struct txn_producer {
+        int64_t id;
+        int16_t epoch;
+        int32_t sequence; /* of its next record */
+        bool open;
+    } producers[TXN_PRODUCERS_MAX];
+};
+/* Its next batch, aborted ones and markers too. */
+void txn_log_add(struct world *w, struct txn_log *log,
+                 const struct batch_header *h);
+/* Every transaction in it has its marker. */
+bool txn_log_is_closed(const struct txn_log *log);
+
 struct mover;
 void mover_add(struct world *w);
 struct sim_node *mover_node(const struct mover *m);
@@ -388,7 +413,7 @@ void drainer_free(struct drainer *d);
 struct wiper;
 void wiper_add(struct world *w);
 struct sim_node *wiper_node(const struct wiper *w);
-/* The cluster knows that the disk is lost. */
+/* The cluster knows which disks are lost, and no group needs them. */
 bool wiper_done(const struct wiper *w);
 void wiper_free(struct wiper *w);
 
@@ -403,10 +428,13 @@ uint64_t group_planned(struct world *w, int group, const struct group_plan *p);
  */
 void group_synced(struct world *w, int group, int32_t generation, uint64_t plan,
                   int64_t key, const bool given[PARTS_MAX]);
+/* Of the consumer protocol: a member is told what it has at its epoch. */
+void group_assigned(struct world *w, int group, int32_t epoch, int64_t key,
+                    const bool given[PARTS_MAX]);
 /* The number of a commit that is about to be sent. */
 uint64_t group_commit_id(struct world *w, int group);
 void group_commit_sent(struct world *w, int group, int part, uint64_t id,
-                       int32_t generation, int64_t offset);
+                       int64_t key, int32_t generation, int64_t offset);
 enum commit_end { COMMIT_ACKED, COMMIT_REFUSED, COMMIT_UNKNOWN };
 void group_commit_done(struct world *w, int group, int part, uint64_t id,
                        enum commit_end end);
@@ -456,6 +484,12 @@ bool probe_is_empty(const struct whole_broker *b);
 bool probe_compacts(const struct whole_broker *b);
 /* This broker has lost all it had, and need not have it any more. */
 void probe_wiped(struct world *w, int broker);
+/* Of these brokers, a bit each: whether in every group another voter has all
+ * that is committed. `alone`: who goes on with the metadata if that loses its
+ * majority, else -1. */
+bool probe_survives(const struct world *w, unsigned lost, int *alone);
+/* Some group has a voter that its broker has not. */
+bool probe_misses_disks(const struct world *w);
 struct probe *probe_new(struct world *w);
 void probe_free(struct probe *p);
 /* After an event of this node. */

@@ -23,8 +23,10 @@ static void again(struct mover *m)
 {
     struct prng *rng = &m->client.prng;
     m->same = prng_chance(rng, 1, 3);
-    env_timer_start(&m->timer, m->same ? prng_between(rng, 1, 1000)
-                                       : prng_between(rng, 500, 20000));
+    env_timer_start(
+        &m->timer,
+        m->same ? prng_between(rng, 1, 1000)
+                : prng_between(rng, 500, m->client.world->plan.change_ms_max));
 }
 
 static void done(void *arg, const struct answer *answer)
@@ -53,15 +55,14 @@ static void done(void *arg, const struct answer *answer)
     again(m);
 }
 
-/* A few brokers in any order; one whose disk rots must not have the only copy.
- */
+/* A few brokers in any order; where a disk rots or is lost, three at least. */
 static int draw_nodes(struct mover *m, int32_t out[BROKERS_MAX])
 {
     const struct plan *p = &m->client.world->plan;
     struct prng *rng = &m->client.prng;
     bool rots = p->faults & UINT32_C(1) << FAULT_ROT;
     int most = p->n_brokers < 5 ? p->n_brokers : 5;
-    int least = rots || prng_chance(rng, 2, 3) ? 3 : 1;
+    int least = rots || p->wipes > 0 || prng_chance(rng, 2, 3) ? 3 : 1;
     int n = (int)prng_between(rng, (uint64_t)least, (uint64_t)most);
     for (int i = 0; i < p->n_brokers; i++) {
         out[i] = i + 1;

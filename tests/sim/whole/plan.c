@@ -181,37 +181,44 @@ static void draw_directories(struct plan *p, uint64_t seed)
     }
 }
 
-/* The same: in two seeds of three replicas move. */
-static void draw_moves(struct plan *p, uint64_t seed)
+/* The same: half of the groups have the consumer protocol. */
+static void draw_protocols(struct plan *p, uint64_t seed)
 {
     struct prng rng;
-    prng_seed(&rng, seed * 7949 + 13);
-    p->moves = prng_chance(&rng, 2, 3);
-    p->drains = p->moves && prng_chance(&rng, 1, 2);
+    prng_seed(&rng, seed * 8011 + 31);
+    for (int i = 0; i < GROUPS_MAX; i++) {
+        p->protocols[i] =
+            prng_chance(&rng, 1, 2) ? PROTOCOL_CONSUMER : PROTOCOL_CLASSIC;
+    }
+    add(p, "group.consumer.session.timeout.ms", CONSUMER_SESSION_MS);
+    add(p, "group.consumer.heartbeat.interval.ms", CONSUMER_SESSION_MS / 5);
 }
 
-/* The same: in some of the others a broker loses its disk. Everything has two
- * more replicas then, and no second disk is wrong. */
-static void draw_wipes(struct plan *p, uint64_t seed)
+/* The same: replicas move in every seed, and most have brokers that are drained
+ * or disks that are lost. For these everything has three replicas at least, and
+ * no other disk is wrong. */
+static void draw_membership(struct plan *p, uint64_t seed)
 {
     struct prng rng;
     prng_seed(&rng, seed * 7993 + 23);
-    p->wipes = !p->moves && (p->faults & UINT32_C(1) << FAULT_ROT) == 0 &&
-               prng_chance(&rng, 1, 2);
+    p->moves = true;
+    if ((p->faults & UINT32_C(1) << FAULT_ROT) == 0) {
+        p->wipes = (int)ONE_OF(&rng, 0, 0, 0, 1, 2);
+    }
+    p->drains = p->wipes == 0 && prng_chance(&rng, 3, 4);
     for (int i = 0; i < p->n_topics && p->wipes; i++) {
         p->replication[i] = p->replication[i] < 3 ? 3 : p->replication[i];
     }
     p->n_admins = p->wipes ? 0 : p->n_admins; /* they make such with one */
 }
 
-/* The same: where replicas move, or a disk is lost, the cluster itself often
- * makes good for brokers that are away for longer than most faults last, and
- * spreads what there is. */
+/* The same: the cluster itself often makes good for brokers that are away for
+ * longer than most faults last, and spreads what there is. */
 static void draw_upkeep(struct plan *p, uint64_t seed)
 {
     struct prng rng;
     prng_seed(&rng, seed * 8009 + 29);
-    p->upkeep = (p->moves || p->wipes) && prng_chance(&rng, 1, 2);
+    p->upkeep = prng_chance(&rng, 1, 2);
     if (p->upkeep) {
         size_t n = strlen(p->properties);
         snprintf(p->properties + n, sizeof p->properties - n,
@@ -242,6 +249,16 @@ static void draw_transactions(struct plan *p, uint64_t seed)
     }
 }
 
+static void make_brief(struct plan *p)
+{
+    p->chaos_ns = 60 * SIM_S;
+    p->fault_ms_max = p->fault_ms_max < 2000 ? p->fault_ms_max : 2000;
+    p->fault_ms_min = p->fault_ms_max / 10;
+    p->n_storms = 30 / p->storm_faults + 1;
+    p->n_records /= 6;
+    p->change_ms_max /= 4;
+}
+
 void plan_make(struct plan *p, const struct whole_options *o)
 {
     struct prng rng;
@@ -269,15 +286,19 @@ void plan_make(struct plan *p, const struct whole_options *o)
     p->delay_ns = ONE_OF(&rng, 100, 200, 1000, 5000) * SIM_US;
     p->request_ms = (uint32_t)ONE_OF(&rng, 2000, 5000, 30000);
     draw_faults(p, &rng);
+    p->change_ms_max = 20000;
+    if (o->brief) {
+        make_brief(p);
+    }
     draw_properties(p, &rng);
     draw_actors(p, o->seed);
+    draw_protocols(p, o->seed);
     draw_files(p, o->seed);
     draw_directories(p, o->seed);
     p->n_founders = p->n_brokers;
     if (!o->no_moves) {
-        draw_moves(p, o->seed);
         draw_founders(p, o->seed);
-        draw_wipes(p, o->seed);
+        draw_membership(p, o->seed);
         draw_upkeep(p, o->seed);
     }
     if (!o->no_keys) {
@@ -348,6 +369,10 @@ void plan_print(const struct plan *p)
         printf(" %dx%d", p->n_partitions[i], p->replication[i]);
     }
     keyed_print(&p->keyed);
+    for (int i = 0; i < p->n_groups; i++) {
+        printf(", a %s group",
+               p->protocols[i] == PROTOCOL_CONSUMER ? "consumer" : "classic");
+    }
     printf(
         ", %d+%d producers, %d consumers, %d groups of %d, %d admins, "
         "%d transactors, %s%s%llu "
@@ -356,10 +381,11 @@ void plan_print(const struct plan *p)
         "of %d faults every %llu ms:",
         p->n_idempotent, p->n_plain, p->n_consumers, p->n_groups,
         p->n_groups == 0 ? 0 : p->n_members, p->n_admins, p->n_transactors,
-        p->wipes    ? "a disk is lost, "
-        : p->drains ? "brokers drain, "
-        : p->moves  ? "replicas move, "
-                    : "",
+        p->wipes == 2   ? "two disks are lost, "
+        : p->wipes == 1 ? "a disk is lost, "
+        : p->drains     ? "brokers drain, "
+        : p->moves      ? "replicas move, "
+                        : "",
         p->upkeep ? "the cluster repairs itself, " : "",
         (unsigned long long)(p->chaos_ns / SIM_S), p->n_storms, p->storm_faults,
         (unsigned long long)p->fault_ms_max);

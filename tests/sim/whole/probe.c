@@ -774,6 +774,62 @@ void probe_wiped(struct world *w, int broker)
     }
 }
 
+/* A voter that is left and has applied all that anybody has; -1: none. */
+static int survivor_of(const struct seen_group *g, unsigned lost, int *n_left)
+{
+    int found = -1;
+    *n_left = 0;
+    for (int i = 0; i < g->voters.n; i++) {
+        int b = g->voters.list[i].broker;
+        const struct seen_replica *s = &g->seen[b];
+        if ((lost & 1u << b) != 0) {
+            continue;
+        }
+        ++*n_left;
+        if (s->self == g->voters.list[i].id && s->applied >= g->committed) {
+            found = b;
+        }
+    }
+    return found;
+}
+
+bool probe_survives(const struct world *w, unsigned lost, int *alone)
+{
+    *alone = -1;
+    for (const struct seen_group *g = w->probe->groups; g != NULL;
+         g = g->hh.next) {
+        int n_left = 0;
+        int survivor = survivor_of(g, lost, &n_left);
+        if (survivor < 0) {
+            return false;
+        }
+        if (!partition_id_equal(&g->id, &GROUP_METADATA)) {
+            continue;
+        }
+        for (int b = 0; b < w->plan.n_brokers; b++) {
+            if (g->seen[b].last > g->committed) {
+                return false; /* its voters may be changing */
+            }
+        }
+        *alone = n_left > g->voters.n / 2 ? -1 : survivor;
+    }
+    return true;
+}
+
+bool probe_misses_disks(const struct world *w)
+{
+    for (const struct seen_group *g = w->probe->groups; g != NULL;
+         g = g->hh.next) {
+        for (int i = 0; i < g->voters.n; i++) {
+            if (g->voters.list[i].id !=
+                g->seen[g->voters.list[i].broker].self) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 struct probe *probe_new(struct world *w)
 {
     struct probe *p = calloc(1, sizeof *p);

@@ -67,6 +67,7 @@ struct txn_reader {
     struct client client;
     struct env_timer timer;
     int64_t position[TXN_PARTITIONS];
+    struct txn_log logs[TXN_PARTITIONS];
     bool in_flight[TXN_PARTITIONS];
     uint64_t end_ns[TXN_PARTITIONS]; /* it was at the end when it asked then */
     bool last; /* the reading that counts in the end: from files too */
@@ -116,6 +117,10 @@ static void saw(struct txn_reader *r, int part, int64_t offset,
                  "%u %s",
                  TXN_TOPIC, part, (long long)offset, index, at, number,
                  d->outcome == ABORTED ? "which was aborted" : "once more");
+    }
+    if (d->outcome == OPEN && !(t->end_sent && t->commits)) {
+        sim_fail(w->sim, "x%u: transaction %u is read before its commit", at,
+                 number);
     }
     d->seen |= UINT64_C(1) << index;
 }
@@ -541,6 +546,7 @@ static void read_all(struct txn_reader *r, int part,
         if (control_batch_read(bytes, batch_size(&h), &h, &control) != ERR_OK) {
             sim_fail(r->client.world->sim, "a control batch cannot be read");
         }
+        txn_log_add(r->client.world, &r->logs[part], &h);
         if (control.type == CONTROL_ABORT && i < n_gone) {
             gone[i] = gone[--n_gone];
         } else if (control.type == CONTROL_NONE && i == n_gone) {
@@ -572,6 +578,12 @@ static void fetched(void *arg, const struct answer *a)
             if (r->position[f->part] == p->high_watermark &&
                 p->last_stable_offset == p->high_watermark) {
                 r->end_ns[f->part] = a->asked_ns;
+                if (!txn_log_is_closed(&r->logs[f->part])) {
+                    sim_fail(r->client.world->sim,
+                             "t%d-%d is stable up to %lld, though a marker is "
+                             "missing",
+                             TXN_TOPIC, f->part, (long long)p->high_watermark);
+                }
             }
         } else if (fetch_again_later((enum kafka_error)p->error_code)) {
             client_refresh(&r->client);
@@ -644,6 +656,7 @@ static void read_anew(struct txn_reader *r)
         }
     }
     memset(r->position, 0, sizeof r->position);
+    memset(r->logs, 0, sizeof r->logs);
     memset(r->end_ns, 0, sizeof r->end_ns);
 }
 

@@ -1,41 +1,51 @@
-/* Who takes a broker's disk away, once, while everything goes on, and says that
- * it is lost: the broker comes back with an empty one, under its old id. */
+/* Who takes the disks of one broker or two away, once, while everything goes
+ * on, and does what the manual says: the brokers come back with empty ones, and
+ * what has lost its majority is recovered by force.
+ *
+ * Two go in a moment in which what is left has all that is committed, so that
+ * nothing may be missing afterwards, and all other checks hold as they are. */
 #include <stdio.h>
 
 #include "metadata/replace.h"
+#include "schema/elect_leaders.h"
 #include "schema/incremental_alter_configs.h"
 #include "tests/sim/whole/impl.h"
 
 enum { OP_SET = 0 };
-enum { RESOURCE_BROKER = 4 }; /* Kafka's */
+enum { RESOURCE_BROKER = 4, ELECT_UNCLEAN = 1 }; /* Kafka's */
 
 struct wiper {
     struct client client;
     struct env_timer timer;
-    int at; /* broker; -1: not yet */
-    bool asked, sure;
+    enum { WIPER_WAITS, WIPER_REPLACES, WIPER_RECOVERS, WIPER_DONE } state;
+    unsigned
+        untold; /* brokers whose loss the cluster does not know, a bit each */
 };
 
-static void done(void *arg, const struct answer *answer)
+static void again(struct wiper *w)
+{
+    env_timer_start(&w->timer, prng_between(&w->client.prng, 100, 2000));
+}
+
+static void replaced(void *arg, const struct answer *answer)
 {
     struct wiper *w = arg;
     const struct incremental_alter_configs_response *in = answer->response;
-    w->asked = false;
+    int16_t e = KAFKA_REQUEST_TIMED_OUT;
     if (answer->fate == FATE_ANSWERED) {
-        int16_t e = in->responses[0].error_code;
-        w->sure = e == KAFKA_NONE;
-        if (!w->sure && e != KAFKA_REQUEST_TIMED_OUT &&
-            e != KAFKA_NOT_CONTROLLER) {
-            sim_fail(w->client.world->sim, "the disk of b%d: %s", w->at,
-                     kafka_error_name(e));
-        }
+        e = in->responses[0].error_code;
     }
-    if (!w->sure) {
-        env_timer_start(&w->timer, prng_between(&w->client.prng, 100, 2000));
+    if (e == KAFKA_NONE) {
+        w->untold &= w->untold - 1;
+        w->state = w->untold == 0 ? WIPER_RECOVERS : WIPER_REPLACES;
+    } else if (e != KAFKA_REQUEST_TIMED_OUT && e != KAFKA_NOT_CONTROLLER) {
+        sim_fail(w->client.world->sim, "the disk of b%d: %s",
+                 __builtin_ctz(w->untold), kafka_error_name(e));
     }
+    again(w);
 }
 
-static void ask(struct wiper *w)
+static void replace(struct wiper *w)
 {
     char node[16];
     struct incremental_alter_configs_request q;
@@ -45,14 +55,49 @@ static void ask(struct wiper *w)
         .value = WIRE_STR("once")};
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = RESOURCE_BROKER, .configs = &config, .n_configs = 1};
-    snprintf(node, sizeof node, "%d", w->at + 1);
+    snprintf(node, sizeof node, "%d", __builtin_ctz(w->untold) + 1);
     resource.resource_name = wire_str_of(node);
     incremental_alter_configs_request_init(&q);
     q.resources = &resource;
     q.n_resources = 1;
-    w->asked = true;
     client_ask(&w->client, client_any_broker(&w->client),
-               API_INCREMENTAL_ALTER_CONFIGS, &q, done, w);
+               API_INCREMENTAL_ALTER_CONFIGS, &q, replaced, w);
+}
+
+static void recovered(void *arg, const struct answer *answer)
+{
+    (void)answer; /* the groups show what came of it */
+    again(arg);
+}
+
+/* Of all partitions: the cluster must refuse where a majority is only away. */
+static void recover(struct wiper *w)
+{
+    struct elect_leaders_request q;
+    elect_leaders_request_init(&q);
+    q.election_type = ELECT_UNCLEAN;
+    q.n_topic_partitions = -1;
+    q.timeout_ms = (int32_t)(w->client.request_ms * 3 / 4);
+    client_ask(&w->client, client_any_broker(&w->client), API_ELECT_LEADERS, &q,
+               recovered, w);
+}
+
+/* One of the seeds stays: all of them, empty, would begin a new cluster. */
+static unsigned draw_lost(struct wiper *w)
+{
+    const struct plan *p = &w->client.world->plan;
+    struct prng *rng = &w->client.prng;
+    unsigned stays = 1u << prng_below(rng, (uint64_t)p->n_founders), lost = 0;
+    while (__builtin_popcount(lost) < p->wipes) {
+        lost |= 1u << prng_below(rng, (uint64_t)p->n_brokers) & ~stays;
+    }
+    return lost;
+}
+
+static void restart(struct whole_broker *b)
+{
+    broker_crash(b, SIM_KILL);
+    broker_restart_later(b, prng_between(&b->world->prng, 10, 8000) * SIM_MS);
 }
 
 /* In an event of its own: a node is not ended from within another. */
@@ -60,29 +105,44 @@ static void wipe(void *arg)
 {
     struct wiper *w = arg;
     struct world *world = w->client.world;
-    struct whole_broker *b = &world->brokers[w->at];
-    broker_crash(b, SIM_KILL);
-    sim_disk_wipe(b->node);
-    probe_wiped(world, w->at);
-    world->result.faults++;
-    world->result.wiped++;
-    broker_restart_later(b, prng_between(&world->prng, 10, 8000) * SIM_MS);
+    unsigned lost = draw_lost(w);
+    int alone = -1;
+    if (world->plan.wipes > 1 && !probe_survives(world, lost, &alone)) {
+        return;
+    }
+    for (int i = 0; i < world->plan.n_brokers; i++) {
+        if ((lost & 1u << i) != 0) {
+            sim_note(world->sim, "b%d loses its disk", i);
+            restart(&world->brokers[i]);
+            sim_disk_wipe(world->brokers[i].node);
+            probe_wiped(world, i);
+            world->result.faults++;
+            world->result.wiped++;
+        }
+    }
+    if (alone >= 0) {
+        restart(&world->brokers[alone]);
+        world->brokers[alone].goes_alone = true;
+    }
+    w->untold = lost;
+    w->state = WIPER_REPLACES;
 }
 
 static void tick(struct env_timer *timer)
 {
     struct wiper *w = timer->arg;
     struct world *world = w->client.world;
-    if (w->at < 0) {
-        /* who has no seed but itself would begin a cluster of its own */
-        bool alone = world->plan.n_founders == 1;
-        w->at = (int)prng_between(&w->client.prng, alone,
-                                  (uint64_t)world->plan.n_brokers - 1);
+    if (w->state == WIPER_WAITS) {
         sim_at(world->sim, sim_now_ns(world->sim), wipe, w);
-        env_timer_start(timer, prng_between(&w->client.prng, 1, 20000));
-        return;
+        env_timer_start(
+            timer, prng_between(&w->client.prng, 1, world->plan.change_ms_max));
+    } else if (w->state == WIPER_REPLACES) {
+        replace(w);
+    } else if (probe_misses_disks(world)) {
+        recover(w);
+    } else {
+        w->state = WIPER_DONE;
     }
-    ask(w);
 }
 
 /* ---- beginning and end --------------------------------------------------- */
@@ -98,8 +158,8 @@ static void boot(struct env *env, void *arg)
 void wiper_add(struct world *w)
 {
     w->wiper = calloc(1, sizeof *w->wiper);
-    w->wiper->at = -1;
     client_add(w, &w->wiper->client, "wiper", boot, w->wiper);
+    w->wiper->client.version[API_ELECT_LEADERS] = 2;
 }
 
 struct sim_node *wiper_node(const struct wiper *w)
@@ -109,7 +169,7 @@ struct sim_node *wiper_node(const struct wiper *w)
 
 bool wiper_done(const struct wiper *w)
 {
-    return w->sure && !w->asked;
+    return w->state == WIPER_DONE;
 }
 
 void wiper_free(struct wiper *w)

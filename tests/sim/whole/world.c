@@ -260,6 +260,9 @@ static void explain(struct world *w)
     if (w->drainer != NULL && !drainer_done(w->drainer)) {
         fprintf(stderr, "a broker is still drained\n");
     }
+    if (w->wiper != NULL && !wiper_done(w->wiper)) {
+        fprintf(stderr, "a lost disk is still missed\n");
+    }
     if (w->mover != NULL && !mover_done(w->mover, why, sizeof why)) {
         fprintf(stderr, "moves: %s\n", why);
     }

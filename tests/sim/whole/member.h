@@ -1,0 +1,70 @@
+/* What members of groups share, whichever protocol they speak. */
+#ifndef TESTS_SIM_WHOLE_MEMBER_H
+#define TESTS_SIM_WHOLE_MEMBER_H
+
+#include "tests/sim/whole/impl.h"
+
+#define ID_MAX 120
+
+enum member_state {
+    MEMBER_JOINS,
+    MEMBER_SYNCS,
+    MEMBER_ASKS, /* where the group stands */
+    MEMBER_READS,
+    MEMBER_AWAY, /* until back_ns */
+};
+
+struct member {
+    struct consumer *consumer;
+    struct client *client; /* the consumer's */
+    struct client coord;   /* connections to coordinators */
+    int at, group;
+    bool is_static;
+    enum group_protocol protocol;
+    char group_id[16], instance[16], id[ID_MAX];
+    int64_t incarnations; /* ids that were asked for */
+    enum member_state state;
+    bool asking;        /* one request at a time */
+    bool late;          /* a commit of the generation before is to be sent */
+    int coordinator;    /* broker; -1: not known */
+    int32_t generation; /* or member epoch */
+    uint32_t session_ms, rebalance_ms;
+    uint64_t back_ns, beat_ns, commit_ns, mood_ns;
+    uint64_t plan; /* as leader: number of the plan to be sent, 0: none */
+    struct group_plan planned;
+    int64_t keys[GROUPS_MAX * GROUP_CONSUMERS_MAX * 8];
+    char ids[GROUPS_MAX * GROUP_CONSUMERS_MAX * 8][ID_MAX];
+    int n_ids;
+    bool mine[PARTS_MAX];
+    int64_t committed[PARTS_MAX];
+    struct env_timer timer;
+    struct {                         /* of PROTOCOL_CONSUMER */
+        bool assigned[PARTS_MAX];    /* what `mine` is to become */
+        bool tells_all, tells_owned; /* its next heartbeat */
+    } beat;
+};
+
+/* ---- member.c ------------------------------------------------------------ */
+struct wire_str member_instance(const struct member *m);
+int64_t member_key(const struct member *m);
+void member_rejoin(struct member *m, bool forget_id);
+bool member_take_error(struct member *m, enum kafka_error e);
+bool member_answered(struct member *m, const struct answer *a);
+void member_ask(struct member *m, int16_t api, const void *q, answer_cb cb);
+/* False: there is nothing to commit. */
+bool member_commit(struct member *m);
+/* The end of the request by which it leaves. */
+void member_left(void *arg, const struct answer *a);
+
+/* ---- member_classic.c ---------------------------------------------------- */
+void classic_member_join(struct member *m);
+void classic_member_sync(struct member *m);
+void classic_member_beat(struct member *m);
+void classic_member_leave(struct member *m);
+
+/* ---- member_consumer.c --------------------------------------------------- */
+void consumer_member_join(struct member *m);
+void consumer_member_beat(struct member *m);
+void consumer_member_leave(struct member *m);
+
+#endif

@@ -1,0 +1,171 @@
+/* A member that speaks the consumer protocol (KIP-848): heartbeats alone, which
+ * say only what has changed. It takes its time to give partitions up, and reads
+ * and commits them meanwhile: nobody else may have them until it has said so.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "schema/consumer_group_heartbeat.h"
+#include "tests/sim/whole/member.h"
+
+enum { EPOCH_JOINS = 0, EPOCH_LEAVES = -1, EPOCH_AWAY = -2 };
+
+/* A request, and what it points to. */
+struct heartbeat {
+    struct consumer_group_heartbeat_request q;
+    char pattern[16], names[TOPICS_MAX][16];
+    struct wire_str topics[TOPICS_MAX];
+    struct consumer_group_heartbeat_request_topic_partition owned[TOPICS_MAX];
+    int32_t parts[PARTS_MAX];
+};
+
+static void take_assignment(
+    struct member *m,
+    const struct consumer_group_heartbeat_response_assignment *in)
+{
+    struct world *w = m->coord.world;
+    memset(m->beat.assigned, 0, sizeof m->beat.assigned);
+    for (int t = 0; t < in->n_topic_partitions; t++) {
+        int topic = topic_find_id(m->client, &in->topic_partitions[t].topic_id);
+        for (int k = 0; k < in->topic_partitions[t].n_partitions; k++) {
+            int32_t index = in->topic_partitions[t].partitions[k];
+            if (topic < 0 || topic >= w->plan.n_topics || index < 0 ||
+                index >= w->n_parts_of[topic]) {
+                sim_fail(w->sim, "%s is assigned t%d-%d", m->coord.name, topic,
+                         index);
+            }
+            m->beat.assigned[part_of(topic, index)] = true;
+        }
+    }
+    group_assigned(w, m->group, m->generation, member_key(m), m->beat.assigned);
+}
+
+static void beat_done(void *arg, const struct answer *a)
+{
+    struct member *m = arg;
+    m->beat.tells_all = true; /* unless this one went well */
+    if (!member_answered(m, a)) {
+        return;
+    }
+    const struct consumer_group_heartbeat_response *in = a->response;
+    enum kafka_error e = (enum kafka_error)in->error_code;
+    if (e == KAFKA_UNRELEASED_INSTANCE_ID && m->is_static) {
+        return; /* until the session of who it was has ended */
+    }
+    if (!member_take_error(m, e)) {
+        return;
+    }
+    if (in->member_epoch < 1 || in->member_epoch < m->generation ||
+        (m->state == MEMBER_JOINS && in->assignment == NULL)) {
+        sim_fail(m->coord.world->sim, "%s: epoch %d after %d, %s an assignment",
+                 m->coord.name, in->member_epoch, m->generation,
+                 in->assignment == NULL ? "without" : "with");
+    }
+    /* A heartbeat that it has given up may come late, and be told the news. */
+    m->beat.tells_all = prng_chance(&m->coord.prng, 1, 16);
+    m->beat.tells_owned = false;
+    m->generation = in->member_epoch;
+    m->state = MEMBER_READS;
+    if (in->assignment != NULL) {
+        take_assignment(m, in->assignment);
+    }
+}
+
+static void put_subscription(const struct member *m, struct heartbeat *h)
+{
+    int n = m->coord.world->plan.n_topics;
+    h->q.rebalance_timeout_ms = (int32_t)m->rebalance_ms;
+    h->q.server_assignor = m->at % 3 == 1 ? WIRE_STR("range") : WIRE_NULL_STR;
+    if (m->at % 4 >= 2 && m->coord.version[API_CONSUMER_GROUP_HEARTBEAT] >= 1) {
+        snprintf(h->pattern, sizeof h->pattern, "t[0-%c]", '0' + n - 1);
+        h->q.subscribed_topic_regex = wire_str_of(h->pattern);
+        return;
+    }
+    for (int t = 0; t < n; t++) {
+        topic_name(t, h->names[t]);
+        h->topics[t] = wire_str_of(h->names[t]);
+    }
+    h->q.subscribed_topic_names = h->topics;
+    h->q.n_subscribed_topic_names = n;
+}
+
+static void put_owned(const struct member *m, struct heartbeat *h)
+{
+    const struct world *w = m->coord.world;
+    h->q.topic_partitions = h->owned;
+    h->q.n_topic_partitions = 0;
+    for (int t = 0; t < w->plan.n_topics; t++) {
+        int n = 0;
+        for (int k = 0; k < w->n_parts_of[t]; k++) {
+            if (m->mine[part_of(t, k)]) {
+                h->parts[part_of(t, n++)] = k;
+            }
+        }
+        if (n > 0) {
+            h->owned[h->q.n_topic_partitions++] =
+                (struct consumer_group_heartbeat_request_topic_partition){
+                    m->client->topic_ids[t], &h->parts[part_of(t, 0)], n};
+        }
+    }
+}
+
+static void send_beat(struct member *m, int32_t epoch, answer_cb cb)
+{
+    struct heartbeat h;
+    consumer_group_heartbeat_request_init(&h.q);
+    h.q.group_id = wire_str_of(m->group_id);
+    h.q.member_id = wire_str_of(m->id);
+    h.q.instance_id = member_instance(m);
+    h.q.member_epoch = epoch;
+    if (m->beat.tells_all) {
+        put_subscription(m, &h);
+    }
+    if (m->beat.tells_all || m->beat.tells_owned) {
+        put_owned(m, &h);
+    }
+    member_ask(m, API_CONSUMER_GROUP_HEARTBEAT, &h.q, cb);
+}
+
+void consumer_member_join(struct member *m)
+{
+    if (m->id[0] == '\0') {
+        snprintf(m->id, ID_MAX, "m%d-%lld", m->at,
+                 (long long)++m->incarnations);
+    }
+    m->generation = EPOCH_JOINS;
+    m->beat.tells_all = true;
+    send_beat(m, EPOCH_JOINS, beat_done);
+}
+
+static void reconcile(struct member *m)
+{
+    for (int i = 0; i < PARTS_MAX; i++) {
+        if (m->mine[i] == m->beat.assigned[i]) {
+            continue;
+        }
+        m->mine[i] = m->beat.assigned[i];
+        m->beat.tells_owned = true;
+        if (m->mine[i]) {
+            m->state = MEMBER_ASKS;
+        } else {
+            consumer_revoke(m->consumer, i);
+        }
+    }
+}
+
+void consumer_member_beat(struct member *m)
+{
+    if (m->coord.world->phase != PHASE_CHAOS ||
+        prng_chance(&m->coord.prng, 2, 3)) {
+        reconcile(m);
+    }
+    if (m->state == MEMBER_READS) {
+        send_beat(m, m->generation, beat_done);
+    }
+}
+
+void consumer_member_leave(struct member *m)
+{
+    bool away = m->is_static && prng_chance(&m->coord.prng, 1, 2);
+    send_beat(m, away ? EPOCH_AWAY : EPOCH_LEAVES, member_left);
+}
