@@ -327,6 +327,7 @@ struct listing {
     struct env *env;
     struct data_dirs *dirs;
     int dir;
+    bool removed;
 };
 
 static struct replica_files *replica_of(struct data_dirs *dirs,
@@ -343,30 +344,32 @@ static struct replica_files *replica_of(struct data_dirs *dirs,
     return one;
 }
 
-static void note_replica(void *arg, const char *name)
+/* Its place in the list: the first directory is before all. */
+static int rank_of(struct data_dirs *dirs, int dir)
 {
-    struct listing *l = arg;
-    struct replica_key key;
-    char path[LIMIT_PATH];
-    memset(&key, 0, sizeof key);
-    if (!partition_dir_read(name, &key.topic, &key.replica)) {
-        return;
+    const struct listed_dir *one = listed_find(dirs, &dirs->all[dir].id);
+    return one == NULL ? -1 : (int)(one - dirs->listed);
+}
+
+/* Those that are missing go behind all others. False: they were there. */
+static bool rank_missing_last(struct data_dirs *dirs)
+{
+    struct listed_dir missing[2 * LIMIT_DATA_DIRS];
+    int n_missing = 0, n_there = 0;
+    bool changed = false;
+    for (int i = 0; i < dirs->n_listed; i++) {
+        const struct listed_dir one = dirs->listed[i];
+        int dir = data_dirs_find(dirs, one.path, strlen(one.path));
+        if (one.seen && dir >= 0 && !atomic_load(&dirs->all[dir].failed)) {
+            dirs->listed[n_there++] = one;
+            changed = changed || n_missing > 0;
+        } else {
+            missing[n_missing++] = one;
+        }
     }
-    snprintf(path, sizeof path, "%s/%s", l->dirs->all[l->dir].partitions, name);
-    enum relocation_state state = relocation_look(l->env, path);
-    if (state == RELOCATION_EMPTY) {
-        (void)!env_dir_remove(l->env, path);
-        return;
-    }
-    struct replica_files *one = replica_of(l->dirs, &key);
-    if (state == RELOCATION_NONE) {
-        one->dir = l->dir;
-        return;
-    }
-    *(state == RELOCATION_INCOMPLETE ? &one->copy : &one->left) = l->dir;
-    if (one->name == NULL) {
-        one->name = mem_strdup(name);
-    }
+    memcpy(dirs->listed + n_there, missing,
+           (size_t)n_missing * sizeof *missing);
+    return changed;
 }
 
 static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
@@ -380,6 +383,41 @@ static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
     enum err e = env_dir_remove(env, path);
     log_info("disk", "what was left of a replica's move: %s %s", path,
              e == ERR_OK ? "is removed" : err_text(e));
+}
+
+static void note_replica(void *arg, const char *name)
+{
+    struct listing *l = arg;
+    struct replica_key key;
+    char path[LIMIT_PATH];
+    memset(&key, 0, sizeof key);
+    if (!partition_dir_read(name, &key.topic, &key.replica)) {
+        return;
+    }
+    snprintf(path, sizeof path, "%s/%s", l->dirs->all[l->dir].partitions, name);
+    enum relocation_state state = relocation_look(l->env, path);
+    if (state == RELOCATION_EMPTY) {
+        /* Durably: the replica may get another place now. */
+        l->removed = true;
+        (void)!env_dir_remove(l->env, path);
+        return;
+    }
+    struct replica_files *one = replica_of(l->dirs, &key);
+    if (state == RELOCATION_NONE && one->dir >= 0) {
+        /* It had settled nothing, and began elsewhere while one was missing. */
+        bool newer = rank_of(l->dirs, l->dir) < rank_of(l->dirs, one->dir);
+        remove_copy(l->env, l->dirs, newer ? one->dir : l->dir, name);
+        one->dir = newer ? l->dir : one->dir;
+        return;
+    }
+    if (state == RELOCATION_NONE) {
+        one->dir = l->dir;
+        return;
+    }
+    *(state == RELOCATION_INCOMPLETE ? &one->copy : &one->left) = l->dir;
+    if (one->name == NULL) {
+        one->name = mem_strdup(name);
+    }
 }
 
 /* A crash, or a stop, came while it went from one directory to the other. */
@@ -407,12 +445,15 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
 {
     struct replica_files *one, *next;
     for (int i = 0; i < dirs->n; i++) {
-        struct listing l = {env, dirs, i};
+        struct listing l = {.env = env, .dirs = dirs, .dir = i};
         if (atomic_load(&dirs->all[i].failed)) {
             continue;
         }
         enum err e =
             env_dir_list(env, dirs->all[i].partitions, note_replica, &l);
+        if (e == ERR_OK && l.removed) {
+            e = env_fs_sync(env, dirs->all[i].path);
+        }
         if (e != ERR_OK && e != ERR_NOT_FOUND) {
             log_error("disk", "%s cannot be read: %s", dirs->all[i].partitions,
                       err_text(e));
@@ -603,14 +644,15 @@ enum err data_dirs_open(struct env *env, const struct broker_config *c,
         news = (e == ERR_OK && listed_put(dirs, &dirs->all[i])) || news;
     }
     tell_missing(dirs);
+    if (dirs->n > 1 || dirs->lacks_one) {
+        list_replicas(env, dirs);
+    }
+    news = rank_missing_last(dirs) || news;
     if (news && (e = list_save(env, dirs)) != ERR_OK) {
         snprintf(why, why_size,
                  "the data directory %.400s cannot be written: %s",
                  dirs->all[0].path, err_text(e));
         return e;
-    }
-    if (dirs->n > 1 || dirs->lacks_one) {
-        list_replicas(env, dirs);
     }
     for (int i = 0; i < dirs->n; i++) {
         struct data_dir *dir = &dirs->all[i];

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/codec.h"
+#include "metadata/recover.h"
+#include "raft/alone.h"
 
 #define FORMAT 1
 #define ASKED_BYTES 28
@@ -57,6 +59,9 @@ static void respond(struct serving *s)
         codec_put_u64(&b, s->ends[i].last_term.v);
         codec_put_u64(&b, s->ends[i].last.v);
     }
+    for (size_t i = 0; i < s->n; i++) {
+        codec_put_u8(&b, (uint8_t)s->ends[i].majority);
+    }
     rpc_respond(s->request, ERR_OK, b.data, b.size);
     buffer_free(&b);
     mem_free(s->ends);
@@ -99,6 +104,9 @@ static void look(struct part *part, struct end *end)
     if (p == NULL || partition_group(p) == NULL) {
         return;
     }
+    struct group_replica voters[GROUP_MEMBERS_MAX];
+    int n_voters = group_electors(partition_group(p), voters);
+    end->majority = image_majority(part->shard->image, voters, n_voters);
     end->last_term = group_last_term(partition_group(p));
     end->last = group_last_index(partition_group(p));
     if (!partition_role(p).ready) {
@@ -216,6 +224,9 @@ static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
     size_t told = (size_t)n * TOLD_BYTES; /* so many are there */
     struct reader logs = codec_reader(r.at + told, r.left - told);
     bool has_logs = logs.left >= (size_t)n * LOG_BYTES;
+    const uint8_t *majorities = logs.left >= (size_t)n * (LOG_BYTES + 1)
+                                    ? logs.at + (size_t)n * LOG_BYTES
+                                    : NULL;
     for (size_t i = call->first; i < call->behind && n > 0 && codec_ok(&r);
          i++) {
         struct end *end = &asked->ends[i];
@@ -224,6 +235,8 @@ static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
             end->timestamp_ms = (int64_t)codec_get_u64(&r);
             end->last_term.v = has_logs ? codec_get_u64(&logs) : 0;
             end->last.v = has_logs ? codec_get_u64(&logs) : 0;
+            end->majority = majorities == NULL ? MAJORITY_UNKNOWN
+                                               : majority_read(*majorities++);
             n--;
         }
     }
@@ -277,6 +290,7 @@ void ends_ask(struct broker *b, struct ends_asked *asked)
     for (size_t i = 0; i < asked->n; i++) {
         asked->ends[i].high_watermark.v = asked->ends[i].timestamp_ms = -1;
         asked->ends[i].last_term.v = asked->ends[i].last.v = 0;
+        asked->ends[i].majority = MAJORITY_UNKNOWN;
     }
     asked->n_calls = 1; /* ours, until the end of the turn */
     for (int i = 0; i < n; i++) {

@@ -7,12 +7,13 @@
  * Bytes, in network order. Request: u8 format 1, u32 n, n times: 16 topic id,
  * i32 partition, i64 offset. Answer: u8 format 1, u32 n, n times: i64 high
  * watermark, i64 timestamp; then n times, which older releases leave out: u64
- * term and u64 index of the log's last entry. Later versions may append to
- * both. One of an older release refuses; then nothing is known of what it
- * leads. */
+ * term and u64 index of the log's last entry; then n times, the same: u8 enum
+ * majority. Later versions may append to both. One of an older release refuses;
+ * then nothing is known of what it leads. */
 #ifndef BROKER_ENDS_H
 #define BROKER_ENDS_H
 
+#include "metadata/metadata.h"
 #include "raft/group.h"
 
 struct broker;
@@ -29,6 +30,7 @@ struct end {
     /* Of its log, whether it leads or not; 0: it has none, or does not say. */
     raft_term_t last_term;
     log_index last;
+    enum majority majority; /* UNKNOWN: it does not vote */
 };
 /* The caller's until `cb`, which comes once and never inside the call. */
 struct ends_asked {

@@ -20,7 +20,7 @@ static void told(struct ends_asked *ends)
     size_t at = 0;
     for (int i = 0; i < asked->n; i++) {
         struct metadata_move *move = &asked->moves[i];
-        const struct end *best = NULL;
+        const struct end *best = NULL, *voter = NULL;
         int n_asked = move->n_told;
         move->nodes = nodes;
         move->n_told = 0;
@@ -30,6 +30,11 @@ static void told(struct ends_asked *ends)
                 continue;
             }
             nodes[move->n_told++] = end->leader;
+            if (end->majority != MAJORITY_UNKNOWN &&
+                (voter == NULL || reaches_further(end, voter))) {
+                voter = end;
+                move->majority = end->majority;
+            }
             if (best == NULL || reaches_further(end, best)) {
                 best = end;
                 nodes[move->n_told - 1] = nodes[0];

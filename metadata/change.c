@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/recover.h"
 
 /* ---- writing ------------------------------------------------------------- */
 static void put_assignments(struct buffer *b, int n,
@@ -48,7 +49,7 @@ static void put_move(struct buffer *b, const struct metadata_move *move)
     codec_put_bool(b, move->n_nodes < 0);
     if (move->n_nodes == METADATA_RECOVER) { /* back, and yet a broker */
         codec_put_u32(b, 1 + (uint32_t)move->n_told);
-        codec_put_i32(b, 0);
+        codec_put_i32(b, (int32_t)move->majority);
         for (int i = 0; i < move->n_told; i++) {
             codec_put_i32(b, move->nodes[i]);
         }
@@ -187,6 +188,7 @@ static void get_move(struct reader *r, struct metadata_move *move)
     move->nodes = nodes;
     if (back && move->n_nodes > 0) {
         move->n_told = move->n_nodes - 1;
+        move->majority = majority_read(nodes[0]);
         memmove(nodes, nodes + 1, (size_t)move->n_told * sizeof *nodes);
         move->n_nodes = METADATA_RECOVER;
     } else if (back) {

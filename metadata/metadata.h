@@ -226,6 +226,9 @@ void metadata_update_features(struct metadata *m,
                               const struct metadata_feature_change *changes,
                               int n, bool validate_only, uint32_t timeout_ms,
                               struct metadata_call *call);
+/* Whether most voters of a partition have their disks. Its replicas know that
+ * better than the metadata, which has no roles and hears of changes late. */
+enum majority { MAJORITY_UNKNOWN, MAJORITY_LEFT, MAJORITY_LOST };
 /* Gives a partition other replicas, or takes that back. Answered when it is
  * recorded, not when it is done: then image_move has nothing of it any more. */
 struct metadata_move {
@@ -239,7 +242,8 @@ struct metadata_move {
     /* METADATA_RECOVER: as many of `nodes` have told how far their logs reach;
      * the first one's reaches furthest. */
     int n_told;
-    bool same_factor; /* refused if their number is another one */
+    enum majority majority; /* by the voter whose log reaches furthest */
+    bool same_factor;       /* refused if their number is another one */
 };
 void metadata_move(struct metadata *m, const struct metadata_move *moves, int n,
                    uint32_t timeout_ms, struct metadata_call *call);

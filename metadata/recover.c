@@ -47,6 +47,45 @@ int image_survivors(const struct image *image, const struct partition_id *id,
     return n;
 }
 
+static int count_lost(const struct image *image,
+                      const struct group_replica *replicas, int n)
+{
+    int lost = 0;
+    for (int i = 0; i < n; i++) {
+        lost += image_is_lost(image, &replicas[i]);
+    }
+    return lost;
+}
+
+bool image_has_any_lost(const struct image *image,
+                        const struct partition_id *id)
+{
+    const struct image_topic *topic = image_topic_by_id(image, &id->topic);
+    const struct image_move *now = image_move(image, id);
+    ASSERT(topic != NULL && id->partition < topic->n_partitions);
+    const struct image_partition *p = &topic->partitions[id->partition];
+    return count_lost(image, p->replicas, p->n_replicas) > 0 ||
+           (now != NULL && (count_lost(image, now->target, now->n_target) > 0 ||
+                            count_lost(image, now->given, now->n_given) > 0));
+}
+
+enum majority image_majority(const struct image *image,
+                             const struct group_replica *voters, int n)
+{
+    if (n == 0) {
+        return MAJORITY_UNKNOWN;
+    }
+    return n - count_lost(image, voters, n) > n / 2 ? MAJORITY_LEFT
+                                                    : MAJORITY_LOST;
+}
+
+enum majority majority_read(int number)
+{
+    return number == MAJORITY_LEFT || number == MAJORITY_LOST
+               ? (enum majority)number
+               : MAJORITY_UNKNOWN;
+}
+
 /* One that went on alone may be lost too, before others had what it had. */
 static bool goes_on(const struct decide *d, const struct image_partition *p,
                     const struct image_move *now)
@@ -140,7 +179,7 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
     if (now != NULL && goes_on(d, p, now)) {
         return; /* it does already */
     }
-    if (decide_can_move(d, p)) {
+    if (decide_can_move(d, p) && move->majority != MAJORITY_LOST) {
         decide_refuse(result, KAFKA_ELECTION_NOT_NEEDED,
                       "Most of its replicas are there. If nobody leads it, "
                       "ask again in ten seconds: after `flotilla cluster "
@@ -150,6 +189,13 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
     int n = image_survivors(d->image, &id, left);
     const struct group_replica *one = choose(d, left, n, move, result);
     if (one == NULL) {
+        return;
+    }
+    if (move->majority == MAJORITY_LEFT) {
+        decide_refuse(
+            result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+            "Its replicas say that most of them have their disks: they elect a "
+            "leader when they reach each other. If not, ask again.");
         return;
     }
     ASSERT(one->id != 0 && term_beyond(p, now) > p->leader_epoch);

@@ -3,16 +3,24 @@
 #define METADATA_RECOVER_H
 
 #include "metadata/image.h"
+#include "metadata/metadata.h"
 
 struct decide;
-struct metadata_move;
-struct metadata_topic_result;
 
 /* Replicas that may have something of the partition: those on disks that nobody
  * has declared lost, also of a move that is under way. How many. */
 #define SURVIVORS_MAX (3 * GROUP_REPLICAS_MAX)
 int image_survivors(const struct image *image, const struct partition_id *id,
                     struct group_replica out[SURVIVORS_MAX]);
+
+/* One of the partition's replicas, or of those of its move, is lost. */
+bool image_has_any_lost(const struct image *image,
+                        const struct partition_id *id);
+/* Of these voters; UNKNOWN: there are none. */
+enum majority image_majority(const struct image *image,
+                             const struct group_replica *voters, int n);
+/* Of a number that another broker has sent. */
+enum majority majority_read(int number);
 
 /* DescribeQuorum answers of a partition's own group where its topic is named
  * with this before it, which no topic's name has: leader_epoch is the term of

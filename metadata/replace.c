@@ -127,6 +127,14 @@ static bool may_replace(struct decide *d, const struct image_broker *known)
     char directory[UUID_TEXT_SIZE];
     uuid_format(&known->directory, directory);
     const char *set = replacing(d, known->node);
+    /* each new controller grants it another session */
+    if (known->live && d->usable != NULL && !d->usable(d->usable_arg, known)) {
+        wait_for(
+            d,
+            "broker %d was there with another data directory (%s) a moment ago",
+            known->node, directory);
+        return false;
+    }
     if (known->live) {
         wait_for(d,
                  "broker %d runs with another data directory (%s): each broker "

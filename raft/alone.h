@@ -12,6 +12,11 @@ node_id group_who_has_more(const struct group *group);
  * fit together any more. */
 bool group_is_contradicted(const struct group *group);
 
+/* Those whose votes this replica needs to be elected, by the newest list in its
+ * log; 0: it has no vote there. */
+int group_electors(const struct group *group,
+                   struct group_replica out[GROUP_MEMBERS_MAX]);
+
 /* Of the entry that made the members which group_seats has: the least term in
  * which a leader can have told them. */
 raft_term_t group_seats_term(const struct group *group);

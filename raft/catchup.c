@@ -202,10 +202,12 @@ static bool bucket_fill(struct catchup_bucket *b, uint64_t now)
     return b->bytes >= CATCHUP_RANGE_MAX;
 }
 
-/* A replica that is to come, while the others do without it. */
+/* A replica that is to come, while the others do without it. None of the
+ * metadata: only from that its broker learns that the limit is lifted. */
 static bool is_newcomer(const struct group *g)
 {
-    return g->creation.n_replicas == 0 &&
+    return !partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
+           g->creation.n_replicas == 0 &&
            !group_is_voter(&g->raft.configuration, g->creation.self);
 }
 

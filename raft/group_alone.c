@@ -56,6 +56,23 @@ bool group_is_contradicted(const struct group *g)
     return g->contradicted;
 }
 
+int group_electors(const struct group *g,
+                   struct group_replica out[GROUP_MEMBERS_MAX])
+{
+    const struct group_member *self = members_find(g, g->creation.self);
+    int n = 0;
+
+    if (self == NULL || self->role != MEMBER_VOTER)
+        return 0;
+    for (int i = 0; i < g->members.n; i++) {
+        const struct group_member *m = &g->members.list[i];
+
+        if (m->role == MEMBER_VOTER)
+            out[n++] = (struct group_replica){m->id, m->node};
+    }
+    return n;
+}
+
 static replica_id any_other(const struct group *g)
 {
     for (int i = 0; i < g->members.n; i++)

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "broker/survivors.h"
 #include "metadata/drain.h"
+#include "metadata/recover.h"
 #include "metadata/replace.h"
 #include "net/api/api.h"
 #include "schema/elect_leaders.h"
@@ -41,17 +42,19 @@ static void result_is(struct elect_leaders_response_partition_result *out,
     out->error_message = wire_str_of(message);
 }
 
-/* Most of its replicas are away, whoever led last. */
-static bool stands_still(const struct broker_shard *s,
-                         const struct image_topic *topic, int32_t index)
+/* Most of its replicas are away, whoever led last; or some are lost, and only
+ * the others know how many of them voted. */
+static bool may_stand_still(const struct broker_shard *s,
+                            const struct image_topic *topic, int32_t index)
 {
     const struct image_partition *p = &topic->partitions[index];
+    const struct partition_id id = {.topic = topic->id, .partition = index};
     int n = 0;
     for (int k = 0; k < p->n_replicas; k++) {
         n += shard_broker_is_up(s, p->replicas[k].node) &&
              !image_is_lost(s->image, &p->replicas[k]);
     }
-    return n <= p->n_replicas / 2;
+    return n <= p->n_replicas / 2 || image_has_any_lost(s->image, &id);
 }
 
 /* What was left of it leads. */
@@ -77,7 +80,7 @@ static enum kafka_error election_state(struct elect_call *call,
     const struct image_broker *broker = image_broker(s->image, preferred);
     shard_leader_of(s, topic, index, &leader, &epoch);
     if (call->in.election_type == ELECT_UNCLEAN &&
-        stands_still(s, topic, index)) {
+        may_stand_still(s, topic, index)) {
         return KAFKA_NONE;
     }
     if (call->in.election_type == ELECT_UNCLEAN || leader == preferred) {

@@ -315,6 +315,35 @@ START_TEST(test_data_dirs__one_is_not_named_any_more)
 }
 END_TEST
 
+static void call_leave_first_file(struct env *env, void *arg)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "/b%s", (const char *)arg + strlen("/data"));
+    ck_assert_int_eq(env_dir_make(env, path), ERR_OK);
+    size_t n = strlen(path);
+    snprintf(path + n, sizeof path - n, "/00000000000000000000.log");
+    ck_assert_int_eq(env_file_write_whole(env, path, "", 0), ERR_OK);
+}
+
+/* As a disk that was away has it of a replica that began anew elsewhere. */
+START_TEST(test_data_dirs__a_stale_copy_does_not_count)
+{
+    char dir[LIMIT_PATH / 2];
+    int32_t p = 0;
+    begin(13);
+    while (replica(0, p)->dir != 0) {
+        p++;
+    }
+    snprintf(dir, sizeof dir, "%s", partition_dir(replica(0, p)->partition));
+    sim_node_call(units[0].node, 0, call_leave_first_file, dir);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    ck_assert_int_eq(replica(0, p)->dir, 0);
+    sim_free(sim);
+}
+END_TEST
+
 START_TEST(test_data_dirs__the_first_is_another_one)
 {
     static const char *const wrong[] = {"/b,/data", "/b", "/new,/b",
@@ -721,6 +750,7 @@ int main(void)
     tcase_add_test(c, test_data_dirs__replicas_are_spread_and_found_again);
     tcase_add_test(c, test_data_dirs__a_disk_that_fails_costs_its_replicas);
     tcase_add_test(c, test_data_dirs__one_is_not_named_any_more);
+    tcase_add_test(c, test_data_dirs__a_stale_copy_does_not_count);
     tcase_add_test(c, test_data_dirs__the_first_is_another_one);
     tcase_add_test(c, test_data_dirs__lost_replicas_are_made_anew);
     tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);

@@ -312,13 +312,16 @@ START_TEST(test_restore__gives_new_ids)
 END_TEST
 
 /* ---- lost majorities ----------------------------------------------------- */
+static enum majority majority; /* as the replicas say */
+
 static enum kafka_error recover_from(const char *topic, const node_id *nodes,
                                      int n_told)
 {
     const struct metadata_move move = {.topic = topic,
                                        .n_nodes = METADATA_RECOVER,
                                        .nodes = nodes,
-                                       .n_told = n_told};
+                                       .n_told = n_told,
+                                       .majority = majority};
     const struct change change = {
         .kind = CHANGE_MOVE, .n = 1, .u.moves = &move};
     struct buffer bytes = {0};
@@ -381,6 +384,23 @@ START_TEST(test_recover__is_refused_while_others_may_come_back)
     ck_assert_int_gt(moves[0]->alone_term, p->leader_epoch);
     ck_assert_int_eq(recover("a"), KAFKA_NONE); /* it does already */
     ck_assert_int_eq(image_moves(image, &moves), 1);
+}
+END_TEST
+
+/* The metadata list learners like voters, and hear of changes late. */
+START_TEST(test_recover__replicas_know_who_votes)
+{
+    const node_id left[] = {3, 2};
+    create("a", 1, 3);
+    create("b", 1, 3);
+    lose_disk(1);
+    majority = MAJORITY_LOST;
+    ck_assert_int_eq(recover_from("a", left, 2), KAFKA_NONE);
+    lose_disk(2);
+    majority = MAJORITY_LEFT;
+    ck_assert_int_eq(recover_from("b", left, 1),
+                     KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    majority = MAJORITY_UNKNOWN;
 }
 END_TEST
 
@@ -541,6 +561,7 @@ int main(void)
     tcase_add_test(t, test_recover__is_refused_while_others_may_come_back);
     tcase_add_test(t, test_recover__of_none);
     tcase_add_test(t, test_recover__of_several);
+    tcase_add_test(t, test_recover__replicas_know_who_votes);
     tcase_add_test(t, test_recover__once_more);
     tcase_add_test(t, test_replace__is_in_the_dump);
     tcase_add_test(t, test_replace__needs_its_level);

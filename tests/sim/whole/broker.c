@@ -129,7 +129,8 @@ void broker_restart_now(struct whole_broker *b)
     sim_disk_capacity(b->node, 0);
     sim_disk_short_files(b->node, 0);
     b->may_fail = sim_node_starts(b->node) + 1 == b->doubted;
-    b->lacks_disk = b->second_fails;
+    b->lacks_disk = b->second_fails ||
+                    (b->lacks_disk && sim_now_ns(b->world->sim) < b->hangs_ns);
     sim_node_set_shards(b->node, b->n_shards);
     sim_node_restart(b->node);
 }

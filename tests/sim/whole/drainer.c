@@ -119,11 +119,29 @@ static void next(struct drainer *d)
     }
 }
 
+/* A request that it had given up may have come behind what took it back. True:
+ * one has, and is to be taken back once more. */
+static bool find_leftover(struct drainer *d)
+{
+    const struct world *w = d->client.world;
+    const struct image *image = probe_image(w);
+    for (int i = 0; image != NULL && i < w->plan.n_brokers; i++) {
+        bool paused = image_broker_config(image, -1, PAUSED_KEY) != NULL;
+        if (paused || image_drain(image, i + 1) != DRAIN_NONE) {
+            d->at = i;
+            d->request = paused ? PAUSES : RESUMES;
+            return true;
+        }
+    }
+    return false;
+}
+
 static void tick(struct env_timer *timer)
 {
     struct drainer *d = timer->arg;
     struct world *w = d->client.world;
-    if (d->at < 0 && w->phase != PHASE_CHAOS) {
+    if (d->at < 0 && !find_leftover(d) && w->phase != PHASE_CHAOS) {
+        env_timer_start(timer, 1000);
         return;
     }
     if (d->sure) {

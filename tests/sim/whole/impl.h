@@ -124,6 +124,7 @@ struct whole_broker {
     bool may_fail;     /* a disk fault was planted: it may end itself */
     bool goes_alone;   /* `cluster force-recover` precedes its next start */
     bool second_fails; /* its second data directory does */
+    uint64_t hangs_ns; /* it hangs until then */
     bool lacks_disk;   /* or did since its start */
     unsigned doubted; /* the newest start that may read a rotten log; 0: none */
 };
@@ -466,6 +467,7 @@ bool nemesis_load(const struct world *w);
 
 /* ---- looking inside: probe.c --------------------------------------------- */
 struct probe;
+struct image;
 /* The highest watermark that any replica ever had; -1: no such group. */
 int64_t probe_watermark(const struct world *w, const struct uuid *topic,
                         int partition);
@@ -478,6 +480,8 @@ int probe_replicas(const struct world *w, const struct uuid *topic,
                    int partition, int out[BROKERS_MAX]);
 /* No broker knows of a partition whose replicas change. */
 bool probe_moves_over(const struct world *w, char *why, size_t why_size);
+/* The newest metadata that a running broker has; NULL: none runs. */
+const struct image *probe_image(const struct world *w);
 /* It runs, and has no replica of any partition. */
 bool probe_is_empty(const struct whole_broker *b);
 /* One of its shards compacts, or takes over what a peer has compacted. */

@@ -225,8 +225,11 @@ static void hang_directory(struct world *w, struct whole_broker *b)
     uint64_t ns = some_ns(w, 500, 2 * LIMIT_DISK_HANGS_MS);
     sim_note(w->sim, "b%d: a directory hangs for %d ms", b->at,
              (int)(ns / SIM_MS));
-    sim_disk_hang(b->node, sim_now_ns(w->sim) + ns);
-    if (ns + SIM_S >= LIMIT_DISK_HANGS_MS * SIM_MS) { /* it is given up */
+    bool still = sim_now_ns(w->sim) < b->hangs_ns + SIM_S;
+    b->hangs_ns = sim_now_ns(w->sim) + ns;
+    sim_disk_hang(b->node, b->hangs_ns);
+    /* it may be given up, also for a stall that adds to this */
+    if (still || ns >= LIMIT_DISK_HANGS_MS / 2 * SIM_MS) {
         b->lacks_disk = true;
         sim_at(w->sim, sim_now_ns(w->sim) + ns, directory_due, b);
     }

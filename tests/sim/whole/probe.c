@@ -737,6 +737,23 @@ int probe_replicas(const struct world *w, const struct uuid *topic,
     return g == NULL ? 0 : g->n_replicas;
 }
 
+const struct image *probe_image(const struct world *w)
+{
+    const struct image *newest = NULL;
+    for (int b = 0; b < w->plan.n_brokers; b++) {
+        if (!w->brokers[b].ready) {
+            continue;
+        }
+        const struct image *image =
+            broker_shard(w->brokers[b].broker, 0)->image;
+        if (newest == NULL ||
+            image_version(image).v > image_version(newest).v) {
+            newest = image;
+        }
+    }
+    return newest;
+}
+
 bool probe_is_empty(const struct whole_broker *b)
 {
     for (unsigned k = 0; b->ready && k < broker_n_shards(b->broker); k++) {
@@ -774,7 +791,8 @@ void probe_wiped(struct world *w, int broker)
     }
 }
 
-/* A voter that is left and has applied all that anybody has; -1: none. */
+/* A voter that is left and has applied all that anybody has, if possible the
+ * leader, whose log may grow still; -1: none. */
 static int survivor_of(const struct seen_group *g, unsigned lost, int *n_left)
 {
     int found = -1;
@@ -786,7 +804,8 @@ static int survivor_of(const struct seen_group *g, unsigned lost, int *n_left)
             continue;
         }
         ++*n_left;
-        if (s->self == g->voters.list[i].id && s->applied >= g->committed) {
+        if (s->self == g->voters.list[i].id && s->applied >= g->committed &&
+            (found < 0 || s->led_term == g->newest_term)) {
             found = b;
         }
     }
