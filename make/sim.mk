@@ -14,9 +14,12 @@ sim-seeds: $(B)/sim_main
 # Seeds of whole brokers in two processes, those that once failed first; totals.
 # sim-ci runs SIM_SEEDS of them and fails when they do not do enough.
 SIM_SEEDS ?= 320
-.PHONY: sim-whole sim-ci
+# sim-brief: N seeds of one minute each, with faults and changes all the time.
+.PHONY: sim-whole sim-brief sim-ci
 sim-whole: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N)
+sim-brief: $(B)/sim_main
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief faults=$$(($(N) * 25))
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \
 	  days=$$(($(SIM_SEEDS) * 94))e-4 \

@@ -20,12 +20,12 @@ deps-foreign: deps
 # A local cluster of three brokers: make run ARGS='-n 1 --port 9192'
 ARGS ?=
 run: deps
-	@$(MAKE) --no-print-directory all
+	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@exec ./$(B)/flotilla dev $(ARGS)
 
 # Everything that belongs to every change; ends with one line of totals.
 test: deps
-	@$(MAKE) --no-print-directory all
+	@$(MAKE) --no-print-directory -j$$(nproc) all $(B)/sim_main
 	@./tests/all.sh
 
 # Foreign clients and their own suites against three brokers; SET=short takes

@@ -122,13 +122,20 @@ static const char *replacing(const struct decide *d, node_id node)
     return set != NULL ? set : "ask";
 }
 
+/* To this controller: each new one grants a dead broker another session. */
+static bool has_spoken(const struct decide *d, const struct image_broker *b)
+{
+    struct levels levels;
+    return d->levels == NULL ||
+           d->levels(d->usable_arg, b, &levels) == LEVELS_TOLD;
+}
+
 static bool may_replace(struct decide *d, const struct image_broker *known)
 {
     char directory[UUID_TEXT_SIZE];
     uuid_format(&known->directory, directory);
     const char *set = replacing(d, known->node);
-    /* each new controller grants it another session */
-    if (known->live && d->usable != NULL && !d->usable(d->usable_arg, known)) {
+    if (known->live && !has_spoken(d, known)) {
         wait_for(
             d,
             "broker %d was there with another data directory (%s) a moment ago",
@@ -253,8 +260,11 @@ static int restore_topic(struct decide *d, const struct image_topic *topic,
     struct image_partition *wanted = decide_wanted(d, topic);
     int n = 0;
     for (int32_t i = 0; i < topic->n_partitions && n < room; i++) {
+        const struct partition_id id = {.topic = topic->id, .partition = i};
+        /* While it moves, not all on its list vote: it may have a majority. */
         if (is_to_restore(d, &wanted[i]) &&
-            decide_can_move(d, &topic->partitions[i])) {
+            (image_move(d->image, &id) != NULL ||
+             decide_can_move(d, &topic->partitions[i]))) {
             decide_move_to(d, topic, i, &wanted[i]);
             n++;
         }

@@ -35,11 +35,16 @@ void produce_fail(struct partition_produce *req, enum kafka_error error,
     produce_done(req);
 }
 
+static void note_turned_away(struct partition *p)
+{
+    p->turned_away = true;
+    p->turned_away_ms = env_now_ms(p->env);
+}
+
 void produce_turn_away(struct partition_produce *req, enum kafka_error error,
                        const char *message)
 {
-    req->partition->turned_away = true;
-    req->partition->turned_away_ms = env_now_ms(req->partition->env);
+    note_turned_away(req->partition);
     produce_fail(req, error, message);
 }
 
@@ -111,10 +116,11 @@ static void wait_for_entry(struct partition *p, struct partition_produce *req)
  * and the client sends all of them again, in order, when the answer to each is
  * one to be repeated. Told that its sequence is wrong, librdkafka would begin a
  * new epoch for all partitions and write what was under way to them twice. */
-static bool gap_is_ours(const struct partition *p)
+static bool gap_is_ours(const struct partition *p,
+                        const struct partition_produce *req)
 {
     return p->turned_away &&
-           env_now_ms(p->env) - p->turned_away_ms < LIMIT_PRODUCE_GAP_MS;
+           req->came_ms < p->turned_away_ms + LIMIT_PRODUCE_GAP_MS;
 }
 
 /* More than there are replicas cannot be in sync: as in Kafka such a setting
@@ -334,7 +340,7 @@ static bool append(struct partition *p, struct partition_produce *req)
         bool gap = error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER ||
                    (h->base_sequence > 0 &&
                     !producers_known(p->producers, h->producer_id));
-        if (gap && gap_is_ours(p)) {
+        if (gap && gap_is_ours(p, req)) {
             produce_fail(req, KAFKA_NOT_LEADER_OR_FOLLOWER, NULL);
             return true;
         }
@@ -419,9 +425,10 @@ static void room_made(struct group_room_wait *wait)
 void produce_checked(struct partition *p, struct partition_produce *req)
 {
     if (req->given_up) {
-        produce_fail(req, KAFKA_REQUEST_TIMED_OUT,
-                     "the record batch was not checked within the request's "
-                     "time-out");
+        produce_turn_away(
+            req, KAFKA_REQUEST_TIMED_OUT,
+            "the record batch was not checked within the request's "
+            "time-out");
     } else if (req->verdict.error == KAFKA_REQUEST_TIMED_OUT) {
         produce_turn_away(req, req->verdict.error, req->verdict.message);
     } else if (req->verdict.error != KAFKA_NONE) {
@@ -437,6 +444,7 @@ void produce_begin(struct partition *p, struct partition_produce *req)
     req->keeps = false;
     req->doubt = NULL;
     req->index.v = 0;
+    req->came_ms = env_now_ms(p->env);
     req->held_ms = 0;
     req->message = NULL;
     req->checked = req->on_worker = req->given_up = req->held = false;
@@ -464,6 +472,9 @@ bool partition_produce_cancel(struct partition_produce *req)
     if (req->on_worker) {
         req->given_up = true;
         return false;
+    }
+    if (req->index.v == 0 && req->doubt == NULL) { /* it leaves a gap */
+        note_turned_away(p);
     }
     check_forget_packed(req);
     hold_cancel(req);

@@ -191,6 +191,7 @@ struct partition_produce {
     /* private */
     struct partition_link link;
     log_index index;
+    uint64_t came_ms;
     uint64_t held_ms;     /* since when it waits for its transaction; 0: not */
     struct env_work work; /* its check */
     struct batch_limits limits;

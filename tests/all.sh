@@ -77,10 +77,11 @@ part "layers, headers, symbols, clang, ruff, mypy" make --no-print-directory \
     -s lint-layers lint-headers lint-symbols lint-clang lint-python
 part "checks of the tests" python3 tests/conformance/selftest.py
 part "defects to plant" python3 tests/fault/defects.py
-part "unit tests" make --no-print-directory -s unit
+part "unit tests" make --no-print-directory -s -j"$(nproc)" unit
 if [ -e make/sim.mk ]; then
     part "simulator, groups alone" make --no-print-directory -s sim-seeds
     part "simulator, whole brokers" make --no-print-directory -s sim-ci
+    part "simulator, whole brokers, brief" make --no-print-directory -s sim-brief N=320
 fi
 # These only compute: side by side, and nothing that is timed beside them.
 make --no-print-directory -s deps-foreign >/dev/null

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""seeds.py PROGRAM FIRST COUNT [AIM=NUMBER ...]: runs seeds of whole brokers,
+"""seeds.py PROGRAM FIRST COUNT [brief] [AIM=NUMBER ...]: runs seeds of whole brokers,
 those that once failed (seeds.txt) first, two at a time, and prints the totals.
 Every twentieth runs a second time and must have the same event hash. A seed
 that fails is shrunk (fewer kinds of faults, one client of a kind, no longer
@@ -25,11 +25,12 @@ NAMES = ("events", "hours", "acknowledged", "read", "faults", "restarts",
          "moves", "drained", "wiped", "transactions", "rotten", "compacted", "passes")
 
 
-def listed():
+def listed(form):
     """The seeds that once failed, in their order."""
     with open(LIST) as f:
-        found = [re.match(r"\d+", line) for line in f]
-    return list(dict.fromkeys(int(m.group(0)) for m in found if m))
+        found = [re.match(r"(\d+)([ a-z]*)#", line) for line in f]
+    return list(dict.fromkeys(int(m[1]) for m in found
+                              if m and m[2].split() == form))
 
 
 def complaint(text):
@@ -56,7 +57,7 @@ def faults_of(plan):
             if f != "heal"]
 
 
-def shrink(program, seed):
+def shrink(program, seed, form):
     """What the seed can be cut down to and still fails, as arguments."""
     until = time.monotonic() + SHRINK_SECONDS
 
@@ -76,8 +77,8 @@ def shrink(program, seed):
         return actors + (["clients=1"] if alone else []) + \
             (["without=" + ",".join(without)] if without else []) + ends
 
-    actors, alone, without, ends = [], False, [], []
-    newest = fails([])
+    actors, alone, without, ends = list(form), False, [], []
+    newest = fails(form)
     if newest is None:
         return []
     for cut in ("groups=0", "admins=0", "moves=0", "keys=0",
@@ -105,17 +106,17 @@ def shrink(program, seed):
 
 
 class Runs:
-    def __init__(self, program):
-        self.program = program
+    def __init__(self, program, form):
+        self.program, self.form = program, form
         self.lock = threading.Lock()
         self.sums = dict.fromkeys(NAMES, 0.0)
         self.seeds = self.violations = 0
 
     def once(self, seed):
         try:
-            run = subprocess.run([self.program, str(seed)], text=True,
-                                 capture_output=True, errors="replace",
-                                 timeout=SEED_SECONDS)
+            run = subprocess.run([self.program, str(seed)] + self.form,
+                                 text=True, capture_output=True,
+                                 errors="replace", timeout=SEED_SECONDS)
         except subprocess.TimeoutExpired:
             return None, f"no end after {SEED_SECONDS} s"
         if run.returncode != 0:
@@ -124,10 +125,11 @@ class Runs:
         return numbers(run.stdout.split("\n", 1)[1]), None
 
     def fails(self, seed, why):
-        cut = " ".join(shrink(self.program, seed))
+        cut = " ".join(shrink(self.program, seed, self.form))
         with self.lock:
             self.violations += 1
             print(f"seed {seed}: {why}\nreplay: make sim SEED={seed}"
+                  + (" CUT=brief" if self.form else "")
                   + (f"\nsmaller: make sim SEED={seed} CUT=\"{cut}\""
                      if cut else ""), flush=True)
 
@@ -152,10 +154,11 @@ class Runs:
 
 def main():
     program, first, count = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-    aims = dict(a.split("=") for a in sys.argv[4:])
-    seeds = listed()
+    aims = dict(a.split("=") for a in sys.argv[4:] if a != "brief")
+    form = ["brief"] if "brief" in sys.argv[4:] else []
+    seeds = listed(form)
     seeds += [s for s in range(first, first + count) if s not in seeds]
-    runs = Runs(program)
+    runs = Runs(program, form)
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         list(pool.map(runs.run, seeds))
     sums = runs.sums

@@ -370,6 +370,31 @@ START_TEST(test_partition__gap_behind_one_turned_away)
 }
 END_TEST
 
+/* Its time was up while it waited for room, however long the next one waits. */
+START_TEST(test_partition__gap_behind_one_timed_out)
+{
+    world_begin(8);
+    struct produced *first = batch_new(1, 1, 1, 9, 0, 0);
+    struct produced *second = batch_new(1, 1, 1, 9, 0, 1);
+    w.host->busy = true;
+    send(first);
+    send(second);
+    run();
+    ck_assert(partition_produce_cancel(&first->req));
+    sim_run_for(w.sim, SIM_MS * 2 * LIMIT_PRODUCE_GAP_MS);
+    w.host->busy = false;
+    fake_give_room(w.host);
+    run();
+    ck_assert(second->done);
+    ck_assert_int_eq(second->req.error, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    (void)produce_as(9, 0, 0, 1, KAFKA_NONE);
+    (void)produce_as(9, 0, 1, 1, KAFKA_NONE);
+    batch_free(first);
+    batch_free(second);
+    world_end();
+}
+END_TEST
+
 /* A duplicate of a batch that is not committed waits for the original; when
  * that is truncated, it may be produced again. */
 START_TEST(test_partition__duplicate_and_truncation)
@@ -1754,6 +1779,7 @@ int main(void)
     tcase_add_test(tc, test_partition__idempotence);
     tcase_add_test(tc, test_partition__deposed_leader);
     tcase_add_test(tc, test_partition__gap_behind_one_turned_away);
+    tcase_add_test(tc, test_partition__gap_behind_one_timed_out);
     tcase_add_test(tc, test_partition__duplicate_and_truncation);
     tcase_add_test(tc, test_partition__truncated_epoch);
     tcase_add_test(tc, test_partition__delete_while_settling);

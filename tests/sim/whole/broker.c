@@ -22,7 +22,9 @@ static void on_ready(void *arg, struct broker *broker)
 static void on_failed(void *arg, const char *sentence)
 {
     struct whole_broker *b = arg;
-    if (!b->may_fail && !drainer_has(b->world, b->at)) {
+    bool removed =
+        drainer_has(b->world, b->at) && strstr(sentence, "was removed") != NULL;
+    if (!b->may_fail && !removed) {
         sim_fail(b->world->sim, "b%d cannot run: %s", b->at, sentence);
     }
     sim_note(b->world->sim, "cannot run: %s", sentence);

@@ -17,10 +17,11 @@ enum request { DRAINS, PAUSES, RESUMES };
 struct drainer {
     struct client client;
     struct env_timer timer;
-    int at;               /* broker; -1: none */
-    enum drain want;      /* of it; NONE: taken back */
-    enum request request; /* the newest one */
-    bool asked, sure;     /* sure: it was answered */
+    int at;                        /* broker; -1: none */
+    enum drain want;               /* of it; NONE: taken back */
+    enum request request;          /* the newest one */
+    uint64_t back_ns[BROKERS_MAX]; /* all know by then that it may come back */
+    bool asked, sure;              /* sure: it was answered */
 };
 
 static void again(struct drainer *d)
@@ -54,6 +55,7 @@ static void done(void *arg, const struct answer *answer)
         }
     }
     if (d->sure && d->want == DRAIN_NONE && d->request == DRAINS) {
+        d->back_ns[d->at] = sim_now_ns(d->client.world->sim) + 15 * SIM_S;
         d->at = -1;
     }
     again(d);
@@ -153,7 +155,8 @@ static void tick(struct env_timer *timer)
 
 bool drainer_has(const struct world *w, int at)
 {
-    return w->drainer != NULL && w->drainer->at == at;
+    return w->drainer != NULL && (w->drainer->at == at ||
+                                  sim_now_ns(w->sim) < w->drainer->back_ns[at]);
 }
 
 /* ---- beginning and end --------------------------------------------------- */

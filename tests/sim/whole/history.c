@@ -24,6 +24,7 @@ struct history {
     size_t n_ops, ops_size;
     struct check_mop *mops;
     size_t n_mops, mops_size;
+    bool any_acked;
     size_t poll_from; /* mops of the poll that is being written */
 };
 
@@ -75,6 +76,7 @@ static void send(struct world *w, enum check_type type, record_id first, int n,
                                       (int64_t)first + i,
                                       base < 0 ? -1 : base + i});
     }
+    h->any_acked = h->any_acked || type == CHECK_OK;
     add_op(w, (int64_t)first, type, CHECK_SEND, from);
 }
 
@@ -155,7 +157,7 @@ void history_check(struct world *w)
     }
     const struct check_result *r = checker_finish(c);
     w->result.checked += r->ops;
-    if (!r->valid && w->result.acknowledged > 0) {
+    if (!r->valid && h->any_acked) {
         const struct check_finding *first = NULL;
         for (size_t i = 0; i < r->n_findings; i++) {
             if (!r->findings[i].allowed) {
