@@ -1,8 +1,9 @@
-/* jepsen-check [--jepsen] [--partial] HISTORY.edn
+/* jepsen-check [--jepsen] [--holes] [--partial] HISTORY.edn
  *
  * Judges a history and shows the lines that prove what is wrong.
  *   --jepsen   Jepsen's own rules: offsets may have holes, and a known offset
  *              of an :info send is no acknowledgement (transactions)
+ *   --holes    offsets may have holes: markers and aborted records
  *   --partial  not everything was read at last, so nothing can be unseen
  * Ends with 0 when all is well, 1 with anomalies, 2 when it cannot read. */
 #include <errno.h>
@@ -68,6 +69,17 @@ static void finding_show(FILE *file, const struct lines *l,
     line_show(file, l, f->ops[1]);
 }
 
+static void transactions_show(const struct check_result *r)
+{
+    unsigned long long ok = r->transactions[CHECK_OK];
+    unsigned long long fail = r->transactions[CHECK_FAIL];
+    unsigned long long info = r->transactions[CHECK_INFO];
+
+    if (ok + fail + info > 0)
+        printf("transactions  %llu committed, %llu aborted, %llu unknown\n", ok,
+               fail, info);
+}
+
 static void result_show(FILE *file, const struct lines *l,
                         const struct check_result *r, double seconds)
 {
@@ -77,6 +89,7 @@ static void result_show(FILE *file, const struct lines *l,
     printf("acknowledged  %llu\n", (unsigned long long)r->acknowledged);
     printf("read          %llu (%llu readings)\n", (unsigned long long)r->read,
            (unsigned long long)r->records_read);
+    transactions_show(r);
     printf("checked in    %.1f s\n", seconds);
     for (enum check_anomaly a = 0; a < CHECK_ANOMALY_COUNT; a++) {
         if (r->counts[a] == 0)
@@ -166,6 +179,8 @@ int main(int argc, char **argv)
     for (; i < argc && argv[i][0] == '-'; i++) {
         if (strcmp(argv[i], "--jepsen") == 0)
             config.offsets_are_acks = config.gapless = false;
+        else if (strcmp(argv[i], "--holes") == 0)
+            config.gapless = false;
         else if (strcmp(argv[i], "--partial") == 0)
             config.drained = false;
         else
@@ -173,7 +188,8 @@ int main(int argc, char **argv)
     }
     if (i + 1 != argc) {
         fprintf(stderr,
-                "usage: jepsen-check [--jepsen] [--partial] HISTORY.edn\n");
+                "usage: jepsen-check [--jepsen] [--holes] [--partial] "
+                "HISTORY.edn\n");
         return 2;
     }
     return check(argv[i], &config);

@@ -364,6 +364,7 @@ const struct check_result *checker_finish(struct checker *c)
     check__values_judge(c);
     check__polls_judge(c);
     check__sends_judge(c);
+    check__transactions_judge(c);
     check__ends_judge(c);
     figures(c);
     return &c->result;

@@ -1,5 +1,5 @@
-/* Judges a history of sends and polls: what Jepsen's kafka workload looks for
- * where no transactions run, and what it does not (phantom, torn, differing
+/* Judges a history of sends, polls and transactions: what Jepsen's kafka
+ * workload looks for, and what it does not (phantom, torn, differing
  * acknowledgements, gaps, stale ends of logs, committed offsets that go back).
  *
  * Pure: operations go in, findings come out. The history format is Jepsen's
@@ -23,7 +23,11 @@ enum check_type {
 enum check_f {
     CHECK_SEND,
     CHECK_POLL,
-    CHECK_TXN, /* sends and polls mixed */
+    /* One transaction: sends, polls and offsets of the group (AT, taken from
+     * the invocation). OK: committed; FAIL: aborted, or a commit was never
+     * asked for. Polls of its keys must be read_committed, COMMITTED must
+     * require stable offsets, and LATEST is the high watermark. */
+    CHECK_TXN,
     CHECK_ASSIGN,
     CHECK_SUBSCRIBE,
     CHECK_COMMIT,    /* offsets of the group: written */
@@ -35,7 +39,7 @@ enum check_f {
 enum check_mop_kind {
     CHECK_MOP_SEND,
     CHECK_MOP_POLL, /* one record of a poll */
-    CHECK_MOP_AT,   /* key and offset of COMMIT, COMMITTED, LATEST */
+    CHECK_MOP_AT,   /* key and offset of COMMIT, COMMITTED, LATEST, TXN */
     CHECK_MOP_TORN, /* a record at key and offset whose content is damaged */
 };
 
@@ -69,7 +73,7 @@ struct check_op {
     X(LOST_WRITE, "lost-write",                                             \
       "acknowledged, never read, though later records were")                \
     X(UNSEEN, "unseen", "acknowledged, and nobody ever read it")            \
-    X(G1A, "G1a", "read although its send failed for certain")              \
+    X(G1A, "G1a", "read although it was aborted or failed for certain")     \
     X(PRECOMMITTED_READ, "precommitted-read",                               \
       "an operation read what it sent itself")                              \
     X(POLL_SKIP, "poll-skip", "a consumer jumped over records")             \
@@ -91,7 +95,10 @@ struct check_op {
     X(COMMITTED_BACK, "committed-back",                                     \
       "a committed offset that was overwritten, or never committed")        \
     X(MALFORMED, "malformed", "no proper history")                          \
-    X(EMPTY, "empty", "nothing was acknowledged or nothing was read")
+    X(EMPTY, "empty", "nothing was acknowledged or nothing was read")       \
+    X(TORN_TXN, "torn-txn", "only a part of a transaction was read")        \
+    X(LOST_TXN, "lost-txn", "committed, and none of its records was read")  \
+    X(G1C, "G1c", "transactions read each other's records")
 
 enum check_anomaly {
 #define X(name, text, what) CHECK_##name,
@@ -118,8 +125,8 @@ struct check_finding {
 };
 
 struct check_config {
-    /* A known offset in an INFO send is an acknowledgement of that record:
-     * true where no transactions run. */
+    /* A known offset in an INFO send is an acknowledgement of that record.
+     * In a TXN it never is. */
     bool offsets_are_acks;
     /* Offsets have no holes: no transactions, no compaction, no expiry. */
     bool gapless;
@@ -143,6 +150,7 @@ struct check_result {
     uint64_t read;         /* different values read by OK polls */
     uint64_t records_read; /* every reading counted */
     uint64_t keys;
+    uint64_t transactions[CHECK_INFO + 1]; /* by the type of their completion */
 };
 
 struct checker;

@@ -103,7 +103,7 @@ static void overwrite(struct checker *c, uint32_t key, uint32_t by,
         struct check__commit *x = &c->commits[*link];
 
         if (x->removed == CHECK_NONE && x->done != CHECK_NONE &&
-            x->done < c->commits[by].invoked && *link != by)
+            x->done <= c->commits[by].invoked && *link != by)
             x->removed = now;
         if (x->removed != CHECK_NONE && c->keys[key].open_reads == 0)
             *link = x->next;
@@ -119,6 +119,8 @@ static void commit_asked(struct checker *c, uint32_t op)
     for (uint32_t j = 0; j < o->n_mops; j++) {
         struct check__mop *m = &c->mops[o->mops_at + j];
 
+        if (m->kind != CHECK_MOP_AT || o->aborted)
+            continue;
         commits_begin(c, m->key);
         m->value = commit_add(c, m->key, m->offset, op, CHECK_NONE);
     }
@@ -133,6 +135,8 @@ static void commit_told(struct checker *c, uint32_t op)
     for (uint32_t j = 0; j < c->ops[o->invoke].n_mops; j++) {
         const struct check__mop *m = &c->mops[c->ops[o->invoke].mops_at + j];
 
+        if (m->kind != CHECK_MOP_AT || m->value == CHECK_NONE)
+            continue;
         if (o->type == CHECK_FAIL) {
             c->commits[m->value].removed = 0;
             continue;
@@ -226,7 +230,7 @@ static void asked(struct checker *c, uint32_t op)
 
     if (o->f == CHECK_LATEST)
         latest_asked(c, o);
-    else if (o->f == CHECK_COMMIT)
+    else if (o->f == CHECK_COMMIT || o->f == CHECK_TXN)
         commit_asked(c, op);
     else if (o->f == CHECK_COMMITTED)
         committed_asked(c, o);
@@ -238,7 +242,7 @@ static void told(struct checker *c, uint32_t op)
 
     if (o->f == CHECK_LATEST)
         latest_told(c, o);
-    else if (o->f == CHECK_COMMIT)
+    else if (o->f == CHECK_COMMIT || o->f == CHECK_TXN)
         commit_told(c, op);
     else if (o->f == CHECK_COMMITTED)
         committed_told(c, op);

@@ -21,6 +21,7 @@ struct check__op {
     uint8_t type;
     uint8_t f;
     bool seek;
+    bool aborted;    /* of a TXN's invocation: it never takes effect */
     uint32_t invoke; /* of a completion: the operation it completes */
     size_t mops_at;
     uint32_t n_mops;
@@ -149,6 +150,7 @@ void check__log_judge(struct checker *c);    /* one log by itself */
 void check__values_judge(struct checker *c); /* each value by itself */
 void check__polls_judge(struct checker *c);  /* order of reads */
 void check__sends_judge(struct checker *c);  /* order of sends */
-void check__ends_judge(struct checker *c);   /* latest, committed */
+void check__transactions_judge(struct checker *c);
+void check__ends_judge(struct checker *c); /* latest, committed */
 
 #endif

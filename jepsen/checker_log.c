@@ -35,8 +35,9 @@ static void note_send(struct checker *c, uint32_t op,
     v->flags |= o->type == CHECK_OK     ? WRITE_OK
                 : o->type == CHECK_FAIL ? WRITE_FAIL
                                         : WRITE_INFO;
-    if (o->type == CHECK_OK || (o->type == CHECK_INFO && m->offset >= 0 &&
-                                c->config.offsets_are_acks)) {
+    if (o->type == CHECK_OK ||
+        (o->type == CHECK_INFO && m->offset >= 0 && o->f != CHECK_TXN &&
+         c->config.offsets_are_acks)) {
         v->flags |= ACKED | COMMITTED_WRITE;
         v->acked_at = m->offset;
     }

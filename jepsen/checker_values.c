@@ -76,7 +76,7 @@ static void judge_value(struct checker *c, uint32_t i)
         judge_duplicate(c, i);
     if ((v->flags & READ_ANY) != 0 && v->writer == CHECK_NONE)
         check__found(c, of_value(c, CHECK_PHANTOM, i));
-    if ((v->flags & READ_OK) != 0 && (v->flags & WRITE_FAIL) != 0)
+    if ((v->flags & READ_ANY) != 0 && (v->flags & WRITE_FAIL) != 0)
         check__found(c, of_value(c, CHECK_G1A, i));
     if ((v->flags & ACKED) != 0 && (v->flags & READ_OK) == 0) {
         f = of_value(c, CHECK_UNSEEN, i);

@@ -182,6 +182,17 @@ static void read_poll(struct edn_ops *ops, struct text *t)
     expect(t, ']');
 }
 
+/* k offset] */
+static void read_commit(struct edn_ops *ops, struct text *t)
+{
+    struct check_mop m = {.kind = CHECK_MOP_AT};
+
+    m.key = number(t);
+    m.offset = number(t);
+    expect(t, ']');
+    add_mop(ops, m);
+}
+
 static void read_mops(struct edn_ops *ops, struct text *t)
 {
     expect(t, '[');
@@ -194,6 +205,8 @@ static void read_mops(struct edn_ops *ops, struct text *t)
             read_send(ops, t);
         else if (word_is(w, ":poll"))
             read_poll(ops, t);
+        else if (word_is(w, ":commit"))
+            read_commit(ops, t);
         else
             t->bad = true;
     }

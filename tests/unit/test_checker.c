@@ -212,12 +212,13 @@ END_TEST
 
 START_TEST(test_duplicate__polls_of_aborted_operations_count)
 {
-    EXPECT(JEPSENS,
-           "0 invoke send [[:send 1 0]]\n0 ok send [[:send 1 [1 0]]]\n"
-           "0 invoke send [[:send 1 1]]\n0 fail send [[:send 1 [2 1]]]\n"
-           "1 invoke poll [[:poll]]\n"
-           "1 fail poll [[:poll {1 [[11 0] [12 1]]}]]\n",
-           "duplicate 1, unseen 1, ack-offset-differs 1, empty 1, invalid");
+    EXPECT(
+        JEPSENS,
+        "0 invoke send [[:send 1 0]]\n0 ok send [[:send 1 [1 0]]]\n"
+        "0 invoke send [[:send 1 1]]\n0 fail send [[:send 1 [2 1]]]\n"
+        "1 invoke poll [[:poll]]\n"
+        "1 fail poll [[:poll {1 [[11 0] [12 1]]}]]\n",
+        "duplicate 1, unseen 1, G1a 1, ack-offset-differs 1, empty 1, invalid");
 }
 END_TEST
 
@@ -830,6 +831,94 @@ START_TEST(test_million__operations)
 }
 END_TEST
 
+/* ---- transactions ---- */
+
+static const struct check_config HOLES = {true, false, true};
+static const struct check_config HOLES_PARTIAL = {true, false, false};
+
+/* Two records and an offset, with that outcome; then a plain record. */
+#define TXN(outcome)                                          \
+    "0 invoke txn [[:send 1 1] [:send 2 2] [:commit 7 40]]\n" \
+    "0 " outcome                                              \
+    " txn [[:send 1 [0 1]] [:send 2 [0 2]]]\n"                \
+    "1 invoke send [[:send 1 9]]\n1 ok send [[:send 1 [2 9]]]\n"
+#define READ(records) \
+    "2 invoke poll [[:poll]]\n2 ok poll [[:poll {" records "}]]\n"
+#define READ_BOTH READ("1 [[0 1] [2 9]], 2 [[0 2]]")
+#define READ_FIRST READ("1 [[0 1] [2 9]]")
+#define READ_SECOND READ("1 [[2 9]], 2 [[0 2]]")
+#define READ_NEITHER READ("1 [[2 9]]")
+#define OFFSET_IS(n) "3 invoke committed [7]\n3 ok committed {7 " n "}\n"
+
+START_TEST(test_txn__all_or_nothing_is_valid)
+{
+    EXPECT(HOLES, TXN("ok") READ_BOTH OFFSET_IS("40"), "valid");
+    EXPECT(HOLES, TXN("fail") READ_NEITHER OFFSET_IS("-1"), "valid");
+    EXPECT(HOLES, TXN("info") READ_BOTH OFFSET_IS("40"), "valid");
+    EXPECT(HOLES, TXN("info") READ_NEITHER OFFSET_IS("-1"), "valid");
+}
+END_TEST
+
+START_TEST(test_txn__aborted_read)
+{
+    EXPECT(HOLES, TXN("fail") READ_BOTH, "G1a 2, invalid");
+    EXPECT(HOLES, /* by a reader that aborts too */
+           TXN("fail") READ_NEITHER
+           "4 invoke txn [[:poll]]\n"
+           "4 fail txn [[:poll {1 [[0 1]], 2 [[0 2]]}]]\n",
+           "G1a 2, invalid");
+}
+END_TEST
+
+START_TEST(test_txn__torn)
+{
+    EXPECT(HOLES, TXN("ok") READ_FIRST, "unseen 1, torn-txn 1, invalid");
+    EXPECT(HOLES, TXN("info") READ_FIRST, "torn-txn 1, invalid");
+    EXPECT(HOLES, TXN("fail") READ_FIRST, "G1a 1, torn-txn 1, invalid");
+    /* without a last reading, only where a reader went past the record */
+    EXPECT(HOLES_PARTIAL, TXN("info") READ_FIRST, "valid");
+    EXPECT(HOLES_PARTIAL, TXN("info") READ_SECOND,
+           "lost-write 1, torn-txn 1, invalid");
+}
+END_TEST
+
+START_TEST(test_txn__lost)
+{
+    EXPECT(HOLES, TXN("ok") READ_NEITHER,
+           "lost-write 1, unseen 2, lost-txn 1, invalid");
+}
+END_TEST
+
+START_TEST(test_txn__offsets_share_its_outcome)
+{
+    EXPECT(HOLES, TXN("ok") READ_BOTH OFFSET_IS("-1"),
+           "committed-back 1, invalid");
+    EXPECT(HOLES, TXN("fail") READ_NEITHER OFFSET_IS("40"),
+           "committed-back 1, invalid");
+    EXPECT(HOLES, TXN("info") READ_NEITHER OFFSET_IS("40"),
+           "committed-back 1, invalid");
+    EXPECT(HOLES, /* read before the abort */
+           TXN("ok") READ_BOTH "0 invoke txn [[:commit 7 41]]\n" OFFSET_IS(
+               "41") "0 fail txn [[:commit 7 41]]\n",
+           "committed-back 1, invalid");
+}
+END_TEST
+
+START_TEST(test_txn__cycle_of_reads)
+{
+#define CHAIN(first_reads)                                        \
+    "1 invoke txn [[:send 1 1] [:poll]]\n"                        \
+    "2 invoke txn [[:send 2 2] [:poll]]\n"                        \
+    "3 invoke txn [[:send 3 3] [:poll]]\n"                        \
+    "3 ok txn [[:send 3 [0 3]] [:poll {2 [[0 2]], 1 [[0 1]]}]]\n" \
+    "2 ok txn [[:send 2 [0 2]] [:poll {1 [[0 1]]}]]\n"            \
+    "1 ok txn [[:send 1 [0 1]] [:poll {" first_reads "}]]\n"
+
+    EXPECT(HOLES, CHAIN("") READ("3 [[0 3]]"), "valid");
+    EXPECT(HOLES, CHAIN("3 [[0 3]]"), "G1c 1, invalid");
+}
+END_TEST
+
 /* ---- text
  * -------------------------------------------------------------------- */
 
@@ -920,6 +1009,12 @@ int main(void)
     tcase_add_test(tc, test_stale_latest__below_what_was_known);
     tcase_add_test(tc, test_committed_back__overwritten_or_never_written);
     tcase_add_test(tc, test_committed_back__unknown_outcomes);
+    tcase_add_test(tc, test_txn__all_or_nothing_is_valid);
+    tcase_add_test(tc, test_txn__aborted_read);
+    tcase_add_test(tc, test_txn__torn);
+    tcase_add_test(tc, test_txn__lost);
+    tcase_add_test(tc, test_txn__offsets_share_its_outcome);
+    tcase_add_test(tc, test_txn__cycle_of_reads);
     tcase_add_test(tc, test_mutations__are_all_noticed);
     tcase_add_test(tc, test_million__operations);
     tcase_add_test(tc, test_edn__odd_but_right);
