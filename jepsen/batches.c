@@ -11,6 +11,10 @@
 #define CRC_AT 17
 #define CRC_FROM 21
 #define OVERHEAD 12
+/* attributes */
+#define COMPRESSED 0x07
+#define TRANSACTIONAL 0x10
+#define CONTROL 0x20
 
 static void write_record(struct wire_writer *w, int32_t delta,
                          const uint8_t *value, size_t n)
@@ -41,7 +45,7 @@ static int64_t wall_ms(void)
 }
 
 void batch_of_values(struct buffer *out, int64_t key, const int64_t *values,
-                     size_t n)
+                     size_t n, const struct batch_producer *by)
 {
     struct wire_writer w;
     uint8_t record[RECORD_MAX];
@@ -55,13 +59,13 @@ void batch_of_values(struct buffer *out, int64_t key, const int64_t *values,
     wire_write_i32(&w, -1); /* leader epoch */
     wire_write_i8(&w, 2);
     wire_write_i32(&w, 0); /* CRC */
-    wire_write_i16(&w, 0);
+    wire_write_i16(&w, by != NULL ? TRANSACTIONAL : 0);
     wire_write_i32(&w, (int32_t)n - 1);
     wire_write_i64(&w, now);
     wire_write_i64(&w, now);
-    wire_write_i64(&w, -1); /* no producer id: never sent twice */
-    wire_write_i16(&w, -1);
-    wire_write_i32(&w, -1);
+    wire_write_i64(&w, by != NULL ? by->id : -1);
+    wire_write_i16(&w, (int16_t)(by != NULL ? by->epoch : -1));
+    wire_write_i32(&w, by != NULL ? by->sequence : -1);
     wire_write_i32(&w, (int32_t)n);
     for (size_t i = 0; i < n; i++)
         write_record(&w, (int32_t)i, record,
@@ -83,13 +87,46 @@ void batches_begin(struct batches *b, const uint8_t *data, size_t size,
     *b = (struct batches){.p = data, .end = data + size, .key = key};
 }
 
+/* The aborted transaction that this batch is of; NULL: none. */
+static struct fetch_response_aborted_transaction *aborted_of(
+    const struct batches *b, int64_t producer_id)
+{
+    for (int32_t i = 0; i < b->n_aborted; i++) {
+        if (b->aborted[i].producer_id == producer_id &&
+            b->aborted[i].first_offset <= b->base_offset)
+            return &b->aborted[i];
+    }
+    return NULL;
+}
+
+/* The header of a whole batch, from its attributes on. */
+static enum batch_state batch_enter(struct batches *b, struct wire_reader *r,
+                                    int64_t *offset)
+{
+    int16_t attributes = wire_read_i16(r);
+    int32_t last_delta = wire_read_i32(r);
+    struct fetch_response_aborted_transaction *aborted;
+
+    wire_read_raw(r, 8 + 8); /* timestamps */
+    aborted = aborted_of(b, wire_read_i64(r));
+    wire_read_raw(r, 2 + 4); /* epoch, sequence */
+    if (aborted != NULL && (attributes & CONTROL) != 0)
+        aborted->first_offset = INT64_MAX;
+    if (aborted != NULL || (attributes & (CONTROL | COMPRESSED)) != 0) {
+        *offset += last_delta;
+        return BATCH_SKIPPED;
+    }
+    b->left = wire_read_i32(r);
+    b->at = r->p;
+    return BATCH_RECORD;
+}
+
 /* The next batch; BATCH_RECORD when it is one to read. */
 static enum batch_state batch_open(struct batches *b, int64_t *offset)
 {
     struct wire_reader r;
     int32_t length;
     uint32_t crc;
-    int16_t attributes;
 
     wire_reader_init(&r, b->p, (size_t)(b->end - b->p));
     *offset = b->base_offset = wire_read_i64(&r);
@@ -105,15 +142,8 @@ static enum batch_state batch_open(struct batches *b, int64_t *offset)
     if (crc !=
         crc32c(0, b->p + CRC_FROM, (size_t)(b->batch_end - b->p) - CRC_FROM))
         return BATCH_TORN;
-    attributes = wire_read_i16(&r);
-    b->left = 0;
-    if ((attributes & 0x27) == 0) { /* plain data */
-        wire_read_raw(&r, 4 + 8 + 8 + 8 + 2 + 4);
-        b->left = wire_read_i32(&r);
-        b->at = r.p;
-    }
     b->p = b->batch_end;
-    return BATCH_RECORD;
+    return batch_enter(b, &r, offset);
 }
 
 static enum batch_state record_next(struct batches *b, int64_t *offset,

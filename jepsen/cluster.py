@@ -60,6 +60,8 @@ class Broker:
             "default.replication.factor": c.replicas,
             "offsets.topic.replication.factor": c.replicas,
             "offsets.topic.num.partitions": 4,
+            "transaction.state.log.replication.factor": c.replicas,
+            "transaction.state.log.num.partitions": 4,
             "auto.create.topics.enable": "true",
             "log.segment.bytes": MIB,
             "wal.bytes.max": 32 * MIB,

@@ -24,6 +24,8 @@
 /* Values of an operation. */
 #define OP_SENDS_MAX 64
 #define OP_KEYS_MAX 64
+#define TXN_TIMEOUT_MS 8000
+#define TXN_ABORT_ONE_IN 5
 
 struct load {
     const char *bootstrap; /* HOST:PORT,... */
@@ -38,6 +40,7 @@ struct load {
     int steady_rate;       /* records per second on all of them */
     const char *ends;      /* file of "KEY END" lines: last reading */
     bool ask;              /* only asks for the ends of the keys in `ends` */
+    bool transactions; /* keys below KEY_STEADY are written in transactions */
     int64_t process_base;
     atomic_bool stop;
 };

@@ -55,8 +55,6 @@ void reading_put_keys(struct reading *r)
 
 void reading_poll_begin(struct reading *r)
 {
-    buffer_clear(&r->polled);
-    buffer_clear(&r->torn);
     history_begin(r->h);
     history_put(r->h, "[[:poll]]");
     history_op(r->h, r->w->process, "invoke", "poll", "");
@@ -82,8 +80,7 @@ void reading_torn(struct reading *r, int64_t key, int64_t offset)
 /* The map of a poll: records by key, each key's in the order they came. */
 static void put_polled(struct reading *r, struct polled *p, size_t n)
 {
-    history_begin(r->h);
-    history_put(r->h, "[[:poll {");
+    history_put(r->h, "[:poll {");
     for (size_t i = 0; i < n; i++) {
         int64_t key = p[i].key;
 
@@ -102,7 +99,8 @@ static void put_polled(struct reading *r, struct polled *p, size_t n)
     history_put(r->h, "}]]");
 }
 
-size_t reading_poll_end(struct reading *r, const char *more)
+size_t reading_complete(struct reading *r, const char *type, const char *f,
+                        const char *more)
 {
     size_t n = r->polled.size / sizeof(struct polled);
     struct buffer all = {0};
@@ -115,9 +113,18 @@ size_t reading_poll_end(struct reading *r, const char *more)
         buffer_append(&all, "]", 1);
     }
     buffer_append(&all, "", 1);
-    history_op(r->h, r->w->process, "ok", "poll", (const char *)all.data);
+    history_op(r->h, r->w->process, type, f, (const char *)all.data);
     buffer_free(&all);
+    buffer_clear(&r->polled);
+    buffer_clear(&r->torn);
     return n;
+}
+
+size_t reading_poll_end(struct reading *r, const char *more)
+{
+    history_begin(r->h);
+    history_put(r->h, "[");
+    return reading_complete(r, "ok", "poll", more);
 }
 
 void reading_crash(struct reading *r)

@@ -45,6 +45,10 @@ void reading_record(struct reading *r, int64_t key, int64_t offset,
                     int64_t value);
 void reading_torn(struct reading *r, int64_t key, int64_t offset);
 size_t reading_poll_end(struct reading *r, const char *more);
+/* Completes an operation whose value is begun ("[" and what comes first) with
+ * what was polled since the last one. Gives the number of records. */
+size_t reading_complete(struct reading *r, const char *type, const char *f,
+                        const char *more);
 
 /* The client drops what it has and goes on as another process: both ends of
  * :crash are written, the rest is the caller's. */

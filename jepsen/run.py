@@ -39,6 +39,7 @@ SUSPECT = re.compile(
     r"assertion failed|Sanitizer|runtime error:|SUSPECT|impossible|"
     r"Segmentation|core dumped", re.I)
 LOSSES = ("lost-write:", "unseen:", "inconsistent-offsets:")
+BOTH_ENDS = re.compile(r"transactions +[1-9]\d* committed, [1-9]")
 PROCESS = re.compile(r":process (\d+), ")
 CLIENT_BUG = re.compile(r"rdkafka_\w+\.c:\d+: .*Assertion|"
                         r"\*\*\* rdkafka_\w+\.c:\d+:\w+: assert: ")
@@ -49,6 +50,8 @@ def options():
     p.add_argument("--time", type=int, default=60, help="seconds of faults")
     p.add_argument("--nemesis", default="all",
                    help="kinds with commas between, all, none")
+    p.add_argument("--workload", default="plain", choices=("plain", "txn"),
+                   help="txn: clients append in transactions")
     p.add_argument("--seed", type=int, default=None)
     p.add_argument("--nodes", type=int, default=3, choices=(1, 3, 5, 7))
     p.add_argument("--rate", type=int, default=500,
@@ -198,6 +201,8 @@ class Run:
     def work(self, *args, process=0, seconds=None):
         """A worker; with `seconds`, until its end: (status, output)."""
         o = self.o
+        if o.workload == "txn":
+            args += ("--transactions",)
         log = open(os.path.join(self.dir, "worker-%d.log" % process), "ab")
         p = subprocess.Popen(
             [self.worker, "--bootstrap", self.cluster.bootstrap(), "--dir",
@@ -330,7 +335,7 @@ class Run:
         for path in glob.glob(os.path.join(self.parts, "*.part")):
             with open(path) as f:
                 for line in f:
-                    if ":f :send" in line and ":type :invoke" in line:
+                    if "[:send " in line and ":type :invoke" in line:
                         keys.update(re.findall(r"\[:send (\d+) ", line))
         asked = os.path.join(self.dir, "keys")
         with open(asked, "w") as f:
@@ -401,8 +406,12 @@ class Run:
         c.windows_write(windows, self.until_ns - c.begun_ns)
         clip_windows(windows, c.begun_ns_load - c.begun_ns)
         history = self.history_write()
-        done = subprocess.run([self.check, history], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+        txn = self.o.workload == "txn"
+        done = subprocess.run([self.check, *(["--holes"] if txn else []), history],
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True)
+        if txn and not BOTH_ENDS.search(done.stdout):
+            c.problem("no transaction was committed, or none aborted")
         self.scan_logs()
         counts = self.schedule.counts if self.schedule else {}
         total = sum(counts.values())

@@ -4,7 +4,7 @@
  *     [--wire THREADS] [--rdkafka 1: assigns, 2: subscribes]
  *     [--steady PARTITIONS --rate N] [--steady-keys PARTITIONS: only read]
  *     [--probe PARTITIONS: a thread for each of `steady`, nothing else]
- *     [--retire SECONDS] [--crash SECONDS] [--process BASE]
+ *     [--retire SECONDS] [--crash SECONDS] [--process BASE] [--transactions]
  *   jepsen-worker ... --ends FILE    reads all keys to their ends, once by
  *                                    each client; lines "KEY END"
  *   jepsen-worker ... --ask FILE     prints such lines for the keys in FILE
@@ -116,7 +116,8 @@ static void options(int argc, char **argv, int *wire, int *rdkafka, int *probe)
         {"retire", 1, NULL, 'e'},    {"crash", 1, NULL, 'c'},
         {"process", 1, NULL, 'p'},   {"ends", 1, NULL, 'n'},
         {"ask", 1, NULL, 'k'},       {"steady-keys", 1, NULL, 'Y'},
-        {"probe", 1, NULL, 'P'},     {NULL, 0, NULL, 0},
+        {"probe", 1, NULL, 'P'},     {"transactions", 0, NULL, 'x'},
+        {NULL, 0, NULL, 0},
     };
     int o;
 
@@ -151,6 +152,8 @@ static void options(int argc, char **argv, int *wire, int *rdkafka, int *probe)
             load.process_base = n;
         else if (o == 'n')
             load.ends = optarg;
+        else if (o == 'x')
+            load.transactions = true;
         else if (o == 'k')
             load.ends = optarg, load.ask = true;
         else

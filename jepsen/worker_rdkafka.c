@@ -40,6 +40,8 @@ struct rd {
     rd_kafka_t *producer;
     rd_kafka_t *consumer;
     bool subscribes;
+    bool transacts; /* its producers are transactional */
+    bool txn_ready; /* this one is initialised */
     struct reading r;
     struct buffer rebalanced; /* keys, since the last poll */
 };
@@ -110,6 +112,19 @@ static rd_kafka_t *client_new(rd_kafka_type_t type, rd_kafka_conf_t *conf)
     return rk;
 }
 
+/* The id is the thread's: each of its producers fences the one before. */
+static void set_transactional(const struct rd *x, rd_kafka_conf_t *conf)
+{
+    char text[40];
+
+    snprintf(text, sizeof text, "rdkafka-%" PRId64,
+             x->w->process % PROCESS_STRIDE);
+    set(conf, "transactional.id", text);
+    snprintf(text, sizeof text, "%d", TXN_TIMEOUT_MS);
+    set(conf, "transaction.timeout.ms", text);
+    set(conf, "message.timeout.ms", text);
+}
+
 static rd_kafka_t *producer_new(struct rd *x)
 {
     rd_kafka_conf_t *conf = conf_new(x);
@@ -124,6 +139,8 @@ static rd_kafka_t *producer_new(struct rd *x)
      * are given up instead (flight_wait). */
     set(conf, "message.timeout.ms", "300000");
     set(conf, "request.timeout.ms", "3000");
+    if (x->transacts)
+        set_transactional(x, conf);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     return client_new(RD_KAFKA_PRODUCER, conf);
 }
@@ -163,6 +180,8 @@ static rd_kafka_t *consumer_new(struct rd *x)
     set(conf, "fetch.error.backoff.ms", "100");
     set(conf, "isolation.level", "read_committed");
     set(conf, "allow.auto.create.topics", "true");
+    if (x->w->load->transactions) /* a log may end with markers */
+        set(conf, "enable.partition.eof", "true");
     if (x->subscribes)
         rd_kafka_conf_set_rebalance_cb(conf, on_rebalance);
     rk = client_new(RD_KAFKA_CONSUMER, conf);
@@ -177,6 +196,7 @@ static void clients_open(struct rd *x, bool produces, bool consumes)
     if (consumes)
         x->consumer = consumer_new(x);
     x->r.n_places = 0;
+    x->txn_ready = false;
 }
 
 /* Like a crash when `hard`: a member does not leave its group. */
@@ -270,22 +290,62 @@ static void flight_wait(struct rd *x, struct flight *f)
     }
 }
 
-static void op_send(struct rd *x)
+/* Invokes the operation `name` with some sends, and builds the value of its
+ * completion. True: all are acknowledged. */
+static bool send_some(struct rd *x, const char *name)
 {
     struct flight f = {.n = 0};
     size_t n = 1 + prng_below(&x->w->prng, 4);
-    bool ok;
 
     for (size_t i = 0; i < n; i++)
         flight_add(&f, worker_key(x->w), worker_value(x->w));
     flight_put(x, &f);
-    history_op(&x->h, x->w->process, "invoke", "send", "");
+    history_op(&x->h, x->w->process, "invoke", name, "");
     flight_start(x, &f);
     flight_wait(x, &f);
     flight_put(x, &f);
-    ok = flight_all_ok(&f);
+    return flight_all_ok(&f);
+}
+
+static void op_send(struct rd *x)
+{
+    bool ok = send_some(x, "send");
+
     history_op(&x->h, x->w->process, ok ? "ok" : "info", "send", "");
     if (!ok)
+        new_process(x);
+}
+
+static bool succeeded(rd_kafka_error_t *error)
+{
+    if (error == NULL)
+        return true;
+    fprintf(stderr, "transaction: %s\n", rd_kafka_error_string(error));
+    rd_kafka_error_destroy(error);
+    return false;
+}
+
+static void op_txn(struct rd *x)
+{
+    rd_kafka_t *p = x->producer;
+    bool commits, ended;
+
+    x->txn_ready = x->txn_ready ||
+                   succeeded(rd_kafka_init_transactions(p, TXN_TIMEOUT_MS));
+    if (!x->txn_ready || !succeeded(rd_kafka_begin_transaction(p))) {
+        new_process(x);
+        return;
+    }
+    commits =
+        send_some(x, "txn") && !prng_chance(&x->w->prng, 1, TXN_ABORT_ONE_IN);
+    ended = succeeded(commits ? rd_kafka_commit_transaction(p, TXN_TIMEOUT_MS)
+                              : rd_kafka_abort_transaction(p, TXN_TIMEOUT_MS));
+    history_op(&x->h, x->w->process,
+               !commits ? "fail"
+               : ended  ? "ok"
+                        : "info",
+               "txn", "");
+    if (!ended)
         new_process(x);
 }
 
@@ -372,6 +432,8 @@ static void poll_one(struct rd *x, const rd_kafka_message_t *m)
                 "SUSPECT librdkafka: position of key %" PRId64
                 " is out of range: %s\n",
                 key, rd_kafka_message_errstr(m));
+    if (m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF && place != NULL)
+        place->next = m->offset;
     if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR)
         return;
     if (place != NULL)
@@ -427,6 +489,7 @@ static bool rd_begin(struct rd *x, struct worker *w, bool subscribes,
     char name[40];
 
     *x = (struct rd){.w = w, .subscribes = subscribes};
+    x->transacts = w->load->transactions && w->load->steady == 0;
     reading_init(&x->r, w, &x->h);
     snprintf(name, sizeof name, "rdkafka-%" PRId64, w->process);
     if (!history_open(&x->h, w->load->dir, name))
@@ -462,6 +525,8 @@ bool rdkafka_run(struct worker *w, bool subscribes)
             op_crash(&x);
         else if (x.r.n_places == 0 || dice < 3)
             op_place(&x);
+        else if (dice < 51 && x.transacts)
+            op_txn(&x);
         else if (dice < 51)
             op_send(&x);
         else

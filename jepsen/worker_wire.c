@@ -1,6 +1,7 @@
 /* The workload by our own client, which sees every error code: sends whose
  * outcome is known as exactly as the answer tells, polls from positions it
- * keeps itself, ends of logs, committed offsets. Nothing is tried twice. */
+ * keeps itself, ends of logs, committed offsets. Nothing is tried twice but
+ * the end of a transaction. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #include "jepsen/load.h"
 #include "jepsen/reading.h"
 #include "jepsen/wire_client.h"
+#include "jepsen/wire_txn.h"
 #include "schema/apis.h"
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
@@ -24,6 +26,7 @@
 #include "schema/produce.h"
 
 #define PRODUCE_VERSION 9
+#define PRODUCE_BUMPS_VERSION 12 /* adds its partition to the transaction */
 #define FETCH_VERSION 12
 #define LIST_OFFSETS_VERSION 7
 #define METADATA_VERSION 9
@@ -43,6 +46,8 @@ struct wire {
     struct arena arena;
     struct buffer batch;
     struct reading r;
+    struct wire_txn txn; /* zero without transactions */
+    bool txn_ready;      /* it has an epoch, and nothing is open */
     int32_t leader;      /* the probe's; -1: not known */
     int32_t coordinator; /* -1: not known */
     char more[200];      /* what is said of the operation besides */
@@ -217,12 +222,15 @@ static enum wire_outcome produce(struct wire *x, struct wire_broker *b,
     p.records =
         (struct wire_records){.p = x->batch.data, .n = (int32_t)x->batch.size};
     produce_request_init(&request);
+    if (x->txn_ready)
+        request.transactional_id = wire_str_of(x->txn.id);
     request.acks = -1;
     request.timeout_ms = x->c.timeout_ms;
     request.topic_data = &t;
     request.n_topic_data = 1;
-    outcome = wire_call(&x->c, b, API_PRODUCE, PRODUCE_VERSION, &request,
-                        &x->arena, &r);
+    outcome = wire_call(&x->c, b, API_PRODUCE,
+                        x->txn.bumps ? PRODUCE_BUMPS_VERSION : PRODUCE_VERSION,
+                        &request, &x->arena, &r);
     if (outcome != WIRE_ANSWERED)
         return outcome;
     if (r.n_responses != 1 || r.responses[0].n_partition_responses != 1)
@@ -257,7 +265,7 @@ static const char *send_values(struct wire *x, int64_t key, size_t n,
 
     for (size_t i = 0; i < n; i++)
         values[i] = worker_value(x->w);
-    batch_of_values(&x->batch, key, values, n);
+    batch_of_values(&x->batch, key, values, n, NULL);
     put_sends(x, key, values, n, -1);
     history_op(&x->h, x->w->process, "invoke", "send", "");
     b = leader(x, key);
@@ -293,19 +301,21 @@ static void op_send(struct wire *x)
  * --------------------------------------------------------------------- */
 
 static void poll_records(struct wire *x, struct place *place,
-                         const uint8_t *data, size_t size)
+                         const struct fetch_response_partition *p)
 {
     struct batches b;
     int64_t offset, value;
     enum batch_state state;
 
-    batches_begin(&b, data, size, place->key);
+    batches_begin(&b, p->records.p, (size_t)p->records.n, place->key);
+    b.aborted = p->aborted_transactions;
+    b.n_aborted = p->n_aborted_transactions;
     while ((state = batches_next(&b, &offset, &value)) != BATCH_END) {
         if (offset < place->next)
             continue; /* the batch begins before */
         if (state == BATCH_TORN)
             reading_torn(&x->r, place->key, offset);
-        else
+        else if (state == BATCH_RECORD)
             reading_record(&x->r, place->key, offset, value);
         place->next = offset + 1;
     }
@@ -326,7 +336,7 @@ static void poll_partition(struct wire *x, struct place *place,
                 place->key, place->next, p->log_start_offset,
                 p->high_watermark);
     if (p->error_code == 0 && p->records.n > 0)
-        poll_records(x, place, p->records.p, (size_t)p->records.n);
+        poll_records(x, place, p);
 }
 
 static void poll_answer(struct wire *x, const struct fetch_response *r)
@@ -388,6 +398,7 @@ static void poll_leader(struct wire *x, int32_t leader)
     fetch_request_init(&request);
     request.max_wait_ms = FETCH_WAIT_MS;
     request.min_bytes = 1;
+    request.isolation_level = x->w->load->transactions ? 1 : 0;
     request.max_bytes = 8 * FETCH_BYTES;
     request.topics = topics;
     request.n_topics = n_topics;
@@ -561,6 +572,7 @@ static bool ask_committed(struct wire *x, int64_t key, int64_t *offset)
     offset_fetch_request_init(&request);
     request.groups = &g;
     request.n_groups = 1;
+    request.require_stable = x->w->load->transactions;
     if (wire_call(&x->c, b, API_OFFSET_FETCH, OFFSET_FETCH_VERSION, &request,
                   &x->arena, &r) != WIRE_ANSWERED ||
         r.n_groups != 1 || r.groups[0].error_code != 0 ||
@@ -590,6 +602,146 @@ static void op_committed(struct wire *x)
         history_put(&x->h, "{%" PRId64 " %" PRId64 "}", key, offset);
     }
     history_op(&x->h, x->w->process, ok ? "ok" : "fail", "committed", "");
+}
+
+/* ---- transactions -------------------------------------------------------- */
+
+struct txn_plan {
+    struct polled sends[SENDS_MAX];
+    size_t n_sends;
+    int64_t offset; /* to commit for the thread's own key; -1: none */
+    bool polls, commits;
+};
+
+static void txn_plan(struct wire *x, struct txn_plan *plan)
+{
+    struct prng *prng = &x->w->prng;
+
+    plan->n_sends = 1 + prng_below(prng, SENDS_MAX / 2);
+    for (size_t i = 0; i < plan->n_sends; i++)
+        plan->sends[i] =
+            (struct polled){worker_key(x->w), -1, worker_value(x->w)};
+    plan->offset = prng_chance(prng, 1, 3) ? x->w->values : -1;
+    plan->polls = prng_chance(prng, 1, 2);
+    plan->commits = !prng_chance(prng, 1, TXN_ABORT_ONE_IN);
+}
+
+/* The operation's value, up to its poll. */
+static void txn_put(struct wire *x, const struct txn_plan *plan)
+{
+    history_begin(&x->h);
+    history_put(&x->h, "[");
+    for (size_t i = 0; i < plan->n_sends; i++)
+        history_put_send(&x->h, plan->sends[i].key, plan->sends[i].value,
+                         plan->sends[i].offset);
+    if (plan->offset >= 0)
+        history_put(&x->h, "[:commit %" PRId64 " %" PRId64 "]", own_key(x),
+                    plan->offset);
+}
+
+static bool txn_send(struct wire *x, struct polled *send)
+{
+    struct wire_broker *b = leader_of(x, send->key);
+    struct batch_producer by;
+    int16_t code = 0;
+
+    if (b == NULL || !wire_txn_add(&x->txn, send->key, &by))
+        return false;
+    batch_of_values(&x->batch, send->key, &send->value, 1, &by);
+    if (produce(x, b, send->key, &code, &send->offset) != WIRE_ANSWERED)
+        return false;
+    if (code != 0)
+        note(x, "code", kafka_error_name(code));
+    return code == 0;
+}
+
+static bool txn_offset(struct wire *x, int64_t offset)
+{
+    struct wire_broker *b = coordinator_of(x);
+
+    (void)leader_of(x, own_key(x)); /* makes its topic */
+    if (b != NULL && wire_txn_offset(&x->txn, b, GROUP, own_key(x), offset))
+        return true;
+    x->coordinator = -1;
+    return false;
+}
+
+/* All but its end. False: it must not commit. */
+static bool txn_work(struct wire *x, struct txn_plan *plan)
+{
+    for (size_t i = 0; i < plan->n_sends; i++) {
+        if (!txn_send(x, &plan->sends[i]))
+            return false;
+        wire_txn_deliver_delayed(&x->txn);
+    }
+    if (plan->offset >= 0 && !txn_offset(x, plan->offset))
+        return false;
+    if (plan->polls)
+        poll_all(x);
+    return true;
+}
+
+static void txn_name(struct wire *x)
+{
+    snprintf(x->txn.id, sizeof x->txn.id, "wire-%" PRId64, x->w->process);
+}
+
+/* One transaction, which is left open unless it `ends`. What an aborted one
+ * has polled is polled again. */
+static void op_txn(struct wire *x, bool ends)
+{
+    struct place places[2 * OP_KEYS_MAX];
+    struct txn_plan plan;
+
+    x->txn_ready = x->txn_ready || wire_txn_begin_anew(&x->txn);
+    if (!x->txn_ready)
+        return;
+    memcpy(places, x->r.places, sizeof places);
+    txn_plan(x, &plan);
+    txn_put(x, &plan);
+    history_put(&x->h, "[:poll]]");
+    history_op(&x->h, x->w->process, "invoke", "txn", "");
+    ends = txn_work(x, &plan) && ends;
+    x->txn_ready = ends && wire_txn_end(&x->txn, plan.commits);
+    txn_put(x, &plan);
+    if (!ends || !plan.commits) {
+        (void)reading_complete(&x->r, "fail", "txn", x->more);
+        memcpy(x->r.places, places, sizeof places);
+    } else if (x->txn_ready) {
+        (void)reading_complete(&x->r, "ok", "txn", x->more);
+    } else {
+        (void)reading_complete(&x->r, "info", "txn", x->more);
+        new_process(x);
+    }
+}
+
+/* In the middle of a transaction. The next process aborts it, or has another
+ * id and leaves that to the time-out. */
+static void op_txn_crash(struct wire *x)
+{
+    op_txn(x, false);
+    op_crash(x);
+    if (prng_chance(&x->w->prng, 1, 3))
+        txn_name(x);
+}
+
+static void op_any_txn(struct wire *x)
+{
+    uint64_t dice = prng_below(&x->w->prng, 100);
+
+    op_begin(x);
+    if (worker_crashes(x->w))
+        op_txn_crash(x);
+    else if (x->r.n_places == 0 || dice < 4)
+        op_assign(x);
+    else if (dice < 64)
+        op_txn(x, true);
+    else if (dice < 80)
+        op_poll(x);
+    else if (dice < 84)
+        op_latest(x);
+    else
+        op_committed(x);
 }
 
 /* ---- a thread
@@ -643,10 +795,21 @@ bool wire_run(struct worker *w)
 
     if (!wire_begin(&x, w))
         return false;
+    if (w->load->transactions) {
+        x.txn = (struct wire_txn){.client = &x.c,
+                                  .arena = &x.arena,
+                                  .prng = &w->prng,
+                                  .bumps = w->number % 2 == 1};
+        txn_name(&x);
+    }
     while (!atomic_load(&w->load->stop)) {
-        op_any(&x);
+        if (w->load->transactions)
+            op_any_txn(&x);
+        else
+            op_any(&x);
         usleep(1000 * (unsigned)prng_below(&w->prng, 10));
     }
+    wire_txn_deliver_delayed(&x.txn);
     wire_end(&x);
     return true;
 }

@@ -9,7 +9,7 @@ $(B)/jepsen-check: $(B)/jepsen/check_main.o $(CHECKER_OBJ) \
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(LIBS)
 
 WORKER_OBJ := $(patsubst %,$(B)/jepsen/%.o,worker_main worker_wire \
-  worker_rdkafka wire_client reading batches load history)
+  worker_rdkafka wire_client wire_txn reading batches load history)
 $(B)/jepsen-worker: $(WORKER_OBJ) $(B)/libflotilla.a
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(LIBS)
@@ -22,6 +22,7 @@ NEMESIS ?= all
 NODES ?= 3
 PACE ?= normal
 RATE ?= 500
+WORKLOAD ?= plain
 JEPSEN_ARGS = --build $(B) $(if $(SEED),--seed $(SEED)) --nodes $(NODES) $(ARGS)
 jepsen-build: deps
 	@./make/deps.sh $(PACKAGES_JEPSEN)
@@ -29,7 +30,7 @@ jepsen-build: deps
 	  $(B)/jepsen-nosync.so
 jepsen: jepsen-build
 	@python3 jepsen/run.py --time $(TIME) --nemesis $(NEMESIS) --pace $(PACE) \
-	  --rate $(RATE) $(JEPSEN_ARGS)
+	  --rate $(RATE) --workload $(WORKLOAD) $(JEPSEN_ARGS)
 # the same brokers whose syncs do nothing must be seen to lose records
 jepsen-control: jepsen-build
 	@python3 jepsen/run.py --control $(JEPSEN_ARGS)

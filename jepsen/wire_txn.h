@@ -1,0 +1,48 @@
+/* A transactional producer's side of the coordinator's protocol, in both
+ * generations, on the wire client. One thread's. After any call that gives
+ * false the producer must begin anew, which aborts what it left open. */
+#ifndef JEPSEN_WIRE_TXN_H
+#define JEPSEN_WIRE_TXN_H
+
+#include "jepsen/batches.h"
+#include "jepsen/load.h"
+#include "jepsen/wire_client.h"
+#include "schema/end_txn.h"
+
+/* More than the keys that are in use at a time. */
+#define WIRE_TXN_KEYS 64
+
+struct wire_txn {
+    /* set by the owner */
+    struct wire_client *client;
+    struct arena *arena;
+    struct prng *prng;
+    char id[40];
+    bool bumps; /* has a new epoch after each transaction (KIP-890) */
+    /* private, and zero at first */
+    struct wire_broker *coordinator;
+    int64_t producer_id;
+    int16_t epoch;
+    struct {
+        int64_t key;
+        int32_t next;
+    } sequences[WIRE_TXN_KEYS];
+    bool has_delayed; /* an EndTxn, on a connection that was given up */
+    struct end_txn_request delayed;
+    struct wire_broker delayed_by;
+};
+
+/* InitProducerId. */
+bool wire_txn_begin_anew(struct wire_txn *t);
+/* Adds the key's partition; `out` is for a batch of one record to it. */
+bool wire_txn_add(struct wire_txn *t, int64_t key, struct batch_producer *out);
+/* Commits an offset of `group`, whose coordinator is `b`, as part of it. */
+bool wire_txn_offset(struct wire_txn *t, struct wire_broker *b,
+                     struct wire_str group, int64_t key, int64_t offset);
+/* EndTxn, with a few tries; false: the outcome is unknown. At times the first
+ * try is held back as a network would, and its connection stays open. */
+bool wire_txn_end(struct wire_txn *t, bool commits);
+/* Lets what was held back arrive. */
+void wire_txn_deliver_delayed(struct wire_txn *t);
+
+#endif
