@@ -38,6 +38,13 @@ def script(name, timeout=900):
     return make
 
 
+def maven_jars(pom, folder):
+    """Fetches what a pom.xml depends on to folder/jars."""
+    run(["mvn", "-q", "-B", "-Dstyle.color=never", "-f", shutil.copy(pom, folder),
+         "dependency:copy-dependencies", "-DincludeScope=runtime",
+         "-DoutputDirectory=" + os.path.join(folder, "jars")], timeout=900)
+
+
 def npm_pack(folder, package, version):
     """Unpacks an npm package's own archive to folder/package."""
     run(["sh", "-c", "cd \"$0\" && npm pack --silent \"$1\" >/dev/null &&"

@@ -217,10 +217,10 @@ class Frameworks:
             len(got), len(set(got))))
         return "%d lines, a worker killed after %d" % (len(got), at_kill)
 
-    def distributed_worker(self, port):
+    def distributed_worker(self, port, more=""):
         name = "connect-%d" % port
         props = self.put(name + ".properties", DISTRIBUTED % {
-            "b": self.cluster.bootstrap, "port": port})
+            "b": self.cluster.bootstrap, "port": port} + more)
         with open(os.path.join(self.folder, name + ".log"), "wb") as log:
             return subprocess.Popen(
                 java(self.jars,
@@ -250,11 +250,11 @@ class Frameworks:
         expect(len(tasks) == 1, "%d tasks" % len(tasks))
         return int(tasks[0]["worker_id"].rpartition(":")[2])
 
-    def committed(self, count):
+    def committed(self, count, topic="connect-once"):
         """The lines of committed transactions, when there are `count`."""
         end = time.monotonic() + 180
         while True:
-            got = run([self.cluster.binary, "consume", "connect-once", "-e",
+            got = run([self.cluster.binary, "consume", topic, "-e",
                        "-f", "%v\\n", "-X", "isolation.level=read_committed",
                        "-b", self.cluster.bootstrap]).decode().splitlines()
             if len(got) >= count:

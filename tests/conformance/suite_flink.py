@@ -1,11 +1,10 @@
 """Flink's Kafka sink, exactly once: a job of its own mini cluster writes while it
 fails once itself and a broker is killed. What is committed is each record once."""
 import os
-import shutil
 import subprocess
 import time
 
-from fetch import once
+from fetch import maven_jars, once
 from harness import Cluster, expect, run, tail
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -24,11 +23,7 @@ OPENS = ("java.base/java.util", "java.base/java.lang",
 
 
 def fetch_flink(folder):
-    shutil.copy(os.path.join(SOURCES, "pom.xml"), folder)
-    run(["mvn", "-q", "-B", "-Dstyle.color=never", "-f",
-         os.path.join(folder, "pom.xml"), "dependency:copy-dependencies",
-         "-DoutputDirectory=" + os.path.join(folder, "jars"),
-         "-DincludeScope=runtime"], timeout=900)
+    maven_jars(os.path.join(SOURCES, "pom.xml"), folder)
     run(["javac", "-cp", os.path.join(folder, "jars", "*"), "-d",
          os.path.join(folder, "classes"), os.path.join(SOURCES, "Sink.java")],
         timeout=300)
