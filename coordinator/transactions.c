@@ -29,6 +29,8 @@ struct transaction {
     char *id;
     int32_t id_size;
     struct transaction_state state;
+    struct end_guard guard; /* while it is ongoing */
+    uint64_t ongoing_ms;    /* since when that is known here, by env_now_ms */
     struct transaction_partition *partitions; /* with topics of their own */
     int n_partitions;
     struct transaction_ending *ending;   /* markers are being written */
@@ -181,6 +183,16 @@ static bool is_same(struct producer_identity a, struct producer_identity b)
     return a.id == b.id && a.epoch == b.epoch;
 }
 
+/* The first transaction of an epoch needs no guard. A compacted log does not
+ * show which one that is. */
+static void note_ongoing(struct transaction *t, enum transaction_phase before)
+{
+    const struct id_partition *ip = t->owner;
+    bool first = ip->live && before == TRANSACTION_EMPTY;
+    t->ongoing_ms = env_now_ms(ip->ts->options.env);
+    t->guard = (struct end_guard){.since_ms = first ? 0 : t->ongoing_ms};
+}
+
 static enum err replay(void *state, const struct batch_record *record,
                        void **before)
 {
@@ -201,6 +213,10 @@ static enum err replay(void *state, const struct batch_record *record,
         t->state = r.state;
         if (r.state.before.id < 0 && is_same(was.producer, r.state.producer)) {
             t->state.before = was.before; /* the log has no room for it */
+        }
+        if (r.state.phase == TRANSACTION_ONGOING &&
+            was.phase != TRANSACTION_ONGOING) {
+            note_ongoing(t, was.phase);
         }
         partitions_set(t, r.partitions, r.n_partitions);
         set_active(t);
@@ -602,6 +618,10 @@ static enum kafka_error decide_end(struct replicated_write *w,
     req->next = transaction_next(&next);
     if (error == KAFKA_NONE && next.phase != t->state.phase) {
         bool wrote = t->state.phase == TRANSACTION_ONGOING;
+        if (wrote && !req->bumps && !end_guard_admits(&t->guard, req->origin)) {
+            req->doubted = true;
+            return KAFKA_CONCURRENT_TRANSACTIONS; /* a live client asks again */
+        }
         req->ends = true;
         put_record(w, t, id_text(t), &next, wrote ? t->partitions : NULL,
                    wrote ? t->n_partitions : 0, now_ms);
@@ -616,7 +636,7 @@ static enum kafka_error decide(struct replicated_write *w, const void *state)
     const struct transaction *t = id_find(ip, req->transactional_id);
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
     struct transaction_state next;
-    req->fenced = req->ends = false;
+    req->fenced = req->ends = req->doubted = false;
     if (atomic_load_explicit(&req->gone, memory_order_relaxed)) {
         return KAFKA_REQUEST_TIMED_OUT;
     }
@@ -656,7 +676,11 @@ static void decided(struct replicated_write *w, void *state)
         error = state == NULL ? KAFKA_NOT_COORDINATOR
                               : KAFKA_CONCURRENT_TRANSACTIONS;
     }
-    if (error == KAFKA_CONCURRENT_TRANSACTIONS && t != NULL &&
+    bool added = req->kind == TRANSACTION_ADD && error == KAFKA_NONE;
+    if (t != NULL && !req->bumps && (added || req->doubted)) {
+        end_guard_answered(&t->guard, req->origin);
+    }
+    if (error == KAFKA_CONCURRENT_TRANSACTIONS && t != NULL && !req->doubted &&
         env_now_ms(req->owner->options.env) < req->deadline_ms) {
         if (ending) {
             DL_APPEND2(t->waiting, req, prev_waiting, next_waiting);
@@ -707,6 +731,16 @@ static void own_write(struct id_partition *ip, const struct transaction *t,
     replicated_write(ip->ts->log, replicated_index(ip->log), &own->write);
 }
 
+/* By either clock: its start may have been written by a wall clock that was
+ * ahead, and readers would wait for as long. */
+static bool is_late(const struct transaction *t, int64_t wall_ms)
+{
+    uint64_t known_ms = env_now_ms(t->owner->ts->options.env) - t->ongoing_ms;
+    return transaction_is_late(&t->state, wall_ms) ||
+           (t->state.phase == TRANSACTION_ONGOING &&
+            (int64_t)known_ms >= t->state.timeout_ms);
+}
+
 static enum kafka_error late_decide(struct replicated_write *w,
                                     const void *state)
 {
@@ -714,7 +748,7 @@ static enum kafka_error late_decide(struct replicated_write *w,
     const struct own_write *own = w->arg;
     const struct transaction *t = id_find(ip, own->id);
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
-    if (t != NULL && transaction_is_late(&t->state, now_ms)) {
+    if (t != NULL && is_late(t, now_ms)) {
         struct transaction_state next = transaction_fence(&t->state, now_ms);
         put_record(w, t, own->id, &next, t->partitions, t->n_partitions,
                    now_ms);
@@ -761,7 +795,7 @@ static void look(void *arg, void *state)
         waiting_late(t, now_ms);
         if (t->ending != NULL) {
             end_go_on(t->ending, now_ms);
-        } else if (transaction_is_late(&t->state, wall_ms)) {
+        } else if (is_late(t, wall_ms)) {
             own_write(ip, t, late_decide, late_done);
         }
     }

@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 
 #include "base/wire.h"
+#include "coordinator/end_guard.h"
 #include "coordinator/replicated.h"
 #include "coordinator/transaction_state.h"
 
@@ -78,6 +79,7 @@ struct transaction_request {
     int64_t spare_id; /* a producer id that nobody has; -1: none */
     bool commits;     /* END */
     bool bumps;       /* of a client that has a new epoch after each end */
+    struct end_guard_origin origin; /* ADD and END of other clients */
     int n_partitions;
     const struct transaction_partition *partitions;
     bool *
@@ -95,8 +97,9 @@ struct transaction_request {
     struct transactions *owner;
     struct transaction_request *prev_waiting, *next_waiting;
     uint64_t deadline_ms;
-    bool ends;   /* it has written that a transaction ends */
-    bool fenced; /* and that was not its own */
+    bool ends;    /* it has written that a transaction ends */
+    bool fenced;  /* and that was not its own */
+    bool doubted; /* an END that may be of an earlier transaction */
     struct replicated_write write;
     struct env_deferred deferred;
 };

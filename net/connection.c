@@ -648,13 +648,14 @@ void connections_adopt(struct connections *all, struct env_stream *stream,
     c->all = all;
     c->stream = stream;
     c->place = origin->place;
-    c->opened_ms = c->active_ms = env_now_ms(all->env);
+    c->active_ms = env_now_ms(all->env);
     c->turn = (struct env_deferred){.cb = connection_turn, .arg = c};
     env_timer_init(all->env, &c->unmute, unmute, c);
     c->client = (struct request_client){
         .principal = CLIENT_ANONYMOUS,
         .listener = origin->listener,
         .connection = all->options.connection_first + all->n_adopted++,
+        .opened_ms = c->active_ms,
     };
     if (origin->principal != NULL) {
         set_principal(c, origin->principal);
@@ -735,7 +736,8 @@ static void tick(struct env_timer *timer)
                                 "wait for its memory");
             connection_end(c);
         } else if (is_idle(c, now, crowded) ||
-                   (is_outside(c) && now - c->opened_ms >= LIMIT_LOGIN_MS)) {
+                   (is_outside(c) &&
+                    now - c->client.opened_ms >= LIMIT_LOGIN_MS)) {
             connection_end(c);
         }
     }

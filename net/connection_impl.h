@@ -44,8 +44,7 @@ struct connection {
     struct env_stream *stream;
     struct admission_place *place;
     struct request_client client;
-    char *principal; /* its bytes; NULL: it is nobody */
-    uint64_t opened_ms;
+    char *principal;    /* its bytes; NULL: it is nobody */
     uint64_t active_ms; /* last byte in or out */
 
     /* the frame being read */

@@ -17,6 +17,7 @@ struct request_client {
     const char *listener;      /* name of the listener it came by */
     struct sasl *sasl;   /* net/sasl.h; NULL: the listener asks for none */
     uint64_t connection; /* no two of a broker have the same */
+    uint64_t opened_ms;  /* of the connection, by env_now_ms */
 };
 /* Who has not proved to be anybody. */
 #define CLIENT_ANONYMOUS WIRE_STR("ANONYMOUS")

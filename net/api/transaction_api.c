@@ -81,6 +81,8 @@ void transaction_api_run(struct request *rq, struct transaction_step *step,
         step->back(step);
         return;
     }
+    req->origin = (struct end_guard_origin){rq->client->connection,
+                                            rq->client->opened_ms};
     req->cb = decided;
     req->arg = step;
     step->task =

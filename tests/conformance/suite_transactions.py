@@ -9,6 +9,7 @@ import subprocess
 import time
 
 import messages
+from delayed_end import delayed_end
 from harness import Cluster, Failed, expect, run, tail, until, venv_python
 from kafka_path import jars, kafka_path
 
@@ -101,6 +102,7 @@ except ck.KafkaException as e:
 class Transactions:
     def __init__(self, report, build, port, full):
         self.report, self.build, self.port = report, build, port
+        self.full = full
         self.records = 100000 if full else 20000
 
     def all(self):
@@ -119,9 +121,13 @@ class Transactions:
                 self.report.check("flotilla txn list, describe, abort",
                                   self.verbs)
                 self.report.check("hanging ones are found and aborted, by "
-                                  "kafka-transactions.sh, too", self.hanging)
+                                  "kafka-transactions.sh, too (franz-go 581)",
+                                  self.hanging)
                 self.report.check("a request that comes when its connection is "
                                   "closed fences nobody", self.late)
+                if self.full:
+                    self.report.check("a delayed EndTxn does not end the next "
+                                      "transaction", delayed_end, self.cluster)
         finally:
             self.cluster.stop()
             if suite.failed > failed:

@@ -25,6 +25,7 @@ static struct {
     struct partition *p;
     struct transactions *ts;
     bool hold_markers;
+    struct end_guard_origin by; /* the connection that asks */
     /* on their way */
     struct transaction_marker *markers[MARKERS_MAX];
     int n_markers;
@@ -194,6 +195,7 @@ static struct asked *ask_of(struct wire_str id,
                                           .spare_id = 70,
                                           .commits = commits,
                                           .bumps = bumps,
+                                          .origin = w.by,
                                           .n_partitions = 2,
                                           .partitions = a->partitions,
                                           .cb = asked_cb,
@@ -382,7 +384,7 @@ END_TEST
 
 /* librdkafka 3928: asked once, answered once, also while a transaction of the
  * producer before has to be aborted. */
-START_TEST(test_transactions__begin_waits_for_the_end)
+START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
 {
     world_begin(4);
     struct producer_identity old = begun(), none = {-1, -1};
@@ -408,7 +410,7 @@ END_TEST
 
 /* KAFKA-9666: whoever fences while the log commits nothing takes one epoch, not
  * one a try. */
-START_TEST(test_transactions__fence_that_is_not_durable_yet)
+START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
 {
     struct asked *tries[10];
     const size_t n = sizeof tries / sizeof *tries;
@@ -505,7 +507,7 @@ static void call_depose(struct env *env, void *arg)
 }
 
 /* KAFKA-7519: nothing stays behind of what was under way. */
-START_TEST(test_transactions__leadership_is_lost)
+START_TEST(test_transactions__leadership_is_lost_kafka_7519)
 {
     world_begin(7);
     struct producer_identity me = begun(), none = {-1, -1};
@@ -594,7 +596,7 @@ END_TEST
 
 /* KAFKA-18660: where its epochs end, the answer names the producer that the
  * client goes on as. */
-START_TEST(test_transactions__end_of_epochs_names_the_next_producer)
+START_TEST(test_transactions__end_of_epochs_names_the_next_producer_kafka_18660)
 {
     world_begin(11);
     struct producer_identity me = {7, TRANSACTION_EPOCH_LAST};
@@ -652,6 +654,156 @@ START_TEST(test_transactions__end_is_written_when_there_is_room)
 }
 END_TEST
 
+static void call_lead(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    fake_lead(w.host, true);
+}
+
+static void lead_anew(void)
+{
+    sim_node_call(w.node, 0, call_depose, NULL);
+    run_ms(20);
+    sim_node_call(w.node, 0, call_lead, NULL);
+    run_ms(100);
+}
+
+/* Answers to an earlier leadership's markers complete nothing of this one. */
+START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
+{
+    world_begin(12);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    struct transaction_marker *late[2] = {w.markers[0], w.markers[1]};
+    w.n_markers = 0;
+    lead_anew();
+    write_markers(KAFKA_NONE);
+    added(me, true);
+    told(ask(TRANSACTION_END, me, false, true), KAFKA_NONE);
+    struct transaction_marker *own[2] = {w.markers[0], w.markers[1]};
+    memcpy(w.markers, late, sizeof late);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    memcpy(w.markers, own, sizeof own);
+    w.n_markers = 2;
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__verified_while_it_is_added_kafka_14904)
+{
+    world_begin(13);
+    struct producer_identity me = begun();
+    w.host->hold_commit = true;
+    struct asked *add = ask(TRANSACTION_ADD, me, false, false);
+    struct asked *verify = ask(TRANSACTION_VERIFY, me, false, false);
+    ck_assert_int_eq(verify->done, 0);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    told(add, KAFKA_NONE);
+    told(verify, KAFKA_NONE);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__expires_while_leaders_move_redpanda_8566)
+{
+    world_begin(14);
+    added(begun(), false);
+    w.hold_markers = true;
+    run_ms(TIMEOUT_MS + 1000);
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    restart();
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_ms(300);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    ck_assert_int_eq(w.n_commits, 0);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__expires_though_begun_by_a_clock_ahead)
+{
+    world_begin(15);
+    write_state(&(struct transaction_state){
+        .phase = TRANSACTION_ONGOING,
+        .producer = {7, 0},
+        .before = {-1, -1},
+        .next_producer_id = -1,
+        .timeout_ms = TIMEOUT_MS,
+        .started_ms = env_wall_ms(w.host->env) + 86400000});
+    run_ms(TIMEOUT_MS - 1000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+    run_ms(2000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    world_end();
+}
+END_TEST
+
+/* ---- delayed requests of producers that keep their epoch ----------------- */
+static struct end_guard_origin connect_as(uint64_t number)
+{
+    w.by = (struct end_guard_origin){number, env_now_ms(w.host->env)};
+    run_ms(5);
+    return w.by;
+}
+
+/* Of a commit and of an abort; with one leadership, and with another. */
+START_TEST(test_transactions__delayed_end_jepsen_bufstream)
+{
+    world_begin(16);
+    struct producer_identity me = begun();
+    for (uint64_t i = 0; i < 4; i++) {
+        bool commits = i % 2 == 0;
+        struct end_guard_origin given_up = connect_as(3 * i);
+        added(me, false);
+        struct end_guard_origin retry = connect_as(3 * i + 1);
+        told(ask(TRANSACTION_END, me, commits, false), KAFKA_NONE);
+        added(me, false);
+        if (i >= 2) {
+            lead_anew();
+            retry = connect_as(3 * i + 2);
+        }
+        w.by = given_up;
+        told(ask(TRANSACTION_END, me, commits, false),
+             KAFKA_CONCURRENT_TRANSACTIONS);
+        ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+        w.by = retry;
+        told(ask(TRANSACTION_END, me, !commits, false), KAFKA_NONE);
+        ck_assert_int_eq(phase_now(), commits ? TRANSACTION_COMPLETE_ABORT
+                                              : TRANSACTION_COMPLETE_COMMIT);
+    }
+    world_end();
+}
+END_TEST
+
+/* A client that adds by one connection and ends by another. */
+START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
+{
+    world_begin(17);
+    struct end_guard_origin adds = connect_as(1), ends = connect_as(2);
+    struct producer_identity me = begun();
+    for (int i = 0; i < 3; i++) {
+        w.by = adds;
+        added(me, false);
+        w.by = ends;
+        if (i > 0) { /* nothing comes before the first of an epoch */
+            told(ask(TRANSACTION_END, me, true, false),
+                 KAFKA_CONCURRENT_TRANSACTIONS);
+        }
+        told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    }
+    ck_assert_int_eq(w.n_commits, 6);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("transactions");
@@ -661,16 +813,29 @@ int main(void)
     tcase_add_test(tc, test_transactions__decided_before_marked);
     tcase_add_test(tc, test_transactions__markers_survive_their_coordinator);
     tcase_add_test(tc, test_transactions__next_one_stands_behind_the_end);
-    tcase_add_test(tc, test_transactions__begin_waits_for_the_end);
-    tcase_add_test(tc, test_transactions__fence_that_is_not_durable_yet);
+    tcase_add_test(tc,
+                   test_transactions__begin_waits_for_the_end_librdkafka_3928);
+    tcase_add_test(tc,
+                   test_transactions__fence_that_is_not_durable_yet_kafka_9666);
     tcase_add_test(tc, test_transactions__begin_is_repeated);
     tcase_add_test(tc, test_transactions__aborted_when_time_is_up);
     tcase_add_test(tc, test_transactions__is_it_part_of_it);
-    tcase_add_test(tc, test_transactions__leadership_is_lost);
+    tcase_add_test(tc, test_transactions__leadership_is_lost_kafka_7519);
     tcase_add_test(tc, test_transactions__end_is_written_when_there_is_room);
     tcase_add_test(tc, test_transactions__somebody_else_writes);
+    tcase_add_test(
+        tc,
+        test_transactions__end_of_epochs_names_the_next_producer_kafka_18660);
+    tcase_add_test(
+        tc, test_transactions__late_markers_count_for_nobody_kafka_16352);
     tcase_add_test(tc,
-                   test_transactions__end_of_epochs_names_the_next_producer);
+                   test_transactions__verified_while_it_is_added_kafka_14904);
+    tcase_add_test(tc,
+                   test_transactions__expires_while_leaders_move_redpanda_8566);
+    tcase_add_test(tc,
+                   test_transactions__expires_though_begun_by_a_clock_ahead);
+    tcase_add_test(tc, test_transactions__delayed_end_jepsen_bufstream);
+    tcase_add_test(tc, test_transactions__doubted_end_is_taken_when_repeated);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);
