@@ -150,6 +150,14 @@ static void topic_log_bytes(struct page *p, const struct numbers *n)
     }
 }
 
+static void topic_open_transaction(struct page *p, const struct numbers *n)
+{
+    EACH_TOPIC(row, n)
+    {
+        tell_number(p, SECONDS(row->open_transaction_ms), row->name);
+    }
+}
+
 /* ---- memory -------------------------------------------------------------- */
 static void memory(struct page *p, const struct numbers *n)
 {
@@ -397,6 +405,10 @@ const struct metric metrics[] = {
     {"flotilla_topic_log_bytes", GAUGE, {"topic"}, "sum",
      "Size of topics, all replicas together",
      "Bytes that a topic's replicas here take on the disk.", topic_log_bytes},
+    {"flotilla_topic_open_transaction_seconds", GAUGE, {"topic"}, "max", NULL,
+     "Age of the oldest open transaction in partitions led here, at most the "
+     "broker's uptime. Consumers with read_committed wait behind it.",
+     topic_open_transaction},
     {"flotilla_request_seconds", HISTOGRAM, {"api"}, "sum",
      "Time of requests",
      "Requests of clients, from the last byte read until the answer is made; "

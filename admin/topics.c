@@ -79,6 +79,11 @@ static void topic_add(struct topics *t, struct broker_shard *s,
         row->bytes_in += went.bytes_in;
         row->bytes_out += went.bytes_out;
         row->bytes += (uint64_t)partition_size_bytes(p);
+        uint64_t open_ms =
+            partition_role(p).ready ? partition_open_transaction_ms(p) : 0;
+        if (open_ms > row->open_transaction_ms) {
+            row->open_transaction_ms = open_ms;
+        }
         if (t->detailed && partition_role(p).ready) {
             name = name != NULL ? name : name_add(t, topic);
             led_add(t, s, name, topic, &id, p);

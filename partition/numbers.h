@@ -12,6 +12,8 @@ struct partition_traffic {
     uint64_t records_in, bytes_in, bytes_out;
 };
 struct partition_traffic partition_traffic(const struct partition *p);
+/* For how long this replica has known its oldest open transaction; 0: none. */
+uint64_t partition_open_transaction_ms(const struct partition *p);
 /* Adds this shard's. */
 void partition_shard_numbers(const struct partition_shard *shard,
                              struct partition_numbers *sum);

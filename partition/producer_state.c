@@ -24,6 +24,7 @@ static const struct state new_state = {
 struct producer {
     int64_t id;
     uint64_t seen_ms, marked_ms;
+    uint64_t open_ms; /* since when its transaction is known here */
     uint32_t pending; /* batches appended and not applied */
     bool known;       /* has an applied state */
     struct state applied;
@@ -179,6 +180,9 @@ enum kafka_error producers_check_marker(const struct producers *ps,
     if (epoch < s->epoch) {
         return KAFKA_INVALID_PRODUCER_EPOCH;
     }
+    if (!bumps && coordinator_epoch > s->coordinator_epoch) {
+        return KAFKA_NONE; /* nothing else fences its predecessor's markers */
+    }
     return epoch == s->epoch && (bumps || s->transaction.v < 0)
                ? KAFKA_DUPLICATE_SEQUENCE_NUMBER
                : KAFKA_NONE;
@@ -260,6 +264,11 @@ kafka_offset producers_first_open(const struct producers *ps)
                             : ps->open->applied.transaction;
 }
 
+uint64_t producers_open_for_ms(const struct producers *ps, uint64_t now_ms)
+{
+    return ps->open == NULL ? 0 : now_ms - ps->open->open_ms;
+}
+
 kafka_offset producers_apply(struct producers *ps, const struct batch_header *h,
                              const struct control_batch *control,
                              uint64_t now_ms)
@@ -272,6 +281,7 @@ kafka_offset producers_apply(struct producers *ps, const struct batch_header *h,
     ASSERT(before.v < 0 || ps->open != NULL);
     state_add(&p->applied, h, control);
     if (before.v < 0 && p->applied.transaction.v >= 0) {
+        p->open_ms = now_ms;
         DL_APPEND2(ps->open, p, prev_open, next_open);
     } else if (before.v >= 0 && p->applied.transaction.v < 0) {
         DL_DELETE2(ps->open, p, prev_open, next_open);
@@ -428,7 +438,7 @@ static bool load_producer(struct producers *ps, struct snapshot *from,
     struct producer *p = producer_get(ps, id);
     struct state *s = &p->applied;
     p->known = true;
-    p->seen_ms = now_ms;
+    p->seen_ms = p->open_ms = now_ms;
     s->epoch = epoch;
     s->count = count;
     for (int i = 0; i < count; i++, from->at += SNAPSHOT_BATCH) {

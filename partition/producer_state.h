@@ -23,6 +23,8 @@
  *   of an older coordinator                          TRANSACTION_COORDINATOR_
  *                                                    FENCED
  *   has an older epoch                               INVALID_PRODUCER_EPOCH
+ *   of a newer coordinator, and its producer         none: once in the log, it
+ *   keeps its epoch                                  fences the one before
  *   has the present epoch, no transaction is open    DUPLICATE_SEQUENCE_NUMBER:
  *                                                    it has been written
  *   has the open transaction's epoch, but its        the same: it ended the
@@ -91,6 +93,8 @@ kafka_offset producers_apply(struct producers *ps,
 /* Where the oldest transaction began that is open in the applied layer; -1:
  * none is. */
 kafka_offset producers_first_open(const struct producers *ps);
+/* For how long that one has been known here; 0: none is open. */
+uint64_t producers_open_for_ms(const struct producers *ps, uint64_t now_ms);
 /* Forgets everything appended that is not applied. */
 void producers_truncate(struct producers *ps);
 

@@ -75,7 +75,7 @@ static struct numbers *some_numbers(void)
     n->partitions.read_bytes = n->partitions.read_bytes_max = 14;
     add_lag(&n->lags);
     struct topic_row *topic = mem_zalloc(sizeof *topic);
-    *topic = (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, .hh = {0}};
+    *topic = (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, .hh = {0}};
     HASH_ADD_KEYPTR(hh, n->topics.rows, topic->name, 1, topic);
     n->node = 1;
     n->topics.led = mem_alloc(sizeof *n->topics.led);

@@ -323,7 +323,7 @@ static int64_t add_marker(struct producers *ps, int64_t pid, int epoch,
 }
 
 /* The table at the head of producer_state.h, line by line. */
-START_TEST(test_producers__what_is_answered_to_transactions)
+START_TEST(test_producers__what_is_answered_to_transactions_kafka_19690)
 {
     struct producers *ps = producers_new();
     ck_assert_int_eq(check(ps, of_txn(1, 5, 0, 0)), KAFKA_NONE);
@@ -375,7 +375,7 @@ START_TEST(test_producers__what_is_answered_to_transactions)
 END_TEST
 
 /* KAFKA-9144: data and markers count for the age, open transactions stay. */
-START_TEST(test_producers__open_transactions_do_not_expire)
+START_TEST(test_producers__open_transactions_do_not_expire_kafka_9144)
 {
     struct producers *ps = producers_new();
     struct producer_expiry e[4];
@@ -456,6 +456,22 @@ START_TEST(test_side__chain_tells_histories_apart)
 }
 END_TEST
 
+START_TEST(test_producers__age_of_the_oldest_open_kafka_10167)
+{
+    struct producers *ps = producers_new();
+    struct batch_header later[] = {of_txn(2, 0, 0, 1), of_txn(1, 0, 1, 2)};
+    add(ps, of_txn(1, 0, 0, 0)); /* at 1000 */
+    producers_apply(ps, &later[0], &records, 3000);
+    producers_apply(ps, &later[1], &records, 4000);
+    ck_assert_uint_eq(producers_open_for_ms(ps, 5000), 4000);
+    add_marker(ps, 1, 0, 3);
+    ck_assert_uint_eq(producers_open_for_ms(ps, 5000), 2000);
+    add_marker(ps, 2, 0, 4);
+    ck_assert_uint_eq(producers_open_for_ms(ps, 5000), 0);
+    producers_free(ps);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("producer_state");
@@ -470,8 +486,11 @@ int main(void)
     tcase_add_test(tc, test_side__slots_round_trip_and_damage);
     tcase_add_test(tc, test_side__chain_tells_histories_apart);
     tcase_add_test(tc, test_side__markers);
-    tcase_add_test(tc, test_producers__what_is_answered_to_transactions);
-    tcase_add_test(tc, test_producers__open_transactions_do_not_expire);
+    tcase_add_test(
+        tc, test_producers__what_is_answered_to_transactions_kafka_19690);
+    tcase_add_test(tc,
+                   test_producers__open_transactions_do_not_expire_kafka_9144);
+    tcase_add_test(tc, test_producers__age_of_the_oldest_open_kafka_10167);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

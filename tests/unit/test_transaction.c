@@ -162,7 +162,7 @@ START_TEST(test_transaction__open_one_holds_readers_back)
 }
 END_TEST
 
-START_TEST(test_transaction__aborted_one_is_named)
+START_TEST(test_transaction__aborted_one_is_named_redpanda_6630)
 {
     txn_world_begin(2);
     write(7, 0, 0, 1);
@@ -216,7 +216,7 @@ START_TEST(test_transaction__marker_is_found_segments_later)
 END_TEST
 
 /* ---- markers ------------------------------------------------------------- */
-START_TEST(test_transaction__marker_sent_again_is_done)
+START_TEST(test_transaction__marker_sent_again_is_done_kafka_19999)
 {
     txn_world_begin(4);
     write(7, 3, 0, 1);
@@ -246,7 +246,7 @@ START_TEST(test_transaction__marker_sent_again_is_done)
 }
 END_TEST
 
-START_TEST(test_transaction__older_release_gets_none)
+START_TEST(test_transaction__older_release_gets_none_kafka_16692)
 {
     txn_world_begin(5);
     fake_level = LEVEL_TRANSACTIONS - 1;
@@ -339,7 +339,7 @@ START_TEST(test_transaction__begins_when_the_coordinator_agrees)
 END_TEST
 
 /* KAFKA-18575: the next transaction comes before the marker of the last. */
-START_TEST(test_transaction__next_one_waits_for_the_marker)
+START_TEST(test_transaction__next_one_waits_for_the_marker_kafka_18575)
 {
     asking_world_begin(7);
     struct produced *a = sent(0, 0);
@@ -359,7 +359,7 @@ START_TEST(test_transaction__next_one_waits_for_the_marker)
 END_TEST
 
 /* KAFKA-14884: asked, aborted, begun anew: the old answer does not count. */
-START_TEST(test_transaction__answer_from_before_a_marker_is_stale)
+START_TEST(test_transaction__answer_from_before_a_marker_is_stale_kafka_14884)
 {
     asking_world_begin(8);
     struct produced *a = sent(0, 0);
@@ -800,22 +800,120 @@ START_TEST(test_transaction__random_beside_a_model)
 }
 END_TEST
 
+/* A coordinator misses the answer to its marker, is deposed, and tries again
+ * when its successor has completed that transaction. */
+START_TEST(test_transaction__delayed_marker_jepsen_bufstream)
+{
+    txn_world_begin(20);
+    write(7, 0, 0, 1);
+    ck_assert_int_eq(end_as(7, 0, true, false, 1), KAFKA_NONE);
+    ck_assert_int_eq(end_as(7, 0, true, false, 2), KAFKA_NONE);
+    int64_t next = write(7, 0, 1, 1);
+    crash(SIM_KILL);
+    ck_assert_int_eq(end_as(7, 0, true, false, 1),
+                     KAFKA_TRANSACTION_COORDINATOR_FENCED);
+    ck_assert_int_eq(partition_last_stable(w.p).v, next);
+    ck_assert_int_eq(end_as(7, 0, false, false, 2), KAFKA_NONE);
+    ck_assert_int_eq(count_committed(0), 1);
+    world_end();
+}
+END_TEST
+
+/* Clients leave out aborted records by the producer's id, whatever its epoch.
+ */
+START_TEST(test_transaction__abort_spares_the_next_epoch_redpanda_3232)
+{
+    txn_world_begin(21);
+    write(7, 0, 0, 1);
+    struct produced *next = sent(1, 0);
+    ck_assert(!next->done);
+    ck_assert_int_eq(end_as(7, 1, false, true, 1), KAFKA_NONE);
+    answered(next, KAFKA_NONE, 2);
+    ck_assert_int_eq(end_as(7, 2, true, true, 1), KAFKA_NONE);
+    ck_assert_int_eq(count_committed(0), 1);
+    world_end();
+}
+END_TEST
+
+static void call_role(struct env *env, void *arg)
+{
+    (void)env;
+    fake_lead(w.host, *(bool *)arg);
+}
+
+/* Elected again, with its first entry not committed yet. */
+static void lead_unready(void)
+{
+    sim_node_call(w.node, 0, call_role, &(bool){false});
+    run();
+    w.host->hold_commit = true;
+    sim_node_call(w.node, 0, call_role, &(bool){true});
+    run();
+}
+
+static void call_ready(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    fake_release(w.host);
+}
+
+START_TEST(test_transaction__new_leader_guesses_nothing_redpanda_7544)
+{
+    txn_world_begin(22);
+    produce_plain(1, 1000, 10);
+    write(7, 0, 0, 1);
+    lead_unready();
+    struct fetched f = fetch_committed(1, 1 << 20);
+    ck_assert_int_eq(f.bytes, 0);
+    free(f.batches);
+    sim_node_call(w.node, 0, call_ready, NULL);
+    run();
+    ck_assert_int_eq(partition_last_stable(w.p).v, 1);
+    crash(SIM_KILL);
+    ck_assert_int_eq(partition_last_stable(w.p).v, 1);
+    ck_assert_int_eq(count_committed(0), 1);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transaction__new_leader_sees_no_gap_librdkafka_3575)
+{
+    txn_world_begin(23);
+    write(7, 0, 0, 1);
+    lead_unready();
+    produce(txn_batch(7, 0, 1, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    sim_node_call(w.node, 0, call_ready, NULL);
+    run();
+    /* It was in flight behind the one that was turned away. */
+    produce(txn_batch(7, 0, 2, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    write(7, 0, 1, 1);
+    crash(SIM_KILL);
+    write(7, 0, 2, 1);
+    end(7, 0, true);
+    ck_assert_int_eq(count_committed(0), 3);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("transaction");
     TCase *seen = tcase_create("seen"), *waits = tcase_create("waits");
     tcase_set_timeout(seen, 60);
     tcase_add_test(seen, test_transaction__open_one_holds_readers_back);
-    tcase_add_test(seen, test_transaction__aborted_one_is_named);
+    tcase_add_test(seen, test_transaction__aborted_one_is_named_redpanda_6630);
     tcase_add_test(seen, test_transaction__marker_is_found_segments_later);
-    tcase_add_test(seen, test_transaction__marker_sent_again_is_done);
-    tcase_add_test(seen, test_transaction__older_release_gets_none);
+    tcase_add_test(seen,
+                   test_transaction__marker_sent_again_is_done_kafka_19999);
+    tcase_add_test(seen, test_transaction__older_release_gets_none_kafka_16692);
     tcase_add_test(seen, test_transaction__compaction_forgets_it);
     tcase_add_loop_test(seen, test_transaction__random_beside_a_model, 1, 25);
     tcase_add_test(waits, test_transaction__begins_when_the_coordinator_agrees);
-    tcase_add_test(waits, test_transaction__next_one_waits_for_the_marker);
     tcase_add_test(waits,
-                   test_transaction__answer_from_before_a_marker_is_stale);
+                   test_transaction__next_one_waits_for_the_marker_kafka_18575);
+    tcase_add_test(
+        waits,
+        test_transaction__answer_from_before_a_marker_is_stale_kafka_14884);
     tcase_add_test(
         waits, test_transaction__answer_from_before_an_end_of_nothing_is_stale);
     tcase_add_test(waits, test_transaction__answer_is_of_one_epoch);
@@ -825,6 +923,13 @@ int main(void)
     tcase_add_test(waits, test_transaction__nobody_waits_any_more);
     tcase_add_test(waits, test_transaction__nobody_waits_for_ever);
     suite_add_tcase(s, seen);
+    tcase_add_test(seen, test_transaction__delayed_marker_jepsen_bufstream);
+    tcase_add_test(seen,
+                   test_transaction__abort_spares_the_next_epoch_redpanda_3232);
+    tcase_add_test(seen,
+                   test_transaction__new_leader_guesses_nothing_redpanda_7544);
+    tcase_add_test(seen,
+                   test_transaction__new_leader_sees_no_gap_librdkafka_3575);
     suite_add_tcase(s, waits);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);
