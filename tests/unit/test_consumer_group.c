@@ -720,7 +720,7 @@ static enum kafka_error fetch_as(const char *member, int32_t epoch)
 
 /* platformatic/kafka 267: a client that was refused its offsets for an epoch
  * that had just passed read from the end, and left out what lay between. */
-START_TEST(test_offsets__are_told_to_who_is_behind)
+START_TEST(test_offsets__are_told_to_who_is_behind_platformatic_267)
 {
     begin(1);
     struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
@@ -780,6 +780,65 @@ START_TEST(test_heartbeats__come_as_often_as_the_load_lets_them)
 }
 END_TEST
 
+/* An older epoch is good for the partitions that the member had by then. */
+START_TEST(test_commit__with_an_older_epoch_kafka_20066)
+{
+    begin(1);
+    struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    int32_t old = b.out_epoch;
+    grow(0, 1);
+    b = saying("a", NULL, old);
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_gt(b.out_epoch, old);
+    for (int32_t partition = 3; partition <= 4; partition++) {
+        struct client *c = &clients[0];
+        *c = (struct client){.in = true, .id = "a", .epoch = old, .n_owned = 1};
+        c->owned[0] =
+            (struct share){.topic = topic_id(0), .partition = partition};
+        send_commit(c);
+        c->in = false; /* the answer is judged here */
+        run_ms(50);
+        ck_assert(!c->committing);
+        ck_assert_int_eq(
+            c->commit.error != KAFKA_NONE ? c->commit.error : c->offset.error,
+            partition == 3 ? KAFKA_NONE : KAFKA_STALE_MEMBER_EPOCH);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(test_join__without_subscription_librdkafka_5488)
+{
+    begin(1);
+    struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
+    b.n_topics = -1;
+    ck_assert_int_eq(say(&b), KAFKA_INVALID_REQUEST);
+    b = saying("a", NULL, 0);
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(b.n_assigned, 4);
+    b = saying("unknown", NULL, b.out_epoch);
+    ck_assert_int_eq(say(&b), KAFKA_UNKNOWN_MEMBER_ID);
+    end();
+}
+END_TEST
+
+START_TEST(test_heartbeat__says_what_the_commit_did_franz_go_1326)
+{
+    begin(1);
+    struct coordinator_consumer_heartbeat b = saying("a", NULL, 0);
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    int32_t epoch = b.out_epoch;
+    ck_assert_int_eq(outcome(commit("g", "a", epoch, "tea", 0, 5)), KAFKA_NONE);
+    run_ms(CONSUMER_SESSION_MS + 1000);
+    ck_assert_int_eq(outcome(commit("g", "a", epoch, "tea", 0, 6)),
+                     KAFKA_UNKNOWN_MEMBER_ID);
+    b = saying("a", NULL, epoch);
+    ck_assert_int_eq(say(&b), KAFKA_UNKNOWN_MEMBER_ID);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("consumer_group");
@@ -794,8 +853,12 @@ int main(void)
     tcase_add_test(tc, test_offset__is_kept_while_a_pattern_means_its_topic);
     tcase_add_test(tc, test_group__is_taken_over_while_it_ends);
     tcase_add_test(tc, test_member__is_heard_while_the_log_is_full);
-    tcase_add_test(tc, test_offsets__are_told_to_who_is_behind);
+    tcase_add_test(tc,
+                   test_offsets__are_told_to_who_is_behind_platformatic_267);
     tcase_add_test(tc, test_heartbeats__come_as_often_as_the_load_lets_them);
+    tcase_add_test(tc, test_commit__with_an_older_epoch_kafka_20066);
+    tcase_add_test(tc, test_join__without_subscription_librdkafka_5488);
+    tcase_add_test(tc, test_heartbeat__says_what_the_commit_did_franz_go_1326);
     tcase_add_loop_test(tc, test_members__never_share_a_partition, 0, 12);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);

@@ -1149,7 +1149,7 @@ static void commits(struct ask *j[2], int64_t *offset, int n)
 }
 
 /* The log is compacted; what is loaded from it is what was there. */
-START_TEST(test_coordinator__log_compacted)
+START_TEST(test_coordinator__log_compacted_kafka_17306)
 {
     struct ask *j[2];
     segment_bytes = 3000;
@@ -1610,7 +1610,7 @@ static void expect_stable(int64_t expected)
 }
 
 /* KAFKA-17507: who waits for the end of a transaction sees its offsets then. */
-START_TEST(test_offsets__in_a_transaction)
+START_TEST(test_offsets__in_a_transaction_kafka_17507)
 {
     int64_t offset;
     world_begin(71, 0);
@@ -1828,7 +1828,7 @@ int main(void)
     tcase_add_loop_test(tc, test_coordinator__close_with_work_under_way, 0, 2);
     tcase_add_test(tc, test_coordinator__stop);
     tcase_add_loop_test(tc, test_coordinator__close_while_loading, 0, 2);
-    tcase_add_test(tc, test_coordinator__log_compacted);
+    tcase_add_test(tc, test_coordinator__log_compacted_kafka_17306);
     tcase_add_test(tc, test_coordinator__expiry_of_unsubscribed);
     tcase_add_test(tc, test_coordinator__expiry_of_their_own);
     tcase_add_test(tc, test_coordinator__expiry_looked_for);
@@ -1839,7 +1839,7 @@ int main(void)
     tcase_add_test(tc, test_coordinator__expiry);
     tcase_add_test(tc, test_coordinator__topic_deleted);
     tcase_add_test(tc, test_coordinator__list);
-    tcase_add_test(tc, test_offsets__in_a_transaction);
+    tcase_add_test(tc, test_offsets__in_a_transaction_kafka_17507);
     tcase_add_test(tc, test_offsets__transactions_are_bounded);
     tcase_add_test(tc, test_offsets__text_beyond_a_record_is_refused);
     tcase_add_test(tc, test_offsets__expiry_waits_for_transactions);

@@ -122,7 +122,7 @@ START_TEST(test_transaction_state__end_comes_again)
 END_TEST
 
 /* franz-go 967: nothing was written; the end is as good as any. */
-START_TEST(test_transaction_state__end_of_nothing)
+START_TEST(test_transaction_state__end_of_nothing_franz_go_967)
 {
     struct transaction_state s = in_phase(TRANSACTION_EMPTY, true), next;
     ck_assert_int_eq(transaction_end(&s, s.producer, false, true, -1, 1, &next),
@@ -153,7 +153,7 @@ START_TEST(test_transaction_state__end_of_nothing_waits_for_the_last_end)
 }
 END_TEST
 
-START_TEST(test_transaction_state__epochs_end)
+START_TEST(test_transaction_state__epochs_end_kafka_19367)
 {
     for (int16_t epoch = 32764; epoch <= TRANSACTION_EPOCH_LAST; epoch++) {
         struct transaction_state s = in_phase(TRANSACTION_ONGOING, true), next;
@@ -313,11 +313,11 @@ int main(void)
     TCase *tc = tcase_create("all");
     tcase_add_test(tc, test_transaction_state__table);
     tcase_add_test(tc, test_transaction_state__end_comes_again);
-    tcase_add_test(tc, test_transaction_state__end_of_nothing);
+    tcase_add_test(tc, test_transaction_state__end_of_nothing_franz_go_967);
     tcase_add_loop_test(
         tc, test_transaction_state__end_of_nothing_waits_for_the_last_end, 0,
         2);
-    tcase_add_test(tc, test_transaction_state__epochs_end);
+    tcase_add_test(tc, test_transaction_state__epochs_end_kafka_19367);
     tcase_add_test(tc, test_transaction_state__fenced_in_the_last_epoch);
     tcase_add_test(tc, test_transaction_state__same_producer_begins_again);
     tcase_add_test(tc, test_transaction_state__time_out);
