@@ -17,7 +17,7 @@ from kept import Kept
 
 LINES = 5000
 STREAMS_S = 400
-KILL_AFTER_S = 25
+KILL_EVERY = 3000  # of the 20,000 records that the smoke test echoes
 DOWN_S = 5
 CONNECT = """bootstrap.servers=%(b)s
 key.converter=org.apache.kafka.connect.storage.StringConverter
@@ -250,18 +250,18 @@ class Frameworks:
         expect(len(tasks) == 1, "%d tasks" % len(tasks))
         return int(tasks[0]["worker_id"].rpartition(":")[2])
 
-    def committed(self, count, topic="connect-once"):
+    def committed(self, count, topic="connect-once", field="%v", pause=0.2):
         """The lines of committed transactions, when there are `count`."""
         end = time.monotonic() + 180
         while True:
             got = run([self.cluster.binary, "consume", topic, "-e",
-                       "-f", "%v\\n", "-X", "isolation.level=read_committed",
+                       "-f", field + "\\n", "-X", "isolation.level=read_committed",
                        "-b", self.cluster.bootstrap]).decode().splitlines()
             if len(got) >= count:
                 return got
             expect(time.monotonic() < end, "%d of %d lines" % (
                 len(got), count))
-            time.sleep(0.2)
+            time.sleep(pause)
 
     # ---- Streams -----------------------------------------------------------
     def streams(self, guarantee):
@@ -283,7 +283,8 @@ class Frameworks:
         note = ""
         try:
             if guarantee == "exactly_once_v2":
-                self.kill_both(workers, props, main)
+                self.report.check("an instance and a broker are killed on the way",
+                                  self.kill_both, workers, props, main)
             driver.wait(STREAMS_S)
         except subprocess.TimeoutExpired:
             note = "no end after %d s: " % STREAMS_S
@@ -309,12 +310,13 @@ class Frameworks:
                                     stdout=log, stderr=log)
 
     def kill_both(self, workers, props, main):
-        """While the driver writes, which takes it 90 s."""
-        time.sleep(KILL_AFTER_S)
+        """While the driver writes, which takes it 90 s: each after more
+        transactions have committed."""
+        echoed = len(self.committed(KILL_EVERY, "echo", "%o", 2))
         workers[1].kill()
         workers[1].wait()
         workers[1] = self.instance(props[1], main)
-        time.sleep(KILL_AFTER_S)
+        self.committed(echoed + KILL_EVERY, "echo", "%o", 2)
         pid = self.cluster.kill(2)
         self.cluster.wait_dead(2, pid)
         time.sleep(DOWN_S)
