@@ -13,6 +13,7 @@ from suite_clients import Java, confluent
 from suite_codecs import Codecs
 from suite_connect import Frameworks
 from suite_copier import Copier
+from suite_database import Database
 from suite_disks import Disks
 from suite_drain import Drain
 from suite_elections import Elections
@@ -22,7 +23,7 @@ from suite_groups import Groups
 from suite_kafka_python import KafkaPython
 from suite_kcat import Kcat
 from suite_laden import Laden
-from suite_librdkafka import Librdkafka
+from suite_librdkafka import OF_GROUPS, Librdkafka
 from suite_logins import Logins
 from suite_mirror import Mirror
 from suite_monitoring import Monitoring
@@ -50,7 +51,8 @@ FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
            "transactions",
            "groups", "librdkafka", "node-rdkafka", "kafka-python") + tuple(CLIENTS) + (
-               "connect", "streams", "mirror", "copier", "flink")
+               "connect", "streams", "mirror", "copier", "flink", "database",
+               "librdkafka-consumer")
 # the foreign ones that the short set has, some of them in part
 FOREIGN_SHORT = ("waits", "moves", "disks", "drain", "plans", "recover",
                  "bad-requests", "elections",
@@ -188,6 +190,10 @@ def foreign(args, report):
     if "librdkafka" in args.only:
         Librdkafka(report, args.build, args.port + 100, args.full, args.chaos,
                    args.tests.split(",") if args.tests else None).all()
+    if "librdkafka-consumer" in args.only:
+        Librdkafka(report, args.build, args.port + 100, True, args.chaos,
+                   args.tests.split(",") if args.tests else OF_GROUPS,
+                   "consumer").all()
     if "node-rdkafka" in args.only:
         NodeRdkafka(report, args.build, args.port + 200).all()
     if "kafka-python" in args.only:
@@ -198,6 +204,8 @@ def foreign(args, report):
     for name in ("connect", "streams"):
         if name in args.only:
             Frameworks(report, args.build, args.port + 500, name).all()
+    if "database" in args.only:
+        Database(report, args.build, args.port + 500).all()
     if "mirror" in args.only:
         Mirror(report, args.build, args.port + 900).all()
     if "copier" in args.only:

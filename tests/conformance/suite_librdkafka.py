@@ -24,6 +24,9 @@ DEFINES = ["group.initial.rebalance.delay.ms=100", "num.partitions=4",
 STATES = {"PASSED": "pass", "SKIPPED": "skip"}  # any other is a failure
 KILL_EVERY_S = 60
 DOWN_S = 3
+# Tests of consumer groups: they run with group.protocol=consumer too.
+OF_GROUPS = ("0018 0026 0029 0030 0033 0045 0050 0056 0069 0089 0091 0093 "
+             "0102 0103 0112 0113 0118 0122").split()
 
 
 class Plan:
@@ -75,7 +78,7 @@ class Librdkafka:
         self.full, self.chaos, self.jobs = full, chaos, jobs
         self.only = only
         self.protocol = protocol
-        self.kept = Kept("librdkafka",
+        self.kept = Kept("librdkafka", "librdkafka-" + protocol,
                          *(["librdkafka-chaos"] if chaos else []))
         self.late = []  # lines of the plan to be run once more
         self.outputs = tempfile.mkdtemp(prefix="flotilla-librdkafka-")
@@ -91,6 +94,8 @@ class Librdkafka:
 
     def run_all(self):
         name = "librdkafka 2.15.1 (own tests)"
+        if self.protocol != "classic":
+            name += ", group.protocol=" + self.protocol
         self.suite = self.report.suite(name + (", brokers killed"
                                                if self.chaos else ""))
         if not self.report.check("fetch and build", self.fetch):
