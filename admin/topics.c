@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "broker/traffic.h"
 #include "partition/numbers.h"
 
 #define PARTITIONS_AT_ONCE 3000 /* a millisecond of work */
@@ -62,11 +63,24 @@ static void led_add(struct topics *t, struct broker_shard *s, const char *name,
     }
 }
 
+static void traffic_add(struct topic_row *row,
+                        const struct partition_traffic *went)
+{
+    row->records_in += went->records_in;
+    row->bytes_in += went->bytes_in;
+    row->bytes_out += went->bytes_out;
+}
+
 static void topic_add(struct topics *t, struct broker_shard *s,
                       const struct image_topic *topic)
 {
     struct topic_row *row = NULL;
     char *name = NULL;
+    const struct partition_traffic *past = past_traffic_of(s, &topic->id);
+    if (past != NULL) {
+        row = row_get(t, topic->name);
+        traffic_add(row, past);
+    }
     for (int32_t i = 0; i < topic->n_partitions; i++) {
         struct partition_id id = {.topic = topic->id, .partition = i};
         const struct partition *p = shard_find_partition(s, &id);
@@ -75,9 +89,7 @@ static void topic_add(struct topics *t, struct broker_shard *s,
         }
         struct partition_traffic went = partition_traffic(p);
         row = row != NULL ? row : row_get(t, topic->name);
-        row->records_in += went.records_in;
-        row->bytes_in += went.bytes_in;
-        row->bytes_out += went.bytes_out;
+        traffic_add(row, &went);
         row->bytes += (uint64_t)partition_size_bytes(p);
         if (t->detailed && partition_role(p).ready) {
             name = name != NULL ? name : name_add(t, topic);

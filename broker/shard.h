@@ -48,6 +48,7 @@ struct broker_shard {
     struct transaction_calls *transaction_calls;
     struct shard_partition *partitions; /* uthash */
     struct shard_leader *leaders;       /* uthash */
+    struct past_traffic *past_traffic;  /* uthash */
     struct standing_view *standing;     /* NULL: nothing is known yet */
     struct standing_teller *teller;
     struct shard_pace *pace;

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/traffic.h"
 #include "metadata/drain.h"
 #include "raft/disk.h"
 
@@ -185,6 +186,7 @@ bool shard_take_out(struct broker_shard *s, struct shard_partition *sp,
     }
     /* it may have been made since the start */
     shard_place_changed(s, &id, sp->replica, sp->dir);
+    past_traffic_add(s, &id.topic, sp->partition);
     HASH_DEL(s->partitions, sp); /* freed by closed */
     if (sp->log != NULL) {
         replicated_partition_closed(sp->log, sp->partition, id.partition);

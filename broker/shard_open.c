@@ -8,6 +8,7 @@
 #include "broker/pace.h"
 #include "broker/relocations.h"
 #include "broker/standing.h"
+#include "broker/traffic.h"
 #include "broker/transaction_calls.h"
 #include "config/security.h"
 
@@ -197,6 +198,7 @@ void shard_free(struct broker_shard *s)
     standing_free(s);
     pace_free(s);
     shard_leaders_free(s);
+    past_traffic_free(s);
     if (s->clients != NULL) {
         s->broker->options.front->shard_free(s);
     }

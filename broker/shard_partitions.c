@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/relocations.h"
+#include "broker/traffic.h"
 #include "broker/transaction_calls.h"
 
 static void partition_role_told(void *arg, struct partition *p,
@@ -219,6 +220,7 @@ void shard_partition_delete(struct broker_shard *s,
         return;
     }
     atomic_fetch_sub(&data_dir(s->broker->dirs, sp->dir)->n_replicas, 1);
+    past_traffic_add(s, &id->topic, sp->partition);
     HASH_DEL(s->partitions, sp);
     if (sp->log != NULL) {
         replicated_partition_closed(sp->log, sp->partition, id->partition);
@@ -456,6 +458,7 @@ void shard_partitions_delete(struct broker_shard *s,
     if (!s->closing) { /* else at the next start, as what a crash left */
         opening_begin(s, topic, 0, topic->n_partitions, topic_copy(topic), 0);
     }
+    past_traffic_forget(s, &topic->id);
 }
 
 void shard_partitions_configure(struct broker_shard *s,
