@@ -396,6 +396,14 @@ static bool work_known(struct work *w)
     return true;
 }
 
+static bool replaces_disks(const struct metadata *m)
+{
+    const struct broker_config *config =
+        m->ops->config != NULL ? m->ops->config(m->arg) : NULL;
+    return config != NULL &&
+           strcmp(broker_config_get(config, REPLACE_KEY), "auto") == 0;
+}
+
 /* False: it has to wait. */
 static bool work_decide(struct work *w)
 {
@@ -418,6 +426,7 @@ static bool work_decide(struct work *w)
                          ? transport_peer_level(m->options.transport,
                                                 w->change.u.broker.node)
                          : LEVEL_NEWEST;
+    d.replaces_disks = replaces_disks(m);
     d.rises_ms = levels_rise_ms(m);
     d.wall_ms = env_wall_ms(m->env);
     decide_change(&d, &w->change);

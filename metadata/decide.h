@@ -28,6 +28,8 @@ struct decide {
     void *usable_arg; /* of all three */
     bool paused;      /* nothing begins to move by itself */
     bool evens;       /* balance.h, without being asked */
+    /* broker.disk.replace=auto in the controller's own configuration. */
+    bool replaces_disks;
     /* The newest level that who sent the change supports. */
     unsigned sender_level;
     int64_t wall_ms;  /* for who reads of the change */

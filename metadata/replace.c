@@ -119,7 +119,7 @@ static const char *replacing(const struct decide *d, node_id node)
 {
     const char *set = image_broker_config(d->image, node, REPLACE_KEY);
     set = set != NULL ? set : image_broker_config(d->image, -1, REPLACE_KEY);
-    return set != NULL ? set : "ask";
+    return set != NULL ? set : d->replaces_disks ? "auto" : "ask";
 }
 
 static bool may_replace(struct decide *d, const struct image_broker *known)
