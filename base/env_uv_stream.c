@@ -3,9 +3,10 @@
  * Happy path of a write: what the kernel takes at once is written at once, the
  * rest is libuv's; either way the request goes to the stream's list of ended
  * writes, which the end of the turn calls back in order. Failure modes: a name
- * that does not resolve and a refused connection are told by `connected`; a
- * reset is told by `read` and by every write that was waiting. Closing cancels
- * what waits, calls it back, then calls `closed` and frees the stream. */
+ * that does not resolve (ERR_NOT_FOUND) and a refused connection are told by
+ * `connected`; a reset is told by `read` and by every write that was waiting.
+ * Closing cancels what waits, calls it back, then calls `closed` and frees the
+ * stream. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -254,7 +255,7 @@ static void on_resolved(void *arg, const struct sockaddr *sa)
     struct tcp_stream *s = arg;
     s->lookup = NULL;
     if (sa == NULL) {
-        connect_failed(s, ERR_UNREACHABLE);
+        connect_failed(s, ERR_NOT_FOUND);
     } else {
         connect_to(s, sa);
     }

@@ -428,6 +428,14 @@ uint64_t peer_conn_heard_ms(const struct peer_conn *conn)
 
 /* ---- begin --------------------------------------------------------------- */
 
+static const char *why_not_connected(enum err status)
+{
+    return status == ERR_REFUSED       ? "the connection was refused"
+           : status == ERR_NOT_FOUND   ? "its host name does not resolve"
+           : status == ERR_UNREACHABLE ? "its host cannot be reached"
+                                       : err_text(status);
+}
+
 /* With TLS somebody may have been there, and the handshake have failed. */
 static void conn_not_open(struct peer_conn *conn, enum err status)
 {
@@ -440,7 +448,7 @@ static void conn_not_open(struct peer_conn *conn, enum err status)
         conn_lose(conn, false,
                   "it does not answer in TLS: set peer.tls=accept there");
     else
-        conn_lose(conn, true, "the connection was refused");
+        conn_lose(conn, true, why_not_connected(status));
 }
 
 static void conn_connected(struct env_stream *stream, enum err status)
