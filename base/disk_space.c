@@ -304,13 +304,20 @@ bool disk_space_fits(struct disk_space *space, uint64_t bytes)
     return false;
 }
 
+uint64_t disk_space_log_share(const struct disk_space *space)
+{
+    if (space == NULL) {
+        return UINT64_MAX;
+    }
+    return atomic_load(&space->total) / LIMIT_DISK_LOGS_PART / space->n_shards;
+}
+
 bool disk_space_for_log(const struct disk_space *space, uint64_t bytes,
                         uint64_t more)
 {
     if (space == NULL) {
         return true;
     }
-    uint64_t share =
-        atomic_load(&space->total) / LIMIT_DISK_LOGS_PART / space->n_shards;
-    return bytes + more <= share && left_now(space) >= 2 * (int64_t)more;
+    return bytes + more <= disk_space_log_share(space) &&
+           left_now(space) >= 2 * (int64_t)more;
 }

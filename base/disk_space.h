@@ -48,5 +48,7 @@ bool disk_space_fits(struct disk_space *space, uint64_t bytes);
  * leave most of the disk to what they are settled into. */
 bool disk_space_for_log(const struct disk_space *space, uint64_t bytes,
                         uint64_t more);
+/* The size up to which that lets a shard's log grow. */
+uint64_t disk_space_log_share(const struct disk_space *space);
 
 #endif

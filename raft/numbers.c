@@ -1,5 +1,6 @@
 #include "raft/numbers.h"
 
+#include "base/disk_space.h"
 #include "raft/group_impl.h"
 
 #define GROUPS_AT_ONCE 3000 /* a millisecond of work */
@@ -38,6 +39,15 @@ static void add_peers(const struct transport *t, struct raft_numbers *sum)
     mem_free(stats);
 }
 
+/* As configured, or less on a small disk; a log keeps the files that it has. */
+static uint64_t log_bytes_max(const struct raft_host *host, uint64_t has)
+{
+    uint64_t share = disk_space_log_share(host->options.space);
+    uint64_t most = host->options.wal_bytes_max;
+    most = share < most ? share : most;
+    return has > most ? has : most;
+}
+
 void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum)
 {
     struct wal_stats log;
@@ -55,7 +65,7 @@ void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum)
     sum->log_written += log.bytes_written;
     sum->log_files += log.files;
     sum->log_bytes += log.file_bytes;
-    sum->log_bytes_max += host->options.wal_bytes_max;
+    sum->log_bytes_max += log_bytes_max(host, log.file_bytes);
     sum->buffer_bytes += log.bytes_buffered;
     sum->buffer_bytes_max += wal_buffer_bytes_max(host->wal);
     add_peers(host->options.transport, sum);
