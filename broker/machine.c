@@ -25,6 +25,8 @@
 #define STREAMS_LEAST 32
 
 /* ---- memory -------------------------------------------------------------- */
+#define PEER_QUEUE_LEAST (8 * MIB)
+
 /* Keys that bound memory, what each needs at least to be of use, and how many
  * of the largest batch it must hold. */
 static const struct {
@@ -35,7 +37,7 @@ static const struct {
     {"log.buffer.bytes", 32 * MIB, 4},
     {"request.memory.bytes", 16 * MIB, 2},
     {"read.memory.bytes", 8 * MIB, 2},
-    {"peer.queue.bytes", 8 * MIB, 2},
+    {"peer.queue.bytes", PEER_QUEUE_LEAST, 2},
     {"socket.request.max.bytes", 16 * MIB, 2},
 };
 enum { N_FITTED = sizeof fitted / sizeof *fitted, STEPS = 16 };
@@ -136,16 +138,28 @@ uint64_t machine_streams(const struct machine *m, const struct broker_config *c,
 }
 
 /* ---- all of it ----------------------------------------------------------- */
+/* A container may have all processors of a large machine, and little memory. */
+static int64_t shards_that_fit(const struct machine *m,
+                               const struct broker_config *c)
+{
+    uint64_t room = m->memory / 8 * BOUNDS_EIGHTHS;
+    uint64_t common =
+        MEMORY_PROCESS + (uint64_t)(2 * PEER_QUEUE_LEAST) * memory_peers(c);
+    uint64_t n = room > common ? (room - common) / MEMORY_SHARD_LEAST : 0;
+    n = n < m->processors / 2 ? n : m->processors / 2;
+    return n > 0 ? (int64_t)n : 1;
+}
+
 unsigned machine_shards(const struct machine *m, const struct broker_config *c,
                         unsigned n_data)
 {
     int64_t n = broker_config_int(c, "shards");
-    int64_t half = m->processors / 2 > 0 ? m->processors / 2 : 1;
+    int64_t fit = shards_that_fit(m, c);
     if (n == 0) {
         bool too_many =
-            n_data > half && m->memory / 8 * BOUNDS_EIGHTHS / n_data <
-                                 (uint64_t)MEMORY_SHARD_LEAST;
-        n = n_data > 0 && !too_many ? n_data : half;
+            n_data > fit && m->memory / 8 * BOUNDS_EIGHTHS / n_data <
+                                (uint64_t)MEMORY_SHARD_LEAST;
+        n = n_data > 0 && !too_many ? n_data : fit;
     }
     return (unsigned)(n > BROKER_SHARDS_MAX ? BROKER_SHARDS_MAX : n);
 }

@@ -12,7 +12,8 @@ struct machine {
 };
 
 /* As configured (`shards`); else as many as the data has (0: none yet), as long
- * as their memory is there; else half of the processors. */
+ * as their memory is there; else half of the processors, or as many as there is
+ * memory for. */
 unsigned machine_shards(const struct machine *m, const struct broker_config *c,
                         unsigned n_data);
 

@@ -585,6 +585,12 @@ START_TEST(test_fit__shards)
     ck_assert_uint_eq(machine_shards(&m, c, 2), 2);
     m.processors = 9;
     ck_assert_uint_eq(machine_shards(&m, c, 0), 4);
+    /* a pod whose memory is limited, on a large machine */
+    m = (struct machine){64, (uint64_t)2 << 30, 1 << 20};
+    ck_assert_uint_eq(machine_shards(&m, c, 0), 7);
+    ck_assert_uint_eq(machine_shards(&m, c, 7), 7);
+    machine_fit(&m, c, 7);
+    ck_assert_uint_le(memory_bound(c, 7, 2, 0, 0), m.memory / 8 * 5);
     broker_config_free(c);
     c = config_with("shards", "3");
     ck_assert_uint_eq(machine_shards(&m, c, 2), 3);
