@@ -90,7 +90,11 @@ void generate_query(const struct metric *m, const char *quantile, char *out,
     const char *rated = m->type == METRIC_COUNTER ? "[$__rate_interval])" : "";
     labels_of(m, "", by, sizeof by);
     if (m->across == NULL) {
-        snprintf(out, size, "%s%s%s", rate, m->name, rated);
+        /* other programs have process_... too */
+        const char *ours = strncmp(m->name, "process_", 8) == 0
+                               ? " and on (instance, job) flotilla_build_info"
+                               : "";
+        snprintf(out, size, "%s%s%s%s", rate, m->name, rated, ours);
     } else if (by[0] == '\0') {
         snprintf(out, size, "%s(%s%s%s)", m->across, rate, m->name, rated);
     } else {

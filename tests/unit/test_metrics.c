@@ -329,7 +329,9 @@ START_TEST(test_dashboard__has_a_panel_for_each_that_says_so)
                 json_string_value(json_object_get(panel, "title"));
             ck_assert_str_eq(title, m->panel);
             generate_query(m, "0.5", query, sizeof query);
-            ck_assert_int_eq(check_query(query), 1);
+            ck_assert_int_ge(check_query(query), 1);
+            ck_assert_msg(strstr(query, "flotilla_") != NULL,
+                          "%s shows other programs too", query);
         }
     }
     ck_assert_uint_eq(json_array_size(panels), n);
