@@ -608,19 +608,25 @@ static bool load_all(struct load *load)
            complete_overrides(load) && report_ignored(load);
 }
 
-/* Mounted there, images of Kafka read it, and so does ours; then that of the
- * package. */
-#define IMAGE_CONFIG "/mnt/shared/config/server.properties"
+/* Those that the image's start script looks for, then that of the package. */
+static const char *usual_file(void)
+{
+    const char *const files[] = {"/mnt/shared/config/server.properties",
+                                 "/bitnami/kafka/config/server.properties",
+                                 "/opt/bitnami/kafka/config/server.properties",
+                                 CONFIG_INSTALLED};
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        if (access(files[i], R_OK) == 0) {
+            return files[i];
+        }
+    }
+    return NULL;
+}
 
 char *config_load_data(const struct cli *cli)
 {
     struct load load = {.cli = cli, .config = broker_config_new(), .all = true};
-    const char *file = cli_value(cli, "config", NULL);
-    if (file == NULL && access(IMAGE_CONFIG, R_OK) == 0) {
-        file = IMAGE_CONFIG;
-    } else if (file == NULL && access(CONFIG_INSTALLED, R_OK) == 0) {
-        file = CONFIG_INSTALLED;
-    }
+    const char *file = cli_value(cli, "config", usual_file());
     begin_elsewhere(&load);
     if (file != NULL) {
         read_file(&load, file);
