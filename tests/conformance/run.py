@@ -24,6 +24,7 @@ from suite_kcat import Kcat
 from suite_laden import Laden
 from suite_librdkafka import Librdkafka
 from suite_logins import Logins
+from suite_metrics import Metrics
 from suite_mirror import Mirror
 from suite_monitoring import Monitoring
 from suite_moves import Moves
@@ -48,7 +49,7 @@ ON_ONE = ("verbs", "kcat", "confluent", "java", "wire", "rounds", "starts",
 FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
-           "transactions",
+           "metrics", "transactions",
            "groups", "librdkafka", "node-rdkafka", "kafka-python") + tuple(CLIENTS) + (
                "connect", "streams", "mirror", "copier", "flink")
 # the foreign ones that the short set has, some of them in part
@@ -177,6 +178,8 @@ def foreign(args, report):
         Logins(report, args.build, args.port + 700).all()
     if "monitoring" in args.only:
         Monitoring(report, args.build, args.port + 90, args.full).all()
+    if "metrics" in args.only:
+        Metrics(report, args.build, args.port + 90).all()
     if "quotas" in args.only:
         Quotas(report, args.build, args.port + 80, args.full).all()
     if "codecs" in args.only:

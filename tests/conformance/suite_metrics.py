@@ -1,0 +1,276 @@
+"""Each metric beside another witness: what a client counted, what Kafka's protocol says,
+the files, the kernel. A metric that nothing here or in suite_monitoring.py compares fails
+the suite. Brokers of its own."""
+
+import glob
+import os
+import resource
+import time
+
+import messages
+from harness import expect, run, until
+from suite_monitoring import Monitoring
+from suite_wire import batch
+
+MIB = 1 << 20
+NODES = (1, 2, 3)
+SHARDS = 2
+BOUNDS = {  # of a shard
+    "request.memory.bytes": 150 * MIB,
+    "log.buffer.bytes": 60 * MIB,
+    "read.memory.bytes": 70 * MIB,
+    "wal.bytes.max": 256 * MIB,
+}
+BY_MONITORING = {
+    "flotilla_request_seconds", "flotilla_request_errors_total", "flotilla_client_bytes_total",
+    "flotilla_connections", "flotilla_connections_opened_total", "flotilla_client_faults_total",
+    "flotilla_group_lag_seconds",
+}  # fmt: skip
+TOPIC = "counted"  # of two partitions that broker 1 leads
+
+
+class Metrics(Monitoring):
+    def __init__(self, report, build, port):
+        super().__init__(report, build, port)
+        self.cluster.defines += ["shards=%d" % SHARDS, *("%s=%d" % b for b in BOUNDS.items())]
+        self.compared = set(BY_MONITORING)
+
+    def all(self):
+        self.report.suite("metrics")
+        check = self.report.check
+        try:
+            if check("start", self.start):
+                check("records and bytes, from client to log and peers", self.traffic)
+                check("the cluster, as Metadata tells it", self.topology)
+                check("elections and terms", self.elections)
+                check("memory and its bounds", self.memory)
+                check("process, disk and files, as the kernel tells them", self.machine)
+                check("quotas, as answers tell them", self.quotas)
+                check("a broker is killed", self.killed)
+                check("it is back, with a certificate", self.back)
+                check("a topic's counters stay when a replica leaves", self.moved)
+                check("a group", self.members)
+                check("no metric is left out", self.complete)
+        finally:
+            self.cluster.stop()
+            self.cluster.remove()
+
+    def agree(self, node, witness, since=None):
+        """Waits until each series is, or has grown since then by, what `witness()` has for
+        it: a value, or (least, most)."""
+        wrong = {}
+
+        def agreed():
+            wrong.clear()
+            told = self.metrics(node)
+            for key, wanted in witness().items():
+                series = key if isinstance(key, tuple) else (key,)
+                self.compared.add(series[0].removesuffix("_count"))
+                least, most = wanted if isinstance(wanted, tuple) else (wanted, wanted)
+                value = told.get(series, float("nan")) - (since or {}).get(series, 0)
+                if not least <= value <= most:
+                    wrong[series] = "%r, not %r" % (value, wanted)
+            return not wrong
+
+        until(agreed, lambda: "broker %d: %r" % (node, wrong), 20, 0.2)
+
+    def connect(self, client_id="metrics", node=1):
+        return messages.Connection("127.0.0.1", self.cluster.port + node - 1, self.apis, client_id)
+
+    def write(self, c, records, partition=0):
+        """Gives the milliseconds that the client is to wait."""
+        data = [{"name": TOPIC, "partition_data": [{"index": partition, "records": records}]}]
+        answer = c.ask("produce", 9, {"acks": -1, "timeout_ms": 20000, "topic_data": data})
+        expect(answer["responses"][0]["partition_responses"][0]["error_code"] == 0, repr(answer))
+        return answer["throttle_time_ms"]
+
+    def partitions(self, topic=None):
+        answer = self.client.ask("metadata", 12, {"topics": topic and [{"name": topic}]})
+        return [p for t in answer["topics"] for p in t["partitions"]]
+
+    def controller(self):
+        asked = [{"topic_name": "__cluster_metadata", "partitions": [{"partition_index": 0}]}]
+        answer = self.client.ask("describe_quorum", 0, {"topics": asked})
+        return answer["topics"][0]["partitions"][0]["leader_id"]
+
+    def create(self, topic, *replicas):
+        where = [{"partition_index": i, "broker_ids": r} for i, r in enumerate(replicas)]
+        new = {"name": topic, "num_partitions": -1, "replication_factor": -1, "assignments": where}
+        self.client.ask("create_topics", 7, {"topics": [new], "timeout_ms": 20000})
+        until(
+            lambda: [p["leader_id"] for p in self.partitions(topic)] == [r[0] for r in replicas],
+            lambda: repr(self.partitions(topic)),
+        )
+
+    # ---- checks ---------------------------------------------------------------
+
+    def start(self):
+        begun = time.time()
+        self.cluster.start()
+        self.started = (begun, time.time())
+        self.client = self.connect()
+        self.create(TOPIC, [1, 2, 3], [1, 2, 3])
+        self.create("only-on-3", [3], [3], [3])
+
+    def traffic(self):
+        before, begun = self.metrics(1), time.monotonic()
+        n, records = 40, batch(b"x" * 50000)
+        size = n * len(records)
+        for i in range(n):
+            self.write(self.client, records, i % 2)
+        self.tool("consume", TOPIC, "-p", "0", "-e")
+        grown = {
+            ("flotilla_topic_records_total", TOPIC): n,
+            ("flotilla_topic_bytes_total", TOPIC, "in"): size,
+            ("flotilla_topic_bytes_total", TOPIC, "out"): size / 2,
+            ("flotilla_topic_log_bytes", TOPIC): (size, 1.01 * size),
+            ("flotilla_peer_bytes_total", "2", "out"): (size, 1.2 * size),
+            ("flotilla_peer_bytes_total", "2", "in"): (1, 0.2 * size),
+            "flotilla_wal_written_bytes_total": (size, 1.3 * size),
+            # a leader's own write may be overtaken by those of both followers
+            "flotilla_wal_flush_seconds_count": (n / 2, 2 * n),
+            "flotilla_wal_flush_seconds_sum": (n * 1e-6, SHARDS * (time.monotonic() - begun)),
+        }
+        self.agree(1, lambda: grown, before)
+
+    def topology(self, up=NODES):
+        def witness(node):
+            partitions, controls = self.partitions(), self.controller() == node
+            led = [p for p in partitions if p["leader_id"] == node]
+            return {
+                "flotilla_ready": 1,
+                "flotilla_registered": 1,
+                "flotilla_controller": controls,
+                ("flotilla_brokers", "up"): len(up),
+                ("flotilla_brokers", "down"): len(NODES) - len(up),
+                "flotilla_replicas": 1 + sum(node in p["replica_nodes"] for p in partitions),
+                "flotilla_leaders": len(led) + controls,
+                "flotilla_leaderless_partitions": 0 if 3 in up else 3,
+                "flotilla_under_replicated_partitions": 0 if 3 in up else len(led),
+                **{("flotilla_peer_up", str(n)): n in up for n in NODES if n != node},
+                **{("flotilla_peer_lag_entries", str(n)): 0 for n in up if n != node},
+                **{("flotilla_peer_round_trip_seconds", str(n)): (1e-6, 0.01)
+                   for n in up if n != node},
+            }  # fmt: skip
+
+        for node in up:
+            self.agree(node, lambda n=node: witness(n))
+
+    def elections(self):
+        """A leader's epoch is its term; a group is made in term 1."""
+        before = {n: self.metrics(n) for n in (1, 2)}
+        self.create("elected", [1, 2, 3], [1, 2, 3])
+        terms = sum(p["leader_epoch"] - 1 for p in self.partitions("elected"))
+        for node, won in ((1, 2), (2, 0)):
+            grown = {"flotilla_elections_total": won, "flotilla_terms_total": terms}
+            self.agree(node, grown.copy, before[node])
+        return "%d terms" % terms
+
+    def memory(self):
+        bounds = {
+            ("flotilla_memory_max_bytes", "requests"): SHARDS * BOUNDS["request.memory.bytes"],
+            ("flotilla_memory_max_bytes", "log"): SHARDS * BOUNDS["log.buffer.bytes"],
+            ("flotilla_memory_max_bytes", "reads"): SHARDS * 2 * BOUNDS["read.memory.bytes"],
+            "flotilla_wal_max_bytes": SHARDS * BOUNDS["wal.bytes.max"],
+        }
+        self.agree(1, lambda: bounds)
+        requests = ("flotilla_memory_bytes", "requests")
+        c = self.connect()
+        # a Produce that lacks its last byte
+        c.socket.sendall((8 * MIB).to_bytes(4) + c.header(0, 7, False).ljust(8 * MIB - 1, b"\0"))
+        self.agree(1, lambda: {requests: (8 * MIB, 9 * MIB)})
+        c.close()
+        self.agree(1, lambda: {requests: (0, MIB)})
+
+    def machine(self):
+        pid, data = self.cluster.pid(1), self.cluster.path(1, "data")
+
+        def near(value, by):
+            return value - by, value + by
+
+        def witness():
+            with open("/proc/%d/stat" % pid, encoding="ascii") as f:
+                stat = f.read().rpartition(")")[2].split()
+            seconds = (int(stat[11]) + int(stat[12])) / os.sysconf("SC_CLK_TCK")
+            disk, wal = os.statvfs(data), glob.glob(data + "/**/wal-*.log", recursive=True)
+            return {
+                "process_cpu_seconds_total": near(seconds, 0.03),
+                "process_resident_memory_bytes": near(int(stat[21]) * resource.getpagesize(), MIB),
+                "process_open_fds": near(len(os.listdir("/proc/%d/fd" % pid)), 2),
+                "process_max_fds": resource.prlimit(pid, resource.RLIMIT_NOFILE)[0],
+                "process_start_time_seconds": self.started,
+                "flotilla_disk_bytes": disk.f_blocks * disk.f_frsize,
+                "flotilla_disk_available_bytes": near(disk.f_bavail * disk.f_frsize, 10 * MIB),
+                "flotilla_wal_files": len(wal),
+                "flotilla_wal_bytes": sum(map(os.path.getsize, wal)),
+            }
+
+        self.agree(1, witness)
+        release = run([self.cluster.binary, "--version"]).decode()
+        (info,) = (s for s in self.metrics(1) if s[0] == "flotilla_build_info")
+        expect(all(label and label in release for label in info[1:]), repr((info, release)))
+        self.agree(1, lambda: {info: 1})
+
+    def quotas(self):
+        self.tool("quota", "set", "producer_byte_rate=50000", "--client-id", "held")
+        before, c, records = self.metrics(1), self.connect("held"), batch(b"x" * 20000)
+        waits = [until(lambda: self.write(c, records), lambda: "not held", 20, 0) for _ in range(3)]
+        c.close()
+        grown = {
+            "flotilla_throttled_total": len(waits),
+            "flotilla_throttled_seconds_total": sum(waits) / 1000,
+        }
+        self.agree(1, lambda: grown, before)
+
+    def killed(self):
+        self.cluster.wait_dead(3, self.cluster.kill(3))
+        self.topology(up=(1, 2))
+        before = self.metrics(1)
+        for _ in range(100):
+            self.write(self.client, batch(b"x"))
+        # and what the metadata gets meanwhile
+        self.agree(1, lambda: {("flotilla_peer_lag_entries", "3"): (100, 105)}, before)
+
+    def back(self):
+        pem, begun = self.cluster.path(3, "key.pem"), int(time.time())
+        run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",
+             "-days", "1", "-keyout", pem, "-out", pem])  # fmt: skip
+        expires = (begun + 86400, time.time() + 86400)
+        at = "PLAINTEXT://127.0.0.1:%d,SSL://127.0.0.1:%d" % (self.cluster.port + 2, self.port + 3)
+        self.cluster.restart(
+            3, "listeners=" + at, "advertised.listeners=" + at, "ssl.keystore.location=" + pem
+        )
+        self.cluster.wait_all()
+        self.agree(3, lambda: {("flotilla_certificate_expiry_timestamp_seconds", "SSL"): expires})
+        self.topology()
+
+    def moved(self):
+        before = self.metrics(1)
+        same = {s: 0 for s in before if s[0].endswith("_total") and TOPIC in s}
+        self.tool("partition", "move", TOPIC + "/0", "--to", "2,3", "--wait", "60")
+        self.agree(1, lambda: {"flotilla_replicas": -1, **same}, before)
+
+    def members(self):
+        self.tool("consume", TOPIC, "-g", "readers", "-o", "beginning", "-e")
+        for _ in range(7):
+            self.write(self.client, batch(b"x"), 1)
+        node = self.client.ask("find_coordinator", 3, {"key": "readers"})["node_id"]
+        told = {
+            ("flotilla_group_members", "readers"): 0,
+            ("flotilla_group_lag", "readers", TOPIC): 7,
+            "flotilla_group_offsets_left_out": 0,
+        }
+        self.agree(node, lambda: told)
+        c = self.connect(node=node)
+        c.ask("join_group", 3, {
+            "group_id": "readers", "session_timeout_ms": 30000, "rebalance_timeout_ms": 30000,
+            "protocol_type": "consumer", "protocols": [{"name": "range", "metadata": b""}],
+        })  # fmt: skip
+        self.agree(node, lambda: {("flotilla_group_members", "readers"): 1})
+        c.close()
+
+    def complete(self):
+        lines = [line for n in NODES for line in self.get(n, "/metrics")[1].splitlines()]
+        names = {line.split()[2] for line in lines if line.startswith("# TYPE")}
+        expect(names <= self.compared, "not compared: %r" % sorted(names - self.compared))
+        return "%d metrics" % len(names)
