@@ -11,15 +11,19 @@ Where no Docker answers, one is started (as root) and ended again.
 The last line is "N passed, M failed"."""
 
 import argparse
+import contextlib
+import glob
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
 
-from confluent import need_confluent
-from engine import Engine, docker
+from confluent import ka, need_confluent
+from engine import Engine, compose_command, docker
 from harness import ROOT, Cluster, expect, run, until
+from kafka_path import jars
 from kill_test import CLIENT, KillTest, now
 
 COMPOSE = os.path.join(ROOT, "deploy", "compose.yaml")
@@ -87,6 +91,47 @@ def bitnami_compose(n=3):
     return json.dumps({"version": "3", "services": services, "volumes": volumes})
 
 
+def apache_compose(nodes=(1, 2, 3)):
+    """Nodes as compose files for apache/kafka have them, at the ports of compose.yaml."""
+    services = {}
+    for n in nodes:
+        host, port = "kafka-%d" % n, 9091 + n
+        settings = {
+            "NODE_ID": n,
+            "PROCESS_ROLES": "broker,controller",
+            "CONTROLLER_QUORUM_VOTERS": ",".join(f"{i}@kafka-{i}:9093" for i in nodes),
+            "CONTROLLER_LISTENER_NAMES": "QUORUM",
+            "INTER_BROKER_LISTENER_NAME": "IN",
+            "LISTENERS": "IN://:19092,QUORUM://:9093,FROM_HOST://:9092",
+            "ADVERTISED_LISTENERS": f"IN://{host}:19092,FROM_HOST://localhost:{port}",
+            "LISTENER_SECURITY_PROTOCOL_MAP": "IN:PLAINTEXT,QUORUM:PLAINTEXT,FROM_HOST:PLAINTEXT",
+            "LOG_DIRS": "/tmp/logs",
+        }
+        services[host] = {
+            "image": "flotilla",
+            "hostname": host,
+            "ports": ["%d:9092" % port],
+            "environment": {
+                "CLUSTER_ID": "MkU3OEVBNTcwNTJENDM2Qg",
+                **{"KAFKA_" + key: str(value) for key, value in settings.items()},
+            },
+        }
+    return json.dumps({"version": "3", "services": services})
+
+
+@contextlib.contextmanager
+def composed(name, text):
+    """Runs a compose file's services; gives the command for them."""
+    with tempfile.NamedTemporaryFile("w", suffix=".yml") as f:
+        print(text, file=f, flush=True)
+        compose = [*compose_command(), "-f", f.name, "-p", "%s-%s" % (PROJECT, name)]
+        try:
+            run([*compose, "up", "-d"], timeout=120)
+            yield compose
+        finally:
+            run([*compose, "down", "-v"], timeout=120)
+
+
 class Containers(Cluster):
     """The three services of compose.yaml; broker N is service flotilla-(N-1)."""
 
@@ -100,7 +145,7 @@ class Containers(Cluster):
         return ",".join(self.bootstrap_of)
 
     def compose(self, *args):
-        return run(["docker-compose", "-f", COMPOSE, "-p", PROJECT, *args], timeout=180)
+        return run([*compose_command(), "-f", COMPOSE, "-p", PROJECT, *args], timeout=180)
 
     def start(self, timeout=60):
         self.compose("up", "-d")
@@ -196,31 +241,56 @@ class ContainerTest(KillTest):
         """What was written is there in new containers on the old volumes."""
         tools = "/opt/bitnami/kafka/bin/kafka-"
         to = ["--bootstrap-server", "kafka-1:9092", "--topic", "kept"]
-        with tempfile.TemporaryDirectory() as d:
-            path = os.path.join(d, "docker-compose.yml")
-            with open(path, "w", encoding="utf-8") as f:
-                f.write(bitnami_compose())
-            compose = ["docker-compose", "-f", path, "-p", PROJECT + "-bitnami"]
+        with composed("bitnami", bitnami_compose()) as compose:
             inside = [*compose, "exec", "-T", "kafka-2"]
             create = [*inside, tools + "topics.sh", "--create", "--if-not-exists",
                       "--replication-factor", "3", *to]  # fmt: skip
-            try:
-                run([*compose, "up", "-d"], timeout=120)
-                until(
-                    lambda: b"kept" in run(create, status=None),
-                    lambda: run([*compose, "ps"]).decode(),
-                )
-                run([*inside, tools + "console-producer.sh", *to], stdin=b"a\n")
-                run([*compose, "down"], timeout=120)
-                run([*compose, "up", "-d"], timeout=120)
-                read = [*inside, tools + "console-consumer.sh", "--from-beginning",
-                        "--max-messages", "1", *to]  # fmt: skip
-                until(
-                    lambda: run(read, status=None, timeout=60) == b"a\n",
-                    lambda: "the record is not there",
-                )
-            finally:
-                run([*compose, "down", "-v"], timeout=120)
+            until(
+                lambda: b"kept" in run(create, status=None),
+                lambda: run([*compose, "ps"]).decode(),
+            )
+            run([*inside, tools + "console-producer.sh", *to], stdin=b"a\n")
+            run([*compose, "down"], timeout=120)
+            run([*compose, "up", "-d"], timeout=120)
+            read = [*inside, tools + "console-consumer.sh", "--from-beginning",
+                    "--max-messages", "1", *to]  # fmt: skip
+            until(
+                lambda: run(read, status=None, timeout=60) == b"a\n",
+                lambda: "the record is not there",
+            )
+
+    def apache(self):
+        with composed("apache", apache_compose()) as compose:
+            self.cluster.wait_all()
+            inside = [*compose, "exec", "-T", "kafka-3"]
+            run([*inside, "/opt/kafka/bin/kafka-console-producer.sh", "--topic", "t",
+                 "--bootstrap-server", "kafka-1:19092"], stdin=b"a\n")  # fmt: skip
+            read = run(["kcat", "-b", self.cluster.bootstrap, "-C", "-t", "t", "-e"])
+            expect(read == b"a\n", repr(read))
+
+    def limited(self):
+        """With a mounted file, by which the health check must find the data, too."""
+        name, memory = PROJECT + "-limited", 512 << 20
+        with tempfile.NamedTemporaryFile("w") as f:
+            print("log.dirs=/small/data", file=f, flush=True)
+            os.chmod(f.name, 0o644)
+            docker(
+                "run", "-d", "--name", name, "--memory", str(memory), "--cpus", "1",
+                "--tmpfs", "/small:size=1g,mode=1777",
+                "-v", f.name + ":/bitnami/kafka/config/server.properties:ro", "flotilla",
+            )  # fmt: skip
+        try:
+            health = ["exec", name, "sh", "-c", "flotilla cluster health --local && echo passed"]
+            until(lambda: b"passed" in docker(*health, status=None), lambda: "it is not healthy")
+            said = run(["sh", "-c", 'docker logs "$0" 2>&1', name])
+            metrics = docker("exec", name, "wget", "-qO-", "http://127.0.0.1:9644/metrics")
+        finally:
+            docker("rm", "-f", "-v", name)
+        bound = int(re.search(rb"memory is bounded.* bytes_max=(\d+)", said)[1])
+        log = int(re.search(rb"\nflotilla_wal_max_bytes (\d+)", metrics)[1])
+        text = "memory %d MiB, write-ahead log %d MiB" % (bound >> 20, log >> 20)
+        expect(bound <= memory and log <= 512 << 20, text)
+        return text
 
     # ---- three ----------------------------------------------------------------
 
@@ -236,6 +306,26 @@ class ContainerTest(KillTest):
         read = self.cluster.compose("exec", "-T", "flotilla-2", *consume)
         expect(sorted(read.split()) == [b"a", b"b", b"c"], repr(read))
 
+    def foreign_clients(self):
+        """The container has this machine's programs mounted."""
+        java = glob.glob("/usr/lib/jvm/java-17-openjdk-*/bin/java")[0]
+        echo = os.path.join(ROOT, "tests/conformance/programs/java/Echo.java")
+        libraries = glob.glob(jars() + "/kafka-clients-*") + glob.glob(jars() + "/slf4j-api-*")
+        mounts = [f"--volume={p}:{p}:ro" for p in ("/usr", "/etc/java-17-openjdk", jars(), echo)]
+        container = ["docker", "run", "-i", "--rm", "--network", NETWORK, "--no-healthcheck",
+                     "--user", str(os.getuid()), *mounts, "flotilla"]  # fmt: skip
+        for topic, where, at in (
+            ("from-host", [], "localhost:9092"),
+            ("from-container", container, "flotilla-0:19092"),
+        ):
+            self.admin.create_topics([ka.NewTopic(topic, 3, 3)])[topic].result(60)
+            read = run([*where, java, "-XX:TieredStopAtLevel=1", "-cp", ":".join(libraries), echo,
+                        at, topic, "java"], timeout=180)  # fmt: skip
+            expect(read == b"java\n" * 3, repr(read))
+            run([*where, "kcat", "-b", at, "-P", "-t", topic], stdin=b"kcat\n")
+            read = run([*where, "kcat", "-b", at, "-C", "-t", topic, "-e"])
+            expect(sorted(read.split()) == [b"java"] * 3 + [b"kcat"], repr(read))
+
     def again(self, node):
         before, killed = self.acked(), now()
         self.cluster.wait_dead(node, self.cluster.kill(node))
@@ -248,6 +338,7 @@ class ContainerTest(KillTest):
     def rounds(self):
         check = self.report.check
         check("a client in another container", self.from_a_container)
+        check("kcat and Java, from this machine and from a container", self.foreign_clients)
         for node in (1, 2, 3):
             name = "container %d is killed, removed and made again" % node
             if not check(name, lambda n=node: self.again(n)):
@@ -268,6 +359,8 @@ class ContainerTest(KillTest):
             check("one container, locked down", self.alone)
             check("a volume that is not writable is told", self.unwritable)
             check("three nodes as Bitnami's image has them", self.bitnami)
+            check("three nodes as Kafka's image has them", self.apache)
+            check("a container's limits are its machine", self.limited)
             return super().all()
         finally:
             self.engine.stop()

@@ -1,6 +1,7 @@
 """Docker, for tests: the engine that answers, or one of their own for as long as
 they run (as root)."""
 
+import functools
 import os
 import shutil
 import subprocess
@@ -11,6 +12,13 @@ from harness import run, until
 
 def docker(*args, **more):
     return run(["docker", *args], **more)
+
+
+@functools.cache
+def compose_command():
+    """Compose v2 where Docker has it, else the program of its own."""
+    has = run(["docker", "compose", "version"], status=None).startswith(b"Docker Compose")
+    return ("docker", "compose") if has else ("docker-compose",)
 
 
 def answers():
