@@ -5,7 +5,6 @@
 # From this machine they are localhost:9092, 9093 and 9094, from containers in
 # the same network flotilla-0:19092 and so on. One broker alone:
 # docker run -d -p 9092:9092 -v flotilla:/var/lib/kafka/data flotilla
-version: "3.7"
 
 x-broker: &broker
   image: flotilla

@@ -3,7 +3,8 @@
 #     kubectl apply -f deploy/kubernetes.yaml
 #
 # Clients in the cluster find them at flotilla:9092. Every key of
-# server.properties can be set below, as in deploy/README.md.
+# server.properties can be set below, as in deploy/README.md; docs/kubernetes.md
+# has the rest.
 apiVersion: v1
 kind: Service
 metadata:
@@ -50,7 +51,12 @@ spec:
       labels: {app.kubernetes.io/name: flotilla}
     spec:
       terminationGracePeriodSeconds: 60
+      # Or a service named flotilla-... or kafka-... would make variables that
+      # look like settings.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
       securityContext:
+        seccompProfile: {type: RuntimeDefault}
         runAsNonRoot: true
         runAsUser: 1000
         runAsGroup: 0

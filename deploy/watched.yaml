@@ -1,7 +1,6 @@
 # Prometheus beside the brokers of compose.yaml, at http://localhost:9090/alerts:
 #
 #     docker compose -f deploy/compose.yaml -f deploy/watched.yaml up -d
-version: "3.7"
 
 services:
   # writes the rules of its release, and ends

@@ -6,6 +6,7 @@
 #
 # `make image ARCH=arm64` builds the same for that, on this machine: with a compiler
 # for it, and libraries that are only unpacked, below build-arm64/.
+# `make kubernetes-test` checks deploy/kubernetes.yaml and plays its pods as containers.
 # `make testcontainers` has Testcontainers' modules of four languages start the image,
 # `make image-table` prints a table of it beside one of Apache Kafka.
 # An ARCH of the environment is of other programs, as when Linux is built.
@@ -23,7 +24,7 @@ $(error ARCH is arm64 or this machine's own, not $(ARCH))
 endif
 IMAGE := $(IMAGE_B)/flotilla-image.tar.gz
 PACKAGES_IMAGE := bash busybox binutils
-.PHONY: engine image image-archive image-test testcontainers image-table
+.PHONY: engine image image-archive image-test kubernetes-test testcontainers image-table
 image-archive: deps
 	@./make/deps.sh $(PACKAGES_IMAGE) $(if $(IMAGE_ROOT),gcc-aarch64-linux-gnu)
 	@$(if $(IMAGE_ROOT),./make/sysroot.sh $(ARCH) $(IMAGE_ROOT) $(PACKAGES_LIBRARIES) \
@@ -43,6 +44,9 @@ image-test: deps-foreign image-archive engine
 	@command -v docker-compose >/dev/null || ./make/deps.sh docker-compose
 	@python3 tests/conformance/container_test.py --build $(B) --image $(IMAGE) \
 	  --patience $(PATIENCE)
+kubernetes-test: image-archive engine
+	@./make/deps.sh dnsmasq-base python3-venv
+	@python3 tests/conformance/kubernetes_test.py --build $(B) --image $(IMAGE)
 testcontainers: deps-foreign image-archive engine
 	@python3 tests/conformance/testcontainers_test.py --image $(IMAGE)
 image-table: deps-foreign image-archive engine
