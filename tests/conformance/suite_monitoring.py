@@ -18,6 +18,7 @@ from harness import Cluster, die_with_parent, expect, run, until
 SAMPLE = re.compile(r'([a-z_]+)(?:\{(.*)\})? (\S+)')
 LABEL = re.compile(r'([a-z]+)="((?:[^"\\]|\\.)*)"')
 SCRAPE_S = 0.2
+HICCUP_S = 0.05
 
 
 class Counting(messages.Connection):
@@ -132,6 +133,7 @@ class Monitoring:
                     check("alerts of a killed broker, and no others",
                           self.alerts)
                     check("10,000 partitions", self.many)
+                    check("scraping them holds no producer up", self.unhindered)
         finally:
             self.cluster.stop()
             if self.report.failed():
@@ -325,8 +327,8 @@ class Monitoring:
         expect(empty <= {"Errors in answers"}, "no data for %r" % empty)
         return ", ".join(sorted(told))
 
-    def many(self):
-        self.tool("topic", "create", "many", "-p", "10000", "-r", "3", "--wait",
+    def many(self, n=10000):
+        self.tool("topic", "create", "many", "-p", str(n), "-r", "3", "--wait",
                   "120", timeout=130)
         load = subprocess.Popen(
             [self.cluster.binary, "bench", "produce", "lines", "-n", "100000000",
@@ -335,7 +337,7 @@ class Monitoring:
 
         def scrape():
             begun = time.monotonic()
-            expect(self.metrics(1)["flotilla_replicas",] >= 10000, "are missing")
+            expect(self.metrics(1)["flotilla_replicas",] >= n, "are missing")
             times.append(time.monotonic() - begun)
             # others use this machine, too: the quick ones tell of the broker
             return sum(t < SCRAPE_S for t in times) >= 10
@@ -345,3 +347,27 @@ class Monitoring:
         times.sort()
         return "half of %d scrapes took at most %.0f ms" % (
             len(times), 1000 * times[len(times) // 2])
+
+    def longest_wait(self, scraped):
+        """Seconds, of 3,000 records in three, while these brokers are scraped
+        ten times a second."""
+        with subprocess.Popen(
+                [self.cluster.binary, "bench", "latency", "lines", "-n", "3000",
+                 "-o", "json", "-b", self.cluster.bootstrap],
+                stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as load:
+            while load.poll() is None:
+                for node in scraped:
+                    self.metrics(node)
+                time.sleep(0.1)
+            expect(load.returncode == 0, "records were not acknowledged")
+            return json.load(load.stdout)["acknowledged"]["max_ms"] / 1000
+
+    def unhindered(self):
+        """The best of three: a hiccup that scraping causes is in all."""
+        turns = [(self.longest_wait(()), self.longest_wait((1, 2, 3)))
+                 for _ in range(3)]
+        alone, scraped = map(min, zip(*turns, strict=True))
+        text = "longest wait %.0f ms, without scrapes %.0f ms" % (
+            1000 * scraped, 1000 * alone)
+        expect(scraped < alone + HICCUP_S, text)
+        return text
