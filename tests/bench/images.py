@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import zlib
 from datetime import datetime
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "conformance"))
@@ -57,17 +58,6 @@ exec $java -Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 \\
 """
 
 
-def size_of(image):
-    """Packed, as a registry would have it."""
-    packed = subprocess.run(
-        "docker save '%s:latest' | gzip -6 | wc -c" % image,
-        shell=True,
-        check=True,
-        capture_output=True,
-    )
-    return int(packed.stdout) / 1e6
-
-
 # ---- Kafka's image -----------------------------------------------------------
 def debian_with_java(folder):
     """Of Debian only what Java and a shell need."""
@@ -78,7 +68,8 @@ def debian_with_java(folder):
     run(["sh", "-c", 'tar -C "$0" -cf "$0.tar" . && rm -rf "$0"', root], timeout=300)
 
 
-def kafka_image():
+def kafka_image(folder):
+    """Leaves it there as `docker save` writes it, packed."""
     base = os.path.join(once("debian-java", debian_with_java), "root.tar")
     docker("import", base, NAME + "-java", timeout=300)
     with tempfile.TemporaryDirectory() as d:
@@ -109,6 +100,8 @@ def kafka_image():
         with open(os.path.join(d, "Dockerfile"), "w", encoding="utf-8") as f:
             f.write("FROM %s\nCOPY *.jsa /opt/kafka/\n" % KAFKA)
         docker("build", "-q", "-t", KAFKA, d, timeout=600)
+    docker("save", "-o", os.path.join(folder, "image.tar"), KAFKA + ":latest", timeout=600)
+    run(["gzip", os.path.join(folder, "image.tar")], timeout=900)
 
 
 # ---- one broker --------------------------------------------------------------
@@ -174,18 +167,20 @@ class Broker:
         docker("rm", "-f", "-v", NAME)
 
 
-def measure(image, tool, rounds):
-    starts, idle, loaded = [], [], []
-    for _ in range(rounds):
+def measure(image, archive, tool, rounds):
+    docker("load", "-q", "-i", archive, timeout=300)
+    os.sync()  # or the first start waits for what loading wrote
+    starts, memory = [], []
+    for i in range(rounds):
         broker = Broker(image)
         try:
             starts.append(broker.first_record())
-            time.sleep(IDLE_S)
-            idle.append(broker.memory())
-            loaded.append(broker.load(tool))
+            if i == 0:
+                time.sleep(IDLE_S)
+                memory = [broker.memory(), broker.load(tool)]
         finally:
             broker.remove()
-    return [size_of(image), *(statistics.median(x) for x in (starts, idle, loaded))]
+    return [os.path.getsize(archive) / 1e6, statistics.median(starts), *memory]
 
 
 ROWS = (  # figure, its unit, what is aimed at
@@ -200,17 +195,17 @@ def main():
     p = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     p.add_argument("--image", default="build/flotilla-image.tar.gz")
     p.add_argument("--build", default="build")
-    p.add_argument("--rounds", type=int, default=5)
+    p.add_argument("--rounds", type=int, default=5, help="starts, of which the median counts")
     args = p.parse_args()
     need_confluent(args.build)
     tool = os.path.join(ROOT, args.build, "flotilla")
     engine = Engine()
     engine.start()
     try:
-        docker("load", "-q", "-i", args.image, timeout=120)
-        kafka_image()
-        ours = measure("flotilla", tool, args.rounds)
-        theirs = measure(KAFKA, tool, args.rounds)
+        recipe = repr((KAFKA_PROPERTIES, KAFKA_RUN, sorted(os.listdir(jars()))))
+        kept = once("kafka-image-%08x" % zlib.crc32(recipe.encode()), kafka_image)
+        ours = measure("flotilla", args.image, tool, args.rounds)
+        theirs = measure(KAFKA, os.path.join(kept, "image.tar.gz"), tool, args.rounds)
     finally:
         engine.stop()
     print("| one broker in a container | ours | Apache Kafka 4.3.1 | aim |\n|---|---|---|---|")
