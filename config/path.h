@@ -5,9 +5,11 @@
 #include <stdbool.h>
 
 /* "~/data", "$HOME/data": there a shell puts a directory's name, here it would
- * be a new directory of that name. One that is meant is "./~". */
+ * be a new directory of that name. One that is meant is "./~". Quotes around
+ * a path and a comment behind it would be part of the name, too. */
 bool config_path_is_for_shell(const char *path);
-#define CONFIG_PATH_FOR_SHELL \
-    "only a shell replaces the ~ or $ at its beginning; write the path out"
+#define CONFIG_PATH_FOR_SHELL                                                \
+    "only a shell understands ~, $, quotes or a # comment there; write the " \
+    "path out"
 
 #endif

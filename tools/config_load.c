@@ -569,7 +569,7 @@ static bool check_paths(struct load *load)
         if (access(path, F_OK) == 0) {
             snprintf(sentence, sizeof sentence,
                      "log.dirs=%s: the directory of this very name is used; "
-                     "only a shell replaces ~ and $.",
+                     "only a shell understands ~, $, quotes and #.",
                      path);
             warn(load, sentence);
             continue;

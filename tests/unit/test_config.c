@@ -776,9 +776,11 @@ END_TEST
 /* Nobody shall find his data in a directory named ~, and remove that. */
 START_TEST(test_path__of_a_shell)
 {
-    static const char *const wrong[] = {"~/data", "~", "$HOME/data",
-                                        "${HOME}/data"};
-    static const char *const right[] = {"./~/data", "/a/~b/$c", "~data", "a$b"};
+    static const char *const wrong[] = {
+        "~/data",    "~",       "$HOME/data",   "${HOME}/data",
+        "\"/data\"", "'/data'", "/data # fast", "/data\t#fast"};
+    static const char *const right[] = {"./~/data", "/a/~b/$c", "~data",
+                                        "a$b",      "/disk#1",  "/it's here"};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         ck_assert(config_path_is_for_shell(wrong[i]));
     }
