@@ -78,12 +78,20 @@ int client_patience_ms(const struct cli *cli)
     return ms;
 }
 
+static int64_t deadline_ms; /* 0: --wait has not begun */
+
+void client_restart_timeout(void)
+{
+    deadline_ms = 0;
+}
+
 int client_timeout_ms(const struct cli *cli)
 {
-    static int64_t end;
     int64_t now = cli_now_ms();
-    end = end != 0 ? end : now + client_patience_ms(cli);
-    return end > now ? (int)(end - now) : 1;
+    if (deadline_ms == 0) {
+        deadline_ms = now + client_patience_ms(cli);
+    }
+    return deadline_ms > now ? (int)(deadline_ms - now) : 1;
 }
 
 void client_due(struct client_pace *pace)
@@ -142,7 +150,8 @@ static const struct {
     bool somebody;
 } reasons[] = {
     {"Disconnected while requesting ApiVersion",
-     "it closes the connection; is that port for clients, and without TLS?",
+     "it closes the connection; is that port for clients, and without TLS? Has "
+     "the broker too many connections?",
      true},
     {"in state APIVERSION",
      "it takes connections but is silent; is that a Kafka port, and without "
@@ -566,6 +575,17 @@ int client_no_group(const struct cli *cli, const char *name)
                     name, client_addresses(cli));
 }
 
+/* As in Java, properties that rule idempotence out turn it off. */
+static bool allows_idempotence(const struct cli *cli)
+{
+    const char *acks = channel_property(
+        cli, "acks", channel_property(cli, "request.required.acks", "all"));
+    const char *retries = channel_property(
+        cli, "retries", channel_property(cli, "message.send.max.retries", ""));
+    return strcmp(acks, "0") != 0 && strcmp(acks, "1") != 0 &&
+           strcmp(retries, "0") != 0;
+}
+
 void client_set_acks(const struct cli *cli, rd_kafka_conf_t *conf)
 {
     const char *acks = cli_value(cli, "acks", "all");
@@ -574,7 +594,8 @@ void client_set_acks(const struct cli *cli, rd_kafka_conf_t *conf)
         cli_usage(cli, "--acks %s: expected 0, 1 or all.", acks);
     }
     client_set(cli, conf, "acks", acks);
-    client_set(cli, conf, "enable.idempotence", all ? "true" : "false");
+    client_set(cli, conf, "enable.idempotence",
+               all && allows_idempotence(cli) ? "true" : "false");
     char text[16]; /* --wait ends it, not the library before */
     int ms = client_patience_ms(cli) + GRACE_MS;
     snprintf(text, sizeof text, "%d", ms < RECORD_MIN_MS ? RECORD_MIN_MS : ms);

@@ -31,6 +31,8 @@ const char *client_addresses(const struct cli *cli);
 /* What is left of --wait since this was first asked, at least 1: whatever a
  * command asks one after the other, it ends in time. */
 int client_timeout_ms(const struct cli *cli);
+/* --wait begins anew, for a command that has got on meanwhile. */
+void client_restart_timeout(void);
 /* All of --wait, for what a command asks later than that. */
 int client_patience_ms(const struct cli *cli);
 

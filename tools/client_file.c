@@ -132,6 +132,26 @@ static void take_pem(struct reading *r, const char *key, const char *value)
     buffer_free(&pem);
 }
 
+/* Of Java's classes the first that the library has: it takes no list that
+ * mixes eager and cooperative ones, as Java's default does. */
+static void take_assignor(struct reading *r, const char *key, const char *value)
+{
+    static const struct {
+        const char *java, *name;
+    } assignors[] = {{".RangeAssignor", "range"},
+                     {".RoundRobinAssignor", "roundrobin"},
+                     {".CooperativeStickyAssignor", "cooperative-sticky"}};
+    for (const char *at = value; *at != '\0'; at++) {
+        for (size_t i = 0; i < sizeof assignors / sizeof *assignors; i++) {
+            const char *java = assignors[i].java;
+            if (strncmp(at, java, strlen(java)) == 0) {
+                take(r, key, assignors[i].name);
+                return;
+            }
+        }
+    }
+}
+
 /* Java's names that the library has not, or means something else by. */
 static bool take_java(struct reading *r, const char *key, const char *value)
 {
@@ -157,6 +177,11 @@ static bool take_java(struct reading *r, const char *key, const char *value)
         r->keystore = mem_strdup(value);
     } else if (strcmp(key, "ssl.endpoint.identification.algorithm") == 0) {
         take(r, key, value[0] == '\0' ? "none" : value);
+    } else if (strcmp(key, "partition.assignment.strategy") == 0 &&
+               strchr(value, '.') != NULL) {
+        take_assignor(r, key, value);
+    } else if (strcmp(key, "auto.offset.reset") == 0) {
+        take(r, key, strcmp(value, "none") == 0 ? "error" : value);
     } else {
         return strncmp(key, "sasl.", 5) == 0 && take_named(r, key, value);
     }
@@ -171,6 +196,35 @@ static bool has_effect(const struct reading *r, const char *key)
            rd_kafka_conf_get(r->known, key, NULL, &n) != RD_KAFKA_CONF_UNKNOWN;
 }
 
+/* The file is often an application's. A command must not commit for that
+ * application's group or fence its producer, and options go before the file. */
+static bool is_overridden(const struct cli *cli, const char *key)
+{
+    static const struct {
+        const char *key, *option; /* NULL: always */
+    } overridden[] = {
+        {"group.id", NULL},
+        {"group.instance.id", NULL},
+        {"transactional.id", NULL},
+        {"enable.auto.commit", NULL},
+        {"enable.auto.offset.store", NULL},
+        {"enable.partition.eof", NULL},
+        {"auto.offset.reset", "offset"},
+        {"acks", "acks"},
+        {"request.required.acks", "acks"},
+        {"enable.idempotence", "acks"},
+        {"compression.type", "compression"},
+        {"compression.codec", "compression"},
+    };
+    for (size_t i = 0; i < sizeof overridden / sizeof *overridden; i++) {
+        if (strcmp(key, overridden[i].key) == 0) {
+            return overridden[i].option == NULL ||
+                   cli_has(cli, overridden[i].option);
+        }
+    }
+    return false;
+}
+
 static bool take_line(void *arg, const struct properties_line *line)
 {
     struct reading *r = arg;
@@ -178,6 +232,9 @@ static bool take_line(void *arg, const struct properties_line *line)
     if (line->problem != NULL) {
         cli_usage(r->cli, "--command-config: %s: %s", line->where,
                   line->problem);
+    }
+    if (is_overridden(r->cli, line->key)) {
+        return true;
     }
     char *value = providers_fill(r->providers, line->value, why, sizeof why);
     if (value == NULL && has_effect(r, line->key)) {

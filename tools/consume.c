@@ -514,6 +514,65 @@ static void store_empty(const struct consuming *c)
     rd_kafka_topic_partition_list_destroy(empty);
 }
 
+/* Takes the list. Of partitions that the member had already, it remembers how
+ * far they are. */
+static void set_share(struct consuming *c,
+                      rd_kafka_topic_partition_list_t *mine)
+{
+    struct consuming before = {.list = c->list, .parts = c->parts};
+    c->list = NULL;
+    c->parts = NULL;
+    rd_kafka_topic_partition_list_sort(mine, NULL, NULL);
+    client_restart_timeout();
+    rd_kafka_topic_partition_list_t *ends =
+        c->leaving || mine->cnt == 0 ? NULL : find_ends(c, mine);
+    if (ends != NULL) { /* else there is no use for where it is */
+        (void)rd_kafka_committed(c->rk, mine, client_patience_ms(c->cli));
+    }
+    set_parts(c, mine, ends);
+    for (int i = 0; before.list != NULL && i < mine->cnt; i++) {
+        struct part *p = &c->parts[i];
+        const rd_kafka_topic_partition_t *had =
+            rd_kafka_topic_partition_list_find(before.list, p->topic,
+                                               p->partition);
+        if (had != NULL) {
+            const struct part *old = &before.parts[had - before.list->elems];
+            c->n_open += p->done - old->done;
+            c->n_behind += old->behind - p->behind;
+            p->until = old->until;
+            p->done = old->done;
+            p->behind = old->behind;
+        }
+    }
+    forget_parts(&before);
+}
+
+/* A cooperative rebalance names only the partitions that come or go. */
+static void change_share(struct consuming *c, bool assign,
+                         const rd_kafka_topic_partition_list_t *list)
+{
+    rd_kafka_topic_partition_list_t *mine =
+        assign ? rd_kafka_topic_partition_list_copy(list)
+               : rd_kafka_topic_partition_list_new(0);
+    for (int i = 0; c->list != NULL && i < c->list->cnt; i++) {
+        const struct part *p = &c->parts[i];
+        if (rd_kafka_topic_partition_list_find(list, p->topic, p->partition) ==
+            NULL) {
+            rd_kafka_topic_partition_list_add(mine, p->topic, p->partition);
+        }
+    }
+    set_share(c, mine);
+    rd_kafka_error_t *error = assign
+                                  ? rd_kafka_incremental_assign(c->rk, list)
+                                  : rd_kafka_incremental_unassign(c->rk, list);
+    if (error != NULL) {
+        c->status = client_fail(c->cli, rd_kafka_error_code(error),
+                                "The group's assignment was not taken",
+                                rd_kafka_error_string(error));
+        rd_kafka_error_destroy(error);
+    }
+}
+
 /* Which partitions this member has now. */
 static void on_assigned(rd_kafka_t *rk, rd_kafka_resp_err_t err,
                         rd_kafka_topic_partition_list_t *list, void *arg)
@@ -522,21 +581,20 @@ static void on_assigned(rd_kafka_t *rk, rd_kafka_resp_err_t err,
     bool assign = err == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
     if (!assign && c->list != NULL && !c->leaving) {
         (void)commit_printed(c); /* who has them next may read some again */
+        rd_kafka_resume_partitions(rk, list); /* they may come back with more */
     }
-    forget_parts(c);
-    c->assigned = assign;
-    if (assign) {
-        rd_kafka_topic_partition_list_t *mine =
-            rd_kafka_topic_partition_list_copy(list);
-        rd_kafka_topic_partition_list_sort(mine, NULL, NULL);
-        rd_kafka_topic_partition_list_t *ends = find_ends(c, mine);
-        if (ends != NULL) { /* else there is no use for where it is */
-            (void)rd_kafka_committed(rk, mine, client_patience_ms(c->cli));
+    const char *protocol = rd_kafka_rebalance_protocol(rk);
+    if (protocol != NULL && strcmp(protocol, "COOPERATIVE") == 0) {
+        change_share(c, assign, list);
+    } else {
+        forget_parts(c);
+        if (assign) {
+            set_share(c, rd_kafka_topic_partition_list_copy(list));
         }
-        set_parts(c, mine, ends);
+        rd_kafka_assign(rk, assign ? list : NULL);
     }
+    c->assigned = assign;
     moved(c);
-    rd_kafka_assign(rk, assign ? list : NULL);
     if (assign) {
         store_empty(c);
     }

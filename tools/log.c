@@ -148,10 +148,11 @@ static int walk(struct cli *cli, bool quiet)
                      : ERR_NOT_FOUND;
     env_uv_free(env);
     if (e == ERR_NOT_FOUND) {
-        return cli_fail(cli, EXIT_NOT_FOUND,
-                        "There is no segment at %s; name the directory of a "
-                        "partition or a .log file.",
-                        path);
+        return cli_fail(
+            cli, EXIT_NOT_FOUND,
+            "There is no segment at %s; name the directory of a "
+            "partition (partitions/TOPIC-N.* in log.dirs) or a .log file.",
+            path);
     }
     if (e != ERR_OK) {
         return cli_fail(cli, EXIT_FAILED, "Cannot read %s: %s.", path,

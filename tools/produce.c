@@ -41,6 +41,8 @@ const char produce_more[] =
     "less than all. Lines end as on Unix, Windows or old Macs; a byte-order\n"
     "mark is no part of a line. --key-separator knows \\t, \\r, \\0, \\xNN\n"
     "and \\\\.\n"
+    "A key goes to the same partition as with kcat and librdkafka; with\n"
+    "-X partitioner=murmur2_random to the same as with Java's clients.\n"
     "A FILE that is named without --file is one record with all its bytes; -\n"
     "is standard input.\n" WHERE_TIMES
     "With --json the fields key, value, headers (a list of [name, value]) and\n"
@@ -48,7 +50,7 @@ const char produce_more[] =
     "bytes, another JSON value is written as its text, numbers with all their\n"
     "digits. What else consume --json has (topic, offset, timestamp) is "
     "passed\n"
-    "over. Examples:\n"
+    "over. A copy needs as many partitions as its original. Examples:\n"
     "  echo 'k1:hello' | flotilla produce greetings -K :\n"
     "  flotilla produce orders -l monday.tsv -l tuesday.tsv -K '\\t'\n"
     "  flotilla produce pictures cat.jpg -k cat -H type=image/jpeg\n"
@@ -308,6 +310,9 @@ static const char *row_doubt(struct producing *p, const struct input *in,
         return "ends inside quotes: lines are records, and a cell of several "
                "lines is several of them";
     }
+    if (separator != NULL && separator != line && line[0] == '"') {
+        return "has its key in quotes, which become part of the key";
+    }
     p->noted_quotes = false;
     return NULL;
 }
@@ -373,6 +378,27 @@ static bool send_inputs(struct producing *p)
     return ok;
 }
 
+/* What mostly lies behind the first error; NULL: its own text says it. */
+static const char *error_detail(const struct producing *p)
+{
+    if (p->error == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
+        return p->json && p->partition == RD_KAFKA_PARTITION_UA
+                   ? "the topic has no such partition as their lines name; "
+                     "`flotilla topic add-partitions` makes more, `jq -c "
+                     "'del(.partition)'` lets keys choose"
+                   : "the topic has no such partition";
+    }
+    if (p->error == RD_KAFKA_RESP_ERR_INVALID_RECORD) {
+        return "the broker refuses them; a compacted topic takes only records "
+               "with a key (-k, -K)";
+    }
+    if (p->error == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
+        return "their time is further from the broker's clock than the topic's "
+               "message.timestamp.after.max.ms or .before.max.ms allows";
+    }
+    return NULL;
+}
+
 static int finish(struct producing *p)
 {
     while (rd_kafka_flush(p->rk, FLUSH_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
@@ -390,11 +416,8 @@ static int finish(struct producing *p)
     char what[128];
     snprintf(what, sizeof what, "%lld of %lld records were not written",
              (long long)p->failed, (long long)(p->failed + p->delivered));
-    const char *detail = p->error == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION
-                             ? "the topic has no such partition"
-                             : NULL;
-    int status =
-        client_fail(p->cli, client_cause(p->rk, p->error), what, detail);
+    int status = client_fail(p->cli, client_cause(p->rk, p->error), what,
+                             error_detail(p));
     if (p->error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE) {
         cli_fail(p->cli, status,
                  "How large a record may be, max.message.bytes of the topic "

@@ -221,6 +221,32 @@ int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
     return left;
 }
 
+#define PLAUSIBLE_SINCE_MS 1300000000000 /* 2011 */
+#define DAY_MS 86400000
+
+/* A time without its @ is an offset beyond every end: all records would be
+ * trimmed, or skipped. */
+static void refuse_time_as_offset(const struct cli *cli, int64_t offset,
+                                  const rd_kafka_topic_partition_list_t *highs)
+{
+    char text[24];
+    int64_t ms, highest = -1;
+    for (int i = 0; i < highs->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &highs->elems[i];
+        if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR && p->offset > highest) {
+            highest = p->offset;
+        }
+    }
+    snprintf(text, sizeof text, "%lld", (long long)offset);
+    if (highest >= 0 && highest < offset / 2 && parse_time(text, &ms) &&
+        ms >= PLAUSIBLE_SINCE_MS && ms <= (int64_t)time(NULL) * 1000 + DAY_MS) {
+        cli_usage(cli,
+                  "%s looks like a time, and offsets end at %lld: write @%s "
+                  "for that time, or end.",
+                  text, (long long)highest, text);
+    }
+}
+
 int where_place(const struct cli *cli, rd_kafka_t *rk, struct where where,
                 rd_kafka_topic_partition_list_t *list, bool patient)
 {
@@ -231,7 +257,9 @@ int where_place(const struct cli *cli, rd_kafka_t *rk, struct where where,
     int failed = where_ask(cli, rk, RD_KAFKA_OFFSET_BEGINNING, lows, patient);
     failed +=
         where_ask(cli, rk, RD_KAFKA_OFFSET_END, highs, patient && failed == 0);
-    if (where.kind == WHERE_TIME) {
+    if (where.kind == WHERE_AT) {
+        refuse_time_as_offset(cli, where.n, highs);
+    } else if (where.kind == WHERE_TIME) {
         failed += where_ask(cli, rk, where.n, list, patient && failed == 0);
     }
     failed = 0;

@@ -49,7 +49,8 @@ int64_t where_logical(struct where where);
 int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
               rd_kafka_topic_partition_list_t *list, bool patient);
 /* Sets the offset of every partition in the list to the place, between the
- * partition's ends; the rest as where_ask. */
+ * partition's ends; the rest as where_ask. Ends the process with EXIT_USAGE for
+ * an offset far beyond all ends that looks like a time. */
 int where_place(const struct cli *cli, rd_kafka_t *rk, struct where where,
                 rd_kafka_topic_partition_list_t *list, bool patient);
 /* The same, patiently: gives an exit status; a sentence was printed then. */

@@ -102,7 +102,7 @@ def on_one(args, report, cluster, flotilla, build):
     replicas = min(3, args.brokers)
     ours = args.bootstrap_server is None
     if "verbs" in only:
-        Verbs(report, cluster, flotilla, replicas).all()
+        Verbs(report, cluster, flotilla, replicas).all(full)
     if "kcat" in only:
         sizes = (1000000, 200000) if full else (100000, 20000)
         Kcat(report, cluster, flotilla, build, sizes, replicas).all()

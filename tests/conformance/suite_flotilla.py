@@ -43,7 +43,7 @@ class Verbs:
         return run([self.flotilla] + list(args) + ["-b", self.b],
                    status=status, stdin=stdin)
 
-    def all(self):
+    def all(self, full):
         self.report.suite("flotilla verbs")
         check = self.report.check
         check("topic create, list, describe, delete", self.topics)
@@ -57,6 +57,9 @@ class Verbs:
         check("files as people save them", self.files)
         check("a file as one record; its key, time and partition",
               self.whole)
+        check("an application's properties as --command-config", self.borrowed)
+        check("a time without its @ trims and skips nothing", self.bare_time)
+        check("produce says why records are refused", self.refused_records)
         check("bench", self.bench)
         check("completion and manual page", self.table)
         check("make install, and uninstall", self.installed)
@@ -71,6 +74,9 @@ class Verbs:
         check("progress", self.progress)
         check("what is refused or not there", self.refusals)
         check("every verb has -o json that is JSON", self.json_everywhere)
+        if full:
+            check("consume through rebalances", lambda: self.rebalanced("range"))
+            check("and cooperative ones", lambda: self.rebalanced("cooperative-sticky"))
 
     def topics(self):
         name = "verbs-topic-" + self.tag
@@ -467,6 +473,96 @@ class Verbs:
             self.call("produce", name, *args, status=2, stdin=b"x\n")
         self.call("produce", name, paths[1], d + "/none", status=1)
         shutil.rmtree(d)
+
+    def borrowed(self):
+        name = "verbs-borrowed-" + self.tag
+        self.call("topic", "create", name, "-p", "2", "-r", str(self.replicas))
+        with tempfile.NamedTemporaryFile("w") as file:
+            file.write(f"group.id={name}-app\nenable.auto.commit=true\n"
+                       "auto.offset.reset=none\nacks=1\ntransactional.id=app\n"
+                       "partition.assignment.strategy=org.apache.kafka.clients."
+                       "consumer.CooperativeStickyAssignor\n")
+            file.flush()
+            config = ("--command-config", file.name)
+            self.call("produce", name, *config, stdin=b"a\nb\n")
+            for want in [b"a", b"b"], []:
+                out = self.call("consume", name, "-g", name, "-o", "beginning", "-e",
+                                *config)
+                expect(sorted(out.split()) == want, tail(out))
+            self.call("group", "describe", name, *config)
+            self.call("group", "describe", name + "-app", status=3)
+
+    def bare_time(self):
+        name = "verbs-bare-time-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas))
+        self.call("produce", name, stdin=b"a\n")
+        yesterday = int(time.time()) - 86400
+        for when in str(yesterday), str(yesterday * 1000):
+            self.call("topic", "trim", name, "--before", when, "--yes", status=2)
+            self.call("group", "reset-offsets", name, "-t", name, "--to", when,
+                      "--yes", status=2)
+            self.call("consume", name, "-o", when, "-e", status=2)
+        rows = self.rows("topic", "trim", name, "--before", "9999999999", "--yes")
+        expect([r["offsets"] for r in rows] == [1], repr(rows))
+
+    def refused_records(self):
+        name = "verbs-refused-records-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas),
+                  "-c", "cleanup.policy=compact")
+        for line, args, status, words in (
+                (b"a", [], 1, b"with a key"),
+                (b"a", ["-k", "k", "--timestamp", "2200-01-01"], 1, b"after.max.ms"),
+                (b'{"key":"k","partition":7}', ["--json"], 3, b"add-partitions"),
+                (b'"k","v"', ["-K", ","], 0, b"key in quotes")):
+            with tempfile.NamedTemporaryFile(suffix=".csv", buffering=0) as file:
+                file.write(line)
+                done = subprocess.run(
+                    [self.flotilla, "produce", name, "-b", self.b, "-l", file.name,
+                     *args], capture_output=True, timeout=60, check=False)
+            expect(done.returncode == status and words in done.stderr, repr(done))
+
+    def rebalanced(self, assignor):
+        """A member with --until, later than --wait after its start, loses a
+        partition to another member and gets it back."""
+        name = f"verbs-{assignor}-{self.tag}"
+        self.call("topic", "create", name, "-p", "2", "-r", str(self.replicas))
+        members = []
+
+        def join(*more):
+            members.append(subprocess.Popen(
+                [self.flotilla, "consume", name, "-b", self.b, "-g", name,
+                 "-X", "partition.assignment.strategy=" + assignor,
+                 "-X", "heartbeat.interval.ms=200", *more], stdout=subprocess.PIPE))
+
+        def shares(*sizes):
+            def told():
+                return self.call("group", "describe", name, status=None)
+            until(lambda: sizes == tuple(n for line in told().splitlines()
+                                         if (n := line.count(name.encode() + b"/"))),
+                  lambda: told().decode())
+
+        def write(value):
+            for partition in "01":
+                self.call("produce", name, "-p", partition, stdin=value)
+
+        try:
+            write(b"a")
+            join("--until", "2", "--wait", "8")
+            shares(2)
+            time.sleep(8)  # the event is that --wait has passed
+            join()
+            shares(1, 1)
+            members[1].terminate()
+            expect(members[1].communicate(timeout=60)[0] == b"", "read twice")
+            shares(2)
+            write(b"b")
+            out = members[0].communicate(timeout=60)[0]
+            expect(out == b"a\na\nb\nb\n", tail(out))
+            expect([m.returncode for m in members] == [0, 0], repr(members))
+        finally:
+            for member in members:
+                member.kill()
+                member.wait()
 
     def bench(self):
         name = "verbs-bench-" + self.tag
@@ -915,7 +1011,8 @@ class Verbs:
         self.call("config", "set", "-t", name, "-t", "other",
                   "retention.ms=5000", status=2)
         # -X goes before what a verb sets by itself
-        self.call("produce", name, "-X", "acks=1", status=1, stdin=b"x\n")
+        self.call("produce", name, "-X", "acks=1", "-X", "enable.idempotence=true",
+                  status=1, stdin=b"x\n")
         self.call("produce", name, "-X", "acks=1", "--acks", "1",
                   stdin=b"x\n")
         run([self.flotilla, "topic", "list", "-X",

@@ -23,14 +23,16 @@ static int show(struct cli *cli)
 
 static void read_file(const char *text)
 {
-    static const struct cli_option options[] = {CLI_CLIENT_OPTIONS, {0}};
+    static const struct cli_option options[] = {
+        CLI_CLIENT_OPTIONS, {"compression", 'z', "CODEC", ""}, {0}};
     static const struct command commands[] = {
         {"show", "", 0, "", NULL, options, show}, {0}};
-    char *argv[] = {"flotilla", "show", "--command-config", path, NULL};
+    char *argv[] = {"flotilla", "show",  "--command-config",
+                    path,       "-zlz4", NULL};
     FILE *f = fopen(path, "w");
     fputs(text, f);
     fclose(f);
-    ck_assert_int_eq(cli_main(commands, 4, argv), EXIT_DONE);
+    ck_assert_int_eq(cli_main(commands, 5, argv), EXIT_DONE);
 }
 
 static void setup(void)
@@ -74,6 +76,19 @@ START_TEST(test_client_file__passwords_lie_elsewhere)
 }
 END_TEST
 
+START_TEST(test_client_file__of_an_application)
+{
+    read_file(
+        "group.id=a\ngroup.instance.id=b\ntransactional.id=c\n"
+        "enable.auto.commit=true\nacks=1\ncompression.type=none\n"
+        "auto.offset.reset=none\npartition.assignment.strategy="
+        "x.Own,x.RoundRobinAssignor,x.CooperativeStickyAssignor\n");
+    ck_assert_str_eq(taken,
+                     "[acks=1][auto.offset.reset=error]"
+                     "[partition.assignment.strategy=roundrobin]");
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("client_file");
@@ -81,6 +96,7 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_add_test(t, test_client_file__as_it_is_saved);
     tcase_add_test(t, test_client_file__passwords_lie_elsewhere);
+    tcase_add_test(t, test_client_file__of_an_application);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
