@@ -53,7 +53,7 @@ TELL_LED(in_sync, led->n_in_sync)
 TELL_LED(leader, n->node)
 TELL_LED(preferred, led->preferred)
 TELL_LED(replicas, led->n_replicas)
-TELL_LED(under_replicated, led->n_in_sync < led->n_replicas)
+TELL_LED(under_replicated, led->n_in_sync < led->n_needed)
 
 /* ---- groups coordinated here --------------------------------------------- */
 static void members(struct page *p, const struct numbers *n)

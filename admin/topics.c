@@ -56,6 +56,10 @@ static void led_add(struct topics *t, struct broker_shard *s, const char *name,
                                   .preferred = ip->replicas[0].node == self,
                                   .oldest = partition_log_start(p),
                                   .newest = partition_high_watermark(p)};
+    const struct image_move *move = image_move(s->image, id);
+    led->n_needed = move != NULL && move->n_target < ip->n_replicas
+                        ? move->n_target
+                        : ip->n_replicas;
     for (int i = 0; i < ip->n_replicas; i++) {
         led->n_in_sync +=
             shard_replica_is_in_sync(s, id, self, ip->replicas[i].node);

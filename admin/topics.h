@@ -18,7 +18,8 @@ struct led_partition {
     const char *topic;
     int32_t partition, n_partitions; /* of the topic */
     int32_t n_replicas, n_in_sync;
-    bool preferred; /* led by the replica that should */
+    int32_t n_needed; /* fewer than n_replicas while one replaces another */
+    bool preferred;   /* led by the replica that should */
     kafka_offset oldest, newest;
 };
 struct topics {

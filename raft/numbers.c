@@ -38,6 +38,14 @@ static void add_peers(const struct transport *t, struct raft_numbers *sum)
     mem_free(stats);
 }
 
+/* Fewer replicas are in sync than it is to have: while one copies to take the
+ * place of another that is still there, nothing is missing. */
+static bool is_under_replicated(const struct group *g)
+{
+    int in_sync = g->members.n - __builtin_popcountll(g->lagging);
+    return g->lagging != 0 && (!group_has_wish(g) || in_sync < g->plan.n);
+}
+
 void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum)
 {
     struct wal_stats log;
@@ -48,7 +56,8 @@ void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum)
     const struct group_list *lagging = &host->lists[LIST_LAGGING];
     for (uint32_t i = 0; i < lagging->n; i++) {
         const struct group *g = lagging->groups[i];
-        sum->lagging += g->lagging != 0 && g->raft.state == RAFT_LEADER &&
+        sum->lagging += is_under_replicated(g) &&
+                        g->raft.state == RAFT_LEADER &&
                         !partition_id_equal(&g->creation.id, &GROUP_METADATA);
     }
     histogram_sum(&sum->flush, &log.flush);
