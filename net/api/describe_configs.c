@@ -95,6 +95,14 @@ static void group_synonyms(struct describe *d, const struct config_key *key,
                 key->default_value, SOURCE_DEFAULT);
 }
 
+/* Cruise Control deletes these after a move, and waits until they have no value
+ * among all keys of the broker: a default would keep it waiting. */
+static bool is_throttle(const struct config_key *key)
+{
+    return strcmp(key->name, "leader.replication.throttled.rate") == 0 ||
+           strcmp(key->name, "follower.replication.throttled.rate") == 0;
+}
+
 static void describe_key(struct describe *d, const struct config_key *key,
                          const struct image_topic *topic)
 {
@@ -137,6 +145,10 @@ static void describe_key(struct describe *d, const struct config_key *key,
             c->value = c->synonyms[0].value;
             c->config_source = c->synonyms[0].source;
         }
+    }
+    if (c->config_source == SOURCE_DEFAULT && is_throttle(key) &&
+        d->resource->n_configuration_keys <= 0) {
+        c->value = WIRE_NULL_STR;
     }
     if (c->is_sensitive) {
         c->value = WIRE_NULL_STR;
