@@ -276,6 +276,61 @@ int placement_replace(struct placement_broker *brokers, int n_brokers,
     return n;
 }
 
+/* The place of the replica that is missed least: on a broker that leaves or is
+ * down, else in the fullest rack, and rather not the preferred leader's. */
+static int choose_spare(const struct placement_broker *brokers, int n_brokers,
+                        const struct image_partition *p)
+{
+    int best = 0;
+    int64_t best_keys[N_KEYS] = {0};
+    for (int k = 0; k < p->n_replicas; k++) {
+        int at = broker_at(brokers, n_brokers, p->replicas[k].node);
+        if (at < 0) {
+            return k;
+        }
+        const struct placement_broker *b = &brokers[at];
+        const int64_t keys[N_KEYS] = {!b->leaves,
+                                      b->usable,
+                                      -rack_load(brokers, n_brokers, p, at),
+                                      k == 0,
+                                      -b->topic_replicas,
+                                      -b->replicas};
+        if (k == 0 || before(keys, best_keys)) {
+            best = k;
+            memcpy(best_keys, keys, sizeof keys);
+        }
+    }
+    return best;
+}
+
+bool placement_resize(struct placement_broker *brokers, int n_brokers,
+                      struct image_partition *p, int n_replicas)
+{
+    ASSERT(n_replicas > 0 && n_replicas <= GROUP_REPLICAS_MAX);
+    while (p->n_replicas > n_replicas) {
+        int k = choose_spare(brokers, n_brokers, p);
+        int at = broker_at(brokers, n_brokers, p->replicas[k].node);
+        p->n_replicas--;
+        memmove(&p->replicas[k], &p->replicas[k + 1],
+                (size_t)(p->n_replicas - k) * sizeof *p->replicas);
+        if (at >= 0) {
+            count_replica(&brokers[at], -1);
+            count_leader(&brokers[at], k == 0 ? -1 : 0);
+        }
+        if (k == 0) {
+            choose_first(brokers, n_brokers, p);
+        }
+    }
+    while (p->n_replicas < n_replicas) {
+        int to = choose_heir(brokers, n_brokers, p);
+        if (to < 0) {
+            return false;
+        }
+        give(&brokers[to], p);
+    }
+    return true;
+}
+
 /* ---- evenness ------------------------------------------------------------ */
 /* What a change does to racks, then to the topic, then to all: sums of squares
  * grow by twice these numbers. The first that is not 0 decides. */

@@ -48,6 +48,10 @@ void placement_topic(struct placement_broker *brokers, int n_brokers,
  * stays. The replica ids are left as they are. */
 int placement_replace(struct placement_broker *brokers, int n_brokers,
                       struct image_partition *partition, unsigned lost);
+/* Adds replicas on usable brokers, or takes some away, until there are
+ * `n_replicas`. False: too few brokers can take one. */
+bool placement_resize(struct placement_broker *brokers, int n_brokers,
+                      struct image_partition *partition, int n_replicas);
 /* Makes one partition better, if any change of it makes the cluster more even:
  * a replica goes to a broker with fewer, or another one is preferred as leader.
  * Never fewer racks; and each change makes a sum smaller that has an end, so

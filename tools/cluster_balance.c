@@ -9,6 +9,7 @@
 #include "metadata/balance.h"
 #include "tools/broker_set.h"
 #include "tools/client.h"
+#include "tools/move_state.h"
 #include "tools/node_plan.h"
 #include "tools/node_verbs.h"
 #include "tools/watch_line.h"
@@ -62,8 +63,9 @@ static int watch(const struct cli *cli, int total)
         nanosleep(&pause, NULL);
         heard = look(cli, &left, &goes_on);
         watch_line_left(total - left, total, begun, rest, sizeof rest);
+        const char *paused = heard ? move_state_pause(cli) : "";
         snprintf(text, sizeof text, "%d of %d partitions to change%s", left,
-                 total, rest);
+                 total, paused[0] != '\0' ? paused : rest);
         if (goes_on && heard) {
             watch_line_show(
                 &line, text,

@@ -22,6 +22,7 @@
 #include "tools/log.h"
 #include "tools/node_replace.h"
 #include "tools/node_verbs.h"
+#include "tools/partition_describe.h"
 #include "tools/partition_verbs.h"
 #include "tools/plan_verbs.h"
 #include "tools/produce.h"
@@ -91,11 +92,17 @@ static const struct command commands[] = {
      cluster_recover_more, cluster_recover_options, cluster_recover_run},
     {"cluster balance", "", 0, "Spread replicas and leaderships evenly.",
      cluster_balance_more, cluster_balance_options, cluster_balance_run},
+    {"partition describe", "TOPIC[/N]...", CLI_SOME,
+     "Show each replica of partitions.", partition_describe_more,
+     partition_moves_options, partition_describe_run},
     {"partition move", "TOPIC[/N]...", CLI_SOME,
      "Give partitions to other brokers.", partition_move_more,
      partition_move_options, partition_move_run},
     {"partition moves", "", 0, "Show the partitions that move now.", NULL,
      partition_moves_options, partition_moves_run},
+    {"partition transfer-leader", "TOPIC[/N]...", CLI_SOME,
+     "Have another replica lead.", partition_transfer_more,
+     partition_transfer_options, partition_transfer_run},
     {"partition force-recover", "TOPIC[/N]...", CLI_SOME,
      "Go on from what a lost majority left.", partition_recover_more,
      partition_recover_options, partition_recover_run},

@@ -7,6 +7,9 @@
 #include "schema/describe_log_dirs.h"
 #include "tools/client.h"
 #include "tools/nodes.h"
+#include "tools/output.h"
+#include "tools/watch_line.h"
+#include "metadata/upkeep.h"
 #include "tools/partition_verbs.h"
 #include "tools/wire_call.h"
 
@@ -39,9 +42,33 @@ static void disk_ask(const struct cli *cli, struct disk *disk)
                                     &disk->frame, why, sizeof why);
 }
 
-/* Bytes of the partition there; 0: it has none of it. */
-static int64_t size_on(const struct disk *disk, const char *topic,
-                       json_int_t partition)
+static struct disk *disks_ask(const struct cli *cli, const struct nodes *nodes)
+{
+    struct disk *disks = mem_zalloc(((size_t)nodes->n + 1) * sizeof *disks);
+    for (int k = 0; k < nodes->n; k++) {
+        disks[k].node = &nodes->list[k];
+        disk_ask(cli, &disks[k]);
+    }
+    return disks;
+}
+
+static void disks_free(struct disk *disks, int n)
+{
+    for (int k = 0; k < n; k++) {
+        mem_free(disks[k].frame);
+        arena_free(&disks[k].arena);
+    }
+    mem_free(disks);
+}
+
+/* Of a replica; all zero where there is none. */
+struct files {
+    int64_t size;
+    struct wire_str directory;
+};
+
+static struct files files_on(const struct disk *disk, const char *topic,
+                             json_int_t partition)
 {
     for (int d = 0; disk->told && d < disk->dirs.n_results; d++) {
         const struct describe_log_dirs_response_result *dir =
@@ -53,12 +80,12 @@ static int64_t size_on(const struct disk *disk, const char *topic,
                 const struct describe_log_dirs_response_partition *p =
                     &dir->topics[t].partitions[i];
                 if (p->partition_index == partition && !p->is_future_key) {
-                    return p->partition_size;
+                    return (struct files){p->partition_size, dir->log_dir};
                 }
             }
         }
     }
-    return 0;
+    return (struct files){0};
 }
 
 static const struct disk *disk_of(const struct disk *disks, int n,
@@ -85,15 +112,17 @@ static int64_t bytes_left(const json_t *row, const struct disk *disks, int n)
     {
         const struct disk *disk = disk_of(disks, n, json_integer_value(node));
         if (disk != NULL && disk->told) {
-            int64_t size = size_on(disk, topic, partition);
+            int64_t size = files_on(disk, topic, partition).size;
             whole = size > whole ? size : whole;
         }
     }
     json_array_foreach(json_object_get(row, "to"), i, node)
     {
         const struct disk *disk = disk_of(disks, n, json_integer_value(node));
-        int64_t has = disk == NULL ? 0 : size_on(disk, topic, partition);
-        left += has < whole ? whole - has : 0;
+        int64_t has = disk == NULL ? 0 : files_on(disk, topic, partition).size;
+        bool stays = move_state_has(json_object_get(row, "from"),
+                                    json_integer_value(node));
+        left += !stays && has < whole ? whole - has : 0;
     }
     return whole < 0 ? -1 : left;
 }
@@ -152,11 +181,7 @@ void move_state_add(const struct cli *cli, json_t *rows)
                    why, sizeof why)) {
         return;
     }
-    struct disk *disks = mem_zalloc(((size_t)nodes.n + 1) * sizeof *disks);
-    for (int k = 0; k < nodes.n; k++) {
-        disks[k].node = &nodes.list[k];
-        disk_ask(cli, &disks[k]);
-    }
+    struct disk *disks = disks_ask(cli, &nodes);
     json_array_foreach(rows, i, row)
     {
         int64_t left = bytes_left(row, disks, nodes.n);
@@ -164,16 +189,60 @@ void move_state_add(const struct cli *cli, json_t *rows)
                             left < 0 ? json_null() : json_integer(left));
         json_object_set_new(row, "waits", waits_for(row, disks, nodes.n));
     }
-    for (int k = 0; k < nodes.n; k++) {
-        mem_free(disks[k].frame);
-        arena_free(&disks[k].arena);
-    }
-    mem_free(disks);
+    disks_free(disks, nodes.n);
     nodes_free(&nodes);
 }
 
+void move_state_add_files(const struct cli *cli, const struct nodes *nodes,
+                          json_t *rows)
+{
+    struct disk *disks = disks_ask(cli, nodes);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const struct disk *disk = disk_of(
+            disks, nodes->n, json_integer_value(json_object_get(row, "node")));
+        struct files f = {0};
+        if (disk != NULL) {
+            f = files_on(disk, json_string_value(json_object_get(row, "topic")),
+                         json_integer_value(json_object_get(row, "partition")));
+        }
+        json_object_set_new(
+            row, "bytes",
+            f.directory.p == NULL ? json_null() : json_integer(f.size));
+        json_object_set_new(row, "directory",
+                            output_bytes(f.directory.p, (size_t)f.directory.n));
+    }
+    disks_free(disks, nodes->n);
+}
+
+int64_t move_state_sum(const json_t *rows)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        sum += json_integer_value(
+            json_object_get(json_array_get(rows, i), "left"));
+    }
+    return sum;
+}
+
+void move_state_print_sum(const json_t *rows)
+{
+    char size[32];
+    watch_line_size(move_state_sum(rows), size, sizeof size);
+    fflush(stdout);
+    fprintf(stderr, "%s would be copied.\n", size);
+}
+
+const char *move_state_pause(const struct cli *cli)
+{
+    bool paused = false;
+    (void)nodes_ask_flag(cli, client_addresses(cli), client_timeout_ms(cli),
+                         PAUSED_KEY, "true", &paused);
+    return paused ? "; paused until `flotilla plan resume`" : "";
+}
+
 /* ---- newcomers ----------------------------------------------------------- */
-static bool has(const json_t *list, json_int_t node)
+bool move_state_has(const json_t *list, json_int_t node)
 {
     size_t i;
     json_t *one;
@@ -190,7 +259,7 @@ static void leave_out(struct rd_kafka_metadata_partition *p, const json_t *from)
 {
     int n = 0;
     for (int i = 0; i < p->replica_cnt; i++) {
-        if (has(from, p->replicas[i])) {
+        if (move_state_has(from, p->replicas[i])) {
             p->replicas[n++] = p->replicas[i];
         }
     }

@@ -10,6 +10,18 @@
  * lack, "left" (null: nobody says), and what it waits for, "waits" (null:
  * nothing). */
 void move_state_add(const struct cli *cli, json_t *rows);
+/* Of "left" in such rows; and the same as the last line of a dry run. */
+int64_t move_state_sum(const json_t *rows);
+void move_state_print_sum(const json_t *rows);
+/* Adds "bytes" and "directory" to rows (topic, partition, node); null: that
+ * broker does not say. */
+struct nodes;
+void move_state_add_files(const struct cli *cli, const struct nodes *nodes,
+                          json_t *rows);
+/* The end of a line of progress while moves are paused, else "". */
+const char *move_state_pause(const struct cli *cli);
+/* Whether a row's "from" or "to" names the broker. */
+bool move_state_has(const json_t *list, json_int_t node);
 
 /* Takes out of the partitions' replicas those that only begin to have them:
  * while they learn, nothing is missing. */

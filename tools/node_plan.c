@@ -6,12 +6,16 @@
 #include "base/mem.h"
 #include "metadata/placement.h"
 #include "tools/output.h"
+#include "tools/partition_verbs.h"
+#include "tools/move_state.h"
 
 struct planning {
     const struct nodes *nodes;
     int32_t id;
     struct placement_broker *brokers;
     json_t *rows;
+    bool named; /* the rows are given, and only they are planned */
+    int factor; /* 0: as many replicas as now */
 };
 
 static struct image_partition held_of(
@@ -76,22 +80,41 @@ static json_t *nodes_json(const struct image_partition *p)
     return out;
 }
 
+/* Changes `p` to what it is to be; else says why not. */
+static const char *place(struct planning *plan, struct image_partition *p)
+{
+    const char *why = why_stuck(plan, p);
+    if (why != NULL) {
+        return why;
+    }
+    if (plan->factor > 0 &&
+        !placement_resize(plan->brokers, plan->nodes->n, p, plan->factor)) {
+        return "too few brokers are up and take replicas";
+    }
+    (void)placement_replace(plan->brokers, plan->nodes->n, p, 0);
+    return has_replica(p, plan->id)
+               ? "every other broker that takes replicas has one already"
+               : NULL;
+}
+
 static void plan_partition(struct planning *plan, const char *topic,
                            int32_t index, const struct image_partition *held)
 {
     struct image_partition to = *held;
-    const char *why = why_stuck(plan, held);
-    if (why == NULL) {
-        (void)placement_replace(plan->brokers, plan->nodes->n, &to, 0);
-        why = has_replica(&to, plan->id)
-                  ? "every other broker that takes replicas has one already"
-                  : NULL;
+    json_t *new = json_pack("{s:o, s:i, s:o}", "topic", output_text(topic),
+                            "partition", (int)index, "from", nodes_json(held));
+    json_t *row = plan->named ? partition_find(plan->rows, new) : new;
+    if (row != NULL) {
+        const char *why = place(plan, &to);
+        json_object_set_new(row, "to",
+                            why != NULL ? json_null() : nodes_json(&to));
+        json_object_set_new(row, "why",
+                            why != NULL ? json_string(why) : json_null());
     }
-    json_array_append_new(
-        plan->rows,
-        json_pack("{s:o, s:i, s:o, s:o, s:s?}", "topic", output_text(topic),
-                  "partition", (int)index, "from", nodes_json(held), "to",
-                  why != NULL ? json_null() : nodes_json(&to), "why", why));
+    if (!plan->named) {
+        json_array_append(plan->rows, new);
+    }
+    json_decref(new);
 }
 
 static void topic_text(const struct metadata_response_topic *topic,
@@ -115,7 +138,7 @@ static void plan_topic(struct planning *plan,
     }
     placement_topic(plan->brokers, plan->nodes->n, held, topic->n_partitions);
     for (size_t i = 0; i < n; i++) {
-        if (has_replica(&held[i], plan->id)) {
+        if (plan->named || has_replica(&held[i], plan->id)) {
             plan_partition(plan, name, topic->partitions[i].partition_index,
                            &held[i]);
         }
@@ -123,24 +146,44 @@ static void plan_topic(struct planning *plan,
     mem_free(held);
 }
 
-json_t *node_plan(const struct nodes *nodes, int32_t id)
+static void plan_all(struct planning *plan)
 {
-    struct planning plan = {.nodes = nodes,
-                            .id = id,
-                            .brokers = brokers_of(nodes, id),
-                            .rows = json_array()};
-    const struct metadata_response *m = &nodes->metadata;
+    const struct metadata_response *m = &plan->nodes->metadata;
+    plan->brokers = brokers_of(plan->nodes, plan->id);
     for (int t = 0; t < m->n_topics; t++) {
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
             struct image_partition held = held_of(&m->topics[t].partitions[i]);
-            placement_count(plan.brokers, nodes->n, &held);
+            placement_count(plan->brokers, plan->nodes->n, &held);
         }
     }
     for (int t = 0; t < m->n_topics; t++) {
-        plan_topic(&plan, &m->topics[t]);
+        plan_topic(plan, &m->topics[t]);
     }
-    mem_free(plan.brokers);
+    mem_free(plan->brokers);
+}
+
+json_t *node_plan(const struct nodes *nodes, int32_t id)
+{
+    struct planning plan = {.nodes = nodes, .id = id, .rows = json_array()};
+    plan_all(&plan);
     return plan.rows;
+}
+
+void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
+                     int factor)
+{
+    struct planning plan = {.nodes = nodes,
+                            .id = off,
+                            .rows = rows,
+                            .named = true,
+                            .factor = factor};
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        json_object_set_new(row, "to", json_null());
+        json_object_set_new(row, "why",
+                            json_string("it is named twice, or was deleted"));
+    }
+    plan_all(&plan);
 }
 
 /* ---- evenness ------------------------------------------------------------ */
@@ -291,11 +334,20 @@ void node_plan_print(const struct cli *cli, json_t *rows)
         {"TO", "to", false, false},
         {"WHY NOT", "why", false, false},
         {0}};
+    bool copies =
+        cli_has(cli, "dry-run") &&
+        json_is_array(json_object_get(json_array_get(rows, 0), "from"));
+    if (copies) {
+        move_state_add(cli, rows);
+    }
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
     } else if (json_array_size(rows) == 0) {
         printf("There is nothing to move.\n");
     } else {
         output_table(cli, rows, columns);
+        if (copies) {
+            move_state_print_sum(rows);
+        }
     }
 }

@@ -12,9 +12,13 @@
 json_t *node_plan(const struct nodes *nodes, int32_t id);
 /* The same of what it leads: its leaderships, and who takes them over. */
 json_t *node_plan_leaders(const struct nodes *nodes, int32_t id);
+/* Sets "to" and "why" in rows that are given: off broker `off` (-1: none), and
+ * with `factor` replicas (0: as many as now). */
+void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
+                     int factor);
 /* What would make the cluster even: a row for each partition that changes. */
 json_t *node_plan_balance(const struct nodes *nodes);
-/* Prints such rows. */
+/* Prints such rows; in a dry run with the bytes to copy. */
 void node_plan_print(const struct cli *cli, json_t *rows);
 /* Who would lead the partition if broker `id` did not; -1: nobody can. */
 int32_t node_plan_successor(const struct nodes *nodes,

@@ -34,16 +34,6 @@ const char node_replace_more[] =
     "node replace-disk 2 --yes --wait 600\n";
 
 /* ---- what would be lost -------------------------------------------------- */
-static bool is_among(const int32_t *nodes, int n, int32_t id)
-{
-    for (int i = 0; i < n; i++) {
-        if (nodes[i] == id) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool needs(const struct nodes *nodes,
                   const struct metadata_response_partition *p, int32_t id)
 {
@@ -52,7 +42,7 @@ static bool needs(const struct nodes *nodes,
         const struct node *n = nodes_find(nodes, p->replica_nodes[k]);
         up += n != NULL && n->up && n->id != id;
     }
-    return is_among(p->replica_nodes, p->n_replica_nodes, id) &&
+    return nodes_among(p->replica_nodes, p->n_replica_nodes, id) &&
            (up <= p->n_replica_nodes / 2 || p->leader_id < 0 ||
             p->n_isr_nodes <= p->n_replica_nodes / 2);
 }
@@ -66,7 +56,7 @@ static int n_replicas(const struct nodes *nodes, int32_t id)
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
             const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
-            n += is_among(p->replica_nodes, p->n_replica_nodes, id);
+            n += nodes_among(p->replica_nodes, p->n_replica_nodes, id);
         }
     }
     return n;
@@ -122,8 +112,8 @@ static int n_missing(const struct nodes *nodes, int32_t id)
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
             const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
-            n += is_among(p->replica_nodes, p->n_replica_nodes, id) &&
-                 !is_among(p->isr_nodes, p->n_isr_nodes, id) &&
+            n += nodes_among(p->replica_nodes, p->n_replica_nodes, id) &&
+                 !nodes_among(p->isr_nodes, p->n_isr_nodes, id) &&
                  !needs(nodes, p, id);
         }
     }

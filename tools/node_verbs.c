@@ -14,6 +14,7 @@
 #include "tools/nodes.h"
 #include "tools/output.h"
 
+#define VOTES_MS 1000 /* without a majority nobody tells who votes */
 #define WATCH_OPTIONS                                     \
     {"no-wait", 0, NULL, "do not wait until it is done"}, \
     {                                                     \
@@ -26,7 +27,8 @@ const struct cli_option node_list_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const char node_list_more[] =
     "STATE is up, down, draining, or drained: nothing of what was to go is "
-    "left\nthere. BYTES are those of its replicas, where it can tell.\n";
+    "left\nthere. BYTES are those of its replicas, where it can tell. A VOTER "
+    "has a vote\non the metadata.\n";
 
 const struct cli_option node_drain_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -128,16 +130,17 @@ static const char *state_of(const struct nodes *nodes, const struct node *n)
 static json_t *node_row(const struct nodes *nodes, const struct node *n)
 {
     enum drain drain = n->settings.drain;
-    return json_pack("{s:i, s:o, s:i, s:o, s:s, s:s?, s:b, s:b, s:i, s:i, s:o}",
-                     "node", (int)n->id, "host", output_text(n->host), "port",
-                     n->port, "rack",
-                     n->rack[0] == '\0' ? json_null() : output_text(n->rack),
-                     "state", state_of(nodes, n), "drain",
-                     drain == DRAIN_NONE ? NULL : drain_name(drain), "cordoned",
-                     n->settings.cordoned, "controller",
-                     nodes->cluster.controller_id == n->id, "leads", n->leaders,
-                     "replicas", n->replicas, "bytes",
-                     n->bytes < 0 ? json_null() : json_integer(n->bytes));
+    return json_pack(
+        "{s:i, s:o, s:i, s:o, s:s, s:s?, s:b, s:b, s:i, s:i, s:o, s:o}", "node",
+        (int)n->id, "host", output_text(n->host), "port", n->port, "rack",
+        n->rack[0] == '\0' ? json_null() : output_text(n->rack), "state",
+        state_of(nodes, n), "drain",
+        drain == DRAIN_NONE ? NULL : drain_name(drain), "cordoned",
+        n->settings.cordoned, "controller",
+        nodes->cluster.controller_id == n->id, "leads", n->leaders, "replicas",
+        n->replicas, "bytes",
+        n->bytes < 0 ? json_null() : json_integer(n->bytes), "voter",
+        n->votes < 0 ? json_null() : json_boolean(n->votes));
 }
 
 static void print_nodes(const struct cli *cli, json_t *rows)
@@ -154,6 +157,7 @@ static void print_nodes(const struct cli *cli, json_t *rows)
         {"DRAIN", "drain", false, true},
         {"CORDONED", "cordoned", false, true},
         {"CONTROLLER", "controller", false, true},
+        {"VOTER", "voter", false, false},
         {0}};
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
@@ -171,6 +175,7 @@ int node_list_run(struct cli *cli)
         return status;
     }
     json_t *rows = json_array();
+    nodes_ask_votes(cli, client_addresses(cli), VOTES_MS, &nodes);
     for (int i = 0; i < nodes.n; i++) {
         struct node *n = &nodes.list[i];
         n->bytes = n->up ? nodes_ask_bytes(cli, n, client_timeout_ms(cli)) : -1;
@@ -206,6 +211,7 @@ static void print_node(const struct cli *cli, int32_t id)
                   why, sizeof why)) {
         struct node *n = nodes_find(&nodes, id);
         if (n != NULL) {
+            nodes_ask_votes(cli, client_addresses(cli), VOTES_MS, &nodes);
             n->bytes =
                 n->up ? nodes_ask_bytes(cli, n, client_timeout_ms(cli)) : -1;
             json_array_append_new(rows, node_row(&nodes, n));

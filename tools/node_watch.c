@@ -8,6 +8,7 @@
 #include "schema/apis.h"
 #include "schema/list_partition_reassignments.h"
 #include "tools/client.h"
+#include "tools/move_state.h"
 #include "tools/node_plan.h"
 #include "tools/watch_line.h"
 #include "tools/wire_call.h"
@@ -124,18 +125,6 @@ static json_t *waits_of(const struct nodes *nodes, const struct moves *moves,
 }
 
 /* ---- telling ------------------------------------------------------------- */
-static void size_text(int64_t bytes, char *out, size_t size)
-{
-    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-    double n = (double)bytes;
-    size_t unit = 0;
-    while (n >= 1024 && unit + 1 < sizeof units / sizeof *units) {
-        n /= 1024;
-        unit++;
-    }
-    snprintf(out, size, unit == 0 ? "%.0f %s" : "%.1f %s", n, units[unit]);
-}
-
 static void add_waits(const json_t *waits, char *text, size_t size)
 {
     size_t n = json_array_size(waits), used = strlen(text);
@@ -165,9 +154,11 @@ static void describe(const struct watch *w, const json_t *waits, char *text,
     }
     if (w->bytes >= 0 && w->until != DRAIN_LEADERS) {
         snprintf(bytes, sizeof bytes, ", ");
-        size_text(w->bytes, bytes + 2, sizeof bytes - 2);
+        watch_line_size(w->bytes, bytes + 2, sizeof bytes - 2);
     }
     char left[48];
+    const char *pause =
+        w->until == DRAIN_LEADERS ? "" : move_state_pause(w->cli);
     int used =
         snprintf(text, size, "broker %d: %d of %d %s left%s", (int)w->id,
                  w->left, w->total,
@@ -179,7 +170,8 @@ static void describe(const struct watch *w, const json_t *waits, char *text,
     watch_line_left(w->total - w->left, w->total, w->begun_ms, left,
                     sizeof left);
     if (used > 0 && (size_t)used < size) {
-        snprintf(text + used, size - (size_t)used, "%s", left);
+        snprintf(text + used, size - (size_t)used, "%s",
+                 pause[0] != '\0' ? pause : left);
     }
     add_waits(waits, text, size);
 }

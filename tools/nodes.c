@@ -9,6 +9,7 @@
 #include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_log_dirs.h"
+#include "schema/describe_quorum.h"
 #include "tools/probe.h"
 #include "tools/wire_call.h"
 
@@ -197,6 +198,48 @@ struct node *nodes_find(const struct nodes *nodes, int32_t id)
     return NULL;
 }
 
+bool nodes_among(const int32_t *ids, int n, int32_t id)
+{
+    for (int i = 0; i < n; i++) {
+        if (ids[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void nodes_ask_votes(const struct cli *cli, const char *addresses,
+                     int timeout_ms, struct nodes *nodes)
+{
+    char why[256];
+    void *frame;
+    struct describe_quorum_request_partition partition = {0};
+    struct describe_quorum_request_topic topic = {
+        .topic_name = wire_str_of("__cluster_metadata"),
+        .partitions = &partition,
+        .n_partitions = 1};
+    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
+    struct describe_quorum_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = addresses,
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_DESCRIBE_QUORUM};
+    bool told =
+        wire_call(&call, &in, &nodes->arena, &out, &frame, why, sizeof why) &&
+        out.n_topics == 1 && out.topics->n_partitions == 1 &&
+        out.topics->partitions->error_code == 0;
+    for (int i = 0; told && i < nodes->n; i++) {
+        const struct describe_quorum_response_partition *p =
+            out.topics->partitions;
+        nodes->list[i].votes = 0;
+        for (int k = 0; k < p->n_current_voters; k++) {
+            nodes->list[i].votes |=
+                p->current_voters[k].replica_id == nodes->list[i].id;
+        }
+    }
+    mem_free(frame);
+}
+
 static void count_partition(struct nodes *nodes,
                             const struct metadata_response_partition *p)
 {
@@ -230,6 +273,7 @@ static void make_list(struct nodes *nodes)
                  b->rack.n > 0 ? b->rack.p : "");
         node->up = !b->is_fenced;
         node->bytes = -1;
+        node->votes = -1;
     }
     qsort(nodes->list, (size_t)nodes->n, sizeof *nodes->list, by_id);
     for (int t = 0; t < nodes->metadata.n_topics; t++) {

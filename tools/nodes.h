@@ -27,6 +27,7 @@ struct node {
     struct node_settings settings;
     int leaders, replicas;
     int64_t bytes; /* of its replicas; -1: not known */
+    int votes;     /* on the metadata: 1 or 0; -1: not known */
 };
 
 struct nodes {
@@ -49,6 +50,10 @@ bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
 void nodes_free(struct nodes *nodes);
 /* NULL: it is not registered. */
 struct node *nodes_find(const struct nodes *nodes, int32_t id);
+bool nodes_among(const int32_t *ids, int n, int32_t id);
+/* Sets `votes` of each, if the metadata's leader tells in time. */
+void nodes_ask_votes(const struct cli *cli, const char *addresses,
+                     int timeout_ms, struct nodes *nodes);
 /* Bytes of the replicas on a broker that is up; asks that. -1: not known. */
 int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                         int timeout_ms);

@@ -17,17 +17,23 @@
 #include "tools/client.h"
 #include "tools/move_state.h"
 #include "tools/output.h"
+#include "tools/partition_target.h"
+#include "tools/watch_line.h"
+#include "tools/node_verbs.h"
 #include "tools/wire_call.h"
 
 #define VERSION 0
 #define ANSWER_BYTES_MAX (64 << 20)
 #define REPLICAS_MAX 64
 #define LOOK_MS 100
+#define SHOW_MS 1000
 
 const struct cli_option partition_move_options[] = {
     CLI_CLIENT_OPTIONS,
     {"to", 't', "ID,ID,...",
      "brokers that shall have it, the preferred leader first"},
+    {"off", 0, "ID", "away from this broker; the cluster's rules say where to"},
+    {"factor", 0, "COUNT", "so many replicas, placed by the same rules"},
     {"cancel", 0, NULL, "back to the brokers that it had"},
     {"dry-run", 0, NULL, "only say what would be done"},
     {"no-wait", 0, NULL, "do not wait until it is done"},
@@ -41,7 +47,20 @@ const char partition_move_more[] =
     "when the others\nhave everything. What takes longer than --wait goes on "
     "by itself: see `flotilla\npartition moves`.\nExamples:\n  flotilla "
     "partition move orders/3 --to 1,2,4\n  flotilla partition move orders "
-    "--cancel\n";
+    "--off 2\n  flotilla partition move orders --factor 5\n  flotilla "
+    "partition move orders --cancel\n";
+const struct cli_option partition_transfer_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"to", 't', "ID", "the new leader (default: the next replica in sync)"},
+    {"dry-run", 0, NULL, "only say what would be done"},
+    {"no-wait", 0, NULL, "do not wait until it is done"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char partition_transfer_more[] =
+    "The broker needs a replica that is in sync. It becomes the preferred "
+    "leader, so\nit leads again after a restart. Nothing is copied.\nExample:\n"
+    "  flotilla partition transfer-leader orders/3 --to 2\n";
 const struct cli_option partition_moves_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 
@@ -274,9 +293,8 @@ static int tell_refused(
                     kafka_error_name(error), error);
 }
 
-/* Of the request, a topic for each row: the answer is in the same order. Each
- * has `n` brokers; -1: it goes back. */
-static int move_all(const struct cli *cli, json_t *rows, int n)
+/* Of the request, a topic for each row: the answer is in the same order. */
+static int move_all(const struct cli *cli, json_t *rows, bool back)
 {
     size_t count = json_array_size(rows);
     struct alter_partition_reassignments_request in;
@@ -296,6 +314,7 @@ static int move_all(const struct cli *cli, json_t *rows, int n)
     for (size_t i = 0; i < count; i++) {
         const json_t *row = json_array_get(rows, i);
         const char *name = json_string_value(json_object_get(row, "topic"));
+        int n = back ? -1 : (int)json_array_size(json_object_get(row, "to"));
         partitions[i].partition_index =
             (int32_t)json_integer_value(json_object_get(row, "partition"));
         partitions[i].replicas = &nodes[i * REPLICAS_MAX];
@@ -321,7 +340,7 @@ static int move_all(const struct cli *cli, json_t *rows, int n)
             int16_t error =
                 out.responses[i].n_partitions > 0 ? p->error_code : 0;
             /* taken back: of several it is no error, if some do move */
-            bool idle = n < 0 && error == KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
+            bool idle = back && error == KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
             n_idle += idle;
             json_object_set_new(row, "state",
                                 json_string(error == 0 ? "moving"
@@ -344,10 +363,10 @@ static int move_all(const struct cli *cli, json_t *rows, int n)
 
 int partition_move_back(const struct cli *cli, json_t *rows)
 {
-    return move_all(cli, rows, -1);
+    return move_all(cli, rows, true);
 }
 
-static bool is_among(const json_t *rows, const json_t *sought)
+json_t *partition_find(const json_t *rows, const json_t *sought)
 {
     size_t i;
     json_t *row;
@@ -357,50 +376,111 @@ static bool is_among(const json_t *rows, const json_t *sought)
                        json_object_get(sought, "topic")) &&
             json_equal(json_object_get(row, "partition"),
                        json_object_get(sought, "partition"))) {
-            return true;
+            return row;
         }
     }
-    return false;
+    return NULL;
 }
 
-/* Until none of them moves, or --wait is over. */
-static int wait_for(const struct cli *cli, json_t *rows)
+/* ---- waiting ------------------------------------------------------------- */
+static bool is_moving(const json_t *row)
 {
-    int64_t end = cli_now_ms() + client_patience_ms(cli);
-    size_t left = json_array_size(rows);
+    return strcmp(json_string_value(json_object_get(row, "state")), "moving") ==
+           0;
+}
+
+/* Marks what is done, and gives a row for each of the others. NULL: *status,
+ * and a sentence was printed. */
+typedef json_t *(*look_fn)(const struct cli *cli, json_t *rows, int *status);
+
+static json_t *look_at_moves(const struct cli *cli, json_t *rows, int *status)
+{
+    json_t *now = partition_moving(cli, status);
+    json_t *left = now == NULL ? NULL : json_array();
+    for (size_t i = 0; now != NULL && i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i), *move = partition_find(now, row);
+        if (is_moving(row) && move != NULL) {
+            json_array_append(left, move);
+        } else if (is_moving(row)) {
+            json_object_set_new(row, "state", json_string("done"));
+        }
+    }
+    json_decref(now);
+    return left;
+}
+
+static json_t *look_at_leaders(const struct cli *cli, json_t *rows, int *status)
+{
+    struct nodes nodes;
+    if (!node_ask(cli, &nodes, status)) {
+        return NULL;
+    }
+    json_t *left = json_array();
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const struct metadata_response_partition *p =
+            partition_of_row(&nodes, row);
+        const json_t *first = json_array_get(json_object_get(row, "to"), 0);
+        if (p != NULL && p->leader_id == json_integer_value(first)) {
+            json_object_set_new(row, "state", json_string("done"));
+        } else if (is_moving(row)) {
+            json_array_append_new(left, json_copy(row));
+        }
+    }
+    nodes_free(&nodes);
+    return left;
+}
+
+static void show(const struct cli *cli, struct watch_line *line, json_t *left,
+                 size_t total)
+{
+    char text[sizeof line->shown], size[32];
+    const char *waits = NULL;
+    move_state_add(cli, left);
+    for (size_t i = 0; i < json_array_size(left) && waits == NULL; i++) {
+        waits = json_string_value(
+            json_object_get(json_array_get(left, i), "waits"));
+    }
+    watch_line_size(move_state_sum(left), size, sizeof size);
+    snprintf(text, sizeof text, "%zu of %zu partitions left, %s to copy%s%s%s",
+             json_array_size(left), total, size, waits != NULL ? "; " : "",
+             waits != NULL ? waits : "", move_state_pause(cli));
+    watch_line_show(
+        line, text,
+        json_pack("{s:i, s:i, s:I, s:s?}", "left", (int)json_array_size(left),
+                  "total", (int)total, "bytes",
+                  (json_int_t)move_state_sum(left), "waits", waits));
+}
+
+/* Until all are done, or --wait is over. */
+static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    int64_t shown = cli_now_ms(), end = shown + client_patience_ms(cli);
+    size_t n = json_array_size(rows);
     int status = EXIT_DONE;
-    while (left > 0 && cli_now_ms() < end) {
-        json_t *now = partition_moving(cli, &status);
-        size_t i;
-        json_t *row;
-        if (now == NULL) {
-            return status;
-        }
-        left = 0;
-        json_array_foreach(rows, i, row)
-        {
-            bool moves = is_among(now, row);
-            const char *state =
-                json_string_value(json_object_get(row, "state"));
-            if (strcmp(state, "moving") == 0) {
-                json_object_set_new(row, "state",
-                                    json_string(moves ? "moving" : "done"));
-                left += moves;
-            }
-        }
-        json_decref(now);
-        if (left > 0) {
-            const struct timespec pause = {0, LOOK_MS * 1000000L};
+    struct watch_line line;
+    watch_line_begin(&line, cli);
+    while (n > 0 && cli_now_ms() < end) {
+        json_t *left = look(cli, rows, &status);
+        n = json_array_size(left);
+        if (n > 0 && cli_now_ms() - shown >= SHOW_MS) {
+            show(cli, &line, left, json_array_size(rows));
+            shown = cli_now_ms();
+        } else if (n > 0) {
             nanosleep(&pause, NULL);
         }
+        json_decref(left);
     }
-    return left == 0 ? EXIT_DONE
-                     : cli_fail(cli, EXIT_TIMED_OUT,
-                                "%zu of them are not done yet; that goes on: "
-                                "`flotilla partition moves` shows them.",
-                                left);
+    watch_line_end(&line);
+    return n == 0 ? status
+                  : cli_fail(cli, EXIT_TIMED_OUT,
+                             "%zu of them are not done yet; that goes on: "
+                             "`flotilla partition moves` shows them.",
+                             n);
 }
 
+/* ---- the verbs ----------------------------------------------------------- */
 /* In the order given; of a whole topic each partition begins with the next
  * broker, else the first would lead them all. */
 static json_t *wanted_of(const json_t *row, const int32_t *nodes, int n)
@@ -416,39 +496,116 @@ static json_t *wanted_of(const json_t *row, const int32_t *nodes, int n)
     return to;
 }
 
-int partition_move_run(struct cli *cli)
+/* The replicas of one that moves are those of before and after together:
+ * nothing can be derived from them. */
+static int refuse_moving(const struct cli *cli, const json_t *rows)
 {
-    int32_t nodes[REPLICAS_MAX];
-    int n = read_nodes(cli, nodes);
     int status = EXIT_DONE;
-    bool back = cli_has(cli, "cancel");
-    if (back == (n > 0)) {
-        cli_usage(cli, "--to names the brokers, or --cancel takes it back.");
+    json_t *now = partition_moving(cli, &status);
+    for (size_t i = 0; i < json_array_size(now) && status == EXIT_DONE; i++) {
+        const json_t *row = partition_find(rows, json_array_get(now, i));
+        if (row != NULL) {
+            status = cli_fail(
+                cli, EXIT_REFUSED,
+                "%s/%d is moving: wait for that, or take it back with "
+                "`flotilla partition move --cancel`.",
+                json_string_value(json_object_get(row, "topic")),
+                (int)json_integer_value(json_object_get(row, "partition")));
+        }
     }
-    cli_once(cli, "to");
-    json_t *rows = partition_named(cli, &status);
-    if (rows == NULL) {
-        return status;
-    }
-    size_t i;
-    json_t *row;
-    json_array_foreach(rows, i, row)
-    {
-        json_object_set_new(row, "to",
-                            back ? json_null() : wanted_of(row, nodes, n));
+    json_decref(now);
+    return status;
+}
+
+/* Rows that have their "to" are carried out, or only told. */
+static int carry_out(const struct cli *cli, json_t *rows, bool back,
+                     look_fn look)
+{
+    int status = EXIT_DONE;
+    bool dry = cli_has(cli, "dry-run");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
         json_object_set_new(row, "state", json_string("would move"));
         json_object_del(row, "whole");
+        json_object_del(row, "why");
     }
-    if (!cli_has(cli, "dry-run")) {
-        status = move_all(cli, rows, back ? -1 : n);
+    if (dry) {
+        status = partition_target_check(cli, rows);
+        if (status != EXIT_DONE) {
+            return status;
+        }
+        move_state_add(cli, rows);
+    } else {
+        status = move_all(cli, rows, back);
         if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
-            status = wait_for(cli, rows);
+            status = wait_for(cli, rows, look);
         }
     }
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
-    } else {
-        output_table(cli, rows, columns);
+        return status;
+    }
+    output_table(cli, rows, columns);
+    if (dry && !back) {
+        move_state_print_sum(rows);
+    }
+    return status;
+}
+
+int partition_move_run(struct cli *cli)
+{
+    int32_t nodes[REPLICAS_MAX];
+    int n = read_nodes(cli, nodes);
+    int32_t off = (int32_t)cli_number(cli, "off", -1, 0, INT32_MAX);
+    int factor = (int)cli_number(cli, "factor", 0, 1, GROUP_REPLICAS_MAX);
+    int status = EXIT_DONE;
+    bool back = cli_has(cli, "cancel"), placed = off >= 0 || factor > 0;
+    if (back + placed + (n > 0) != 1) {
+        cli_usage(cli,
+                  "--to names the brokers, --off and --factor have them "
+                  "chosen, or --cancel takes it back.");
+    }
+    cli_once(cli, "to");
+    cli_once(cli, "off");
+    cli_output(cli);
+    json_t *rows = partition_named(cli, &status);
+    if (rows == NULL) {
+        return status;
+    }
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        json_object_set_new(row, "to",
+                            n == 0 ? json_null() : wanted_of(row, nodes, n));
+    }
+    if (placed) {
+        status = refuse_moving(cli, rows);
+    }
+    if (placed && status == EXIT_DONE) {
+        status = partition_target_place(cli, rows, off, factor);
+    }
+    if (status == EXIT_DONE) {
+        status = carry_out(cli, rows, back, look_at_moves);
+    }
+    json_decref(rows);
+    return status;
+}
+
+int partition_transfer_run(struct cli *cli)
+{
+    int32_t leader = (int32_t)cli_number(cli, "to", -1, 0, INT32_MAX);
+    int status = EXIT_DONE;
+    cli_once(cli, "to");
+    cli_output(cli);
+    json_t *rows = partition_named(cli, &status);
+    if (rows == NULL) {
+        return status;
+    }
+    status = refuse_moving(cli, rows);
+    if (status == EXIT_DONE) {
+        status = partition_target_lead(cli, rows, leader);
+    }
+    if (status == EXIT_DONE) {
+        status = carry_out(cli, rows, false, look_at_leaders);
     }
     json_decref(rows);
     return status;

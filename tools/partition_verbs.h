@@ -10,6 +10,10 @@ extern const struct cli_option partition_move_options[];
 extern const char partition_move_more[];
 int partition_move_run(struct cli *cli);
 
+extern const struct cli_option partition_transfer_options[];
+extern const char partition_transfer_more[];
+int partition_transfer_run(struct cli *cli);
+
 extern const struct cli_option partition_moves_options[];
 int partition_moves_run(struct cli *cli);
 
@@ -22,5 +26,7 @@ int partition_move_back(const struct cli *cli, json_t *rows);
 /* Rows (topic, partition, from, whole) of what the arguments name. NULL:
  * *status, and a sentence was printed. */
 json_t *partition_named(const struct cli *cli, int *status);
+/* The row of the same topic and partition; NULL: there is none. */
+json_t *partition_find(const json_t *rows, const json_t *sought);
 
 #endif

@@ -42,6 +42,18 @@ void watch_line_end(struct watch_line *line)
     }
 }
 
+void watch_line_size(int64_t bytes, char *out, size_t size)
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    double n = (double)bytes;
+    size_t unit = 0;
+    while (n >= 1024 && unit + 1 < sizeof units / sizeof *units) {
+        n /= 1024;
+        unit++;
+    }
+    snprintf(out, size, unit == 0 ? "%.0f %s" : "%.1f %s", n, units[unit]);
+}
+
 void watch_line_left(int done, int total, int64_t begun_ms, char *out,
                      size_t size)
 {

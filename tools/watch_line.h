@@ -18,6 +18,8 @@ void watch_line_begin(struct watch_line *line, const struct cli *cli);
 /* `object` is the same for programs, and owned from here on. */
 void watch_line_show(struct watch_line *line, const char *text, json_t *object);
 void watch_line_end(struct watch_line *line);
+/* "1.5 GiB" */
+void watch_line_size(int64_t bytes, char *out, size_t size);
 /* ", about 2:10 to go", after `done` of `total` since `begun_ms`; "" while
  * nothing is done. */
 void watch_line_left(int done, int total, int64_t begun_ms, char *out,

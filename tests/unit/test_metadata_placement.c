@@ -56,6 +56,25 @@ START_TEST(test_placement__spreads_evenly)
 }
 END_TEST
 
+START_TEST(test_resize__keeps_racks_and_drops_the_dead_first)
+{
+    struct placement_broker b[4];
+    struct image_partition p = {.n_replicas = 1, .replicas = {{.node = 1}}};
+    brokers_init(b, 4);
+    b[3].rack = "other";
+    placement_count(b, 4, &p);
+    placement_topic(b, 4, &p, 1);
+    ck_assert(!placement_resize(b, 4, &p, 5));
+    ck_assert_int_eq(p.replicas[1].node, 4);
+    assert_distinct(&p);
+    ck_assert(placement_resize(b, 4, &p, 2));
+    ck_assert(p.replicas[0].node == 1 && p.replicas[1].node == 4);
+    b[0].usable = false;
+    ck_assert(placement_resize(b, 4, &p, 1));
+    ck_assert(p.n_replicas == 1 && p.replicas[0].node == 4);
+}
+END_TEST
+
 START_TEST(test_placement__three_of_three)
 {
     struct placement_broker b[3];
@@ -373,6 +392,7 @@ int main(void)
     tcase_add_test(c, test_placement__spreads_evenly);
     tcase_add_test(c, test_placement__three_of_three);
     tcase_add_test(c, test_placement__counts_what_is_held);
+    tcase_add_test(c, test_resize__keeps_racks_and_drops_the_dead_first);
     tcase_add_test(c, test_placement__racks);
     tcase_add_test(c, test_placement__broker_down);
     tcase_add_test(c, test_placement__refuses);
