@@ -117,6 +117,8 @@
     X(MISMATCHED_ENDPOINT_TYPE, 114)             \
     X(UNSUPPORTED_ENDPOINT_TYPE, 115)            \
     X(TRANSACTION_ABORTABLE, 120)                \
+    X(DUPLICATE_VOTER, 126)                      \
+    X(VOTER_NOT_FOUND, 127)                      \
     X(INVALID_REGULAR_EXPRESSION, 128)           \
     X(REBOOTSTRAP_REQUIRED, 129)                 \
     X(GROUP_DELETION_FAILED, 134)

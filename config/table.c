@@ -618,6 +618,10 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL, NOTHING),
     NO_OP("metadata.max.retention.ms", LONG, "604800000", true, INT64_MIN,
         INT64_MAX, NULL, NOTHING),
+    DYNAMIC("metadata.voter", STRING, "auto", INT64_MIN, INT64_MAX,
+        "auto|always|never",
+        "Whether one broker votes on the metadata, set while the cluster runs: "
+        "auto: the cluster chooses; always: unless it is drained or dead."),
     NO_OP("metric.reporters", LIST, "", false, INT64_MIN, INT64_MAX, NULL,
         NOTHING),
     NO_OP("metrics.num.samples", INT, "2", true, INT64_MIN, INT32_MAX, NULL,

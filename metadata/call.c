@@ -495,6 +495,7 @@ void metadata_unregister(struct metadata *m, node_id node, uint32_t timeout_ms,
 void metadata_sync(struct metadata *m, uint32_t timeout_ms,
                    struct metadata_call *call)
 {
-    struct change change = {.kind = CHANGE_SYNC};
+    /* The flag asks for observers, too: earlier releases cannot read them. */
+    struct change change = {.kind = CHANGE_SYNC, .validate_only = true};
     start(m, &change, timeout_ms, call);
 }

@@ -549,19 +549,41 @@ void change_free(struct change *c)
 /* ---- answers ------------------------------------------------------------- */
 #define VOTER_BYTES 44 /* of one voter, at least and at most */
 
+static void put_voters(struct buffer *b, const struct metadata_voter *list,
+                       int n)
+{
+    codec_put_u32(b, (uint32_t)n);
+    for (int i = 0; i < n; i++) {
+        codec_put_i32(b, list[i].node);
+        codec_put_uuid(b, &list[i].directory);
+        codec_put_u64(b, list[i].end.v);
+        codec_put_u64(b, (uint64_t)list[i].heard_ms);
+        codec_put_u64(b, (uint64_t)list[i].caught_up_ms);
+    }
+}
+
+static int get_voters(struct reader *r, struct metadata_voter *list, int most)
+{
+    int n = (int)codec_get_count(r, VOTER_BYTES, (uint32_t)most);
+    for (int i = 0; i < n; i++) {
+        list[i].node = codec_get_i32(r);
+        list[i].directory = codec_get_uuid(r);
+        list[i].end.v = codec_get_u64(r);
+        list[i].heard_ms = (int64_t)codec_get_u64(r);
+        list[i].caught_up_ms = (int64_t)codec_get_u64(r);
+    }
+    return n;
+}
+
 static void put_quorum(struct buffer *b, const struct metadata_quorum *q)
 {
-    ASSERT(q->n_voters <= GROUP_MEMBERS_MAX);
+    ASSERT(q->n_voters + q->n_observers <= GROUP_MEMBERS_MAX);
     codec_put_i32(b, q->leader);
     codec_put_i32(b, q->epoch);
     codec_put_u64(b, q->committed.v);
-    codec_put_u32(b, (uint32_t)q->n_voters);
-    for (int i = 0; i < q->n_voters; i++) {
-        codec_put_i32(b, q->voters[i].node);
-        codec_put_uuid(b, &q->voters[i].directory);
-        codec_put_u64(b, q->voters[i].end.v);
-        codec_put_u64(b, (uint64_t)q->voters[i].heard_ms);
-        codec_put_u64(b, (uint64_t)q->voters[i].caught_up_ms);
+    put_voters(b, q->voters, q->n_voters);
+    if (q->n_observers > 0) {
+        put_voters(b, q->voters + q->n_voters, q->n_observers);
     }
 }
 
@@ -570,13 +592,10 @@ static void get_quorum(struct reader *r, struct metadata_quorum *q)
     q->leader = codec_get_i32(r);
     q->epoch = codec_get_i32(r);
     q->committed.v = codec_get_u64(r);
-    q->n_voters = (int)codec_get_count(r, VOTER_BYTES, GROUP_MEMBERS_MAX);
-    for (int i = 0; i < q->n_voters; i++) {
-        q->voters[i].node = codec_get_i32(r);
-        q->voters[i].directory = codec_get_uuid(r);
-        q->voters[i].end.v = codec_get_u64(r);
-        q->voters[i].heard_ms = (int64_t)codec_get_u64(r);
-        q->voters[i].caught_up_ms = (int64_t)codec_get_u64(r);
+    q->n_voters = get_voters(r, q->voters, GROUP_MEMBERS_MAX);
+    if (codec_ok(r) && r->left > 0) {
+        q->n_observers = get_voters(r, q->voters + q->n_voters,
+                                    GROUP_MEMBERS_MAX - q->n_voters);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "metadata/drain.h"
 #include "metadata/record.h"
 #include "metadata/replace.h"
+#include "metadata/voters.h"
 
 static enum err refuse_unknown(enum config_scope scope, const char *name,
                                struct metadata_topic_result *result)
@@ -193,7 +194,8 @@ static bool only_replaces(const struct image *image,
 /* Keys that say something of one broker, never of all. */
 static bool is_of_one_broker(const char *name)
 {
-    return strcmp(name, DRAIN_KEY) == 0 || strcmp(name, CORDON_KEY) == 0;
+    return strcmp(name, DRAIN_KEY) == 0 || strcmp(name, CORDON_KEY) == 0 ||
+           strcmp(name, VOTER_KEY) == 0;
 }
 
 /* What all salts of unknown users hang on: the first one stays. */
@@ -258,7 +260,8 @@ static enum err check_level(const struct decide *d,
                             const struct image_config *config,
                             struct metadata_topic_result *result)
 {
-    bool moves = (strcmp(config->name, DRAIN_KEY) == 0 &&
+    bool moves = strcmp(config->name, VOTER_KEY) == 0 ||
+                 (strcmp(config->name, DRAIN_KEY) == 0 &&
                   drain_read(config->value) >= DRAIN_REPLICAS) ||
                  (strcmp(config->name, BALANCE_KEY) == 0 &&
                   strcmp(config->value, "once") == 0);

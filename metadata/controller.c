@@ -278,7 +278,8 @@ static bool votes(const struct group_seat *seats, int n, replica_id id)
     return false;
 }
 
-static void fill_quorum(struct metadata *m, struct metadata_quorum *out)
+static void fill_quorum(struct metadata *m, bool observers,
+                        struct metadata_quorum *out)
 {
     struct group_replica_state states[GROUP_MEMBERS_MAX];
     struct group_seat seats[GROUP_MEMBERS_MAX];
@@ -293,6 +294,12 @@ static void fill_quorum(struct metadata *m, struct metadata_quorum *out)
             fill_voter(m, &states[i], &out->voters[out->n_voters++]);
         }
     }
+    for (int i = 0; i < n && observers; i++) {
+        if (!votes(seats, n_seats, states[i].id)) {
+            fill_voter(m, &states[i],
+                       &out->voters[out->n_voters + out->n_observers++]);
+        }
+    }
 }
 
 /* ---- deciding ------------------------------------------------------------ */
@@ -305,7 +312,7 @@ static void confirmed(struct group_read *read, enum err status)
     if (status == ERR_OK) {
         w->answer.index = m->applied;
         if (w->change.kind == CHANGE_SYNC) {
-            fill_quorum(m, &w->answer.quorum);
+            fill_quorum(m, w->change.validate_only, &w->answer.quorum);
         }
     }
     work_answer(w, status == ERR_OK ? ERR_OK : ERR_NOT_LEADER);
@@ -441,6 +448,16 @@ static bool broker_dead(void *arg, const struct image_broker *broker)
     return !broker->live &&
            env_now_ms(m->env) - session_of(m, broker->node)->heard_ms >=
                m->controller.dead_after_ms;
+}
+
+bool controller_misses(struct metadata *m, node_id node, uint64_t ms)
+{
+    const struct controller *c = &m->controller;
+    if (!c->active) {
+        return false;
+    }
+    uint64_t silent = env_now_ms(m->env) - session_of(m, node)->heard_ms;
+    return silent >= ms || (c->dead_after_ms > 0 && silent >= c->dead_after_ms);
 }
 
 /* Replicas that a broker gets because another one is away would come back with
@@ -897,6 +914,7 @@ static void tick(struct env_timer *timer)
     if (now - c->relocate_ms >= RELOCATE_MS) {
         c->relocate_ms = now;
         c->relocate_wanted = true;
+        quorum_review(m);
     }
     wake(m);
 }

@@ -139,6 +139,7 @@ struct metadata_quorum {
     int32_t epoch;
     log_index committed; /* everything up to here is */
     int n_voters;
+    int n_observers; /* members without a vote, after the voters */
     struct metadata_voter {
         node_id node;
         struct uuid directory; /* zero: not registered */

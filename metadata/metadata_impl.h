@@ -71,6 +71,12 @@ struct controller {
 /* What this broker supports, to the leader (levels.c). */
 enum telling { TELLING_NOT, TELLING_ASKED, TELLING_DONE };
 
+/* Who shall belong to the metadata's group; the first `n_voters` vote. */
+struct quorum_wish {
+    struct group_replica list[LIMIT_BROKERS];
+    int n, n_voters;
+};
+
 struct formation;
 struct finishing;
 struct catchup_ops;
@@ -97,8 +103,8 @@ struct metadata {
     void (*idle)(void *arg); /* waits for the last of them; or NULL */
     void *idle_arg;
     bool beat_wanted, check_wanted, quorum_wanted;
-    bool quorum_told;     /* the group knows whom it shall have */
-    uint64_t alone_term;  /* alone.c; 0: nothing is to be done */
+    struct quorum_wish quorum_told; /* to the group, last */
+    uint64_t alone_term;            /* alone.c; 0: nothing is to be done */
     replica_id alone_ids; /* those that are given out then begin there */
 
     /* call.c */
@@ -191,6 +197,9 @@ void metadata_check(const struct metadata *m);
 
 /* controller.c */
 void controller_init(struct metadata *m);
+/* This broker leads, and has not heard from `node` for `ms`, or for as long as
+ * makes a broker dead (upkeep.h). */
+bool controller_misses(struct metadata *m, node_id node, uint64_t ms);
 void controller_free(struct metadata *m);
 void controller_role_changed(struct metadata *m);
 void controller_applied(struct metadata *m, const struct group_entry *entry);
@@ -226,6 +235,8 @@ void controller_serve_levels(void *arg, struct rpc_request *request,
 /* Tells the metadata's group who shall belong to it, if that may have changed.
  */
 void quorum_follow(struct metadata *m);
+/* The leader, from time to time: a voter may have been down for too long. */
+void quorum_review(struct metadata *m);
 /* From time to time: may what this broker knows of the others be outdated? */
 void quorum_check_behind(struct metadata *m);
 /* True: the cluster has nothing to do with this broker any more. */

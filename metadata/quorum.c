@@ -8,60 +8,96 @@
 #include "base/assert.h"
 #include "metadata/drain.h"
 #include "metadata/metadata_impl.h"
+#include "metadata/voters.h"
 
 #define BEHIND_MS 10000
+/* A voter that is silent for so long is exchanged, at the latest. */
+#define EXCHANGE_MS 300000
 
-struct wanted {
-    struct group_replica list[LIMIT_BROKERS];
-    int n, n_voters;
-    bool as_formed; /* nobody came, went, or has another disk */
+struct candidates {
+    struct voter_candidate list[LIMIT_BROKERS];
+    int n;
+    struct group_seat seats[GROUP_MEMBERS_MAX]; /* as committed */
+    int n_seats;
 };
 
-/* Who is the first to vote: those that are drained only where they are needed,
- * and none that joined and never came so far as to register. */
-enum rank { RANK_FIRST, RANK_DRAINED, RANK_NEW };
-
-static void add(struct wanted *w, const struct metadata *m, enum rank rank,
-                replica_id id, node_id node, bool joined)
+/* A broker that is down gets no vote, but keeps the one it has through a
+ * restart. Only the leader knows for how long it has been down. */
+static bool is_absent(struct metadata *m, const struct candidates *all,
+                      struct group_replica replica)
 {
-    enum rank is = joined && image_broker(m->image, node) == NULL ? RANK_NEW
-                   : image_drain(m->image, node) >= DRAIN_REPLICAS
-                       ? RANK_DRAINED
-                       : RANK_FIRST;
-    if (is == rank && !image_is_removed(m->image, node) &&
-        w->n < LIMIT_BROKERS) {
-        w->list[w->n++] = (struct group_replica){id, node};
+    const struct image_broker *broker = image_broker(m->image, replica.node);
+    if (broker != NULL && broker->live) {
+        return false;
     }
+    for (int i = 0; i < all->n_seats; i++) {
+        if (all->seats[i].id == replica.id && all->seats[i].votes) {
+            return controller_misses(m, replica.node, EXCHANGE_MS);
+        }
+    }
+    return true;
 }
 
-static void add_all(struct wanted *w, const struct metadata *m, enum rank rank)
+static void add(struct candidates *all, struct metadata *m,
+                struct group_replica replica, bool joined)
+{
+    const struct image_broker *broker = image_broker(m->image, replica.node);
+    if (image_is_removed(m->image, replica.node) || all->n == LIMIT_BROKERS) {
+        return;
+    }
+    all->list[all->n] = (struct voter_candidate){
+        .replica = replica,
+        .rack = broker != NULL ? broker->rack : NULL,
+        .setting = image_voter_setting(m->image, replica.node),
+        .is_new = joined && broker == NULL,
+        .drained = image_drain(m->image, replica.node) >= DRAIN_REPLICAS,
+        .absent = is_absent(m, all, replica)};
+    all->n++;
+}
+
+static void find_candidates(struct metadata *m, struct candidates *all)
 {
     const struct image_joined *joined;
+    log_index index;
     int n = image_all_joined(m->image, &joined);
+    all->n = 0;
+    all->n_seats = group_seats(m->group, &index, all->seats);
     for (int i = 0; i < m->identity.n_members; i++) {
         node_id node = m->identity.members[i].node;
         if (image_joined(m->image, node) == NULL) { /* else with a new disk */
-            add(w, m, rank, (replica_id)(i + 1), node, false);
+            add(all, m, (struct group_replica){(replica_id)(i + 1), node},
+                false);
         }
     }
     for (int i = 0; i < n; i++) {
-        add(w, m, rank, joined[i].replica, joined[i].node, true);
+        add(all, m, (struct group_replica){joined[i].replica, joined[i].node},
+            true);
     }
 }
 
-/* As it was formed all vote; once that has changed, one, three or five of them:
- * an even number needs one more to agree, and can lose no more. */
-static void find_wanted(const struct metadata *m, struct wanted *w)
+/* Nobody came, went, has another disk, or was told not to vote. */
+static bool is_as_formed(const struct metadata *m, const struct candidates *all)
 {
-    add_all(w, m, RANK_FIRST);
-    add_all(w, m, RANK_DRAINED);
-    int n = w->n;
-    add_all(w, m, RANK_NEW);
-    w->as_formed = w->n == m->identity.n_members && n == w->n;
-    for (int i = 0; i < w->n; i++) {
-        w->as_formed = w->as_formed && w->list[i].id <= LIMIT_SEEDS;
+    bool same = all->n == m->identity.n_members;
+    for (int i = 0; i < all->n; i++) {
+        same = same && all->list[i].replica.id <= LIMIT_SEEDS &&
+               !all->list[i].is_new && all->list[i].setting != VOTER_NEVER;
     }
-    w->n_voters = w->as_formed ? n : n >= 5 ? 5 : n >= 3 ? 3 : 1;
+    return same;
+}
+
+/* Voters first, and of them those that are drained last: the first one leads.
+ */
+static void put_in_order(const struct candidates *all, struct quorum_wish *w)
+{
+    for (int turn = 0; turn < 3; turn++) {
+        for (int i = 0; i < all->n; i++) {
+            const struct voter_candidate *c = &all->list[i];
+            if ((!c->chosen ? 2 : c->drained ? 1 : 0) == turn) {
+                w->list[w->n++] = c->replica;
+            }
+        }
+    }
 }
 
 static bool has_all_votes(const struct metadata *m)
@@ -75,21 +111,59 @@ static bool has_all_votes(const struct metadata *m)
     return n == m->identity.n_members && n_votes == n;
 }
 
-void quorum_follow(struct metadata *m)
+/* False: there is nothing to tell the group. Two that formed a cluster both
+ * keep their votes, so that each has all that is committed. */
+static bool find_wish(struct metadata *m, struct quorum_wish *w)
 {
-    struct wanted w = {.n = 0};
+    struct candidates all;
     if (m->group == NULL) {
-        return;
+        return false;
     }
     ASSERT(m->identity.n_members > 0);
-    find_wanted(m, &w);
-    if (w.n < w.n_voters ||
-        (w.as_formed && !m->quorum_told && has_all_votes(m))) {
+    find_candidates(m, &all);
+    bool as_formed = is_as_formed(m, &all);
+    bool all_vote =
+        as_formed && (all.n == 2 || image_level(m->image) < LEVEL_MEMBERS);
+    w->n = 0;
+    w->n_voters = all_vote ? all.n : voters_count(all.list, all.n);
+    if (all.n < w->n_voters || (as_formed && w->n_voters == all.n &&
+                                m->quorum_told.n == 0 && has_all_votes(m))) {
+        return false;
+    }
+    voters_choose(all.list, all.n, w->n_voters);
+    put_in_order(&all, w);
+    return true;
+}
+
+static void tell(struct metadata *m, const struct quorum_wish *w)
+{
+    m->quorum_told = *w;
+    enum err e = group_want(m->group, w->list, w->n, w->n_voters);
+    ASSERT(e == ERR_OK);
+}
+
+void quorum_follow(struct metadata *m)
+{
+    struct quorum_wish w = {.n = 0};
+    if (find_wish(m, &w)) {
+        tell(m, &w);
+    }
+}
+
+void quorum_review(struct metadata *m)
+{
+    const struct quorum_wish *told = &m->quorum_told;
+    struct quorum_wish w = {.n = 0};
+    if (!find_wish(m, &w)) {
         return;
     }
-    m->quorum_told = true;
-    enum err e = group_want(m->group, w.list, w.n, w.n_voters);
-    ASSERT(e == ERR_OK);
+    bool same = w.n == told->n && w.n_voters == told->n_voters;
+    for (int i = 0; i < w.n && same; i++) {
+        same = w.list[i].id == told->list[i].id;
+    }
+    if (!same) {
+        tell(m, &w);
+    }
 }
 
 bool metadata_knows_replica(const struct metadata *m, replica_id replica,

@@ -53,6 +53,8 @@ static const struct {
     {API_SASL_HANDSHAKE, api_sasl_handshake},
     {API_SASL_AUTHENTICATE, api_sasl_authenticate},
     {API_UNREGISTER_BROKER, api_unregister_broker},
+    {API_ADD_RAFT_VOTER, api_add_raft_voter},
+    {API_REMOVE_RAFT_VOTER, api_remove_raft_voter},
     {API_UPDATE_FEATURES, api_update_features},
     {API_ADD_PARTITIONS_TO_TXN, api_add_partitions_to_txn},
     {API_ADD_OFFSETS_TO_TXN, api_add_offsets_to_txn},

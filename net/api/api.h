@@ -62,6 +62,8 @@ void api_alter_user_scram_credentials(struct request *rq);
 void api_sasl_handshake(struct request *rq);
 void api_sasl_authenticate(struct request *rq);
 void api_unregister_broker(struct request *rq);
+void api_add_raft_voter(struct request *rq);
+void api_remove_raft_voter(struct request *rq);
 void api_update_features(struct request *rq);
 void api_add_partitions_to_txn(struct request *rq);
 void api_add_offsets_to_txn(struct request *rq);

@@ -42,9 +42,10 @@ static void answer_nodes(struct request *rq, const struct metadata_quorum *q,
 static void answer_voters(struct request *rq, const struct metadata_quorum *q,
                           struct describe_quorum_response_partition *out)
 {
+    int n = q->n_voters + q->n_observers;
     struct describe_quorum_response_replica_state *voters =
-        api_alloc(rq, (size_t)q->n_voters, sizeof *voters);
-    for (int i = 0; i < q->n_voters; i++) {
+        api_alloc(rq, (size_t)n, sizeof *voters);
+    for (int i = 0; i < n; i++) {
         voters[i] = (struct describe_quorum_response_replica_state){
             .replica_id = q->voters[i].node,
             .replica_directory_id = q->voters[i].directory,
@@ -58,6 +59,8 @@ static void answer_voters(struct request *rq, const struct metadata_quorum *q,
     out->high_watermark = (int64_t)q->committed.v + 1;
     out->current_voters = voters;
     out->n_current_voters = q->n_voters;
+    out->observers = voters + q->n_voters;
+    out->n_observers = q->n_observers;
     out->error_message = WIRE_STR("");
 }
 

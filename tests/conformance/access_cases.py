@@ -355,6 +355,8 @@ CASES = [
     ("describe_cluster", 1, "one", {"include_cluster_authorized_operations": True}),
     ("describe_producers", 0, "by name", {"topics": named("name", "partition_indexes")}),
     ("unregister_broker", 0, "99", {"broker_id": 99}),
+    ("add_raft_voter", 0, "another cluster", {"cluster_id": "other", "voter_id": 99}),
+    ("remove_raft_voter", 0, "another cluster", {"cluster_id": "other", "voter_id": 99}),
     ("describe_transactions", 0, "ids", {"transactional_ids": ["acc-x", "other-x", "acc-none"]}),
     ("list_transactions", 1, "all", {}),
     ("list_config_resources", 1, "groups", {"resource_types": [32]}),

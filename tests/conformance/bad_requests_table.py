@@ -948,6 +948,11 @@ UNREGISTER_BROKER = [
     ("below zero", {"broker_id": -1}),
 ]
 
+RAFT_VOTER = [
+    ("another cluster", {"cluster_id": "other", "voter_id": 77}),
+    ("below zero", {"cluster_id": None, "voter_id": -1}),
+]
+
 INIT_PRODUCER_ID = [
     ("idempotent", {"transactional_id": None,
                     "transaction_timeout_ms": 60000}),
@@ -1062,6 +1067,8 @@ TABLE = {
     "describe_cluster": DESCRIBE_CLUSTER,
     "describe_producers": DESCRIBE_PRODUCERS,
     "unregister_broker": UNREGISTER_BROKER,
+    "add_raft_voter": RAFT_VOTER,
+    "remove_raft_voter": RAFT_VOTER,
     "list_config_resources": LIST_CONFIG_RESOURCES,
     "describe_topic_partitions": DESCRIBE_TOPIC_PARTITIONS,
     "add_partitions_to_txn": ADD_PARTITIONS_TO_TXN,

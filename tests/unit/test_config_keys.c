@@ -16,6 +16,7 @@
 #include "metadata/drain.h"
 #include "metadata/record.h"
 #include "metadata/upkeep.h"
+#include "metadata/voters.h"
 #include "raft/group_impl.h"
 #include "tests/unit/unit_broker.h"
 
@@ -423,6 +424,15 @@ static bool relieves_the_broker(const struct config_key *key)
     return relieved && !raft_host_is_relieved(h, 1);
 }
 
+static bool names_a_voter(const struct config_key *key)
+{
+    const struct image *image = metadata_image(broker_metadata(unit.broker));
+    set_of(1, key, "never");
+    ck_assert_int_eq(image_voter_setting(image, 1), VOTER_NEVER);
+    set_of(1, key, NULL);
+    return image_voter_setting(image, 1) == VOTER_AUTO;
+}
+
 static bool limits_relocations(const struct config_key *key)
 {
     const struct broker_shard *s = broker_shard(unit.broker, 0);
@@ -522,6 +532,7 @@ static const struct {
     {"max.connections", limits_connections},
     {"max.connections.per.ip", limits_connections},
     {"max.connections.per.ip.overrides", limits_an_address},
+    {"metadata.voter", names_a_voter},
     {"moves.bytes.per.second", limits_newcomers},
     {"moves.paused", holds_newcomers},
 };

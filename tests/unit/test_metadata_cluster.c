@@ -907,6 +907,48 @@ START_TEST(test_join__any_number_of_brokers)
 }
 END_TEST
 
+/* Those that `arg` names, as digits, and no others. */
+static bool these_vote(void *arg)
+{
+    const char *nodes = arg;
+    log_index index;
+    struct group_seat seats[GROUP_MEMBERS_MAX];
+    int n = group_seats(metadata_group(brokers[3].m), &index, seats);
+    for (int i = 0; i < n; i++) {
+        if (seats[i].votes != (strchr(nodes, '0' + seats[i].node) != NULL)) {
+            return false;
+        }
+    }
+    return n == 4;
+}
+
+/* A voter keeps its vote through a restart, but not when it stays away. Then
+ * the cluster can lose another one. */
+START_TEST(test_voters__a_dead_one_is_exchanged)
+{
+    char first[] = "123", then[] = "134";
+    struct asked a = {0};
+    three();
+    start(add(4, "b1:9000"));
+    sim_run_for(sim, SIM_MS);
+    wait_ready(10 * SIM_S);
+    sim_node_crash(brokers[1].node, SIM_KILL);
+    sim_run_for(sim, 280 * SIM_S);
+    ck_assert(these_vote(first));
+    ck_assert(sim_run_while_not(sim, these_vote, then, 40 * SIM_S));
+    sim_node_crash(brokers[0].node, SIM_KILL);
+    create(&a, &brokers[3], "without", 1, 1);
+    ck_assert_int_eq(a.result.error, KAFKA_NONE);
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert(these_vote(then)); /* the next leader agrees */
+    sim_node_restart(brokers[0].node);
+    sim_node_restart(brokers[1].node);
+    ck_assert(sim_run_while_not(sim, these_vote, first, 30 * SIM_S));
+    alter(&brokers[0], 2, "metadata.voter", "never");
+    ck_assert(sim_run_while_not(sim, these_vote, then, 10 * SIM_S));
+}
+END_TEST
+
 struct newest {
     const char *part; /* of its path */
     char path[200];
@@ -1686,6 +1728,7 @@ int main(void)
     tcase_add_test(c, test_formation__waits_for_the_last);
     tcase_add_test(c, test_formation__is_quick);
     tcase_add_test(c, test_formation__crashes);
+    tcase_add_test(c, test_voters__a_dead_one_is_exchanged);
     tcase_add_test(c, test_join__any_number_of_brokers);
     tcase_add_loop_test(
         c, test_join__the_first_is_repaired_by_those_that_joined, 0, 4);
