@@ -19,6 +19,13 @@ bench-moves: all
 	@python3 tests/bench/moves.py --build $(B) --mb $(MOVES_MB) \
 	  --seconds $(MOVES_SECONDS)
 
+# Three brokers become five, then three others, and a directory is wiped: under load,
+# with kills.
+.PHONY: bench-growth
+GROWTH_MB ?= 500
+bench-growth: all
+	@python3 tests/bench/growth.py --build $(B) --mb $(GROWTH_MB)
+
 # Many partitions: creation, idle cost, load over all, a broker killed, restart.
 # PARTS of idle, wire, rdkafka, kill, restart, again.
 .PHONY: scale

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """What it costs to move partitions. One topic goes from one broker to another, as
 fast as it may, beside a synced `cp` of the same files on the same disk, and the time
-left that was told at half way beside what it took. Then the latency of a paced
-producer with acks=all, while nothing changes and while a broker is drained and comes
-back, with the limit that is set by itself. Prints one table: aim and seen.
+left that was told at half way beside what it took; then back, under load and with a
+limit. Then the latency of a paced producer with acks=all, while nothing changes and
+while a broker is drained and comes back, with the limit that is set by itself.
+Prints one table: aim and seen.
 
   tests/bench/moves.py [--mb 5000] [--seconds 60] [--rate 2000] [--build build]
                        [--port 29092] [--parts copy,latency]"""
@@ -25,7 +26,7 @@ from scale import Table  # noqa: E402
 
 BROKERS = 5
 FROM, TO = 1, 5
-COPY_AIM, TOLD_AIM, LATENCY_AIM = 70, 25, 2
+COPY_AIM, TOLD_AIM, LATENCY_AIM, LIMIT_AIM = 70, 25, 2, 15
 RECORD = 10000  # bytes
 FIRST = 2  # seconds that a producer needs to get going
 
@@ -95,17 +96,22 @@ class Moves:
         return [os.path.join(folder, name) for folder, names, _ in os.walk(top)
                 for name in names if name.startswith("moved-")]
 
-    def moved(self):
+    def moved(self, to):
         """Until nothing moves any more; what was told on the way."""
-        self.call("partition move moved --to %d --no-wait" % TO)
-        begun, told = time.monotonic(), []
-        while True:
-            rows = self.plans()
-            now = time.monotonic() - begun
-            if not rows:
-                return now, told
-            told.append((now, rows[0]["bytes"], rows[0]["seconds"]))
-            time.sleep(0.2)
+        begun, told, done = time.monotonic(), [], threading.Event()
+
+        def watch():
+            """Apart, because a look takes a second and would add to the time."""
+            while not done.wait(0.05):
+                told.extend((time.monotonic() - begun, row["bytes"], row["seconds"])
+                            for row in self.plans() if row["plan"] == "moves")
+        watcher = threading.Thread(target=watch, daemon=True)
+        watcher.start()
+        self.call("partition move moved --to %d --wait 3600" % to)
+        took = time.monotonic() - begun
+        done.set()
+        watcher.join()
+        return took, told
 
     def copied(self):
         """Seconds of a synced cp of the same bytes, and how many they are."""
@@ -127,22 +133,43 @@ class Moves:
         self.fill("moved", self.options.mb)
         self.call("plan limit 10GB")
         os.sync()
-        took, told = self.moved()
+        took, told = self.moved(TO)
         plain, size = self.copied()
         percent = 100 * plain / took
         self.table.add("%d MB moved, of the speed of a synced cp" % (size // 10**6),
                        "%.0f %% (%.0f MB/s)" % (percent, size / took / 10**6),
                        ">= %d %%" % COPY_AIM, percent >= COPY_AIM)
-        half = [t for t in told if t[1] <= told[0][1] / 2 and t[2]]
+        self.time_left(size, took, told)
+        self.limited(size)
+        self.call("topic delete moved --yes")
+        self.call("plan limit auto")
+
+    def time_left(self, size, took, told):
+        half = [t for t in told if t[2] and t[0] < took]
         if half:
-            at, _, seconds = half[0]
+            at, _, seconds = min(half, key=lambda t: abs(t[1] - size / 2))
             off = 100 * abs(seconds - (took - at)) / (took - at)
             self.table.add("time left, told at half way", "%.0f s, it was %.1f s" % (
                 seconds, took - at), "within %d %%" % TOLD_AIM, off <= TOLD_AIM)
         else:
             self.table.add("time left, told at half way", "it was over before")
-        self.call("topic delete moved --yes")
-        self.call("plan limit auto")
+
+    def limited(self, size):
+        """Back again under load, with a limit at which that takes --seconds."""
+        limit = size // self.options.seconds
+        self.call("plan limit %d" % limit)
+        self.call("topic create beside -p 12 -r 3")
+        paced = Paced(self.cluster.bootstrap, "beside", self.options.rate)
+        paced.start()
+        took, told = self.moved(FROM)
+        paced.ended.set()
+        paced.join(60)
+        percent = 100 * size / took / limit
+        self.table.add("moved back under load, of a limit of %.0f MB/s" % (limit / 10**6),
+                       "%.0f %%" % percent, "100 +- %d %%" % LIMIT_AIM,
+                       abs(percent - 100) <= LIMIT_AIM and paced.failed == 0)
+        self.time_left(size, took, told)
+        self.call("topic delete beside --yes")
 
     def latency(self):
         self.call("topic create paced -p 12 -r 3")

@@ -28,16 +28,19 @@ from suite_mirror import Mirror
 from suite_monitoring import Monitoring
 from suite_moves import Moves
 from suite_node_rdkafka import NodeRdkafka
+from suite_partitions import Partitions
 from suite_peer_tls import PeerTls
 from suite_plans import Plans
 from suite_programs import CLIENTS, Program
 from suite_quotas import Quotas
+from suite_reassign import Reassign
 from suite_recover import Recover, RecoverFrom
 from suite_rounds import Rounds
 from suite_security import Security
 from suite_service import Services
 from suite_state import State
 from suite_transactions import Transactions
+from suite_voters import Voters
 from suite_waits import Waits
 from suite_wire import Wire
 
@@ -46,6 +49,7 @@ ON_ONE = ("verbs", "kcat", "confluent", "java", "wire", "rounds", "starts",
           "dev")
 # bring brokers of their own, set up as each needs them
 FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
+           "partitions", "reassign", "voters",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
            "transactions",
@@ -159,6 +163,12 @@ def foreign(args, report):
         Plans(report, args.build, args.port + 120).all()
     if "laden" in args.only:
         Laden(report, args.build, args.port + 100).all()
+    if "partitions" in args.only:
+        Partitions(report, args.build, args.port + 140).all()
+    if "reassign" in args.only:
+        Reassign(report, args.build, args.port + 140).all()
+    if "voters" in args.only:
+        Voters(report, args.build, args.port + 140).all()
     if "recover" in args.only:
         Recover(report, args.build, args.port + 140).all()
         RecoverFrom(report, args.build, args.port + 160).all()
