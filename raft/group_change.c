@@ -286,14 +286,29 @@ static void act(struct group *g)
     }
 }
 
+/* The member whose log was waited for has everything now. */
+static bool wait_is_over(const struct group *g)
+{
+    if (g->plan.now.wait != GROUP_WAIT_LOG)
+        return false;
+    int rank = members_rank(g, g->plan.now.who);
+    if (rank == g->members.n)
+        return false;
+    struct step_member s = seen(g, &g->members.list[rank]);
+    return s.ready && s.knows;
+}
+
 void group_change_step(struct group *g)
 {
     struct members_plan *p = &g->plan;
     enum group_wait wait;
 
     if (!group_is_changing(g) || g->raft.state != RAFT_LEADER ||
-        g->handover.to != 0 || group_now(g) < p->again_ms)
+        g->handover.to != 0)
         return;
+    if (group_now(g) < p->again_ms && !wait_is_over(g))
+        return;
+    p->again_ms = 0;
     wait =
         g->host->level_saved < LEVEL_MEMBERS ? GROUP_WAIT_LEVEL : may_change(g);
     if (wait != GROUP_WAIT_NONE) {

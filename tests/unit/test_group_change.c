@@ -111,6 +111,43 @@ START_TEST(one_is_replaced)
 }
 END_TEST
 
+/* For 50 ms all goes its way, but D's disk stands still. */
+static void run_without_disk(void)
+{
+    lab_pass(lab, 50);
+    for (int at = A; at <= D; at++) {
+        lab_tick(lab, at);
+        lab_turn(lab);
+        if (at != D)
+            lab_sync(lab, at);
+        while (lab_deliver(lab, -1, -1, 0))
+            lab_turn(lab);
+    }
+}
+
+/* However rarely the leader looks by then. */
+START_TEST(who_has_caught_up_votes_at_once)
+{
+    begin(4, 3);
+    want("ABCD");
+    lab_run(lab, 1000);
+    ck_assert_int_eq(
+        group_want(group(A),
+                   (struct group_replica[]){{1, A}, {2, B}, {3, C}, {4, D}}, 4,
+                   3),
+        ERR_OK);
+    for (int i = 0; i < 20; i++)
+        run_without_disk();
+    want("ABCD");
+    for (int i = 0; i < 200 + 10 * _i; i++)
+        run_without_disk();
+    ck_assert_str_eq(members(A), "ABCd");
+    ck_assert_int_eq(group_change(group(A)).wait, GROUP_WAIT_LOG);
+    run_until_done(600);
+    end();
+}
+END_TEST
+
 START_TEST(a_dead_one_is_replaced)
 {
     begin(4, 3);
@@ -474,6 +511,7 @@ int main(void)
 
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, one_is_replaced);
+    tcase_add_loop_test(tc, who_has_caught_up_votes_at_once, 0, 4);
     tcase_add_test(tc, a_dead_one_is_replaced);
     tcase_add_test(tc, the_leader_leaves);
     tcase_add_test(tc, the_only_one_moves);
