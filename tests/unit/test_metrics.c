@@ -80,7 +80,7 @@ static struct numbers *some_numbers(void)
     n->node = 1;
     n->topics.led = mem_alloc(sizeof *n->topics.led);
     n->topics.led[0] = (struct led_partition){
-        "t", 0, 2, 3, 2, true, .oldest = {1}, .newest = {2}};
+        "t", 0, 2, 3, 2, 3, true, .oldest = {1}, .newest = {2}};
     n->topics.n_led = 1;
     struct raft_numbers *r = &n->raft;
     r->groups = r->leaders = r->elections = r->terms = r->lagging = 15;
