@@ -139,10 +139,14 @@ static bool is_listed(const char *list, const json_t *value)
     return false;
 }
 
+/* A provider signs for other services, too: a token that says whom it is for
+ * must name us (RFC 7519, 4.1.3), also where we have no name. */
 static bool is_for_us(const struct jwt_rules *rules, const json_t *audience)
 {
-    bool named =
-        rules->audiences == NULL || is_listed(rules->audiences, audience);
+    if (rules->audiences == NULL) {
+        return audience == NULL || json_is_null(audience);
+    }
+    bool named = is_listed(rules->audiences, audience);
     for (size_t i = 0; !named && i < json_array_size(audience); i++) {
         named = is_listed(rules->audiences, json_array_get(audience, i));
     }

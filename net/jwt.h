@@ -11,7 +11,7 @@
 
 /* As the configuration has them (sasl.oauthbearer...); never changed. */
 struct jwt_rules {
-    char *audiences; /* with commas, it is for one of them; NULL: for any */
+    char *audiences; /* with commas, it names one of them; NULL: none */
     char *issuer;    /* NULL: any */
     char *user_claim, *scope_claim;
     int64_t skew_ms; /* that clocks may differ */

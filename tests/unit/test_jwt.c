@@ -185,6 +185,10 @@ START_TEST(test_expected)
                "expected.audience"));
     ck_assert_ptr_nonnull(strstr(says(NULL, GOOD), "expected.audience"));
     rules.audiences = NULL;
+    ck_assert_str_eq(says(NULL, GOOD), "");
+    ck_assert_ptr_nonnull(
+        strstr(says(NULL, "{\"sub\":\"a\",\"aud\":\"shop\"," TIMES "}"),
+               "expected.audience"));
     rules.issuer = issuer;
     ck_assert_str_eq(
         says(NULL, "{\"sub\":\"a\",\"iss\":\"https://id.example\"," TIMES "}"),
