@@ -55,6 +55,20 @@ static size_t salt_like(const uint8_t *random, uint8_t *out)
     return n;
 }
 
+size_t scram_salt_new(uint8_t out[SCRAM_SALT_MAX])
+{
+    uint8_t random[DIGEST_MAX];
+    digest_random(random, sizeof random);
+    return salt_like(random, out);
+}
+
+void scram_secret_new(char out[SCRAM_SECRET_TEXT])
+{
+    uint8_t random[SCRAM_SECRET_BYTES];
+    digest_random(random, sizeof random);
+    base64_write(random, sizeof random, out);
+}
+
 static void pretend(enum scram_mechanism m, const char *user, int iterations,
                     const void *secret, size_t secret_size, uint8_t *random)
 {

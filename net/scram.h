@@ -14,6 +14,7 @@ enum digest scram_digest(enum scram_mechanism m);
 
 #define SCRAM_ITERATIONS_MIN 4096
 #define SCRAM_ITERATIONS_MAX 16384
+#define SCRAM_ITERATIONS_OURS 8192 /* of credentials that we make */
 #define SCRAM_SALT_MAX 256
 #define SCRAM_USER_MAX 1024
 
@@ -23,6 +24,9 @@ struct scram_credential {
     uint8_t salt[SCRAM_SALT_MAX];
     uint8_t stored_key[DIGEST_MAX], server_key[DIGEST_MAX];
 };
+/* A random salt; its size. It has the form of those that are pretended, so that
+ * it does not tell that its user exists. */
+size_t scram_salt_new(uint8_t out[SCRAM_SALT_MAX]);
 /* From the salted password, as clients send it to change one. */
 void scram_credential_make(struct scram_credential *c, enum scram_mechanism m,
                            const uint8_t *salted_password);
@@ -36,6 +40,10 @@ void scram_credential_pretend(struct scram_credential *c,
                               enum scram_mechanism m, const char *user,
                               int iterations, const void *secret,
                               size_t secret_size);
+/* A new secret for these, as text. */
+#define SCRAM_SECRET_BYTES 32
+#define SCRAM_SECRET_TEXT BASE64_SIZE(SCRAM_SECRET_BYTES)
+void scram_secret_new(char out[SCRAM_SECRET_TEXT]);
 /* As the metadata keeps it. */
 #define SCRAM_TEXT_MAX 768
 void scram_credential_write(const struct scram_credential *c,

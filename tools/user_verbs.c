@@ -17,8 +17,6 @@
 #include "tools/input.h"
 #include "tools/output.h"
 
-#define ITERATIONS 8192
-#define SALT_SIZE 24
 #define MECHANISMS 2 /* from SCRAM_SHA_256 on */
 #define PASSWORD_MAX 1024
 #define NOT_CHANGED "The user was not changed"
@@ -155,7 +153,7 @@ static int change(const struct cli *cli,
 int user_create_run(struct cli *cli)
 {
     struct alter_user_scram_credentials_request_upsertion set[MECHANISMS];
-    uint8_t salts[MECHANISMS][SALT_SIZE], salted[MECHANISMS][DIGEST_MAX];
+    uint8_t salts[MECHANISMS][SCRAM_SALT_MAX], salted[MECHANISMS][DIGEST_MAX];
     char password[PASSWORD_MAX];
     const char *user = cli_argument(cli, 0);
     check_name(cli, user);
@@ -168,14 +166,14 @@ int user_create_run(struct cli *cli)
     }
     for (int i = 0; i < MECHANISMS; i++) {
         enum scram_mechanism m = (enum scram_mechanism)(SCRAM_SHA_256 + i);
-        digest_random(salts[i], SALT_SIZE);
+        size_t salt_size = scram_salt_new(salts[i]);
         digest_password(scram_digest(m), password, strlen(password), salts[i],
-                        SALT_SIZE, ITERATIONS, salted[i]);
+                        salt_size, SCRAM_ITERATIONS_OURS, salted[i]);
         set[i] = (struct alter_user_scram_credentials_request_upsertion){
             .name = wire_str_of(user),
             .mechanism = (int8_t)m,
-            .iterations = ITERATIONS,
-            .salt = {salts[i], SALT_SIZE},
+            .iterations = SCRAM_ITERATIONS_OURS,
+            .salt = {salts[i], (int32_t)salt_size},
             .salted_password = {salted[i],
                                 (int32_t)digest_size(scram_digest(m))}};
     }

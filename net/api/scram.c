@@ -315,14 +315,12 @@ static void gather(struct alter_call *call,
 static void add_secret(struct alter_call *call)
 {
     struct arena *a = &call->rq->arena;
-    uint8_t random[32];
-    char text[BASE64_SIZE(sizeof random)];
+    char text[SCRAM_SECRET_TEXT];
     if (access_resource_config(call->rq, CONFIG_USER, "", CONFIG_SECRET) !=
         NULL) {
         return;
     }
-    digest_random(random, sizeof random);
-    base64_write(random, sizeof random, text);
+    scram_secret_new(text);
     struct image_config *config = api_alloc(call->rq, 1, sizeof *config);
     config->name = arena_strdup(a, CONFIG_SECRET);
     config->value = arena_strdup(a, text);
