@@ -74,6 +74,10 @@ void api_create_delegation_token(struct request *rq);
 void api_renew_delegation_token(struct request *rq);
 void api_expire_delegation_token(struct request *rq);
 void api_describe_delegation_token(struct request *rq);
+/* The credential in what the metadata keeps of a token for one mechanism; NULL:
+ * delegation.token.secret.key has been changed or removed since. */
+const char *api_token_credential(const struct request *rq, const char *id,
+                                 const char *kept);
 void api_describe_audit(struct request *rq);
 
 /* A producer id that nobody has; `then` comes at once or later. */

@@ -30,6 +30,37 @@ static void secret_of(const char *key, const char *id, uint8_t *out)
     digest_hmac(DIGEST_SHA512, key, strlen(key), id, strlen(id), out);
 }
 
+/* In front of a token's credentials: a hash of its secret, which tells whether
+ * the brokers' key is still the one that it was made with. */
+#define STAMP "key="
+#define STAMP_HASH 32
+#define STAMP_SIZE (sizeof STAMP + BASE64_SIZE(STAMP_HASH))
+static void stamp_of(const char *key, const char *id, char out[STAMP_SIZE])
+{
+    uint8_t secret[SECRET_SIZE], hash[STAMP_HASH];
+    char text[BASE64_SIZE(STAMP_HASH)];
+    secret_of(key, id, secret);
+    digest_hash(DIGEST_SHA256, secret, sizeof secret, hash);
+    base64_write(hash, sizeof hash, text);
+    snprintf(out, STAMP_SIZE, STAMP "%s,", text);
+}
+
+const char *api_token_credential(const struct request *rq, const char *id,
+                                 const char *kept)
+{
+    char stamp[STAMP_SIZE];
+    const char *key = secret_key(rq);
+    if (key == NULL) {
+        return NULL;
+    }
+    if (strncmp(kept, STAMP, strlen(STAMP)) != 0) {
+        return kept; /* older than stamps */
+    }
+    stamp_of(key, id, stamp);
+    size_t n = strlen(stamp);
+    return strncmp(kept, stamp, n) == 0 ? kept + n : NULL;
+}
+
 /* Somebody who proved it himself. */
 static bool may_ask(const struct request *rq)
 {
@@ -163,15 +194,17 @@ static char *credential_text(struct request *rq, const char *id,
 {
     uint8_t secret[SECRET_SIZE], salted[DIGEST_MAX];
     char password[BASE64_SIZE(SECRET_SIZE)], text[SCRAM_TEXT_MAX];
-    struct scram_credential c = {.iterations = ITERATIONS, .salt_size = 24};
+    char stamp[STAMP_SIZE];
+    struct scram_credential c = {.iterations = ITERATIONS};
     secret_of(secret_key(rq), id, secret);
     base64_write(secret, sizeof secret, password);
-    digest_random(c.salt, c.salt_size);
+    c.salt_size = scram_salt_new(c.salt);
     digest_password(scram_digest(m), password, strlen(password), c.salt,
                     c.salt_size, c.iterations, salted);
     scram_credential_make(&c, m, salted);
     scram_credential_write(&c, m, text);
-    return arena_strdup(&rq->arena, text);
+    stamp_of(secret_key(rq), id, stamp);
+    return arena_printf(&rq->arena, "%s%s", stamp, text);
 }
 
 void api_create_delegation_token(struct request *rq)

@@ -90,8 +90,12 @@ static void find_token(void *arg, enum scram_mechanism m, const char *id,
     struct scram_credential real;
     pretend(rq, m, id, out);
     owner[0] = '\0';
-    if (t != NULL && t->expires_ms > env_wall_ms(rq->shard->env) &&
-        scram_credential_read(&real, m, t->scram[m - SCRAM_SHA_256])) {
+    if (t == NULL || t->expires_ms <= env_wall_ms(rq->shard->env)) {
+        return;
+    }
+    const char *text =
+        api_token_credential(rq, id, t->scram[m - SCRAM_SHA_256]);
+    if (text != NULL && scram_credential_read(&real, m, text)) {
         *out = real;
         *expires_ms = t->expires_ms;
         snprintf(owner, SCRAM_USER_MAX + 1, "%s", t->owner);

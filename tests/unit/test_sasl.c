@@ -715,6 +715,35 @@ START_TEST(test_delegation)
 }
 END_TEST
 
+static void restart_with(const char *properties)
+{
+    leave();
+    sim_node_crash(unit.node, SIM_KILL);
+    unit.properties = properties;
+    unit.ready = false;
+    sim_node_restart(unit.node);
+    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &unit, 20 * SIM_S));
+    connect_client();
+}
+
+/* Who has learnt the key can make the password of every token. */
+START_TEST(test_delegation__ends_with_its_key)
+{
+    begin();
+    log_in_admin();
+    struct create_delegation_token_response a = delegate(600000);
+    restart_with(PROPERTIES "delegation.token.secret.key=another\n");
+    ck_assert_int_eq(by_delegation(a.token_id, a.hmac),
+                     KAFKA_SASL_AUTHENTICATION_FAILED);
+    restart_with(PROPERTIES);
+    ck_assert_int_eq(by_delegation(a.token_id, a.hmac),
+                     KAFKA_SASL_AUTHENTICATION_FAILED);
+    restart_with(PROPERTIES "delegation.token.secret.key=hush\n");
+    ck_assert_int_eq(by_delegation(a.token_id, a.hmac), KAFKA_NONE);
+    finish();
+}
+END_TEST
+
 /* Whoever may read the configuration learns no password. */
 START_TEST(test_config__tells_no_password)
 {
@@ -764,6 +793,7 @@ int main(void)
     TCase *t = tcase_create("sasl");
     tcase_set_timeout(t, 60);
     tcase_add_test(t, test_delegation);
+    tcase_add_test(t, test_delegation__ends_with_its_key);
     tcase_add_test(t, test_login__by_token);
     tcase_add_test(t, test_login__ends_with_its_token);
     tcase_add_test(t, test_login__has_to_come_again);
