@@ -85,12 +85,13 @@ static void take_owned(struct request *rq, struct heartbeat_call *call)
     }
 }
 
-/* Who subscribes to a topic must be allowed to see it. */
-static enum kafka_error check_topics(
+/* The group first, as in Kafka; who subscribes to a topic must be allowed to
+ * see it. */
+static enum kafka_error check_access(
     const struct request *rq, const struct consumer_group_heartbeat_request *in)
 {
     enum kafka_error e = features_have_groups(rq->shard->image)
-                             ? KAFKA_NONE
+                             ? access_group(rq, ACCESS_READ, in->group_id)
                              : KAFKA_UNSUPPORTED_VERSION;
     for (int i = 0; i < in->n_subscribed_topic_names && e == KAFKA_NONE; i++) {
         e = access_topic_name(rq, ACCESS_DESCRIBE,
@@ -135,11 +136,11 @@ void api_consumer_group_heartbeat(struct request *rq)
     call->step.start = start;
     call->step.back = respond;
     call->step.rq = rq;
-    call->beat.error = check_topics(rq, in);
+    call->beat.error = check_access(rq, in);
     if (call->beat.error != KAFKA_NONE) {
         respond(&call->step);
         return;
     }
-    group_api_run(rq, &call->step, ACCESS_READ, in->group_id, &call->beat.index,
-                  &call->beat.error);
+    group_api_run(rq, &call->step, ACCESS_GRANTED, in->group_id,
+                  &call->beat.index, &call->beat.error);
 }

@@ -96,7 +96,13 @@ JOIN = {
 }
 MEMBER = {"generation_id": 1, "member_id": "somebody"}
 PRODUCER = {"producer_id": 4000, "producer_epoch": 0}
+JOINS = {"member_id": "one", "rebalance_timeout_ms": 30000, "topic_partitions": []}
 DELETED = new_topics("acc-gone", "other-gone")
+
+
+def joins(group, topic):
+    return dict(JOINS, group_id=group, subscribed_topic_names=[topic])
+
 
 CASES = [
     ("produce", 12, "by name", produce(named("name", "partition_data", **RECORD))),
@@ -363,4 +369,33 @@ CASES = [
         {"topics": [{"name": n} for n in TOPICS], "response_partition_limit": 100},
     ),
     ("describe_topic_partitions", 0, "all", {"topics": [], "response_partition_limit": 100}),
+    *(
+        ("consumer_group_heartbeat", 1, "%s reads %s" % (g, t), joins(g, t))
+        for g in ("acc-c", "other-c")
+        for t in THERE
+    ),
+    (
+        *("consumer_group_describe", 1, "groups"),
+        {
+            "group_ids": ["acc-d", "acc-hidden", "acc-none", "other-none"],
+            "include_authorized_operations": True,
+        },
+        ("consumer_group_heartbeat", 1, joins("acc-d", "acc-a")),
+        ("consumer_group_heartbeat", 1, joins("acc-hidden", "other-a")),
+    ),
+    ("api_versions", 3, "all", {"client_software_name": "a", "client_software_version": "1"}),
+    ("sasl_handshake", 1, "once more", {"mechanism": "PLAIN"}),
+    ("sasl_authenticate", 2, "once more", {"auth_bytes": b"x"}),
+]
+
+# APIs that Kafka has not: access_differences.json has their answers.
+OWN_CASES = [
+    (
+        *("explain_group", 0, "acc-g", {"group_id": "acc-g"}),
+        (
+            *("offset_commit", 5),
+            {"group_id": "acc-g", "topics": named("name", "partitions", THERE, **COMMITTED)},
+        ),
+    ),
+    ("describe_audit", 0, "all", {"since_ms": 0}),
 ]

@@ -18,7 +18,7 @@ import sys
 import tempfile
 
 import messages
-from access_cases import CASES, USERS
+from access_cases import CASES, OWN_CASES, USERS
 from bad_requests import first_code, wait
 from harness import ROOT, Failed, Lines, Report, die_with_parent, expect, free_ports
 from kafka_peer import KafkaPeer
@@ -57,6 +57,7 @@ SKIPPED = (
     "api_keys",
     "features",
     "supported_features",
+    "finalized_features",
     "partitions",
 )
 
@@ -253,7 +254,8 @@ class Table:
         return text
 
     def run(self, only):
-        for name, version, what, values, *before in CASES:
+        cases = CASES if isinstance(self.broker, Kafka) else CASES + OWN_CASES
+        for name, version, what, values, *before in cases:
             if only and name not in only:
                 continue
             answers = self.answers.setdefault("%s %d: %s" % (name, version, what), {})
@@ -299,6 +301,13 @@ def compare_case(case, answers, expected, difference):
     return "%d users" % len(by_user(answers))
 
 
+def is_complete(apis):
+    served = {name for name, api in apis.items() if api.served}
+    left = served - {case[0] for case in CASES + OWN_CASES}
+    expect(not left, "without a case: " + " ".join(sorted(left)))
+    return "%d APIs" % len(served)
+
+
 def run(report, broker, options):
     table = Table(broker)
     if not report.check("what the table needs", table.prepare):
@@ -309,6 +318,7 @@ def run(report, broker, options):
     elif options.write:
         write(table.answers)
     else:
+        report.check("every API has a case", is_complete, table.apis)
         expected = load(EXPECTED)
         differences = {} if options.peer == "kafka" else load(DIFFERENCES)
         for case, answers in table.answers.items():

@@ -19,6 +19,7 @@ class Api:
     def __init__(self, unit):
         self.key, self.name = unit.api
         self.offer = unit.offer
+        self.served = unit.now
         by_name = {m.name: m for m in unit.messages}
         self.request = by_name[self.name + "_request"]
         self.response = by_name[self.name + "_response"]
