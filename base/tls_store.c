@@ -6,6 +6,7 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/pkcs12.h>
+#include <openssl/provider.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -168,12 +169,35 @@ static enum err pem_read(const struct tls_store *store, struct tls_found *found,
 }
 
 /* ---- PKCS12 -------------------------------------------------------------- */
+static OSSL_PROVIDER *legacy;
+
+static void legacy_load(void)
+{
+    (void)ERR_set_mark(); /* what is told is why the store was not read */
+    legacy = OSSL_PROVIDER_try_load(NULL, "legacy", 1);
+    (void)ERR_pop_to_mark();
+}
+
+/* Before 2021 keytool encrypted by RC2, which OpenSSL has in a module. That is
+ * loaded for the first store that needs it, and stays: other threads are in the
+ * library. False: this machine has none. */
+static bool has_legacy(void)
+{
+    static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
+    return CRYPTO_THREAD_run_once(&once, legacy_load) == 1 && legacy != NULL;
+}
+
+/* Of the failure that the library has just told. */
+static bool lacks_algorithm(void)
+{
+    int library = ERR_GET_LIB(ERR_peek_error());
+    return library == ERR_LIB_EVP || library == ERR_LIB_CRYPTO;
+}
+
 static enum err pkcs12_refuse(const struct tls_store *store, char *why,
                               size_t why_size)
 {
-    unsigned long e = ERR_peek_error();
-    if (ERR_GET_LIB(e) == ERR_LIB_EVP || ERR_GET_LIB(e) == ERR_LIB_CRYPTO) {
-        /* the algorithms that keytool used before 2021 */
+    if (lacks_algorithm()) {
         snprintf(why, why_size,
                  "%.300s is encrypted in a way that is no longer safe (%s). "
                  "Write it anew: openssl pkcs12 -legacy -in OLD -nodes | "
@@ -219,6 +243,10 @@ static enum err pkcs12_read(const struct tls_store *store,
     X509 *own = NULL;
     STACK_OF(X509) *others = NULL;
     int ok = PKCS12_parse(p12, store->password, &key, &own, &others);
+    if (ok != 1 && lacks_algorithm() && has_legacy()) {
+        ERR_clear_error();
+        ok = PKCS12_parse(p12, store->password, &key, &own, &others);
+    }
     PKCS12_free(p12);
     if (ok != 1) {
         return pkcs12_refuse(store, why, why_size);
