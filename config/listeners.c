@@ -97,7 +97,7 @@ void config_quorum_seeds(const struct broker_config *c, char *out, size_t size)
     }
 }
 
-static bool is_loopback(const char *host)
+bool config_is_loopback(const char *host)
 {
     return strcasecmp(host, "localhost") == 0 || strcmp(host, "::1") == 0 ||
            strncmp(host, "127.", 4) == 0;
@@ -113,7 +113,7 @@ static void named_by_quorum(const struct broker_config *c,
         struct config_listener l = {.port = 0};
         if (config_address_split(address, l.host, sizeof l.host, &l.port) &&
             (id >= 0 ? id == broker_config_int(c, "node.id")
-                     : l.port == self->port && is_loopback(l.host))) {
+                     : l.port == self->port && config_is_loopback(l.host))) {
             *self = l;
             return;
         }

@@ -57,6 +57,8 @@ struct config_override {
 bool config_override_next(const char **list, struct config_override *out);
 /* No name, but an address of one of the families. */
 bool config_is_address(const char *host);
+/* Only this machine reaches it. */
+bool config_is_loopback(const char *host);
 /* The same address, however it is written. */
 bool config_same_address(const char *a, const char *b);
 /* The `i`th of `seeds`, "host:port", in `out`; false when there are fewer. */

@@ -16,7 +16,9 @@
 #include "config/log_dirs.h"
 #include "config/path.h"
 #include "config/properties.h"
+#include "config/security.h"
 #include "tools/key_files.h"
+#include "tools/open_listeners.h"
 #include "tools/providers.h"
 
 extern char **environ;
@@ -446,7 +448,8 @@ static void look_at_listeners(const struct load *load, bool *tls, bool *sasl,
 {
     struct config_listeners l;
     char why[512]; /* was told */
-    *tls = *sasl = false;
+    *tls = config_peer_tls(load->config) != PEER_TLS_OFF;
+    *sasl = false;
     *asks = strcmp(broker_config_get(load->config, "ssl.client.auth"),
                    "none") == 0; /* there is nothing to ask for */
     if (config_listeners_read(load->config, &l, why, sizeof why) != ERR_OK) {
@@ -465,9 +468,9 @@ static bool check_security(struct load *load)
 {
     static const struct {
         const char *key;
-        enum { TLS, CERTIFICATES, SASL, ACLS, TOKENS } of;
+        enum { TLS, CERTIFICATES, SASL, ACLS } of;
     } known[] = {
-        {"delegation.token.secret.key", TOKENS},
+        {"delegation.token.secret.key", SASL},
         {"plain.sasl.jaas.config", SASL},
         {"sasl.enabled.mechanisms", SASL},
         {"ssl.client.auth", CERTIFICATES},
@@ -497,8 +500,7 @@ static bool check_security(struct load *load)
     snprintf(
         load->why, sizeof load->why,
         "These keys guard nothing, for want of a listener of SSL, SASL_SSL "
-        "or SASL_PLAINTEXT, of authorizer.class.name, or of delegation tokens, "
-        "which there are not: %.700s",
+        "or SASL_PLAINTEXT, or of authorizer.class.name: %.700s",
         asking);
     if (cli_has(load->cli, "strict-config")) {
         return refuse(load);
@@ -553,6 +555,7 @@ static bool report_ignored(struct load *load)
         }
     }
     check_super_users(load);
+    open_listeners_tell(load->config, warn, load);
     return check_key_files(load) && check_security(load);
 }
 

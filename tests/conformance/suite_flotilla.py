@@ -1113,7 +1113,8 @@ class Starting:
              "authorizer.class.name=", "-D",
              "security.inter.broker.protocol=PLAINTEXT"] + bad, timeout=60,
             stderr=subprocess.PIPE)
-        expect(b"SASL" not in done.stderr, done.stderr.decode())
+        expect(b"guard nothing" not in done.stderr and
+               b"between brokers" not in done.stderr, done.stderr.decode())
 
     def any_address(self):
         return self.refused(["-D", "listeners=PLAINTEXT://0.0.0.0:%d" % (PORT + 99)],

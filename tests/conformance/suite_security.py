@@ -220,6 +220,8 @@ class Security:
             if not check("start of three brokers", self.brokers.start):
                 return
             check("fetch", self.java.fetch)
+            check("what a start warns of", self.warnings)
+            check("a store of an older keytool", self.older_store)
             check("kcat over SSL while a broker is killed", self.kcat_ssl)
             check("kcat: certificates of clients", self.mutual)
             check("ConfigCommand: users and their passwords", self.users)
@@ -803,6 +805,47 @@ class Security:
         for name in ("password", "client.properties", "kcat.conf", "broker-1/server.properties"):
             mode = os.stat(os.path.join(data, name)).st_mode
             expect(mode & 0o077 == 0, "others read %s" % name)
+
+    def checked(self, *settings):
+        """The warnings of a start with these settings, which --strict-config takes."""
+        port, peer = free_each(max(self.brokers.ports) + 1, 2)
+        usual = ["log.dirs=" + os.path.join(self.brokers.folder, "checked", "data")]
+        usual += ["admin.listener=", "peer.listener=127.0.0.1:{peer}"]
+        args = [self.flotilla, "server", "--check", "--strict-config"]
+        for key, value in dict(s.split("=", 1) for s in (*usual, *settings)).items():
+            args += ["-D", key + "=" + value.format(port=port, peer=peer)]
+        done = subprocess.run(args, capture_output=True, text=True, timeout=60, check=False)
+        expect(done.returncode == 0, done.stderr)
+        return done.stderr
+
+    def warnings(self):
+        authority = self.brokers.authority
+        tls = ["ssl.keystore.location=" + authority.path("broker-0.pem")]
+        tls += ["ssl.truststore.location=" + authority.file]
+        local, peers = "listeners=PLAINTEXT://localhost:{port}", "peer.listener=:{peer}"
+        sasl = ["listeners=SASL_PLAINTEXT://:{port}", "sasl.enabled.mechanisms=SCRAM-SHA-256"]
+        for is_open, settings in (
+            (False, [local]),
+            (True, ["listeners=PLAINTEXT://:{port}"]),
+            (True, ["listeners=SSL://:{port}", "ssl.client.auth=requested", *tls]),
+            (False, ["listeners=SSL://:{port}", "ssl.client.auth=required", *tls]),
+            (False, [*sasl, "delegation.token.secret.key=hush"]),
+            (True, [local, peers, "peer.tls=accept", *tls]),
+            (False, [local, peers, "peer.tls=required", *tls]),
+        ):
+            said = self.checked("advertised.peer.listener=localhost:{peer}", *settings)
+            expect(("without authentication" in said) == is_open, "%r: %s" % (settings, said))
+
+    def older_store(self):
+        """Encrypted by RC2 and 3DES."""
+        own, store = (self.brokers.authority.path(name) for name in ("broker-0.pem", "old.p12"))
+        export = ["openssl", "pkcs12", "-export", "-legacy", "-passout", "pass:sesame"]
+        run([*export, "-in", own, "-out", store])
+        self.checked(
+            "listeners=SSL://localhost:{port}",
+            "ssl.keystore.location=" + store,
+            "ssl.keystore.password=sesame",
+        )
 
     def bad_certificate(self):
         before = self.shown(2)

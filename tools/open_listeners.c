@@ -1,0 +1,48 @@
+#include "tools/open_listeners.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "config/listeners.h"
+#include "config/security.h"
+
+static bool asks_who(const struct broker_config *c,
+                     const struct config_listener *l)
+{
+    struct config_tls tls;
+    config_tls_read(c, l, &tls);
+    return l->sasl || (l->tls && strcmp(tls.client_auth, "required") == 0);
+}
+
+void open_listeners_tell(const struct broker_config *c,
+                         void (*tell)(void *arg, const char *sentence),
+                         void *arg)
+{
+    struct config_listeners all;
+    char sentence[512], host[LIMIT_ADDRESS];
+    int32_t port;
+    if (config_listeners_read(c, &all, sentence, sizeof sentence) != ERR_OK) {
+        return; /* is told elsewhere */
+    }
+    for (int i = 0; i < all.n; i++) {
+        const struct config_listener *l = &all.listen[i];
+        if (!config_is_loopback(l->host) && !asks_who(c, l)) {
+            snprintf(sentence, sizeof sentence,
+                     "Listener %s lets in whoever reaches port %d, without "
+                     "authentication: keep it in a closed network, or use "
+                     "SASL_SSL.",
+                     l->name, (int)l->port);
+            tell(arg, sentence);
+        }
+    }
+    if (config_peer_tls(c) != PEER_TLS_REQUIRED &&
+        config_address_split(all.peer_listen, host, sizeof host, &port) &&
+        !config_is_loopback(host)) {
+        snprintf(sentence, sizeof sentence,
+                 "peer.listener takes whoever reaches port %d for a broker, "
+                 "without authentication: keep it in a closed network, or set "
+                 "peer.tls to required.",
+                 (int)port);
+        tell(arg, sentence);
+    }
+}
