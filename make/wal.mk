@@ -7,3 +7,8 @@ $(B)/bench/%: $(B)/tests/bench/%.o $(B)/libflotilla.a
 DIR ?= $(B)/wal-bench
 wal-bench: $(B)/bench/wal_bench
 	@./$(B)/bench/wal_bench $(DIR)
+
+# What TLS costs beyond its cipher.
+.PHONY: tls-bench
+tls-bench: $(B)/bench/tls_bench
+	@./$<
