@@ -204,6 +204,8 @@ def main():
     if unknown:
         parser.error("no such system: " + ", ".join(unknown))
     rows = [r for r in rows_of.ROWS if options.only in r.name]
+    plain = {r.plain for r in rows}
+    rows = [r for r in rows_of.ROWS if r in rows or r.name in plain]
     for row in rows:
         row.records = int(row.records * options.scale)
         row.warm = int(row.warm * options.scale)

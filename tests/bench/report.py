@@ -56,6 +56,19 @@ def beside(results, row, figure, system):
             system + "'s")
 
 
+def tls_costs(results, row):
+    """Lines of what TLS adds to the brokers' CPU, for each system that was also
+    measured without it."""
+    for system in row.systems:
+        for client in row.clients:
+            plain = (row.plain, system.removesuffix("-tls"), client)
+            a = median(results.get((row.name, system, client), []), "cpu")
+            b = median(results.get(plain, []), "cpu")
+            if a and b:
+                yield "%-6s %-28s %-10s %.3g of %.3g s/GB are TLS (%s, %s)" % (
+                    "", row.name, "cpu", a - b, a, plain[1], client)
+
+
 def aims(results, rows):
     """Lines of what was aimed at, and how many were met."""
     lines, met, missed = [], 0, 0
@@ -73,6 +86,7 @@ def aims(results, rows):
             lines.append("%-6s %-28s %-10s %.3g times %s (aim: %s %.3g)" % (
                 "met" if ok else "MISSED", row.name, figure, ratio, name,
                 "at least" if figure == "rate" else "at most", factor))
+        lines.extend(tls_costs(results, row))
     return lines, met, missed
 
 

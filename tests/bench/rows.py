@@ -21,6 +21,7 @@ class Row:
     commit_ms: int = 0  # a transaction for each such time; 0: none
     protocol: str = "classic"  # of groups
     alone: bool = False  # on a cluster of its own
+    plain: str = ""  # of a row with TLS: the same one without
     # figure, system, factor: ours is to be at least (rate) or at most
     # (everything else) that many times theirs. "=NAME" is our own row of that
     # name, None the figure itself.
@@ -39,6 +40,7 @@ ROWS = [
         aims=(("rate", "kafka", 2), ("rate", "kafka-sync", 6), CPU, MEMORY)),
     Row("1 KiB with TLS", "produce", records=500000, warm=300000,
         clients=("java", "rdkafka"), systems=("flotilla-tls", "kafka-tls"),
+        plain="1 KiB, client defaults",
         aims=(("rate", "kafka-tls", 1.5), ("cpu", "kafka-tls", 1 / 3))),
     Row("100 B, client defaults", "produce", size=100, records=3000000,
         aims=(("rate", "kafka", 1.5), CPU)),
