@@ -19,7 +19,7 @@ struct oid_set {
     size_t n;
     const struct oid *list;
 };
-struct text {
+struct octets {
     size_t size;
     void *bytes;
 };
@@ -56,32 +56,34 @@ enum {
 };
 #define IS_ERROR(major) (((major)&0xffff0000U) != 0)
 
-#define FUNCTIONS(X)                                                          \
-    X(import_name, (uint32_t *, struct text *, const struct oid *, name_t *)) \
-    X(display_name, (uint32_t *, name_t, struct text *, const struct oid **)) \
-    X(canonicalize_name, (uint32_t *, name_t, const struct oid *, name_t *))  \
-    X(release_name, (uint32_t *, name_t *))                                   \
-    X(release_buffer, (uint32_t *, struct text *))                            \
-    X(release_cred, (uint32_t *, credential_t *))                             \
-    X(acquire_cred_from,                                                      \
-      (uint32_t *, name_t, uint32_t, const struct oid_set *, int,             \
-       const struct settings *, credential_t *, struct oid_set **,            \
-       uint32_t *))                                                           \
-    X(accept_sec_context,                                                     \
-      (uint32_t *, security_t *, credential_t, struct text *, void *,         \
-       name_t *, const struct oid **, struct text *, uint32_t *, uint32_t *,  \
-       credential_t *))                                                       \
-    X(init_sec_context,                                                       \
-      (uint32_t *, credential_t, security_t *, name_t, const struct oid *,    \
-       uint32_t, uint32_t, void *, struct text *, const struct oid **,        \
-       struct text *, uint32_t *, uint32_t *))                                \
-    X(delete_sec_context, (uint32_t *, security_t *, struct text *))          \
-    X(wrap, (uint32_t *, security_t, int, uint32_t, struct text *, int *,     \
-             struct text *))                                                  \
-    X(unwrap, (uint32_t *, security_t, struct text *, struct text *, int *,   \
-               uint32_t *))                                                   \
-    X(display_status, (uint32_t *, uint32_t, int, const struct oid *,         \
-                       uint32_t *, struct text *))
+#define FUNCTIONS(X)                                                           \
+    X(import_name,                                                             \
+      (uint32_t *, struct octets *, const struct oid *, name_t *))             \
+    X(display_name,                                                            \
+      (uint32_t *, name_t, struct octets *, const struct oid **))              \
+    X(canonicalize_name, (uint32_t *, name_t, const struct oid *, name_t *))   \
+    X(release_name, (uint32_t *, name_t *))                                    \
+    X(release_buffer, (uint32_t *, struct octets *))                           \
+    X(release_cred, (uint32_t *, credential_t *))                              \
+    X(acquire_cred_from,                                                       \
+      (uint32_t *, name_t, uint32_t, const struct oid_set *, int,              \
+       const struct settings *, credential_t *, struct oid_set **,             \
+       uint32_t *))                                                            \
+    X(accept_sec_context,                                                      \
+      (uint32_t *, security_t *, credential_t, struct octets *, void *,        \
+       name_t *, const struct oid **, struct octets *, uint32_t *, uint32_t *, \
+       credential_t *))                                                        \
+    X(init_sec_context,                                                        \
+      (uint32_t *, credential_t, security_t *, name_t, const struct oid *,     \
+       uint32_t, uint32_t, void *, struct octets *, const struct oid **,       \
+       struct octets *, uint32_t *, uint32_t *))                               \
+    X(delete_sec_context, (uint32_t *, security_t *, struct octets *))         \
+    X(wrap, (uint32_t *, security_t, int, uint32_t, struct octets *, int *,    \
+             struct octets *))                                                 \
+    X(unwrap, (uint32_t *, security_t, struct octets *, struct octets *,       \
+               int *, uint32_t *))                                             \
+    X(display_status, (uint32_t *, uint32_t, int, const struct oid *,          \
+                       uint32_t *, struct octets *))
 
 struct gss {
     void *library;
@@ -131,7 +133,7 @@ static void explain(const struct gss *g, uint32_t major, uint32_t minor,
                     char *out, size_t size)
 {
     uint32_t unused, more = 0;
-    struct text said = {0};
+    struct octets said = {0};
     out[0] = '\0';
     if (!IS_ERROR(
             g->display_status(&unused, minor != 0 ? minor : major,
@@ -147,7 +149,7 @@ static name_t import(const struct gss *g, const char *text,
                      const struct oid *kind, uint32_t *major, uint32_t *minor)
 {
     name_t name = NULL;
-    struct text of = {strlen(text), mem_strdup(text)};
+    struct octets of = {strlen(text), mem_strdup(text)};
     *major = g->import_name(minor, &of, kind, &name);
     mem_free(of.bytes);
     return IS_ERROR(*major) ? NULL : name;
@@ -156,7 +158,7 @@ static name_t import(const struct gss *g, const char *text,
 static char *name_text(const struct gss *g, name_t name)
 {
     uint32_t minor;
-    struct text said = {0};
+    struct octets said = {0};
     if (IS_ERROR(g->display_name(&minor, name, &said, NULL))) {
         return mem_strdup("");
     }
@@ -325,7 +327,7 @@ void gss_talk_free(struct gss_talk *t)
 
 /* What the library made goes to `out`. False: it failed. */
 static bool take(struct gss_talk *t, uint32_t major, uint32_t minor,
-                 struct text *made, struct buffer *out)
+                 struct octets *made, struct buffer *out)
 {
     if (IS_ERROR(major)) {
         explain(t->g, major, minor, t->why, sizeof t->why);
@@ -337,9 +339,9 @@ static bool take(struct gss_talk *t, uint32_t major, uint32_t minor,
 }
 
 /* The library has no const. */
-static struct text text_of(const void *bytes, size_t size)
+static struct octets text_of(const void *bytes, size_t size)
 {
-    struct text t = {size, NULL};
+    struct octets t = {size, NULL};
     memcpy(&t.bytes, &bytes, sizeof bytes);
     return t;
 }
@@ -349,7 +351,7 @@ enum gss_result gss_step(struct gss_talk *t, const void *in, size_t size,
 {
     uint32_t major, minor = 0, got = 0;
     name_t caller = NULL;
-    struct text came = text_of(in, size), made = {0};
+    struct octets came = text_of(in, size), made = {0};
     if (t->to != NULL) {
         major = t->g->init_sec_context(
             &minor, t->g->credential, &t->security, t->to, &kerberos,
@@ -374,7 +376,7 @@ bool gss_wrap(struct gss_talk *t, const void *in, size_t size,
               struct buffer *out)
 {
     uint32_t minor = 0;
-    struct text plain = text_of(in, size), made = {0};
+    struct octets plain = text_of(in, size), made = {0};
     uint32_t major = t->g->wrap(&minor, t->security, 0, 0, &plain, NULL, &made);
     return take(t, major, minor, &made, out);
 }
@@ -383,7 +385,7 @@ bool gss_unwrap(struct gss_talk *t, const void *in, size_t size,
                 struct buffer *out)
 {
     uint32_t minor = 0;
-    struct text came = text_of(in, size), made = {0};
+    struct octets came = text_of(in, size), made = {0};
     uint32_t major =
         t->g->unwrap(&minor, t->security, &came, &made, NULL, NULL);
     return take(t, major, minor, &made, out);

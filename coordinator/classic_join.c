@@ -34,6 +34,7 @@ static void member_id_make(struct coordinator *c,
 static void add_member(struct classic_group *g, struct wire_str id,
                        struct coordinator_join *req)
 {
+    ASSERT(pending_member_find(g, id) == NULL); /* never both */
     if (g->members == NULL) {
         bytes_set(&g->protocol_type, req->protocol_type.p,
                   req->protocol_type.n);
@@ -79,6 +80,7 @@ static void static_rejoin(struct classic_group *g, struct group_member *old,
                           struct wire_str id, struct coordinator_join *req)
 {
     struct bytes leader = {0};
+    ASSERT(old->group == g && bytes_is(&old->instance_id, req->instance_id));
     bytes_set(&leader, g->leader.p, g->leader.p == NULL ? -1 : g->leader.n);
     if (group_member_leads(old)) {
         bytes_set(&g->leader, id.p, id.n);
@@ -122,6 +124,7 @@ static void join_without_id(struct classic_group *g,
 static void rejoin(struct classic_group *g, struct group_member *m,
                    struct coordinator_join *req)
 {
+    ASSERT(m->group == g && g->state != GROUP_EMPTY);
     bool same = group_member_matches(m, req);
     if ((g->state == GROUP_COMPLETING && same) || /* its answer was lost */
         (g->state == GROUP_STABLE && same && !group_member_leads(m))) {
@@ -201,6 +204,7 @@ static bool has_room(const struct classic_group *g,
 static void join_group(struct classic_group *g, struct coordinator_join *req)
 {
     struct coordinator *c = g->owner->c;
+    ASSERT(!mixed_is(g)); /* one protocol at a time */
     struct group_member *known = group_member_find(g, req->member_id);
     if (known == NULL) {
         known = group_member_by_instance(g, req->instance_id);

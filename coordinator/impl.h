@@ -30,10 +30,6 @@ bool bytes_is(const struct bytes *b, struct wire_str t);
 bool text_equal(struct wire_str a, struct wire_str b);
 /* For sorting: two wire_str, by their bytes. */
 int text_compare(const void *a, const void *b);
-static inline bool text_empty(struct wire_str t)
-{
-    return t.n <= 0;
-}
 #define TEXT(literal) \
     ((struct wire_str){.p = "" literal, .n = sizeof literal - 1})
 

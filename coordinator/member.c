@@ -58,6 +58,7 @@ static void protocols_free(struct group_member *m)
 static void protocols_set(struct group_member *m,
                           const struct coordinator_join *req)
 {
+    ASSERT(req->n_protocols > 0); /* else it was refused */
     protocols_free(m);
     m->protocols =
         mem_zalloc((size_t)req->n_protocols * sizeof *m->protocols + 1);
@@ -169,6 +170,7 @@ void group_member_park(struct group_member *m, struct coordinator_join *req)
     }
     m->join = req;
     m->group->n_joined++;
+    ASSERT(m->group->n_joined <= HASH_COUNT(m->group->members));
 }
 
 struct coordinator_join *group_member_unpark(struct group_member *m)
@@ -221,6 +223,7 @@ void pending_member_add(struct classic_group *g, struct wire_str id,
     p->group = g;
     bytes_set(&p->id, id.p, id.n);
     env_timer_init(classic_group_env(g), &p->expiry, pending_expired, p);
+    ASSERT(timeout_ms >= 0); /* else it was refused */
     env_timer_start(&p->expiry, (uint64_t)timeout_ms);
     HASH_ADD_KEYPTR(hh, g->pending, p->id.p, (size_t)p->id.n, p);
 }

@@ -42,6 +42,7 @@ bool acl_network_read(const char *host, struct acl_network *out)
 static bool network_has(const struct acl_network *network,
                         const struct in6_addr *address)
 {
+    ASSERT(network->bits <= ADDRESS_BITS);
     unsigned whole = network->bits / 8, rest = network->bits % 8;
     const uint8_t *a = network->address.s6_addr, *b = address->s6_addr;
     return memcmp(a, b, whole) == 0 &&
@@ -206,6 +207,7 @@ void acls_check(const struct acls *acls)
         ASSERT(i == 0 || acl_order(&acl[-1], acl) < 0);
         ASSERT(acl_is_whole(acl));
         ASSERT(!acl->any_host || !acl->no_host);
+        ASSERT(acl->any_host == (strcmp(acl->host, "*") == 0));
     }
 }
 
@@ -265,6 +267,7 @@ static bool is_of_operation(const struct acl *acl, enum acl_operation operation)
 
 static void weigh(struct asking *a, const struct acl *acl)
 {
+    ASSERT(acl->resource == a->q->resource);
     a->out.about = true;
     if (a->denied || !is_of_operation(acl, a->q->operation) ||
         !is_of_client(a, acl)) {
@@ -347,6 +350,7 @@ struct acl_decision acls_decide(const struct acls *acls,
         }
     }
     ASSERT(IMPLIES(a.denied, a.out.by != NULL && a.out.about));
+    ASSERT(a.out.by == NULL || a.denied == (a.out.by->permission == ACL_DENY));
     a.out.allowed =
         a.out.by != NULL ? !a.denied : !a.out.about && q->allow_without;
     return a.out;
@@ -370,6 +374,7 @@ static bool is_all(const struct acl *acl)
 /* Is everything that `allow` is about denied by another? */
 static bool is_overruled(const struct asking *a, const struct acl *allow)
 {
+    ASSERT(allow->permission == ACL_ALLOW && !a->denied);
     struct acl_question q = *a->q;
     q.name = wire_str_of(allow->name);
     struct asking own = *a;

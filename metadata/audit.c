@@ -30,6 +30,7 @@ static const char *text_keep(char **to, const char *text)
 static void drop_oldest(struct audit *audit)
 {
     struct audit_event *e = audit->list;
+    ASSERT(audit->n > 0 && audit->bytes >= e->bytes);
     DL_DELETE(audit->list, e);
     audit->n--;
     audit->bytes -= e->bytes;
@@ -53,6 +54,7 @@ void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
                                     .action = text_keep(&to, t->action),
                                     .resource = text_keep(&to, t->resource),
                                     .detail = text_keep(&to, t->detail)};
+    ASSERT(to == (char *)e + bytes);
     DL_APPEND(audit->list, e);
     audit->n++;
     audit->bytes += bytes;

@@ -123,6 +123,33 @@ static void check_requests(const struct image *image)
     ASSERT(image->request_bytes == bytes);
 }
 
+static void check_tokens(const struct tokens *tokens)
+{
+    size_t bytes = 0;
+    ASSERT(tokens->n <= tokens->capacity);
+    for (int i = 0; i < tokens->n; i++) {
+        const struct token *t = &tokens->list[i];
+        ASSERT(t->id != NULL && t->owner != NULL && t->requester != NULL);
+        ASSERT(t->scram[0] != NULL && t->scram[1] != NULL);
+        ASSERT(t->n_renewers <= LIMIT_TOKEN_RENEWERS);
+        ASSERT(i == 0 || strcmp(t[-1].id, t->id) < 0);
+        bytes += token_bytes(t);
+    }
+    ASSERT(tokens->bytes == bytes);
+}
+
+static void check_audit(const struct audit *audit)
+{
+    size_t n = 0, bytes = 0;
+    for (const struct audit_event *e = audit->list; e != NULL; e = e->next) {
+        n++;
+        bytes += e->bytes;
+    }
+    ASSERT((size_t)audit->n == n);
+    ASSERT(audit->bytes == bytes);
+    ASSERT(bytes <= LIMIT_AUDIT_BYTES || n == 1); /* the newest always stays */
+}
+
 void image_check(const struct image *image)
 {
     ASSERT(HASH_CNT(by_name, image->by_name) == (unsigned)image->n_topics);
@@ -132,6 +159,7 @@ void image_check(const struct image *image)
     ASSERT(image->request_bytes <= LIMIT_METADATA_ANSWERS);
     ASSERT(image->n_topics <= image->topics_capacity);
     ASSERT(image->n_brokers <= image->brokers_capacity);
+    ASSERT(image->moves.n <= image->moves.capacity);
     ASSERT(image->n_features <= LIMIT_FEATURES);
     ASSERT(image->n_joined <= LIMIT_JOINED);
     ASSERT(image->n_resources <= LIMIT_CONFIG_RESOURCES);
@@ -149,6 +177,8 @@ void image_check(const struct image *image)
         check_settings(image);
         check_features(image);
         check_requests(image);
+        check_tokens(&image->tokens);
+        check_audit(&image->audit);
         acls_check(&image->acls);
     }
 }

@@ -247,7 +247,6 @@ bool join_read(const uint8_t *body, size_t size, replica_id *replica, char *why,
 
 /* formation.c */
 /* Splits and checks options.seeds; ERR_INVALID with a sentence. */
-#define SEEDS_TEXT_MAX (LIMIT_SEEDS * LIMIT_ADDRESS)
 MUST_USE enum err formation_new(struct metadata *m, char *why, size_t why_size);
 /* Asks nobody any more. */
 void formation_stop(struct metadata *m);

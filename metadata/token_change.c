@@ -1,5 +1,6 @@
 /* Delegation tokens that come, are renewed and go: what the leader decides, by
  * its clock, with Kafka's codes. */
+#include "base/assert.h"
 #include "base/limits.h"
 #include "metadata/decide.h"
 #include "metadata/record.h"
@@ -19,7 +20,8 @@ static int64_t later(const struct decide *d, int64_t ms)
 static int64_t put_end(struct decide *d, const struct token *token,
                        int64_t expires_ms)
 {
-    struct token changed = *token; /* which is only read */
+    ASSERT(image_level(d->image) >= LEVEL_AUDIT); /* all know its record */
+    struct token changed = *token;                /* which is only read */
     changed.expires_ms = sooner(expires_ms, token->max_ms);
     record_put_token(decide_records(d), &changed);
     return changed.expires_ms;

@@ -141,6 +141,9 @@ void connections_return_memory(struct connections *all, size_t size);
 void connection_complain(struct connection *c, const struct request *rq,
                          const char *why);
 
+/* connection_check.c */
+void connection_check(const struct connection *c);
+
 /* connection_out.c */
 /* A whole frame of `size` bytes (owned from here on, `charged` for). */
 void connection_add_request(struct connection *c, uint8_t *frame, size_t size,

@@ -395,4 +395,5 @@ void connection_turn(struct env_deferred *d)
         connection_begin_requests(c);
         connection_maybe_resume(c);
     }
+    connection_check(c);
 }

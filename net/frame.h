@@ -6,7 +6,6 @@
 #include "base/codec.h"
 #include "net/request.h"
 
-#define FRAME_SIZE_BYTES 4
 /* api key, version, correlation id: nothing valid is shorter. */
 #define FRAME_MIN 8
 

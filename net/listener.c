@@ -248,11 +248,6 @@ enum err listener_open(struct broker_shard *first, const char *address,
     return ERR_OK;
 }
 
-const char *listener_address(const struct listener *l)
-{
-    return env_listener_address(l->listening);
-}
-
 void listener_close(struct listener *l)
 {
     while (l->late != NULL) {

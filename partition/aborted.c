@@ -23,6 +23,7 @@ void aborted_add(struct aborted_list *list,
         list->items =
             mem_realloc(list->items, list->capacity * sizeof *list->items);
     }
+    ASSERT(list->from + list->count < list->capacity);
     list->items[list->from + list->count++] = *transaction;
 }
 
@@ -124,6 +125,7 @@ static void look_run(struct env_work *work)
 {
     struct aborted_search *s = work->arg;
     struct side_head head;
+    ASSERT(!s->over && s->status == ERR_OK); /* a failure ends the search */
     s->status = segment_view_open(&s->view, false);
     if (s->status == ERR_OK) {
         s->status = segment_read_head(&s->view, &head);
@@ -149,6 +151,7 @@ static kafka_offset memory_from(const struct partition *p)
 static bool look_on(struct aborted_search *s)
 {
     struct partition *p = s->partition;
+    ASSERT(s->from.v <= s->looked.v);
     if (!s->over && s->looked.v < memory_from(p).v &&
         s->looked.v < p->settled.next.v && partition_segment_count(p) > 0 &&
         !partition_is_closed(p)) {

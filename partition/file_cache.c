@@ -136,6 +136,7 @@ void file_cache_give(struct file_cache *cache, struct file_use *use)
         return;
     }
     ASSERT(f->refs > 0);
+    ASSERT(use->had == NULL || use->had == f->file); /* kept while in use */
     f->refs--;
     if (use->file != use->had && use->file != NULL) {
         if (f->file == NULL) {

@@ -119,6 +119,7 @@ void offset_map_free(struct offset_map *map)
 /* The slot of this hash, or the free one where it belongs. */
 static struct slot *find(const struct offset_map *map, const uint64_t hash[2])
 {
+    ASSERT(map->count < map->n_slots); /* a free one ends the search */
     uint64_t i = hash[0] % map->n_slots;
     for (;;) {
         struct slot *s = &map->slots[i];
@@ -139,14 +140,18 @@ static bool make_room(struct offset_map *map)
         return false;
     }
     struct slot *old = map->slots;
-    uint64_t n = map->n_slots;
+    uint64_t n = map->n_slots, n_moved = 0;
     map->n_slots = n * 2 < map->slots_max ? n * 2 : map->slots_max;
     map->slots = slots_new(map->n_slots);
     for (uint64_t i = 0; i < n; i++) {
         if (old[i].offset >= 0) {
-            *find(map, old[i].hash) = old[i];
+            struct slot *s = find(map, old[i].hash);
+            ASSERT(s->offset < 0); /* each hash was there once */
+            *s = old[i];
+            n_moved++;
         }
     }
+    ASSERT(n_moved == map->count);
     mem_free(old);
     return true;
 }

@@ -423,19 +423,9 @@ struct group *partition_group(struct partition *p)
     return p->group;
 }
 
-const char *partition_name(const struct partition *p)
-{
-    return p->name;
-}
-
 const char *partition_dir(const struct partition *p)
 {
     return p->dir;
-}
-
-void *partition_arg(const struct partition *p)
-{
-    return p->arg;
 }
 
 struct group_role partition_role(const struct partition *p)

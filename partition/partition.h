@@ -133,10 +133,8 @@ void partition_configure(struct partition *p,
 void partition_delete(struct partition *p);
 
 struct group *partition_group(struct partition *p);
-const char *partition_name(const struct partition *p);
 /* Its own directory. */
 const char *partition_dir(const struct partition *p);
-void *partition_arg(const struct partition *p);
 struct group_role partition_role(const struct partition *p);
 int32_t partition_leader_epoch(
     const struct partition *p); /* the term; -1 none */

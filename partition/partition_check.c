@@ -23,6 +23,7 @@ static void check_ring(const struct partition *p)
 {
     const struct log_ring *ring = &p->ring;
     ASSERT(ring->count <= ring->capacity);
+    ASSERT(ring->capacity == 0 || ring->head < ring->capacity);
     ASSERT((ring->capacity & (ring->capacity - 1)) == 0);
     ASSERT(IMPLIES(ring->count == 0, p->settled.index.v == p->last.v));
     ASSERT(IMPLIES(ring->count > 0, ring->first.v <= p->settled.index.v + 1));
@@ -117,6 +118,7 @@ static void check_entries(const struct partition *p)
         const struct log_entry *next = last ? NULL : ring_at(&p->ring, i + 1);
         uint64_t bytes = e->type == ENTRY_DATA ? e->size : 0;
         ASSERT((e->type == ENTRY_DATA) == (e->last_delta >= 0));
+        ASSERT(IMPLIES(e->apart == APART_THERE, e->type == ENTRY_DATA));
         ASSERT(last || e->term.v <= next->term.v);
         ASSERT(e->base_offset.v + e->last_delta + 1 ==
                (last ? p->end.v : next->base_offset.v));
@@ -148,6 +150,20 @@ static void check_segments(const struct partition *p)
     }
 }
 
+/* Of applied markers alone, in their order: they are found by bisection. */
+static void check_aborted(const struct partition *p)
+{
+    const struct aborted_list *list = &p->aborted;
+    ASSERT(list->from + list->count <= list->capacity);
+    ASSERT((list->count == 0) == (list->items == NULL));
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct aborted_transaction *t = &list->items[list->from + i];
+        ASSERT(t->first.v >= 0);
+        ASSERT(t->marker.v < p->high_watermark.v);
+        ASSERT(i == 0 || t[-1].marker.v < t->marker.v);
+    }
+}
+
 static uint32_t check_order(const struct partition *p,
                             const struct partition_link *list)
 {
@@ -176,6 +192,7 @@ void partition_check(const struct partition *p)
         check_entries(p);
         check_epochs(p);
         check_segments(p);
+        check_aborted(p);
         (void)check_order(p, &p->wait_commit);
         (void)check_order(p, &p->wait_durable);
         ASSERT(check_order(p, &p->wait_room) == p->n_wait_room);

@@ -107,6 +107,7 @@ static enum err put_back(struct env_file *file, const uint8_t *bytes,
 {
     uint8_t now[ENV_BLOCK_SIZE];
     struct iovec iov = {(void *)(uintptr_t)bytes, size};
+    ASSERT(size == rest_of(end)); /* copy_fits */
     enum err status = read_exactly(file, now, size, end - size);
     if (status != ERR_OK || memcmp(now, bytes, size) == 0) {
         return status;

@@ -17,12 +17,18 @@
 
 /* ---- leases -------------------------------------------------------------- */
 
+static bool is_leased(const struct group *g)
+{
+    return g->lease_until_ms != 0;
+}
+
 static void lease(struct group *g)
 {
+    bool renewed = is_leased(g);
+
     g->lease_until_ms = group_now(g) + LEASE_MS;
-    if (g->leased)
+    if (renewed)
         return;
-    g->leased = true;
     group_list_add(g, LIST_SERVING);
     if (g->ops->catchup->lease != NULL)
         g->ops->catchup->lease(g->sm, true);
@@ -30,9 +36,9 @@ static void lease(struct group *g)
 
 static void catchup_lease_check(struct group *g)
 {
-    if (!g->leased || group_now(g) < g->lease_until_ms)
+    if (!is_leased(g) || group_now(g) < g->lease_until_ms)
         return;
-    g->leased = false;
+    g->lease_until_ms = 0;
     if (g->ops->catchup->lease != NULL)
         g->ops->catchup->lease(g->sm, false);
 }
@@ -62,7 +68,7 @@ static bool stays_serving(struct group *g)
     catchup_lease_check(g);
     for (int i = 0; i < g->n_peers; i++)
         behind = behind || g->peers[i].behind;
-    return g->leased || (behind && g->raft.state == RAFT_LEADER);
+    return is_leased(g) || (behind && g->raft.state == RAFT_LEADER);
 }
 
 void catchup_serve_tick(struct raft_host *host)
@@ -94,7 +100,7 @@ static void answer_manifest(struct group *g, struct rpc_request *request)
     uint8_t *head;
     enum err e;
 
-    ASSERT(g->raft.state == RAFT_LEADER && g->leased);
+    ASSERT(g->raft.state == RAFT_LEADER && is_leased(g));
     buffer_init(&out);
     head = buffer_reserve(&out, CATCHUP_ANSWER_HEAD);
     le_put64(head, g->settled);

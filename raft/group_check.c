@@ -84,7 +84,7 @@ static void check_place(const struct group *g)
     ASSERT(!g->settling || !group_is_listed(g, LIST_DUE));
     ASSERT(IMPLIES(g->dirty_ms != 0, group_is_listed(g, LIST_DIRTY)));
     ASSERT(IMPLIES(g->lagging != 0, group_is_listed(g, LIST_LAGGING)));
-    ASSERT(IMPLIES(g->leased, group_is_listed(g, LIST_SERVING)));
+    ASSERT(IMPLIES(g->lease_until_ms != 0, group_is_listed(g, LIST_SERVING)));
     ASSERT(g->uncommitted <= host->uncommitted);
 }
 

@@ -297,9 +297,8 @@ struct group {
     struct transfer *transfer; /* receiving; NULL: none */
     uint64_t catchup_again_ms; /* no new one before */
     uint64_t cut_position;     /* of a log cut before the switch */
-    uint64_t lease_until_ms;   /* as leader: somebody reads */
-    bool leased;
-    uint32_t jobs; /* of catch-up, with workers */
+    uint64_t lease_until_ms;   /* as leader: somebody reads; 0: nobody */
+    uint32_t jobs;             /* of catch-up, with workers */
 
     struct group_proof proof;
 
