@@ -74,6 +74,10 @@
 /* Bytes of a request of who is not let in yet: Kafka's
  * sasl.server.max.receive.size is as large; a token of Kerberos has a tenth. */
 #define LIMIT_SASL_REQUEST ((size_t)64 << 10)
+/* Users that a cluster begins with, and bytes of their file: each password
+ * takes some milliseconds of the start. */
+#define LIMIT_FIRST_USERS 16
+#define LIMIT_FIRST_USERS_FILE ((size_t)64 << 10)
 /* Keys that may sign tokens, in one set, and bytes of it: providers publish
  * some, of which each takes a kilobyte or, with its certificates, ten. */
 #define LIMIT_JWS_KEYS 256

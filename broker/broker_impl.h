@@ -31,6 +31,7 @@ struct broker {
     struct standing_desk *standing;
     _Atomic uint64_t slow; /* a bit for each shard: pace.h */
     void *front_shared;
+    struct buffer first_users; /* metadata_options */
     struct listener *listeners[CONFIG_LISTENERS_MAX];
     struct config_listeners addresses;
     _Atomic node_id controller;

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/types.h"
 
+struct buffer;
 struct env;
 struct histogram;
 struct broker;
@@ -24,6 +25,10 @@ struct broker_front {
      * a sentence: it cannot. */
     enum err (*prepare)(void *shared, struct env *env, char *why,
                         size_t why_size);
+    /* The users that a new cluster begins with, as records of the metadata.
+     * Blocks and fails as `prepare` does. */
+    enum err (*first_users)(const struct broker_config *config, struct env *env,
+                            struct buffer *records, char *why, size_t why_size);
     /* What brokers show each other, after `prepare`, and as long as `shared`;
      * NULL: they talk in plain text. */
     struct tls_slot *(*peers_show)(void *shared);

@@ -288,6 +288,10 @@ const struct config_key config_broker_table[] = {
         "Leaderships always return to their preferred replica here."),
     NO_OP("background.threads", INT, "10", false, INT64_MIN, INT32_MAX, NULL,
         NOTHING),
+    STATIC("bootstrap.users.file", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
+        "File of the users that a new cluster begins with, a line "
+        "NAME=PASSWORD for each; the same on all seeds. It counts only when "
+        "the cluster forms."),
     DYNAMIC("broker.dead.after.ms", LONG, "900000", 1000, INT64_MAX, NULL,
         "A broker that nobody has heard from for so long is dead: "
         "cluster.upkeep says what becomes of its replicas."),
@@ -791,7 +795,8 @@ const struct config_key config_broker_table[] = {
         "How much clocks of brokers and of who issues tokens may differ."),
     STATIC("sasl.oauthbearer.expected.audience", LIST, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Tokens must be for one of these (aud); unset: for anybody."),
+        "Tokens must be for one of these (aud); unset: they must name "
+        "no audience."),
     STATIC("sasl.oauthbearer.expected.issuer", STRING, NULL, INT64_MIN,
         INT64_MAX, NULL,
         "Tokens must be of this issuer (iss); unset: of anybody with a key."),

@@ -829,6 +829,22 @@ static void deactivate(struct metadata *m)
     }
 }
 
+static void put_first_users(const struct metadata *m, unsigned level,
+                            struct buffer *b)
+{
+    const struct buffer *users = m->options.first_users;
+    if (users == NULL || users->size == 0) {
+        return;
+    }
+    if (level < LEVEL_SECURITY) {
+        log_warn("metadata",
+                 "the users of bootstrap.users.file are not made: a seed runs "
+                 "a release that has no users");
+        return;
+    }
+    record_batch_add(b, users);
+}
+
 /* The first records of a new cluster. */
 static void begin_cluster(struct metadata *m)
 {
@@ -839,6 +855,7 @@ static void begin_cluster(struct metadata *m)
         record_put_feature(b, FEATURE_LEVEL, (uint16_t)level, 0);
     }
     record_put_cluster(b, &m->identity.cluster);
+    put_first_users(m, level, b);
 }
 
 static void activate(struct metadata *m)

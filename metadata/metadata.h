@@ -39,6 +39,9 @@ struct metadata_options {
     int64_t finalize_after_ms;
     /* What this broker says it supports; NULL: what this release does. */
     const struct levels *levels;
+    /* Records of credentials, which go into the first entry of a new cluster if
+     * this broker writes it; the owner's, looked at then. NULL: none. */
+    const struct buffer *first_users;
 };
 
 /* What is told to the owner. `changed` and `applied` are already called inside

@@ -48,6 +48,12 @@ void record_batch_begin(struct buffer *b)
     codec_put_u8(b, RECORD_FORMAT);
 }
 
+void record_batch_add(struct buffer *b, const struct buffer *other)
+{
+    ASSERT(b->size > 0 && other->size > 0 && other->data[0] == RECORD_FORMAT);
+    buffer_append(b, other->data + 1, other->size - 1);
+}
+
 /* Writes the type and room for the size; gives the place of the body. */
 static size_t record_begin(struct buffer *b, enum record_type type)
 {

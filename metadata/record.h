@@ -195,6 +195,8 @@ struct record {
 /* ---- writing: each appends one record to a batch ------------------------- */
 /* Must come first: writes the format byte. */
 void record_batch_begin(struct buffer *b);
+/* Appends the records of another batch. */
+void record_batch_add(struct buffer *b, const struct buffer *other);
 void record_put_cluster(struct buffer *b, const struct uuid *cluster);
 void record_put_broker(struct buffer *b, const struct image_broker *broker);
 void record_put_broker_live(struct buffer *b, node_id node, uint64_t epoch,

@@ -14,6 +14,7 @@
 #include "net/certificates.h"
 #include "net/connection.h"
 #include "net/fetch_session.h"
+#include "net/first_users.h"
 #include "net/jwks.h"
 #include "net/listener.h"
 #include "net/numbers.h"
@@ -267,6 +268,7 @@ const struct broker_front net_front = {
     .new_shared = front_new_shared,
     .free_shared = front_free_shared,
     .prepare = front_prepare,
+    .first_users = first_users_read,
     .peers_show = front_peers_show,
     .reconfigured = front_reconfigured,
     .shard_open = front_shard_open,

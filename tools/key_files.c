@@ -62,6 +62,7 @@ int key_files_open(const struct broker_config *c, char *out, size_t size)
     struct config_tls tls;
     char why[512];
     out[0] = '\0';
+    look(&f, broker_config_get(c, "bootstrap.users.file"));
     if (config_peer_tls(c) != PEER_TLS_OFF) {
         config_peer_tls_read(c, &tls);
         look(&f, tls.keys.location);

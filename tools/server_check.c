@@ -15,6 +15,7 @@
 #include "config/log_dirs.h"
 #include "metadata/identity.h"
 #include "net/certificates.h"
+#include "net/first_users.h"
 #include "net/jwks.h"
 #include "net/kerberos.h"
 #include "tools/config_load.h"
@@ -67,6 +68,17 @@ static bool check_directory(struct check *c)
     return ok;
 }
 
+static void check_first_users(struct check *c)
+{
+    char why[1024];
+    struct buffer records = {0};
+    if (first_users_read(c->config, c->env, &records, why, sizeof why) !=
+        ERR_OK) {
+        problem(c, why);
+    }
+    buffer_free(&records);
+}
+
 /* Whose data it is. */
 static void check_data(struct check *c)
 {
@@ -78,6 +90,8 @@ static void check_data(struct check *c)
                                &identity, why, sizeof why);
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
         problem(c, why);
+    } else if (e == ERR_NOT_FOUND || identity.state != IDENTITY_FORMED) {
+        check_first_users(c);
     }
     e = layout_read(c->env, c->data, &layout);
     if (e != ERR_OK) {
