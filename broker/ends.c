@@ -101,6 +101,12 @@ static void moment_told(struct partition_when *when)
 static void look(struct part *part, struct end *end)
 {
     struct partition *p = shard_find_partition(part->shard, &end->id);
+    const struct broker_shard *s = part->shard;
+    replica_id had = 0;
+    if (p == NULL && s->caught_up && s->host != NULL &&
+        !raft_host_has(s->host, &end->id, &had)) {
+        end->last.v = 1; /* less than any replica has, but an answer */
+    }
     if (p == NULL || partition_group(p) == NULL) {
         return;
     }

@@ -27,7 +27,8 @@ struct end {
     kafka_offset high_watermark; /* -1: not known */
     int64_t timestamp_ms; /* of the first record at or behind `offset`; -1:
                            * there is none */
-    /* Of its log, whether it leads or not; 0: it has none, or does not say. */
+    /* Of its log, whether it leads or not; 0: it does not say. Index 1 of term
+     * 0: it was never made, for a move was taken back. */
     raft_term_t last_term;
     log_index last;
     enum majority majority; /* UNKNOWN: it does not vote */

@@ -156,6 +156,8 @@ enum err shard_open(struct broker_shard *s)
             (uint32_t)broker_config_int(c, "group.min.session.timeout.ms"),
         .session_timeout_max_ms =
             (uint32_t)broker_config_int(c, "group.max.session.timeout.ms"),
+        .consumer_size_max =
+            (int32_t)broker_config_int(c, "group.consumer.max.size"),
         .group_size_max = (uint32_t)broker_config_int(c, "group.max.size"),
         .groups_upgrade = migrates(c, "upgrade"),
         .groups_downgrade = migrates(c, "downgrade"),

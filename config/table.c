@@ -420,8 +420,8 @@ const struct config_key config_broker_table[] = {
         INT64_MIN, INT32_MAX, NULL, NOTHING),
     NO_OP("group.consumer.max.session.timeout.ms", INT, "60000", true,
         INT64_MIN, INT32_MAX, NULL, NOTHING),
-    NO_OP("group.consumer.max.size", INT, "2147483647", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+    STATIC("group.consumer.max.size", INT, "2147483647", INT64_MIN, INT32_MAX,
+        NULL, "Members of a consumer group, at most; below 1: no limit."),
     STATIC("group.consumer.migration.policy", STRING, "bidirectional",
         INT64_MIN, INT64_MAX, "disabled|upgrade|downgrade|bidirectional",
         "Whether a group with members goes from the classic to the consumer "

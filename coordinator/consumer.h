@@ -155,6 +155,7 @@ MUST_USE enum err consumer_record_read(const struct batch_record *record,
 /* ---- consumer_heartbeat.c ------------------------------------------------ */
 /* Silent, or holds on to what it shall give up. */
 void consumer_remove(struct consumer_member *m, const char *why);
+uint32_t consumer_size_max(const struct coordinator *c);
 void consumer_make_id(struct coordinator *c, char out[40]);
 /* A request that was checked. */
 void consumer_ask(struct coordinator *c,

@@ -109,6 +109,13 @@ static enum kafka_error check_classic(const struct draft *d)
                : KAFKA_INCONSISTENT_GROUP_PROTOCOL;
 }
 
+uint32_t consumer_size_max(const struct coordinator *c)
+{
+    int32_t set = c->options.consumer_size_max;
+    return set > 0 && set < LIMIT_GROUP_MEMBERS ? (uint32_t)set
+                                                : LIMIT_GROUP_MEMBERS;
+}
+
 static enum kafka_error find_joining(struct draft *d)
 {
     const struct coordinator_consumer_heartbeat *req = d->req;
@@ -128,8 +135,7 @@ static enum kafka_error find_joining(struct draft *d)
     if (e != KAFKA_NONE) {
         return e;
     }
-    uint32_t most = d->gp->c->options.group_size_max;
-    most = most < LIMIT_GROUP_MEMBERS ? most : LIMIT_GROUP_MEMBERS;
+    uint32_t most = consumer_size_max(d->gp->c);
     return d->was == NULL && cg != NULL && HASH_COUNT(cg->members) >= most
                ? KAFKA_GROUP_MAX_SIZE_REACHED
                : KAFKA_NONE;

@@ -24,7 +24,8 @@ struct coordinator_options {
     const struct image *image;           /* of this shard, for topic checks */
     uint32_t initial_rebalance_delay_ms; /* group.initial.rebalance.delay.ms */
     uint32_t session_timeout_min_ms, session_timeout_max_ms;
-    uint32_t group_size_max;
+    uint32_t group_size_max;   /* of the classic protocol */
+    int32_t consumer_size_max; /* of the newer one; below 1: no limit */
     /* of consumer groups, unless a group has settings of its own */
     uint32_t consumer_session_ms, consumer_heartbeat_ms;
     /* Told where few members beat; 0: consumer_heartbeat_ms it is, always. */

@@ -212,8 +212,7 @@ static const struct classic_group *group_of(const struct replicated_write *w,
 /* ---- to the newer protocol ----------------------------------------------- */
 static bool may_go_up(const struct classic_group *g)
 {
-    uint32_t most = g->owner->c->options.group_size_max;
-    most = most < LIMIT_GROUP_MEMBERS ? most : LIMIT_GROUP_MEMBERS;
+    uint32_t most = consumer_size_max(g->owner->c);
     return g->owner->c->options.groups_upgrade && g->state != GROUP_EMPTY &&
            !g->stays && bytes_is(&g->protocol_type, TEXT("consumer")) &&
            HASH_COUNT(g->members) <= most;

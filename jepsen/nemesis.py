@@ -659,7 +659,9 @@ class Schedule(threading.Thread):
                 self.history(n.name, "start", n.begin())
             self.stopping.wait(self.rng.uniform(*self.hold))
         finally:
-            for n in reversed(begun):
+            # last those that end by asking the cluster
+            for n in sorted(reversed(begun),
+                            key=lambda n: "members" in n.touches):
                 self.history(n.name, "stop", "")
                 n.end()
                 self.history(n.name, "stop", "done")

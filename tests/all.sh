@@ -119,6 +119,8 @@ fi
 if [ "${JEPSEN_TIME:-}" != "" ]; then
     part "chaos: disks that do not sync" make --no-print-directory -s \
         jepsen-control
+    part "chaos over transactions" make --no-print-directory -s jepsen WORKLOAD=txn TIME=40 \
+        SEED=3 PACE=fast RATE=30 NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'
     part "chaos, $JEPSEN_TIME s" make --no-print-directory -s jepsen TIME="$JEPSEN_TIME"
 fi
 echo

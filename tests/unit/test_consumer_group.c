@@ -482,6 +482,22 @@ static enum kafka_error say(struct coordinator_consumer_heartbeat *beat)
     return beat->error;
 }
 
+START_TEST(test_group__has_a_size_limit_of_its_own)
+{
+    begin(1);
+    w.options.group_size_max = 1;
+    w.options.consumer_size_max = 2;
+    restart(SIM_KILL);
+    static const char *const ids[] = {"a", "b", "c"};
+    for (int i = 0; i < 3; i++) {
+        struct coordinator_consumer_heartbeat b = saying(ids[i], NULL, 0);
+        ck_assert_int_eq(say(&b),
+                         i < 2 ? KAFKA_NONE : KAFKA_GROUP_MAX_SIZE_REACHED);
+    }
+    end();
+}
+END_TEST
+
 /* Null is what it said before, also where the rest is another thing. */
 START_TEST(test_instance__is_kept_when_it_is_not_told)
 {
@@ -846,6 +862,7 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_pattern__without_what_is_hidden);
     tcase_add_test(tc, test_instance__is_kept_when_it_is_not_told);
+    tcase_add_test(tc, test_group__has_a_size_limit_of_its_own);
     tcase_add_test(tc, test_revocation__has_its_whole_time);
     tcase_add_test(tc,
                    test_pattern__is_looked_up_once_for_all_who_say_the_same);
