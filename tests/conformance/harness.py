@@ -101,7 +101,7 @@ class Report:
             note = function(*args)
             error = None
         except Failed as e:
-            error = str(e)
+            error = str(e) or "nothing was said"
         except Exception:  # a bug of the test counts as a failure
             error = traceback.format_exc()
         seconds = time.monotonic() - begun

@@ -16,6 +16,7 @@ from suite_copier import Copier
 from suite_disks import Disks
 from suite_drain import Drain
 from suite_elections import Elections
+from suite_first_users import FirstUsers
 from suite_flink import Flink
 from suite_flotilla import Dev, Starting, Verbs
 from suite_groups import Groups
@@ -23,6 +24,7 @@ from suite_kafka_python import KafkaPython
 from suite_kcat import Kcat
 from suite_laden import Laden
 from suite_librdkafka import Librdkafka
+from suite_librdkafka_secure import LibrdkafkaSecure
 from suite_logins import Logins
 from suite_mirror import Mirror
 from suite_monitoring import Monitoring
@@ -48,7 +50,7 @@ ON_ONE = ("verbs", "kcat", "confluent", "java", "wire", "rounds", "starts",
 FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
-           "transactions",
+           "transactions", "first-users", "librdkafka-secure",
            "groups", "librdkafka", "node-rdkafka", "kafka-python") + tuple(CLIENTS) + (
                "connect", "streams", "mirror", "copier", "flink")
 # the foreign ones that the short set has, some of them in part
@@ -175,6 +177,10 @@ def foreign(args, report):
         PeerTls(report, args.build, args.port + 780).all()
     if "security" in args.only or "logins" in args.only:
         Logins(report, args.build, args.port + 700).all()
+    if "security" in args.only or "first-users" in args.only:
+        FirstUsers(report, args.build, args.port + 700).all()
+    if "librdkafka-secure" in args.only:
+        LibrdkafkaSecure(report, args.build, args.port + 700).all()
     if "monitoring" in args.only:
         Monitoring(report, args.build, args.port + 90, args.full).all()
     if "quotas" in args.only:

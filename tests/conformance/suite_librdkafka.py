@@ -77,6 +77,7 @@ class Librdkafka:
         self.protocol = protocol
         self.kept = Kept("librdkafka",
                          *(["librdkafka-chaos"] if chaos else []))
+        self.env = {}  # more for the runner
         self.late = []  # lines of the plan to be run once more
         self.outputs = tempfile.mkdtemp(prefix="flotilla-librdkafka-")
 
@@ -197,7 +198,7 @@ class Librdkafka:
                    TEST_KAFKA_VERSION="4.3.1", TESTS=p.number,
                    TEST_CONSUMER_GROUP_PROTOCOL=self.protocol,
                    RDKAFKA_TEST_CONF=self.conf, BROKERS=self.bootstrap,
-                   KAFKA_PATH=self.kafka_path, TEST_REPORT=told)
+                   KAFKA_PATH=self.kafka_path, TEST_REPORT=told, **self.env)
         env.pop("CI", None)  # it makes the runner more patient
         if p.only:
             env["SUBTESTS"] = p.only
