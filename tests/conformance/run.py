@@ -17,6 +17,7 @@ from suite_database import Database
 from suite_disks import Disks
 from suite_drain import Drain
 from suite_elections import Elections
+from suite_first_users import FirstUsers
 from suite_flink import Flink
 from suite_flotilla import Dev, Starting, Verbs
 from suite_groups import Groups
@@ -24,6 +25,7 @@ from suite_kafka_python import KafkaPython
 from suite_kcat import Kcat
 from suite_laden import Laden
 from suite_librdkafka import OF_GROUPS, Librdkafka
+from suite_librdkafka_secure import LibrdkafkaSecure
 from suite_logins import Logins
 from suite_metrics import Metrics
 from suite_mirror import Mirror
@@ -54,7 +56,7 @@ FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
            "partitions", "reassign", "voters",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
-           "metrics", "transactions",
+           "metrics", "transactions", "first-users", "librdkafka-secure",
            "groups", "librdkafka", "node-rdkafka", "kafka-python") + tuple(CLIENTS) + (
                "connect", "streams", "mirror", "copier", "flink", "database",
                "librdkafka-consumer")
@@ -188,6 +190,10 @@ def foreign(args, report):
         PeerTls(report, args.build, args.port + 780).all()
     if "security" in args.only or "logins" in args.only:
         Logins(report, args.build, args.port + 700).all()
+    if "security" in args.only or "first-users" in args.only:
+        FirstUsers(report, args.build, args.port + 700).all()
+    if "librdkafka-secure" in args.only:
+        LibrdkafkaSecure(report, args.build, args.port + 700).all()
     if "monitoring" in args.only:
         Monitoring(report, args.build, args.port + 90, args.full).all()
     if "metrics" in args.only:
