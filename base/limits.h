@@ -132,6 +132,8 @@
  * that were under way behind it are too: as long as clients take to find a new
  * leader and to send again. */
 #define LIMIT_PRODUCE_GAP_MS 5000
+/* For so long a broker that went down is listed to who asks for leaders. */
+#define LIMIT_FAILOVER_MS 2000
 /* Records that the answer to one Produce names as refused, 100 bytes each:
  * as many as a client puts into a batch at its defaults. */
 #define LIMIT_RECORD_ERRORS 10000

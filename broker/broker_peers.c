@@ -46,6 +46,9 @@ static void peer_news_arrived(struct env_post *post)
     if (host != NULL && news->up) {
         raft_host_peer_up(host, news->node);
     } else if (host != NULL) {
+        news->shard->failover.node = news->node;
+        news->shard->failover.until_ms =
+            env_now_ms(news->shard->env) + LIMIT_FAILOVER_MS;
         raft_host_peer_down(host, news->node);
     }
     mem_free(news);

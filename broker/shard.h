@@ -48,8 +48,12 @@ struct broker_shard {
     struct transaction_calls *transaction_calls;
     struct shard_partition *partitions; /* uthash */
     struct shard_leader *leaders;       /* uthash */
-    struct past_traffic *past_traffic;  /* uthash */
-    struct standing_view *standing;     /* NULL: nothing is known yet */
+    struct {                            /* the broker that went down last */
+        node_id node;
+        uint64_t until_ms; /* clients have asked who leads instead by then */
+    } failover;
+    struct past_traffic *past_traffic; /* uthash */
+    struct standing_view *standing;    /* NULL: nothing is known yet */
     struct standing_teller *teller;
     struct shard_pace *pace;
     /* partitions to be opened or deleted, oldest first */

@@ -47,13 +47,24 @@ struct topics_call {
     int32_t n_partitions; /* it may get more meanwhile */
 };
 
+/* When one answer takes a broker away and names the new leaders of its
+ * partitions, librdkafka forgets these until it asks again, a second later. */
+static bool is_listed(const struct request *rq, node_id node)
+{
+    const struct topics_call *call = rq->handler_data;
+    const struct broker_shard *s = rq->shard;
+    return shard_broker_is_up(s, node) ||
+           (!call->all && call->n_asked > 0 && node == s->failover.node &&
+            env_now_ms(s->env) < s->failover.until_ms);
+}
+
 static void answer_brokers(struct request *rq, struct metadata_response *out)
 {
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(rq->shard->image, &brokers);
     out->brokers = api_alloc(rq, (size_t)n, sizeof *out->brokers);
     for (int i = 0; i < n; i++) {
-        if (!shard_broker_is_up(rq->shard, brokers[i]->node)) {
+        if (!is_listed(rq, brokers[i]->node)) {
             continue;
         }
         struct api_address address = api_address_of(rq, brokers[i]);
