@@ -157,13 +157,18 @@ struct metadata_by {
     const char *user;    /* without "User:"; NULL: nobody, a broker does it */
     const char *address; /* NULL with that */
 };
+struct arena;
 /* One call in flight; the caller owns it and what it points to until cb. cb
  * never comes inside the call. */
 struct metadata_call {
     void (*cb)(struct metadata_call *call);
     void *arg;
     struct metadata_by by;
+    /* Unless NULL: many results are gathered here, and stay (`kept`), so that
+     * nobody copies them all in one turn. */
+    struct arena *arena;
     /* out */
+    bool kept;
     enum kafka_error error; /* of the call as a whole: NONE,
                              * REQUEST_TIMED_OUT, NOT_CONTROLLER... */
     int n_results;

@@ -5,6 +5,7 @@
  * as a whole, what follows is not tried. */
 #include <utlist.h>
 
+#include "base/arena.h"
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/limits.h"
@@ -19,13 +20,14 @@ struct change_parts {
     uint64_t deadline_ms;
     int sent;
     struct metadata_topic_result *results;
+    struct arena arena; /* has them */
     struct change_parts *prev, *next;
 };
 
 static void parts_drop(struct change_parts *p)
 {
     DL_DELETE(p->m->parts, p);
-    mem_free(p->results);
+    arena_free(&p->arena);
     mem_free(p);
 }
 
@@ -91,6 +93,10 @@ static void parts_finish(struct change_parts *p, enum kafka_error error)
     user->n_results = p->sent;
     user->results = p->results;
     memcpy(user->sentence, p->call.sentence, sizeof user->sentence);
+    user->kept = user->arena != NULL;
+    if (user->kept) {
+        arena_move(user->arena, &p->arena);
+    }
     user->cb(user);
     parts_drop(p);
 }
@@ -176,7 +182,8 @@ bool change_parts_begin(struct metadata *m, const struct change *change,
     p->user = user;
     p->change = *change;
     p->deadline_ms = env_now_ms(m->env) + timeout_ms;
-    p->results = mem_alloc((size_t)change->n * sizeof *p->results);
+    arena_init(&p->arena, 0);
+    p->results = arena_alloc(&p->arena, (size_t)change->n * sizeof *p->results);
     DL_APPEND(m->parts, p);
     part_send(p);
     return true;

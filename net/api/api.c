@@ -138,6 +138,8 @@ static void step_start(struct shard_task *task)
     struct api_metadata_step *step = task->arg;
     step->call.cb = api_metadata_done;
     step->call.arg = step;
+    step->call.arena = &step->arena;
+    step->call.kept = false;
     step->then(step, broker_metadata(task->to->broker));
 }
 
@@ -153,7 +155,9 @@ void api_metadata_done(struct metadata_call *call)
 {
     struct api_metadata_step *step = call->arg;
     step->n_results = call->n_results;
-    if (call->n_results > 0) {
+    if (call->kept) {
+        step->results = call->results;
+    } else if (call->n_results > 0) {
         size_t bytes = (size_t)call->n_results * sizeof *call->results;
         step->results = arena_copy(&step->arena, call->results, bytes);
     }
