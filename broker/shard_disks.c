@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/traffic.h"
+#include "broker/standing.h"
 #include "metadata/drain.h"
 #include "raft/disk.h"
 
@@ -51,6 +52,7 @@ struct shard_disks {
     struct shard_moved *moved;
     struct shard_disk *all; /* of each directory; the first is the log's */
     struct shard_offline *offline;
+    uint64_t offline_version;
     struct env_timer timer;
 };
 
@@ -69,6 +71,7 @@ static void offline_add(struct broker_shard *s, const struct partition_id *id)
         struct shard_offline *one = mem_zalloc(sizeof *one);
         one->id = *id;
         HASH_ADD(hh, s->disks->offline, id, sizeof one->id, one);
+        s->disks->offline_version++;
         data_dirs_offline(s->broker->dirs, 1);
     }
 }
@@ -79,6 +82,21 @@ bool shard_is_offline(const struct broker_shard *s,
     return offline_find(s, id) != NULL;
 }
 
+void shard_offline_tell(const struct broker_shard *s,
+                        struct standing_word *word)
+{
+    node_id self = broker_node(s->broker);
+    for (const struct shard_offline *one = s->disks->offline; one != NULL;
+         one = one->hh.next) {
+        standing_word_add(word, &one->id, &self, 1);
+    }
+}
+
+uint64_t shard_offline_version(const struct broker_shard *s)
+{
+    return s->disks->offline_version;
+}
+
 bool shard_offline_forget(struct broker_shard *s, const struct partition_id *id)
 {
     struct shard_offline *one = offline_find(s, id);
@@ -87,6 +105,7 @@ bool shard_offline_forget(struct broker_shard *s, const struct partition_id *id)
     }
     HASH_DEL(s->disks->offline, one);
     mem_free(one);
+    s->disks->offline_version++;
     data_dirs_offline(s->broker->dirs, -1);
     return true;
 }

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/standing.h"
 #include "metadata/replace.h"
 
 struct shard_leader *shard_leader_find(const struct broker_shard *s,
@@ -24,6 +25,19 @@ static bool led_on_lost_disk(const struct broker_shard *s,
            (move == NULL || recorded->leader_epoch < move->alone_term);
 }
 
+/* The leader's replica, or most of them, though their brokers are up. */
+static bool is_offline(const struct broker_shard *s,
+                       const struct image_partition *recorded,
+                       const struct partition_id *id)
+{
+    int n = 0;
+    for (int i = 0; i < recorded->n_replicas; i++) {
+        n += standing_is_offline(s->standing, id, recorded->replicas[i].node);
+    }
+    return 2 * n >= recorded->n_replicas ||
+           standing_is_offline(s->standing, id, recorded->leader);
+}
+
 void shard_leader_of(const struct broker_shard *s,
                      const struct image_topic *topic, int32_t partition,
                      node_id *leader, int32_t *epoch)
@@ -39,7 +53,8 @@ void shard_leader_of(const struct broker_shard *s,
         *epoch = known->epoch;
         return;
     }
-    if (!shard_broker_is_up(s, *leader) || led_on_lost_disk(s, recorded, &id)) {
+    if (!shard_broker_is_up(s, *leader) || led_on_lost_disk(s, recorded, &id) ||
+        is_offline(s, recorded, &id)) {
         *leader = -1; /* clients ask again until another leads */
     }
 }

@@ -365,6 +365,7 @@ static void tell(struct standing_teller *teller)
     struct part_post *news = mem_zalloc(sizeof *news);
     news->post = (struct env_post){.cb = part_arrived, .arg = news};
     news->shard = s;
+    shard_offline_tell(s, &news->part);
     raft_host_each_lagging(s->host, add_lag, &news->part);
     if (s->index == 0) {
         part_arrived(&news->post);
@@ -377,7 +378,8 @@ static void teller_tick(struct env_timer *timer)
 {
     struct standing_teller *teller = timer->arg;
     struct broker_shard *s = teller->shard;
-    uint64_t version = raft_host_lagging_version(s->host);
+    uint64_t version =
+        raft_host_lagging_version(s->host) + shard_offline_version(s);
     if (!teller->told || teller->version != version) {
         teller->told = true;
         teller->version = version;

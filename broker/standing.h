@@ -21,11 +21,13 @@
 #include "base/buffer.h"
 #include "raft/group.h"
 
-/* Replicas of a partition that are not in sync. */
+/* Replicas of a partition that are not in sync. A broker names itself
+ * alone where its replica is offline (shard_disks.h). */
 struct standing_lag {
     struct partition_id id;
     int32_t n;
     node_id nodes[GROUP_REPLICAS_MAX];
+    bool offline; /* in a view: that is what it means */
 };
 
 struct standing_nodes {
@@ -77,6 +79,9 @@ bool standing_is_in_sync(const struct standing_view *view,
                          const struct partition_id *id, node_id leader,
                          node_id node);
 
+/* It said that its replica is in a directory that cannot be used. */
+bool standing_is_offline(const struct standing_view *view,
+                         const struct partition_id *id, node_id node);
 /* It said that its disk is full. */
 bool standing_is_full(const struct standing_view *view, node_id node);
 bool standing_any_full(const struct standing_view *view);

@@ -184,12 +184,12 @@ static int compare_lags(const void *a, const void *b)
 }
 
 static void add_lags(struct standing_view *view,
-                     const struct standing_word *word)
+                     const struct standing_broker *b)
 {
-    if (word->n_lags > 0) {
-        memcpy(view->lags + view->n_lags, word->lags,
-               (size_t)word->n_lags * sizeof *word->lags);
-        view->n_lags += word->n_lags;
+    for (int i = 0; i < b->word->n_lags; i++) {
+        struct standing_lag *lag = &view->lags[view->n_lags++];
+        *lag = b->word->lags[i];
+        lag->offline = lag->n == 1 && lag->nodes[0] == b->node;
     }
 }
 
@@ -228,7 +228,7 @@ struct standing_view *standing_view_new(const struct standing_broker *brokers,
         view->any_slow = view->any_slow ||
                          (brokers[i].word != NULL && brokers[i].word->slow);
         if (brokers[i].word != NULL) {
-            add_lags(view, brokers[i].word);
+            add_lags(view, &brokers[i]);
         }
     }
     if (view->n_lags > 0) {
@@ -320,12 +320,27 @@ static bool lags(const struct standing_view *view,
     return false;
 }
 
+bool standing_is_offline(const struct standing_view *view,
+                         const struct partition_id *id, node_id node)
+{
+    if (view == NULL) {
+        return false;
+    }
+    for (int i = lower_bound(view, id);
+         i < view->n_lags && partition_id_equal(&view->lags[i].id, id); i++) {
+        if (view->lags[i].offline && view->lags[i].nodes[0] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool standing_is_in_sync(const struct standing_view *view,
                          const struct partition_id *id, node_id leader,
                          node_id node)
 {
     const struct view_broker *l = find(view, leader);
-    if (standing_is_gone(view, node)) {
+    if (standing_is_gone(view, node) || standing_is_offline(view, id, node)) {
         return false;
     }
     if (l == NULL || l->silent || node == leader) {

@@ -88,6 +88,11 @@ static bool read_date(const char *text, int64_t *ms)
         if (end == NULL) {
             continue;
         }
+        struct tm day = {
+            .tm_year = tm.tm_year, .tm_mon = tm.tm_mon, .tm_mday = tm.tm_mday};
+        if (timegm(&day) == -1 || day.tm_mday != tm.tm_mday) {
+            return false; /* the month has no such day */
+        }
         *ms = (int64_t)timegm(&tm) * 1000;
         end = i < 2 ? read_fraction(end, ms) : end;
         end = i < n - 1 ? read_zone(end, ms) : end;

@@ -1,5 +1,6 @@
 #include "net/api/api.h"
 
+#include "broker/standing.h"
 #include "base/mem.h"
 
 void *api_alloc(struct request *rq, size_t count, size_t size)
@@ -85,7 +86,8 @@ void api_partition_state(struct request *rq, const struct image_topic *topic,
     out->offline = api_alloc(rq, (size_t)n, sizeof(int32_t));
     for (int i = 0; i < n; i++) {
         out->replicas[out->n_replicas++] = nodes[i];
-        if (!shard_broker_is_up(rq->shard, nodes[i])) {
+        if (!shard_broker_is_up(rq->shard, nodes[i]) ||
+            standing_is_offline(rq->shard->standing, &id, nodes[i])) {
             out->offline[out->n_offline++] = nodes[i];
         } else if (has_replica(ip, nodes[i]) &&
                    shard_replica_is_in_sync(rq->shard, &id, out->leader,

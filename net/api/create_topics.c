@@ -15,6 +15,8 @@ struct create_call {
     int n_topics;
     struct create_topics_response out;
     struct api_walk walk;
+    /* The first without a configuration of its own: others share its list. */
+    const struct create_topics_response_topic *plain;
     int next; /* topic to be answered */
 };
 /* Steps of api_walk that it takes to tell a topic's configuration. */
@@ -111,7 +113,16 @@ static int answer_next(struct api_walk *walk)
     if (to->topic_config_error_code == KAFKA_NONE && rq->api_version >= 5) {
         (void)access_topic(rq, ACCESS_DESCRIBE_CONFIGS, to->name, &r->id,
                            &topic);
+        bool plain =
+            call->in.topics[i].n_configs == 0 &&
+            (topic == NULL || (!topic->internal && topic->n_configs == 0));
+        if (plain && call->plain != NULL) {
+            to->configs = call->plain->configs;
+            to->n_configs = call->plain->n_configs;
+            return 1;
+        }
         answer_configs(rq, &call->in.topics[i], topic, to);
+        call->plain = plain ? to : call->plain;
     }
     return CONFIGS_WORK;
 }

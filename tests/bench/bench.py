@@ -203,7 +203,8 @@ def main():
     unknown = [n for n in names if n not in systems.ALL]
     if unknown:
         parser.error("no such system: " + ", ".join(unknown))
-    rows = [r for r in rows_of.ROWS if options.only in r.name]
+    rows = [r for r in rows_of.ROWS
+            if any(part in r.name for part in options.only.split("|"))]
     plain = {r.plain for r in rows}
     rows = [r for r in rows_of.ROWS if r in rows or r.name in plain]
     for row in rows:

@@ -315,6 +315,33 @@ START_TEST(test_data_dirs__one_is_not_named_any_more)
 }
 END_TEST
 
+/* Nobody leads them and could object: the metadata still name who led last. */
+START_TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
+{
+    int n_unled = 0;
+    begin(14);
+    for (int i = 0; i < BROKERS; i++) {
+        stop_at_once(i, SIM_KILL);
+        configure(i, i == 0 ? "/data,/b" : "/data");
+        start(i);
+    }
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    sim_run_for(sim, 10 * SIM_S);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        for (int i = 0; i < BROKERS; i++) {
+            node_id leader;
+            int32_t epoch;
+            shard_leader_of(shard(i), image_topic(shard(i)->image, "t", 1), p,
+                            &leader, &epoch);
+            ck_assert_int_eq(leader < 0, leader_of(p) < 0);
+        }
+        n_unled += leader_of(p) < 0;
+    }
+    ck_assert_int_gt(n_unled, 0);
+    sim_free(sim);
+}
+END_TEST
+
 static void call_leave_first_file(struct env *env, void *arg)
 {
     char path[LIMIT_PATH];
@@ -751,6 +778,7 @@ int main(void)
     tcase_add_test(c, test_data_dirs__a_disk_that_fails_costs_its_replicas);
     tcase_add_test(c, test_data_dirs__one_is_not_named_any_more);
     tcase_add_test(c, test_data_dirs__a_stale_copy_does_not_count);
+    tcase_add_test(c, test_data_dirs__what_is_mostly_offline_has_no_leader);
     tcase_add_test(c, test_data_dirs__the_first_is_another_one);
     tcase_add_test(c, test_data_dirs__lost_replicas_are_made_anew);
     tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);
