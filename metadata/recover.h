@@ -25,7 +25,7 @@ enum majority majority_read(int number);
 /* DescribeQuorum answers of a partition's own group where its topic is named
  * with this before it, which no topic's name has: leader_epoch is the term of
  * the last entry in the log of the broker asked, the one voter is itself, and
- * its last_caught_up_timestamp when the last committed record that it knows
+ * its last_caught_up_timestamp when the last record that it has
  * was written. */
 #define RECOVER_ASKS '/'
 

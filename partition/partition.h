@@ -341,6 +341,8 @@ struct partition_when {
     struct env_work work;
 };
 MUST_USE bool partition_when(struct partition *p, struct partition_when *req);
+/* The same of the last record above the high watermark; -1: there is none. */
+int64_t partition_uncommitted_when(const struct partition *p);
 
 /* End offset of `epoch`: the largest epoch <= it and the start of the next; for
  * the current epoch the log end. Of one before the oldest known: itself and

@@ -68,6 +68,15 @@ static bool look(struct partition_when *req)
     return false;
 }
 
+int64_t partition_uncommitted_when(const struct partition *p)
+{
+    if (p->end.v == p->high_watermark.v) {
+        return -1;
+    }
+    uint32_t i = ring_find_offset(&p->ring, (kafka_offset){p->end.v - 1});
+    return i < p->ring.count ? ring_at(&p->ring, i)->max_timestamp : -1;
+}
+
 bool partition_when(struct partition *p, struct partition_when *req)
 {
     req->partition = p;

@@ -86,9 +86,9 @@ fi
 # These only compute: side by side, and nothing that is timed beside them.
 make --no-print-directory -s deps-foreign >/dev/null
 if [ -e make/sim.mk ]; then
-    aside "simulator, other compilers" make --no-print-directory -s sim-hashes
+    aside "simulator, other compilers" make --no-print-directory -s -j"$(nproc)" sim-hashes
 fi
-aside "fuzzing's corpus" make --no-print-directory -s fuzz-corpus
+aside "fuzzing's corpus" make --no-print-directory -s -j"$(nproc)" fuzz-corpus
 aside "fuzzing" make --no-print-directory -s fuzz FUZZ_SEED=1 \
     TIME="${FUZZ_TIME:-10}" TARGET="batch broker codec config partition peer state wal"
 part "crash points" make --no-print-directory -s crash-points

@@ -50,7 +50,11 @@ static void part_start(struct partition_step *step, struct partition *p)
     part->out->n_current_voters = 1;
     part->when = (struct partition_when){
         .offset = {committed.v - 1}, .cb = when_told, .arg = part};
-    if (committed.v <= partition_log_start(p).v) {
+    /* After a start without a leader, only what is settled is known committed.
+     */
+    part->self.last_caught_up_timestamp = partition_uncommitted_when(p);
+    if (part->self.last_caught_up_timestamp >= 0 ||
+        committed.v <= partition_log_start(p).v) {
         shard_task_end(&step->task);
     } else if (partition_when(p, &part->when)) {
         when_told(&part->when);
