@@ -52,7 +52,9 @@ static uint64_t log_bytes_max(const struct raft_host *host, uint64_t has)
  * place of another that is still there, nothing is missing. */
 static bool is_under_replicated(const struct group *g)
 {
-    int in_sync = g->members.n - __builtin_popcountll(g->lagging);
+    int in_sync = g->members.n;
+    for (uint64_t bits = g->lagging; bits != 0; bits &= bits - 1)
+        in_sync--;
     return g->lagging != 0 && (!group_has_wish(g) || in_sync < g->plan.n);
 }
 

@@ -283,11 +283,12 @@ static bool is_on_a_majority(const struct seen_group *g, uint64_t index,
                g->voters_before.n / 2;
 }
 
-/* Members come and go: its leader knows who they are. */
+/* Members come and go: its newest leader knows who they are, also where
+ * that takes back what was not committed. */
 static void note_members(struct seen_group *g, const struct group *group)
 {
     const struct group_members *m = &group->members;
-    if (m->n == 0 || m->index < g->voters.index ||
+    if (m->n == 0 ||
         (m->index == g->voters.index && m->term == g->voters.term)) {
         return;
     }
