@@ -93,7 +93,7 @@ class Waits:
                  "node list", "partition moves", "txn list", "txn abort a --yes")
         with socket.socket() as mute:
             mute.bind(("127.0.0.1", 0))
-            mute.listen(16)
+            mute.listen(1024)  # room for all that the verbs try
             silent = "127.0.0.1:%d" % mute.getsockname()[1]
             self.each([(v, silent, 1, "No broker answers", "is silent")
                        for v in verbs] +
