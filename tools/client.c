@@ -7,6 +7,11 @@
 
 #include "tools/address.h"
 #include "tools/bearer.h"
+#include "base/arena.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/metadata.h"
+#include "tools/wire_call.h"
 #include "tools/channel.h"
 
 #define DEFAULT_WAIT_S 30
@@ -437,6 +442,30 @@ static rd_kafka_resp_err_t ask_first(rd_kafka_t *rk, int all_topics, int ms,
                : err; /* it was asked, and may need longer */
 }
 
+/* The library's question may stand behind one that waits for a majority, as a
+ * producer's first does: a connection of our own tells whether a broker is
+ * there. */
+static bool answers_us(const struct cli *cli)
+{
+    char why[256];
+    void *frame = NULL;
+    struct arena arena;
+    struct metadata_request in;
+    struct metadata_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = 300,
+                                   .api = API_METADATA,
+                                   .version = 4};
+    metadata_request_init(&in);
+    in.n_topics = 0;
+    arena_init(&arena, 1 << 20);
+    bool there = wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
+    mem_free(frame);
+    arena_free(&arena);
+    return there;
+}
+
 static const struct rd_kafka_metadata *ask(const struct cli *cli,
                                            rd_kafka_t *rk, int all_topics,
                                            int *status)
@@ -462,6 +491,8 @@ static const struct rd_kafka_metadata *ask(const struct cli *cli,
         *status = EXIT_DONE;
         return metadata;
     }
+    rd_kafka_poll(rk, 0); /* calls on_error */
+    answered = answered || (newest_reason[0] == '\0' && answers_us(cli));
     *status = answered ? client_no_answer(cli, "The request was not answered")
                        : unreachable(cli, status_of(err), reason_of(cli, rk));
     return NULL;
