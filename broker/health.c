@@ -24,12 +24,8 @@ static bool is_in_sync(const struct broker *b, const struct partition_id *id)
 {
     const struct broker_shard *s = b->shards[0];
     const struct shard_leader *known = shard_leader_find(s, id);
-    return known != NULL && known->leader >= 0 &&
-           !image_has_lost(s->image, id, b->identity.node) &&
-           (known->leader == b->identity.node ||
-            (s->standing != NULL &&
-             standing_is_in_sync(s->standing, id, known->leader,
-                                 b->identity.node)));
+    return known != NULL && known->leader >= 0 && s->standing != NULL &&
+           shard_replica_is_in_sync(s, id, known->leader, b->identity.node);
 }
 
 /* The next replica here that is not in sync, from a place on; false: none. */

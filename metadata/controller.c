@@ -709,12 +709,14 @@ static void set_live(struct metadata *m, const struct image_broker *broker,
     struct session *session = session_of(m, broker->node);
     uint64_t now = env_now_ms(m->env);
     ASSERT(m->controller.active && broker->live != live);
-    if (session->proposed_ms != 0 && now - session->proposed_ms < REPEAT_MS) {
+    if (session->proposed_ms != 0 && session->proposed_live == live &&
+        now - session->proposed_ms < REPEAT_MS) {
         return;
     }
     log_info("metadata", "broker %s node=%d", live ? "back" : "fenced",
              broker->node);
     session->proposed_ms = now;
+    session->proposed_live = live;
     record_put_broker_live(reports(&m->controller), broker->node, broker->epoch,
                            live);
     if (live) {
@@ -928,6 +930,11 @@ static void tick(struct env_timer *timer)
             /* We were stopped, and heard nobody for that reason. */
             uint64_t heard_ms = session->heard_ms + gap;
             session->heard_ms = heard_ms < now ? heard_ms : now;
+        }
+        if (brokers[i]->live && session->epoch != brokers[i]->epoch) {
+            /* it has registered: its first heartbeat may be on the way */
+            session->epoch = brokers[i]->epoch;
+            session->heard_ms = now;
         }
         if (brokers[i]->live &&
             now > session->heard_ms + m->options.session_ms) {

@@ -37,8 +37,10 @@ struct call {
 struct session {
     node_id node;
     uint64_t heard_ms;
+    uint64_t epoch; /* its newest registration that counted as being heard */
     log_index applied;
-    uint64_t proposed_ms; /* a change of its liveness, 0: none lately */
+    uint64_t proposed_ms; /* a change of its liveness, 0: none lately, */
+    bool proposed_live;   /* and to what */
     uint64_t told_epoch;  /* registration under which it told, 0: not yet, */
     struct levels levels; /* what it supports, */
     uint64_t started_ms;  /* and since when it runs, by our clock */

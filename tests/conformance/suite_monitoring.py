@@ -276,12 +276,15 @@ class Monitoring:
         until(is_ready, lambda: "it said %r" % said, 60, 0.01)
         expect(any("lines/" in line for line in said),
                "no replica was named: %r" % said)
-        c = messages.Connection("127.0.0.1", self.cluster.port, self.apis)
-        topic = c.ask("describe_topic_partitions", 0,
-                      {"topics": [{"name": "lines"}]})["topics"][0]
-        c.close()
-        expect(all(3 in p["isr_nodes"] for p in topic["partitions"]),
-               "ready, but not in sync: %r" % topic)
+        for node in (1, 2):  # leaders know; others hear of it a moment later
+            c = messages.Connection("127.0.0.1", self.cluster.port + node - 1,
+                                    self.apis)
+            topic = c.ask("describe_topic_partitions", 0,
+                          {"topics": [{"name": "lines"}]})["topics"][0]
+            c.close()
+            behind = [p for p in topic["partitions"]
+                      if p["leader_id"] == node and 3 not in p["isr_nodes"]]
+            expect(not behind, "ready, but not in sync: %r" % behind)
         pid = self.cluster.kill(2)
         self.cluster.wait_dead(2, pid)
         until(lambda: self.metrics(1)["flotilla_brokers", "down"] == 1 and

@@ -1477,6 +1477,11 @@ static bool is_fenced(void *arg)
     return known != NULL && !known->live;
 }
 
+static bool is_not_fenced(void *arg)
+{
+    return !is_fenced(arg);
+}
+
 static bool is_live_everywhere(void *arg)
 {
     const struct broker *b = arg;
@@ -1513,6 +1518,35 @@ START_TEST(test_unregistered__registers_anew)
     ck_assert(is_live_everywhere(b));
     struct asked made = {0};
     create(&made, b, "t", 3, 3);
+}
+END_TEST
+
+/* Its first heartbeat takes longer than a tick of the controller. */
+START_TEST(test_registered__is_not_fenced_for_its_silence_before)
+{
+    three();
+    sim_run_for(sim, SIM_S);
+    struct broker *b = a_follower();
+    sim_node_crash(b->node, SIM_KILL);
+    ck_assert(sim_run_while_not(sim, is_fenced, b, 30 * SIM_S));
+    sim_run_for(sim, 2 * SIM_S);
+    sim_net_delay(sim, b->node, metadata_leader_broker()->node, 150 * SIM_MS,
+                  150 * SIM_MS);
+    start(b);
+    ck_assert(sim_run_while_not(sim, is_not_fenced, b, 30 * SIM_S));
+    ck_assert(!sim_run_while_not(sim, is_fenced, b, 10 * SIM_S));
+}
+END_TEST
+
+/* Stopped for just longer than a session. */
+START_TEST(test_fenced__is_back_with_its_next_heartbeat)
+{
+    three();
+    sim_run_for(sim, SIM_S);
+    struct broker *b = a_follower();
+    sim_node_pause(b->node, sim_now_ns(sim) + 3300 * SIM_MS);
+    ck_assert(sim_run_while_not(sim, is_fenced, b, 3300 * SIM_MS));
+    ck_assert(sim_run_while_not(sim, is_not_fenced, b, 900 * SIM_MS));
 }
 END_TEST
 
@@ -1753,6 +1787,8 @@ int main(void)
     tcase_add_test(c, test_create__no_majority_times_out);
     tcase_add_test(c, test_stop__calls_do_not_wait);
     tcase_add_test(c, test_unregistered__registers_anew);
+    tcase_add_test(c, test_registered__is_not_fenced_for_its_silence_before);
+    tcase_add_test(c, test_fenced__is_back_with_its_next_heartbeat);
     tcase_add_test(c, test_replace__is_over_when_it_is_heard_again);
     tcase_add_test(c, test_restart__of_all);
     tcase_add_test(c, test_create__refused_and_without_any_time);
