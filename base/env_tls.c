@@ -449,6 +449,7 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     }
     if (status != ERR_OK) {
         if (s->shaking) {
+            tls_session_cut(s->session);
             give_up(s, ERR_CLOSED, ""); /* it was there */
         } else {
             read_end(s, status);

@@ -21,6 +21,7 @@ struct tls_failure {
     bool any;
     bool broker;     /* the other side is a broker, else a client */
     bool no_tls;     /* it began with other bytes */
+    bool cut;        /* it answered, and went before the handshake's end */
     int reason;      /* the library's */
     long unbelieved; /* why its certificate was not, or X509_V_OK */
 };

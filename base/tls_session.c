@@ -220,6 +220,13 @@ enum tls_result tls_session_handshake(struct tls_session *s)
     return status == 1 ? TLS_DONE : result_of(s, status);
 }
 
+void tls_session_cut(struct tls_session *s)
+{
+    if (s->any && s->failure.broker) {
+        s->failure.any = s->failure.cut = true;
+    }
+}
+
 enum tls_result tls_session_read(struct tls_session *s, void *to, size_t size,
                                  size_t *got)
 {

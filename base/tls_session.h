@@ -38,6 +38,8 @@ void tls_session_keep(struct tls_session *s);
 struct buffer *tls_session_out(struct tls_session *s);
 
 enum tls_result tls_session_handshake(struct tls_session *s);
+/* The connection ended before the handshake did. */
+void tls_session_cut(struct tls_session *s);
 /* At least one byte when it is done. */
 enum tls_result tls_session_read(struct tls_session *s, void *to, size_t size,
                                  size_t *got);

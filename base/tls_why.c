@@ -78,6 +78,8 @@ static void broker_text(const struct tls_failure *f, char *out, size_t size)
 {
     if (f->no_tls) {
         snprintf(out, size, "it answers with bytes that are no TLS");
+    } else if (f->cut) {
+        snprintf(out, size, "it broke off the TLS handshake: its log says why");
     } else if (f->reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED) {
         snprintf(out, size,
                  "the certificate of this broker has expired: "

@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/digest.h"
 #include "base/mem.h"
+#include "tests/unit/fixed_random.h"
 
 static void put(struct buffer *out, const char *text)
 {
@@ -42,6 +43,7 @@ static const char *curve_of(const char *algorithm)
 struct jwt_key jwt_key_new(const char *algorithm, const char *id)
 {
     struct jwt_key k = {.algorithm = algorithm, .id = id};
+    fixed_random_use();
     k.key = algorithm[1] == 'S' && algorithm[0] != 'E' ? EVP_RSA_gen(2048)
             : algorithm[1] == 'S' ? EVP_EC_gen(curve_of(algorithm))
                                   : EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");

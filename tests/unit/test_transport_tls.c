@@ -250,11 +250,21 @@ static void do_ask(struct env *env, void *arg)
 }
 
 /* What broker i says of its way to another. */
-static void expect_why(int i, node_id to, const char *why)
+static bool says(int i, node_id to, const char *why)
 {
     struct asking a = {&brokers[i], to};
     sim_node_call(brokers[i].node, 0, do_ask, &a);
-    ck_assert_msg(strstr(brokers[i].why, why) != NULL, "%s", brokers[i].why);
+    return strstr(brokers[i].why, why) != NULL;
+}
+
+/* The other's last words may be lost with the connection; then the next attempt
+ * tells. */
+static void expect_why(int i, node_id to, const char *why)
+{
+    for (int n = 0; n < 3 && says(i, to, "broke off"); n++) {
+        sim_run_for(sim, SIM_S);
+    }
+    ck_assert_msg(says(i, to, why), "%s", brokers[i].why);
 }
 
 /* ---- traffic ------------------------------------------------------------- */
@@ -425,6 +435,24 @@ START_TEST(test_refused__whose_certificate_is_no_good)
 }
 END_TEST
 
+/* It has answered in TLS: its peer.tls is not what is wrong. */
+START_TEST(test_refused__in_the_middle_of_the_handshake)
+{
+    bool told = false;
+    sim_net_delay(sim, NULL, NULL, 20 * SIM_MS, 20 * SIM_MS);
+    start(TRANSPORT_TLS_REQUIRED, TRANSPORT_TLS_REQUIRED,
+          TRANSPORT_TLS_REQUIRED);
+    for (uint64_t ms = 10; ms < 300 && !told; ms += 10) { /* one is then */
+        restart(2, TRANSPORT_TLS_REQUIRED);
+        sim_run_for(sim, ms * SIM_MS);
+        sim_net_reset(sim, brokers[0].node, brokers[2].node);
+        sim_run_for(sim, 25 * SIM_MS);
+        told = says(2, 0, "it broke off the TLS handshake");
+    }
+    ck_assert(told);
+}
+END_TEST
+
 /* Where it is not required nobody is lost by a bad one. */
 START_TEST(test_accepted__whose_certificate_is_no_good)
 {
@@ -465,6 +493,7 @@ int main(void)
     tcase_add_test(t, test_authority__is_exchanged_while_they_run);
     tcase_add_test(t, test_refused__who_comes_in_plain_text);
     tcase_add_loop_test(t, test_refused__whose_certificate_is_no_good, 0, 6);
+    tcase_add_test(t, test_refused__in_the_middle_of_the_handshake);
     tcase_add_test(t, test_refused__who_takes_the_place_of_another);
     tcase_add_loop_test(t, test_accepted__whose_certificate_is_no_good, 0, 2);
     suite_add_tcase(s, t);

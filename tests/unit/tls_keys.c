@@ -6,6 +6,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/assert.h"
+#include "tests/unit/fixed_random.h"
 
 static void extend(X509 *to, int nid, const char *value)
 {
@@ -22,6 +23,7 @@ static struct tls_pair make(const X509_NAME *subject, const char *others,
                             int64_t now_ms, int days)
 {
     static long serial = 1;
+    fixed_random_use();
     struct tls_pair p = {EVP_EC_gen("P-256"), X509_new()};
     ASSERT(p.key != NULL && p.certificate != NULL);
     X509_set_version(p.certificate, X509_VERSION_3);
