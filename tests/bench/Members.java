@@ -1,7 +1,8 @@
 /* Consumers in groups that share a topic. When all is settled, one of a group
  * leaves, then one of the next: how long until the others have its partitions.
  * They leave at random times: members that came together beat together, and
- * would have just been heard, or be about to be.
+ * would have just been heard, or be about to be. Only those whose time is taken
+ * poll often: a thousand that do leave two cores no time for anything else.
  *
  *     Members BOOTSTRAP TOPIC PARTITIONS PROTOCOL GROUPS MEMBERS LEAVING */
 import java.time.Duration;
@@ -14,13 +15,13 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 
 public class Members {
     static final long LIMIT_MS = 600000;
-    static final int POLL_MS = 50;
+    static final int POLL_MS = 50, IDLE_POLL_MS = 2000, IDLE_FETCH_MS = 10000;
     static final int BEAT_MS = 5000; /* the longest interval at defaults */
 
     static class Member extends Thread {
         final KafkaConsumer<byte[], byte[]> consumer;
         volatile int has;
-        volatile boolean leaves;
+        volatile boolean leaves, timed;
 
         Member(Properties p, String topic) {
             consumer = new KafkaConsumer<>(p);
@@ -32,7 +33,7 @@ public class Members {
         @Override
         public void run() {
             while (!leaves) {
-                consumer.poll(Duration.ofMillis(POLL_MS));
+                consumer.poll(Duration.ofMillis(timed ? POLL_MS : IDLE_POLL_MS));
                 has = consumer.assignment().size();
             }
             consumer.close();
@@ -69,6 +70,10 @@ public class Members {
             p.put("key.deserializer", deserializer);
             p.put("value.deserializer", deserializer);
             p.put("enable.metrics.push", "false");
+            p.put("metric.reporters", "");
+            if (g >= leaving) {
+                p.put("fetch.max.wait.ms", "" + IDLE_FETCH_MS);
+            }
             List<Member> group = new ArrayList<>();
             for (int m = 0; m < members; m++) {
                 group.add(new Member(p, args[1]));
@@ -82,13 +87,15 @@ public class Members {
         Random random = new Random(1);
         for (int i = 0; i < leaving; i++) {
             List<Member> group = all.get(i % groups);
+            group.forEach(m -> m.timed = true);
             Member one = group.remove(0);
-            Thread.sleep(random.nextInt(BEAT_MS));
+            Thread.sleep(IDLE_POLL_MS + random.nextInt(BEAT_MS));
             long begun = System.nanoTime();
             one.leaves = true;
             one.join();
             settle(group, partitions);
             took[i] = (System.nanoTime() - begun) / 1e6;
+            group.forEach(m -> m.timed = false);
         }
         Arrays.sort(took);
         System.out.printf("{\"settled\": %.0f}%n", took[leaving / 2]);

@@ -169,7 +169,8 @@ class Bench:
         try:
             self.start(cluster, next((r for r in mine if r.kind == "start"),
                                      None))
-            if any(r.kind != "start" for r in mine):
+            # members and offsets warm the coordinator by themselves
+            if any(r.kind not in ("start", "members", "takeover") for r in mine):
                 self.warm_up(cluster)
             # the one that kills a broker comes last
             for row in sorted(mine, key=lambda r: r.kind == "kill"):
