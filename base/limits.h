@@ -316,7 +316,7 @@
 #define LIMIT_CATCHUP_FETCHES 16
 #define LIMIT_CATCHUP_READS 32
 /* Received by a shard: leaves the disks and the network of a busy cluster room
- * for what is being written. */
+ * for what is being written. A higher limit of moves takes its place. */
 #define LIMIT_CATCHUP_BYTES_PER_S ((uint64_t)128 << 20)
 
 /* ---- net ----------------------------------------------------------------- */

@@ -27,7 +27,7 @@ bench-growth: all
 	@python3 tests/bench/growth.py --build $(B) --mb $(GROWTH_MB)
 
 # Many partitions: creation, idle cost, load over all, a broker killed, restart.
-# PARTS of idle, wire, rdkafka, kill, restart, again.
+# PARTS of idle, wire, rdkafka, kill, restart, again; crash (kill -9 of all) on request.
 .PHONY: scale
 PARTITIONS ?= 10000
 PARTS ?= idle,wire,rdkafka,kill,restart,again

@@ -559,7 +559,9 @@ static enum err transfer_write_run(struct catchup_job *job)
         }
     }
     if (status == ERR_OK) {
-        status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
+        /* At the pace of the transfer: left to one sync at the end, whole
+         * segments would keep the disk from the log at once. */
+        status = env_file_pwritev(file, &iov, 1, job->range.offset, true);
         env_file_close(file);
     }
     return status;

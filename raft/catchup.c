@@ -27,6 +27,8 @@
 #define READ_TIMEOUT_MS 20000
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
+/* Beyond any device; a thousand times as much is still a number. */
+#define RATE_MAX ((uint64_t)1 << 40)
 
 enum transfer_state { T_ASK, T_FETCH, T_CONFIRM, T_READY, T_END };
 
@@ -236,9 +238,10 @@ static void take_tokens(const struct group *g, uint32_t size)
 
 void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate)
 {
-    uint64_t most = LIMIT_CATCHUP_BYTES_PER_S;
+    uint64_t usual = LIMIT_CATCHUP_BYTES_PER_S;
 
-    host->newcomers.rate = rate < most ? rate : most;
+    host->newcomers.rate = rate < RATE_MAX ? rate : RATE_MAX;
+    host->all.rate = rate > usual ? host->newcomers.rate : usual;
 }
 
 static void fetch_again(struct fetch *f, bool have_bytes)

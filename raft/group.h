@@ -283,7 +283,7 @@ void raft_host_peer_up(struct raft_host *host, node_id node);
  * releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);
 /* Replicas that join get so many bytes a second of what they lack, all of this
- * host together. */
+ * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. */
 void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate);
 /* Brokers that are to lead nothing, as long as others can: their groups hand
  * over to the most preferred replica elsewhere, and take the leadership back

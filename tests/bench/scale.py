@@ -4,7 +4,7 @@ when idle, a steady load over all of them, one broker killed with -9, its
 restart, and a restart of all. Prints one table: aim and seen.
 
   tests/bench/scale.py [--partitions 10000] [--idle 30] [--load 20]
-                       [--rate 5000] [--parts idle,wire,rdkafka,kill,restart]
+                       [--rate 5000] [--parts idle,wire,rdkafka,kill,restart,crash]
 """
 import argparse
 import json
@@ -28,6 +28,7 @@ CALM = 8  # seconds after an event before idle CPU is measured
 # For partitions up to this many: (resident MB, % of a core idle) per broker.
 AIMS = [(1000, (60, 1.5)), (10000, (500, 10))]
 CREATED_AIM, WRITABLE_AIM = 60, 5
+CRASHES, CRASH_AIM, CRASH_AIM_PARTITIONS = 7, 0.5, 100
 
 
 def cpu_seconds(pid):
@@ -317,6 +318,43 @@ class Scale:
             self.cluster.restart(i)
         self.told("restart of all, s", self.settle_in(stopped))
 
+    def write_once(self, pending):
+        """Asks each broker for those that it says it leads; takes out of `pending`
+        what is acknowledged."""
+        for node in (1, 2, 3):
+            writer = wire.Writer(self.address(node), TOPIC)
+            try:
+                writer.send([])
+                known = wire.leaders(writer.connection, TOPIC)
+                writer.send([p for p in pending if known[p][0] == node], 50)
+                while writer.under_way:
+                    answer = writer.answers(5)
+                    harness.expect(answer is not None, "Produce: no answer")
+                    pending -= {p for p, code in answer[1].items() if code == 0}
+                writer.connection.close()
+            except wire.Lost:
+                pass
+
+    def crash_all(self):
+        """kill -9 of all: from their start until each partition takes a record."""
+        took = []
+        for _ in range(CRASHES):
+            for node, pid in [(i, self.cluster.kill(i)) for i in (1, 2, 3)]:
+                self.cluster.wait_dead(node, pid)
+            pending, begun = set(range(self.n)), time.monotonic()
+            for node in (1, 2, 3):
+                self.cluster.restart(node)
+            while pending and time.monotonic() - begun < 60:
+                self.write_once(pending)
+                time.sleep(0.01)
+            took.append(time.monotonic() - begun)
+            self.settle_in(begun)
+        median = sorted(took)[CRASHES // 2]
+        self.table.add("kill -9 of all: s from their start to writable",
+                       "median %.2f, longest %.2f" % (median, max(took)),
+                       *(("< %.1f" % CRASH_AIM, median < CRASH_AIM)
+                         if self.n <= CRASH_AIM_PARTITIONS else ()))
+
     def run(self):
         parts = self.options.parts.split(",")
         self.cluster.start()
@@ -334,6 +372,8 @@ class Scale:
                 self.restart_one()
             elif part == "restart":
                 self.restart_all()
+            elif part == "crash":
+                self.crash_all()
             elif part == "again":
                 self.idle(" again")
             elif part == "wait":
