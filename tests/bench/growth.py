@@ -22,6 +22,7 @@ from scale import Table  # noqa: E402
 SILENCE_AIM, LATENCY_AIM = 1.5, 2
 DOWN = 3  # seconds that a broker stays dead: longer than the silence that is allowed
 TIMED_OUT = 124
+SLOW_SECONDS = 30
 
 
 class Story:
@@ -112,6 +113,19 @@ class Story:
         add("the same without the %.1f s after each kill" % SILENCE_AIM, "%.1f ms" % load.p99_ms(
             lambda t: any(b <= t < e and not k <= t < k + SILENCE_AIM
                           for _, b, k, e in self.phases)))
+        if busy >= LATENCY_AIM * calm:
+            self.slow_seconds(LATENCY_AIM * calm / 1000)
+
+    def slow_seconds(self, limit):
+        """When the records were sent that waited longer: to be looked up in the logs."""
+        slow, to_wall = {}, time.time() - time.monotonic()
+        for _, _, partition, _, sent, answered in self.load.written:
+            if answered - sent > limit:
+                slow.setdefault(int(sent + to_wall), []).append((answered - sent, partition))
+        for second in sorted(sorted(slow, key=lambda s: -len(slow[s]))[:SLOW_SECONDS]):
+            print("%s: %d records of %d partitions, up to %.0f ms" % (
+                time.strftime("%T", time.gmtime(second)), len(slow[second]),
+                len({p for _, p in slow[second]}), 1000 * max(slow[second])[0]))
 
     # ---- an empty directory ----
     def wipe(self):
