@@ -725,6 +725,17 @@ static void consume(struct consuming *c)
     }
 }
 
+/* Who asked for all there is must not take a part for it. */
+static void tell_cut(const struct consuming *c)
+{
+    if (interrupted && c->ends && c->left != 0 &&
+        (!c->assigned || c->n_open > 0)) {
+        cli_fail(c->cli, EXIT_DONE,
+                 "Interrupted after %lld records, before the end.",
+                 (long long)c->n);
+    }
+}
+
 int consume_run(struct cli *cli)
 {
     struct consuming c = {
@@ -740,6 +751,7 @@ int consume_run(struct cli *cli)
     if (c.rk != NULL) {
         consume(&c);
         progress_end(&c.progress);
+        tell_cut(&c);
     } else {
         c.status = EXIT_FAILED;
     }

@@ -83,15 +83,34 @@ static bool await_input(struct input *in)
     return wanted;
 }
 
-/* Reads what there is; one that is interrupted has ended. */
+void input_cut(struct input *in)
+{
+    in->cut = in->cut || !in->ended;
+    in->ended = true;
+}
+
+static bool file_has_more(const struct input *in)
+{
+    return in->size >= 0 && lseek(in->fd, 0, SEEK_CUR) < in->size;
+}
+
+bool input_has_more(const struct input *in)
+{
+    return in->cut &&
+           (left(&in->text) > 0 || left(&in->raw) > 0 || file_has_more(in));
+}
+
+/* Reads what there is; one that is interrupted is cut. */
 static void read_some(struct input *in, struct input_buffer *to)
 {
     make_room(to, CHUNK);
-    ssize_t n = 0;
-    if (await_input(in)) {
-        n = read(in->fd, to->p + to->end, to->room - to->end);
-    }
-    if (n < 0 && errno != EINTR) {
+    bool wanted = await_input(in);
+    ssize_t n = wanted ? read(in->fd, to->p + to->end, to->room - to->end) : 0;
+    /* Ctrl-C ends who writes into the pipe, too, wherever that is */
+    wanted = wanted && (n != 0 || in->attend == NULL || in->attend(in->arg));
+    if (!wanted || (n < 0 && errno == EINTR)) {
+        input_cut(in);
+    } else if (n < 0) {
         snprintf(in->why, sizeof in->why, "%s", strerror(errno));
     }
     in->ended = n <= 0;
@@ -113,7 +132,7 @@ static void convert(struct input *in)
         int e = errno;
         in->raw.begin = in->raw.end - from_n;
         in->text.end = in->text.room - to_n;
-        if (done == (size_t)-1 && e == EINVAL && !in->ended) {
+        if (done == (size_t)-1 && e == EINVAL && (!in->ended || in->cut)) {
             return; /* the rest of a character is still to come */
         }
         if (done == (size_t)-1 && e != E2BIG) {
@@ -326,7 +345,7 @@ bool input_line(struct input *in, char **line, size_t *n)
         snprintf(in->why, sizeof in->why, "it has more than %d bytes",
                  INPUT_LINE_MAX);
     }
-    if (!found && (*n == 0 || in->why[0] != '\0')) {
+    if (!found && (*n == 0 || in->cut || in->why[0] != '\0')) {
         return false;
     }
     *line = in->text.p + in->text.begin;
@@ -345,6 +364,8 @@ bool input_rest(struct input *in, char **data, size_t *n)
     if (left(&in->text) > INPUT_LINE_MAX) {
         snprintf(in->why, sizeof in->why, "it has more than %d bytes",
                  INPUT_LINE_MAX);
+    } else if (in->cut) {
+        snprintf(in->why, sizeof in->why, "interrupted before its end");
     }
     *data = in->text.p + in->text.begin;
     *n = left(&in->text);

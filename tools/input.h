@@ -36,7 +36,7 @@ struct input {
     const char *encoding;
     struct input_buffer raw, text;
     size_t searched; /* of the text, without finding a line's end */
-    bool begun, ended, cr_lines, dos, noted_cr, noted_mark, noted_bytes;
+    bool begun, ended, cut, cr_lines, dos, noted_cr, noted_mark, noted_bytes;
 };
 
 /* NULL or "-" is standard input; `encoding` as iconv names it, INPUT_BYTES or
@@ -48,6 +48,12 @@ void input_close(struct input *in);
 bool input_line(struct input *in, char **line, size_t *n);
 /* All that is left, byte for byte. False: `why`. */
 bool input_rest(struct input *in, char **data, size_t *n);
+/* No more is read, as after a signal or when `attend` says so: the lines that
+ * were read to their ends are still given, the begin of another is not. */
+void input_cut(struct input *in);
+/* Once there is no line: was it cut, with a begun line or more of a file? What
+ * is still to come through a pipe nobody knows. */
+bool input_has_more(const struct input *in);
 /* A sentence about a line that may not be what was meant; once for each
  * reason, else NULL. */
 const char *input_doubt(struct input *in, const char *line, size_t n);

@@ -337,22 +337,28 @@ static bool send_line(struct producing *p, struct input *in, char *line,
     return false;
 }
 
-/* False: a line cannot be read, or is no record; a sentence was printed. */
+static bool next_line(struct input *in, char **line, size_t *n)
+{
+    if (interrupted) {
+        input_cut(in);
+    }
+    return input_line(in, line, n);
+}
+
+/* False: a line cannot be read, is no record, or is left unread; a sentence was
+ * printed. */
 static bool send_lines(struct producing *p, struct input *in)
 {
     char *line;
     size_t n;
-    in->attend = attend;
-    in->arg = p;
     in->zeros = p->form.separator != NULL &&
                 memchr(p->separator, '\0', p->form.separator_n) != NULL;
-    while (!interrupted && !p->stalled && input_line(in, &line, &n) &&
-           !interrupted) {
+    while (!p->stalled && next_line(in, &line, &n)) {
         if (!send_line(p, in, line, n)) {
             return false;
         }
     }
-    if (in->why[0] != '\0' && !interrupted) {
+    if (in->why[0] != '\0') {
         char where[40] = "";
         if (in->line > 0) {
             snprintf(where, sizeof where, " beyond line %lld",
@@ -363,6 +369,12 @@ static bool send_lines(struct producing *p, struct input *in)
                  where, in->why);
         return false;
     }
+    if (interrupted && input_has_more(in)) {
+        cli_fail(p->cli, EXIT_FAILED,
+                 "Interrupted: what follows line %lld of %s is not written.",
+                 (long long)in->line, in->name);
+        return in->size < 0; /* that is how one ends a stream */
+    }
     p->read += in->read;
     return true;
 }
@@ -372,7 +384,12 @@ static bool send_inputs(struct producing *p)
     bool ok = true;
     begin_progress(p);
     catch_interrupts();
-    for (int i = 0; ok && i < p->n_inputs && !interrupted && !p->stalled; i++) {
+    for (int i = 0; ok && i < p->n_inputs && !p->stalled; i++) {
+        p->inputs[i].attend = attend;
+        p->inputs[i].arg = p;
+        if (interrupted) {
+            input_cut(&p->inputs[i]);
+        }
         ok = (p->whole ? send_whole : send_lines)(p, &p->inputs[i]);
     }
     return ok;
@@ -399,16 +416,20 @@ static const char *error_detail(const struct producing *p)
     return NULL;
 }
 
+/* Once stalled, input was left unread: answers that come now do not mend that.
+ */
 static int finish(struct producing *p)
 {
-    while (rd_kafka_flush(p->rk, FLUSH_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        if (client_stalled(p->cli, &p->pace)) {
-            char what[128];
-            snprintf(what, sizeof what,
-                     "%lld records are written, %lld were not answered for",
-                     (long long)p->delivered, (long long)p->pace.pending);
-            return client_no_answer(p->cli, what);
-        }
+    while (!p->stalled &&
+           rd_kafka_flush(p->rk, FLUSH_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        p->stalled = client_stalled(p->cli, &p->pace);
+    }
+    if (p->stalled) {
+        char what[128];
+        snprintf(what, sizeof what,
+                 "%lld records are written, %lld were not answered for",
+                 (long long)p->delivered, (long long)p->pace.pending);
+        return client_no_answer(p->cli, what);
     }
     if (p->failed == 0) {
         return EXIT_DONE;

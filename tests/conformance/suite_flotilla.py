@@ -1,4 +1,5 @@
 """The flotilla binary's own verbs and what it promises about them."""
+import fcntl
 import glob
 import json
 import os
@@ -71,6 +72,7 @@ class Verbs:
               self.busy)
         check("what cannot be written, and a reader who leaves", self.outputs)
         check("Ctrl-C", self.interrupts)
+        check("Ctrl-C before the end is not taken for the end", self.cut_short)
         check("progress", self.progress)
         check("what is refused or not there", self.refusals)
         check("every verb has -o json that is JSON", self.json_everywhere)
@@ -898,6 +900,45 @@ class Verbs:
         nobody.send_signal(2)
         expect(nobody.wait(5) == -2, "status %d" % nobody.returncode)
         nobody.stderr.close()
+
+    def interrupted(self, args, first=None):
+        """Status, output and messages of a verb that gets Ctrl-C once it has
+        printed something. Nobody reads on before, so it cannot print much."""
+        with subprocess.Popen([self.flotilla, *args, "-b", self.b], bufsize=0,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as child:
+            timer = threading.Timer(60, child.kill)
+            timer.start()
+            if first is not None:
+                child.stdin.write(first)
+                until(lambda: fcntl.ioctl(child.stdin, termios.FIONREAD,
+                                          bytes(4)) == bytes(4),
+                      lambda: "its input is not read")
+            out = child.stdout.read(1) if first is None else b""
+            child.send_signal(signal.SIGINT)
+            out += child.stdout.read()
+            timer.cancel()
+            return child.wait(), out, child.stderr.read()
+
+    def cut_short(self):
+        name = "verbs-cut-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas))
+        for args, first, wanted in (([], b"whole\nhal", 0), (["-"], b"half", 1)):
+            status, _, err = self.interrupted(["produce", name, *args], first)
+            expect(status == wanted and b"not written" in err, repr((status, err)))
+        out = self.call("consume", name, "-e")
+        expect(out == b"whole\n", repr(out))
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(b"a line of some length\n" * 200000)
+            status, out, err = self.interrupted(
+                ["produce", name, "-v", "-l", file.name,
+                 "-X", "queue.buffering.max.messages=1000"])
+        end = self.rows("topic", "describe", name)["partitions"][0]["end"]
+        expect(status == 5 and b"follows line %d of" % (end - 1) in err,
+               repr((status, end, err)))
+        status, _, err = self.interrupted(
+            ["consume", name, "-e", "-f", "%v" + " " * 1000])
+        expect(b"before the end" in err, repr((status, err)))
 
     def on_terminal(self, args, stdin=None, stdout=subprocess.DEVNULL):
         """What is drawn on a terminal when stdout and stdin are elsewhere."""
