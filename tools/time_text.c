@@ -2,12 +2,14 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #define AGE_MAX 1000000000 /* days are far from overflowing then */
 #define MINUTE_MS 60000
+#define YEAR_MS (366 * 86400000LL)
 
 /* `date +%s` has ten digits until 2286; so many milliseconds are of 1970. */
 static bool read_since(const char *text, int64_t *ms)
@@ -105,4 +107,45 @@ bool time_text_read(const char *text, int64_t now_ms, int64_t *ms)
 {
     return text[0] == '-' ? read_age(text + 1, now_ms, ms)
                           : read_since(text, ms) || read_date(text, ms);
+}
+
+/* 20261121, with hours, minutes and seconds or without them. */
+static bool is_bare_date(const char *digits, size_t n)
+{
+    char all[] = "00000000000000";
+    char date[sizeof "2026-11-21T13:30:00"];
+    int64_t ms;
+    if (n < 8 || n >= sizeof all || n % 2 != 0 ||
+        strncmp(digits, "20", 2) != 0) {
+        return false;
+    }
+    memcpy(all, digits, n);
+    snprintf(date, sizeof date, "%.4s-%.2s-%.2sT%.2s:%.2s:%.2s", all, all + 4,
+             all + 6, all + 8, all + 10, all + 12);
+    return read_date(date, &ms);
+}
+
+/* From 2001, when seconds got ten digits, until a year from now. */
+static bool is_of_our_days(int64_t ms, int64_t now_ms)
+{
+    return ms >= 1000000000000 && ms <= now_ms + YEAR_MS;
+}
+
+const char *time_text_doubt(const char *text, int64_t now_ms)
+{
+    int64_t ms;
+    if (!isdigit((unsigned char)text[0]) || !read_since(text, &ms) ||
+        is_of_our_days(ms, now_ms)) {
+        return NULL;
+    }
+    if (is_bare_date(text, strlen(text))) {
+        return "a date, which is written as in 2026-11-21T13:30";
+    }
+    if (is_of_our_days(ms / 1000, now_ms)) {
+        return "microseconds; leave out the last three digits";
+    }
+    if (is_of_our_days(ms / 1000000, now_ms)) {
+        return "nanoseconds; leave out the last six digits";
+    }
+    return NULL;
 }

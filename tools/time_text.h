@@ -9,5 +9,8 @@
  * with or without a time and a zone (else UTC), or as an age ("-90m"). False:
  * it is none of them. */
 bool time_text_read(const char *text, int64_t now_ms, int64_t *ms);
+/* A number that is read as a time, but was hardly meant as that one: what it
+ * looks like, as a phrase; else NULL. */
+const char *time_text_doubt(const char *text, int64_t now_ms);
 
 #endif

@@ -24,11 +24,27 @@ static bool parse_time(const char *text, int64_t *ms)
     return time_text_read(text, (int64_t)time(NULL) * 1000, ms);
 }
 
+/* Read as it stands it lies in 1970 or far ahead, and is all records or none.
+ */
+static void refuse_doubtful(const struct cli *cli, const char *option,
+                            const char *text)
+{
+    const char *doubt =
+        time_text_doubt(text + (text[0] == '@'), (int64_t)time(NULL) * 1000);
+    if (doubt != NULL) {
+        cli_usage(cli, "--%s %s looks like %s.", option, text, doubt);
+    }
+}
+
 int64_t where_time(const struct cli *cli, const char *option, int64_t otherwise)
 {
     const char *text = cli_value(cli, option, NULL);
     int64_t ms = otherwise;
-    if (text != NULL && !parse_time(text + (text[0] == '@'), &ms)) {
+    if (text == NULL) {
+        return ms;
+    }
+    refuse_doubtful(cli, option, text);
+    if (!parse_time(text + (text[0] == '@'), &ms)) {
         cli_usage(cli,
                   "--%s %s: expected milliseconds since 1970, a time as in "
                   "2026-11-21T13:30 or how long ago it was, as in -90m.",
@@ -62,6 +78,7 @@ struct where where_option(const struct cli *cli, const char *option,
         return (struct where){.kind = WHERE_END};
     }
     if (text[0] == '@' && parse_time(text + 1, &n)) {
+        refuse_doubtful(cli, option, text);
         return (struct where){.kind = WHERE_TIME, .n = n};
     }
     if (!parse_number(text, &n)) {

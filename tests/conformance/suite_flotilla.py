@@ -73,6 +73,7 @@ class Verbs:
         check("what cannot be written, and a reader who leaves", self.outputs)
         check("Ctrl-C", self.interrupts)
         check("Ctrl-C before the end is not taken for the end", self.cut_short)
+        check("a date without its dashes trims nothing", self.bare_date)
         check("progress", self.progress)
         check("what is refused or not there", self.refusals)
         check("every verb has -o json that is JSON", self.json_everywhere)
@@ -939,6 +940,16 @@ class Verbs:
         status, _, err = self.interrupted(
             ["consume", name, "-e", "-f", "%v" + " " * 1000])
         expect(b"before the end" in err, repr((status, err)))
+
+    def bare_date(self):
+        name = "verbs-bare-date-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas))
+        self.call("produce", name, stdin=b"a\n")
+        for when in "20200101000000", str(time.time_ns() - 10**12):
+            self.call("topic", "trim", name, "--before", "@" + when, "--yes", status=2)
+        self.call("produce", name, "--timestamp", "20200101", stdin=b"b\n", status=2)
+        out = self.call("consume", name, "-e")
+        expect(out == b"a\n", repr(out))
 
     def on_terminal(self, args, stdin=None, stdout=subprocess.DEVNULL):
         """What is drawn on a terminal when stdout and stdin are elsewhere."""

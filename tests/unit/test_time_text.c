@@ -1,6 +1,7 @@
 /* Moments as people type them. */
 #include <check.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "tools/time_text.h"
 
@@ -81,12 +82,46 @@ START_TEST(test_time__else_is_refused)
 }
 END_TEST
 
+START_TEST(test_time__a_number_that_is_meant_otherwise_is_doubted)
+{
+    static const struct {
+        const char *text, *like;
+    } cases[] = {
+        {"20261121", "date"},
+        {"2026112113", "date"},
+        {"202611211330", "date"},
+        {"20261121133059", "date"},
+        {"1798001713343000", "microseconds"},
+        {"1798001713343000000", "nanoseconds"},
+        {"0", NULL},
+        {"20261321", NULL},
+        {"1798001713", NULL},
+        {"1798001713343", NULL},
+        {"9999999999999", NULL},
+        {"9223372036854775807", NULL},
+        {"2026-11-21", NULL},
+        {"-20261121", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *doubt = time_text_doubt(cases[i].text, NOW);
+        ck_assert_msg(
+            cases[i].like == NULL
+                ? doubt == NULL
+                : doubt != NULL && strstr(doubt, cases[i].like) != NULL,
+            "%s", cases[i].text);
+    }
+    /* in 2034 these are the seconds of the day */
+    ck_assert_ptr_null(time_text_doubt("2026112113", 2026112113000));
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("time_text");
     TCase *t = tcase_create("time_text");
     tcase_add_test(t, test_time__is_read_as_it_is_written);
     tcase_add_test(t, test_time__else_is_refused);
+    tcase_add_test(t, test_time__a_number_that_is_meant_otherwise_is_doubted);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
