@@ -5,10 +5,12 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "metadata/acl.h"
+#include "metadata/image.h"
 #include "net/authorizer.h"
 #include "schema/apis.h"
 #include "schema/create_acls.h"
@@ -188,6 +190,39 @@ static void print_rows(const struct cli *cli, json_t *rows)
 }
 
 /* ---- allow, deny --------------------------------------------------------- */
+/* An ACL about what cannot exist would look like a lock, and be none. */
+static void check_topic(const struct cli *cli, const struct wanted *w)
+{
+    bool dots = w->acl.resource_pattern_type == ACL_PREFIXED &&
+                strspn(w->name, ".") == strlen(w->name);
+    if (w->acl.resource_type == ACL_TOPIC && strcmp(w->name, "*") != 0 &&
+        !dots && !topic_name_is_valid(w->name, strlen(w->name))) {
+        cli_usage(cli,
+                  "No topic can match %s: names have a-z, A-Z, 0-9, '.', '_' "
+                  "and '-'. An ACL has one of them, or one with * at its end.",
+                  cli_argument(cli, 2));
+    }
+}
+
+/* Users, groups and transactional ids may have any name, also one that was
+ * meant as a pattern or a list. A user with = in it is a certificate's. */
+static void tell_literal(const struct cli *cli, const char *name, bool user)
+{
+    bool list = strchr(name, ',') != NULL && strchr(name, '=') == NULL;
+    bool pattern = strchr(name, '*') != NULL && strcmp(name, "*") != 0;
+    bool typed = user && strncasecmp(name, TYPE, strlen(TYPE)) == 0;
+    if (list || pattern || typed || strchr(name, '\r') != NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 "\"%.*s\" is taken as one name, letter for letter, with its "
+                 "%s; `flotilla acl test` shows what is allowed.",
+                 (int)strcspn(name, "\r"), name,
+                 list      ? "comma"
+                 : pattern ? "*"
+                 : typed   ? "colon"
+                           : "carriage return");
+    }
+}
+
 static int add(struct cli *cli, enum acl_permission permission)
 {
     struct wanted w;
@@ -197,6 +232,9 @@ static int add(struct cli *cli, enum acl_permission permission)
     struct admin_answer answer;
     int status;
     read_wanted(cli, &w);
+    check_topic(cli, &w);
+    tell_literal(cli, w.principal + strlen(TYPE), true);
+    tell_literal(cli, w.name, false);
     w.acl.permission_type = (int8_t)permission;
     if (call(cli, API_CREATE_ACLS, &request, &answer, &response, &status)) {
         if (response.n_results != 1) {

@@ -74,6 +74,7 @@ class Verbs:
         check("Ctrl-C", self.interrupts)
         check("Ctrl-C before the end is not taken for the end", self.cut_short)
         check("a date without its dashes trims nothing", self.bare_date)
+        check("an ACL that is about nothing is told", self.void_acls)
         check("progress", self.progress)
         check("what is refused or not there", self.refusals)
         check("every verb has -o json that is JSON", self.json_everywhere)
@@ -950,6 +951,24 @@ class Verbs:
         self.call("produce", name, "--timestamp", "20200101", stdin=b"b\n", status=2)
         out = self.call("consume", name, "-e")
         expect(out == b"a\n", repr(out))
+
+    def void_acls(self):
+        """It is told before the cluster is asked, which has no ACLs here."""
+        for user, resource, words in (
+                ("bob", "topic:*-prod", b"No topic can match"),
+                ("bob", "topic:a,b", b"No topic can match"),
+                ("bob", "topic:a\r", b"No topic can match"),
+                ("bob", "group:*-prod", b"with its *"),
+                ("bob\r", "topic:a", b"with its carriage return"),
+                ("bob,eve", "topic:a", b"with its comma"),
+                ("user:bob", "topic:a", b"with its colon"),
+                ("User:CN=bob,O=shop", "topic:.*", None),
+                ("*", "topic:*", None)):
+            err = subprocess.run(
+                [self.flotilla, "acl", "deny", user, "read", resource, "-b", self.b],
+                stderr=subprocess.PIPE, timeout=60).stderr
+            expect(words in err if words else
+                   err.startswith(b"flotilla acl deny: There are no ACLs"), repr(err))
 
     def on_terminal(self, args, stdin=None, stdout=subprocess.DEVNULL):
         """What is drawn on a terminal when stdout and stdin are elsewhere."""
