@@ -28,13 +28,15 @@ void env_uv_thread_join(struct env *env);
 void env_uv_free(struct env *env);
 
 /* What this process may use: the least of the machine's, its affinity and the
- * control groups that it is in. Its limit of open files is raised to what it
- * may have. `root` stands before the names of what is read ("" but in tests).
+ * control groups that it is in. Its limits of open files and of their size are
+ * raised to what it may have. `root` stands before the names of what is read
+ * ("" but in tests).
  */
 struct env_uv_machine {
     unsigned processors;
     uint64_t memory; /* bytes */
     uint64_t descriptors;
+    uint64_t file_bytes; /* of one file; UINT64_MAX: any */
 };
 struct env_uv_machine env_uv_machine(const char *root);
 

@@ -254,11 +254,24 @@ static uint64_t descriptors(void)
     return setrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_max : was;
 }
 
+static uint64_t file_bytes(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_FSIZE, &limit) != 0) {
+        return UINT64_MAX;
+    }
+    rlim_t was = limit.rlim_cur;
+    limit.rlim_cur = limit.rlim_max;
+    rlim_t is = setrlimit(RLIMIT_FSIZE, &limit) == 0 ? limit.rlim_max : was;
+    return is == RLIM_INFINITY ? UINT64_MAX : is;
+}
+
 struct env_uv_machine env_uv_machine(const char *root)
 {
     struct env_uv_machine m = {.processors = uv_available_parallelism(),
                                .memory = uv_get_total_memory(),
-                               .descriptors = descriptors()};
+                               .descriptors = descriptors(),
+                               .file_bytes = file_bytes()};
     uint64_t thousandths = UINT64_MAX;
     groups_look(root, &m.memory, &thousandths);
     if (thousandths / 1000 < m.processors) { /* a part of one counts */

@@ -268,6 +268,12 @@ unsigned server_fit(struct env *env, struct broker_config *config)
              "fits what it may use processors=%u memory=%" PRIu64
              " open_files=%" PRIu64 " connections_max=%" PRIu64,
              m.processors, m.memory, m.descriptors, streams);
+    if (has.file_bytes != UINT64_MAX) {
+        log_warn("server",
+                 "the broker is killed when a file grows beyond its limit: "
+                 "lift that (ulimit -f, LimitFSIZE of a unit) bytes=%" PRIu64,
+                 has.file_bytes);
+    }
     return n_shards;
 }
 

@@ -1224,6 +1224,7 @@ class Starting:
         check("a configuration that cannot be read", self.config_unreadable)
         check("a wrong value of every key", self.wrong_values)
         check("--check: every problem, and no start", self.check_only)
+        check("a limit on the size of files", self.file_size)
         check("a full disk", self.full_disk)
         check("one full disk of three", self.one_full_disk)
         check("another node's data directory", self.other_node)
@@ -1283,6 +1284,16 @@ class Starting:
             stderr=subprocess.PIPE)
         expect(b"guard nothing" not in done.stderr and
                b"between brokers" not in done.stderr, done.stderr.decode())
+
+    def file_size(self):
+        """A soft one is lifted, a hard one is told of."""
+        for option, told in ("-Sf", False), ("-f", True):
+            done = subprocess.run(
+                ["sh", "-c", 'ulimit %s 20000; exec "$@"' % option, "sh",
+                 self.flotilla, "server", "--check",
+                 "--config", self.cluster.path(1, "server.properties")],
+                capture_output=True, timeout=60)
+            expect((b"ulimit -f" in done.stderr) == told, done.stderr.decode())
 
     def any_address(self):
         return self.refused(["-D", "listeners=PLAINTEXT://0.0.0.0:%d" % (PORT + 99)],
