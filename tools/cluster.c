@@ -227,6 +227,29 @@ static void add_level(const struct cli *cli, const struct rd_kafka_metadata *m,
         level.note[0] == '\0' ? json_null() : output_text(level.note));
 }
 
+/* Metadata goes on listing the dead when they were the majority. */
+static void mark_dead(const struct cli *cli, json_t *rows)
+{
+    char why[256];
+    struct nodes nodes;
+    size_t i;
+    json_t *row;
+    if (!nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes,
+                           why, sizeof why)) {
+        return;
+    }
+    nodes_ask_controller(cli, &nodes);
+    json_array_foreach(rows, i, row)
+    {
+        const struct node *n = nodes_find(
+            &nodes, (int32_t)json_integer_value(json_object_get(row, "node")));
+        if (n != NULL && !n->up) {
+            json_object_set_new(row, "state", json_string("down"));
+        }
+    }
+    nodes_free(&nodes);
+}
+
 int cluster_status_run(struct cli *cli)
 {
     int status = EXIT_FAILED;
@@ -238,6 +261,7 @@ int cluster_status_run(struct cli *cli)
         move_state_leave_out(cli, m);
         int *min_isr = min_isr_find(cli, rk, m);
         json_t *all = status_json(cli, rk, m, min_isr);
+        mark_dead(cli, json_object_get(all, "brokers"));
         add_level(cli, m, all);
         print_status(cli, all);
         json_decref(all);

@@ -14,7 +14,6 @@
 #include "tools/nodes.h"
 #include "tools/output.h"
 
-#define VOTES_MS 1000 /* without a majority nobody tells who votes */
 #define WATCH_OPTIONS                                     \
     {"no-wait", 0, NULL, "do not wait until it is done"}, \
     {                                                     \
@@ -175,7 +174,7 @@ int node_list_run(struct cli *cli)
         return status;
     }
     json_t *rows = json_array();
-    nodes_ask_votes(cli, client_addresses(cli), VOTES_MS, &nodes);
+    nodes_ask_controller(cli, &nodes);
     for (int i = 0; i < nodes.n; i++) {
         struct node *n = &nodes.list[i];
         n->bytes = n->up ? nodes_ask_bytes(cli, n, client_timeout_ms(cli)) : -1;
@@ -211,7 +210,7 @@ static void print_node(const struct cli *cli, int32_t id)
                   why, sizeof why)) {
         struct node *n = nodes_find(&nodes, id);
         if (n != NULL) {
-            nodes_ask_votes(cli, client_addresses(cli), VOTES_MS, &nodes);
+            nodes_ask_controller(cli, &nodes);
             n->bytes =
                 n->up ? nodes_ask_bytes(cli, n, client_timeout_ms(cli)) : -1;
             json_array_append_new(rows, node_row(&nodes, n));

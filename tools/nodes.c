@@ -4,15 +4,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/kafka_error.h"
 #include "base/mem.h"
 #include "metadata/balance.h"
 #include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_log_dirs.h"
 #include "schema/describe_quorum.h"
+#include "tools/client.h"
 #include "tools/probe.h"
 #include "tools/wire_call.h"
 
+#define VOTES_MS 1000 /* without a majority nobody tells who votes */
+#define PROBE_MS 1000
 #define CLUSTER_VERSION 2
 #define METADATA_VERSION 12
 #define DIRS_VERSION 4
@@ -208,8 +212,8 @@ bool nodes_among(const int32_t *ids, int n, int32_t id)
     return false;
 }
 
-void nodes_ask_votes(const struct cli *cli, const char *addresses,
-                     int timeout_ms, struct nodes *nodes)
+/* False: no controller answers, though this user may ask one. */
+static bool ask_votes(const struct cli *cli, struct nodes *nodes)
 {
     char why[256];
     void *frame;
@@ -221,13 +225,14 @@ void nodes_ask_votes(const struct cli *cli, const char *addresses,
     struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
     struct describe_quorum_response out;
     const struct wire_call call = {.cli = cli,
-                                   .addresses = addresses,
-                                   .timeout_ms = timeout_ms,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = VOTES_MS,
                                    .api = API_DESCRIBE_QUORUM};
-    bool told =
-        wire_call(&call, &in, &nodes->arena, &out, &frame, why, sizeof why) &&
-        out.n_topics == 1 && out.topics->n_partitions == 1 &&
-        out.topics->partitions->error_code == 0;
+    bool answered =
+        wire_call(&call, &in, &nodes->arena, &out, &frame, why, sizeof why);
+    bool told = answered && out.n_topics == 1 &&
+                out.topics->n_partitions == 1 &&
+                out.topics->partitions->error_code == 0;
     for (int i = 0; told && i < nodes->n; i++) {
         const struct describe_quorum_response_partition *p =
             out.topics->partitions;
@@ -238,6 +243,32 @@ void nodes_ask_votes(const struct cli *cli, const char *addresses,
         }
     }
     mem_free(frame);
+    return told ||
+           (answered && out.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED);
+}
+
+void nodes_ask_controller(const struct cli *cli, struct nodes *nodes)
+{
+    if (ask_votes(cli, nodes)) {
+        return;
+    }
+    int n_silent = 0;
+    for (int i = 0; i < nodes->n; i++) {
+        char why[256];
+        struct probe unused;
+        struct node *node = &nodes->list[i];
+        if (node->up && !probe_broker(cli, node->address, PROBE_MS, &unused,
+                                      why, sizeof why)) {
+            node->up = false;
+            n_silent++;
+        }
+    }
+    if (n_silent > 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "No controller answers, nor %d of %d brokers: the rest is "
+                 "what was known last. `flotilla cluster health` says more.",
+                 n_silent, nodes->n);
+    }
 }
 
 static void count_partition(struct nodes *nodes,

@@ -51,9 +51,10 @@ void nodes_free(struct nodes *nodes);
 /* NULL: it is not registered. */
 struct node *nodes_find(const struct nodes *nodes, int32_t id);
 bool nodes_among(const int32_t *ids, int n, int32_t id);
-/* Sets `votes` of each, if the metadata's leader tells in time. */
-void nodes_ask_votes(const struct cli *cli, const char *addresses,
-                     int timeout_ms, struct nodes *nodes);
+/* Sets `votes` of each, if the metadata's leader tells in time. Without one
+ * nobody declares a broker down: then those are that do not answer themselves,
+ * and a sentence says so. */
+void nodes_ask_controller(const struct cli *cli, struct nodes *nodes);
 /* Bytes of the replicas on a broker that is up; asks that. -1: not known. */
 int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                         int timeout_ms);

@@ -51,6 +51,7 @@ class Waits:
                 check("what is below min.insync.replicas is told of", self.min_isr)
                 check("no majority: every verb ends by --wait, and says so",
                       self.minority)
+                check("no majority: the dead are not listed as up", self.dead_majority)
         finally:
             self.cluster.stop()
             self.cluster.remove()
@@ -145,3 +146,14 @@ class Waits:
         self.each([(v, one, 124, "within %d s" % WAIT, "a broker answers at",
                     "cluster health") for v in MAJORITY.split("\n")])
         self.ends("config get -n 2", one, 1, "no answer from broker 2")
+
+    def dead_majority(self):
+        """Nobody is left to declare the last of them down."""
+        def states(*verb):
+            told = json.loads(run([self.flotilla, *verb, "-o", "json",
+                                   "-b", self.cluster.bootstrap]))
+            rows = told if isinstance(told, list) else told["brokers"]
+            return sorted(row["state"] for row in rows)
+        for verb in ("node", "list"), ("cluster", "status"):
+            until(lambda verb=verb: states(*verb) == ["down", "down", "up"],
+                  lambda verb=verb: repr((verb, states(*verb))))
