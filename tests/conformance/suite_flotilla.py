@@ -1,4 +1,5 @@
 """The flotilla binary's own verbs and what it promises about them."""
+import fcntl
 import glob
 import json
 import os
@@ -71,6 +72,9 @@ class Verbs:
               self.busy)
         check("what cannot be written, and a reader who leaves", self.outputs)
         check("Ctrl-C", self.interrupts)
+        check("Ctrl-C before the end is not taken for the end", self.cut_short)
+        check("a date without its dashes trims nothing", self.bare_date)
+        check("an ACL that is about nothing is told", self.void_acls)
         check("progress", self.progress)
         check("what is refused or not there", self.refusals)
         check("every verb has -o json that is JSON", self.json_everywhere)
@@ -899,6 +903,73 @@ class Verbs:
         expect(nobody.wait(5) == -2, "status %d" % nobody.returncode)
         nobody.stderr.close()
 
+    def interrupted(self, args, first=None):
+        """Status, output and messages of a verb that gets Ctrl-C once it has
+        printed something. Nobody reads on before, so it cannot print much."""
+        with subprocess.Popen([self.flotilla, *args, "-b", self.b], bufsize=0,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as child:
+            timer = threading.Timer(60, child.kill)
+            timer.start()
+            if first is not None:
+                child.stdin.write(first)
+                until(lambda: fcntl.ioctl(child.stdin, termios.FIONREAD,
+                                          bytes(4)) == bytes(4),
+                      lambda: "its input is not read")
+            out = child.stdout.read(1) if first is None else b""
+            child.send_signal(signal.SIGINT)
+            out += child.stdout.read()
+            timer.cancel()
+            return child.wait(), out, child.stderr.read()
+
+    def cut_short(self):
+        name = "verbs-cut-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas))
+        for args, first, wanted in (([], b"whole\nhal", 0), (["-"], b"half", 1)):
+            status, _, err = self.interrupted(["produce", name, *args], first)
+            expect(status == wanted and b"not written" in err, repr((status, err)))
+        out = self.call("consume", name, "-e")
+        expect(out == b"whole\n", repr(out))
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(b"a line of some length\n" * 200000)
+            status, out, err = self.interrupted(
+                ["produce", name, "-v", "-l", file.name,
+                 "-X", "queue.buffering.max.messages=1000"])
+        end = self.rows("topic", "describe", name)["partitions"][0]["end"]
+        expect(status == 5 and b"follows line %d of" % (end - 1) in err,
+               repr((status, end, err)))
+        status, _, err = self.interrupted(
+            ["consume", name, "-e", "-f", "%v" + " " * 1000])
+        expect(b"before the end" in err, repr((status, err)))
+
+    def bare_date(self):
+        name = "verbs-bare-date-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas))
+        self.call("produce", name, stdin=b"a\n")
+        for when in "20200101000000", str(time.time_ns() - 10**12):
+            self.call("topic", "trim", name, "--before", "@" + when, "--yes", status=2)
+        self.call("produce", name, "--timestamp", "20200101", stdin=b"b\n", status=2)
+        out = self.call("consume", name, "-e")
+        expect(out == b"a\n", repr(out))
+
+    def void_acls(self):
+        """It is told before the cluster is asked, which has no ACLs here."""
+        for user, resource, words in (
+                ("bob", "topic:*-prod", b"No topic can match"),
+                ("bob", "topic:a,b", b"No topic can match"),
+                ("bob", "topic:a\r", b"No topic can match"),
+                ("bob", "group:*-prod", b"with its *"),
+                ("bob\r", "topic:a", b"with its carriage return"),
+                ("bob,eve", "topic:a", b"with its comma"),
+                ("user:bob", "topic:a", b"with its colon"),
+                ("User:CN=bob,O=shop", "topic:.*", None),
+                ("*", "topic:*", None)):
+            err = subprocess.run(
+                [self.flotilla, "acl", "deny", user, "read", resource, "-b", self.b],
+                stderr=subprocess.PIPE, timeout=60).stderr
+            expect(words in err if words else
+                   err.startswith(b"flotilla acl deny: There are no ACLs"), repr(err))
+
     def on_terminal(self, args, stdin=None, stdout=subprocess.DEVNULL):
         """What is drawn on a terminal when stdout and stdin are elsewhere."""
         ours, theirs = os.openpty()
@@ -1153,6 +1224,7 @@ class Starting:
         check("a configuration that cannot be read", self.config_unreadable)
         check("a wrong value of every key", self.wrong_values)
         check("--check: every problem, and no start", self.check_only)
+        check("a limit on the size of files", self.file_size)
         check("a full disk", self.full_disk)
         check("one full disk of three", self.one_full_disk)
         check("another node's data directory", self.other_node)
@@ -1212,6 +1284,16 @@ class Starting:
             stderr=subprocess.PIPE)
         expect(b"guard nothing" not in done.stderr and
                b"between brokers" not in done.stderr, done.stderr.decode())
+
+    def file_size(self):
+        """A soft one is lifted, a hard one is told of."""
+        for option, told in ("-Sf", False), ("-f", True):
+            done = subprocess.run(
+                ["sh", "-c", 'ulimit %s 20000; exec "$@"' % option, "sh",
+                 self.flotilla, "server", "--check",
+                 "--config", self.cluster.path(1, "server.properties")],
+                capture_output=True, timeout=60)
+            expect((b"ulimit -f" in done.stderr) == told, done.stderr.decode())
 
     def any_address(self):
         return self.refused(["-D", "listeners=PLAINTEXT://0.0.0.0:%d" % (PORT + 99)],
