@@ -378,9 +378,11 @@ static enum err judge(enum err e, const char *dir, node_id node,
         return e;
     }
     if (out->node != node) {
-        snprintf(why, why_size,
-                 "the data directory %s belongs to node id %d, not %d", dir,
-                 out->node, node);
+        snprintf(
+            why, why_size,
+            "the data directory %s belongs to node id %d, not %d: start with "
+            "that node.id, or give this broker an empty directory",
+            dir, out->node, node);
         return ERR_REFUSED;
     }
     return ERR_OK;

@@ -364,7 +364,8 @@ int client_no_answer(const struct cli *cli, const char *what)
     return cli_fail(cli, EXIT_TIMED_OUT,
                     "%s within %d s, though a broker answers at %s. Are most "
                     "of them up (`flotilla cluster health`), with room on "
-                    "their disks? --wait gives them more time.",
+                    "their disks, and as many as a topic's min.insync.replicas "
+                    "asks for? --wait gives them more time.",
                     what, client_patience_ms(cli) / 1000,
                     client_addresses(cli));
 }

@@ -1,4 +1,5 @@
 /* The flotilla binary: its commands. */
+#include <fcntl.h>
 #include <stddef.h>
 #include <unistd.h>
 
@@ -181,8 +182,21 @@ static const struct command commands[] = {
 };
 /* clang-format on */
 
+/* One that is closed would be the next file or socket that is opened, and get
+ * what is printed. Input and output fail as closed ones do. */
+static void hold_standard_streams(void)
+{
+    static const int modes[] = {O_WRONLY, O_RDONLY, O_WRONLY};
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+        if (fcntl(fd, F_GETFD) < 0) {
+            (void)open("/dev/null", modes[fd]);
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
+    hold_standard_streams();
     int status = cli_main(commands, argc, argv);
     if (client_is_given_up()) {
         _exit(status); /* what was printed is written out */

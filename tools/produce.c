@@ -84,8 +84,18 @@ struct producing {
     int64_t delivered, failed;
     struct client_pace pace;   /* of the records that are under way */
     rd_kafka_resp_err_t error; /* the first */
+    intptr_t line, error_line; /* of one input of lines, else 0 */
     char why[300];             /* a line is no record */
 };
+
+static void note_failure(struct producing *p, rd_kafka_resp_err_t error,
+                         intptr_t line)
+{
+    if (p->failed++ == 0 || line < p->error_line) {
+        p->error = error;
+        p->error_line = line;
+    }
+}
 
 static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *arg)
 {
@@ -93,7 +103,7 @@ static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *arg)
     (void)rk;
     client_came(&p->pace);
     if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        p->error = p->failed++ == 0 ? m->err : p->error;
+        note_failure(p, m->err, (intptr_t)m->_private);
         return;
     }
     p->delivered++;
@@ -158,7 +168,8 @@ static void send_record(struct producing *p, const struct line_record *r)
             RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
             RD_KAFKA_V_KEY(key, key_n), RD_KAFKA_V_TIMESTAMP(p->timestamp),
             RD_KAFKA_V_VALUE(r->value, r->value_n),
-            RD_KAFKA_V_HEADERS(r->headers), RD_KAFKA_V_END);
+            RD_KAFKA_V_HEADERS(r->headers), RD_KAFKA_V_OPAQUE((void *)p->line),
+            RD_KAFKA_V_END);
         if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
             client_due(&p->pace);
         }
@@ -169,7 +180,7 @@ static void send_record(struct producing *p, const struct line_record *r)
         if (r->headers != NULL) {
             rd_kafka_headers_destroy(r->headers);
         }
-        p->error = p->failed++ == 0 ? err : p->error;
+        note_failure(p, err, p->line);
     }
 }
 
@@ -327,6 +338,7 @@ static bool send_line(struct producing *p, struct input *in, char *line,
         cli_fail(p->cli, EXIT_DONE, "%s %s.",
                  line_name(p, in, name, sizeof name), doubt);
     }
+    p->line = p->n_inputs == 1 ? (intptr_t)in->line : 0;
     if (p->json ? send_json(p, line, n) : send_text(p, line, n)) {
         progress_step(&p->progress, p->read + in->read, p->delivered);
         return true;
@@ -439,6 +451,10 @@ static int finish(struct producing *p)
              (long long)p->failed, (long long)(p->failed + p->delivered));
     int status = client_fail(p->cli, client_cause(p->rk, p->error), what,
                              error_detail(p));
+    if (p->error_line > 0 && p->delivered > 0) {
+        cli_fail(p->cli, status, "The first of them is line %lld.",
+                 (long long)p->error_line);
+    }
     if (p->error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE) {
         cli_fail(p->cli, status,
                  "How large a record may be, max.message.bytes of the topic "

@@ -415,10 +415,11 @@ static json_t *find(const struct cli *cli, const struct place *at, int *status)
     }
     json_t *rows = look_again(cli, at, &untold, status);
     if (rows != NULL && untold > 0) {
-        *status = cli_fail(cli, EXIT_PARTLY,
-                           "%d partition%s no leader that tells what is open "
-                           "there.",
-                           untold, untold == 1 ? " has" : "s have");
+        *status = cli_fail(
+            cli, EXIT_PARTLY,
+            "%d partition%s no leader that tells what is open "
+            "there: none is elected, or this user may not read the topic.",
+            untold, untold == 1 ? " has" : "s have");
     }
     return rows;
 }

@@ -73,6 +73,7 @@ class Verbs:
         check("what cannot be written, and a reader who leaves", self.outputs)
         check("Ctrl-C", self.interrupts)
         check("Ctrl-C before the end is not taken for the end", self.cut_short)
+        check("the line that was refused is named", self.failed_line)
         check("a date without its dashes trims nothing", self.bare_date)
         check("an ACL that is about nothing is told", self.void_acls)
         check("progress", self.progress)
@@ -852,6 +853,9 @@ class Verbs:
         full(base + ["-g", group])
         full([self.flotilla, "topic", "list", "-b", self.b])
         full([self.flotilla, "man"])
+        closed = subprocess.run(["sh", "-c", 'exec "$@" >&-', "sh", *base, "-g", group],
+                                timeout=60, stderr=subprocess.PIPE)
+        expect(closed.returncode == 1, "closed: status %d" % closed.returncode)
         out = self.call("consume", name, "-g", group, "-e")
         expect(out.decode() == lines, "%d bytes" % len(out))
         for args in (base, base + ["-g", group + "p"],
@@ -941,6 +945,15 @@ class Verbs:
         status, _, err = self.interrupted(
             ["consume", name, "-e", "-f", "%v" + " " * 1000])
         expect(b"before the end" in err, repr((status, err)))
+
+    def failed_line(self):
+        name = "verbs-failed-line-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas),
+                  "-c", "max.message.bytes=2000")
+        done = subprocess.run(
+            [self.flotilla, "produce", name, "-X", "batch.num.messages=1", "-b", self.b],
+            input=b"a\nb\n" + b"c" * 5000 + b"\n", stderr=subprocess.PIPE, timeout=60)
+        expect(done.returncode == 5 and b"is line 3." in done.stderr, repr(done))
 
     def bare_date(self):
         name = "verbs-bare-date-" + self.tag
