@@ -1,6 +1,7 @@
 """Loads of transactions and groups."""
 import json
 import os
+import sys
 import time
 
 import harness
@@ -10,7 +11,6 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 OFFSETS_TOPIC = "__consumer_offsets"
 PARTITIONS = 100  # of the topic whose offsets a group has
 MEMBERS = 10  # of a group
-LEAVING = 20
 LIMIT_S = 120
 COMMIT, FETCH = ("offset_commit", 8), ("offset_fetch", 7)
 
@@ -30,10 +30,10 @@ def commits(driver, cluster, topic, row):
 
 def members(driver, cluster, topic, row):
     """As many consumers as the row has records."""
-    groups = max(1, row.records // MEMBERS)
-    return java(driver, "Members.java", cluster.bootstrap, topic,
-                row.partitions, row.protocol, groups, MEMBERS,
-                min(LEAVING, groups))
+    return json.loads(harness.run(
+        [sys.executable, os.path.join(HERE, "leaving.py"), driver.options.build,
+         cluster.bootstrap, topic, str(row.partitions), row.protocol,
+         str(max(1, row.records // MEMBERS)), str(MEMBERS)], timeout=600))
 
 
 def java_hash(text):

@@ -100,6 +100,8 @@ figures = [("rate", "records/s"), ("p99", "p99 ms"), ("cpu", "brokers' CPU s/GB"
            ("rss", "resident MB, largest broker")]
 rows = [r for r in dict.fromkeys(d["row"] for d in data)
         if any(d["row"] == r and d["median"].get("rate") for d in data)]
+if not rows:
+    sys.exit()
 fig, axes = plt.subplots(len(rows), len(figures), squeeze=False,
                          figsize=(4 * len(figures), 1.9 * len(rows)))
 for i, row in enumerate(rows):
