@@ -7,6 +7,15 @@
 #include "base/mem.h"
 
 static const char prefix[] = "listener.name.";
+static const char of_tokens[] = LISTENER_TOKENS ".sasl.oauthbearer.";
+
+static bool is_for_listeners(const char *key)
+{
+    return strncmp(key, "ssl.", 4) == 0 || strncmp(key, "sasl.", 5) == 0 ||
+           strstr(key, ".sasl.") != NULL ||
+           strcmp(key, "connections.max.reauth.ms") == 0 ||
+           strcmp(key, "principal.builder.class") == 0;
+}
 
 const struct config_key *listener_key_parse(const char *text,
                                             char name[CONFIG_NAME_MAX])
@@ -17,10 +26,11 @@ const struct config_key *listener_key_parse(const char *text,
     }
     text += n;
     n = strcspn(text, ".");
+    if (strncmp(text + n, of_tokens, sizeof of_tokens - 1) == 0) {
+        n += strlen(LISTENER_TOKENS);
+    }
     if (n == 0 || n >= CONFIG_NAME_MAX || text[n] != '.' ||
-        (strncmp(text + n, ".ssl.", 5) != 0 &&
-         strcmp(text + n, ".connections.max.reauth.ms") != 0 &&
-         strstr(text + n, ".sasl.") == NULL)) {
+        !is_for_listeners(text + n + 1)) {
         return NULL;
     }
     memcpy(name, text, n);

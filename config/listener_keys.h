@@ -5,6 +5,11 @@
 
 #include "config/keys.h"
 
+/* Keys of tokens may name their mechanism as well, and then come first
+ * (listener.name.NAME.oauthbearer.sasl.oauthbearer...): they are kept as those
+ * of a listener with this behind its name. */
+#define LISTENER_TOKENS ".oauthbearer"
+
 struct listener_setting {
     struct listener_setting *next;
     const struct config_key *key;

@@ -7,6 +7,7 @@
 
 #include "config/jaas.h"
 #include "config/kerberos_names.h"
+#include "config/listener_keys.h"
 #include "config/listeners.h"
 #include "config/principal.h"
 
@@ -133,11 +134,20 @@ static enum err listener_check(const struct broker_config *c,
 }
 
 /* ---- SASL of a listener -------------------------------------------------- */
+static const char *sasl_value(const struct broker_config *c,
+                              const char *listener, const char *key)
+{
+    char name[CONFIG_NAME_MAX + sizeof LISTENER_TOKENS];
+    snprintf(name, sizeof name, "%s" LISTENER_TOKENS, listener);
+    const char *value = broker_config_of_listener_alone(c, name, key);
+    return value != NULL ? value : broker_config_of_listener(c, listener, key);
+}
+
 /* Of a key that is a number, which was checked. */
 static int64_t number_of(const struct broker_config *c, const char *listener,
                          const char *key)
 {
-    return strtoll(broker_config_of_listener(c, listener, key), NULL, 10);
+    return strtoll(sasl_value(c, listener, key), NULL, 10);
 }
 
 void config_sasl_read(const struct broker_config *c, const char *listener,
@@ -162,7 +172,7 @@ void config_tokens_read(const struct broker_config *c, const char *listener,
                                 "oauthbearer.sasl.jaas.config"};
     const char *values[sizeof keys / sizeof *keys];
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        values[i] = broker_config_of_listener(c, listener, keys[i]);
+        values[i] = sasl_value(c, listener, keys[i]);
     }
     *out = (struct config_tokens){
         .keys_url = values[0],
@@ -270,7 +280,7 @@ static enum err validator_check(const struct broker_config *c,
 {
     static const char key[] = "sasl.oauthbearer.jwt.validator.class";
     static const char kafka[] = "org.apache.kafka.common.security.oauthbearer.";
-    const char *class = broker_config_of_listener(c, listener, key);
+    const char *class = sasl_value(c, listener, key);
     size_t n = sizeof kafka - 1;
     if (class == NULL || class[0] == '\0' ||
         (strncmp(class, kafka, n) == 0 &&
@@ -404,20 +414,47 @@ static const struct {
      "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"},
 };
 
-static enum err classes_check(const struct broker_config *c, char *why,
-                              size_t why_size)
+/* `listener` NULL: what is set for all. */
+static enum err classes_check(const struct broker_config *c,
+                              const char *listener, char *why, size_t why_size)
 {
     for (size_t i = 0; i < sizeof classes / sizeof *classes; i++) {
-        const char *value = broker_config_get(c, classes[i].key);
+        const char *key = classes[i].key;
+        const char *value = listener == NULL ? broker_config_get(c, key)
+                                             : broker_config_of_listener_alone(
+                                                   c, listener, key);
         if (value != NULL && value[0] != '\0' &&
             strcmp(value, classes[i].known) != 0) {
             snprintf(why, why_size,
-                     "There is no %.200s here, which %s asks for, but %s.",
-                     value, classes[i].key, classes[i].known);
+                     "There is no %.200s here, which %s%s%s asks for, but %s.",
+                     value, key, listener == NULL ? "" : " of listener ",
+                     listener == NULL ? "" : listener, classes[i].known);
             return ERR_INVALID;
         }
     }
     return ERR_OK;
+}
+
+/* Java's own believe whom the truststore names; another one is of a provider,
+ * with rules of its own. */
+static enum err trust_check(const struct broker_config *c, const char *listener,
+                            char *why, size_t why_size)
+{
+    static const char key[] = "ssl.trustmanager.algorithm";
+    static const char *const known[] = {"",        "PKIX",    "SunPKIX",
+                                        "SunX509", "IbmPKIX", "IbmX509",
+                                        "X509",    "X.509"};
+    const char *value = broker_config_of_listener(c, listener, key);
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (strcasecmp(value, known[i]) == 0) {
+            return ERR_OK;
+        }
+    }
+    snprintf(why, why_size,
+             "There is no %.200s here, which %s of listener %s asks for, but "
+             "PKIX.",
+             value, key, listener);
+    return ERR_INVALID;
 }
 
 /* ---- between brokers ----------------------------------------------------- */
@@ -439,6 +476,12 @@ static enum err peer_tls_check(const struct broker_config *c, char *why,
     if (e == ERR_OK) {
         e = store_check(&tls.trust, CONFIG_PEER_LISTENER, "ssl.truststore", why,
                         why_size);
+    }
+    if (e == ERR_OK) {
+        e = classes_check(c, CONFIG_PEER_LISTENER, why, why_size);
+    }
+    if (e == ERR_OK) {
+        e = trust_check(c, CONFIG_PEER_LISTENER, why, why_size);
     }
     if (e != ERR_OK) {
         return e;
@@ -532,7 +575,7 @@ enum err config_security_check(const struct broker_config *c, char *why,
                                size_t why_size)
 {
     struct config_listeners l;
-    enum err e = classes_check(c, why, why_size);
+    enum err e = classes_check(c, NULL, why, why_size);
     if (e == ERR_OK) {
         e = super_users_check(c, why, why_size);
     }
@@ -553,7 +596,11 @@ enum err config_security_check(const struct broker_config *c, char *why,
                      l.listen[i].name);
             return ERR_INVALID;
         }
-        if (l.listen[i].tls) {
+        e = classes_check(c, l.listen[i].name, why, why_size);
+        if (e == ERR_OK && l.listen[i].tls) {
+            e = trust_check(c, l.listen[i].name, why, why_size);
+        }
+        if (e == ERR_OK && l.listen[i].tls) {
             e = listener_check(c, &l.listen[i], why, why_size);
         }
         if (e == ERR_OK && l.listen[i].sasl) {

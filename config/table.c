@@ -61,6 +61,8 @@
             max, values, doc                                                   \
     }
 #define NOTHING "Accepted for the sake of Kafka's files; means nothing here."
+#define NOT_ENFORCED \
+    "A class of Java, which is not run: what it would enforce is not." IDLE
 #define NO_PROTOCOL \
     "Accepted; groups are of the classic and the consumer protocol here."
 
@@ -271,7 +273,7 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "With an authorizer: what no ACL is about is open to everybody."),
     NO_OP("alter.config.policy.class.name", CLASS, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL, NOT_ENFORCED),
     NO_OP("alter.log.dirs.replication.quota.window.num", INT, "11", true,
         INT64_MIN, INT32_MAX, NULL, NOTHING),
     NO_OP("alter.log.dirs.replication.quota.window.size.seconds", INT, "1",
@@ -316,7 +318,7 @@ const struct config_key config_broker_table[] = {
     NO_OP("broker.session.timeout.ms", INT, "9000", true, INT64_MIN, INT32_MAX,
         NULL, NOTHING),
     NO_OP("client.quota.callback.class", CLASS, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL, NOT_ENFORCED),
     DYNAMIC("cluster.balance", STRING, "none", INT64_MIN, INT64_MAX,
         "none|once",
         "once: replicas and leaderships are made even over all brokers, until "
@@ -387,7 +389,7 @@ const struct config_key config_broker_table[] = {
         "Data directories that get no new replicas, or * for all; of one "
         "broker, set while the cluster runs."),
     NO_OP("create.topic.policy.class.name", CLASS, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL, NOT_ENFORCED),
     STATIC("default.replication.factor", INT, "1", 1, 9, NULL,
         "Replicas of a topic created without a number of its own."),
     STATIC("delegation.token.expiry.time.ms", LONG, "86400000", 1, INT64_MAX,
@@ -832,7 +834,7 @@ const struct config_key config_broker_table[] = {
         "Brokers talk over peer.listener: SSL needs peer.tls=required, and "
         "SASL refuses the start."),
     NO_OP("security.providers", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
-        NOTHING),
+        NOT_ENFORCED),
     STATIC("seeds", LIST, "", INT64_MIN, INT64_MAX, NULL,
         "Peer addresses HOST:PORT of the brokers that form the cluster at "
         "its first start, this one among them, or of some of a cluster that "

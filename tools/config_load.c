@@ -509,6 +509,32 @@ static bool check_security(struct load *load)
     return true;
 }
 
+/* Releases started with these, so only --strict-config refuses. */
+static bool check_policies(struct load *load)
+{
+    static const char *const keys[] = {
+        "alter.config.policy.class.name", "client.quota.callback.class",
+        "create.topic.policy.class.name", "security.providers"};
+    char asking[LIMIT_LOG_LINE / 4] = "";
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (broker_config_is_set(load->config, keys[i])) {
+            add_asking(asking, sizeof asking, keys[i]);
+        }
+    }
+    if (asking[0] == '\0') {
+        return true;
+    }
+    snprintf(load->why, sizeof load->why,
+             "Classes of Java are not run here, so the rules that these keys "
+             "name are not enforced: %.700s",
+             asking);
+    if (cli_has(load->cli, "strict-config")) {
+        return refuse(load);
+    }
+    warn(load, load->why);
+    return true;
+}
+
 /* --strict-config refuses. */
 static bool check_key_files(struct load *load)
 {
@@ -556,7 +582,8 @@ static bool report_ignored(struct load *load)
     }
     check_super_users(load);
     open_listeners_tell(load->config, warn, load);
-    return check_key_files(load) && check_security(load);
+    return check_key_files(load) && check_security(load) &&
+           check_policies(load);
 }
 
 /* A directory named ~ would be made for who means another one; where an earlier

@@ -1144,6 +1144,7 @@ class Starting:
         check("a wrong value", self.wrong_value)
         check("an unknown key warns, or refuses", self.unknown_key)
         check("keys that ask for security", self.security)
+        check("policies that are not enforced", self.policies)
         check("0.0.0.0 is not advertised", self.any_address)
         check("a port in use", self.port_in_use)
         check("a port in use, of a broker that joins", self.port_of_joiner)
@@ -1212,6 +1213,17 @@ class Starting:
             stderr=subprocess.PIPE)
         expect(b"guard nothing" not in done.stderr and
                b"between brokers" not in done.stderr, done.stderr.decode())
+
+    def policies(self):
+        """Without --strict-config the start goes on, to the directory."""
+        bad = ["-D", "log.dirs=/dev/null/data"]
+        for name in ("create.topic.policy.class.name",
+                     "alter.config.policy.class.name",
+                     "client.quota.callback.class", "security.providers"):
+            key = ["-D", name + "=a.b.C"]
+            self.refused(["--strict-config"] + key + bad, "not enforced", name)
+            self.refused(key + bad, "level=warn", "not enforced", name,
+                         "/dev/null/data")
 
     def any_address(self):
         return self.refused(["-D", "listeners=PLAINTEXT://0.0.0.0:%d" % (PORT + 99)],

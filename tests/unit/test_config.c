@@ -10,6 +10,7 @@
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "config/path.h"
+#include "config/security.h"
 
 static struct broker_config *config;
 static char why[1024];
@@ -501,6 +502,8 @@ END_TEST
     "authorizer.class.name=org.apache.kafka.metadata.authorizer." \
     "StandardAuthorizer\n"
 
+enum { N_GUARDS = 54 };
+
 START_TEST(test_validate__what_guards_a_broker)
 {
     static const struct {
@@ -629,6 +632,7 @@ START_TEST(test_validate__what_guards_a_broker)
         {ACLS "super.users=User:a, User:b\n", "a semicolon between"},
         {ACLS "super.users=user:a\n", "expected User:NAME"},
     };
+    _Static_assert(sizeof cases / sizeof *cases == N_GUARDS, "all are run");
     ck_assert_int_eq(parse(cases[_i].text), ERR_OK);
     enum err e = broker_config_validate(config, NULL, why, sizeof why);
     if (cases[_i].why == NULL) {
@@ -637,6 +641,66 @@ START_TEST(test_validate__what_guards_a_broker)
         ck_assert_int_eq(e, ERR_INVALID);
         ck_assert_msg(strstr(why, cases[_i].why) != NULL, "%s", why);
     }
+}
+END_TEST
+
+#define GUARDED                                                      \
+    "listeners=A://h:1\nlistener.security.protocol.map=A:SASL_SSL\n" \
+    "ssl.keystore.location=/a\n"                                     \
+    "sasl.enabled.mechanisms=OAUTHBEARER,SCRAM-SHA-256\n"            \
+    "sasl.oauthbearer.jwks.endpoint.url=file:///keys\n"
+
+static const struct {
+    const char *line;
+    bool starts;
+} of_one[] = {
+    {"a.principal.builder.class=a.b.C", false},
+    {"a.principal.builder.class=org.apache.kafka.common.security.authenticator."
+     "DefaultKafkaPrincipalBuilder",
+     true},
+    {"unused.principal.builder.class=a.b.C", true},
+    {"a.ssl.engine.factory.class=a.b.C", false},
+    {"peer.ssl.engine.factory.class=a.b.C", false},
+    {"a.ssl.trustmanager.algorithm=Spiffe", false},
+    {"peer.ssl.trustmanager.algorithm=Spiffe", false},
+    {"a.ssl.trustmanager.algorithm=SunX509", true},
+    {"a.oauthbearer.sasl.oauthbearer.jwt.validator.class=a.b.C", false},
+    {"a.scram-sha-256.sasl.server.callback.handler.class=a.b.C", false},
+    {"a.oauthbearer.connections.max.reauth.ms=1000", false},
+    /* how a Kafka broker logs in at others */
+    {"a.oauthbearer.sasl.login.callback.handler.class=a.b.C", true},
+};
+
+START_TEST(test_validate__what_one_listener_cannot_have)
+{
+    char line[256];
+    snprintf(line, sizeof line, "listener.name.%s\n", of_one[_i].line);
+    ck_assert_int_eq(parse(GUARDED PEER_TLS("required")), ERR_OK);
+    bool starts =
+        parse(line) == ERR_OK &&
+        broker_config_validate(config, NULL, why, sizeof why) == ERR_OK;
+    ck_assert_msg(starts == of_one[_i].starts, "%s%s", line, why);
+}
+END_TEST
+
+START_TEST(test_get__tokens_by_their_mechanism)
+{
+    struct config_tokens tokens;
+    ck_assert_int_eq(
+        parse(
+            GUARDED
+            "listener.name.a.oauthbearer.sasl.oauthbearer.expected.issuer=me\n"
+            "listener.name.a.oauthbearer.sasl.oauthbearer.clock.skew.seconds="
+            "2\n"
+            "listener.name.a.sasl.oauthbearer.expected.issuer=other\n"
+            "listener.name.a.sasl.oauthbearer.expected.audience=us\n"),
+        ERR_OK);
+    config_tokens_read(config, "A", &tokens);
+    ck_assert_pstr_eq(tokens.issuer, "me");
+    ck_assert_pstr_eq(tokens.audiences, "us");
+    ck_assert_int_eq(tokens.skew_ms, 2000);
+    config_tokens_read(config, "B", &tokens);
+    ck_assert_ptr_null(tokens.issuer);
 }
 END_TEST
 
@@ -1044,7 +1108,10 @@ int main(void)
     tcase_add_test(t, test_set__unknown_keys_warn_or_refuse);
     tcase_add_test(t, test_set__unknown_keys_of_security_are_refused);
     tcase_add_test(t, test_get__of_one_listener);
-    tcase_add_loop_test(t, test_validate__what_guards_a_broker, 0, 49);
+    tcase_add_loop_test(t, test_validate__what_guards_a_broker, 0, N_GUARDS);
+    tcase_add_loop_test(t, test_validate__what_one_listener_cannot_have, 0,
+                        sizeof of_one / sizeof *of_one);
+    tcase_add_test(t, test_get__tokens_by_their_mechanism);
     tcase_add_test(t, test_set__what_means_nothing_is_listed);
     tcase_add_test(t, test_get__coarser_keys);
     tcase_add_test(t, test_take__what_can_be_changed_while_it_runs);
