@@ -186,6 +186,9 @@
  * shard of a broker: weeks of what people do; the log has all. */
 #define LIMIT_AUDIT_EVENTS 5000
 #define LIMIT_AUDIT_BYTES ((size_t)1 << 20)
+/* The share of deeds (metadata/audit.h), which programs do all day. */
+#define LIMIT_AUDIT_DEEDS 2000
+#define LIMIT_AUDIT_DEEDS_BYTES (LIMIT_AUDIT_BYTES / 2)
 /* Bytes of a text of one: what is longer is cut. */
 #define LIMIT_AUDIT_TEXT 512
 /* Delegation tokens of a cluster, their bytes in every shard of a broker, and

@@ -673,6 +673,7 @@ static void decided(struct replicated_write *w, void *state)
         t->state.before = req->producer; /* may come again: see replay */
     }
     if (req->fenced && error == KAFKA_NONE) {
+        req->aborted = true;
         error = state == NULL ? KAFKA_NOT_COORDINATOR
                               : KAFKA_CONCURRENT_TRANSACTIONS;
     }

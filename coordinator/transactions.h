@@ -93,6 +93,7 @@ struct transaction_request {
      * transaction_state.h says */
     enum kafka_error error;
     struct producer_identity next; /* BEGIN, END: whom the client goes on as */
+    bool aborted; /* BEGIN: a transaction that was open, whatever the error */
     /* private */
     struct transactions *owner;
     struct transaction_request *prev_waiting, *next_waiting;

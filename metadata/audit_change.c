@@ -17,22 +17,6 @@ struct telling {
     char resource[LIMIT_AUDIT_TEXT + 1], detail[LIMIT_AUDIT_TEXT + 1];
 };
 
-/* What was cut in the middle of a character ends before it. */
-static void end_whole(char *text)
-{
-    size_t n = strlen(text);
-    if (n < LIMIT_AUDIT_TEXT) {
-        return;
-    }
-    while (n > 0 && ((unsigned char)text[n - 1] & 0xc0) == 0x80) {
-        n--;
-    }
-    if (n > 0 && (unsigned char)text[n - 1] >= 0xc0) {
-        n--;
-    }
-    text[n] = '\0';
-}
-
 static void put(struct telling *t)
 {
     const struct change *c = t->change;
@@ -46,8 +30,8 @@ static void put(struct telling *t)
                                       .action = t->action,
                                       .resource = t->resource,
                                       .detail = t->detail};
-    end_whole(t->resource);
-    end_whole(t->detail);
+    audit_end_whole(t->resource);
+    audit_end_whole(t->detail);
     record_put_audit(&t->out, 0, t->d->wall_ms, &texts);
 }
 
@@ -282,4 +266,13 @@ void decide_audit(struct decide *d, const struct change *change)
     }
     buffer_append(&d->records, t.out.data + begin, t.out.size - begin);
     buffer_free(&t.out);
+}
+
+void decide_deeds(struct decide *d, const struct change *change)
+{
+    for (int i = 0; i < change->n && image_level(d->image) >= LEVEL_AUDIT;
+         i++) {
+        const struct metadata_deed *deed = &change->u.deeds[i];
+        record_put_audit(decide_records(d), 0, deed->at_ms, &deed->texts);
+    }
 }

@@ -335,6 +335,7 @@ static bool change_fits(const struct change *c)
                        text_fits(c->u.acls[i].acl.host);
                 break;
             case CHANGE_TOKENS: /* whoever asks here has looked */
+            case CHANGE_DEEDS:
             case CHANGE_PRODUCER_IDS:
             case CHANGE_REGISTER:
             case CHANGE_SYNC:

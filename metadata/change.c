@@ -73,6 +73,16 @@ static void put_acl(struct buffer *b, const struct metadata_acl_change *change)
     codec_put_text(b, change->acl.host);
 }
 
+static void put_deed(struct buffer *b, const struct metadata_deed *deed)
+{
+    codec_put_u64(b, (uint64_t)deed->at_ms);
+    codec_put_text(b, deed->texts.user);
+    codec_put_text(b, deed->texts.address);
+    codec_put_text(b, deed->texts.action);
+    codec_put_text(b, deed->texts.resource);
+    codec_put_text(b, deed->texts.detail);
+}
+
 static void put_items(struct buffer *b, const struct change *c)
 {
     for (int i = 0; i < c->n; i++) {
@@ -112,6 +122,9 @@ static void put_items(struct buffer *b, const struct change *c)
             case CHANGE_TOKENS:
                 codec_put_u8(b, (uint8_t)c->u.tokens[i].wish);
                 token_put(b, &c->u.tokens[i].token);
+                break;
+            case CHANGE_DEEDS:
+                put_deed(b, &c->u.deeds[i]);
                 break;
             case CHANGE_PRODUCER_IDS:
             case CHANGE_REGISTER:
@@ -209,6 +222,21 @@ static void get_acl(struct reader *r, struct metadata_acl_change *change)
     r->bad = r->bad || !acl_is_whole(&change->acl);
 }
 
+static struct metadata_deed *get_deeds(struct reader *r, size_t n)
+{
+    struct metadata_deed *deeds = mem_zalloc(n * sizeof *deeds);
+    for (size_t i = 0; i < n; i++) {
+        struct audit_texts *t = &deeds[i].texts;
+        deeds[i].at_ms = (int64_t)codec_get_u64(r);
+        t->user = text_copy(codec_get_text(r));
+        t->address = text_copy(codec_get_text(r));
+        t->action = text_copy(codec_get_text(r));
+        t->resource = text_copy(codec_get_text(r));
+        t->detail = text_copy(codec_get_text(r));
+    }
+    return deeds;
+}
+
 static struct metadata_assignment *get_assignments(struct reader *r, int *n)
 {
     uint32_t count = codec_get_count(r, 8, LIMIT_TOPIC_PARTITIONS);
@@ -275,6 +303,8 @@ static size_t item_bytes_min(enum change_kind kind)
             return 11;
         case CHANGE_TOKENS:
             return 39;
+        case CHANGE_DEEDS:
+            return 18;
         case CHANGE_PRODUCER_IDS:
         case CHANGE_REGISTER:
         case CHANGE_SYNC:
@@ -389,6 +419,9 @@ static void get_items(struct reader *r, struct change *c)
             c->u.tokens = items;
             break;
         }
+        case CHANGE_DEEDS:
+            c->u.deeds = get_deeds(r, n);
+            break;
         case CHANGE_PRODUCER_IDS:
         case CHANGE_REGISTER:
         case CHANGE_SYNC:
@@ -437,7 +470,7 @@ enum err change_decode(const uint8_t *body, size_t size, struct change *out)
     out->timeout_ms = codec_get_u32(&r);
     out->validate_only = codec_get_bool(&r);
     if (!codec_ok(&r) || format != CHANGE_FORMAT ||
-        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_TOKENS) {
+        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_DEEDS) {
         return ERR_INVALID;
     }
     out->kind = (enum change_kind)kind;
@@ -526,6 +559,13 @@ void change_free(struct change *c)
                 token_clear(&owned);
                 break;
             }
+            case CHANGE_DEEDS:
+                drop(c->u.deeds[i].texts.user);
+                drop(c->u.deeds[i].texts.address);
+                drop(c->u.deeds[i].texts.action);
+                drop(c->u.deeds[i].texts.resource);
+                drop(c->u.deeds[i].texts.detail);
+                break;
             case CHANGE_PRODUCER_IDS:
             case CHANGE_REGISTER:
             case CHANGE_SYNC:

@@ -23,7 +23,8 @@ enum change_kind {
     CHANGE_MOVE,       /* LEVEL_MEMBERS, as is all below */
     CHANGE_JOIN,       /* a broker that the cluster does not know */
     CHANGE_ACLS,       /* LEVEL_ACLS */
-    CHANGE_TOKENS      /* LEVEL_AUDIT */
+    CHANGE_TOKENS,     /* LEVEL_AUDIT */
+    CHANGE_DEEDS       /* the same; changes nothing but what is remembered */
 };
 
 /* One change; texts and arrays are owned when decoded (change_free), the
@@ -44,6 +45,7 @@ struct change {
         const struct metadata_move *moves;
         const struct metadata_acl_change *acls;
         const struct metadata_token_change *tokens;
+        const struct metadata_deed *deeds;
         int64_t producer_ids;       /* how many */
         struct image_broker broker; /* live, epoch: not sent */
         node_id unregister;

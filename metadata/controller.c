@@ -214,6 +214,7 @@ static bool is_done(struct work *w, log_index all)
         case CHANGE_PRODUCER_IDS:
         case CHANGE_SYNC:
         case CHANGE_JOIN:
+        case CHANGE_DEEDS:
             return true;
         case CHANGE_CREATE_TOPICS:
         case CHANGE_CREATE_PARTITIONS:

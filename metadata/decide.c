@@ -165,6 +165,9 @@ void decide_change(struct decide *d, const struct change *change)
         case CHANGE_TOKENS:
             decide_tokens(d, change);
             break;
+        case CHANGE_DEEDS:
+            decide_deeds(d, change);
+            break;
         case CHANGE_SYNC:
             UNREACHABLE("decides nothing");
     }

@@ -164,6 +164,7 @@ void image_check(const struct image *image)
     ASSERT(image->n_joined <= LIMIT_JOINED);
     ASSERT(image->n_resources <= LIMIT_CONFIG_RESOURCES);
     ASSERT(image->audit.n <= LIMIT_AUDIT_EVENTS);
+    ASSERT(image->audit.n_deeds <= LIMIT_AUDIT_DEEDS);
     ASSERT(image->tokens.n <= LIMIT_TOKENS);
     ASSERT((image->audit.n == 0) == (image->audit.list == NULL));
     ASSERT(image->acls.n <= LIMIT_ACLS);

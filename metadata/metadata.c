@@ -643,6 +643,7 @@ void metadata_free(struct metadata *m)
     controller_free(m);
     calls_free(m);
     change_parts_free(m);
+    deeds_free(m);
     formation_stop(m); /* a worker may still write what it decided */
     leadership_free(m->leadership);
     membership_free(m->membership);

@@ -273,6 +273,14 @@ struct metadata_token_change {
 void metadata_change_token(struct metadata *m,
                            const struct metadata_token_change *change,
                            uint32_t timeout_ms, struct metadata_call *call);
+/* What this broker has done for a user without the metadata (audit.h); none of
+ * its texts is NULL. Fire and forget; repeated until recorded, and nothing
+ * before LEVEL_AUDIT. */
+struct metadata_deed {
+    int64_t at_ms;
+    struct audit_texts texts;
+};
+void metadata_tell_deed(struct metadata *m, const struct metadata_deed *deed);
 /* A block of `producer_id_block` ids that nobody else gets. */
 void metadata_allocate_producer_ids(struct metadata *m, uint32_t timeout_ms,
                                     struct metadata_call *call);

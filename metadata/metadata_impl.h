@@ -114,6 +114,8 @@ struct metadata {
     struct change_parts *parts; /* parts.c */
     uint64_t next_request;
 
+    struct deeds *deeds; /* deeds.c; NULL: there were none */
+
     /* heartbeat.c */
     struct uuid registration; /* request id */
     struct call *registering;
@@ -179,6 +181,9 @@ void calls_kick(struct metadata *m);
 void calls_applied(struct metadata *m);
 void calls_finish(struct metadata *m); /* at the end of the turn */
 void call_drop(struct call *call);
+
+/* deeds.c; after calls_free */
+void deeds_free(struct metadata *m);
 
 /* heartbeat.c */
 void heartbeat_start(struct metadata *m);

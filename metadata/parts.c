@@ -162,6 +162,7 @@ static void part_send(struct change_parts *p)
         case CHANGE_JOIN:
         case CHANGE_FEATURES:
         case CHANGE_TOKENS:
+        case CHANGE_DEEDS:
             UNREACHABLE("these are made whole");
     }
 }

@@ -362,6 +362,9 @@ struct partition_delete_records {
     void *arg;
     enum kafka_error error;
     kafka_offset low_watermark;
+    /* The later start that was proposed, and may come even after an error; -1:
+     * no record is deleted. */
+    kafka_offset proposed;
     /* private */
     struct partition *partition;
     struct partition_link link;

@@ -128,6 +128,9 @@ static enum kafka_error delete_records(struct partition *p,
     if (status == ERR_BUSY || status == ERR_NOSPACE) {
         return KAFKA_REQUEST_TIMED_OUT;
     }
+    if (status == ERR_OK && before.v > p->log_start.v) {
+        req->proposed = before;
+    }
     return status == ERR_OK ? KAFKA_NONE : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
@@ -157,7 +160,7 @@ static void end_confirmed(struct group_read *read, enum err status)
 void partition_delete_records(struct partition *p,
                               struct partition_delete_records *req)
 {
-    req->low_watermark.v = -1;
+    req->low_watermark.v = req->proposed.v = -1;
     req->partition = p;
     enum kafka_error error = delete_records(p, req);
     if (error == KAFKA_OFFSET_OUT_OF_RANGE && req->before.v >= 0) {

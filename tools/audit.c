@@ -18,7 +18,9 @@ const struct cli_option audit_options[] = {
 const char audit_more[] =
     "The cluster remembers the newest thousands of changes of topics, "
     "settings,\n"
-    "ACLs, users, quotas and brokers. Passwords are not among them. Example:\n"
+    "ACLs, users, quotas and brokers, and who deleted records, groups or "
+    "offsets.\n"
+    "Passwords are not among them. Example:\n"
     "  flotilla audit --since 1h\n";
 
 /* 2026-11-21T13:30:00.123Z */

@@ -2,12 +2,14 @@
  * directories. Answered when that has begun; DescribeLogDirs tells how far it
  * is. */
 #include "broker/relocations.h"
+#include "net/api/deeds.h"
 #include "net/api/group_api.h"
 #include "schema/alter_replica_log_dirs.h"
 
 /* One replica; the shard that has it decides. */
 struct move_part {
     struct partition_id id;
+    struct wire_str topic;
     int dir;
     int16_t *error;
 };
@@ -19,6 +21,7 @@ struct move_call {
     struct alter_replica_log_dirs_response out;
     struct move_part *parts;
     size_t n_parts;
+    struct deeds_done deeds;
     unsigned at; /* the shard that is asked */
 };
 
@@ -45,8 +48,17 @@ static void shard_back(struct group_step *step)
         group_api_begin(call->rq, step, broker_shard(b, call->at));
         return;
     }
-    request_respond(call->rq, &alter_replica_log_dirs_response_message,
-                    &call->out);
+    for (size_t i = 0; i < call->n_parts; i++) {
+        const struct move_part *part = &call->parts[i];
+        if (*part->error == KAFKA_NONE) {
+            deeds_note(call->rq, &call->deeds, DEED_MOVE_DIR, ACL_TOPIC,
+                       part->topic, "%d>%d:%s", (int)part->id.partition,
+                       broker_node(b),
+                       data_dir(broker_data_dirs(b), part->dir)->path);
+        }
+    }
+    deeds_respond(call->rq, &call->deeds,
+                  &alter_replica_log_dirs_response_message, &call->out);
 }
 
 static bool is_here(const struct image_partition *p, node_id self)
@@ -100,6 +112,7 @@ static void move_topic(struct move_call *call, int dir,
         if (e == KAFKA_NONE) {
             call->parts[call->n_parts++] =
                 (struct move_part){.id = {topic->id, index},
+                                   .topic = in->name,
                                    .dir = dir,
                                    .error = &out->partitions[i].error_code};
         }

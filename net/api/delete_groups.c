@@ -1,3 +1,4 @@
+#include "net/api/deeds.h"
 #include "net/api/group_api.h"
 #include "schema/delete_groups.h"
 
@@ -14,6 +15,7 @@ struct delete_call {
     struct request *rq;
     struct delete_groups_request in;
     struct delete_groups_response out;
+    struct deeds_done deeds;
     int next; /* group to be asked */
 };
 
@@ -35,6 +37,10 @@ static void delete_start(struct group_step *step, struct coordinator *c)
 static void delete_back(struct group_step *step)
 {
     struct delete_one *one = (struct delete_one *)step;
+    if (one->delete.error == KAFKA_NONE) {
+        deeds_note(step->rq, &one->call->deeds, DEED_DELETE_GROUP, ACL_GROUP,
+                   one->out->group_id, "%s", "");
+    }
     call_go_on(one->call);
 }
 
@@ -64,7 +70,8 @@ static void call_go_on(struct delete_call *call)
         group_api_begin(rq, &one->step, owner);
         return;
     }
-    request_respond(rq, &delete_groups_response_message, &call->out);
+    deeds_respond(rq, &call->deeds, &delete_groups_response_message,
+                  &call->out);
 }
 
 void api_delete_groups(struct request *rq)

@@ -1,11 +1,15 @@
 /* DeleteRecords: the log start of each partition is moved by its leader, as a
  * control entry that every replica applies. */
+#include <inttypes.h>
+
+#include "net/api/deeds.h"
 #include "net/api/partition_api.h"
 #include "schema/delete_records.h"
 
 struct delete_part {
     struct partition_step step;
     struct partition_delete_records delete;
+    struct wire_str topic;
     struct delete_records_response_partition *out;
 };
 
@@ -13,6 +17,7 @@ struct delete_call {
     struct partition_fan fan;
     struct delete_records_request in;
     struct delete_records_response out;
+    struct deeds_done deeds;
     /* the topic gone through */
     const struct image_topic *topic;
     enum kafka_error error;
@@ -42,15 +47,23 @@ static void part_back(struct partition_step *step)
     if (part->delete.error == KAFKA_NONE) {
         part->out->low_watermark = part->delete.low_watermark.v;
     }
+    if (part->delete.proposed.v >= 0) {
+        struct delete_call *call = (struct delete_call *)step->fan;
+        deeds_note(call->fan.rq, &call->deeds, DEED_TRIM, ACL_TOPIC,
+                   part->topic, "%d<%" PRId64 "%s", (int)step->id.partition,
+                   part->delete.proposed.v,
+                   part->delete.error == KAFKA_NONE ? "" : "?");
+    }
 }
 
 static void respond(struct partition_fan *fan)
 {
     struct delete_call *call = (struct delete_call *)fan;
-    request_respond(fan->rq, &delete_records_response_message, &call->out);
+    deeds_respond(fan->rq, &call->deeds, &delete_records_response_message,
+                  &call->out);
 }
 
-static void part_begin(struct delete_call *call,
+static void part_begin(struct delete_call *call, struct wire_str name,
                        const struct image_topic *topic, enum kafka_error error,
                        const struct delete_records_request_partition *in,
                        struct delete_records_response_partition *out)
@@ -68,8 +81,9 @@ static void part_begin(struct delete_call *call,
     }
     struct delete_part *part = api_alloc(call->fan.rq, 1, sizeof *part);
     part->out = out;
+    part->topic = name;
     part->delete = (struct partition_delete_records){
-        .before = {in->offset}, .cb = deleted, .arg = part};
+        .before = {in->offset}, .proposed = {-1}, .cb = deleted, .arg = part};
     partition_step_begin(&call->fan, &part->step, &id, part_start, part_back);
 }
 
@@ -92,7 +106,7 @@ static int topic_begin(struct partition_fan *fan, int t)
 static void part_next(struct partition_fan *fan, int t, int p)
 {
     struct delete_call *call = (struct delete_call *)fan;
-    part_begin(call, call->topic, call->error,
+    part_begin(call, call->in.topics[t].name, call->topic, call->error,
                &call->in.topics[t].partitions[p],
                &call->out.topics[t].partitions[p]);
 }

@@ -9,7 +9,7 @@
 #include "metadata/drain.h"
 #include "metadata/recover.h"
 #include "metadata/replace.h"
-#include "net/api/api.h"
+#include "net/api/deeds.h"
 #include "schema/elect_leaders.h"
 
 #define POLL_MS 50
@@ -33,6 +33,7 @@ struct elect_call {
         *recovers; /* the same, where the election is unclean */
     struct survivors_asked survivors;
     struct api_metadata_step step;
+    struct deeds_done deeds;
 };
 
 static void result_is(struct elect_leaders_response_partition_result *out,
@@ -98,7 +99,8 @@ static enum kafka_error election_state(struct elect_call *call,
 static void respond(struct elect_call *call)
 {
     env_timer_stop(&call->timer);
-    request_respond(call->rq, &elect_leaders_response_message, &call->out);
+    deeds_respond(call->rq, &call->deeds, &elect_leaders_response_message,
+                  &call->out);
 }
 
 /* True: nothing more is to be waited for about it. */
@@ -120,6 +122,10 @@ static bool wait_is_over(struct elect_call *call, const struct elect_wait *w,
             : election_state(call, topic, w->id.partition, &message);
     if (e == KAFKA_ELECTION_NOT_NEEDED) {
         result_is(w->out, KAFKA_NONE, NULL); /* it was when we began */
+        if (call->in.election_type == ELECT_PREFERRED) {
+            deeds_note(call->rq, &call->deeds, DEED_ELECT, ACL_TOPIC,
+                       wire_str_of(topic->name), "%d", (int)w->id.partition);
+        }
         return true;
     }
     if (e == KAFKA_NONE && !late) {

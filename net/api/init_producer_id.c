@@ -2,6 +2,7 @@
  * of ids, granted by the metadata group; each shard has one. With it the
  * transaction's coordinator does, who may need such an id too. */
 #include "base/mem.h"
+#include "net/api/deeds.h"
 #include "net/api/transaction_api.h"
 #include "net/front.h"
 #include "schema/init_producer_id.h"
@@ -23,20 +24,22 @@ struct block_call {
     enum kafka_error error;
 };
 
-static void respond_as(struct request *rq, enum kafka_error error,
-                       struct producer_identity producer)
+static const struct init_producer_id_response *response_of(
+    struct request *rq, enum kafka_error error,
+    struct producer_identity producer)
 {
-    struct init_producer_id_response out;
-    init_producer_id_response_init(&out);
-    out.error_code = (int16_t)error;
-    out.producer_id = error == KAFKA_NONE ? producer.id : -1;
-    out.producer_epoch = error == KAFKA_NONE ? producer.epoch : -1;
-    request_respond(rq, &init_producer_id_response_message, &out);
+    struct init_producer_id_response *out = api_alloc(rq, 1, sizeof *out);
+    init_producer_id_response_init(out);
+    out->error_code = (int16_t)error;
+    out->producer_id = error == KAFKA_NONE ? producer.id : -1;
+    out->producer_epoch = error == KAFKA_NONE ? producer.epoch : -1;
+    return out;
 }
 
 static void respond(struct request *rq, enum kafka_error error, int64_t id)
 {
-    respond_as(rq, error, (struct producer_identity){id, 0});
+    request_respond(rq, &init_producer_id_response_message,
+                    response_of(rq, error, (struct producer_identity){id, 0}));
 }
 
 static void ask_block(struct broker_shard *s);
@@ -130,12 +133,16 @@ static void begun(struct transaction_step *step)
 {
     struct request *rq = step->rq;
     enum kafka_error error = step->req.error;
-    respond_as(
-        rq,
-        error == KAFKA_PRODUCER_FENCED && rq->api_version < FENCED_VERSION
-            ? KAFKA_INVALID_PRODUCER_EPOCH
-            : error,
-        step->req.next);
+    struct deeds_done *deeds = api_alloc(rq, 1, sizeof *deeds);
+    if (error == KAFKA_PRODUCER_FENCED && rq->api_version < FENCED_VERSION) {
+        error = KAFKA_INVALID_PRODUCER_EPOCH;
+    }
+    if (step->req.aborted && step->req.producer.id == -1) { /* not its own */
+        deeds_note(rq, deeds, DEED_ABORT, ACL_TRANSACTIONAL_ID,
+                   step->req.transactional_id, "%s", "");
+    }
+    deeds_respond(rq, deeds, &init_producer_id_response_message,
+                  response_of(rq, error, step->req.next));
 }
 
 static void begin(struct request *rq, enum kafka_error error, int64_t id)

@@ -1,10 +1,13 @@
+#include "net/api/deeds.h"
 #include "net/api/group_api.h"
 #include "schema/offset_delete.h"
 
 struct delete_call {
     struct group_step step;
     struct offset_delete_request in;
+    struct offset_delete_response out;
     struct coordinator_offset_delete delete;
+    struct deeds_done deeds;
 };
 
 static void respond(struct group_step *step)
@@ -32,9 +35,16 @@ static void respond(struct group_step *step)
                 ti->partitions[p].partition_index;
             to->partitions[p].error_code =
                 (int16_t)call->delete.offsets[k].error;
+            if (call->delete.offsets[k].error == KAFKA_NONE) {
+                deeds_note(rq, &call->deeds, DEED_DELETE_OFFSETS, ACL_GROUP,
+                           in->group_id, "%.*s/%d", (int)ti->name.n, ti->name.p,
+                           (int)ti->partitions[p].partition_index);
+            }
         }
     }
-    request_respond(rq, &offset_delete_response_message, &out);
+    call->out = out;
+    deeds_respond(rq, &call->deeds, &offset_delete_response_message,
+                  &call->out);
 }
 
 static void deleted(struct coordinator_offset_delete *delete)

@@ -1,6 +1,9 @@
 /* WriteTxnMarkers: an administrator ends a transaction that hangs, partition by
  * partition, at their leaders. (Brokers among themselves: see
  * broker/transaction_calls.h.) */
+#include <inttypes.h>
+
+#include "net/api/deeds.h"
 #include "net/api/partition_api.h"
 #include "schema/write_txn_markers.h"
 
@@ -10,6 +13,7 @@
 struct marker_part {
     struct partition_step step;
     struct partition_end end;
+    struct wire_str topic;
     struct write_txn_markers_response_partition *out;
 };
 
@@ -25,6 +29,7 @@ struct markers_call {
     struct write_txn_markers_request in;
     struct write_txn_markers_response out;
     struct marker_topic *topics;
+    struct deeds_done deeds;
     enum kafka_error refused; /* all of it; NONE: it is not */
     /* the topic gone through */
     const struct image_topic *topic;
@@ -52,12 +57,21 @@ static void part_back(struct partition_step *step)
 {
     struct marker_part *part = (struct marker_part *)step;
     part->out->error_code = (int16_t)part->end.error;
+    if (part->end.error == KAFKA_NONE) {
+        struct markers_call *call = (struct markers_call *)step->fan;
+        deeds_note(
+            call->fan.rq, &call->deeds,
+            part->end.control.type == CONTROL_COMMIT ? DEED_COMMIT : DEED_ABORT,
+            ACL_TOPIC, part->topic, "%d:producer=%" PRId64,
+            (int)step->id.partition, part->end.producer_id);
+    }
 }
 
 static void respond(struct partition_fan *fan)
 {
     struct markers_call *call = (struct markers_call *)fan;
-    request_respond(fan->rq, &write_txn_markers_response_message, &call->out);
+    deeds_respond(fan->rq, &call->deeds, &write_txn_markers_response_message,
+                  &call->out);
 }
 
 static int topic_begin(struct partition_fan *fan, int t)
@@ -99,6 +113,7 @@ static void part_next(struct partition_fan *fan, int t, int p)
     }
     struct marker_part *part = api_alloc(fan->rq, 1, sizeof *part);
     part->out = out;
+    part->topic = call->topics[t].in->name;
     part->end = (struct partition_end){
         .producer_id = marker->producer_id,
         .producer_epoch = marker->producer_epoch,
