@@ -59,8 +59,11 @@
  * network takes a second. */
 #define LIMIT_HANDSHAKE_MS 10000
 /* Connections beyond connection_creation_rate that are kept waiting, so that
- * who opened them does not come again at once; more are closed as they come. */
+ * who opened them does not come again at once; more are closed as they come.
+ * Those that wait for max.connection.creation.rate count as well, and wait so
+ * long at most: their clients give up by then. */
 #define LIMIT_LATE_CLOSES 1000
+#define LIMIT_LATE_MS 10000
 /* Handshakes that a shard gets on with in one turn of its loop. Each takes a
  * signature, a millisecond or several; thousands that come at once (a broker
  * was restarted) must not keep the loop from its peers. */

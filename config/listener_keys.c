@@ -14,6 +14,8 @@ static bool is_for_listeners(const char *key)
     return strncmp(key, "ssl.", 4) == 0 || strncmp(key, "sasl.", 5) == 0 ||
            strstr(key, ".sasl.") != NULL ||
            strcmp(key, "connections.max.reauth.ms") == 0 ||
+           strcmp(key, "max.connection.creation.rate") == 0 ||
+           strcmp(key, "max.connections") == 0 ||
            strcmp(key, "principal.builder.class") == 0;
 }
 

@@ -593,8 +593,10 @@ const struct config_key config_broker_table[] = {
         "Default of the topics' segment.bytes."),
     NO_OP("log.segment.delete.delay.ms", LONG, "60000", false, 0, INT64_MAX,
         NULL, NOTHING),
-    NO_OP("max.connection.creation.rate", INT, "2147483647", false, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+    DYNAMIC("max.connection.creation.rate", INT, "2147483647", INT64_MIN,
+        INT32_MAX, NULL,
+        "Most new client connections a second of this broker; others wait "
+        "their turn. Below 1: no limit."),
     DYNAMIC("max.connections", INT, "2147483647", 0, INT32_MAX, NULL,
         "Most client connections of this broker; others are closed at once."),
     DYNAMIC("max.connections.per.ip", INT, "2147483647", 0, INT32_MAX, NULL,

@@ -21,9 +21,14 @@
 #define PLACES_KEPT 64
 
 struct admission_place {
+    struct address *address;
+};
+
+struct address {
     char host[HOST_SIZE];
     struct admission *of;
     atomic_uint n;
+    struct admission_place by_listener[1 + CONFIG_LISTENERS_MAX];
     UT_hash_handle hh;
 };
 
@@ -33,9 +38,11 @@ struct refusals {
 };
 
 struct admission {
-    struct admission_place *places;
+    struct address *places;
     atomic_uint n;
-    struct refusals all, per_address;
+    atomic_uint by_listener[1 + CONFIG_LISTENERS_MAX];
+    struct refusals all, per_address, per_listener;
+    struct admission_pace pace;
 };
 
 struct admission *admission_new(void)
@@ -43,7 +50,7 @@ struct admission *admission_new(void)
     return mem_zalloc(sizeof(struct admission));
 }
 
-static void place_free(struct admission *a, struct admission_place *place)
+static void place_free(struct admission *a, struct address *place)
 {
     HASH_DEL(a->places, place);
     mem_free(place);
@@ -51,7 +58,7 @@ static void place_free(struct admission *a, struct admission_place *place)
 
 void admission_free(struct admission *a)
 {
-    struct admission_place *place, *next;
+    struct address *place, *next;
     HASH_ITER(hh, a->places, place, next)
     {
         place_free(a, place);
@@ -63,7 +70,7 @@ void admission_free(struct admission *a)
  * entry costs little. */
 static void sweep(struct admission *a, unsigned n)
 {
-    struct admission_place *place, *next;
+    struct address *place, *next;
     if (HASH_COUNT(a->places) < 2 * n + PLACES_KEPT) {
         return;
     }
@@ -75,14 +82,17 @@ static void sweep(struct admission *a, unsigned n)
     }
 }
 
-static struct admission_place *place_of(struct admission *a, const char *host)
+static struct address *place_of(struct admission *a, const char *host)
 {
-    struct admission_place *place;
+    struct address *place;
     HASH_FIND_STR(a->places, host, place);
     if (place == NULL) {
         place = mem_zalloc(sizeof *place);
         snprintf(place->host, sizeof place->host, "%s", host);
         place->of = a;
+        for (int i = 0; i <= CONFIG_LISTENERS_MAX; i++) {
+            place->by_listener[i].address = place;
+        }
         HASH_ADD_STR(a->places, host, place);
     }
     return place;
@@ -126,8 +136,15 @@ struct admission_place *admission_enter(struct admission *a,
         refuse(&a->all, now_ms, "max.connections", limits->all, host);
         return NULL;
     }
+    int by = limits->listener;
+    ASSERT(by >= 0 && by <= CONFIG_LISTENERS_MAX);
+    if (by > 0 && atomic_load(&a->by_listener[by]) >= limits->per_listener) {
+        refuse(&a->per_listener, now_ms, "listener.name.NAME.max.connections",
+               limits->per_listener, host);
+        return NULL;
+    }
     sweep(a, n);
-    struct admission_place *place = place_of(a, host);
+    struct address *place = place_of(a, host);
     int64_t most = limit_of(limits, host);
     if (atomic_load(&place->n) >= most) {
         refuse(&a->per_address, now_ms, "max.connections.per.ip", most, host);
@@ -135,19 +152,55 @@ struct admission_place *admission_enter(struct admission *a,
     }
     atomic_fetch_add(&place->n, 1);
     atomic_fetch_add(&a->n, 1);
-    return place;
+    atomic_fetch_add(&a->by_listener[by], 1);
+    return &place->by_listener[by];
 }
 
 void admission_leave(struct admission_place *place)
 {
-    struct admission *a = place->of;
+    struct address *address = place->address;
+    struct admission *a = address->of;
+    atomic_fetch_sub(&a->by_listener[place - address->by_listener], 1);
     unsigned before = atomic_fetch_sub(&a->n, 1);
     ASSERT(before > 0);
-    before = atomic_fetch_sub(&place->n, 1); /* nor is `place` ours from here */
+    before = atomic_fetch_sub(&address->n, 1); /* nor is it ours from here */
     ASSERT(before > 0);
 }
 
 unsigned admission_places(const struct admission *a)
 {
     return HASH_COUNT(a->places);
+}
+
+/* ---- rates --------------------------------------------------------------- */
+#define NS_PER_MS UINT64_C(1000000)
+#define NS_PER_S (1000 * NS_PER_MS)
+
+/* Each connection uses up its part of a second. */
+static uint64_t used_with_one(const struct admission_pace *pace, int64_t rate,
+                              uint64_t now_ms)
+{
+    uint64_t now = now_ms * NS_PER_MS;
+    return (pace->used_until_ns > now ? pace->used_until_ns : now) +
+           NS_PER_S / (uint64_t)rate;
+}
+
+uint64_t admission_wait_ms(const struct admission_pace *pace, int64_t rate,
+                           uint64_t now_ms)
+{
+    if (rate < 1 || rate == INT32_MAX) {
+        return 0;
+    }
+    uint64_t ahead_ms = used_with_one(pace, rate, now_ms) / NS_PER_MS - now_ms;
+    return ahead_ms > 1000 ? ahead_ms - 1000 : 0;
+}
+
+void admission_count(struct admission_pace *pace, int64_t rate, uint64_t now_ms)
+{
+    pace->used_until_ns = rate < 1 ? 0 : used_with_one(pace, rate, now_ms);
+}
+
+struct admission_pace *admission_pace(struct admission *a)
+{
+    return &a->pace;
 }

@@ -90,6 +90,11 @@ static int listener_at(const struct shared *shared, const char *name)
     return i;
 }
 
+int front_listener_number(const struct broker *b, const char *listener)
+{
+    return 1 + listener_at(broker_front_shared(b), listener);
+}
+
 const struct sasl_rules *front_sasl(const struct broker *b,
                                     const char *listener)
 {

@@ -28,6 +28,8 @@ struct throttle *front_throttle(const struct broker *b);
 /* NULL: everybody may do everything. */
 const struct authorizer *front_authorizer(const struct broker *b);
 struct admission *front_admission(const struct broker *b);
+/* Its place in `listeners`, from 1 on; 0: there is none of that name. */
+int front_listener_number(const struct broker *b, const char *listener);
 struct certificates *front_certificates(const struct broker *b);
 /* How certificates name the clients of this listener (config/principal.h);
  * NULL: they do not. */

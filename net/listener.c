@@ -1,6 +1,7 @@
 #include "net/listener.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <utlist.h>
 
 #include "base/env_tls.h"
@@ -15,11 +16,14 @@
 #include "net/front.h"
 #include "net/throttle.h"
 
-/* A connection too many in its second, until it is closed. */
+#define RATE_KEY "max.connection.creation.rate"
+
+/* A connection too many in its second, until it is closed or let in. */
 struct late {
     struct late *prev, *next;
     struct listener *of;
     struct env_stream *stream;
+    struct admission_place *place; /* NULL: it will be closed */
     struct env_timer timer;
 };
 
@@ -31,6 +35,10 @@ struct listener {
     struct broker *broker;
     const char *name;
     unsigned next; /* shard of the next connection */
+    /* its own limits */
+    int number;
+    int64_t most, rate;
+    struct admission_pace pace;
 };
 
 /* A stream on its way to its connection; the listener may be gone when it
@@ -145,6 +153,8 @@ static struct admission_place *enter(const struct listener *l,
                                                    "max.connections.per.ip"),
         .overrides = config_broker_effective(
             image, config, node, "max.connections.per.ip.overrides"),
+        .listener = l->number,
+        .per_listener = l->most,
     };
     char host[LIMIT_ADDRESS];
     int32_t port;
@@ -156,19 +166,66 @@ static struct admission_place *enter(const struct listener *l,
                            env_now_ms(l->env));
 }
 
-static void late_end(struct late *late)
+static void let_in(struct listener *l, struct env_stream *stream,
+                   struct admission_place *place)
+{
+    struct move here = {
+        .to = broker_shard(l->broker, l->next),
+        .name = l->name,
+        .place = place,
+        .tls = certificates_take(front_certificates(l->broker), l->name),
+        .sasl = front_sasl(l->broker, l->name),
+        .principals = front_principals(l->broker, l->name)};
+    l->next = (l->next + 1) % broker_n_shards(l->broker);
+    if (here.to->env == l->env) {
+        arrive(&here, stream);
+        return;
+    }
+    struct move *m = mem_alloc(sizeof *m);
+    *m = here;
+    env_stream_move(stream, here.to->env, moved, m);
+}
+
+static void late_free(struct late *late)
 {
     struct listener *l = late->of;
     env_timer_stop(&late->timer);
-    env_stream_close(late->stream);
     DL_DELETE(l->late, late);
     l->n_late--;
     mem_free(late);
 }
 
+static void late_end(struct late *late)
+{
+    if (late->place != NULL) {
+        admission_leave(late->place);
+    }
+    env_stream_close(late->stream);
+    late_free(late);
+}
+
 static void on_late(struct env_timer *timer)
 {
-    late_end(timer->arg);
+    struct late *late = timer->arg;
+    if (late->place == NULL) {
+        late_end(late);
+        return;
+    }
+    let_in(late->of, late->stream, late->place);
+    late_free(late);
+}
+
+static void late_begin(struct listener *l, struct env_stream *stream,
+                       struct admission_place *place, uint64_t wait_ms)
+{
+    struct late *late = mem_zalloc(sizeof *late);
+    late->of = l;
+    late->stream = stream;
+    late->place = place;
+    env_timer_init(l->env, &late->timer, on_late, late);
+    env_timer_start(&late->timer, wait_ms);
+    DL_APPEND(l->late, late);
+    l->n_late++;
 }
 
 /* By the quota of its address; false: it was taken, to be closed. */
@@ -193,14 +250,39 @@ static bool is_in_time(struct listener *l, struct env_stream *stream)
         env_stream_close(stream);
         return false;
     }
-    struct late *late = mem_zalloc(sizeof *late);
-    late->of = l;
-    late->stream = stream;
-    env_timer_init(l->env, &late->timer, on_late, late);
-    env_timer_start(&late->timer, wait_ms);
-    DL_APPEND(l->late, late);
-    l->n_late++;
+    late_begin(l, stream, NULL, wait_ms);
     return false;
+}
+
+/* By the rates of the broker and of the listener. */
+static void let_in_turn(struct listener *l, struct env_stream *stream,
+                        struct admission_place *place)
+{
+    const struct broker_shard *first = broker_shard(l->broker, 0);
+    struct admission_pace *all = admission_pace(front_admission(l->broker));
+    uint64_t now_ms = env_now_ms(l->env);
+    int64_t rate = config_broker_effective_int(
+        first->image, broker_current_config(l->broker), broker_node(l->broker),
+        RATE_KEY);
+    uint64_t wait_ms = admission_wait_ms(all, rate, now_ms);
+    uint64_t own_ms = admission_wait_ms(&l->pace, l->rate, now_ms);
+    wait_ms = own_ms > wait_ms ? own_ms : wait_ms;
+    if (wait_ms > LIMIT_LATE_MS ||
+        (wait_ms > 0 && l->n_late == LIMIT_LATE_CLOSES)) {
+        connections_complain(first->clients->connections,
+                             env_stream_peer(stream),
+                             "too many wait for their turn by " RATE_KEY);
+        admission_leave(place);
+        env_stream_close(stream);
+        return;
+    }
+    admission_count(all, rate, now_ms);
+    admission_count(&l->pace, l->rate, now_ms);
+    if (wait_ms > 0) {
+        late_begin(l, stream, place, wait_ms);
+    } else {
+        let_in(l, stream, place);
+    }
 }
 
 static void listener_accept(void *arg, struct env_stream *stream)
@@ -214,21 +296,14 @@ static void listener_accept(void *arg, struct env_stream *stream)
         env_stream_close(stream);
         return;
     }
-    struct move here = {
-        .to = broker_shard(l->broker, l->next),
-        .name = l->name,
-        .place = place,
-        .tls = certificates_take(front_certificates(l->broker), l->name),
-        .sasl = front_sasl(l->broker, l->name),
-        .principals = front_principals(l->broker, l->name)};
-    l->next = (l->next + 1) % broker_n_shards(l->broker);
-    if (here.to->env == l->env) {
-        arrive(&here, stream);
-        return;
-    }
-    struct move *m = mem_alloc(sizeof *m);
-    *m = here;
-    env_stream_move(stream, here.to->env, moved, m);
+    let_in_turn(l, stream, place);
+}
+
+static int64_t own_limit(const struct listener *l, const char *key)
+{
+    const char *value = broker_config_of_listener_alone(
+        broker_static_config(l->broker), l->name, key);
+    return value == NULL ? INT32_MAX : strtoll(value, NULL, 10);
 }
 
 enum err listener_open(struct broker_shard *first, const char *address,
@@ -238,6 +313,9 @@ enum err listener_open(struct broker_shard *first, const char *address,
     l->env = first->env;
     l->broker = first->broker;
     l->name = name;
+    l->number = front_listener_number(l->broker, name);
+    l->most = own_limit(l, "max.connections");
+    l->rate = own_limit(l, RATE_KEY);
     enum err e = env_listen(l->env, address, listener_accept, l, &l->listening);
     if (e != ERR_OK) {
         mem_free(l);

@@ -24,7 +24,8 @@ static void setup(void)
 {
     log_set_sink(sink, NULL);
     a = admission_new();
-    limits = (struct admission_limits){INT32_MAX, INT32_MAX, ""};
+    limits = (struct admission_limits){
+        .all = INT32_MAX, .per_address = INT32_MAX, .overrides = ""};
 }
 
 static void teardown(void)
@@ -105,6 +106,43 @@ START_TEST(test_admission__places_are_given_back)
 }
 END_TEST
 
+START_TEST(test_admission__by_listener)
+{
+    limits.per_address = 2;
+    limits.listener = 1;
+    limits.per_listener = 1;
+    struct admission_place *one = enter("10.0.0.1");
+    ck_assert_ptr_nonnull(one);
+    ck_assert_ptr_null(enter("10.0.0.2"));
+    limits.listener = 2;
+    limits.per_listener = 5;
+    struct admission_place *other = enter("10.0.0.1");
+    ck_assert_ptr_nonnull(other);
+    ck_assert_ptr_null(enter("10.0.0.1")); /* an address counts on all */
+    limits.listener = 1;
+    limits.per_listener = 1;
+    admission_leave(other);
+    ck_assert_ptr_null(enter("10.0.0.2"));
+    admission_leave(one);
+    ck_assert_ptr_nonnull(enter("10.0.0.2"));
+}
+END_TEST
+
+START_TEST(test_admission__turns_by_a_rate)
+{
+    struct admission_pace pace = {0};
+    for (uint64_t now = 5000; now <= 65000; now += 60000) { /* none saved up */
+        for (uint64_t i = 1; i <= 10; i++) {
+            ck_assert_uint_eq(admission_wait_ms(&pace, 4, now),
+                              i <= 4 ? 0 : (i - 4) * 250);
+            admission_count(&pace, 4, now);
+        }
+    }
+    ck_assert_uint_eq(admission_wait_ms(&pace, 0, 65000), 0);
+    ck_assert_uint_eq(admission_wait_ms(&pace, INT32_MAX, 65000), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("admission");
@@ -114,6 +152,8 @@ int main(void)
     tcase_add_test(t, test_admission__overrides);
     tcase_add_test(t, test_admission__told_now_and_then);
     tcase_add_test(t, test_admission__places_are_given_back);
+    tcase_add_test(t, test_admission__by_listener);
+    tcase_add_test(t, test_admission__turns_by_a_rate);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);

@@ -335,6 +335,18 @@ static bool limits_an_address(const struct config_key *key)
     return limits_connections_to(key, "10.0.0.8:0," CLIENT_HOST ":2");
 }
 
+/* At one a second, those that would wait too long are closed. */
+static bool paces_connections(const struct config_key *key)
+{
+    int rounds = 0;
+    set(key, "1");
+    while (rounds < 10 && n_kept() == TRIES) {
+        rounds++;
+    }
+    set(key, NULL);
+    return rounds > 0 && rounds < 10 && n_kept() == TRIES;
+}
+
 /* ---- the cluster's level ------------------------------------------------- */
 static unsigned level(void)
 {
@@ -529,6 +541,7 @@ static const struct {
     {"log.format", reaches_the_log},
     {"log.level", reaches_the_log},
     {"replica.alter.log.dirs.io.max.bytes.per.second", limits_relocations},
+    {"max.connection.creation.rate", paces_connections},
     {"max.connections", limits_connections},
     {"max.connections.per.ip", limits_connections},
     {"max.connections.per.ip.overrides", limits_an_address},
