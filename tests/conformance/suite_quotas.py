@@ -5,7 +5,7 @@ import socket
 import time
 
 from harness import Cluster, expect, run, until, venv_python
-from messages import Connection, load
+from messages import Closed, Connection, load
 from suite_clients import Java
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -25,6 +25,7 @@ class Quotas:
             "controller.quota.window.num=2"])
         self.java = Java(report, self.cluster, 3, 0)
         self.python = None
+        self.port = port
 
     def all(self):
         suite = self.report.suite("quotas")
@@ -44,6 +45,7 @@ class Quotas:
             check("request_percentage", self.requests)
             check("controller_mutation_rate", self.mutations)
             check("connection_creation_rate", self.addresses)
+            check("limits of one listener", self.listener)
         finally:
             self.cluster.stop()
             if suite.failed:
@@ -198,6 +200,36 @@ class Quotas:
         for _ in range(50):
             expect(self.asks(), "the limit is gone, and counts")
         return "%d at once" % answered
+
+    def listener(self):
+        """On a broker of its own. At two a second, the fourth waits a second."""
+        key = "listener.name.plaintext.max.connection"
+        one = Cluster(self.build, 1, self.port + 20, [
+            key + "s=4", key + ".creation.rate=2"])
+        held = []
+
+        def answered():
+            port = int(one.bootstrap.rsplit(":", 1)[1])
+            held.append(Connection("127.0.0.1", port, load()))
+            try:
+                return bool(held[-1].ask("api_versions", 0, {}))
+            except Closed:
+                return False
+
+        try:
+            one.start()
+            begun = time.monotonic()
+            expect(all(answered() for _ in range(4)), "fewer than four")
+            took = time.monotonic() - begun
+            expect(took > 0.99, "four within %.2f s" % took)
+            expect(not answered(), "a fifth is let in")
+            held[0].close()
+            until(answered, lambda: "one that left still counts")
+        finally:
+            for c in held:
+                c.close()
+            one.stop()
+            one.remove()
 
     def mutations(self):
         self.set("controller_mutation_rate=1")

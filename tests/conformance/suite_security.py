@@ -238,6 +238,7 @@ class Security:
             check("console consumer without and with its rights", self.acls_consumer)
             check("acl test says why", self.acl_test)
             check("user create, list and delete", self.user_verbs)
+            check("a user's quota slows that user alone", self.user_quota)
             check("our verbs say why somebody is turned away", self.turned_away)
             check("AclCommand: who comes with a token", self.token_java)
             check("librdkafka logs in again before its token expires", self.token_again)
@@ -551,6 +552,34 @@ class Security:
     def user(self, *args, stdin=None, status=0):
         how = self.sasl("PLAIN", "admin", "sesame")
         return run([self.flotilla, "user", *args, *how], stdin=stdin, status=status).decode()
+
+    def user_quota(self):
+        """Both are kcat, with the same client id, at the same partition. At her rate hilda
+        needs many minutes for what the other writes meanwhile."""
+        admin = self.sasl("PLAIN", "admin", "sesame")
+        how = {}
+        for name in ("hilda", "swift"):
+            self.user("create", name, stdin=b"word")
+            how[name] = ["kcat", "-P", "-t", "quota", "-p", "0", "-X", "batch.size=20000"]
+            how[name] += [*self.sasl("SCRAM-SHA-256", name, "word"), "-l", self.lines]
+        self.create("quota")
+        run([self.flotilla, "quota", "set", "--user", "hilda", "producer_byte_rate=1000", *admin])
+        slow = subprocess.Popen(how["hilda"], stderr=subprocess.PIPE, preexec_fn=die_with_parent)
+        try:
+            told, line = Lines(slow.stderr), ""
+            while "throttled" not in line:
+                line = told.next(60)
+                expect(line is not None, "hilda is not told to wait")
+            other = subprocess.run(how["swift"], capture_output=True, timeout=120, check=False)
+            expect(other.returncode == 0 and b"throttled" not in other.stderr, repr(other))
+            expect(slow.poll() is None, "hilda has written all")
+        finally:
+            slow.kill()
+            slow.wait()
+        run([self.flotilla, "quota", "set", "--user", "hilda", "-u", "producer_byte_rate", *admin])
+        for name in how:
+            self.user("delete", name, "--yes")
+        return line.strip()
 
     def user_verbs(self):
         self.user("create", "carol", stdin=b"first, word\n")
