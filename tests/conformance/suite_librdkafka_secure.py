@@ -8,29 +8,38 @@ With `--peer kafka` they run against Apache Kafka with the same settings: its sc
 import argparse
 import contextlib
 import hashlib
+import http.server
+import json
 import os
 import sys
+import threading
 
 import messages
-from harness import ROOT, Report, expect, run
+from fetch import cache
+from harness import ROOT, Report, expect, free_ports, run
 from kafka_peer import KafkaPeer
 from kept import Kept
-from suite_librdkafka import Librdkafka, Plan
-from suite_security import PLAIN, SCRAM, Brokers, N
+from suite_librdkafka import TESTS, Librdkafka, Plan
+from suite_security import JAAS, PLAIN, SCRAM, Brokers, N
 
 USER, PASSWORD = "tester", "testing"
 SECONDS = "300"
 ADMIN = ("CreateAcls", "DescribeAcls", "DeleteAcls", "UserScramCredentials", "DescribeTopics")
 ADMIN += ("DescribeCluster", "DescribeConsumerGroups_with_authorized_ops")
 AGAIN = ("consumer", "producer", "txn_producer", "reauth_failure")
-# (listener, number, sub-test). Left out are the sub-tests of share groups, and those of
-# OAUTHBEARER: they show tokens that nobody signed, or ask a cloud for one.
+# (listener, number, sub-test); OIDC is SASL_SSL by a token. Left out are the sub-tests of
+# share groups, those with tokens that nobody signed, and those of 0126 about what a client
+# reads in its token and how else it comes by one: by an assertion, or from a cloud.
 PLAN = [
     ("SASL_SSL", "0097", None),
     ("MUTUAL", "0097", None),
     ("SASL_SSL", "0135", "do_test:"),
     *(("SASL_SSL", "0142", "do_test_%s:" % name) for name in AGAIN),
     *(("SASL_SSL", "0081", "do_test_%s:" % name) for name in ADMIN),
+    ("OIDC", "0126", "producer_and_consumer_with_oidc_configuration:_client"),
+    ("OIDC", "0126", "do_test_produce_consumer_with_OIDC_expired_token_should_fail:"),
+    ("OIDC", "0126", "do_test_produce_consumer_with_OIDC_should_fail_invalid_token_endpoint:"),
+    ("OIDC", "0142", "do_test_oauthbearer:"),
     # these call kafka-acls.sh, and skip themselves where that would have to log in
     *(("PLAINTEXT", number, None) for number in ("0109", "0115", "0119")),
 ]
@@ -46,9 +55,8 @@ class Line(Plan):
 
 class Ours(Brokers):
     def settings(self, i):
-        settings = {k: v for k, v in super().settings(i).items() if "oauthbearer" not in k}
-        return settings | {
-            "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512",
+        return super().settings(i) | {
+            "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-512,OAUTHBEARER",
             "listener.name.mutual.ssl.principal.mapping.rules": "RULE:^CN=([a-z]+).*$/$1/",
             # 0097 expects a refusal within the handshake; in TLS 1.3 it comes after it
             "listener.name.mutual.ssl.enabled.protocols": "TLSv1.2",
@@ -72,6 +80,7 @@ class Kafka(KafkaPeer):
     def __init__(self, build, like):
         super().__init__(build, N, max(like.ports) + 1)
         self.like = like
+        self.machine += ("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file://" + like.keys,)
 
     def properties(self, i):
         own = ("peer.listener", "seeds", "admin.listener", "shards", "log.dirs")
@@ -82,9 +91,44 @@ class Kafka(KafkaPeer):
         s["inter.broker.listener.name"] = "MUTUAL"
         s["listener.name.sasl_ssl.plain.sasl.jaas.config"] = PLAIN + ";"
         s["listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config"] = SCRAM + ";"
+        tokens = "listener.name.sasl_ssl.oauthbearer.sasl."
+        s[tokens + "jaas.config"] = JAAS % "oauthbearer.OAuthBearerLoginModule" + ";"
+        s[tokens + "server.callback.handler.class"] = (
+            "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
+        )
         for key in ("ssl.client.auth", "ssl.principal.mapping.rules"):
             s["listener.name.controller." + key] = s["listener.name.mutual." + key]
         return super().properties(i) + "".join("%s=%s\n" % item for item in s.items())
+
+
+class Provider(http.server.ThreadingHTTPServer):
+    """Gives whoever asks a token: a good one, one that has expired, or what is none."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            seconds = {"/valid": 60, "/expired": -3600}.get(self.path)
+            token = self.server.issuer.token(USER, seconds, aud="kafka") if seconds else "none"
+            body = json.dumps({"access_token": token}).encode()
+            self.send_response(200)
+            self.send_header("Content-Type", "application/json")
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self, issuer, port):
+        super().__init__(("127.0.0.1", free_ports(port, 1)), self.Handler)
+        self.issuer = issuer
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def urls(self):
+        """By the names that the tests look for."""
+        at = "http://127.0.0.1:%d/" % self.server_address[1]
+        names = {"VALID": "valid", "EXPIRED_TOKEN": "expired", "INVALID": "invalid"}
+        return {name + "_OIDC_URL": at + path for name, path in names.items()}
 
 
 def certificates(authority):
@@ -123,12 +167,23 @@ class LibrdkafkaSecure(Librdkafka):
     def run_all(self):
         self.suite = self.report.suite("librdkafka 2.15.1 (security)")
         check = self.report.check
+        self.provider = Provider(self.brokers.issuer, self.port + 40)
         try:
             if check("fetch and build", self.fetch) and check("start of three brokers", self.start):
                 self.run_plan([Line(*p) for p in PLAN if not self.only or p[1] in self.only])
         finally:
+            self.provider.shutdown()
+            self.provider.server_close()
             self.running.stop()
             self.brokers.remove()
+
+    def fetch(self):
+        """One that was built without libcurl cannot ask for tokens: it is built anew."""
+        with contextlib.suppress(FileNotFoundError):
+            with open(cache("librdkafka", os.path.dirname(TESTS), "config.h")) as f:
+                if "#define WITH_CURL 1" not in f.read():
+                    os.remove(cache("librdkafka", ".done"))
+        super().fetch()
 
     def start(self):
         if self.running is self.brokers:
@@ -136,6 +191,7 @@ class LibrdkafkaSecure(Librdkafka):
         else:
             self.running.start(timeout=600)
         self.env = certificates(self.brokers.authority) | {"SSL_password": PASSWORD}
+        self.env |= self.provider.urls()
         make_user(self.brokers.port("PLAINTEXT", 0))
 
     def client(self, listener):
@@ -156,11 +212,20 @@ class LibrdkafkaSecure(Librdkafka):
                 "sasl.username": USER,
                 "sasl.password": PASSWORD,
             }
+        if listener == "OIDC":
+            settings |= {
+                "security.protocol": "sasl_ssl",
+                "sasl.mechanism": "OAUTHBEARER",
+                "sasl.oauthbearer.method": "oidc",
+                "sasl.oauthbearer.client.id": USER,
+                "sasl.oauthbearer.client.secret": PASSWORD,
+                "sasl.oauthbearer.token.endpoint.url": self.env["VALID_OIDC_URL"],
+            }
         return settings
 
     def run_line(self, p, second=False):
         """One at a time: ACLs of one test would count for another."""
-        self.bootstrap = self.brokers.bootstrap(p.how)
+        self.bootstrap = self.brokers.bootstrap("SASL_SSL" if p.how == "OIDC" else p.how)
         self.conf = os.path.join(self.outputs, p.how + ".conf")
         with open(self.conf, "w") as f:
             f.writelines("%s=%s\n" % item for item in self.client(p.how).items())
