@@ -90,7 +90,7 @@ if [ -e make/sim.mk ]; then
 fi
 aside "fuzzing's corpus" make --no-print-directory -s -j"$(nproc)" fuzz-corpus
 aside "fuzzing" make --no-print-directory -s fuzz FUZZ_SEED=1 \
-    TIME="${FUZZ_TIME:-10}" TARGET="batch broker codec config partition peer state wal"
+    TIME="${FUZZ_TIME:-10}" TARGET="batch broker codec config login partition peer state wal"
 part "crash points" make --no-print-directory -s crash-points
 come_back
 if [ -e broker/broker.c ] && [ -e tests/conformance/kill_test.py ]; then

@@ -14,6 +14,7 @@ from suite_codecs import Codecs
 from suite_connect import Frameworks
 from suite_copier import Copier
 from suite_database import Database
+from suite_deeds import Deeds
 from suite_disks import Disks
 from suite_drain import Drain
 from suite_elections import Elections
@@ -56,7 +57,7 @@ FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
            "partitions", "reassign", "voters",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
-           "metrics", "transactions", "first-users", "librdkafka-secure",
+           "metrics", "transactions", "first-users", "deeds", "librdkafka-secure",
            "groups", "librdkafka", "node-rdkafka", "kafka-python") + tuple(CLIENTS) + (
                "connect", "streams", "mirror", "copier", "flink", "database",
                "librdkafka-consumer")
@@ -189,9 +190,11 @@ def foreign(args, report):
         Security(report, args.build, args.port + 700).all()
         PeerTls(report, args.build, args.port + 780).all()
     if "security" in args.only or "logins" in args.only:
-        Logins(report, args.build, args.port + 700).all()
+        Logins(report, args.build, args.port + 700).all(args.full)
     if "security" in args.only or "first-users" in args.only:
         FirstUsers(report, args.build, args.port + 700).all()
+    if "security" in args.only or "deeds" in args.only:
+        Deeds(report, args.build, args.port + 700).all()
     if "librdkafka-secure" in args.only:
         LibrdkafkaSecure(report, args.build, args.port + 700).all()
     if "monitoring" in args.only:

@@ -67,7 +67,7 @@ class Logins(Security):
         self.port = port
         self.java_told = None
 
-    def all(self):
+    def all(self, full=True):
         suite = self.report.suite("logins")
         check = self.report.check
         self.brokers = None
@@ -82,6 +82,8 @@ class Logins(Security):
             check("names of Kerberos are users by rules", self.names)
             check("a password, a right and certificates change under load", self.changes_under_load)
             check("a thousand who do not belong there", self.crowd)
+            if full:  # by the clock
+                check("a wrong password takes as long for nobody", self.refusal_times)
         finally:
             if self.brokers is not None:
                 self.brokers.stop()
@@ -584,6 +586,43 @@ class Logins(Security):
             "exists %.2f ms, to one who does not %.2f ms"
             % (1000 * max(longest for _, longest in ends), grown, known, unknown)
         )
+
+    # ---- who exists ----------------------------------------------------------
+    def refusal(self, mechanism, user):
+        """Seconds from the message with the wrong password to its refusal, and the words."""
+        with self.login(0) as c:
+            if mechanism == "PLAIN":
+                c.choose(mechanism)
+                message = b"\0%s\0wrong" % user.encode()
+            else:
+                nonce = c.scram_first(user).split(",")[0]
+                message = b"c=biws,%s,p=%s" % (nonce.encode(), base64.b64encode(os.urandom(32)))
+            begun = time.monotonic()
+            try:
+                c.say(message)
+            except Refused as e:
+                return time.monotonic() - begun, str(e)
+        raise Failed("%s is let in by %s" % (user, mechanism))
+
+    def refusal_times(self):
+        """In turns, and by the quickest quarter: what else the machine does only adds.
+        admin is in the configuration, alice in the metadata."""
+        told = []
+        for mechanism, users in (
+            ("PLAIN", ("nobody", "alice", "admin")),
+            ("SCRAM-SHA-256", ("nobody", "alice")),
+        ):
+            rounds = [[self.refusal(mechanism, user) for user in users] for _ in range(60)]
+            words = {text for one in rounds for _, text in one}
+            expect(len(words) == 1, "%s: %r" % (mechanism, words))
+            ms = [
+                1000 * statistics.quantiles(t for t, _ in of_user)[0]
+                for of_user in zip(*rounds, strict=True)
+            ]
+            each = ("%s %.2f ms" % pair for pair in zip(users, ms, strict=True))
+            told.append("%s: %s" % (mechanism, ", ".join(each)))
+            expect(max(ms) - min(ms) < 0.5 * max(ms), told[-1])
+        return "; ".join(told)
 
 
 def fake_time():
