@@ -1221,7 +1221,8 @@ class Starting:
                      "alter.config.policy.class.name",
                      "client.quota.callback.class", "security.providers"):
             key = ["-D", name + "=a.b.C"]
-            self.refused(["--strict-config"] + key + bad, "not enforced", name)
+            last = self.refused(["--strict-config"] + key + bad, name)
+            expect("not enforced" in last, last)
             self.refused(key + bad, "level=warn", "not enforced", name,
                          "/dev/null/data")
 
