@@ -905,8 +905,10 @@ const struct config_key config_broker_table[] = {
         NOTHING),
     NO_OP("ssl.secure.random.implementation", STRING, NULL, true, INT64_MIN,
         INT64_MAX, NULL, NOTHING),
-    NO_OP("ssl.trustmanager.algorithm", STRING, "PKIX", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+    STATIC("ssl.trustmanager.algorithm", STRING, "PKIX", INT64_MIN, INT64_MAX,
+        NULL,
+        "Certificates are checked by the truststore alone: any but Java's own "
+        "refuses the start."),
     STATIC("ssl.truststore.certificates", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
         "Who signs the certificates of clients, as PEM, in place of a file."),

@@ -344,6 +344,7 @@ static bool paces_connections(const struct config_key *key)
         rounds++;
     }
     set(key, NULL);
+    sim_run_for(sim, 10 * SIM_S); /* who waits has a place until its turn */
     return rounds > 0 && rounds < 10 && n_kept() == TRIES;
 }
 
