@@ -30,6 +30,7 @@ KRB5 = "com.sun.security.auth.module.Krb5LoginModule required "
 SKEW_S = 5  # that clocks may differ in the realm
 CHANGE_S = 1.0  # until what is changed counts on every broker
 NOTICE_S = 3.0  # longest that a record of others may take meanwhile, on a busy machine
+REFUSAL_MS = 100  # that every refusal waits
 CROWD = 1000
 CROWD_MIB = 64  # that a broker may grow by them
 ALL = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER,GSSAPI"
@@ -621,7 +622,7 @@ class Logins(Security):
             ]
             each = ("%s %.2f ms" % pair for pair in zip(users, ms, strict=True))
             told.append("%s: %s" % (mechanism, ", ".join(each)))
-            expect(max(ms) - min(ms) < 0.5 * max(ms), told[-1])
+            expect(max(ms) - min(ms) < 1 + 0.5 * max(0, max(ms) - REFUSAL_MS), told[-1])
         return "; ".join(told)
 
 
