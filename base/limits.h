@@ -59,8 +59,11 @@
  * network takes a second. */
 #define LIMIT_HANDSHAKE_MS 10000
 /* Connections beyond connection_creation_rate that are kept waiting, so that
- * who opened them does not come again at once; more are closed as they come. */
+ * who opened them does not come again at once; more are closed as they come.
+ * Those that wait for max.connection.creation.rate count as well, and wait so
+ * long at most: their clients give up by then. */
 #define LIMIT_LATE_CLOSES 1000
+#define LIMIT_LATE_MS 10000
 /* Handshakes that a shard gets on with in one turn of its loop. Each takes a
  * signature, a millisecond or several; thousands that come at once (a broker
  * was restarted) must not keep the loop from its peers. */
@@ -186,6 +189,9 @@
  * shard of a broker: weeks of what people do; the log has all. */
 #define LIMIT_AUDIT_EVENTS 5000
 #define LIMIT_AUDIT_BYTES ((size_t)1 << 20)
+/* The share of deeds (metadata/audit.h), which programs do all day. */
+#define LIMIT_AUDIT_DEEDS 2000
+#define LIMIT_AUDIT_DEEDS_BYTES (LIMIT_AUDIT_BYTES / 2)
 /* Bytes of a text of one: what is longer is cut. */
 #define LIMIT_AUDIT_TEXT 512
 /* Delegation tokens of a cluster, their bytes in every shard of a broker, and
