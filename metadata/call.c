@@ -361,12 +361,9 @@ struct uuid call_request_id(struct metadata *m)
     return id;
 }
 
-static void start(struct metadata *m, struct change *change,
-                  uint32_t timeout_ms, struct metadata_call *user)
+void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
+                struct metadata_call *user)
 {
-    if (change_parts_begin(m, change, timeout_ms, user)) {
-        return;
-    }
     const struct uuid id = call_request_id(m);
     if (image_level(m->image) >= LEVEL_AUDIT) {
         change->by = user->by;
@@ -394,6 +391,14 @@ static void start(struct metadata *m, struct change *change,
     call->user = user;
     if (refused != KAFKA_NONE) {
         call_finish(call, refused);
+    }
+}
+
+static void start(struct metadata *m, struct change *change,
+                  uint32_t timeout_ms, struct metadata_call *user)
+{
+    if (!change_parts_begin(m, change, timeout_ms, user)) {
+        call_whole(m, change, timeout_ms, user);
     }
 }
 

@@ -168,6 +168,9 @@ void metadata_formed(struct metadata *m);
 struct call *call_new(struct metadata *m, const struct change *change,
                       const struct uuid *request, uint32_t timeout_ms);
 struct uuid call_request_id(struct metadata *m);
+/* A user's change as one entry of the log, or its refusal. */
+void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
+                struct metadata_call *user);
 void calls_free(struct metadata *m);
 /* parts.c: begins a change of many items in parts; false: it is to be made
  * whole. */

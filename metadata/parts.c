@@ -12,20 +12,37 @@
 #include "base/mem.h"
 #include "metadata/metadata_impl.h"
 
+struct named {
+    UT_hash_handle hh;
+};
+
 struct change_parts {
     struct metadata *m;
     struct metadata_call *user;
     struct metadata_call call; /* of the part under way */
     struct change change;      /* the whole; its items are the user's */
     uint64_t deadline_ms;
+    /* before the first part: its names are gone through, some in each turn */
+    int looked;
+    struct named *names; /* uthash */
+    struct arena names_arena;
+    struct env_timer timer; /* the next names, or the next part */
     int sent;
     struct metadata_topic_result *results;
     struct arena arena; /* has them */
     struct change_parts *prev, *next;
 };
 
+static void names_free(struct change_parts *p)
+{
+    HASH_CLEAR(hh, p->names);
+    arena_free(&p->names_arena);
+}
+
 static void parts_drop(struct change_parts *p)
 {
+    env_timer_stop(&p->timer);
+    names_free(p);
     DL_DELETE(p->m->parts, p);
     arena_free(&p->arena);
     mem_free(p);
@@ -39,10 +56,6 @@ void change_parts_free(struct metadata *m)
 }
 
 /* ---- names --------------------------------------------------------------- */
-struct named {
-    UT_hash_handle hh;
-};
-
 static const void *key_of(const struct change *c, int i, size_t *size)
 {
     const char *name = NULL;
@@ -61,25 +74,26 @@ static const void *key_of(const struct change *c, int i, size_t *size)
     return name;
 }
 
-/* What names a topic twice is refused for both: that takes the whole. */
-static bool names_twice(const struct change *c)
+/* Looks at the next names. True: one of them was there before. */
+static bool names_twice(struct change_parts *p)
 {
-    struct named *entries = mem_alloc((size_t)c->n * sizeof *entries);
-    struct named *all = NULL;
-    struct named *found = NULL;
-    for (int i = 0; i < c->n && found == NULL; i++) {
+    int left = p->change.n - p->looked;
+    int n = left < LIMIT_TURN_STEPS ? left : LIMIT_TURN_STEPS;
+    for (int i = 0; i < n; i++, p->looked++) {
         size_t size;
-        const void *key = key_of(c, i, &size);
-        if (key != NULL) {
-            HASH_FIND(hh, all, key, size, found);
-            if (found == NULL) {
-                HASH_ADD_KEYPTR(hh, all, key, size, &entries[i]);
-            }
+        const void *key = key_of(&p->change, p->looked, &size);
+        struct named *found = NULL;
+        if (key == NULL) {
+            continue;
         }
+        HASH_FIND(hh, p->names, key, size, found);
+        if (found != NULL) {
+            return true;
+        }
+        found = arena_alloc(&p->names_arena, sizeof *found);
+        HASH_ADD_KEYPTR(hh, p->names, key, size, found);
     }
-    HASH_CLEAR(hh, all);
-    mem_free(entries);
-    return found != NULL;
+    return false;
 }
 
 /* ---- part after part ----------------------------------------------------- */
@@ -118,15 +132,22 @@ static void part_done(struct metadata_call *call)
     if (p->sent == p->change.n) {
         parts_finish(p, KAFKA_NONE);
     } else {
-        part_send(p);
+        /* A broker that leads alone answers what writes nothing within the
+         * turn: all parts would be done in one. */
+        env_timer_start(&p->timer, 0);
     }
+}
+
+static uint32_t time_left(const struct change_parts *p)
+{
+    uint64_t now = env_now_ms(p->m->env);
+    return now < p->deadline_ms ? (uint32_t)(p->deadline_ms - now) : 0;
 }
 
 static void part_send(struct change_parts *p)
 {
     const struct change *c = &p->change;
-    uint64_t now = env_now_ms(p->m->env);
-    uint32_t ms = now < p->deadline_ms ? (uint32_t)(p->deadline_ms - now) : 0;
+    uint32_t ms = time_left(p);
     int left = c->n - p->sent;
     ASSERT(left > 0);
     int n = left < LIMIT_METADATA_PART ? left : LIMIT_METADATA_PART;
@@ -166,6 +187,22 @@ static void part_send(struct change_parts *p)
     }
 }
 
+/* The next names or, when all are seen, the next part. What names a topic twice
+ * is refused for both: that takes the whole. */
+static void go_on(struct env_timer *timer)
+{
+    struct change_parts *p = timer->arg;
+    if (names_twice(p)) {
+        call_whole(p->m, &p->change, time_left(p), p->user);
+        parts_drop(p);
+    } else if (p->looked < p->change.n) {
+        env_timer_start(&p->timer, 0);
+    } else {
+        names_free(p);
+        part_send(p);
+    }
+}
+
 bool change_parts_begin(struct metadata *m, const struct change *change,
                         uint32_t timeout_ms, struct metadata_call *user)
 {
@@ -174,7 +211,7 @@ bool change_parts_begin(struct metadata *m, const struct change *change,
                      change->kind == CHANGE_CREATE_PARTITIONS ||
                      change->kind == CHANGE_ALTER_CONFIGS ||
                      change->kind == CHANGE_MOVE || change->kind == CHANGE_ACLS;
-    if (!has_parts || change->n <= LIMIT_METADATA_PART || names_twice(change)) {
+    if (!has_parts || change->n <= LIMIT_METADATA_PART) {
         return false;
     }
     struct change_parts *p = mem_zalloc(sizeof *p);
@@ -184,7 +221,9 @@ bool change_parts_begin(struct metadata *m, const struct change *change,
     p->deadline_ms = env_now_ms(m->env) + timeout_ms;
     arena_init(&p->arena, 0);
     p->results = arena_alloc(&p->arena, (size_t)change->n * sizeof *p->results);
+    arena_init(&p->names_arena, 0);
+    env_timer_init(m->env, &p->timer, go_on, p);
     DL_APPEND(m->parts, p);
-    part_send(p);
+    go_on(&p->timer);
     return true;
 }

@@ -13,11 +13,12 @@ struct create_call {
     struct api_item *items;
     struct metadata_new_topic *topics; /* those that are sent */
     int n_topics;
+    int64_t n_partitions; /* of them */
     struct create_topics_response out;
     struct api_walk walk;
     /* The first without a configuration of its own: others share its list. */
     const struct create_topics_response_topic *plain;
-    int next; /* topic to be answered */
+    int next; /* topic to be taken, then to be answered */
 };
 /* Steps of api_walk that it takes to tell a topic's configuration. */
 #define CONFIGS_WORK 30
@@ -136,6 +137,7 @@ static void respond(struct api_walk *walk)
 static void create_back(struct api_metadata_step *step)
 {
     struct create_call *call = step->rq->handler_data;
+    call->next = 0;
     create_topics_response_init(&call->out);
     call->out.n_topics = call->in.n_topics;
     call->out.topics = api_alloc(call->rq, (size_t)call->in.n_topics,
@@ -143,25 +145,20 @@ static void create_back(struct api_metadata_step *step)
     api_walk_begin(&call->walk, call->rq, answer_next, respond);
 }
 
-/* Partitions that are asked for; of topics that exist, none. */
-static int64_t partitions_of(const struct create_call *call)
+/* Partitions that are asked for; of a topic that exists, none. */
+static int64_t partitions_of(const struct request *rq,
+                             const struct metadata_new_topic *t)
 {
-    const struct broker_shard *s = call->rq->shard;
-    int64_t n = 0;
-    for (int i = 0; i < call->n_topics; i++) {
-        const struct metadata_new_topic *t = &call->topics[i];
-        const struct image_topic *topic = NULL;
-        if (access_topic(call->rq, ACCESS_GRANTED, wire_str_of(t->name), NULL,
-                         &topic) == KAFKA_NONE) {
-            continue;
-        }
-        n += t->n_assignments > 0 ? t->n_assignments
-             : t->n_partitions > 0
-                 ? t->n_partitions
-                 : broker_config_int(broker_static_config(s->broker),
-                                     "num.partitions");
+    const struct image_topic *topic = NULL;
+    if (access_topic(rq, ACCESS_GRANTED, wire_str_of(t->name), NULL, &topic) ==
+        KAFKA_NONE) {
+        return 0;
     }
-    return n;
+    return t->n_assignments > 0 ? t->n_assignments
+           : t->n_partitions > 0
+               ? t->n_partitions
+               : broker_config_int(broker_static_config(rq->shard->broker),
+                                   "num.partitions");
 }
 
 static void create_start(struct api_metadata_step *step, struct metadata *m)
@@ -172,15 +169,34 @@ static void create_start(struct api_metadata_step *step, struct metadata *m)
                            api_timeout_ms(call->in.timeout_ms), &step->call);
 }
 
-static void item_begin(struct create_call *call, int i)
+static int take_next(struct api_walk *walk)
 {
-    const struct create_topics_request_topic *in = &call->in.topics[i];
-    struct api_item *item = &call->items[i];
+    struct create_call *call = walk->rq->handler_data;
+    if (call->next == call->in.n_topics) {
+        return 0;
+    }
+    const struct create_topics_request_topic *in = &call->in.topics[call->next];
+    struct api_item *item = &call->items[call->next++];
     item->sent = -1;
     item->error = access_create_topic(call->rq, in->name);
     if (item->error == KAFKA_NONE) {
         item->sent = call->n_topics++;
         topic_from_wire(call->rq, in, &call->topics[item->sent]);
+        call->n_partitions +=
+            partitions_of(call->rq, &call->topics[item->sent]);
+    }
+    return 1;
+}
+
+static void taken(struct api_walk *walk)
+{
+    struct create_call *call = walk->rq->handler_data;
+    call->step.then = create_start;
+    call->step.back = create_back;
+    if (call->in.validate_only) {
+        api_metadata_begin(call->rq, &call->step);
+    } else {
+        throttle_mutation(call->rq, &call->step, call->n_partitions, 6);
     }
 }
 
@@ -195,14 +211,5 @@ void api_create_topics(struct request *rq)
     call->topics =
         api_alloc(rq, (size_t)call->in.n_topics, sizeof *call->topics);
     call->items = api_alloc(rq, (size_t)call->in.n_topics, sizeof *call->items);
-    for (int i = 0; i < call->in.n_topics; i++) {
-        item_begin(call, i);
-    }
-    call->step.then = create_start;
-    call->step.back = create_back;
-    if (call->in.validate_only) {
-        api_metadata_begin(rq, &call->step);
-    } else {
-        throttle_mutation(rq, &call->step, partitions_of(call), 6);
-    }
+    api_walk_begin(&call->walk, rq, take_next, taken);
 }

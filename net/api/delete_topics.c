@@ -1,4 +1,5 @@
 #include "net/api/api.h"
+#include "net/api/walk.h"
 #include "net/throttle.h"
 #include "schema/delete_topics.h"
 
@@ -15,29 +16,47 @@ struct delete_call {
     struct metadata_topic_ref *refs; /* those that are sent */
     int n_refs;
     int64_t n_partitions; /* of them */
+    struct delete_topics_response out;
+    struct api_walk walk;
+    int next; /* topic to be taken, then to be answered */
 };
+
+static int answer_next(struct api_walk *walk)
+{
+    struct delete_call *call = walk->rq->handler_data;
+    const struct api_metadata_step *step = &call->step;
+    if (call->next == call->n) {
+        return 0;
+    }
+    struct delete_topics_response_response *to =
+        &call->out.responses[call->next];
+    const struct delete_one *one = &call->each[call->next++];
+    int k = one->item.sent;
+    to->name = one->name;
+    to->topic_id = one->id;
+    to->error_code = api_item_result(step, &one->item, &to->error_message);
+    if (k >= 0 && k < step->n_results && !uuid_is_zero(&step->results[k].id)) {
+        to->topic_id = step->results[k].id;
+    }
+    return 1;
+}
+
+static void respond(struct api_walk *walk)
+{
+    struct delete_call *call = walk->rq->handler_data;
+    request_respond(call->rq, &delete_topics_response_message, &call->out);
+}
 
 static void delete_back(struct api_metadata_step *step)
 {
     struct delete_call *call = step->rq->handler_data;
-    struct request *rq = call->rq;
-    struct delete_topics_response out;
-    delete_topics_response_init(&out);
-    out.responses = api_alloc(rq, (size_t)call->n, sizeof *out.responses);
-    out.n_responses = call->n;
-    for (int i = 0; i < call->n; i++) {
-        struct delete_topics_response_response *to = &out.responses[i];
-        const struct delete_one *one = &call->each[i];
-        int k = one->item.sent;
-        to->name = one->name;
-        to->topic_id = one->id;
-        to->error_code = api_item_result(step, &one->item, &to->error_message);
-        if (k >= 0 && k < step->n_results &&
-            !uuid_is_zero(&step->results[k].id)) {
-            to->topic_id = step->results[k].id;
-        }
-    }
-    request_respond(rq, &delete_topics_response_message, &out);
+    struct delete_topics_response *out = &call->out;
+    call->next = 0;
+    delete_topics_response_init(out);
+    out->responses =
+        api_alloc(call->rq, (size_t)call->n, sizeof *out->responses);
+    out->n_responses = call->n;
+    api_walk_begin(&call->walk, call->rq, answer_next, respond);
 }
 
 static void delete_start(struct api_metadata_step *step, struct metadata *m)
@@ -75,24 +94,25 @@ static void delete_one(struct delete_call *call, struct wire_str name,
     }
 }
 
-void api_delete_topics(struct request *rq)
+static int take_next(struct api_walk *walk)
 {
-    struct delete_call *call = api_alloc(rq, 1, sizeof *call);
-    call->rq = rq;
-    rq->handler_data = call;
-    if (!request_decode(rq, &delete_topics_request_message, &call->in)) {
-        return;
-    }
+    static const struct uuid none;
+    struct delete_call *call = walk->rq->handler_data;
     const struct delete_topics_request *in = &call->in;
-    bool structs = rq->api_version >= 6;
-    call->n = structs ? in->n_topics : in->n_topic_names;
-    call->refs = api_alloc(rq, (size_t)call->n, sizeof *call->refs);
-    call->each = api_alloc(rq, (size_t)call->n, sizeof *call->each);
-    for (int i = 0; i < call->n; i++) {
-        static const struct uuid none;
-        delete_one(call, structs ? in->topics[i].name : in->topic_names[i],
-                   structs ? &in->topics[i].topic_id : &none, &call->each[i]);
+    bool structs = call->rq->api_version >= 6;
+    if (call->next == call->n) {
+        return 0;
     }
+    int i = call->next++;
+    delete_one(call, structs ? in->topics[i].name : in->topic_names[i],
+               structs ? &in->topics[i].topic_id : &none, &call->each[i]);
+    return 1;
+}
+
+static void taken(struct api_walk *walk)
+{
+    struct request *rq = walk->rq;
+    struct delete_call *call = rq->handler_data;
     call->step.then = delete_start;
     call->step.back = delete_back;
     if (!broker_config_bool(broker_static_config(rq->shard->broker),
@@ -103,4 +123,19 @@ void api_delete_topics(struct request *rq)
         return;
     }
     throttle_mutation(rq, &call->step, call->n_partitions, 5);
+}
+
+void api_delete_topics(struct request *rq)
+{
+    struct delete_call *call = api_alloc(rq, 1, sizeof *call);
+    call->rq = rq;
+    rq->handler_data = call;
+    if (!request_decode(rq, &delete_topics_request_message, &call->in)) {
+        return;
+    }
+    const struct delete_topics_request *in = &call->in;
+    call->n = rq->api_version >= 6 ? in->n_topics : in->n_topic_names;
+    call->refs = api_alloc(rq, (size_t)call->n, sizeof *call->refs);
+    call->each = api_alloc(rq, (size_t)call->n, sizeof *call->each);
+    api_walk_begin(&call->walk, rq, take_next, taken);
 }
