@@ -13,8 +13,8 @@
 #include "schema/create_topics.h"
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
-#include "schema/header.h"
 #include "tests/unit/unit_broker.h"
+#include "tests/unit/unit_client.h"
 
 /* Everybody may do what no ACL is about. */
 #define PROPERTIES                                              \
@@ -30,127 +30,12 @@ static struct unit_broker unit;
 static struct arena arena;
 
 /* ---- a client ------------------------------------------------------------ */
-static struct client {
-    struct env_stream *stream;
-    bool connected, closed;
-    struct buffer in;
-    uint8_t piece[4096];
-} clients[2];
-static struct client *client; /* who asks */
-
-static void on_connected(struct env_stream *stream, enum err status)
-{
-    ((struct client *)env_stream_arg(stream))->connected = status == ERR_OK;
-}
-
-static struct iovec on_alloc(struct env_stream *stream)
-{
-    struct client *c = env_stream_arg(stream);
-    return (struct iovec){c->piece, sizeof c->piece};
-}
-
-static void on_read(struct env_stream *stream, size_t size, enum err status)
-{
-    struct client *c = env_stream_arg(stream);
-    if (status != ERR_OK) {
-        env_stream_close(stream);
-        return;
-    }
-    buffer_append(&c->in, c->piece, size);
-}
-
-static void on_closed(struct env_stream *stream)
-{
-    ((struct client *)env_stream_arg(stream))->closed = true;
-}
-
-static void call_connect(struct env *env, void *arg)
-{
-    static const struct env_stream_ops ops = {.connected = on_connected,
-                                              .alloc = on_alloc,
-                                              .read = on_read,
-                                              .closed = on_closed};
-    for (int i = 0; i < 2; i++) {
-        clients[i].stream =
-            env_stream_connect(env, "b:9092", &ops, &clients[i]);
-    }
-    (void)arg;
-}
-
-static void call_close(struct env *env, void *arg)
-{
-    (void)env, (void)arg;
-    for (int i = 0; i < 2; i++) {
-        env_stream_close(clients[i].stream);
-    }
-}
-
-static void on_written(struct env_write *write, enum err status)
-{
-    (void)write;
-    ck_assert_int_eq(status, ERR_OK);
-}
-
-struct sending {
-    struct env_write write;
-    struct iovec bytes;
-};
-
-static void call_send(struct env *env, void *arg)
-{
-    struct sending *s = arg;
-    (void)env;
-    s->write.cb = on_written;
-    env_stream_write(client->stream, &s->write, &s->bytes, 1);
-}
-
-static bool has_answer(void *arg)
-{
-    struct wire_reader r;
-    (void)arg;
-    wire_reader_init(&r, client->in.data, client->in.size);
-    int32_t size = wire_read_i32(&r);
-    return client->closed || (r.err == ERR_OK && wire_left(&r) >= (size_t)size);
-}
-
-static void say(int16_t key, int version, const void *body)
-{
-    const struct codec_api *api = codec_api_find(key);
-    struct request_header header = {key, (int16_t)version, 7, WIRE_STR("c")};
-    struct wire_writer w;
-    wire_writer_init(&w, 0);
-    wire_write_i32(&w, 0);
-    request_header_encode(&w, &header, codec_request_header(api, version));
-    codec_encode(api->request, &w, body, version);
-    wire_patch_i32(&w, 0, (int32_t)w.size - 4);
-    struct sending *s = arena_zalloc(&arena, sizeof *s);
-    s->bytes = (struct iovec){arena_alloc(&arena, w.size), w.size};
-    wire_writer_copy(&w, s->bytes.iov_base);
-    wire_writer_free(&w);
-    sim_node_call(host, 0, call_send, s);
-}
-
-static void hear(int16_t key, int version, void *response)
-{
-    const struct codec_api *api = codec_api_find(key);
-    struct response_header answered;
-    struct wire_reader r;
-    ck_assert(sim_run_while_not(sim, has_answer, NULL, 20 * SIM_S));
-    ck_assert(!client->closed);
-    const uint8_t *copy = arena_copy(&arena, client->in.data, client->in.size);
-    wire_reader_init(&r, copy, client->in.size);
-    buffer_clear(&client->in);
-    (void)wire_read_i32(&r);
-    response_header_decode(&r, codec_response_header(api, version), &arena,
-                           &answered);
-    codec_decode(api->response, &r, version, &arena, response);
-    ck_assert_int_eq(r.err, ERR_OK);
-}
+static struct unit_client clients[2];
+static struct unit_client *client; /* who asks */
 
 static void ask(int16_t key, int version, const void *body, void *response)
 {
-    say(key, version, body);
-    hear(key, version, response);
+    unit_client_ask(client, key, version, body, response);
 }
 
 /* ---- the world ----------------------------------------------------------- */
@@ -163,23 +48,18 @@ static void begin(void)
     unit_broker_start(sim, "b", &unit);
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &unit, 5 * SIM_S));
     arena_init(&arena, 0);
-    memset(clients, 0, sizeof clients);
     client = clients;
-    sim_node_call(host, 0, call_connect, NULL);
-    sim_run_for(sim, SIM_S / 10);
-    ck_assert(clients[0].connected && clients[1].connected);
+    unit_client_connect(&clients[0], sim, host, "b:9092", &arena);
+    unit_client_connect(&clients[1], sim, host, "b:9092", &arena);
 }
 
 static void end(void)
 {
-    sim_node_call(host, 0, call_close, NULL);
-    sim_run_for(sim, SIM_S / 10);
-    ck_assert(clients[0].closed && clients[1].closed);
+    unit_client_close(&clients[0]);
+    unit_client_close(&clients[1]);
     unit_broker_stop(&unit);
     ck_assert(
         sim_run_while_not(sim, unit_broker_is_stopped, &unit, 20 * SIM_S));
-    buffer_free(&clients[0].in);
-    buffer_free(&clients[1].in);
     sim_free(sim);
     arena_free(&arena);
 }
@@ -301,13 +181,13 @@ static void say_fetch(int32_t wait_ms)
     q.min_bytes = 1;
     q.topics = &topic;
     q.n_topics = 1;
-    say(API_FETCH, 12, &q);
+    unit_client_say(client, API_FETCH, 12, &q);
 }
 
 static int16_t hear_fetch(void)
 {
     struct fetch_response a;
-    hear(API_FETCH, 12, &a);
+    unit_client_hear(client, API_FETCH, 12, &a);
     return a.responses[0].partitions[0].error_code;
 }
 
