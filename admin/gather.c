@@ -2,8 +2,6 @@
  * comes back. Where there may be many (groups, partitions), a shard adds a few
  * of them and lets its loop turn before it goes on. Who asks meanwhile shares
  * the answer. */
-#include <string.h>
-
 #include "admin/impl.h"
 #include "admin/page.h"
 #include "base/mem.h"
@@ -13,7 +11,6 @@
 #define ANSWER_MS 5000
 #define ENDS_MS 1000
 #define DISK_MS 100
-#define PARTITIONS_AT_ONCE 3000 /* a millisecond of work */
 
 /* How much room there is on the disk: a disk that hangs holds nobody up. */
 struct disk_look {
@@ -23,6 +20,13 @@ struct disk_look {
     uint64_t found_bytes, found_available; /* by the worker */
 };
 
+/* How far a shard has come. */
+struct shard_place {
+    enum { STAGE_GROUPS, STAGE_TOPICS, STAGE_LEADERLESS, STAGE_LAGS } stage;
+    uint32_t group;
+    struct topics_place topics, leaderless;
+};
+
 struct gathering {
     struct admin *admin;
     struct env_post post;
@@ -30,11 +34,8 @@ struct gathering {
     struct env_timer disk_late;
     bool under_way;
     bool counted; /* the shards are done */
-    bool groups_done;
     unsigned shard;
-    uint32_t group;  /* of the shard, to go on with */
-    int topic, all;  /* of the image: told of the shard's, and looked at */
-    int32_t offsets; /* partition of __consumer_offsets */
+    struct shard_place at;
     struct ends_asked ends;
     struct numbers *n;
 };
@@ -131,6 +132,7 @@ static void disk_begin(struct gathering *g)
 static void shards_done(struct env_post *post)
 {
     struct gathering *g = post->arg;
+    lags_count(&g->n->lags, env_wall_ms(g->admin->env));
     g->counted = true;
     if (g->disk.under_way) {
         env_timer_start(&g->disk_late, DISK_MS);
@@ -145,26 +147,6 @@ static void post_to(struct gathering *g, struct env *env,
 {
     g->post = (struct env_post){.cb = cb, .arg = g};
     env_post(env, &g->post);
-}
-
-/* Partitions without a leader, some topics at a time; true when that was all.
- * Topics that come and go meanwhile may be missed once. */
-static bool count_leaderless(struct gathering *g, struct broker_shard *s)
-{
-    const struct image_topic *const *topics = NULL;
-    int n = image_topics(s->image, &topics);
-    int32_t looked = 0;
-    for (; g->topic < n && looked < PARTITIONS_AT_ONCE; g->topic++) {
-        const struct image_topic *t = topics[g->topic];
-        for (int32_t i = 0; i < t->n_partitions; i++) {
-            node_id leader;
-            int32_t epoch;
-            shard_leader_of(s, t, i, &leader, &epoch);
-            g->n->leaderless += leader < 0;
-        }
-        looked += t->n_partitions;
-    }
-    return g->topic >= n;
 }
 
 static void add_cluster(struct gathering *g, struct broker_shard *s)
@@ -190,8 +172,6 @@ static void add_shard(struct env_post *post);
 static void ends_told(struct ends_asked *asked)
 {
     struct gathering *g = asked->arg;
-    struct broker_shard *s = broker_shard(g->admin->options.broker, 0);
-    lags_count(&g->n->lags, env_wall_ms(s->env));
     post_to(g, g->admin->env, shards_done);
 }
 
@@ -206,32 +186,31 @@ static void ask_ends(struct env_post *post)
     ends_ask(g->admin->options.broker, &g->ends);
 }
 
-/* The next of the shard's partitions with groups, until there is enough for one
- * turn; false: there is none. */
-static bool add_groups(struct gathering *g, struct broker_shard *s)
-{
-    const struct image_topic *t =
-        image_topic(s->image, OFFSETS_TOPIC, strlen(OFFSETS_TOPIC));
-    if (t == NULL || g->offsets >= t->n_partitions) {
-        return false;
-    }
-    size_t enough = g->n->lags.n + PARTITIONS_AT_ONCE;
-    while (g->offsets < t->n_partitions && g->n->lags.n < enough) {
-        lags_add(&g->n->lags, s, g->offsets++);
-    }
-    return true;
-}
-
 /* A bit more of the shard's; false: that was all. */
 static bool add_more(struct gathering *g, struct broker_shard *s)
 {
-    if (s->host != NULL && !g->groups_done) {
-        g->group = raft_host_lag(s->host, g->group, &g->n->raft);
-        g->groups_done = g->group == 0;
-        return true;
+    struct numbers *n = g->n;
+    struct shard_place *at = &g->at;
+    bool done = true;
+    switch (at->stage) {
+        case STAGE_GROUPS:
+            at->group = s->host == NULL
+                            ? 0
+                            : raft_host_lag(s->host, at->group, &n->raft);
+            done = at->group == 0;
+            break;
+        case STAGE_TOPICS:
+            done = topics_add(&n->topics, s, &at->topics);
+            break;
+        case STAGE_LEADERLESS:
+            done = g->shard != 0 ||
+                   topics_count_leaderless(&n->leaderless, s, &at->leaderless);
+            break;
+        case STAGE_LAGS:
+            return !lags_add(&n->lags, s);
     }
-    return !topics_add(&g->n->topics, s, &g->all) ||
-           (g->shard == 0 && !count_leaderless(g, s)) || add_groups(g, s);
+    at->stage += done;
+    return true;
 }
 
 static void go_on(struct env_post *post)
@@ -252,9 +231,7 @@ static void add_shard(struct env_post *post)
 {
     struct gathering *g = post->arg;
     struct broker_shard *s = broker_shard(g->admin->options.broker, g->shard);
-    g->group = 0;
-    g->groups_done = false;
-    g->offsets = g->all = 0;
+    g->at = (struct shard_place){0};
     if (s->clients != NULL) {
         net_numbers_sum(g->n->net, front_numbers(s));
     }
@@ -291,7 +268,6 @@ static void begin_round(struct gathering *g, bool detailed)
     g->n->topics.detailed = detailed;
     g->under_way = true;
     g->shard = 0;
-    g->topic = 0;
     disk_begin(g);
     post_to(g, a->options.shards[0], begin);
 }

@@ -9,7 +9,6 @@
 struct adding {
     struct lags *lags;
     struct broker_shard *shard;
-    struct wire_str group;
 };
 
 /* Arrays grow by doubling: their size is the next power of two. */
@@ -22,7 +21,6 @@ static void add_group(void *arg, struct wire_str name, uint32_t n_members)
 {
     struct adding *a = arg;
     struct lags *l = a->lags;
-    a->group = name;
     if (l->n_groups == LIMIT_LAG_ROWS) {
         l->left_out++;
         return;
@@ -60,8 +58,8 @@ static struct lag_row *row_get(struct lags *l, struct wire_str group,
     return row;
 }
 
-static void add_offset(void *arg, struct wire_str topic, int32_t partition,
-                       kafka_offset offset)
+static void add_offset(void *arg, struct wire_str group, struct wire_str topic,
+                       int32_t partition, kafka_offset offset)
 {
     struct adding *a = arg;
     struct lags *l = a->lags;
@@ -71,7 +69,7 @@ static void add_offset(void *arg, struct wire_str topic, int32_t partition,
         return; /* deleted; the offset will be, too */
     }
     struct lag_row *row =
-        l->n == LIMIT_LAG_OFFSETS ? NULL : row_get(l, a->group, topic);
+        l->n == LIMIT_LAG_OFFSETS ? NULL : row_get(l, group, topic);
     if (row == NULL) {
         l->left_out++;
         return;
@@ -88,12 +86,22 @@ static void add_offset(void *arg, struct wire_str topic, int32_t partition,
     shard_leader_of(a->shard, t, partition, &end->leader, &epoch);
 }
 
-void lags_add(struct lags *l, struct broker_shard *s, int32_t index)
+bool lags_add(struct lags *l, struct broker_shard *s)
 {
     static const struct coordinator_watcher watcher = {.group = add_group,
                                                        .offset = add_offset};
+    const struct image_topic *t =
+        image_topic(s->image, OFFSETS_TOPIC, strlen(OFFSETS_TOPIC));
     struct adding a = {.lags = l, .shard = s};
-    coordinator_watch(s->coordinator, index, &watcher, &a);
+    int left = LIMIT_TURN_STEPS;
+    for (; t != NULL && l->index < t->n_partitions; l->index++) {
+        if (!coordinator_watch(s->coordinator, l->index, &l->place, &left,
+                               &watcher, &a)) {
+            return false;
+        }
+    }
+    l->index = 0;
+    return true;
 }
 
 void lags_count(struct lags *l, int64_t now_ms)
@@ -127,6 +135,7 @@ void lags_free(struct lags *l)
     for (size_t i = 0; i < l->n_groups; i++) {
         mem_free(l->groups[i].name);
     }
+    coordinator_place_free(&l->place);
     mem_free(l->groups);
     mem_free(l->ends);
     mem_free(l->row_of);

@@ -29,11 +29,14 @@ struct lags {
     size_t n;
     uint64_t left_out; /* beyond the limits */
     int64_t now_ms;    /* wall clock when the leaders had answered */
+    /* where lags_add goes on */
+    int32_t index; /* partition of __consumer_offsets */
+    struct coordinator_place place;
 };
 void lags_free(struct lags *lags); /* what it points to */
-/* Adds the groups of one partition of __consumer_offsets, if the shard leads
- * it. On its thread. */
-void lags_add(struct lags *lags, struct broker_shard *s, int32_t index);
+/* Adds the next groups and offsets of those that the shard coordinates. True
+ * when that was all: then it is another shard's turn. On its thread. */
+bool lags_add(struct lags *lags, struct broker_shard *s);
 /* What the leaders said of `ends` is counted in the rows. */
 void lags_count(struct lags *lags, int64_t now_ms);
 

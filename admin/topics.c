@@ -1,13 +1,14 @@
 #include "admin/topics.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/limits.h"
 #include "base/mem.h"
 #include "broker/traffic.h"
-#include "partition/numbers.h"
 
-#define PARTITIONS_AT_ONCE 3000 /* a millisecond of work */
+#define PARTITIONS_AT_ONCE 1000 /* a millisecond of work */
+#define TOPIC_WORK 2 /* to find one is as much as so many partitions */
 
 static struct topic_row *row_get(struct topics *t, const char *name)
 {
@@ -45,9 +46,6 @@ static void led_add(struct topics *t, struct broker_shard *s, const char *name,
 {
     const struct image_partition *ip = &topic->partitions[id->partition];
     node_id self = broker_node(s->broker);
-    if (t->n_led == LIMIT_LED_PARTITIONS) {
-        return;
-    }
     t->led = grown(t->led, t->n_led, sizeof *t->led);
     struct led_partition *led = &t->led[t->n_led++];
     *led = (struct led_partition){.topic = name,
@@ -75,48 +73,137 @@ static void traffic_add(struct topic_row *row,
     row->bytes_out += went->bytes_out;
 }
 
-static void topic_add(struct topics *t, struct broker_shard *s,
-                      const struct image_topic *topic)
-{
-    struct topic_row *row = NULL;
-    char *name = NULL;
-    const struct partition_traffic *past = past_traffic_of(s, &topic->id);
-    if (past != NULL) {
-        row = row_get(t, topic->name);
-        traffic_add(row, past);
-    }
-    for (int32_t i = 0; i < topic->n_partitions; i++) {
-        struct partition_id id = {.topic = topic->id, .partition = i};
-        const struct partition *p = shard_find_partition(s, &id);
-        if (p == NULL) {
-            continue;
-        }
-        struct partition_traffic went = partition_traffic(p);
-        row = row != NULL ? row : row_get(t, topic->name);
-        traffic_add(row, &went);
-        row->bytes += (uint64_t)partition_size_bytes(p);
-        uint64_t open_ms =
-            partition_role(p).ready ? partition_open_transaction_ms(p) : 0;
-        if (open_ms > row->open_transaction_ms) {
-            row->open_transaction_ms = open_ms;
-        }
-        if (t->detailed && partition_role(p).ready) {
-            name = name != NULL ? name : name_add(t, topic);
-            led_add(t, s, name, topic, &id, p);
-        }
-    }
-}
-
-bool topics_add(struct topics *t, struct broker_shard *s, int *at)
+/* ---- a part in each turn ------------------------------------------------- */
+/* The topic whose turn it is; NULL: there is none left. */
+static const struct image_topic *place_topic(const struct broker_shard *s,
+                                             struct topics_place *at)
 {
     const struct image_topic *const *topics = NULL;
     int n = image_topics(s->image, &topics);
-    int32_t looked = 0;
-    for (; *at < n && looked < PARTITIONS_AT_ONCE; ++*at) {
-        topic_add(t, s, topics[*at]);
-        looked += topics[*at]->n_partitions;
+    int i = image_topics_place(s->image, at->name);
+    if (i < n && at->ended && strcmp(topics[i]->name, at->name) == 0) {
+        i++;
     }
-    return *at >= n;
+    if (i == n) {
+        return NULL;
+    }
+    if (at->ended || !uuid_equal(&topics[i]->id, &at->id)) {
+        snprintf(at->name, sizeof at->name, "%s", topics[i]->name);
+        at->id = topics[i]->id;
+        at->partition = 0;
+        at->ended = false;
+    }
+    return topics[i];
+}
+
+static struct partition_traffic past_of(const struct broker_shard *s,
+                                        const struct image_topic *topic)
+{
+    const struct partition_traffic *past = past_traffic_of(s, &topic->id);
+    return past != NULL ? *past : (struct partition_traffic){0};
+}
+
+/* What was counted of a topic that did not come to its end is dropped. */
+static void topic_begin(struct topics *t, const struct broker_shard *s,
+                        const struct image_topic *topic,
+                        struct topics_place *at)
+{
+    t->n_led -= at->n_led;
+    at->n_led = 0;
+    at->led_name = NULL;
+    at->partition = 0;
+    at->sum = (struct topic_row){0};
+    at->past = past_of(s, topic);
+    at->is_here = past_traffic_of(s, &topic->id) != NULL;
+    traffic_add(&at->sum, &at->past);
+}
+
+static void partition_add(struct topics *t, struct broker_shard *s,
+                          const struct image_topic *topic,
+                          struct topics_place *at)
+{
+    struct partition_id id = {.topic = topic->id, .partition = at->partition};
+    const struct partition *p = shard_find_partition(s, &id);
+    if (p == NULL) {
+        return;
+    }
+    struct partition_traffic went = partition_traffic(p);
+    at->is_here = true;
+    traffic_add(&at->sum, &went);
+    at->sum.bytes += (uint64_t)partition_size_bytes(p);
+    if (!partition_role(p).ready) {
+        return;
+    }
+    uint64_t open_ms = partition_open_transaction_ms(p);
+    if (open_ms > at->sum.open_transaction_ms) {
+        at->sum.open_transaction_ms = open_ms;
+    }
+    if (t->detailed && t->n_led < LIMIT_LED_PARTITIONS) {
+        at->led_name = at->led_name != NULL ? at->led_name : name_add(t, topic);
+        led_add(t, s, at->led_name, topic, &id, p);
+        at->n_led++;
+    }
+}
+
+static void topic_end(struct topics *t, struct topics_place *at)
+{
+    at->n_led = 0;
+    if (!at->is_here) {
+        return;
+    }
+    struct topic_row *row = row_get(t, at->name);
+    row->records_in += at->sum.records_in;
+    row->bytes_in += at->sum.bytes_in;
+    row->bytes_out += at->sum.bytes_out;
+    row->bytes += at->sum.bytes;
+    if (at->sum.open_transaction_ms > row->open_transaction_ms) {
+        row->open_transaction_ms = at->sum.open_transaction_ms;
+    }
+}
+
+bool topics_add(struct topics *t, struct broker_shard *s,
+                struct topics_place *at)
+{
+    for (int left = PARTITIONS_AT_ONCE; left > 0; left -= TOPIC_WORK) {
+        const struct image_topic *topic = place_topic(s, at);
+        if (topic == NULL) {
+            return true;
+        }
+        /* A replica that left meanwhile would count twice or not at all, and
+         * the topic's counters would fall. */
+        struct partition_traffic past = past_of(s, topic);
+        if (at->partition == 0 || memcmp(&past, &at->past, sizeof past) != 0) {
+            topic_begin(t, s, topic, at);
+        }
+        for (; at->partition < topic->n_partitions && left > 0; left--) {
+            partition_add(t, s, topic, at);
+            at->partition++;
+        }
+        at->ended = at->partition == topic->n_partitions;
+        if (at->ended) {
+            topic_end(t, at);
+        }
+    }
+    return false;
+}
+
+bool topics_count_leaderless(uint64_t *leaderless, const struct broker_shard *s,
+                             struct topics_place *at)
+{
+    for (int left = PARTITIONS_AT_ONCE; left > 0; left -= TOPIC_WORK) {
+        const struct image_topic *topic = place_topic(s, at);
+        if (topic == NULL) {
+            return true;
+        }
+        for (; at->partition < topic->n_partitions && left > 0; left--) {
+            node_id leader;
+            int32_t epoch;
+            shard_leader_of(s, topic, at->partition++, &leader, &epoch);
+            *leaderless += leader < 0;
+        }
+        at->ended = at->partition == topic->n_partitions;
+    }
+    return false;
 }
 
 void topics_free(struct topics *t)

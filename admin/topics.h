@@ -1,10 +1,12 @@
 /* What goes through topics, and for who asks for it, every partition led here.
- * Thousands of partitions are looked at some topics at a time. */
+ * Thousands of partitions are looked at a part at a time, also those of one
+ * topic. */
 #ifndef ADMIN_TOPICS_H
 #define ADMIN_TOPICS_H
 
 #include "base/hash.h"
 #include "broker/shard.h"
+#include "partition/numbers.h"
 
 struct topic_row {
     char *name; /* TOPICS_OTHERS: all that have no row of their own */
@@ -32,8 +34,28 @@ struct topics {
     size_t n_names;
 };
 void topics_free(struct topics *topics); /* what it points to */
-/* Adds the shard's replicas of the topics that the image has from *at on. True
- * when that was all. On its thread. */
-bool topics_add(struct topics *topics, struct broker_shard *s, int *at);
+
+/* Where a walk through all partitions goes on in the next turn; zeroed, at the
+ * first. It goes by name, so topics that come and go meanwhile shift no other.
+ */
+struct topics_place {
+    char name[TOPIC_NAME_MAX + 1];
+    int32_t partition;
+    bool ended;
+    /* of the topic that is begun */
+    struct uuid id;
+    struct topic_row sum;
+    bool is_here;                  /* it has or had a replica on the shard */
+    struct partition_traffic past; /* broker/traffic.h, at the beginning */
+    size_t n_led;                  /* rows of `led` */
+    const char *led_name;
+};
+/* Adds the next of the shard's replicas. True when that was all. On its thread.
+ */
+bool topics_add(struct topics *topics, struct broker_shard *s,
+                struct topics_place *at);
+/* The same for partitions of the whole cluster that have no leader. */
+bool topics_count_leaderless(uint64_t *leaderless, const struct broker_shard *s,
+                             struct topics_place *at);
 
 #endif

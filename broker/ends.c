@@ -205,9 +205,11 @@ void ends_serve(struct broker_shard *first)
 }
 
 /* ---- asking -------------------------------------------------------------- */
-/* To one leader, of the ends from `first` on as many as fit. */
+/* To one leader, of the ends from `first` on as many as fit. The next ones wait
+ * for its answer, so that neither side has them all in one turn. */
 struct call {
     struct rpc_call rpc;
+    struct broker *broker;
     struct ends_asked *asked;
     size_t first, behind;
 };
@@ -218,6 +220,9 @@ static void call_done(struct ends_asked *asked)
         asked->cb(asked);
     }
 }
+
+static void ask(struct broker *b, struct ends_asked *asked, node_id leader,
+                size_t first);
 
 static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
                      size_t size)
@@ -246,18 +251,22 @@ static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
             n--;
         }
     }
+    if (status == ERR_OK) {
+        ask(call->broker, asked, rpc->node, call->behind);
+    }
     mem_free(call);
     call_done(asked);
 }
 
-/* Asks `leader` for its ends from `first` on; gives where to go on. */
-static size_t ask(struct broker *b, struct ends_asked *asked, node_id leader,
-                  size_t first)
+/* Asks `leader` for its ends from `first` on, while there is time. */
+static void ask(struct broker *b, struct ends_asked *asked, node_id leader,
+                size_t first)
 {
     struct buffer ends = {0}, body = {0};
     uint32_t n = 0;
+    uint64_t now = env_now_ms(b->env);
     size_t i = first;
-    for (; i < asked->n && n < LIMIT_ENDS; i++) {
+    for (; now < asked->deadline_ms && i < asked->n && n < LIMIT_ENDS; i++) {
         const struct end *end = &asked->ends[i];
         if (end->leader == leader) {
             codec_put_uuid(&ends, &end->id.topic);
@@ -269,6 +278,7 @@ static size_t ask(struct broker *b, struct ends_asked *asked, node_id leader,
     if (n > 0) {
         struct call *call = mem_zalloc(sizeof *call);
         *call = (struct call){.rpc = {.cb = answered, .arg = call},
+                              .broker = b,
                               .asked = asked,
                               .first = first,
                               .behind = i};
@@ -277,11 +287,11 @@ static size_t ask(struct broker *b, struct ends_asked *asked, node_id leader,
         buffer_append(&body, ends.data, ends.size);
         asked->n_calls++;
         transport_call(b->shards[0]->transport, leader, RPC_ENDS, body.data,
-                       body.size, asked->timeout_ms, &call->rpc);
+                       body.size, (uint32_t)(asked->deadline_ms - now),
+                       &call->rpc);
     }
     buffer_free(&ends);
     buffer_free(&body);
-    return i;
 }
 
 static void none_asked(struct env_deferred *d)
@@ -298,11 +308,10 @@ void ends_ask(struct broker *b, struct ends_asked *asked)
         asked->ends[i].last_term.v = asked->ends[i].last.v = 0;
         asked->ends[i].majority = MAJORITY_UNKNOWN;
     }
+    asked->deadline_ms = env_now_ms(b->env) + asked->timeout_ms;
     asked->n_calls = 1; /* ours, until the end of the turn */
     for (int i = 0; i < n; i++) {
-        for (size_t at = 0; at < asked->n;) {
-            at = ask(b, asked, brokers[i]->node, at);
-        }
+        ask(b, asked, brokers[i]->node, 0);
     }
     asked->none = (struct env_deferred){.cb = none_asked, .arg = asked};
     env_defer(b->env, &asked->none);

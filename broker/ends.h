@@ -42,6 +42,7 @@ struct ends_asked {
     void *arg;
     /* private */
     int n_calls;
+    uint64_t deadline_ms;
     struct env_deferred none;
 };
 /* On shard 0. */

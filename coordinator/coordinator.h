@@ -12,6 +12,7 @@
 #define COORDINATOR_COORDINATOR_H
 
 #include "base/arena.h"
+#include "base/buffer.h"
 #include "base/wire.h"
 #include "coordinator/replicated.h"
 #include "metadata/metadata.h"
@@ -316,10 +317,21 @@ void coordinator_offset_delete(struct coordinator *c,
  * when this shard does not lead it, or has not read it yet. */
 struct coordinator_watcher {
     void (*group)(void *arg, struct wire_str id, uint32_t n_members);
-    void (*offset)(void *arg, struct wire_str topic, int32_t partition,
-                   kafka_offset offset);
+    void (*offset)(void *arg, struct wire_str group, struct wire_str topic,
+                   int32_t partition, kafka_offset offset);
 };
-void coordinator_watch(struct coordinator *c, int32_t index,
+/* Where it goes on, by keys; zeroed, at the beginning. */
+struct coordinator_place {
+    bool begun, in_group;
+    struct buffer group, offset;
+};
+void coordinator_place_free(struct coordinator_place *at); /* and zeroes it */
+/* Tells at most `*left` groups and offsets, and counts that down. True at the
+ * end: `at` is zeroed then. Should the very offset that is next be deleted
+ * before the next call, the rest of its group is left out; should its group,
+ * the rest of the partition. */
+bool coordinator_watch(struct coordinator *c, int32_t index,
+                       struct coordinator_place *at, int *left,
                        const struct coordinator_watcher *watcher, void *arg);
 /* The same of one group, with what may explain why it does not get on; times in
  * milliseconds ago. NONE, GROUP_ID_NOT_FOUND, or why it is not known here. */

@@ -163,6 +163,8 @@ void image_broker_address(const struct image_broker *broker,
                           int32_t *host_size, int32_t *port);
 int image_topics(const struct image *image,
                  const struct image_topic *const **out);
+/* They are sorted by name: the place of this one, or where it would be. */
+int image_topics_place(const struct image *image, const char *name);
 const struct image_topic *image_topic(const struct image *image,
                                       const char *name, size_t n);
 const struct image_topic *image_topic_by_id(const struct image *image,

@@ -77,7 +77,6 @@ struct topic_node *image_find_topic_by_id(const struct image *image,
 struct node_configs *image_find_configs(const struct image *image,
                                         node_id node);
 /* Place in what is sorted, or where it belongs; *found tells. */
-int image_topics_place(const struct image *image, const char *name);
 int image_config_place(const struct image_config *configs, int n,
                        struct text name, bool *found);
 int image_resource_place(const struct image *image, enum config_scope scope,

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Requests that name a great deal, to a broker with many partitions: none of
-them may keep the loop of a shard, and with it everybody else, for longer than
+"""Requests that name a great deal, and scrapes, of a broker with many partitions:
+none may keep the loop of a shard, and with it everybody else, for longer than
 a few milliseconds. The broker itself says when a turn took long; what counts is
 the time it worked, as the machine may be busy. Ends with "N passed, M failed"."""
 import argparse
@@ -8,6 +8,7 @@ import os
 import re
 import sys
 import time
+import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "conformance"))
@@ -16,6 +17,7 @@ from harness import Cluster, Report, expect, run, until
 from suite_wire import batch
 
 TOLD_EVERY = 1.2  # seconds: a broker tells of turns once a second
+LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (base/limits.h)
 LONG = re.compile(r"a turn of the loop took long.* shard=(\d+) ms=(\d+) "
                   r"work_ms=(\d+) turns=(\d+)")
 
@@ -28,6 +30,8 @@ class Turns:
         self.cluster = Cluster(args.build, 1, args.port, defines=[
             "num.partitions=1", "shards=2", "auto.create.topics.enable=false",
             "offsets.topic.num.partitions=4"])
+        self.admin = f"127.0.0.1:{self.cluster.port + 2}"  # behind the peers'
+        self.cluster.defines.append(f"admin.listener={self.admin}")
         self.topics = [f"wide-{i}" for i in range(args.topics)]
         self.n = args.partitions // args.topics
 
@@ -52,6 +56,9 @@ class Turns:
         return self.connection.ask(name, version, values)
 
     def case(self, name, api, version, values, check=None):
+        self.measure(name, lambda: self.ask(api, version, values), check)
+
+    def measure(self, name, ask, check):
         if self.args.case not in name:
             return
 
@@ -59,7 +66,7 @@ class Turns:
             time.sleep(TOLD_EVERY)
             self.told()
             begun = time.monotonic()
-            answer = self.ask(api, version, values)
+            answer = ask()
             seconds = time.monotonic() - begun
             time.sleep(TOLD_EVERY)
             turns = self.told()
@@ -172,6 +179,41 @@ class Turns:
         self.case("delete_groups: unknown names", "delete_groups", 2, {
             "groups_names": names})
 
+    def page(self, path):
+        with urllib.request.urlopen(f"http://{self.admin}{path}") as answer:
+            return answer.read().decode()
+
+    def commit_all(self, group):
+        answer = self.ask("offset_commit", 8, {
+            "group_id": group, "member_id": "", "topics": self.per_partition(
+                "partition_index", committed_offset=0, committed_metadata="")})
+        return all(p["error_code"] == 0 for t in answer["topics"]
+                   for p in t["partitions"])
+
+    def scrapes(self):
+        """With as many offsets as are told of, all in one partition of
+        __consumer_offsets: Java's hash of these names is the same."""
+        if self.args.case not in "scrape":
+            return
+        groups = ["AaAaAa", "AaAaBB", "AaBBAa", "AaBBBB", "BBAaAa"]
+        led = self.n * len(self.topics)
+        self.ask("find_coordinator", 4, {"key_type": 0,
+                                         "coordinator_keys": groups})
+        for group in groups:
+            until(lambda g=group: self.commit_all(g), lambda: "not committed")
+
+        def each_once(page):
+            for name, n in (("topic_partition_leader{", min(led, LED_MOST)),
+                            ("consumergroup_lag{",
+                             min(led * len(groups), OFFSETS_MOST))):
+                series = [line.split()[0] for line in page.splitlines()
+                          if line.startswith("kafka_" + name)]
+                expect(len(set(series)) == len(series) >= n,
+                       f"{len(series)} of {name}, {len(set(series))} differ")
+        self.measure("scrape: /metrics", lambda: self.page("/metrics"), None)
+        self.measure("scrape: /metrics/kafka_exporter",
+                     lambda: self.page("/metrics/kafka_exporter"), each_once)
+
     def run(self):
         self.report.suite("turns")
         try:
@@ -183,6 +225,7 @@ class Turns:
             self.metadata()
             self.partitions()
             self.groups()
+            self.scrapes()
         finally:
             self.cluster.stop()
             self.cluster.remove()

@@ -1286,6 +1286,65 @@ END_TEST
 
 /* Single offsets: of an empty group any, of consumers those of topics that
  * nobody subscribes to, of others none. */
+/* What a watcher was told: "g( g/0 g/1 h( h/0 ". */
+static char watched[256];
+
+static void watched_group(void *arg, struct wire_str id, uint32_t n_members)
+{
+    size_t n = strlen(watched);
+    (void)arg, (void)n_members;
+    snprintf(watched + n, sizeof watched - n, "%.*s( ", (int)id.n, id.p);
+}
+
+static void watched_offset(void *arg, struct wire_str group,
+                           struct wire_str topic, int32_t partition,
+                           kafka_offset offset)
+{
+    size_t n = strlen(watched);
+    (void)arg, (void)topic, (void)offset;
+    snprintf(watched + n, sizeof watched - n, "%.*s/%d ", (int)group.n, group.p,
+             (int)partition);
+}
+
+static bool watch(struct coordinator_place *at, int most)
+{
+    static const struct coordinator_watcher watcher = {
+        .group = watched_group, .offset = watched_offset};
+    return coordinator_watch(w.c, INDEX, at, &most, &watcher, NULL);
+}
+
+START_TEST(test_coordinator__watched_in_parts)
+{
+    static const char *const groups[] = {"g", "", "h"};
+    struct coordinator_place at = {0};
+    world_begin(49, 100);
+    for (int i = 0; i < 9; i++) {
+        ck_assert_int_eq(outcome(commit(groups[i / 3], "", -1, "t", i % 3, 5)),
+                         OK);
+    }
+    for (int most = 1; most <= 12; most++) {
+        int calls = 1;
+        watched[0] = '\0';
+        while (!watch(&at, most)) {
+            ck_assert_int_lt(calls++, 12);
+        }
+        ck_assert_int_eq(calls, (12 + most - 1) / most);
+        ck_assert_str_eq(watched, "g( g/0 g/1 g/2 ( /0 /1 /2 h( h/0 h/1 h/2 ");
+    }
+    /* what was told goes, then what is next */
+    watched[0] = '\0';
+    ck_assert(!watch(&at, 2));
+    ck_assert_int_eq(outcome(offset_delete("g", "t", 0)), OK);
+    ck_assert(!watch(&at, 1));
+    ck_assert_int_eq(outcome(offset_delete("g", "t", 2)), OK);
+    ck_assert(!watch(&at, 5));
+    lose_leadership();
+    ck_assert(watch(&at, 5));
+    ck_assert_str_eq(watched, "g( g/0 g/1 ( /0 /1 /2 h( ");
+    world_end();
+}
+END_TEST
+
 START_TEST(test_coordinator__offset_delete)
 {
     world_begin(49, 100);
@@ -1833,6 +1892,7 @@ int main(void)
     tcase_add_test(tc, test_coordinator__expiry_of_their_own);
     tcase_add_test(tc, test_coordinator__expiry_looked_for);
     tcase_add_test(tc, test_coordinator__offset_delete);
+    tcase_add_test(tc, test_coordinator__watched_in_parts);
     tcase_add_test(tc, test_coordinator__delete);
     tcase_add_test(tc, test_coordinator__join_while_deleted);
     tcase_add_test(tc, test_coordinator__under_way);
