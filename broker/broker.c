@@ -89,6 +89,7 @@ void broker_fail(struct broker *b, const char *format, ...)
     va_start(args, format);
     vsnprintf(sentence, sizeof sentence, format, args);
     va_end(args);
+    broker_check(b);
     b->options.failed(b->options.arg, sentence);
 }
 
@@ -144,6 +145,7 @@ static void client_listen(struct broker *b)
     const struct config_listener *a = &b->addresses.advertised[0];
     address_of(a->host, a->port, b->address, sizeof b->address);
     b->ready = true;
+    broker_check(b);
     b->options.ready(b->options.arg, b);
 }
 
@@ -291,6 +293,7 @@ static void start_metadata(struct broker *b)
         return;
     }
     read_first_users_again(b);
+    broker_check(b);
 }
 
 struct shard_start {
@@ -454,6 +457,7 @@ static void layout_known(void *arg, const struct layout *layout,
         s->image = s->own_image;
         b->shards[i] = s;
     }
+    broker_check(b);
     for (unsigned i = 0; i < b->options.n_shards; i++) {
         struct shard_start *start = mem_zalloc(sizeof *start);
         start->shard = b->shards[i];

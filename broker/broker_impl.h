@@ -51,6 +51,10 @@ struct broker {
 void broker_fail(struct broker *b, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* ---- broker_check.c ------------------------------------------------------ */
+/* On shard 0's thread; before the owner is told, who may free the broker. */
+void broker_check(const struct broker *b);
+
 /* ---- broker_image.c ------------------------------------------------------ */
 /* As metadata_ops says: a record was applied; to every shard's image too. Its
  * argument is the broker. */

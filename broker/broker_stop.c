@@ -36,7 +36,9 @@ static void shard_stopped(struct env_post *post)
         b->first_stop = NULL;
     }
     mem_free(stop);
-    if (++b->n_stopped == b->options.n_shards) {
+    b->n_stopped++;
+    broker_check(b);
+    if (b->n_stopped == b->options.n_shards) {
         b->options.stopped(b->options.arg);
     }
 }
@@ -93,6 +95,7 @@ static void host_stop(struct shard_stop *stop)
 static void first_goes_on(struct broker *b)
 {
     struct shard_stop *stop = b->first_stop;
+    broker_check(b);
     if (stop == NULL || !stop->closed ||
         (b->n_closed < b->options.n_shards && !stop->late)) {
         return;
@@ -231,6 +234,7 @@ static void shard_stop_begin(struct env_post *post)
 
 void broker_stop(struct broker *b)
 {
+    broker_check(b);
     if (b->stopping) {
         atomic_store(&b->hurry, true);
         return;

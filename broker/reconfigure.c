@@ -97,6 +97,7 @@ void broker_reconfigure(struct broker *b, struct broker_config *config)
     if (n == 0) {
         end(r);
     }
+    broker_check(b);
     b->options.front->reconfigured(b->front_shared);
     if (b->options.configured != NULL) {
         b->options.configured(b->options.arg, b);
