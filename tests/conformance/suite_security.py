@@ -239,6 +239,7 @@ class Security:
             check("acl test says why", self.acl_test)
             check("user create, list and delete", self.user_verbs)
             check("our verbs say why somebody is turned away", self.turned_away)
+            check("cluster health says when topics are hidden", self.health_of_some)
             check("AclCommand: who comes with a token", self.token_java)
             check("librdkafka logs in again before its token expires", self.token_again)
             check("tokens that are not believed", self.token_refused)
@@ -591,6 +592,32 @@ class Security:
             said = "%s: status %d: %s" % (verb, done.returncode, done.stderr.decode())
             expect(done.returncode == status and word in said, said)
             expect(time.monotonic() - begun < 15, "%s took long" % verb)
+
+    def health_of_some(self):
+        """Said beside the answer, which scripts read, and until its advice is followed."""
+        self.user("create", "hedy", stdin=b"frequency\n")
+        hedy = self.sasl("SCRAM-SHA-512", "hedy", "frequency")
+
+        def warned(how, *more):
+            health = [self.flotilla, "cluster", "health", "--until-healthy", "--wait", "60"]
+            done = subprocess.run([*health, *more, *how], capture_output=True, timeout=90)
+            out, said = done.stdout.decode(), done.stderr.decode()
+            expect(done.returncode == 0, "status %d: %s%s" % (done.returncode, out, said))
+            expect(json.loads(out)["healthy"] if more else out.startswith("healthy: "), out)
+            return "Only topics that this user may describe" in said
+
+        # with an ACL about all topics none is open to everybody any more
+        others = ("nobody", "describe", "topic:*")
+        own = ("hedy", "describe", "topic:*")
+        self.acl("allow", *others)
+        try:
+            expect(warned(hedy) and warned(hedy, "-o", "json"), "who sees no topic is not warned")
+            expect(not warned(self.sasl("PLAIN", "admin", "sesame")), "a super user is warned")
+            self.acl("allow", *own)
+            expect(not warned(hedy), "who may describe all topics is warned")
+            self.acl("remove", *own)
+        finally:
+            self.acl("remove", *others)
 
     # ---- tokens --------------------------------------------------------------
     def token_file(self, token):
