@@ -11,6 +11,7 @@ struct env_uv_options {
     void (*on_signal)(void *arg, int signo);
     void *arg;
     unsigned shard; /* its number, for the log */
+    bool no_shard;  /* no client waits for it: long turns are not told of */
 };
 
 /* NULL options are all zero. Ignores SIGPIPE for the process. Never NULL. */

@@ -63,6 +63,9 @@ static void judge(struct turn_watch *t, uint64_t cpu_ms)
 void uv_turn_ends(struct uv_env *env)
 {
     struct turn_watch *t = &env->turn;
+    if (env->options.no_shard) {
+        return;
+    }
     uint64_t now = now_ms();
     t->ms += passed_ms(env, now);
     if (t->ms >= LIMIT_TURN_WORK_MS || now - t->cpu_at_ms >= CPU_EVERY_MS) {

@@ -190,7 +190,8 @@ static void start_admin(struct server *s)
     char socket[LIMIT_PATH];
     snprintf(socket, sizeof socket, "%s/" ADMIN_SOCKET,
              broker_data_dir(s->broker));
-    struct admin_options options = {.env = env_uv_new(NULL),
+    const struct env_uv_options loop = {.no_shard = true};
+    struct admin_options options = {.env = env_uv_new(&loop),
                                     .broker = s->broker,
                                     .n_shards = s->n_shards,
                                     .shards = s->envs,
