@@ -158,10 +158,10 @@ class Turns:
 
     def groups(self):
         n = self.args.names
-        self.case("offset_commit: all", "offset_commit", 8, {
-            "group_id": "g", "member_id": "", "topics": self.per_partition(
-                "partition_index", committed_offset=1,
-                committed_metadata="")})
+        self.ask("find_coordinator", 4, {"key_type": 0, "coordinator_keys": ["g"]})
+        until(lambda: self.commit_all("g"), lambda: "not committed")
+        self.measure("offset_commit: all", lambda: self.commit_all("g"),
+                     lambda done: expect(done, "not committed"))
         self.case("offset_fetch: all", "offset_fetch", 7, {
             "group_id": "g", "topics": None})
         self.case("offset_fetch: named", "offset_fetch", 7, {
