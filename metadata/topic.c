@@ -537,6 +537,15 @@ static enum err check_more(const struct image_topic *topic,
     return ERR_OK;
 }
 
+/* That of its first partition: as it is to be, for one that moves has more
+ * replicas in passing. */
+static int factor_of(const struct decide *d, const struct image_topic *topic)
+{
+    const struct partition_id first = {.topic = topic->id, .partition = 0};
+    const struct image_move *move = image_move(d->image, &first);
+    return move != NULL ? move->n_target : topic->partitions[0].n_replicas;
+}
+
 static void add_partitions(struct decide *d, const struct image_topic *topic,
                            const struct metadata_more_partitions *m,
                            bool validate_only,
@@ -547,7 +556,7 @@ static void add_partitions(struct decide *d, const struct image_topic *topic,
     }
     int32_t more = m->count - topic->n_partitions;
     ASSERT(more > 0 && topic->n_partitions > 0);
-    int n_replicas = topic->partitions[0].n_replicas;
+    int n_replicas = factor_of(d, topic);
     struct image_partition *partitions =
         mem_zalloc((size_t)more * sizeof *partitions);
     enum err e = ERR_OK;

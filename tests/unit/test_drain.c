@@ -452,6 +452,37 @@ START_TEST(test_cordon__keeps_replicas_away)
 }
 END_TEST
 
+/* In the middle of a move the first partition has one replica more. */
+START_TEST(test_drain__new_partitions_have_the_factor_of_the_topic)
+{
+    struct buffer b = {0};
+    const struct image_move *const *moves;
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("t", 1, 3), KAFKA_NONE);
+    struct image_partition p = image_topic(image, "t", 1)->partitions[0];
+    ck_assert_int_eq(set(p.replicas[0].node, DRAIN_KEY, "replicas"),
+                     KAFKA_NONE);
+    ck_assert(drain() && image_moves(image, &moves) == 1);
+    for (int i = 0; i < moves[0]->n_target; i++) {
+        if (replicas_on(moves[0]->target[i].node, NULL) == 0) {
+            p.replicas[p.n_replicas++] = moves[0]->target[i];
+        }
+    }
+    p.members_term = 1;
+    p.members_index++;
+    record_batch_begin(&b);
+    record_put_members(&b, &moves[0]->id, &p);
+    apply(&b);
+    buffer_free(&b);
+    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[0].n_replicas, 4);
+    const struct metadata_more_partitions more = {.name = "t", .count = 2};
+    const struct change grow = {
+        .kind = CHANGE_CREATE_PARTITIONS, .n = 1, .u.more = &more};
+    ck_assert_int_eq(decide(&grow), KAFKA_NONE);
+    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[1].n_replicas, 3);
+}
+END_TEST
+
 /* Two brokers joined: they get their share, some at a time, and then it is
  * over. */
 START_TEST(test_balance__ends_by_itself)
@@ -532,6 +563,7 @@ int main(void)
     tcase_add_test(c, test_balance__ends_by_itself);
     tcase_add_test(c, test_upkeep__repairs);
     tcase_add_test(c, test_upkeep__needs_another_broker);
+    tcase_add_test(c, test_drain__new_partitions_have_the_factor_of_the_topic);
     tcase_add_test(c, test_cordon__keeps_replicas_away);
     suite_add_tcase(s, c);
     SRunner *r = srunner_create(s);
