@@ -53,6 +53,21 @@ static uint64_t file_number(int64_t number, enum transfer_file kind)
     return (uint64_t)number * 4 + kind;
 }
 
+static enum err check_snapshot(struct env *env, const char *path)
+{
+    void *data;
+    size_t size;
+    enum err status =
+        env_file_read_whole(env, path, LIMIT_PRODUCERS_BYTES, &data, &size);
+    if (status == ERR_OK) {
+        struct producers *ps = producers_new();
+        status = producers_load(ps, data, size, 0);
+        producers_free(ps);
+        mem_free(data);
+    }
+    return status;
+}
+
 /* ---- leader -------------------------------------------------------------- */
 static enum err manifest_make(void *sm, log_index settled, struct buffer *out)
 {
@@ -102,6 +117,7 @@ struct transfer_read {
     struct segment_view view;
     enum transfer_file kind;
     char path[LIMIT_PATH];
+    bool bad_snapshot;
 };
 
 static enum err transfer_read_run(struct catchup_job *job)
@@ -110,6 +126,10 @@ static enum err transfer_read_run(struct catchup_job *job)
     struct env_file *file = NULL;
     size_t got;
     enum err status;
+    if (r->kind == TRANSFER_SNAPSHOT && job->range.offset == 0) {
+        status = check_snapshot(r->partition->env, r->path);
+        r->bad_snapshot = status != ERR_OK && !err_is_shortage(status);
+    }
     if (r->kind == TRANSFER_SNAPSHOT) {
         status =
             env_file_open(r->partition->env, r->path, ENV_FILE_READ, &file);
@@ -186,6 +206,25 @@ static enum err read_begin(void *sm, struct catchup_job *job)
     return ERR_OK;
 }
 
+/* No peer has the same snapshot, and no transfer succeeds with this one: a new
+ * one is made of what is in memory. That takes an entry to be settled. */
+static void renew_snapshot(struct partition *p, log_index bad)
+{
+    if (bad.v != p->settled.snapshot_index.v) {
+        return;
+    }
+    if (bad.v != p->bad_snapshot.v) {
+        log_warn(
+            "partition",
+            "%s: the snapshot of producers is damaged, and is written anew",
+            p->name);
+    }
+    p->bad_snapshot = bad;
+    if (p->last.v == p->settled.index.v) {
+        retention_touch(p);
+    }
+}
+
 static void read_end(void *sm, struct catchup_job *job)
 {
     struct transfer_read *r = job->arg;
@@ -199,7 +238,9 @@ static void read_end(void *sm, struct catchup_job *job)
         return;
     }
     struct partition *p = r->partition;
-    (void)sm;
+    if (sm != NULL && r->bad_snapshot) {
+        renew_snapshot(p, (log_index){job->range.file >> 2});
+    }
     partition_view_give(p, &r->view);
     mem_free(r);
     partition_unref(p);
@@ -838,22 +879,13 @@ static enum err cut_before_joint(struct partition_transfer *t,
 static enum err verify_snapshot(const struct partition_transfer *t)
 {
     char path[LIMIT_PATH];
-    void *data;
-    size_t size;
     struct env_file *file;
     if (t->state.snapshot_index.v == 0) {
         return ERR_OK;
     }
     segment_path(path, t->partition->dir, (int64_t)t->state.snapshot_index.v,
                  "producers");
-    enum err status = env_file_read_whole(t->partition->env, path,
-                                          LIMIT_PRODUCERS_BYTES, &data, &size);
-    if (status == ERR_OK) {
-        struct producers *ps = producers_new();
-        status = producers_load(ps, data, size, 0);
-        producers_free(ps);
-        mem_free(data);
-    }
+    enum err status = check_snapshot(t->partition->env, path);
     if (status == ERR_OK) {
         status = env_file_open(t->partition->env, path,
                                ENV_FILE_READ | ENV_FILE_WRITE, &file);

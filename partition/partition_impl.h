@@ -205,6 +205,7 @@ struct partition {
     uint32_t repairs_failed; /* one after the other */
     bool repair_wanted;      /* of what is at repair_offset */
     kafka_offset repair_offset;
+    log_index bad_snapshot;  /* of producers: the next settling replaces it */
     kafka_offset scrub_next; /* the segment that holds it is next */
 
     /* who waits */
@@ -353,6 +354,8 @@ MUST_USE enum err settled_decode(const uint8_t *blob, uint32_t size,
 
 /* retention.c */
 void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
+/* The leader logs an entry that changes nothing, if it can. */
+void retention_touch(struct partition *p);
 void retention_run(struct env_timer *timer);
 /* It leaves the shard's list. */
 void retention_skip(struct partition *p);

@@ -100,6 +100,14 @@ static enum err propose_log_start(struct partition *p, kafka_offset offset,
     return propose_control(p, CONTROL_LOG_START, body, sizeof body, index);
 }
 
+void retention_touch(struct partition *p)
+{
+    log_index index;
+    if (partition_role(p).is_leader && partition_role(p).ready) {
+        (void)!propose_log_start(p, p->log_start, &index);
+    }
+}
+
 /* ---- DeleteRecords ------------------------------------------------------- */
 static void delete_done(struct partition *p,
                         struct partition_delete_records *req,

@@ -577,7 +577,9 @@ static void plan_snapshot(struct partition *p, struct settle *s)
 {
     bool rolls = s->n_closed > s->n_closed_before;
     uint64_t slots = s->from.slots + s->n_entries;
-    if (!rolls && !s->anew && s->from.slots > 0 &&
+    bool bad =
+        p->bad_snapshot.v != 0 && p->bad_snapshot.v == s->from.snapshot_index.v;
+    if (!rolls && !bad && !s->anew && s->from.slots > 0 &&
         slots - s->from.snapshot_slot < LIMIT_PRODUCER_SLOTS) {
         return;
     }

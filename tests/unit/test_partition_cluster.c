@@ -171,6 +171,35 @@ START_TEST(test_cluster__catch_up)
 }
 END_TEST
 
+static void spoil_snapshot(void *arg, const char *path, uint64_t size)
+{
+    struct node *n = arg;
+    if (strstr(path, ".producers") != NULL) {
+        ck_assert(sim_disk_flip(n->sim_node, path, size / 2, 0));
+    }
+}
+
+/* Nothing more is written, so no new snapshot is due by itself. */
+START_TEST(test_cluster__catch_up_from_a_damaged_snapshot)
+{
+    world_begin(50);
+    small_buffer = true;
+    producer_begin(20000);
+    world_start();
+    ck_assert(produce_until(40, 20));
+    struct node *away = leader() == &nodes[1] ? &nodes[2] : &nodes[1];
+    crash(away, SIM_KILL);
+    ck_assert(produce_until(producer.n + 250, 60));
+    sim_run_for(sim, 8 * SIM_S);
+    ck_assert_uint_gt(leader()->p->settled.snapshot_index.v, 0);
+    sim_disk_list(leader()->sim_node, spoil_snapshot, leader());
+    sim_node_restart(away->sim_node);
+    check_replicas();
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 static void call_set_level(struct env *env, void *arg)
 {
     (void)env;
@@ -497,6 +526,10 @@ int main(void)
     tcase_add_test(lent, test_cluster__tail_is_lent_within_bounds);
     tcase_add_test(lent, test_cluster__deleted_while_stopping);
     suite_add_tcase(suite, lent);
+    TCase *damage = tcase_create("damage");
+    tcase_set_timeout(damage, 300);
+    tcase_add_test(damage, test_cluster__catch_up_from_a_damaged_snapshot);
+    suite_add_tcase(suite, damage);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
     int failed = srunner_ntests_failed(runner);
