@@ -51,6 +51,9 @@ struct play {
     struct group_replica wanted[LAB_MAX];
     int n_wanted;
     uint64_t looked[LAB_MAX]; /* at the members of so far, as leader */
+    /* whom each could have reached at some moment, a bit each, since it last
+     * changed the members or was told a wish */
+    uint32_t reached[LAB_MAX];
 };
 
 static uint32_t below(struct play *p, uint32_t n)
@@ -190,6 +193,7 @@ static void tell_wanted(struct play *p, int at)
 
     if (n->host == NULL || p->n_wanted == 0)
         return;
+    p->reached[at] = 0;
     if (group_want(n->group, p->wanted, p->n_wanted, p->n_wanted) != ERR_OK)
         p->lab->violation = "the wanted members are refused";
     lab_turn(p->lab);
@@ -350,6 +354,39 @@ static bool voted_in(const struct group_member *list, int n, replica_id id)
     return false;
 }
 
+/* By what is true in the laboratory, not by what a leader believes. */
+static void note_reached(struct play *p, int at)
+{
+    for (int k = 0; k < p->lab->n; k++)
+        if (p->lab->nodes[k].host != NULL && !p->lab->cut[at][k])
+            p->reached[at] |= UINT32_C(1) << k;
+}
+
+/* Never below a live majority by its own doing: who was dead or cut off all the
+ * while does not count. And no fewer vote than are wanted, unless a learner
+ * that has the log up to `before` is there to fill the gap. */
+static void check_voters(struct play *p, int at, uint64_t before, bool fewer)
+{
+    struct group *g = p->lab->nodes[at].group;
+    int voters = 0, live = 0;
+    bool replaced = false;
+
+    for (int i = 0; i < g->members.n; i++) {
+        const struct group_member *m = &g->members.list[i];
+        const struct group_peer *peer = group_peer(g, m->id);
+
+        voters += m->role == MEMBER_VOTER;
+        live += m->role == MEMBER_VOTER && (p->reached[at] >> m->node & 1) != 0;
+        replaced |= m->role != MEMBER_VOTER && group_wants(g, m->id) &&
+                    peer != NULL && peer->match >= before;
+    }
+    if (live <= voters / 2)
+        p->lab->violation = "a change leaves no majority that lives";
+    if (fewer && voters < g->plan.n_voters && !replaced)
+        p->lab->violation = "a voter goes before its successor has the log";
+    p->reached[at] = 0;
+}
+
 /* Members that a leader has just logged: those before them are committed, and
  * who has a vote now and had none has the log, up to those at least. */
 static void check_members(struct play *p, int at)
@@ -358,8 +395,10 @@ static void check_members(struct play *p, int at)
         p->lab->nodes[at].host != NULL ? p->lab->nodes[at].group : NULL;
     struct group_member before[GROUP_MEMBERS_MAX];
     struct group_config config;
+    bool fewer = false;
     int n;
 
+    note_reached(p, at);
     if (g == NULL || g->raft.state != RAFT_LEADER ||
         g->members.term != g->raft.current_term ||
         g->members.index == p->looked[at] ||
@@ -378,6 +417,10 @@ static void check_members(struct play *p, int at)
             !voted_in(before, n, m->id) && peer->match < config.index)
             p->lab->violation = "who gets a vote does not have the log";
     }
+    for (int i = 0; i < n; i++)
+        fewer |= before[i].role == MEMBER_VOTER &&
+                 !voted_in(g->members.list, g->members.n, before[i].id);
+    check_voters(p, at, config.index, fewer);
 }
 
 static bool is_wanted(const struct play *p, int at)
