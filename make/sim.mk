@@ -19,7 +19,9 @@ SIM_SEEDS ?= 320
 sim-whole: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N)
 sim-brief: $(B)/sim_main
-	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief faults=$$(($(N) * 25))
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief faults=$$(($(N) * 25)) \
+	  joined=$$(($(N) / 2)) drained=$$(($(N) / 3)) wiped=$$(($(N) / 4)) \
+	  removed=$$(($(N) / 6)) forced=$$(($(N) / 20))
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \
 	  days=$$(($(SIM_SEEDS) * 94))e-4 \

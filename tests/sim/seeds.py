@@ -5,7 +5,7 @@ Every twentieth runs a second time and must have the same event hash. A seed
 that fails is shrunk (fewer kinds of faults, one client of a kind, no longer
 than until it fails) and printed with the violation and the command that runs it
 again; after five it gives up. Fails too when the totals miss an aim: seeds, days (simulated),
-acknowledged, faults."""
+or one of NAMES."""
 import concurrent.futures
 import os
 import re
@@ -22,7 +22,8 @@ SHRINK_SECONDS = 180
 
 NAMES = ("events", "hours", "acknowledged", "read", "faults", "restarts",
          "elections", "requests", "commits", "rebalances", "admin",
-         "moves", "drained", "wiped", "transactions", "rotten", "compacted", "passes")
+         "moves", "drained", "wiped", "transactions", "rotten", "compacted", "passes",
+         "joined", "removed", "forced")
 
 
 def listed(form):
@@ -162,8 +163,7 @@ def main():
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         list(pool.map(runs.run, seeds))
     sums = runs.sums
-    reached = {"seeds": runs.seeds, "days": sums["hours"] / 24,
-               "acknowledged": sums["acknowledged"], "faults": sums["faults"]}
+    reached = {**sums, "seeds": runs.seeds, "days": sums["hours"] / 24}
     missed = [f"{name} {reached[name]:.2f} of {aim}"
               for name, aim in aims.items() if reached[name] < float(aim)]
     for line in missed:
@@ -176,6 +176,8 @@ def main():
           f"{sums['commits']:.0f} commits, {sums['rebalances']:.0f} "
           f"rebalances, {sums['admin']:.0f} admin changes, "
           f"{sums['moves']:.0f} moves, {sums['drained']:.0f} drained, {sums['wiped']:.0f} wiped, "
+          f"{sums['joined']:.0f} joined, {sums['removed']:.0f} removed, "
+          f"{sums['forced']:.0f} forced, "
           f"{sums['transactions']:.0f} transactions, "
           f"{sums['rotten']:.0f} rotten bytes, "
           f"{sums['compacted']:.0f} records compacted in "

@@ -14,7 +14,7 @@ static void on_ready(void *arg, struct broker *broker)
 {
     struct whole_broker *b = arg;
     (void)broker;
-    b->ready = true;
+    b->ready = b->joined = true;
     sim_note(b->world->sim, "ready");
 }
 
@@ -108,7 +108,19 @@ void broker_add(struct world *w, int at)
     if (w->plan.spread) {
         sim_disk_mount(b->node, SECOND_DISK);
     }
-    sim_node_start(b->node, boot, b);
+    b->held = at >= w->plan.n_first;
+    if (!b->held) {
+        sim_node_start(b->node, boot, b);
+    }
+}
+
+int broker_any(const struct world *w, struct prng *rng)
+{
+    int at;
+    do {
+        at = (int)prng_below(rng, (uint64_t)w->plan.n_brokers);
+    } while (w->brokers[at].held);
+    return at;
 }
 
 /* ---- ends and starts ----------------------------------------------------- */
@@ -123,10 +135,10 @@ void broker_crash(struct whole_broker *b, enum sim_crash how)
 
 void broker_restart_now(struct whole_broker *b)
 {
-    if (sim_node_up(b->node)) {
+    if (sim_node_up(b->node) || b->held) {
         return;
     }
-    b->world->result.restarts++;
+    b->world->result.restarts += sim_node_starts(b->node) > 0;
     sim_disk_fail_nth(b->node, 15, 0);
     sim_disk_capacity(b->node, 0);
     sim_disk_short_files(b->node, 0);
@@ -134,7 +146,14 @@ void broker_restart_now(struct whole_broker *b)
     b->lacks_disk = b->second_fails ||
                     (b->lacks_disk && sim_now_ns(b->world->sim) < b->hangs_ns);
     sim_node_set_shards(b->node, b->n_shards);
-    sim_node_restart(b->node);
+    sim_node_start(b->node, boot, b);
+}
+
+void broker_release(struct whole_broker *b)
+{
+    b->held = false;
+    b->world->storm.struck_ns = sim_now_ns(b->world->sim);
+    broker_restart_now(b);
 }
 
 static void restart_due(void *arg)
@@ -196,7 +215,8 @@ bool brokers_ready(void *world)
 {
     struct world *w = world;
     for (int i = 0; i < w->plan.n_brokers; i++) {
-        if (!sim_node_up(w->brokers[i].node) || !w->brokers[i].ready) {
+        const struct whole_broker *b = &w->brokers[i];
+        if (!b->held && (!sim_node_up(b->node) || !b->ready)) {
             return false;
         }
     }

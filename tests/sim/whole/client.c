@@ -327,7 +327,7 @@ void client_ask(struct client *c, int broker, int16_t api_key,
 /* ---- metadata ------------------------------------------------------------ */
 int client_any_broker(struct client *c)
 {
-    return (int)prng_below(&c->prng, (uint64_t)c->world->plan.n_brokers);
+    return broker_any(c->world, &c->prng);
 }
 
 bool client_has_ids(const struct client *c)

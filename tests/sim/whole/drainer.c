@@ -1,7 +1,9 @@
 /* Who drains a broker, of its leaderships or of all, or takes it out of the
  * cluster, and after a while takes that back, whatever else is going on. One at
  * a time, so that others have room for what it had. Now and then nothing may
- * move for a while. */
+ * move for a while. One that is to be removed is
+ * stopped when it has nothing any more, or is dead from the beginning, or runs
+ * on. */
 #include <stdio.h>
 
 #include "metadata/drain.h"
@@ -21,6 +23,9 @@ struct drainer {
     enum drain want;               /* of it; NONE: taken back */
     enum request request;          /* the newest one */
     uint64_t back_ns[BROKERS_MAX]; /* all know by then that it may come back */
+    bool stops;                    /* it, once it has nothing */
+    bool empty;                    /* it was seen to have nothing */
+    int n_drains;                  /* so far, of more than leaderships */
     bool asked, sure;              /* sure: it was answered */
 };
 
@@ -30,8 +35,10 @@ static void again(struct drainer *d)
     uint64_t most = d->client.world->plan.change_ms_max;
     uint64_t ms = !d->sure                ? prng_between(rng, 100, 2000)
                   : d->request != DRAINS  ? prng_between(rng, 1000, most / 2)
-                  : d->want == DRAIN_NONE ? prng_between(rng, 1000, 2 * most)
-                                          : prng_between(rng, 3000, 3 * most);
+                  : d->want == DRAIN_NONE ? prng_between(rng, 1000, most)
+                  : prng_chance(rng, 1, 4)
+                      ? prng_between(rng, 1, 1500) /* at any of its steps */
+                      : prng_between(rng, 3000, 4 * most);
     env_timer_start(&d->timer, ms);
 }
 
@@ -62,16 +69,76 @@ static void done(void *arg, const struct answer *answer)
 }
 
 /* ---- changes ------------------------------------------------------------- */
-/* Others must be able to have what it had: with fewer than five brokers only
- * its leaderships go. */
+#define LOOK_NS (250 * SIM_MS)
+
+/* These three are events of their own: a node is not ended or started from
+ * within another. */
+static void kill_for_good(void *arg)
+{
+    struct whole_broker *b = arg;
+    b->held = true;
+    b->world->storm.struck_ns = sim_now_ns(b->world->sim);
+    broker_crash(b, SIM_RANDOM);
+}
+
+static void release(void *arg)
+{
+    broker_release(arg);
+}
+
+static void look(void *arg)
+{
+    struct drainer *d = arg;
+    struct world *w = d->client.world;
+    if (w->phase != PHASE_CHAOS) {
+        return;
+    }
+    sim_at(w->sim, sim_now_ns(w->sim) + LOOK_NS, look, d);
+    if (d->want < DRAIN_REPLICAS || !probe_is_empty(&w->brokers[d->at])) {
+        return;
+    }
+    d->empty = true;
+    if (d->stops && broker_stop_cleanly(&w->brokers[d->at])) {
+        w->brokers[d->at].held = true;
+        w->storm.struck_ns = sim_now_ns(w->sim);
+    }
+}
+
+/* Others must be able to have what it had: of three brokers only leaderships
+ * go. As soon as more can go, more does. */
 static void choose(struct drainer *d)
 {
     struct world *w = d->client.world;
     struct prng *rng = &d->client.prng;
-    d->at = (int)prng_below(rng, (uint64_t)w->plan.n_brokers);
-    d->want = w->plan.n_brokers < 5
-                  ? DRAIN_LEADERS
-                  : (enum drain)prng_between(rng, DRAIN_LEADERS, DRAIN_REMOVE);
+    static const enum drain wants[] = {DRAIN_LEADERS, DRAIN_REPLICAS,
+                                       DRAIN_REMOVE, DRAIN_REMOVE};
+    int joined[BROKERS_MAX];
+    int n = brokers_joined(w, joined);
+    d->at = joined[prng_below(rng, (uint64_t)n)];
+    d->want =
+        n == 3 ? DRAIN_LEADERS : wants[prng_between(rng, d->n_drains == 0, 3)];
+    d->n_drains += d->want >= DRAIN_REPLICAS;
+    d->empty = false;
+    d->stops = d->want == DRAIN_REMOVE && prng_chance(rng, 5, 6);
+    if (d->stops && prng_chance(rng, 1, 4)) {
+        sim_at(w->sim, sim_now_ns(w->sim), kill_for_good, &w->brokers[d->at]);
+    }
+}
+
+/* It starts before that is asked for: the metadata may need its vote. */
+static void take_back(struct drainer *d)
+{
+    struct world *w = d->client.world;
+    const struct image *image = probe_image(w);
+    w->result.drained += d->empty;
+    w->result.removed +=
+        d->stops && image != NULL && image_is_removed(image, d->at + 1);
+    if (w->brokers[d->at].held) {
+        sim_at(w->sim, sim_now_ns(w->sim), release, &w->brokers[d->at]);
+    }
+    d->empty = d->stops = false;
+    d->request = DRAINS;
+    d->want = DRAIN_NONE;
 }
 
 static void ask(struct drainer *d)
@@ -114,10 +181,7 @@ static void next(struct drainer *d)
                prng_chance(&d->client.prng, 1, 3)) {
         d->request = PAUSES;
     } else {
-        w->result.drained +=
-            d->want >= DRAIN_REPLICAS && probe_is_empty(&w->brokers[d->at]);
-        d->request = DRAINS;
-        d->want = DRAIN_NONE;
+        take_back(d);
     }
 }
 
@@ -148,6 +212,9 @@ static void tick(struct env_timer *timer)
     }
     if (d->sure) {
         next(d);
+    } else if (w->brokers[d->at].held && prng_chance(&d->client.prng, 1, 4)) {
+        /* nothing may be decided without it */
+        sim_at(w->sim, sim_now_ns(w->sim), release, &w->brokers[d->at]);
     }
     d->sure = false;
     ask(d);
@@ -174,6 +241,7 @@ void drainer_add(struct world *w)
     w->drainer->at = -1;
     w->drainer->sure = true;
     client_add(w, &w->drainer->client, "drainer", boot, w->drainer);
+    sim_at(w->sim, sim_now_ns(w->sim) + LOOK_NS, look, w->drainer);
 }
 
 struct sim_node *drainer_node(const struct drainer *d)

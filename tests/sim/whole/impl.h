@@ -74,6 +74,8 @@ enum group_protocol { PROTOCOL_CLASSIC, PROTOCOL_CONSUMER };
 struct plan {
     int n_brokers;
     int n_founders; /* who form the cluster; the others join */
+    int n_first;    /* who are there when faults begin; the others come then */
+    uint64_t joins_ns[BROKERS_MAX]; /* after so much of chaos, or later */
     unsigned n_shards;
     int n_topics, n_partitions[TOPICS_MAX];
     int replication[TOPICS_MAX];
@@ -120,6 +122,8 @@ struct whole_broker {
     struct broker *broker; /* of the running incarnation; NULL: none */
     struct broker_config *config;
     bool ready, stopping;
+    bool joined;       /* it was ready once */
+    bool held;         /* nobody starts it: not there yet, or taken out */
     unsigned n_shards; /* of the next start */
     bool may_fail;     /* a disk fault was planted: it may end itself */
     bool goes_alone;   /* `cluster force-recover` precedes its next start */
@@ -132,10 +136,21 @@ void broker_add(struct world *w, int at);
 void broker_crash(struct whole_broker *b, enum sim_crash how);
 void broker_restart_later(struct whole_broker *b, uint64_t ns);
 void broker_restart_now(struct whole_broker *b);
+/* It is held no longer, and starts. */
+void broker_release(struct whole_broker *b);
+/* One that is not held. */
+int broker_any(const struct world *w, struct prng *rng);
 /* False: it is not up, or stopping already. */
 bool broker_stop_cleanly(struct whole_broker *b);
 void broker_on_fatal(void *arg, struct sim_node *node, const char *line);
+/* All that are not held. */
 bool brokers_ready(void *world);
+
+/* ---- who starts new brokers: joiner.c ------------------------------------ */
+/* A fault is about to happen: those whose time has come may join now. */
+void joiner_strike(struct world *w);
+/* The brokers that were ready once; how many. */
+int brokers_joined(const struct world *w, int out[BROKERS_MAX]);
 
 /* ---- what is true: oracle.c ---------------------------------------------- */
 /* Records are numbered: producer, partition, r-th record of both. */
@@ -457,6 +472,8 @@ int actors(const struct world *w);
 struct sim_node *actor_node(const struct world *w, int n);
 void nemesis_start(struct world *w);
 void nemesis_heal(struct world *w);
+/* In any way, for a while. False: it is down. */
+bool nemesis_crash(struct world *w, struct whole_broker *b);
 /* After each event of a broker: it is hit while it compacts. */
 void nemesis_ambush(struct world *w, struct sim_node *node);
 /* Nothing has been wrong for so long that all brokers are live. */
@@ -492,6 +509,8 @@ void probe_wiped(struct world *w, int broker);
  * that is committed. `alone`: who goes on with the metadata if that loses its
  * majority, else -1. */
 bool probe_survives(const struct world *w, unsigned lost, int *alone);
+/* Without these brokers some group has no majority. */
+bool probe_lacks_majority(const struct world *w, unsigned lost);
 /* Some group has a voter that its broker has not. */
 bool probe_misses_disks(const struct world *w);
 struct probe *probe_new(struct world *w);

@@ -55,20 +55,24 @@ static void done(void *arg, const struct answer *answer)
     again(m);
 }
 
-/* A few brokers in any order; where a disk rots or is lost, three at least. */
+/* A few brokers in any order; where a disk rots or is lost, three at least;
+ * where brokers are drained, not all of them. */
 static int draw_nodes(struct mover *m, int32_t out[BROKERS_MAX])
 {
     const struct plan *p = &m->client.world->plan;
     struct prng *rng = &m->client.prng;
     bool rots = p->faults & UINT32_C(1) << FAULT_ROT;
-    int most = p->n_brokers < 5 ? p->n_brokers : 5;
+    int joined[BROKERS_MAX];
+    int n_joined = brokers_joined(m->client.world, joined);
+    int most = n_joined - (p->drains && n_joined > 3);
+    most = most < 5 ? most : 5;
     int least = rots || p->wipes > 0 || prng_chance(rng, 2, 3) ? 3 : 1;
     int n = (int)prng_between(rng, (uint64_t)least, (uint64_t)most);
-    for (int i = 0; i < p->n_brokers; i++) {
-        out[i] = i + 1;
+    for (int i = 0; i < n_joined; i++) {
+        out[i] = joined[i] + 1;
     }
     for (int i = 0; i < n; i++) {
-        int k = i + (int)prng_below(rng, (uint64_t)(p->n_brokers - i));
+        int k = i + (int)prng_below(rng, (uint64_t)(n_joined - i));
         int32_t node = out[k];
         out[k] = out[i];
         out[i] = node;

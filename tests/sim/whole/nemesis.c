@@ -10,7 +10,7 @@
 
 static struct whole_broker *any_broker(struct world *w)
 {
-    return &w->brokers[prng_below(&w->prng, (uint64_t)w->plan.n_brokers)];
+    return &w->brokers[broker_any(w, &w->prng)];
 }
 
 /* Brokers and, now and then, a client. */
@@ -36,7 +36,7 @@ static uint64_t some_ns(struct world *w, uint64_t low_ms, uint64_t high_ms)
     return prng_between(&w->prng, low_ms, high_ms) * SIM_MS;
 }
 
-static bool crash_one(struct world *w, struct whole_broker *b)
+bool nemesis_crash(struct world *w, struct whole_broker *b)
 {
     if (!sim_node_up(b->node)) {
         return false;
@@ -96,7 +96,7 @@ void nemesis_ambush(struct world *w, struct sim_node *node)
 
 static bool reshard(struct world *w, struct whole_broker *b)
 {
-    if (!crash_one(w, b)) {
+    if (!nemesis_crash(w, b)) {
         return false;
     }
     b->n_shards = (unsigned)prng_between(&w->prng, 1, 3);
@@ -350,7 +350,7 @@ static bool rot_partitions(struct world *w, struct whole_broker *b)
 static bool rot_log(struct world *w, struct whole_broker *b)
 {
     struct rot_choice c = {.w = w, .b = b};
-    if (!crash_one(w, b)) {
+    if (!nemesis_crash(w, b)) {
         return false;
     }
     sim_disk_list(b->node, choose_log, &c);
@@ -384,7 +384,7 @@ static bool strike_with(struct world *w, enum fault_kind kind)
     uint64_t some[3];
     switch (kind) {
         case FAULT_CRASH:
-            return !ambush(w) && crash_one(w, b);
+            return !ambush(w) && nemesis_crash(w, b);
         case FAULT_CRASH_ALL:
             return crash_all(w);
         case FAULT_CUT_ONE:
@@ -510,6 +510,7 @@ static void strike(void *arg)
         storm_next(w);
         return;
     }
+    joiner_strike(w);
     enum fault_kind kind = any_fault(w);
     sim_note(w->sim, "fault %d", (int)kind);
     if (strike_with(w, kind)) {
@@ -582,6 +583,6 @@ void nemesis_heal(struct world *w)
         /* an error that was planted may have cost it that directory */
         b->lacks_disk = b->lacks_disk || (w->plan.spread && b->may_fail);
         mend_directory(b);
-        broker_restart_now(b);
+        broker_release(b);
     }
 }

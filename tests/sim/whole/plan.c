@@ -194,8 +194,8 @@ static void draw_protocols(struct plan *p, uint64_t seed)
     add(p, "group.consumer.heartbeat.interval.ms", CONSUMER_SESSION_MS / 5);
 }
 
-/* The same: replicas move in every seed, and most have brokers that are drained
- * or disks that are lost. For these everything has three replicas at least, and
+/* The same: replicas move in every seed, and brokers are drained and removed,
+ * or disks are lost. For these everything has three replicas at least, and
  * no other disk is wrong. */
 static void draw_membership(struct plan *p, uint64_t seed)
 {
@@ -205,7 +205,11 @@ static void draw_membership(struct plan *p, uint64_t seed)
     if ((p->faults & UINT32_C(1) << FAULT_ROT) == 0) {
         p->wipes = (int)ONE_OF(&rng, 0, 0, 0, 1, 2);
     }
-    p->drains = p->wipes == 0 && prng_chance(&rng, 3, 4);
+    if (p->wipes == 0 && !prng_chance(&rng, 3, 4) &&
+        (p->faults & UINT32_C(1) << FAULT_ROT) == 0) {
+        p->wipes = 2;
+    }
+    p->drains = p->wipes == 0;
     for (int i = 0; i < p->n_topics && p->wipes; i++) {
         p->replication[i] = p->replication[i] < 3 ? 3 : p->replication[i];
     }
@@ -235,6 +239,35 @@ static void draw_founders(struct plan *p, uint64_t seed)
     prng_seed(&rng, seed * 7951 + 17);
     if (prng_chance(&rng, 1, 3)) {
         p->n_founders = (int)prng_between(&rng, 1, (uint64_t)p->n_brokers - 1);
+    }
+}
+
+/* How many brokers the topics need from the beginning. */
+static int most_replicas(const struct plan *p)
+{
+    int most = p->keyed.replication > 3 ? p->keyed.replication : 3;
+    for (int i = 0; i < p->n_topics; i++) {
+        most = p->replication[i] > most ? p->replication[i] : most;
+    }
+    return most;
+}
+
+/* The same: brokers join amid faults. One more does where none could be drained
+ * otherwise, and now and then where disks are lost. */
+static void draw_joiners(struct plan *p, const struct whole_options *o)
+{
+    struct prng rng;
+    prng_seed(&rng, o->seed * 8017 + 37);
+    int need = most_replicas(p);
+    if (p->n_brokers == need) {
+        p->n_brokers += p->drains || prng_chance(&rng, 1, 3);
+    } else if (prng_chance(&rng, 2, 3)) {
+        p->n_first =
+            (int)prng_between(&rng, (uint64_t)need, (uint64_t)p->n_brokers - 1);
+    }
+    p->n_founders = p->n_founders < p->n_first ? p->n_founders : p->n_first;
+    for (int i = p->n_first; i < p->n_brokers; i++) {
+        p->joins_ns[i] = prng_below(&rng, p->chaos_ns / (o->brief ? 3 : 2));
     }
 }
 
@@ -295,7 +328,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
     draw_protocols(p, o->seed);
     draw_files(p, o->seed);
     draw_directories(p, o->seed);
-    p->n_founders = p->n_brokers;
+    p->n_founders = p->n_first = p->n_brokers;
     if (!o->no_moves) {
         draw_founders(p, o->seed);
         draw_membership(p, o->seed);
@@ -303,6 +336,9 @@ void plan_make(struct plan *p, const struct whole_options *o)
     }
     if (!o->no_keys) {
         draw_keyed(p, o->seed);
+    }
+    if (!o->no_moves) {
+        draw_joiners(p, o);
     }
     if (!o->no_transactions) {
         draw_transactions(p, o->seed);
@@ -362,7 +398,8 @@ void plan_print(const struct plan *p)
 {
     printf("%d brokers", p->n_brokers);
     if (p->n_founders < p->n_brokers) {
-        printf(" (%d joined)", p->n_brokers - p->n_founders);
+        printf(" (%d join, %d of them amid faults)",
+               p->n_brokers - p->n_founders, p->n_brokers - p->n_first);
     }
     printf(" of %u shards, topics", p->n_shards);
     for (int i = 0; i < p->n_topics; i++) {

@@ -620,9 +620,10 @@ void probe_topic_everywhere(struct world *w, const char *topic, int partitions)
     struct uuid id;
     for (int b = 0; b < w->plan.n_brokers; b++) {
         const struct broker *broker = w->brokers[b].broker;
-        for (unsigned k = 0; k < broker_n_shards(broker); k++) {
+        for (unsigned k = 0; !w->brokers[b].held && k < broker_n_shards(broker);
+             k++) {
             int n = partitions_led(broker_shard(broker, k)->image, topic, &id);
-            first = b == 0 && k == 0 ? id : first;
+            first = uuid_is_zero(&first) ? id : first;
             if (n != partitions || !uuid_equal(&id, &first)) {
                 sim_fail(w->sim,
                          "%s was made, but shard %u of b%d has %d of %d "
@@ -834,6 +835,19 @@ bool probe_survives(const struct world *w, unsigned lost, int *alone)
         *alone = n_left > g->voters.n / 2 ? -1 : survivor;
     }
     return true;
+}
+
+bool probe_lacks_majority(const struct world *w, unsigned lost)
+{
+    for (const struct seen_group *g = w->probe->groups; g != NULL;
+         g = g->hh.next) {
+        int n_left = 0;
+        (void)survivor_of(g, lost, &n_left);
+        if (n_left <= g->voters.n / 2) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool probe_misses_disks(const struct world *w)

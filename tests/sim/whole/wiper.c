@@ -88,8 +88,10 @@ static unsigned draw_lost(struct wiper *w)
     const struct plan *p = &w->client.world->plan;
     struct prng *rng = &w->client.prng;
     unsigned stays = 1u << prng_below(rng, (uint64_t)p->n_founders), lost = 0;
+    int joined[BROKERS_MAX];
+    int n = brokers_joined(w->client.world, joined);
     while (__builtin_popcount(lost) < p->wipes) {
-        lost |= 1u << prng_below(rng, (uint64_t)p->n_brokers) & ~stays;
+        lost |= 1u << joined[prng_below(rng, (uint64_t)n)] & ~stays;
     }
     return lost;
 }
@@ -110,6 +112,7 @@ static void wipe(void *arg)
     if (world->plan.wipes > 1 && !probe_survives(world, lost, &alone)) {
         return;
     }
+    world->result.forced += probe_lacks_majority(world, lost);
     for (int i = 0; i < world->plan.n_brokers; i++) {
         if ((lost & 1u << i) != 0) {
             sim_note(world->sim, "b%d loses its disk", i);
