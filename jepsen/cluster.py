@@ -1,7 +1,9 @@
 """The brokers of a run, and what is known of their health: who is down or cut
 off, so that the time without an acknowledgement is counted only while every
 partition has a majority."""
+import json
 import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -15,6 +17,7 @@ PEER_PORT = 9093
 EXIT_DISK = 70  # a broker whose disk fails ends with this
 # The one damage after which a broker may refuse to start for good.
 HALT = b"a term or a vote may be lost"
+REMOVED = b"was removed"
 START_S = 60
 STOP_S = 30
 INSIST_S = 90
@@ -33,6 +36,9 @@ class Broker:
 
     def __init__(self, cluster, number, disk):
         self.cluster, self.number, self.disk = cluster, number, disk
+        self.id = number       # node.id; `number` is its machine's
+        self.leaves = False    # it is to be removed
+        self.refused = False   # and was told so when it started again
         self.process = None
         self.ready = threading.Event()
         self.excuse = None     # its end may come of this
@@ -44,13 +50,24 @@ class Broker:
         self.set_clock(0)
         self.config = os.path.join(self.home, "server.properties")
         self.starts = 0
+        self.configure()
+
+    def configure(self):
         with open(self.config, "w") as f:
             f.write(self.properties())
+
+    def renew(self):
+        """Its machine gets another broker: a new id, an empty disk."""
+        shutil.rmtree(os.path.join(self.disk.path, "data"), ignore_errors=True)
+        self.cluster.last_id += 1
+        self.id = self.cluster.last_id
+        self.leaves = self.refused = self.halted = False
+        self.configure()
 
     def properties(self):
         c = self.cluster
         values = {
-            "node.id": self.number,
+            "node.id": self.id,
             "listeners": "PLAINTEXT://%s:%d" % (address(self.number), PORT),
             "peer.listener": "%s:%d" % (address(self.number), PEER_PORT),
             "seeds": ",".join("%s:%d" % (address(i), PEER_PORT)
@@ -109,6 +126,7 @@ class Broker:
                 log.write(stamp() + line)
                 log.flush()
                 self.halted = self.halted or HALT in line
+                self.refused = self.refused or (self.leaves and REMOVED in line)
                 if line.startswith(b"ready: "):
                     self.ready.set()
                     self.cluster.mark(self.number, "down", False)
@@ -185,8 +203,12 @@ class Cluster:
         self.bad = {i: {"down"} for i in range(1, n + 1)}
         self.windows = []    # [from, to] in ns since the beginning
         self.open_since = None
-        self.brokers = [Broker(self, i, Disk(disks_dir, i, size_mib))
-                        for i in range(1, n + 1)]
+        self.disks_dir, self.size_mib = disks_dir, size_mib
+        self.last_id = n
+        self.brokers = [self.machine(i) for i in range(1, n + 1)]
+
+    def machine(self, number):
+        return Broker(self, number, Disk(self.disks_dir, number, self.size_mib))
 
     def elapsed(self):
         return (time.monotonic_ns() - self.begun_ns) / 1e9
@@ -209,6 +231,33 @@ class Cluster:
                 self.problem("not done within %d s: %s" % (INSIST_S, " ".join(args)))
                 return
             time.sleep(0.5)
+
+    def nodes(self):
+        """The rows of `node list` by id; None: nobody says."""
+        done = subprocess.run(
+            [self.binary, "node", "list", "-o", "json", "-b", self.bootstrap()],
+            stdin=subprocess.DEVNULL, capture_output=True)
+        if done.returncode != 0:
+            return None
+        return {row["node"]: row for row in json.loads(done.stdout)}
+
+    def remove(self, broker):
+        """Until the cluster has forgotten it; it is stopped once it has nothing."""
+        broker.leaves = True
+        until = time.monotonic() + INSIST_S
+        while (nodes := self.nodes()) is None or broker.id in nodes:
+            row = nodes[broker.id] if nodes else {}
+            if time.monotonic() > until:
+                raise RuntimeError("broker %d is not removed within %d s: %s" %
+                                   (broker.id, INSIST_S, nodes))
+            if row.get("drain") != "remove":
+                self.tool("node", "remove", str(broker.id), "--yes", "--no-wait")
+            elif row["state"] == "drained" and broker.alive():
+                broker.end(signal.SIGTERM)
+            time.sleep(0.3)
+        broker.kill()  # it may have been started again, to be refused
+        broker.process = None
+        self.mark(broker.number, "down", False)
 
     def moves_end(self):
         """All is healthy: what was to move comes to its end."""
@@ -237,6 +286,8 @@ class Cluster:
         if broker.halted:
             self.remark("broker %d has halted: its vote cannot be proven" %
                         broker.number)
+            return
+        if broker.refused and status == 1:
             return
         if broker.excuse is not None and status > 0:
             self.remark("broker %d ended with %d: %s" %

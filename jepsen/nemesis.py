@@ -565,12 +565,12 @@ class Members(Nemesis):
         kind = self.rng.choice(kinds + ["drain", "drain"] * (n > replicas))
         self.drained = self.paused = None
         if kind in ("leaders", "drain"):
-            self.drained = str(self.rng.choice(self.brokers).number)
+            self.drained = str(self.rng.choice(self.brokers).id)
             options = ["--leaders"] if kind == "leaders" else []
             status = self.cluster.tool("node", "drain", self.drained, "--no-wait",
                                        *options)
             return "%s of %s: status %d" % (kind, self.drained, status)
-        to = self.rng.sample(range(1, n + 1), replicas)
+        to = self.rng.sample([b.id for b in self.brokers], replicas)
         text = ",".join(map(str, to))
         if kind == "pause":
             self.paused = self.cluster.tool("plan", "pause")
@@ -599,13 +599,58 @@ class Replace(Nemesis):
         return str(self.hit.number)
 
     def end(self):
-        self.cluster.insist("node", "replace-disk", str(self.hit.number), "--yes",
+        self.cluster.insist("node", "replace-disk", str(self.hit.id), "--yes",
                             "--wait", "30")
+
+
+class Exchange(Nemesis):
+    """a new broker joins on a spare machine and one of the others, running or
+    dead, is removed; then the same the other way round, so that the machines
+    are those of before. Other faults hit the spare one too."""
+    name, touches = "exchange", {"members"}
+
+    def probe(self):
+        if self.cluster.n < 3:
+            raise Impossible("its only seed would be removed")
+        self.network.add(self.cluster.n + 1)
+        self.spare = self.cluster.machine(self.cluster.n + 1)
+
+    def begin(self):
+        dies = self.rng.random() < 0.3
+        self.hit = self.rng.choice(self.minority() if dies else self.brokers)
+        self.spare.renew()
+        self.brokers.append(self.spare)
+        self.spare.start(wait=False)
+        self.spare.wait_ready(self.rng.uniform(0, 4))
+        if dies:
+            self.hit.halted = True
+            self.hit.kill()
+        self.hit.leaves = True
+        status = self.cluster.tool("node", "remove", str(self.hit.id), "--yes",
+                                   "--no-wait")
+        return "%d joins, %d %s: status %d" % (
+            self.spare.id, self.hit.id, "is dead" if dies else "leaves", status)
+
+    def join(self, broker):
+        broker.start(wait=False)
+        if not broker.wait_ready():
+            raise RuntimeError("broker %d does not join" % broker.id)
+
+    def end(self):
+        for b in self.brokers:  # another fault may have ended some
+            b.start(wait=False)
+        self.join(self.spare)
+        self.cluster.remove(self.hit)
+        self.hit.renew()
+        self.join(self.hit)
+        self.cluster.remove(self.spare)
+        self.brokers.remove(self.spare)
 
 
 KINDS = [Kill, Pause, Rolling, Partition, OneWay, Clients, Loss, Reset, Clock,
          Power, PowerAll, Steered, Full, SyncError, SyncSlow, Flip, Members,
          Replace]
+BY_NAME = [Exchange]  # not among "all"
 
 
 class Schedule(threading.Thread):
@@ -672,7 +717,7 @@ class Schedule(threading.Thread):
 
 def nemeses_of(text, cluster, network, seed):
     """By their names, or "all"."""
-    kinds = {k.name: k for k in KINDS}
+    kinds = {k.name: k for k in KINDS + BY_NAME}
     chosen = []
     for name in text.split(","):
         if name == "all":
@@ -684,6 +729,6 @@ def nemeses_of(text, cluster, network, seed):
         else:
             raise ValueError("unknown nemesis %s; there are: all, %s" % (
                 name, ", ".join(kinds)))
-    unique = [k for k in KINDS if k in chosen]
+    unique = [k for k in KINDS + BY_NAME if k in chosen]
     return [k(cluster, network, random.Random("%d %s" % (seed, k.name)))
             for k in unique]

@@ -157,7 +157,7 @@ class Run:
         size = o.disk or 256 + 2 * o.rate * o.time // 1000
         disks = os.path.join(self.dir, "disks")
         os.makedirs(disks)
-        need = o.nodes * (size * 5 // 4 + 96)
+        need = (o.nodes + ("exchange" in o.nemesis)) * (size * 5 // 4 + 96)
         if need * 2 < memory_available_mib():
             command("mount", "-t", "tmpfs", "-o", "size=%dm" % need, "tmpfs",
                     disks)

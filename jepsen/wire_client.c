@@ -66,6 +66,11 @@ void wire_client_learn(struct wire_client *c, int32_t id, struct wire_str host,
     snprintf(name, sizeof name, "%.*s", (int)host.n, host.p);
     if (b != NULL && strcmp(b->host, name) == 0 && b->port == port)
         return;
+    /* A new broker takes the place of the one that had its address. */
+    for (int i = 0; b == NULL && i < c->n_brokers; i++) {
+        if (strcmp(c->brokers[i].host, name) == 0 && c->brokers[i].port == port)
+            b = &c->brokers[i];
+    }
     if (b == NULL) {
         if (c->n_brokers == WIRE_BROKERS_MAX)
             return;
@@ -73,6 +78,7 @@ void wire_client_learn(struct wire_client *c, int32_t id, struct wire_str host,
         *b = (struct wire_broker){.id = id, .fd = -1};
     }
     disconnect(b);
+    b->id = id;
     snprintf(b->host, sizeof b->host, "%s", name);
     b->port = port;
 }

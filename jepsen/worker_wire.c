@@ -118,9 +118,10 @@ static struct wire_broker *coordinator_of(struct wire *x)
     struct wire_str key = GROUP;
     struct find_coordinator_request request;
     struct find_coordinator_response r;
+    struct wire_broker *known = wire_client_broker(&x->c, x->coordinator);
 
-    if (x->coordinator >= 0)
-        return wire_client_broker(&x->c, x->coordinator);
+    if (known != NULL)
+        return known;
     find_coordinator_request_init(&request);
     request.coordinator_keys = &key;
     request.n_coordinator_keys = 1;

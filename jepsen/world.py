@@ -57,15 +57,18 @@ class Network:
         command("ip", "addr", "add", CLIENTS + "/24", "dev", "br0")
         command("ip", "link", "set", "br0", "up")
         for i in range(1, n + 1):
-            command("ip", "netns", "add", "b%d" % i)
-            command("ip", "link", "add", "v%d" % i, "type", "veth", "peer",
-                    "name", "eth0", "netns", "b%d" % i)
-            command("ip", "link", "set", "v%d" % i, "master", "br0")
-            command("ip", "link", "set", "v%d" % i, "up")
-            for rest in (["addr", "add", address(i) + "/24", "dev", "eth0"],
-                         ["link", "set", "eth0", "up"],
-                         ["link", "set", "lo", "up"]):
-                command(*in_namespace(i, ["ip"] + rest))
+            self.add(i)
+
+    def add(self, i):
+        command("ip", "netns", "add", "b%d" % i)
+        command("ip", "link", "add", "v%d" % i, "type", "veth", "peer",
+                "name", "eth0", "netns", "b%d" % i)
+        command("ip", "link", "set", "v%d" % i, "master", "br0")
+        command("ip", "link", "set", "v%d" % i, "up")
+        for rest in (["addr", "add", address(i) + "/24", "dev", "eth0"],
+                     ["link", "set", "eth0", "up"],
+                     ["link", "set", "lo", "up"]):
+            command(*in_namespace(i, ["ip"] + rest))
 
     def probe_cuts(self):
         """Packets can be dropped one way."""
