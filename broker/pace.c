@@ -7,7 +7,6 @@
 
 #define RATE_MIN (UINT64_C(4) << 20)
 /* Where to begin, and the end. */
-#define RATE_FIRST (LIMIT_CATCHUP_BYTES_PER_S / 4)
 #define RATE_MAX ((uint64_t)LIMIT_CATCHUP_BYTES_PER_S)
 /* Waits that nobody notices slow nothing down. */
 #define FAST_NS UINT64_C(10000000)
@@ -39,7 +38,7 @@ static uint64_t slowest(const struct histogram *now,
 
 void pace_init(struct pace *pace)
 {
-    *pace = (struct pace){.rate = RATE_FIRST};
+    *pace = (struct pace){.rate = PACE_RATE_FIRST};
 }
 
 static uint64_t between(uint64_t rate)
@@ -54,7 +53,7 @@ void pace_look(struct pace *pace, const struct histogram *produced, bool moves,
     pace->produced = *produced;
     if (!moves) {
         pace->slow = false;
-        pace->rate = RATE_FIRST;
+        pace->rate = PACE_RATE_FIRST;
         if (ns > 0) { /* one bad moment is not what is usual */
             pace->usual_ns =
                 pace->usual_ns == 0 ? ns : (7 * pace->usual_ns + ns) / 8;
@@ -131,7 +130,7 @@ void pace_free(struct broker_shard *s)
 
 uint64_t pace_rate(const struct broker_shard *s)
 {
-    return s->pace == NULL ? RATE_FIRST : s->pace->pace.rate;
+    return s->pace == NULL ? PACE_RATE_FIRST : s->pace->pace.rate;
 }
 
 bool pace_is_slow(const struct broker *b)

@@ -7,8 +7,10 @@
 
 #include "base/env.h"
 #include "base/histogram.h"
+#include "base/limits.h"
 
 #define PACE_MS 500
+#define PACE_RATE_FIRST (LIMIT_CATCHUP_BYTES_PER_S / 4)
 
 /* ---- what is decided, pure ----------------------------------------------- */
 struct pace {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "broker/pace.h"
 #include "schema/apis.h"
 #include "schema/describe_log_dirs.h"
 #include "tools/client.h"
@@ -225,12 +226,69 @@ int64_t move_state_sum(const json_t *rows)
     return sum;
 }
 
-void move_state_print_sum(const json_t *rows)
+/* Adds to what each newcomer of the row receives, by its id; the most that one
+ * of them has then. */
+static int64_t add_shares(json_t *received, const json_t *row)
 {
-    char size[32];
-    watch_line_size(move_state_sum(rows), size, sizeof size);
+    const json_t *to = json_object_get(row, "to");
+    const json_t *from = json_object_get(row, "from");
+    int64_t n = 0, most = 0;
+    size_t i;
+    json_t *node;
+    json_array_foreach(to, i, node)
+    {
+        n += !move_state_has(from, json_integer_value(node));
+    }
+    json_array_foreach(to, i, node)
+    {
+        char id[24];
+        if (n == 0 || move_state_has(from, json_integer_value(node))) {
+            continue;
+        }
+        snprintf(id, sizeof id, "%lld", (long long)json_integer_value(node));
+        int64_t bytes = json_integer_value(json_object_get(received, id)) +
+                        json_integer_value(json_object_get(row, "left")) / n;
+        json_object_set_new(received, id, json_integer(bytes));
+        most = bytes > most ? bytes : most;
+    }
+    return most;
+}
+
+/* Each broker has a limit of its own: who receives most takes longest. */
+static int64_t seconds_at(const json_t *rows, int64_t rate)
+{
+    json_t *received = json_object();
+    int64_t most = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        int64_t bytes = add_shares(received, json_array_get(rows, i));
+        most = bytes > most ? bytes : most;
+    }
+    json_decref(received);
+    return most / rate + 1;
+}
+
+void move_state_print_sum(const struct cli *cli, const json_t *rows)
+{
+    char size[32], pace[32];
+    int64_t sum = move_state_sum(rows);
+    watch_line_size(sum, size, sizeof size);
     fflush(stdout);
-    fprintf(stderr, "%s would be copied.\n", size);
+    if (sum == 0) {
+        fprintf(stderr, "%s would be copied.\n", size);
+        return;
+    }
+    int64_t limit = nodes_ask_number(cli, client_addresses(cli),
+                                     client_timeout_ms(cli), MOVE_LIMIT_KEY);
+    int64_t rate = limit > 0 ? limit : (int64_t)PACE_RATE_FIRST;
+    int64_t seconds = seconds_at(rows, rate);
+    watch_line_size(rate, pace, sizeof pace);
+    fprintf(stderr,
+            "%s would be copied. That takes about %lld:%02d at %s/s for each "
+            "broker, %s%s.\n",
+            size, (long long)(seconds / 60), (int)(seconds % 60), pace,
+            limit > 0 ? "which is the limit"
+                      : "which rises or falls as producers bear it",
+            move_state_pause(cli));
 }
 
 const char *move_state_pause(const struct cli *cli)

@@ -6,13 +6,16 @@
 
 #include "tools/cli.h"
 
+#define MOVE_LIMIT_KEY "moves.bytes.per.second"
+
 /* Adds to each row (topic, partition, from, to) how many bytes its new replicas
  * lack, "left" (null: nobody says), and what it waits for, "waits" (null:
  * nothing). */
 void move_state_add(const struct cli *cli, json_t *rows);
-/* Of "left" in such rows; and the same as the last line of a dry run. */
+/* Of "left" in such rows; and the same as the last line of a dry run, with
+ * the time that it takes at the present limit. */
 int64_t move_state_sum(const json_t *rows);
-void move_state_print_sum(const json_t *rows);
+void move_state_print_sum(const struct cli *cli, const json_t *rows);
 /* Adds "bytes" and "directory" to rows (topic, partition, node); null: that
  * broker does not say. */
 struct nodes;

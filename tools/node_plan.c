@@ -347,7 +347,7 @@ void node_plan_print(const struct cli *cli, json_t *rows)
     } else {
         output_table(cli, rows, columns);
         if (copies) {
-            move_state_print_sum(rows);
+            move_state_print_sum(cli, rows);
         }
     }
 }

@@ -1,5 +1,5 @@
-/* What is wanted of a broker is set in its dynamic configuration (DRAIN_KEY,
- * CORDON_KEY); the rest is the cluster's work. */
+/* What is wanted of a broker is set in its dynamic configuration (DRAIN_KEY);
+ * the rest is the cluster's work. */
 #include "tools/node_verbs.h"
 
 #include <errno.h>
@@ -188,17 +188,12 @@ int node_list_run(struct cli *cli)
 }
 
 /* ---- what is wanted of it ------------------------------------------------ */
-/* A broker that somebody cordoned, and that is to lose its leaderships only,
- * stays cordoned. */
-static int want(const struct cli *cli, const struct node *now, int32_t id,
-                enum drain drain)
+/* A drain keeps new replicas away by itself: CORDON_KEY is the operator's. */
+static int want(const struct cli *cli, int32_t id, enum drain drain)
 {
-    bool ours = now == NULL || now->settings.drain >= DRAIN_REPLICAS;
-    const struct broker_setting settings[] = {
-        {DRAIN_KEY, drain == DRAIN_NONE ? NULL : drain_name(drain)},
-        {CORDON_KEY, drain >= DRAIN_REPLICAS ? "*" : NULL}};
-    return broker_set(cli, id, settings,
-                      drain == DRAIN_LEADERS && !ours ? 1 : 2);
+    const struct broker_setting setting = {
+        DRAIN_KEY, drain == DRAIN_NONE ? NULL : drain_name(drain)};
+    return broker_set(cli, id, &setting, 1);
 }
 
 /* How it stands now; without its row where it is gone. */
@@ -248,7 +243,7 @@ static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
 static int go(const struct cli *cli, const struct nodes *nodes, int32_t id,
               enum drain drain)
 {
-    int status = want(cli, nodes_find(nodes, id), id, drain);
+    int status = want(cli, id, drain);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
         status = node_watch(cli, nodes, id, drain);
     }
@@ -296,13 +291,13 @@ int node_undrain_run(struct cli *cli)
         print_node(cli, id);
     } else if (cli_has(cli, "dry-run")) {
         printf(n == NULL ? "Broker %d would be allowed to come back.\n"
-               : n->settings.drain == DRAIN_NONE && !n->settings.cordoned
+               : n->settings.drain == DRAIN_NONE
                    ? "Broker %d is not drained.\n"
-                   : "Broker %d would get leaderships and new replicas again; "
-                     "those that went stay where they are.\n",
+                   : "Broker %d would be drained no longer; the replicas "
+                     "that went stay where they are.\n",
                (int)id);
     } else {
-        status = want(cli, n, id, DRAIN_NONE);
+        status = want(cli, id, DRAIN_NONE);
         if (status == EXIT_REFUSED && n == NULL) {
             status = EXIT_NOT_FOUND;
         }

@@ -148,6 +148,26 @@ bool nodes_ask_flag(const struct cli *cli, const char *addresses,
                        &flag);
 }
 
+static void read_number(void *arg, struct wire_str key, struct wire_str value)
+{
+    char text[24] = "";
+    (void)key;
+    if (value.n > 0) {
+        snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
+    }
+    *(int64_t *)arg = strtoll(text, NULL, 10);
+}
+
+int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
+                         int timeout_ms, const char *key)
+{
+    struct wire_str keys[] = {wire_str_of(key)};
+    int64_t number = 0;
+    (void)ask_configs(cli, addresses, -1, timeout_ms, keys, 1, read_number,
+                      &number);
+    return number;
+}
+
 bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
                          int timeout_ms, bool *out)
 {

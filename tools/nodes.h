@@ -65,6 +65,9 @@ bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
 bool nodes_ask_flag(const struct cli *cli, const char *addresses,
                     int timeout_ms, const char *key, const char *value,
                     bool *out);
+/* The number that a key has for all brokers; 0: none, or nobody says. */
+int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
+                         int timeout_ms, const char *key);
 /* Whether the cluster is being made even (metadata/balance.h). */
 bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
                          int timeout_ms, bool *out);

@@ -547,7 +547,7 @@ static int carry_out(const struct cli *cli, json_t *rows, bool back,
     }
     output_table(cli, rows, columns);
     if (dry && !back) {
-        move_state_print_sum(rows);
+        move_state_print_sum(cli, rows);
     }
     return status;
 }

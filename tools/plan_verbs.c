@@ -11,11 +11,10 @@
 #include "metadata/upkeep.h"
 #include "tools/broker_set.h"
 #include "tools/client.h"
+#include "tools/move_state.h"
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
 #include "tools/plans.h"
-
-#define LIMIT_KEY "moves.bytes.per.second"
 
 const struct cli_option plan_show_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
@@ -200,20 +199,20 @@ int plan_limit_run(struct cli *cli)
              limit == 0 ? "As much is copied as producers bear."
                         : "Each broker receives at most %s bytes a second.",
              value);
-    return change(cli, LIMIT_KEY, limit == 0 ? NULL : value, sentence);
+    return change(cli, MOVE_LIMIT_KEY, limit == 0 ? NULL : value, sentence);
 }
 
 /* Nothing more of it begins. */
 static int take_back(const struct cli *cli, const char *name)
 {
     const struct broker_setting balance = {BALANCE_KEY, NULL};
-    const struct broker_setting drain[] = {{DRAIN_KEY, NULL},
-                                           {CORDON_KEY, NULL}};
+    const struct broker_setting drain = {DRAIN_KEY, NULL};
     const char *dash = strchr(name, '-');
     if (strcmp(name, "balance") == 0) {
         return broker_set(cli, -1, &balance, 1);
     }
-    return dash == NULL ? EXIT_DONE : broker_set(cli, atoi(dash + 1), drain, 2);
+    return dash == NULL ? EXIT_DONE
+                        : broker_set(cli, atoi(dash + 1), &drain, 1);
 }
 
 int plan_cancel_run(struct cli *cli)

@@ -2,6 +2,8 @@
 what a dead broker had is made anew, where that is wanted."""
 import json
 import os
+import re
+import subprocess
 import time
 
 from harness import Cluster, expect, run, until
@@ -20,9 +22,11 @@ class Plans:
         check = self.report.check
         try:
             if check("start", self.start):
+                check("a dry run tells how long it would take", self.dry_run)
                 check("what is paused does not move", self.pause)
                 check("as fast as it may, and how long that takes", self.limit)
                 check("a plan is taken back", self.cancel)
+                check("no drain touches what the operator has cordoned", self.cordon)
                 check("what a dead broker had is made anew", self.repair)
                 check("who comes back gets its share", self.even)
                 check("every line is there", self.read)
@@ -53,6 +57,25 @@ class Plans:
         self.call("produce big -l %s" % lines)
         self.call("cluster health --until-healthy --wait 60")
         expect(self.plans() == {}, repr(self.plans()))
+
+    def seconds_told(self, verb):
+        told = subprocess.run(
+            [self.cluster.binary, *verb.split(), "--dry-run", "-b", self.cluster.bootstrap],
+            capture_output=True, text=True, timeout=60).stderr
+        found = re.search(r"about (\d+):(\d\d) at", told)
+        expect(found, told)
+        return int(found[1]) * 60 + int(found[2])
+
+    def dry_run(self):
+        """Brokers receive side by side: who gets most decides."""
+        rows = json.loads(self.call("node drain 2 --dry-run -o json"))
+        most = max(sum(r["left"] for r in rows if node in r["to"] and node not in r["from"])
+                   for node in (1, 3, 4))
+        self.call("plan limit 100KB")
+        seconds = self.seconds_told("node drain 2")
+        expect(abs(seconds - most / 100000) <= 2, "%d s for %d bytes" % (seconds, most))
+        self.call("plan limit auto")
+        expect(self.seconds_told("partition move big --off 2") <= 2, "not at the first rate")
 
     def pause(self):
         self.call("plan pause --dry-run")
@@ -91,6 +114,19 @@ class Plans:
             held = told[row["partition"]]["replicas"]
             expect(sorted(held) == sorted(row["from"]), repr((row, held)))
         self.call("plan limit auto")
+
+    def cordon(self):
+        own = os.path.join(self.cluster.data, "another-disk")
+        self.call("config set --node 3 cordoned.log.dirs=" + own)
+        self.call("plan pause")
+        for verb in ("node drain 3 --no-wait", "plan cancel drain-3",
+                     "node remove 3 --yes --no-wait", "node drain 3 --leaders --no-wait",
+                     "node undrain 3"):
+            self.call(verb)
+            told = json.loads(self.call("config get --node 3 cordoned.log.dirs -o json"))
+            expect(told[0]["value"] == own, "%s: %r" % (verb, told))
+        self.call("config set --node 3 cordoned.log.dirs=")
+        self.call("plan resume")
 
     def repair(self):
         self.call("config set broker.dead.after.ms=4000 cluster.upkeep=repair")
