@@ -187,6 +187,9 @@ enum kafka_error transaction_end(const struct transaction_state *s,
     if (bumps && s->phase != TRANSACTION_ONGOING && s->before.id >= 0 &&
         same(producer, s->before)) {
         enum kafka_error again = end_again(s, commits);
+        if (commits && again == KAFKA_INVALID_TXN_STATE) {
+            return KAFKA_PRODUCER_FENCED; /* it was aborted over its head */
+        }
         return again == KAFKA_NONE &&
                        transaction_next(s).epoch > TRANSACTION_EPOCH_LAST
                    ? renew(spare, now_ms, out)

@@ -17,7 +17,9 @@
  * Newer clients (KIP-890) have another epoch after every end: there "done" is
  * told by the epoch (the one before the present), so that an end that comes
  * late never ends the next transaction; and the end of a transaction in which
- * nothing was written is as good as any, once the one before is complete.
+ * nothing was written is as good as any, once the one before is complete. Their
+ * commit of what was aborted is PRODUCER_FENCED, which programs outlive: the
+ * log does not say whether they aborted it or their time was up.
  *
  * Epochs up to TRANSACTION_EPOCH_LAST are given to clients; behind it comes
  * another producer id with epoch 0. The one in between is for the markers that

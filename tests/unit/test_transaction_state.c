@@ -205,7 +205,7 @@ START_TEST(test_transaction_state__fenced_in_the_last_epoch)
     ck_assert_int_eq(transaction_end(&s, beyond, false, true, 55, 3, &next),
                      KAFKA_PRODUCER_FENCED);
     ck_assert_int_eq(transaction_end(&s, me, true, true, 55, 3, &next),
-                     REFUSED);
+                     KAFKA_PRODUCER_FENCED);
     ck_assert_int_eq(transaction_end(&s, me, false, true, -1, 3, &next),
                      TRANSACTION_NEEDS_ID);
     ck_assert_int_eq(next.phase, s.phase);

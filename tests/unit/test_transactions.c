@@ -487,6 +487,24 @@ START_TEST(test_transactions__aborted_when_time_is_up)
 }
 END_TEST
 
+START_TEST(test_transactions__commit_after_the_time_out_kafka_20785)
+{
+    world_begin(16);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    run_ms(TIMEOUT_MS + 1000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    restart();
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    world_end();
+}
+END_TEST
+
 START_TEST(test_transactions__is_it_part_of_it)
 {
     world_begin(6);
@@ -819,6 +837,8 @@ int main(void)
                    test_transactions__fence_that_is_not_durable_yet_kafka_9666);
     tcase_add_test(tc, test_transactions__begin_is_repeated);
     tcase_add_test(tc, test_transactions__aborted_when_time_is_up);
+    tcase_add_test(tc,
+                   test_transactions__commit_after_the_time_out_kafka_20785);
     tcase_add_test(tc, test_transactions__is_it_part_of_it);
     tcase_add_test(tc, test_transactions__leadership_is_lost_kafka_7519);
     tcase_add_test(tc, test_transactions__end_is_written_when_there_is_room);
