@@ -1,15 +1,18 @@
 """Kafka's own TransactionalMessageCopier (4.3.1, of its system tests): four of
 them consume, produce and commit in transactions, some aborted, while leaders,
 coordinators and copiers are killed every few seconds. What is committed is the
-input: each record once, each partition in order."""
+input: each record once, each partition in order, also for a reader that follows
+the output all the while."""
 import json
 import os
 import random
 import subprocess
 import tempfile
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from harness import Cluster, Failed, expect, run, tail
+from harness import Cluster, Failed, die_with_parent, expect, run, tail, until
 from kafka_path import jars
 
 WORKERS = 4
@@ -18,8 +21,60 @@ SIZE = 400  # records in a transaction
 TIMEOUT_S = 10  # of a transaction
 PAUSE_S = 4  # from all being well again to the next kill
 DOWN_S = 2
+FAILOVER_S = 2  # after a kill, in which nobody may be there to end a transaction
+LOOK_S = 0.5  # between two looks for transactions that are too old
 GROUP = "copiers"
 MAIN = "org.apache.kafka.tools.TransactionalMessageCopier"
+
+
+def consume(topic, isolation="read_committed"):
+    return ("consume", topic, "-f", "%p %v\\n", "-X",
+            "isolation.level=" + isolation)
+
+
+def by_partition(out):
+    found = [[] for _ in range(PARTITIONS)]
+    for line in out.decode().splitlines():
+        partition, _, value = line.partition(" ")
+        found[int(partition)].append(value)
+    return found
+
+
+def same(who, wanted, got):
+    """A record that was aborted is copied again, so who read it has it twice."""
+    for p in range(PARTITIONS):
+        expect(wanted[p] == got[p], "%s, partition %d: %d records of %d, %d are "
+               "missing, %d came twice" % (
+                   who, p, len(got[p]), len(wanted[p]),
+                   len(set(wanted[p]) - set(got[p])),
+                   len(got[p]) - len(set(got[p]))))
+
+
+class Follower:
+    """Reads what is committed to the output, as it comes."""
+
+    def __init__(self, cluster):
+        self.out, self.err = tempfile.TemporaryFile(), tempfile.TemporaryFile()
+        self.process = subprocess.Popen(
+            [cluster.tool, *consume("output"), "--wait", "120",
+             "-b", cluster.bootstrap], stdin=subprocess.DEVNULL,
+            stdout=self.out, stderr=self.err, preexec_fn=die_with_parent)
+
+    @staticmethod
+    def lines(file):
+        """Whole ones; the file's position is the writer's, too."""
+        data = os.pread(file.fileno(), os.fstat(file.fileno()).st_size, 0)
+        return data[:data.rfind(b"\n") + 1]
+
+    def count(self):
+        expect(self.process.poll() is None,
+               "the reader has ended: " + tail(self.lines(self.err)))
+        return self.lines(self.out).count(b"\n")
+
+    def read(self, n):
+        until(lambda: self.count() >= n,
+              lambda: "the reader has %d of %d records" % (self.count(), n), 120)
+        return by_partition(self.lines(self.out))
 
 
 class Copier:
@@ -30,6 +85,9 @@ class Copier:
         self.workers = [None] * WORKERS
         self.logs = []
         self.kills = {}
+        self.killed_at = float("-inf")  # a broker, for the last time
+        self.looks = 0  # that were answered
+        self.follower = None
         self.written = 0
         self.random = random.Random(records)
 
@@ -45,6 +103,7 @@ class Copier:
         finally:
             for worker in self.workers:
                 self.end(worker)
+            self.end(self.follower and self.follower.process)
             self.cluster.stop()
             if suite.failed:
                 print(self.cluster.logs())
@@ -119,6 +178,7 @@ class Copier:
             node = self.victim(what)
             if not node or node < 0:
                 return
+            self.killed_at = time.monotonic()
             pid = self.cluster.kill(node)
             self.cluster.wait_dead(node, pid)
             time.sleep(DOWN_S)
@@ -136,10 +196,19 @@ class Copier:
             return None
         return sum(r["lag"] for r in rows)
 
-    def old(self):
-        """Open for longer than they may be, though every broker is there."""
-        told = self.asked("txn", "list", "--longer", str(TIMEOUT_S + 1))
-        expect(not told, "open for more than %d s: %r" % (TIMEOUT_S + 1, told))
+    def none_is_old(self):
+        """False: not every coordinator says at the moment."""
+        begun, limit = time.monotonic(), TIMEOUT_S + 1
+        told = self.asked("txn", "list", "--longer", str(limit))
+        if told and begun < self.killed_at + FAILOVER_S:
+            limit += FAILOVER_S
+            told = self.asked("txn", "list", "--longer", str(limit))
+        expect(not told, "open for more than %d s: %r" % (limit, told))
+        return told is not None
+
+    def watch(self, done):
+        while not done.wait(LOOK_S):
+            self.looks += self.none_is_old()
 
     def write(self, n):
         self.tool("produce", "input", timeout=300, stdin="".join(
@@ -152,15 +221,35 @@ class Copier:
             self.tool("topic", "create", topic, "-p", str(PARTITIONS), "-r",
                       "3")
         self.write(self.records)
+        self.follower = Follower(self.cluster)
+        begun, done = time.monotonic(), threading.Event()
+        with ThreadPoolExecutor(1) as pool:
+            watching = pool.submit(self.watch, done)
+            try:
+                self.copy_and_kill(watching)
+            finally:
+                done.set()
+            watching.result()
+        seconds = time.monotonic() - begun
+        for worker in self.workers:
+            self.end(worker)
+        self.compare()
+        return "%d records in %.0f s, %d looks at open transactions, killed: %s" % (
+            self.written, seconds, self.looks, ", ".join(
+                "%s %d" % kill for kill in self.kills.items()))
+
+    def copy_and_kill(self, watching):
+        """Until all is copied, or the watcher has seen something."""
         begun = time.monotonic()
         end = begun + 300 + self.records / 400
         parts = ("leader", "copier", "transaction coordinator",
                  "group coordinator")
         at, next_kill, left = 0, begun + PAUSE_S, None
-        while left != 0:
+        while left != 0 and not watching.done():
             self.tend()
             if time.monotonic() > next_kill:
-                self.old()
+                until(self.none_is_old, lambda: "every broker is there, but "
+                      "transactions are not listed")
                 self.kill(parts[at % len(parts)])
                 at, next_kill = at + 1, time.monotonic() + PAUSE_S
             left = self.lag()
@@ -170,32 +259,14 @@ class Copier:
             expect(time.monotonic() < end, "%r of %d records are left; %s" % (
                 left, self.written, self.told()))
             time.sleep(0.5)
-        seconds = time.monotonic() - begun
-        for worker in self.workers:
-            self.end(worker)
-        self.compare()
-        return "%d records in %.0f s, killed: %s" % (
-            self.written, seconds, ", ".join(
-                "%s %d" % kill for kill in self.kills.items()))
 
-    def read(self, topic, isolation):
-        out = self.tool("consume", topic, "-e", "-f", "%p %v\\n", "-X",
-                        "isolation.level=" + isolation, timeout=300)
-        found = [[] for _ in range(PARTITIONS)]
-        for line in out.decode().splitlines():
-            partition, _, value = line.partition(" ")
-            found[int(partition)].append(value)
-        return found
+    def read(self, *what):
+        return by_partition(self.tool(*consume(*what), "-e", timeout=300))
 
     def compare(self):
-        wanted, got = (self.read(t, "read_committed") for t in ("input",
-                                                                "output"))
+        wanted = self.read("input")
         expect(sum(map(len, wanted)) == self.written, "the input is not whole")
-        for p in range(PARTITIONS):
-            missing = set(wanted[p]) - set(got[p])
-            expect(wanted[p] == got[p], "partition %d: %d records of %d, %d "
-                   "are missing, %d came twice" % (
-                       p, len(got[p]), len(wanted[p]), len(missing),
-                       len(got[p]) - len(set(got[p]))))
-        all_written = sum(map(len, self.read("output", "read_uncommitted")))
-        expect(all_written > self.written, "nothing was aborted")
+        same("read in the end", wanted, self.read("output"))
+        same("read meanwhile", wanted, self.follower.read(self.written))
+        everything = self.read("output", "read_uncommitted")
+        expect(sum(map(len, everything)) > self.written, "nothing was aborted")
