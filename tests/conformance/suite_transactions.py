@@ -102,7 +102,6 @@ except ck.KafkaException as e:
 class Transactions:
     def __init__(self, report, build, port, full):
         self.report, self.build, self.port = report, build, port
-        self.full = full
         self.records = 100000 if full else 20000
 
     def all(self):
@@ -125,9 +124,8 @@ class Transactions:
                                   self.hanging)
                 self.report.check("a request that comes when its connection is "
                                   "closed fences nobody", self.late)
-                if self.full:
-                    self.report.check("a delayed EndTxn does not end the next "
-                                      "transaction", delayed_end, self.cluster)
+                self.report.check("a delayed EndTxn does not end the next "
+                                  "transaction", delayed_end, self.cluster)
         finally:
             self.cluster.stop()
             if suite.failed > failed:
