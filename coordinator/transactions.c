@@ -445,6 +445,7 @@ void transactions_marked(struct transaction_marker *m, enum kafka_error error)
         }
         return;
     }
+    ASSERT(e->transaction->ending == e);
     if (!is_marked(error)) {
         m->again_ms = env_now_ms(e->ts->options.env) + MARK_AGAIN_MS;
         return;

@@ -31,13 +31,25 @@ def defects_read(path: str) -> list[Defect]:
         parts = re.split(r"^## ", f.read(), flags=re.MULTILINE)[1:]
     out = []
     for part in parts:
-        head, rest = part.split("\n<<<<\n", 1)
-        old, rest = rest.split("====\n", 1)
+        head, has_text, rest = part.partition("\n<<<<\n")
         name, *lines = head.split("\n")
-        out.append(Defect(name.strip(),
-                          dict(line.split(": ", 1) for line in lines if line),
-                          old, rest.split(">>>>", 1)[0]))
+        name = name.strip()
+        fields = dict(line.split(": ", 1) for line in lines if line)
+        if has_text:
+            old, rest = rest.split("====\n", 1)
+            out.append(Defect(name, fields, old, rest.split(">>>>", 1)[0]))
+        else:
+            same = defect_named(name, os.path.join(os.path.dirname(path),
+                                                   fields["from"]))
+            out.append(same._replace(fields=same.fields | fields))
     return out
+
+
+def defect_named(name: str, path: str) -> Defect:
+    for defect in defects_read(path):
+        if defect.name == name:
+            return defect
+    raise SystemExit(f"there is no defect {name} in {path}")
 
 
 def tokens(text: str) -> list[tuple[str, int, int]]:

@@ -85,6 +85,7 @@ struct plan {
     bool spread; /* brokers have two data directories */
     bool upkeep; /* the cluster moves replicas by itself */
     int n_transactors;
+    int n_id_partitions; /* of __transaction_state */
     struct keyed_plan keyed;
     int rotten;      /* the one broker whose disk may rot, with FAULT_ROT */
     uint32_t faults; /* mask of fault_kind */
@@ -459,6 +460,8 @@ void nemesis_start(struct world *w);
 void nemesis_heal(struct world *w);
 /* After each event of a broker: it is hit while it compacts. */
 void nemesis_ambush(struct world *w, struct sim_node *node);
+/* Its markers are on their way: once in a storm it is cut off with them. */
+void nemesis_ending(struct world *w, int coordinator);
 /* Nothing has been wrong for so long that all brokers are live. */
 bool nemesis_calm(struct world *w);
 /* Whether producers are to work: a storm blows, or ended just now and did not
@@ -530,6 +533,7 @@ struct world {
         uint64_t n_records;       /* made so far */
         uint64_t struck_ns;       /* the newest fault, or the end of a storm */
         bool ambush;              /* whoever compacts next is to crash */
+        int deposed;              /* the last in which a coordinator was */
     } storm;
     struct member *members[GROUPS_MAX * GROUP_CONSUMERS_MAX];
     int n_members; /* of all groups */

@@ -271,7 +271,8 @@ static void ask_offsets(struct member *m)
 struct commit_request {
     struct member *member;
     uint64_t id;
-    bool late; /* of an older generation */
+    bool late;     /* of an older generation */
+    bool rightful; /* it has had all these partitions since that epoch */
     bool sent[PARTS_MAX];
     int64_t offsets[PARTS_MAX];
 };
@@ -327,6 +328,11 @@ static void commit_done(void *arg, const struct answer *a)
                          m->coord.name, part_topic(i), part_index(i));
             }
         }
+        if (e == KAFKA_STALE_MEMBER_EPOCH && c->rightful) {
+            sim_fail(m->coord.world->sim,
+                     "%s: a commit of partitions that it kept is stale",
+                     m->coord.name);
+        }
         if (!c->late) {
             member_take_error(m, e);
         }
@@ -346,6 +352,7 @@ static bool commit_in(struct member *m, int32_t generation)
     struct commit_request *c = mem_zalloc(sizeof *c);
     c->member = m;
     c->late = generation != m->generation;
+    c->rightful = m->protocol == PROTOCOL_CONSUMER;
     c->id = group_commit_id(m->coord.world, m->group);
     snprintf(metadata, sizeof metadata, "%llu", (unsigned long long)c->id);
     offset_commit_request_init(&q);
@@ -362,6 +369,8 @@ static bool commit_in(struct member *m, int32_t generation)
             parts[part_of(t, n++)] = (struct offset_commit_request_partition){
                 k, position, -1, wire_str_of(metadata)};
             c->sent[part] = true;
+            c->rightful =
+                c->rightful && consumer_member_had(m, part, generation);
             c->offsets[part] = position;
             group_commit_sent(m->coord.world, m->group, part, c->id,
                               member_key(m), generation, position);

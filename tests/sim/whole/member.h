@@ -41,6 +41,10 @@ struct member {
     struct {                         /* of PROTOCOL_CONSUMER */
         bool assigned[PARTS_MAX];    /* what `mine` is to become */
         bool tells_all, tells_owned; /* its next heartbeat */
+        bool lost;   /* one of this id was not answered, and may come late */
+        int told_by; /* who answered the last one well; -1: nobody */
+        /* From this epoch on it is assigned without a doubt; 0: it is not. */
+        int32_t since[PARTS_MAX];
     } beat;
 };
 
@@ -66,5 +70,7 @@ void classic_member_leave(struct member *m);
 void consumer_member_join(struct member *m);
 void consumer_member_beat(struct member *m);
 void consumer_member_leave(struct member *m);
+/* Its coordinator knows that it has had the partition since this epoch. */
+bool consumer_member_had(const struct member *m, int part, int32_t epoch);
 
 #endif

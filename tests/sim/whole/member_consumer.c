@@ -40,10 +40,31 @@ static void take_assignment(
     group_assigned(w, m->group, m->generation, member_key(m), m->beat.assigned);
 }
 
+/* `unbroken`: it was told all that happened since the heartbeat before. */
+static void note_since(struct member *m, bool unbroken)
+{
+    for (int i = 0; i < PARTS_MAX; i++) {
+        if (!m->beat.assigned[i]) {
+            m->beat.since[i] = 0;
+        } else if (m->beat.since[i] == 0 || !unbroken) {
+            m->beat.since[i] = m->generation;
+        }
+    }
+}
+
+bool consumer_member_had(const struct member *m, int part, int32_t epoch)
+{
+    return !m->beat.lost && m->beat.told_by == m->coordinator &&
+           m->beat.since[part] > 0 && m->beat.since[part] <= epoch;
+}
+
 static void beat_done(void *arg, const struct answer *a)
 {
     struct member *m = arg;
+    bool unbroken = m->beat.told_by == a->broker && m->state == MEMBER_READS;
     m->beat.tells_all = true; /* unless this one went well */
+    m->beat.told_by = -1;
+    m->beat.lost = m->beat.lost || a->fate == FATE_UNKNOWN;
     if (!member_answered(m, a)) {
         return;
     }
@@ -64,11 +85,16 @@ static void beat_done(void *arg, const struct answer *a)
     /* A heartbeat that it has given up may come late, and be told the news. */
     m->beat.tells_all = prng_chance(&m->coord.prng, 1, 16);
     m->beat.tells_owned = false;
+    if (m->state == MEMBER_READS && in->member_epoch > m->generation) {
+        m->late = prng_chance(&m->coord.prng, 1, 2);
+    }
     m->generation = in->member_epoch;
     m->state = MEMBER_READS;
     if (in->assignment != NULL) {
         take_assignment(m, in->assignment);
     }
+    m->beat.told_by = a->broker;
+    note_since(m, unbroken);
 }
 
 static void put_subscription(const struct member *m, struct heartbeat *h)
@@ -131,6 +157,7 @@ void consumer_member_join(struct member *m)
     if (m->id[0] == '\0') {
         snprintf(m->id, ID_MAX, "m%d-%lld", m->at,
                  (long long)++m->incarnations);
+        m->beat.lost = false;
     }
     m->generation = EPOCH_JOINS;
     m->beat.tells_all = true;

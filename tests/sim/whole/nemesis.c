@@ -126,6 +126,40 @@ static void isolate(struct world *w, struct whole_broker *b)
     }
 }
 
+static void rejoin(void *arg)
+{
+    struct whole_broker *b = arg;
+    struct world *w = b->world;
+    for (int i = 0; i < w->plan.n_brokers; i++) {
+        if (i != b->at) {
+            sim_net_heal(w->sim, b->node, w->brokers[i].node);
+            sim_net_heal(w->sim, w->brokers[i].node, b->node);
+        }
+    }
+}
+
+/* For long enough to be deposed, and to hear of its markers after that. */
+static void depose(void *arg)
+{
+    struct whole_broker *b = arg;
+    struct world *w = b->world;
+    if (w->phase == PHASE_CHAOS) {
+        w->result.faults++;
+        isolate(w, b);
+        sim_at(w->sim, sim_now_ns(w->sim) + some_ns(w, 700, 4000), rejoin, b);
+    }
+}
+
+void nemesis_ending(struct world *w, int coordinator)
+{
+    if (w->plan.faults & UINT32_C(1) << FAULT_ISOLATE &&
+        w->storm.faults_left > 0 && w->storm.deposed != w->storm.n &&
+        prng_chance(&w->prng, 1, 3)) {
+        w->storm.deposed = w->storm.n;
+        sim_at(w->sim, sim_now_ns(w->sim), depose, &w->brokers[coordinator]);
+    }
+}
+
 static void calm_network(void *arg)
 {
     struct world *w = arg;

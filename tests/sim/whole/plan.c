@@ -245,7 +245,20 @@ static void draw_transactions(struct plan *p, uint64_t seed)
     prng_seed(&rng, seed * 7963 + 19);
     if (prng_chance(&rng, 1, 2)) {
         p->n_transactors = (int)prng_between(&rng, 1, TRANSACTORS_MAX);
-        add(p, "transaction.state.log.num.partitions", ONE_OF(&rng, 1, 2, 5));
+        p->n_id_partitions = (int)ONE_OF(&rng, 1, 2, 5);
+        add(p, "transaction.state.log.num.partitions",
+            (uint64_t)p->n_id_partitions);
+    }
+}
+
+/* The same: in one seed of three coordinators load logs that are compacted. */
+static void draw_coordinators(struct plan *p, uint64_t seed)
+{
+    struct prng rng;
+    prng_seed(&rng, seed * 8017 + 37);
+    if (prng_chance(&rng, 1, 3)) {
+        add(p, "offsets.topic.segment.bytes", 8192);
+        add(p, "transaction.state.log.segment.bytes", 8192);
     }
 }
 
@@ -293,6 +306,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
     draw_properties(p, &rng);
     draw_actors(p, o->seed);
     draw_protocols(p, o->seed);
+    draw_coordinators(p, o->seed);
     draw_files(p, o->seed);
     draw_directories(p, o->seed);
     p->n_founders = p->n_brokers;

@@ -5,7 +5,11 @@
  * not known, all or nothing.
  *
  * Half of them bump their epoch at every end, as newer clients do; the others
- * name their partitions first. */
+ * name their partitions first. Some sleep until a transaction's time is up, and
+ * now and then a batch of the epoch before comes, as of a process that does not
+ * know that it was replaced. */
+#include "tests/sim/whole/transactor.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -17,51 +21,12 @@
 #include "schema/find_coordinator.h"
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"
-#include "tests/sim/whole/impl.h"
 
 #define TIMEOUT_MS 30000
-#define BATCHES_MAX 6
+#define SLEEPER_TIMEOUT_MS 4000
 #define RECORDS_MAX 8 /* of a batch: a transaction's fit into 64 bits */
 #define GONE_MAX 256  /* producers whose records do not count now */
 #define VALUE_SIZE 16
-
-enum step { FIND, INIT, NEXT, ADD, PRODUCE, END, IDLE };
-enum outcome { OPEN, COMMITTED, ABORTED, UNKNOWN };
-
-/* A transaction, and which of its records were seen. */
-struct deal {
-    enum outcome outcome;
-    int n;
-    uint64_t seen;
-};
-
-struct transactor {
-    struct client client;
-    int at;
-    bool bumps;
-    enum step step, after_find;
-    struct env_timer timer;
-    int coordinator;
-    int64_t producer_id;
-    int16_t epoch;
-    int32_t sequence[TXN_PARTITIONS];
-    struct deal *deals;
-    int n_deals;
-    uint64_t began_ns;
-    /* the one under way */
-    struct {
-        int part, n, first;
-    } batches[BATCHES_MAX];
-    int n_batches, at_batch;
-    bool commits, end_sent;
-    /* A request was not answered. With the older protocol it may come late and
-     * hit the next transaction, if that has the same epoch: it gets another. */
-    bool doubt;
-    /* InitProducerId that were not answered: each may come late, after one that
-     * was, and fence who that made. Connections have no order among them. */
-    int n_lost_begins;
-    uint64_t idle_ns;
-};
 
 struct txn_reader {
     struct client client;
@@ -79,18 +44,21 @@ static struct deal *newest(struct transactor *t)
     return &t->deals[t->n_deals - 1];
 }
 
+void transactor_learn(struct transactor *t, int number, enum outcome outcome)
+{
+    struct deal *d = &t->deals[number];
+    d->outcome = outcome;
+    if (outcome == ABORTED && d->seen != 0) {
+        sim_fail(t->client.world->sim,
+                 "x%d: transaction %d was aborted, and read", t->at, number);
+    }
+}
+
 static void resolve(struct transactor *t, enum outcome outcome)
 {
-    struct deal *d = newest(t);
-    struct world *w = t->client.world;
-    if (d->outcome != OPEN) {
-        return;
-    }
-    d->outcome = outcome;
-    w->result.transactions++;
-    if (outcome == ABORTED && d->seen != 0) {
-        sim_fail(w->sim, "x%d: transaction %d was aborted, and read", t->at,
-                 t->n_deals - 1);
+    if (newest(t)->outcome == OPEN) {
+        t->client.world->result.transactions++;
+        transactor_learn(t, t->n_deals - 1, outcome);
     }
 }
 
@@ -155,14 +123,19 @@ static void again(struct transactor *t, uint64_t ms)
     env_timer_start(&t->timer, ms);
 }
 
-static void to_step(struct transactor *t, enum step step)
+void transactor_go(struct transactor *t, enum step step, uint64_t after_ms)
 {
     t->step = step;
-    again(t, 0);
+    again(t, after_ms);
+}
+
+static void to_step(struct transactor *t, enum step step)
+{
+    transactor_go(t, step, 0);
 }
 
 /* The coordinator may be elsewhere, or not ready. */
-static void find_again(struct transactor *t)
+void transactor_find_again(struct transactor *t)
 {
     t->doubt = true;
     t->after_find = t->step == FIND ? t->after_find : t->step;
@@ -170,31 +143,32 @@ static void find_again(struct transactor *t)
     again(t, prng_between(&t->client.prng, 20, 300));
 }
 
-static bool is_passing(enum kafka_error e)
+bool transactor_error_passes(enum kafka_error e)
 {
     return e == KAFKA_NOT_COORDINATOR || e == KAFKA_COORDINATOR_NOT_AVAILABLE ||
            e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ||
            e == KAFKA_CONCURRENT_TRANSACTIONS || e == KAFKA_REQUEST_TIMED_OUT;
 }
 
-/* Its time is up, or it has begun anew elsewhere. */
+/* Its time is up, or it has begun anew elsewhere. Never INVALID_TXN_STATE: of
+ * that programs die. */
 static bool is_fenced(enum kafka_error e)
 {
     return e == KAFKA_PRODUCER_FENCED || e == KAFKA_INVALID_PRODUCER_EPOCH ||
-           e == KAFKA_INVALID_TXN_STATE || e == KAFKA_TRANSACTION_ABORTABLE ||
+           e == KAFKA_TRANSACTION_ABORTABLE ||
            e == KAFKA_INVALID_PRODUCER_ID_MAPPING;
 }
 
-static void failed(struct transactor *t, enum kafka_error e)
+void transactor_failed(struct transactor *t, enum kafka_error e)
 {
     struct world *w = t->client.world;
     uint64_t ms = (sim_now_ns(w->sim) - t->began_ns) / SIM_MS;
     bool clocks = (w->plan.faults & UINT32_C(1) << FAULT_CLOCK) != 0;
-    if (is_passing(e)) {
-        find_again(t);
+    if (transactor_error_passes(e)) {
+        transactor_find_again(t);
     } else if (is_fenced(e) &&
-               (ms >= TIMEOUT_MS || clocks || t->n_lost_begins > 0)) {
-        t->n_lost_begins -= ms < TIMEOUT_MS && t->n_lost_begins > 0;
+               (ms >= t->timeout_ms || clocks || t->n_lost_begins > 0)) {
+        t->n_lost_begins -= ms < t->timeout_ms && t->n_lost_begins > 0;
         /* Its end may have come through before, and been answered to nobody. */
         resolve(t, t->end_sent && t->commits ? UNKNOWN : ABORTED);
         to_step(t, INIT);
@@ -205,28 +179,38 @@ static void failed(struct transactor *t, enum kafka_error e)
     }
 }
 
-static void found(void *arg, const struct answer *a)
+int transactor_found(const struct answer *a)
 {
-    struct transactor *t = arg;
     const struct find_coordinator_response *in = a->response;
     if (a->fate != FATE_ANSWERED || in->n_coordinators != 1 ||
         in->coordinators[0].error_code != KAFKA_NONE) {
+        return -1;
+    }
+    return in->coordinators[0].node_id - 1;
+}
+
+static void found(void *arg, const struct answer *a)
+{
+    struct transactor *t = arg;
+    t->coordinator = transactor_found(a);
+    if (t->coordinator < 0) {
         again(t, prng_between(&t->client.prng, 50, 500));
         return;
     }
-    t->coordinator = in->coordinators[0].node_id - 1;
     to_step(t, t->after_find);
 }
 
-static void find(struct transactor *t, struct wire_str id)
+void transactor_find(struct transactor *t, int8_t key_type, const char *key,
+                     answer_cb cb)
 {
+    struct wire_str id = wire_str_of(key);
     struct find_coordinator_request q;
     find_coordinator_request_init(&q);
-    q.key_type = 1;
+    q.key_type = key_type;
     q.coordinator_keys = &id;
     q.n_coordinator_keys = 1;
     client_ask(&t->client, client_any_broker(&t->client), API_FIND_COORDINATOR,
-               &q, found, t);
+               &q, cb, t);
 }
 
 static void begun(void *arg, const struct answer *a)
@@ -235,13 +219,14 @@ static void begun(void *arg, const struct answer *a)
     const struct init_producer_id_response *in = a->response;
     if (a->fate != FATE_ANSWERED) {
         t->n_lost_begins++;
-        find_again(t);
+        t->epochs.n_lost++;
+        transactor_find_again(t);
     } else if (in->error_code != KAFKA_NONE) {
-        failed(t, (enum kafka_error)in->error_code);
+        t->epochs.n_failed++;
+        transactor_failed(t, (enum kafka_error)in->error_code);
     } else {
-        t->producer_id = in->producer_id;
-        t->epoch = in->producer_epoch;
-        memset(t->sequence, 0, sizeof t->sequence);
+        txn_epochs_begun(
+            t, (struct producer_identity){in->producer_id, in->producer_epoch});
         t->doubt = false;
         to_step(t, NEXT);
     }
@@ -252,7 +237,7 @@ static void init(struct transactor *t, struct wire_str id)
     struct init_producer_id_request q;
     init_producer_id_request_init(&q);
     q.transactional_id = id;
-    q.transaction_timeout_ms = TIMEOUT_MS;
+    q.transaction_timeout_ms = (int32_t)t->timeout_ms;
     client_ask(&t->client, t->coordinator, API_INIT_PRODUCER_ID, &q, begun, t);
 }
 
@@ -261,16 +246,24 @@ static void next(struct transactor *t)
 {
     struct prng *rng = &t->client.prng;
     struct world *w = t->client.world;
+    if (!t->offsets.asked &&
+        (w->phase != PHASE_CHAOS || prng_chance(rng, 1, 4))) {
+        to_step(t, ASK_OFFSET);
+        return;
+    }
     if (w->phase != PHASE_CHAOS) {
         t->step = IDLE;
         t->idle_ns = sim_now_ns(w->sim);
+        return;
+    }
+    if (txn_epochs_maybe_age(t)) {
         return;
     }
     if ((t->n_deals & (t->n_deals - 1)) == 0) {
         size_t room = t->n_deals == 0 ? 1 : 2 * (size_t)t->n_deals;
         t->deals = realloc(t->deals, room * sizeof *t->deals);
     }
-    struct deal d = {.outcome = OPEN};
+    struct deal d = {.outcome = OPEN, .has_offset = prng_chance(rng, 1, 2)};
     t->n_batches = (int)prng_between(rng, 1, BATCHES_MAX);
     for (int i = 0; i < t->n_batches; i++) {
         t->batches[i].part = (int)prng_below(rng, TXN_PARTITIONS);
@@ -281,7 +274,7 @@ static void next(struct transactor *t)
     t->deals[t->n_deals++] = d;
     t->at_batch = 0;
     t->commits = prng_chance(rng, 2, 3);
-    t->end_sent = false;
+    t->end_sent = t->offsets.asked = false;
     t->began_ns = sim_now_ns(w->sim);
     to_step(t, t->bumps ? PRODUCE : ADD);
 }
@@ -291,7 +284,7 @@ static void added(void *arg, const struct answer *a)
     struct transactor *t = arg;
     const struct add_partitions_to_txn_response *in = a->response;
     if (a->fate != FATE_ANSWERED) {
-        find_again(t);
+        transactor_find_again(t);
         return;
     }
     for (int i = 0; i < in->n_results_by_topic_v3_and_below; i++) {
@@ -302,11 +295,11 @@ static void added(void *arg, const struct answer *a)
                             .results_by_partition[k]
                             .partition_error_code;
             if (e == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
-                find_again(t); /* a broker that has just started */
+                transactor_find_again(t); /* a broker that has just started */
                 return;
             }
             if (e != KAFKA_NONE) {
-                failed(t, (enum kafka_error)e);
+                transactor_failed(t, (enum kafka_error)e);
                 return;
             }
         }
@@ -334,31 +327,66 @@ static void add(struct transactor *t, struct wire_str id)
     topic.name = wire_str_of(name);
     add_partitions_to_txn_request_init(&q);
     q.v3_and_below_transactional_id = id;
-    q.v3_and_below_producer_id = t->producer_id;
-    q.v3_and_below_producer_epoch = t->epoch;
+    q.v3_and_below_producer_id = t->producer.id;
+    q.v3_and_below_producer_epoch = t->producer.epoch;
     q.v3_and_below_topics = &topic;
     q.n_v3_and_below_topics = 1;
     client_ask(&t->client, t->coordinator, API_ADD_PARTITIONS_TO_TXN, &q, added,
                t);
 }
 
+static void after_batch(struct transactor *t)
+{
+    bool sleeps = t->timeout_ms == SLEEPER_TIMEOUT_MS &&
+                  prng_chance(&t->client.prng, 1, 60);
+    t->step = ++t->at_batch < t->n_batches ? PRODUCE
+              : !newest(t)->has_offset     ? END
+              : t->bumps                   ? COMMIT_OFFSET
+                                           : ADD_OFFSET;
+    again(t, sleeps ? prng_between(&t->client.prng, t->timeout_ms - 200,
+                                   t->timeout_ms + 400)
+                    : 0);
+}
+
+static enum kafka_error produce_error(const struct answer *a)
+{
+    const struct produce_response *in = a->response;
+    if (a->fate != FATE_ANSWERED || in->n_responses != 1 ||
+        in->responses[0].n_partition_responses != 1) {
+        return KAFKA_REQUEST_TIMED_OUT;
+    }
+    return (enum kafka_error)in->responses[0].partition_responses[0].error_code;
+}
+
+/* The broker has seen the newer epoch: it must say so, if it says anything. */
+static void zombie_produced(void *arg, const struct answer *a)
+{
+    struct transactor *t = arg;
+    enum kafka_error e = produce_error(a);
+    if (e == KAFKA_NONE || e == KAFKA_INVALID_TXN_STATE ||
+        e == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER) {
+        sim_fail(t->client.world->sim, "x%d: a batch of the epoch before: %s",
+                 t->at, kafka_error_name((int16_t)e));
+    }
+    after_batch(t);
+}
+
 static void produced(void *arg, const struct answer *a)
 {
     struct transactor *t = arg;
-    const struct produce_response *in = a->response;
     uint64_t pause = prng_between(&t->client.prng, 20, 200);
-    int16_t e = KAFKA_REQUEST_TIMED_OUT;
-    if (a->fate == FATE_ANSWERED && in->n_responses == 1 &&
-        in->responses[0].n_partition_responses == 1) {
-        e = in->responses[0].partition_responses[0].error_code;
-    }
+    enum kafka_error e = produce_error(a);
     if (e == KAFKA_NONE) {
         int part = t->batches[t->at_batch].part;
         t->sequence[part] += t->batches[t->at_batch].n;
-        t->at_batch++;
-        to_step(t, t->at_batch == t->n_batches ? END : PRODUCE);
-    } else if (is_fenced((enum kafka_error)e)) {
-        failed(t, (enum kafka_error)e);
+        t->written_at = a->broker;
+        if (t->producer.epoch > 0 && prng_chance(&t->client.prng, 1, 30)) {
+            to_step(t, ZOMBIE);
+        } else {
+            after_batch(t);
+        }
+    } else if (is_fenced(e) || e == KAFKA_INVALID_TXN_STATE) {
+        transactor_failed(t, e);
     } else if (e == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER) {
         sim_fail(t->client.world->sim, "x%d: a sequence is refused", t->at);
     } else { /* all others pass */
@@ -372,7 +400,9 @@ static void produce(struct transactor *t, struct wire_str id)
 {
     struct client *c = &t->client;
     int part = t->batches[t->at_batch].part;
-    int leader = c->parts[part_of(TXN_TOPIC, part)].leader;
+    bool zombie = t->step == ZOMBIE;
+    int leader =
+        zombie ? t->written_at : c->parts[part_of(TXN_TOPIC, part)].leader;
     char name[16];
     if (leader < 0 || uuid_is_zero(&c->topic_ids[TXN_TOPIC])) {
         client_refresh(c);
@@ -383,8 +413,8 @@ static void produce(struct transactor *t, struct wire_str id)
     const uint8_t *bytes;
     size_t size;
     batch_builder_init(&b, CODEC_NONE);
-    b.producer_id = t->producer_id;
-    b.producer_epoch = t->epoch;
+    b.producer_id = t->producer.id;
+    b.producer_epoch = (int16_t)(t->producer.epoch - zombie);
     b.base_sequence = t->sequence[part];
     b.attributes = BATCH_TRANSACTIONAL;
     for (int i = 0; i < t->batches[t->at_batch].n; i++) {
@@ -414,7 +444,8 @@ static void produce(struct transactor *t, struct wire_str id)
     q.timeout_ms = (int32_t)(c->request_ms * 3 / 4);
     q.topic_data = &topic;
     q.n_topic_data = 1;
-    client_ask(c, leader, API_PRODUCE, &q, produced, t);
+    client_ask(c, leader, API_PRODUCE, &q, zombie ? zombie_produced : produced,
+               t);
     batch_builder_free(&b);
 }
 
@@ -423,19 +454,19 @@ static void ended(void *arg, const struct answer *a)
     struct transactor *t = arg;
     const struct end_txn_response *in = a->response;
     if (a->fate != FATE_ANSWERED) {
-        find_again(t);
+        transactor_find_again(t);
         return;
     }
     if (in->error_code != KAFKA_NONE) {
-        failed(t, (enum kafka_error)in->error_code);
+        transactor_failed(t, (enum kafka_error)in->error_code);
         return;
     }
     if (t->bumps) {
-        t->producer_id = in->producer_id;
-        t->epoch = in->producer_epoch;
-        memset(t->sequence, 0, sizeof t->sequence);
+        txn_epochs_ended(
+            t, (struct producer_identity){in->producer_id, in->producer_epoch});
     }
     resolve(t, t->commits ? COMMITTED : ABORTED);
+    nemesis_ending(t->client.world, a->broker);
     t->step = t->doubt && !t->bumps ? INIT : NEXT;
     struct prng *rng = &t->client.prng;
     bool busy = nemesis_load(t->client.world);
@@ -453,8 +484,8 @@ static void end(struct transactor *t, struct wire_str id)
     }
     end_txn_request_init(&q);
     q.transactional_id = id;
-    q.producer_id = t->producer_id;
-    q.producer_epoch = t->epoch;
+    q.producer_id = t->producer.id;
+    q.producer_epoch = t->producer.epoch;
     q.committed = t->commits;
     t->end_sent = true;
     client_ask(&t->client, t->coordinator, API_END_TXN, &q, ended, t);
@@ -463,12 +494,13 @@ static void end(struct transactor *t, struct wire_str id)
 static void tick(struct env_timer *timer)
 {
     struct transactor *t = timer->arg;
-    char text[16];
-    snprintf(text, sizeof text, "x%d", t->at);
-    struct wire_str id = wire_str_of(text);
+    struct wire_str id = wire_str_of(t->id);
     switch (t->step) {
         case FIND:
-            find(t, id);
+            transactor_find(t, 1, t->id, found);
+            break;
+        case AGE:
+            txn_epochs_age(t);
             break;
         case INIT:
             init(t, id);
@@ -480,7 +512,17 @@ static void tick(struct env_timer *timer)
             add(t, id);
             break;
         case PRODUCE:
+        case ZOMBIE:
             produce(t, id);
+            break;
+        case ADD_OFFSET:
+            txn_offsets_add(t);
+            break;
+        case COMMIT_OFFSET:
+            txn_offsets_commit(t);
+            break;
+        case ASK_OFFSET:
+            txn_offsets_ask(t);
             break;
         case END:
             end(t, id);
@@ -495,6 +537,9 @@ static void boot(struct env *env, void *arg)
     struct client *c = arg;
     struct transactor *t = c->actor;
     env_timer_init(env, &t->timer, tick, t);
+    client_share(&t->epochs.admin, c);
+    snprintf(t->epochs.admin.name, sizeof c->name, "__admin_client");
+    t->epochs.admin.version[API_PRODUCE] = 12; /* topics have names */
     t->step = FIND;
     t->after_find = INIT;
     again(t, 1);
@@ -703,15 +748,21 @@ static void reader_boot(struct env *env, void *arg)
 void transactor_add(struct world *w, int at)
 {
     struct transactor *t = calloc(1, sizeof *t);
-    char name[16];
-    snprintf(name, sizeof name, "x%d", at);
+    snprintf(t->id, sizeof t->id, "x%d", at);
+    snprintf(t->offsets.group, sizeof t->offsets.group, "of-x%d", at);
     t->at = at;
+    t->producer = transaction_new.producer;
+    t->offsets.coordinator = -1;
     w->transactors[at] = t;
     w->n_transactors = at + 1;
-    client_add(w, &t->client, name, boot, t);
+    client_add(w, &t->client, t->id, boot, t);
     int *version = t->client.version;
     t->bumps = prng_chance(&t->client.prng, 1, 2);
+    t->timeout_ms =
+        prng_chance(&t->client.prng, 1, 3) ? SLEEPER_TIMEOUT_MS : TIMEOUT_MS;
     version[API_FIND_COORDINATOR] = 4;
+    version[API_OFFSET_FETCH] = 7;
+    version[API_TXN_OFFSET_COMMIT] = t->bumps ? 5 : 3;
     version[API_METADATA] = codec_api_find(API_METADATA)->offer_max;
     version[API_ADD_PARTITIONS_TO_TXN] = 3;
     version[API_END_TXN] = t->bumps ? 5 : 4;

@@ -1,0 +1,117 @@
+/* The epochs of a transactor: which one may follow which, and how it gets to
+ * their end within a seed. It writes the record of an id that has had nearly
+ * all of them, as an administrator may, and goes on with that id. */
+#include <stdio.h>
+#include <string.h>
+
+#include "coordinator/coordinator.h"
+#include "coordinator/transaction_record.h"
+#include "schema/produce.h"
+#include "tests/sim/whole/transactor.h"
+
+#define AGED_MAX 6 /* each has two producer ids, of TXN_PRODUCERS_MAX */
+#define OWN_IDS (INT64_C(1) << 40) /* producer ids that no broker gives */
+
+/* ---- what is true -------------------------------------------------------- */
+/* At least one epoch later and at most so many; another id only behind the last
+ * epoch. */
+static void go_on_as(struct transactor *t, struct producer_identity next,
+                     int most)
+{
+    struct producer_identity was = t->producer;
+    int taken = next.id == was.id
+                    ? next.epoch - was.epoch
+                    : TRANSACTION_EPOCH_LAST + 1 - was.epoch + next.epoch;
+    int least = next.id == was.id ? 1 : 0; /* a fence may have had the step */
+    if (next.id < 0 || next.epoch < 0 || next.epoch > TRANSACTION_EPOCH_LAST ||
+        (was.id >= 0 && (taken < least || taken > most))) {
+        sim_fail(t->client.world->sim,
+                 "%s: producer %lld epoch %d follows producer %lld epoch %d",
+                 t->id, (long long)next.id, next.epoch, (long long)was.id,
+                 was.epoch);
+    }
+    t->producer = next;
+    memset(t->sequence, 0, sizeof t->sequence);
+}
+
+void txn_epochs_begun(struct transactor *t, struct producer_identity next)
+{
+    /* One ends what was open, one is its own. */
+    go_on_as(t, next, 2 + t->epochs.n_lost + t->epochs.n_failed);
+    t->epochs.n_failed = 0;
+}
+
+void txn_epochs_ended(struct transactor *t, struct producer_identity next)
+{
+    go_on_as(t, next, 1);
+}
+
+/* ---- near the end -------------------------------------------------------- */
+/* A record that was not acknowledged may come at any time: its id is never
+ * used. */
+static void take_new_id(struct transactor *t)
+{
+    snprintf(t->id, sizeof t->id, "x%d-%d", t->at, ++t->epochs.n_ids);
+    t->n_lost_begins = t->epochs.n_lost = t->epochs.n_failed = 0;
+    transactor_find_again(t);
+}
+
+bool txn_epochs_maybe_age(struct transactor *t)
+{
+    if (t->epochs.n_aged == AGED_MAX || !prng_chance(&t->client.prng, 1, 16)) {
+        return false;
+    }
+    t->epochs.n_aged++;
+    t->step = AGE;
+    take_new_id(t);
+    return true;
+}
+
+static void aged(void *arg, const struct answer *a)
+{
+    struct transactor *t = arg;
+    const struct produce_response *in = a->response;
+    if (a->fate == FATE_ANSWERED &&
+        in->responses[0].partition_responses[0].error_code == KAFKA_NONE) {
+        transactor_go(t, INIT, 0);
+    } else {
+        take_new_id(t);
+    }
+}
+
+void txn_epochs_age(struct transactor *t)
+{
+    struct client *c = &t->epochs.admin;
+    struct transaction_record record = {.id = wire_str_of(t->id),
+                                        .state = transaction_new};
+    struct batch_builder b;
+    const uint8_t *bytes;
+    size_t size;
+    t->producer = (struct producer_identity){
+        OWN_IDS + (int64_t)t->epochs.n_ids * TRANSACTORS_MAX + t->at,
+        (int16_t)prng_between(&c->prng, TRANSACTION_EPOCH_LAST - 3,
+                              TRANSACTION_EPOCH_LAST + 1)};
+    record.state.producer = t->producer;
+    record.state.timeout_ms = (int32_t)t->timeout_ms;
+    record.state.updated_ms = env_wall_ms(c->env);
+    batch_builder_init(&b, CODEC_NONE);
+    transaction_record_add(&b, record.state.updated_ms, &record);
+    if (batch_builder_finish(&b, &bytes, &size) != ERR_OK) {
+        sim_fail(c->world->sim, "a batch cannot be built");
+    }
+    struct produce_request_partition p = {
+        .index =
+            coordinator_partition_of(record.id, c->world->plan.n_id_partitions),
+        .records = {.p = bytes, .n = (int32_t)size}};
+    struct produce_request_topic topic = {.name = WIRE_STR(TRANSACTIONS_TOPIC),
+                                          .partition_data = &p,
+                                          .n_partition_data = 1};
+    struct produce_request q;
+    produce_request_init(&q);
+    q.acks = -1;
+    q.timeout_ms = (int32_t)(c->request_ms * 3 / 4);
+    q.topic_data = &topic;
+    q.n_topic_data = 1;
+    client_ask(c, t->coordinator, API_PRODUCE, &q, aged, t);
+    batch_builder_free(&b);
+}
