@@ -888,14 +888,22 @@ static void describe(struct admin *a, struct slot *s, int broker)
     ask(a, broker, API_DESCRIBE_CONFIGS, &q, describe_done);
 }
 
+/* The prefix, and a digit below n. */
+static bool is_one_of(struct wire_str id, const char *prefix, int n)
+{
+    size_t size = strlen(prefix);
+    return id.n == (int32_t)size + 1 && memcmp(id.p, prefix, size) == 0 &&
+           id.p[size] - '0' < n;
+}
+
 static void groups_done(void *arg, const struct answer *answer)
 {
     struct admin *a = arg;
     const struct list_groups_response *in = answer->response;
     for (int i = 0; answer->fate == FATE_ANSWERED && i < in->n_groups; i++) {
         struct wire_str id = in->groups[i].group_id;
-        if (id.n != 7 || memcmp(id.p, "group-", 6) != 0 ||
-            id.p[6] - '0' >= a->client.world->plan.n_groups) {
+        if (!is_one_of(id, "group-", a->client.world->plan.n_groups) &&
+            !is_one_of(id, "of-x", a->client.world->plan.n_transactors)) {
             sim_fail(a->client.world->sim, "%s: there is a group %.*s",
                      a->client.name, (int)id.n, id.p);
         }
