@@ -45,5 +45,7 @@ class Postgres:
         shutil.rmtree(self.data)
 
     def sql(self, text):
-        run([self.bin + "/psql", "-qX", "-U", "postgres", *self.address, "-v",
-             "ON_ERROR_STOP=1"], stdin=text.encode())
+        """The rows that it gives, a line each."""
+        return run([self.bin + "/psql", "-qXAt", "-U", "postgres", *self.address,
+                    "-v", "ON_ERROR_STOP=1"],
+                   stdin=text.encode()).decode().splitlines()

@@ -1,6 +1,7 @@
 """Kafka Connect distributed with a database: Debezium's connector reads a table of
-PostgreSQL over JDBC, then its changes, exactly once; the file sink writes them
-out. The source's worker and a broker are killed while rows are inserted."""
+PostgreSQL over JDBC, then its changes, exactly once; its JDBC sink writes them to
+another table, the file sink to a file. The source's worker and a broker are killed
+while rows are inserted."""
 import os
 import shutil
 import threading
@@ -11,7 +12,7 @@ from harness import expect, run, until
 from postgres import Postgres
 from suite_connect import Frameworks
 
-POM = os.path.join(HERE, "programs", "debezium", "pom.xml")
+PLUGINS = ("debezium", "debezium-jdbc")  # in programs/
 TOPIC = "shop.public.orders"
 SNAPSHOT_ROWS = 2000
 ROWS_AT_ONCE = 20
@@ -23,6 +24,7 @@ SOURCE = {
     "database.dbname": "postgres",
     "plugin.name": "pgoutput",
     "topic.prefix": "shop",
+    "table.include.list": "public.orders",
     "exactly.once.support": "required",
     "topic.creation.default.partitions": "3",
     "topic.creation.default.replication.factor": "3",
@@ -37,6 +39,28 @@ SINK = {
     "topics": TOPIC,
     "consumer.override.isolation.level": "read_committed",
 }
+JDBC_SINK = {
+    "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
+    "topics": TOPIC,
+    "consumer.override.isolation.level": "read_committed",
+    "consumer.override.session.timeout.ms": "10000",
+    "connection.username": "postgres",
+    "connection.password": "unused",
+    "collection.name.format": "copies",
+    # After a kill it goes on from its last commit, and writes some rows again.
+    "insert.mode": "upsert",
+    "primary.key.mode": "record_value",
+    "primary.key.fields": "id",
+    "transforms": "row",
+    "transforms.row.type": "org.apache.kafka.connect.transforms.HoistField$Value",
+    "transforms.row.field": "id",
+}
+
+
+def plugin(name):
+    pom = os.path.join(HERE, "programs", name, "pom.xml")
+    digest = run(["sha256sum", pom]).decode()[:8]
+    return once(name + "-" + digest, lambda to: maven_jars(pom, to))
 
 
 class Database(Frameworks):
@@ -55,8 +79,7 @@ class Database(Frameworks):
 
     def fetch(self):
         super().fetch()
-        digest = run(["sha256sum", POM]).decode()[:8]
-        self.plugins = once("debezium-" + digest, lambda to: maven_jars(POM, to))
+        self.plugins = ",".join(map(plugin, PLUGINS))
         self.database = Postgres(self.port + 18)
 
     def table(self):
@@ -65,8 +88,10 @@ class Database(Frameworks):
             self.insert(SNAPSHOT_ROWS)
             try:
                 self.start_source()
+                self.start_jdbc_sink()
                 self.with_inserts(self.kill_worker_and_broker)
                 self.each_once("topic", self.committed(self.rows, TOPIC))
+                self.each_once("sink's table", self.copies(self.rows))
                 self.each_once("sink's file", self.through_sink())
             finally:
                 for worker in self.workers.values():
@@ -102,6 +127,22 @@ class Database(Frameworks):
         until(lambda: TOPIC in self.rest(port, "/connectors/once/topics")
               ["once"]["topics"],
               lambda: str(self.rest(port, "/connectors/once/status")), 180, 1)
+
+    def start_jdbc_sink(self):
+        self.database.sql("CREATE TABLE copies (id text PRIMARY KEY)")
+        url = "jdbc:postgresql://127.0.0.1:%d/postgres" % self.database.port
+        self.rest(min(self.workers), "/connectors", {
+            "name": "copies", "config": {**JDBC_SINK, "connection.url": url}})
+        self.copies(SNAPSHOT_ROWS)
+
+    def copies(self, n):
+        """What the JDBC sink has written, when that is n rows."""
+        def rows():
+            return self.database.sql("SELECT id FROM copies")
+        until(lambda: len(rows()) >= n, lambda: "%d of %d rows are copied: %s" % (
+            len(rows()), n, self.rest(min(self.workers),
+                                      "/connectors/copies/status")), 180, 1)
+        return rows()
 
     def kill_worker_and_broker(self):
         def new_rows_arrive():
