@@ -23,6 +23,7 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
+LEARNT_S = 5  # until every broker knows what one of them has told
 
 
 class Failed(Exception):
@@ -59,6 +60,18 @@ def until(condition, text, seconds=60, pause=0.1):
             return value
         expect(time.monotonic() < end, text())
         time.sleep(pause)
+
+
+def comes_to(ask, holds, seconds=60, pause=0.1):
+    """The first answer of `ask()` of which `holds(answer)` is true."""
+    answer = None
+
+    def is_so():
+        nonlocal answer
+        answer = ask()
+        return holds(answer)
+    until(is_so, lambda: "after %d s: %.2000r" % (seconds, answer), seconds, pause)
+    return answer
 
 
 def command_name(args):

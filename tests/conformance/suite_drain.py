@@ -7,7 +7,17 @@ import signal
 import subprocess
 import threading
 
-from harness import Cluster, command_name, die_with_parent, expect, free_ports, run, until
+from harness import (
+    LEARNT_S,
+    Cluster,
+    comes_to,
+    command_name,
+    die_with_parent,
+    expect,
+    free_ports,
+    run,
+    until,
+)
 
 TOPIC = "orders"
 REFUSED, NOT_FOUND, TIMED_OUT = 4, 3, 124
@@ -91,6 +101,20 @@ class Drain:
         told = json.loads(self.call("topic describe %s -o json" % topic))
         return [p["replicas"] for p in told["partitions"]]
 
+    def replicas_become(self, topic, holds):
+        """Verbs that wait watch one broker; `topic describe` asks any."""
+        return comes_to(lambda: self.replicas(topic), holds, LEARNT_S)
+
+    def health_becomes(self, reasons):
+        status = 1 if reasons else 0
+        comes_to(self.health, lambda told: told == (status, reasons), LEARNT_S)
+
+    def health(self):
+        done = subprocess.run(
+            [self.flotilla, "cluster", "health", "-o", "json", "-b", self.cluster.bootstrap],
+            stdout=subprocess.PIPE, timeout=60, check=False)
+        return done.returncode, json.loads(done.stdout)["reasons"]
+
     def log(self, node):
         with open(self.cluster.path(node, "broker.log"), encoding="utf-8") as log:
             return log.read()[-1500:]
@@ -130,8 +154,8 @@ class Drain:
     def drain(self):
         told = json.loads(self.call("node drain 2 --wait 150 -o json"))
         expect(told[0]["replicas"] == 0 and told[0]["state"] == "drained", repr(told))
-        expect(not any(2 in r for r in self.replicas(TOPIC)), repr(self.replicas(TOPIC)))
-        expect(all(len(set(r)) == 3 for r in self.replicas(TOPIC)), "replicas are missing")
+        held = self.replicas_become(TOPIC, lambda held: not any(2 in r for r in held))
+        expect(all(len(set(r)) == 3 for r in held), "replicas are missing")
         self.healthy()
 
     def cordoned(self):
@@ -167,8 +191,7 @@ class Drain:
     def remove_dead(self):
         self.call("node remove 5 --yes --wait 150")
         expect(sorted(self.nodes()) == [1, 3, 4], repr(self.nodes()))
-        expect(all(sorted(r) == [1, 3, 4] for r in self.replicas(TOPIC)),
-               repr(self.replicas(TOPIC)))
+        self.replicas_become(TOPIC, lambda held: all(sorted(r) == [1, 3, 4] for r in held))
         self.healthy()
 
     def back(self):
@@ -203,10 +226,9 @@ class Drain:
         self.healthy()
         self.cluster.wait_dead(node, self.cluster.kill(node))
         until(lambda: self.nodes()[node]["state"] == "down", lambda: repr(self.nodes()))
-        told = json.loads(self.call("cluster health -o json", 1))
-        expect(told["reasons"] == ["broker %d is down" % node], repr(told["reasons"]))
+        self.health_becomes(["broker %d is down" % node])
         self.call("node drain %d" % node)
-        self.call("cluster health")
+        self.health_becomes([])
         self.call("node undrain %d" % node)
         self.cluster.restart(node)
         self.healthy()
@@ -217,8 +239,11 @@ class Drain:
         expect(rows and self.nodes()[4]["replicas"] == 0, repr(rows))
         self.call("cluster balance --wait 150")
         expect(json.loads(self.call("cluster balance -o json")) == [], "it is not even")
-        held = [sum(n in r for r in self.replicas(TOPIC)) for n in (1, 3, 4, 5, 6)]
-        expect(max(held) - min(held) <= 1, repr(held))
+
+        def is_even(held):
+            counts = [sum(n in r for r in held) for n in (1, 3, 4, 5, 6)]
+            return max(counts) - min(counts) <= 1
+        self.replicas_become(TOPIC, is_even)
         self.healthy()
 
     def wiped(self):
@@ -232,8 +257,7 @@ class Drain:
 
     def spread(self):
         self.call("partition move new --to 1,4,5 --wait 60")
-        held = self.replicas("new")
-        expect(all(sorted(r) == [1, 4, 5] for r in held), repr(held))
+        held = self.replicas_become("new", lambda held: all(sorted(r) == [1, 4, 5] for r in held))
         expect({r[0] for r in held} == {1, 4, 5}, repr(held))
 
     def moves(self):
@@ -253,12 +277,12 @@ class Drain:
         held, synced = self.in_sync(3)
         expect(held > 0 and synced == 0, "%d of %d are in sync" % (synced, held))
         self.call("node replace-disk 3 --yes --wait 150")
-        expect(self.in_sync(3) == (held, held), repr(self.in_sync(3)))
+        comes_to(lambda: self.in_sync(3), lambda told: told == (held, held), LEARNT_S)
         expect(self.replicas(TOPIC) == before, repr(self.replicas(TOPIC)))
         self.healthy()
         until(lambda: json.loads(self.call("partition moves -o json")) == [],
               lambda: self.call("partition moves"))
-        expect(self.replicas("new")[0] == [1, 4, 3], repr(self.replicas("new")))
+        self.replicas_become("new", lambda held: held[0] == [1, 4, 3])
 
     def old_directory(self):
         self.cluster.wait_dead(3, self.cluster.kill(3))

@@ -178,6 +178,8 @@ class Monitoring:
         self.tool("topic", "create", "lines", "-p", "3", "-r", "3")
 
     def paths(self):
+        until(lambda: self.get(2, "/readyz")[0] == 200,
+              lambda: self.get(2, "/readyz")[1], 5)
         for path, status, text in (
                 ("/", 404, "/metrics"), ("/livez", 200, "ok\n"),
                 ("/healthz?verbose", 200, "[+]registered ok\n"),
@@ -238,8 +240,9 @@ class Monitoring:
         self.tool("produce", "lines", stdin=lines)
         self.tool("consume", "lines", "-g", "readers", "-o", "beginning", "-e")
         expect(self.group("readers") == (0, 0), "it has read all")
-        self.tool("produce", "lines", stdin=lines)
         begun = time.time()
+        self.tool("produce", "lines", stdin=lines)
+        ended = time.time()
         written = self.everywhere("flotilla_topic_records_total", "lines")
         expect(written == 6000, "%d records were written" % written)
         told = json.loads(self.tool("group", "describe", "readers", "-o",
@@ -251,9 +254,11 @@ class Monitoring:
         expect(known == 3000, "%d by kafka_exporter's name" % known)
         for _ in range(5):
             time.sleep(1)
+            # writing and asking take their time
+            least = time.time() - ended
             seconds, passed = self.group("readers")[1], time.time() - begun
-            expect(abs(seconds - passed) < 1, "%.1f s after %.1f s" % (
-                seconds, passed))
+            expect(least - 1 < seconds < passed + 1,
+                   "%.1f s after %.1f to %.1f s" % (seconds, least, passed))
         self.tool("consume", "lines", "-g", "readers", "-e")
         expect(self.group("readers") == (0, 0), "it has read all again")
         return "%.1f s after %.1f s" % (seconds, passed)

@@ -4,7 +4,7 @@ import json
 import os
 import time
 
-from harness import Cluster, expect, run, until
+from harness import LEARNT_S, Cluster, comes_to, expect, run, until
 
 NOT_FOUND, USAGE = 3, 2
 LINES, WIDTH = 30000, 1000
@@ -86,10 +86,9 @@ class Plans:
         expect("drain-2" in self.plans(), repr(self.plans()))
         back = json.loads(self.call("plan cancel drain-2 -o json"))
         until(lambda: self.plans() == {}, lambda: repr(self.plans()))
-        for row in back:
-            told = json.loads(self.call("topic describe big -o json"))["partitions"]
-            held = told[row["partition"]]["replicas"]
-            expect(sorted(held) == sorted(row["from"]), repr((row, held)))
+        comes_to(lambda: json.loads(self.call("topic describe big -o json"))["partitions"],
+                 lambda told: all(sorted(told[row["partition"]]["replicas"]) == sorted(row["from"])
+                                  for row in back), LEARNT_S)
         self.call("plan limit auto")
 
     def repair(self):

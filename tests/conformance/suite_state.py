@@ -9,13 +9,14 @@ import tempfile
 import time
 
 import messages
-from harness import Cluster, Failed, expect, free_ports, run, until
+from harness import LEARNT_S, Cluster, Failed, comes_to, expect, free_ports, run, until
 from suite_wire import batch
 
 TOPIC = "state"
 PARTITIONS = 6
 # A session lasts 3 s; peers see that a process is gone at once.
 SEEN_DOWN_S = 2.0
+NOT_LEADER = 6
 NOT_ENOUGH_REPLICAS = 19
 STORAGE_ERROR = 56
 DISK_MIB = 200
@@ -65,7 +66,7 @@ class State:
     def start(self):
         self.cluster.start()
         self.tool("topic", "create", TOPIC, "-p", str(PARTITIONS), "-r", "3")
-        self.tool("cluster", "health")
+        self.tool("cluster", "health", "--until-healthy", "--wait", str(LEARNT_S))
 
     def healthy(self):
         out = subprocess.run(
@@ -135,8 +136,9 @@ class State:
         expect(self.produced("odd") == 0, "more than there are is not all")
         self.takes("strict")
         self.cluster.wait_dead(3, self.cluster.kill(3))
-        until(lambda: 3 not in self.in_sync_of("strict"),
-              lambda: repr(self.in_sync_of("strict")), 10)
+        comes_to(lambda: [self.first_of(node, "strict") for node in (1, 2)],
+                 lambda told: all(3 not in p["isr_nodes"] and
+                                  p["leader_id"] in (1, 2) for p in told), 10)
         begun = time.monotonic()
         error = self.produced("strict")
         expect(error == NOT_ENOUGH_REPLICAS, "error %d" % error)
@@ -144,16 +146,20 @@ class State:
         self.cluster.restart(3)
         self.takes("strict", 30)
 
-    def in_sync_of(self, topic):
-        got = self.at(1, "describe_topic_partitions", 0,
+    def first_of(self, node, topic):
+        got = self.at(node, "describe_topic_partitions", 0,
                       {"topics": [{"name": topic}]})
-        return got["topics"][0]["partitions"][0]["isr_nodes"]
+        return got["topics"][0]["partitions"][0]
 
     def produced(self, topic):
         """The error of one record that all shall have, asked of its leader."""
-        got = self.at(1, "describe_topic_partitions", 0,
-                      {"topics": [{"name": topic}]})
-        leader = got["topics"][0]["partitions"][0]["leader_id"]
+        return comes_to(lambda: self.produced_once(topic),
+                        lambda error: error != NOT_LEADER, 10)
+
+    def produced_once(self, topic):
+        leader = self.first_of(1, topic)["leader_id"]
+        if leader < 0:
+            return NOT_LEADER
         got = self.at(leader, "produce", 9, {
             "transactional_id": None, "acks": -1, "timeout_ms": 10000,
             "topic_data": [{"name": topic, "partition_data": [

@@ -5,7 +5,7 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Cluster, expect, run, until
+from harness import LEARNT_S, Cluster, comes_to, expect, run, until
 
 WAIT = 3
 # beyond --wait, on a machine that does other things
@@ -136,8 +136,8 @@ class Waits:
         until(seen, lambda: repr(told))
         expect("2 partitions below min.insync.replicas, so acks=all is refused: "
                "strict/0, strict/1" in told["reasons"], repr(told))
-        expect(b", 2 below min.insync.replicas\n" in
-               run([self.flotilla, "cluster", "status"] + at), "status")
+        comes_to(lambda: run([self.flotilla, "cluster", "status"] + at),
+                 lambda out: b", 2 below min.insync.replicas\n" in out, LEARNT_S)
 
     def minority(self):
         self.cluster.wait_dead(2, self.cluster.kill(2))
