@@ -19,7 +19,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "conformance"))
 from confluent import ck, ka, need_confluent  # noqa: E402
-from harness import Cluster, Failed, Report, expect, run  # noqa: E402
+from harness import Cluster, Failed, Report, expect, run, until  # noqa: E402
 
 TOPIC = "damage"
 PARTITIONS = 4
@@ -145,8 +145,11 @@ class Rounds:
         self.values += BATCHES
         size = os.path.getsize(c.path(node, "broker.log"))
         c.restart(node)
-        time.sleep(2)
-        if c.pid(node) == 0:
+        process = c.started_by_hand[node]
+        until(lambda: process.poll() is not None or
+              "ready: " in halted(c, node, size),
+              lambda: "it neither serves nor halts:\n" + halted(c, node, size))
+        if process.poll() is not None:
             words = halted(c, node, size)
             expect(re.search("vote|term", words),
                    "broker %d ended without a good reason:\n%s" % (
