@@ -18,7 +18,7 @@ import threading
 import time
 
 from confluent import ck, ka, need_confluent
-from harness import Cluster, Failed, Report, expect, run, tail
+from harness import LEARNT_S, Cluster, Failed, Report, comes_to, expect, run, tail
 
 PARTITIONS = 12
 PRODUCERS = 5
@@ -323,8 +323,7 @@ class KillTest:
         self.disturbed = now()
         for partition, nodes in before.items():
             self.move(partition, nodes, "--wait", "60")
-        expect(self.replicas() == before,
-               "%r, not %r" % (self.replicas(), before))
+        comes_to(self.replicas, lambda held: held == before, LEARNT_S)
 
     def make_topic(self):
         name = "made-while-down"

@@ -68,8 +68,8 @@ class Disks:
 
     def write(self):
         text = b"".join(b"%d\n" % (self.lines + i) for i in range(1000))
-        run(["kcat", "-P", "-b", self.cluster.bootstrap, "-t", TOPIC, "-X", "acks=all"],
-            stdin=text)
+        run(["kcat", "-P", "-b", self.cluster.bootstrap, "-t", TOPIC, "-X", "acks=all",
+             "-X", "enable.idempotence=true"], stdin=text)
         self.lines += 1000
 
     def told(self, node):

@@ -1,7 +1,7 @@
 """A broker is lost, forgotten and comes back: what ElectLeaders and
 UnregisterBroker answer on the way. Brokers of its own."""
 import messages
-from harness import Cluster, expect, until
+from harness import Cluster, comes_to, expect, until
 
 TOPIC = "elections"
 
@@ -50,9 +50,9 @@ class Elections:
                 for t in got["replica_election_results"]
                 for p in t["partition_result"] if t["topic"] == TOPIC}
 
-    def brokers(self):
-        got = self.at(1, "describe_cluster", 2,
-                      {"include_fenced_brokers": True})
+    def brokers(self, node=1, fenced=True):
+        got = self.at(node, "describe_cluster", 2,
+                      {"include_fenced_brokers": fenced})
         return [b["broker_id"] for b in got["brokers"]]
 
     def start(self):
@@ -92,8 +92,8 @@ class Elections:
 
     def back(self):
         self.cluster.restart(3)
-        until(lambda: self.brokers() == [1, 2, 3],
-              lambda: repr(self.brokers()))
+        # known to who is asked for the election
+        comes_to(lambda: self.brokers(2, False), lambda ids: ids == [1, 2, 3])
         elected = self.elect(30000)
         expect(set(elected.values()) <= {0}, repr(elected))
         self.preferred_lead()

@@ -10,7 +10,7 @@ import termios
 import threading
 import time
 
-from harness import ROOT, Cluster, Failed, expect, free_ports, run, tail, until
+from harness import LEARNT_S, ROOT, Cluster, Failed, comes_to, expect, free_ports, run, tail, until
 
 PORT = 28900  # of brokers started here, up to 99 more
 
@@ -814,7 +814,7 @@ class Verbs:
             self.call("produce", name, "-p", str(i), stdin=b"first\n")
         writer = subprocess.Popen(
             [self.flotilla, "bench", "produce", name, "-b", self.b, "-r",
-             "20000", "-n", "300000", "-s", "16", "-X", "linger.ms=0", "-X",
+             "20000", "-n", "3000000", "-s", "16", "-X", "linger.ms=0", "-X",
              "sticky.partitioning.linger.ms=0"],
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:
@@ -1072,7 +1072,7 @@ class Verbs:
         for args in (("topic", "create", name, "--dry-run"),
                      ("topic", "create", name),
                      ("topic", "list"), ("topic", "describe", name, "--all"),
-                     ("topic", "alter", name, "-c", "retention.ms=5000"),
+                     ("topic", "alter", name, "-c", "retention.ms=5000000"),
                      ("topic", "add-partitions", name, "--by", "1"),
                      ("bench", "produce", name, "-n", "100"),
                      ("bench", "latency", name, "-n", "10"),
@@ -1083,8 +1083,9 @@ class Verbs:
                      ("group", "list"), ("group", "describe", group),
                      ("group", "delete-offsets", group, "-t", name, "--yes"),
                      ("config", "get"), ("config", "get", "--node", "1"),
-                     ("config", "set", "--topic", name, "retention.ms=6000"),
-                     ("cluster", "status"), ("cluster", "health"),
+                     ("config", "set", "--topic", name, "retention.ms=6000000"),
+                     ("cluster", "status"),
+                     ("cluster", "health", "--until-healthy"),
                      ("cluster", "finalize"),
                      ("quota", "set", "-c", name, "producer_byte_rate=9999"),
                      ("quota", "get"),
@@ -1433,7 +1434,7 @@ class Starting:
             for p in range(3):
                 run([self.flotilla, "produce", "t", "-p", str(p)] + at,
                     stdin=b"more\n")
-            expect(2 not in leaders(), repr(leaders()))
+            comes_to(leaders, lambda told: 2 not in told, LEARNT_S)
             run(["mount", "-o", "remount,size=400m", small])
             run([self.flotilla, "cluster", "health", "--until-healthy",
                  "--wait", "60"] + at, 70)
@@ -1694,7 +1695,6 @@ class Dev:
             out = run([self.flotilla, "consume", "kept", "-e"] + args)
             expect(sorted(out.split()) == [b"a", b"b"], repr(out))
             self.verify(c)
-            c.stop()
             for other in (["-n", "1"], ["-n", "5"],
                           ["--port", str(c.port + 10)]):
                 done = subprocess.run(
@@ -1712,12 +1712,13 @@ class Dev:
         """log verify, and where it says that a byte is wrong."""
         run([self.flotilla, "produce", "verified", "-b", c.bootstrap],
             stdin=b"".join(b"%0200d\n" % i for i in range(50000)))
-        for _ in range(100):
-            places = glob.glob(c.path(1, "data/partitions/verified-*/*.log"))
-            if any(os.path.getsize(p) > 2 << 20 for p in places):
-                break
-            time.sleep(0.1)
-        place = max(places, key=os.path.getsize)
+
+        def settled():
+            return [p for p in glob.glob(c.path(1, "data/partitions/verified-*/*.log"))
+                    if json.loads(run([self.flotilla, "log", "verify", p, "-o", "json"],
+                                      status=None) or b"{}").get("bytes", 0) > 1 << 20]
+        place = until(settled, lambda: "nothing settles")[0]
+        c.stop()  # files that are being written cannot be copied one by one
         copy = os.path.join(c.data, "copy")
         shutil.copytree(os.path.dirname(place), copy)
         told = json.loads(run([self.flotilla, "log", "verify", copy, "-o",

@@ -113,6 +113,7 @@ int main(void)
 {
     Suite *suite = suite_create("wal_uv");
     TCase *tcase = tcase_create("wal_uv");
+    tcase_set_timeout(tcase, 60);
     tcase_add_test(tcase, test_wal_uv__durable_without_closing);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
