@@ -326,6 +326,10 @@ def transactions():
         for i in range(30):
             p.produce(name, end.__name__, partition=i % 3)
         end(60)
+    # a commit is answered before its markers are written, and the next
+    # producer of its id after that
+    ck.Producer({"bootstrap.servers": BOOTSTRAP,
+                 "transactional.id": "ck-tx-" + TAG}).init_transactions(60)
     c = ck.Consumer({"bootstrap.servers": BOOTSTRAP, "group.id": name,
                      "isolation.level": "read_committed",
                      "enable.partition.eof": True,

@@ -8,7 +8,7 @@ import time
 
 from group_explain import Explain
 from group_migration import STRATEGIES, Migration
-from harness import Cluster, Failed, expect, run, tail, venv_python
+from harness import Cluster, Failed, comes_to, die_with_parent, expect, run, tail, venv_python
 from kafka_path import jars
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -17,6 +17,13 @@ MEMBERS = 3
 RECORDS = 2000  # each time
 DOWN_S = 3
 LIMIT_S = 240
+
+
+def all_committed(rows):
+    """Columns: group, topic, partition, committed, end, lag; the last is told of
+    what was committed once."""
+    return len(rows) == 9 and all(
+        (row[4] if row[5] == "-" else row[5]) == "0" for row in rows)
 
 
 class Groups:
@@ -99,6 +106,7 @@ class Groups:
             self.cluster.restart(2)
             self.tool("topic", "add-partitions", topic, "--to", "9")
             self.produce(topic)
+            comes_to(lambda: self.offsets(name), all_committed, LIMIT_S)
             told = [self.ended(m) for m in members]
         finally:
             for m in members:
@@ -114,8 +122,8 @@ class Groups:
             len(later - read), len(later)))
         expect(all(told), "a member had nothing to do: %r" % [
             len(v) for v in told])
-        lag = self.lag(name)
-        expect(lag == 0, "%d records are not committed" % lag)
+        rows = self.offsets(name)
+        expect(all_committed(rows), "not all is committed: %r" % rows)
         return "%s records by %d members" % (
             "+".join(str(len(v)) for v in told), MEMBERS)
 
@@ -123,11 +131,12 @@ class Groups:
         return subprocess.Popen(
             command + [self.cluster.bootstrap, group, "member-%d" % i,
                        subscription, assignor],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, preexec_fn=die_with_parent)
 
     def ended(self, member):
         try:
-            out, err = member.communicate(timeout=LIMIT_S)
+            out, err = member.communicate(b"\n", timeout=LIMIT_S)
         except subprocess.TimeoutExpired:
             member.kill()
             raise Failed("a member does not end: %s" % tail(
@@ -157,9 +166,5 @@ class Groups:
                 count, rows))
             rows = self.kafka("--group", group, "--state")
 
-    def lag(self, group):
-        """Columns: group, topic, partition, committed, end, lag; the last is
-        told of what was committed once."""
-        rows = self.kafka("--group", group, "--offsets")
-        expect(len(rows) == 9, "offsets of %d partitions" % len(rows))
-        return sum(int(row[4] if row[5] == "-" else row[5]) for row in rows)
+    def offsets(self, group):
+        return self.kafka("--group", group, "--offsets")

@@ -2,6 +2,8 @@
 each record once, though every fifth transaction is aborted and a broker is
 killed meanwhile. With Confluent's client, whose producers keep their epoch, and
 Kafka's own, which have a new one after each transaction."""
+import contextlib
+import glob
 import json
 import os
 import signal
@@ -10,7 +12,17 @@ import time
 
 import messages
 from delayed_end import delayed_end
-from harness import Cluster, Failed, expect, run, tail, until, venv_python
+from harness import (
+    Cluster,
+    Failed,
+    comes_to,
+    die_with_parent,
+    expect,
+    run,
+    tail,
+    until,
+    venv_python,
+)
 from kafka_path import jars, kafka_path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -99,6 +111,15 @@ except ck.KafkaException as e:
 """
 
 
+def thread_states(pid):
+    """A process stops some time after it was sent the signal."""
+    states = set()
+    for path in glob.glob("/proc/%d/task/*/stat" % pid):
+        with contextlib.suppress(OSError), open(path) as f:
+            states.add(f.read().rsplit(")", 1)[1].split()[0])
+    return states
+
+
 class Transactions:
     def __init__(self, report, build, port, full):
         self.report, self.build, self.port = report, build, port
@@ -156,6 +177,18 @@ class Transactions:
                    isolation], timeout=120)
         return out.decode().split()
 
+    def committed(self, group):
+        """How many records it has; none while nobody knows it."""
+        out = run([self.cluster.tool, "group", "describe", group, "-o", "json",
+                   "-b", self.cluster.bootstrap], status=None)
+        rows = json.loads(out)["offsets"] if out else []
+        return sum(row["committed"] or 0 for row in rows)
+
+    def all_ended(self):
+        """A commit is answered before its markers are written."""
+        comes_to(lambda: json.loads(self.tool("txn", "list", "--open", "-o",
+                                              "json")), lambda rows: not rows)
+
     def once(self, name, command):
         source, to = name + "-in", name + "-out"
         for topic in (source, to):
@@ -166,14 +199,19 @@ class Transactions:
         workers = [subprocess.Popen(
             command + [self.cluster.bootstrap, name + "-group",
                        "%s-%s" % (name, codec), source, to, codec],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, preexec_fn=die_with_parent)
             for codec in CODECS]
         try:
             self.kill_one()
+            comes_to(lambda: self.committed(name + "-group"),
+                     lambda n: n == len(values) or any(
+                         w.poll() is not None for w in workers), LIMIT_S, 0.5)
             told = [self.ended(w) for w in workers]
         finally:
             for w in workers:
                 w.kill()
+        self.all_ended()
         seen = self.read(to, "read_committed")
         missing, more = set(values) - set(seen), len(seen) - len(set(seen))
         expect(not missing and more == 0 and len(seen) == len(values),
@@ -282,8 +320,9 @@ class Transactions:
             old = messages.Connection("127.0.0.1", self.cluster.port + node - 1,
                                       messages.load())
             # so that it reads the request and the end at once
-            self.cluster.kill(node, signal.SIGSTOP)
+            pid = self.cluster.kill(node, signal.SIGSTOP)
             try:
+                comes_to(lambda: thread_states(pid), lambda s: s == {"T"}, 60, 0.001)
                 old.send("init_producer_id", 4, {
                     "transactional_id": "left", "producer_id": -1,
                     "producer_epoch": -1, "transaction_timeout_ms": 60000})
@@ -295,6 +334,7 @@ class Transactions:
         finally:
             child.kill()
             child.wait()
+        self.all_ended()
         expect(self.read("late", "read_committed") == ["never"],
                "what was committed is not read")
 
@@ -305,10 +345,11 @@ class Transactions:
         self.cluster.wait_dead(2, pid)
         time.sleep(DOWN_S)
         self.cluster.restart(2)
+        self.cluster.wait_all()
 
     def ended(self, worker):
         try:
-            out, err = worker.communicate(timeout=LIMIT_S)
+            out, err = worker.communicate(b"\n", timeout=LIMIT_S)
         except subprocess.TimeoutExpired:
             worker.kill()
             err = worker.communicate()[1]

@@ -1,3 +1,4 @@
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -14,9 +15,7 @@ import org.apache.kafka.common.errors.RetriableException;
  * to resolve.
  */
 public class Member {
-    static final long IDLE_MS = 20000;
-
-    public static void main(String[] args) {
+    public static void main(String[] args) throws IOException {
         Properties p = new Properties();
         p.put("bootstrap.servers", args[0]);
         p.put("group.id", args[1]);
@@ -33,12 +32,10 @@ public class Member {
             } else {
                 consumer.subscribe(List.of(args[3]));
             }
-            long last = System.currentTimeMillis();
-            while (System.currentTimeMillis() - last < IDLE_MS) {
+            while (System.in.available() == 0) {
                 ConsumerRecords<String, String> records = consumer.poll(Duration.ofMillis(500));
                 for (ConsumerRecord<String, String> r : records) {
                     values.add(r.value());
-                    last = System.currentTimeMillis();
                 }
                 try {
                     consumer.commitSync();

@@ -2,6 +2,7 @@
  * new epoch after each transaction. As programs/python/transform.py.
  *
  *     Transform BOOTSTRAP GROUP ID FROM TO CODEC */
+import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -18,7 +19,6 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 
 public class Transform {
-    static final long IDLE_MS = 8000;
     static final String BYTES = "org.apache.kafka.common.serialization.ByteArray";
     final String bootstrap, name, to, codec;
     final KafkaConsumer<byte[], byte[]> consumer;
@@ -60,14 +60,12 @@ public class Transform {
         return made;
     }
 
-    void run() {
-        long last = System.currentTimeMillis();
-        while (System.currentTimeMillis() - last < IDLE_MS) {
+    void run() throws IOException {
+        while (System.in.available() == 0) {
             ConsumerRecords<byte[], byte[]> records = consumer.poll(Duration.ofMillis(500));
             if (records.isEmpty()) {
                 continue;
             }
-            last = System.currentTimeMillis();
             try {
                 turn(records);
             } catch (KafkaException e) {
@@ -121,7 +119,7 @@ public class Transform {
         }
     }
 
-    public static void main(String[] args) {
+    public static void main(String[] args) throws IOException {
         Transform t = new Transform(args);
         t.run();
         System.out.println("{\"committed\": " + t.committed + ", \"aborted\": " + t.aborted

@@ -1,15 +1,13 @@
 """A member of a consumer group of the newer protocol, on Confluent's client:
-commits what it reads, and prints it in the end, a value a line. Ends when nothing
-came for IDLE_S.
+commits what it reads, and prints it in the end, a value a line. Ends when a line
+comes on its standard input.
 
     member.py BOOTSTRAP GROUP ID TOPIC-OR-^PATTERN ASSIGNOR
 """
+import select
 import sys
-import time
 
 import confluent_kafka as ck
-
-IDLE_S = 20
 
 
 def main():
@@ -21,17 +19,19 @@ def main():
         "auto.offset.reset": "earliest",
         "topic.metadata.refresh.interval.ms": 2000})
     consumer.subscribe([topic])
-    values, last = [], time.monotonic()
-    while time.monotonic() - last < IDLE_S:
+    values, committed = [], 0
+    while not select.select([sys.stdin], [], [], 0)[0]:
         records = [r for r in consumer.consume(200, 0.5) if r.error() is None]
-        if not records:
-            continue
-        last = time.monotonic()
         values += [r.value().decode() for r in records]
+        if committed == len(values):
+            continue
         try:
             consumer.commit(asynchronous=False)
         except ck.KafkaException as e:
-            sys.stderr.write("%s: %s\n" % (name, e))
+            if e.args[0].code() != ck.KafkaError._NO_OFFSET:
+                sys.stderr.write("%s: %s\n" % (name, e))
+                continue
+        committed = len(values)
     consumer.close()
     print("\n".join(values))
 

@@ -1,17 +1,16 @@
 """A worker of "consume, transform, produce" with Confluent's client: each turn is
 one transaction, with the offsets of what was read. Every fifth is aborted and
-done again. Ends when nothing came for IDLE_S.
+done again. Ends when a line comes on its standard input.
 
     transform.py BOOTSTRAP GROUP ID FROM TO CODEC
 """
 import json
 import random
+import select
 import sys
-import time
 
 import confluent_kafka as ck
 
-IDLE_S = 8
 BATCH = 200
 
 
@@ -36,13 +35,11 @@ class Worker:
         return producer
 
     def run(self):
-        last = time.monotonic()
-        while time.monotonic() - last < IDLE_S:
+        while not select.select([sys.stdin], [], [], 0)[0]:
             records = [r for r in self.consumer.consume(BATCH, 0.5)
                        if r.error() is None]
             if not records:
                 continue
-            last = time.monotonic()
             try:
                 self.turn(records)
             except ck.KafkaException as e:
