@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import time
 
-from harness import Cluster, Failed, expect, run, tail
+from harness import Cluster, Failed, comes_to, expect, run, tail
 from kafka_path import jars
 
 WORKERS = 4
@@ -173,6 +173,9 @@ class Copier:
         seconds = time.monotonic() - begun
         for worker in self.workers:
             self.end(worker)
+        # the marker of the offsets may be written before those of the records
+        comes_to(lambda: self.asked("txn", "list", "--open"),
+                 lambda rows: rows == [])
         self.compare()
         return "%d records in %.0f s, killed: %s" % (
             self.written, seconds, ", ".join(

@@ -462,8 +462,9 @@ class Logins(Security):
         seen = [0.0] * N
 
         def look(i):
+            asked = 0.0  # an answer may be older than its arrival
             while not is_so(i) and seen[i] < 10:
-                seen[i] = time.monotonic() - begun
+                seen[i], asked = asked, time.monotonic() - begun
 
         looks = [threading.Thread(target=look, args=(i,)) for i in range(N)]
         for one in looks:

@@ -733,7 +733,7 @@ class Security:
         line = r'component=audit msg="set" resource="user:erin" .* user="admin" from=127'
         expect(any(re.search(line, log) for log in self.logs()), "no log has the change")
         expect("quiet!word" not in repr(told) + "".join(self.logs()), "a password is told")
-        expect(self.changes("--since", "2030-01-01") == [], "changes of the future")
+        expect(self.changes("--since", "2200-01-01") == [], "changes of the future")
         return "%d changes" % len(told[0])
 
     # ---- certificates --------------------------------------------------------

@@ -19,7 +19,7 @@ import struct
 import sys
 
 from confluent import need_confluent
-from harness import ROOT, expect, run, until
+from harness import LEARNT_S, ROOT, comes_to, expect, run, until
 from kill_test import CLIENT, KillTest, now
 from release import OLD, release
 
@@ -207,12 +207,14 @@ class UpgradeTest(KillTest):
     # ---- the cluster's level -----------------------------------------------
 
     def level_is(self, level, *notes):
-        """What `cluster status` tells, of how it goes on too."""
-        status = json.loads(self.tool("cluster", "status", "-o", "json"))
-        note = status["level_note"] or ""
-        expect(status["level"] == level and bool(note) == bool(notes) and
-               all(n in note for n in notes), "level %r: %r" % (
-                   status["level"], note))
+        """What `cluster status` tells, of how it goes on too. A broker tells
+        which levels it supports a moment after it serves."""
+        def ask():
+            status = json.loads(self.tool("cluster", "status", "-o", "json"))
+            return status["level"], status["level_note"] or ""
+        comes_to(ask, lambda told: told[0] == level and
+                 bool(told[1]) == bool(notes) and
+                 all(n in told[1] for n in notes), LEARNT_S)
 
     def finalize(self):
         """Not while one of the old release is there; then under load."""
@@ -223,6 +225,7 @@ class UpgradeTest(KillTest):
              self.cluster.bootstrap], status=REFUSED)
         self.swap(3, self.new)
         self.healthy()
+        self.level_is(0, "rise to level %d" % NEWEST_LEVEL)
         self.tool("cluster", "finalize", "--yes")
         self.level_is(NEWEST_LEVEL)
         self.administer(self.new)
