@@ -12,7 +12,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Cluster, Failed, die_with_parent, expect, run, tail, until
+from harness import Cluster, Failed, comes_to, die_with_parent, expect, run, tail, until
 from kafka_path import jars
 
 WORKERS = 4
@@ -233,6 +233,8 @@ class Copier:
         seconds = time.monotonic() - begun
         for worker in self.workers:
             self.end(worker)
+        # the marker of the offsets may be written before those of the records
+        comes_to(lambda: self.asked("txn", "list", "--open"), lambda rows: rows == [])
         self.compare()
         return "%d records in %.0f s, %d looks at open transactions, killed: %s" % (
             self.written, seconds, self.looks, ", ".join(
