@@ -33,7 +33,8 @@ test: deps
 # 20 minutes, SET=librdkafka,kafkajs only these; CHAOS=1 kills a broker every
 # 60 s under librdkafka's; TESTS=0012,0045 are numbers of librdkafka's tests;
 # RECORDS=20000 is the copier's input (SET=copier).
-# HALF=1 and HALF=2 are the short set in two runs that may go side by side.
+# HALF=1 and HALF=2 are the short set in two runs that may go side by side,
+# without SET=first-record, which is timed.
 .PHONY: conformance kill-test
 SET ?= full
 conformance: deps-foreign

@@ -103,6 +103,7 @@ part "Debian package" make --no-print-directory -s deb-test
 part "containers" make --no-print-directory -s image-test PATIENCE=3
 part "damage of real brokers" make --no-print-directory -s damage-test ROUNDS=2
 if [ "${CONFORMANCE:-}" = short ]; then
+    part "start to the first record" make --no-print-directory -s conformance SET=first-record
     # much of it waits: two halves side by side
     make --no-print-directory -s conformance SET=short HALF=2 >"$aside/half" 2>&1 &
     half=$!

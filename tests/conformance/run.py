@@ -51,7 +51,7 @@ from suite_wire import Wire
 
 # work on one cluster, that runs already
 ON_ONE = ("verbs", "kcat", "confluent", "java", "wire", "rounds", "starts",
-          "dev")
+          "dev", "first-record")
 # bring brokers of their own, set up as each needs them
 FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
            "partitions", "reassign", "voters",
@@ -70,6 +70,8 @@ FOREIGN_SHORT = ("waits", "moves", "disks", "drain", "plans", "recover",
 # of these, the half that mostly waits: it may run beside the other
 SHORT_WAITING = ("monitoring", "transactions", "copier", "groups", "security",
                  "librdkafka")
+# timed: in neither half
+ALONE = ("first-record",)
 HALF_PORTS = 1500
 
 
@@ -102,8 +104,8 @@ def arguments():
     if args.half == 2:
         args.port += HALF_PORTS
     if args.half:
-        args.only = tuple(name for name in args.only
-                          if (name in SHORT_WAITING) == (args.half == 2))
+        args.only = tuple(name for name in args.only if name not in ALONE
+                          and (name in SHORT_WAITING) == (args.half == 2))
     return args
 
 
@@ -127,6 +129,8 @@ def on_one(args, report, cluster, flotilla, build):
         Rounds(report, cluster, replicas, 500 if full else 50).all()
     if "starts" in only and ours:
         Starting(report, cluster, flotilla).all()
+    if "first-record" in only and ours:
+        Starting(report, cluster, flotilla).first_records()
     if "dev" in only and ours:
         Dev(report, flotilla).all()
 

@@ -1247,6 +1247,10 @@ class Starting:
         check("a second broker with the same id", self.same_id)
         check("a known id with an empty directory", self.empty_directory)
         check("keys from the environment", self.environment)
+
+    def first_records(self):
+        self.report.suite("first record")
+        check = self.report.check
         check("one broker alone: start to the first record", self.first_record,
               1, 0.3)
         check("three brokers: start to the first record", self.first_record,
