@@ -463,8 +463,8 @@ class KillTest:
         # the brokers' logs have the wall clock
         at = time.strftime("%H:%M:%S", time.gmtime(
             time.time() - time.monotonic() + since))
-        expect(longest < self.UNREAD_S, "%.1f s, partition %d, from %s on" % (
-            longest, where, at))
+        expect(longest < self.UNREAD_S * self.args.patience,
+               "%.1f s, partition %d, from %s on" % (longest, where, at))
         return "longest %.1f s" % longest
 
     def same_bytes(self):
@@ -562,7 +562,7 @@ class KillTest:
                       self.acked_is_there)
                 check("each value once, in order", self.once_and_in_order)
                 check("committed offsets never went back", self.read_by_group)
-                check("no partition unread for %d s" % self.UNREAD_S,
+                check("no partition unread for %d s" % (self.UNREAD_S * self.args.patience),
                       self.read_in_time)
                 check("the same bytes on every replica", self.same_bytes)
         finally:

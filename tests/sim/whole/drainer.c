@@ -26,6 +26,7 @@ struct drainer {
     bool stops;                    /* it, once it has nothing */
     bool empty;                    /* it was seen to have nothing */
     int n_drains;                  /* so far, of more than leaderships */
+    bool was_unknown;              /* it, to the cluster, when that was asked */
     bool asked, sure;              /* sure: it was answered */
 };
 
@@ -42,6 +43,12 @@ static void again(struct drainer *d)
     env_timer_start(&d->timer, ms);
 }
 
+static bool is_unknown(const struct drainer *d)
+{
+    const struct image *image = probe_image(d->client.world);
+    return image != NULL && image_broker(image, d->at + 1) == NULL;
+}
+
 static void done(void *arg, const struct answer *answer)
 {
     struct drainer *d = arg;
@@ -53,7 +60,10 @@ static void done(void *arg, const struct answer *answer)
          * registered yet, and nothing is set for it any more */
         bool twice = e == KAFKA_INVALID_REQUEST && d->want == DRAIN_NONE &&
                      d->request == DRAINS;
-        d->sure = e == KAFKA_NONE || twice;
+        /* removed by such a request, or not back yet from the time before */
+        bool gone = e == KAFKA_INVALID_REQUEST && d->request == DRAINS &&
+                    (d->was_unknown || is_unknown(d));
+        d->sure = e == KAFKA_NONE || twice || gone;
         if (!d->sure && e != KAFKA_REQUEST_TIMED_OUT &&
             e != KAFKA_NOT_CONTROLLER) {
             sim_fail(d->client.world->sim, "%s: broker %d, %s: %s, %d",
@@ -163,6 +173,7 @@ static void ask(struct drainer *d)
     q.resources = &resource;
     q.n_resources = 1;
     d->asked = true;
+    d->was_unknown = is_unknown(d);
     client_ask(&d->client, client_any_broker(&d->client),
                API_INCREMENTAL_ALTER_CONFIGS, &q, done, d);
 }
