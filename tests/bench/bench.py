@@ -169,8 +169,8 @@ class Bench:
         try:
             self.start(cluster, next((r for r in mine if r.kind == "start"),
                                      None))
-            # members and offsets warm the coordinator by themselves
-            if any(r.kind not in ("start", "members", "takeover") for r in mine):
+            # loads of coordinators warm them by themselves
+            if any(r.kind not in ("start", "commits", "members", "takeover") for r in mine):
                 self.warm_up(cluster)
             # the one that kills a broker comes last
             for row in sorted(mine, key=lambda r: r.kind == "kill"):
