@@ -9,11 +9,9 @@
 #include "base/mem.h"
 #include "base/tls_session.h"
 
-/* Plain bytes of a record, what it adds to them at most, and how many records
- * are one write. */
+/* Plain bytes of a record, and what it adds to them at most. */
 #define RECORD_BYTES ((size_t)16 << 10)
 #define RECORD_EXTRA ((size_t)256)
-#define RECORDS (LIMIT_TLS_PIECE / RECORD_BYTES)
 
 /* A write of the owner: what of it is not encrypted yet. */
 struct plain_write {
@@ -63,12 +61,19 @@ struct env_tls {
     struct env_deferred finish;
     bool stopping;
     uint8_t record[RECORD_BYTES]; /* small pieces of answers, gathered */
-    uint8_t piece[LIMIT_TLS_PIECE];
+    uint8_t piece[LIMIT_TLS_PEER_PIECE];
 };
 
 static struct tls_stream *tls_of(struct env_stream *stream)
 {
     return (struct tls_stream *)stream;
+}
+
+static size_t piece_bytes(const struct tls_stream *s)
+{
+    return !s->shaking && tls_session_is_broker(s->session)
+               ? LIMIT_TLS_PEER_PIECE
+               : LIMIT_TLS_PIECE;
 }
 
 /* ---- writing ------------------------------------------------------------- */
@@ -162,13 +167,13 @@ static void flush(struct tls_stream *s)
         send_out(s);
         return;
     }
+    size_t piece = piece_bytes(s), records = piece / RECORD_BYTES;
     if (s->writes != NULL && !s->failed) {
-        size_t n =
-            s->plain_bytes < LIMIT_TLS_PIECE ? s->plain_bytes : LIMIT_TLS_PIECE;
+        size_t n = s->plain_bytes < piece ? s->plain_bytes : piece;
         (void)buffer_reserve(tls_session_out(s->session),
-                             n + RECORDS * RECORD_EXTRA);
+                             n + records * RECORD_EXTRA);
     }
-    for (size_t i = 0; i < RECORDS && s->writes != NULL && !s->failed; i++) {
+    for (size_t i = 0; i < records && s->writes != NULL && !s->failed; i++) {
         const void *from;
         size_t n = next_record(s, &from);
         if (n > 0 && !tls_session_write(s->session, from, n)) {
@@ -437,7 +442,7 @@ static struct iovec inner_alloc(struct env_stream *inner)
         s->shaking ? !s->queued : s->started && !s->paused && !s->read_ended;
     s->held = is_behind(s);
     return reads && !s->closing && !s->held
-               ? (struct iovec){s->all->piece, sizeof s->all->piece}
+               ? (struct iovec){s->all->piece, piece_bytes(s)}
                : (struct iovec){NULL, 0};
 }
 

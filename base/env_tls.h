@@ -8,7 +8,7 @@
  *
  * What a connection holds beside what its library does: LIMIT_TLS_PIECE of
  * encrypted bytes that wait to be sent, and as much that came while its owner
- * reads nothing. */
+ * reads nothing; LIMIT_TLS_PEER_PIECE between brokers. */
 #ifndef BASE_ENV_TLS_H
 #define BASE_ENV_TLS_H
 

@@ -93,6 +93,8 @@
 /* Encrypted bytes of a connection that wait to be sent, and that came and wait
  * to be read: some records, so that a write costs little for each. */
 #define LIMIT_TLS_PIECE ((size_t)64 << 10)
+/* The same between brokers: few connections, which carry most of the bytes. */
+#define LIMIT_TLS_PEER_PIECE ((size_t)256 << 10)
 
 /* ---- partition ----------------------------------------------------------- */
 /* Plain bytes that the records of one batch may decompress to where a broker

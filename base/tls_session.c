@@ -152,6 +152,11 @@ struct tls_session *tls_session_answer(struct tls_context *context,
     return s;
 }
 
+bool tls_session_is_broker(const struct tls_session *s)
+{
+    return s->failure.broker;
+}
+
 bool tls_session_is_plain(const struct tls_session *s)
 {
     return s->plain;
@@ -209,14 +214,26 @@ static enum tls_result result_of(struct tls_session *s, int status)
     }
 }
 
+/* SSL_get_error wants the thread's list of errors empty before each step. To
+ * look costs a fraction of what it costs to clear it. */
+static void forget_errors(void)
+{
+    if (ERR_peek_error() != 0) {
+        ERR_clear_error();
+    }
+}
+
 enum tls_result tls_session_handshake(struct tls_session *s)
 {
     if (s->either && s->any && s->first != RECORD_HANDSHAKE) {
         s->plain = true;
         return TLS_DONE;
     }
-    ERR_clear_error();
+    forget_errors();
     int status = SSL_do_handshake(s->ssl);
+    if (status == 1 && tls_session_is_broker(s)) { /* is never idle */
+        SSL_clear_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS);
+    }
     return status == 1 ? TLS_DONE : result_of(s, status);
 }
 
@@ -234,7 +251,11 @@ enum tls_result tls_session_read(struct tls_session *s, void *to, size_t size,
         *got = take(s, to, size);
         return *got > 0 ? TLS_DONE : TLS_WANTS_MORE;
     }
-    ERR_clear_error();
+    if (s->n_came == 0 && s->kept.size == 0 && SSL_pending(s->ssl) == 0 &&
+        !s->failure.any && SSL_get_shutdown(s->ssl) == 0) {
+        return TLS_WANTS_MORE; /* the library takes long to find that out */
+    }
+    forget_errors();
     int status = SSL_read_ex(s->ssl, to, size, got);
     return status == 1 ? TLS_DONE : result_of(s, status);
 }
@@ -246,7 +267,7 @@ bool tls_session_write(struct tls_session *s, const void *from, size_t size)
         return true;
     }
     size_t written = 0;
-    ERR_clear_error();
+    forget_errors();
     if (SSL_write_ex(s->ssl, from, size, &written) == 1) {
         return written == size;
     }

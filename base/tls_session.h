@@ -25,6 +25,7 @@ struct tls_session *tls_session_call(struct tls_context *context,
                                      const char *host, int64_t wall_ms);
 struct tls_session *tls_session_answer(struct tls_context *context,
                                        int64_t wall_ms);
+bool tls_session_is_broker(const struct tls_session *s); /* one of these two */
 /* What came is no TLS, and nothing is encrypted: known after the handshake. */
 bool tls_session_is_plain(const struct tls_session *s);
 void tls_session_free(struct tls_session *s);
