@@ -13,9 +13,12 @@
  * same). Other names that collide, and all compacted segments, get a generation
  * of their own, so that nothing the running replica uses is touched.
  *
- * Before the switch a worker walks all that was received: chain, positions,
- * every batch. Then files and the list of segments are durable, and the host's
- * checkpoint with the new blob is the switch.
+ * Batches are checked while later ones are received: each write is followed by
+ * a piece of that, so little is left for the end, which holds up the settling
+ * of all groups on the disk. Before the switch a worker walks the rest, and the
+ * chain and positions of all that was received. Then files and the list of
+ * segments are durable, and the host's checkpoint with the new blob is the
+ * switch.
  *
  * Manifest, big-endian: u16 version 2, u16 zero, u32 size of the blob, the blob
  * of settling.c, i64 offset up to which it is compacted, u32 count, then per
@@ -253,7 +256,13 @@ struct transfer_part {
     uint64_t from, size;
     uint64_t asked; /* given out up to here */
     uint64_t done;  /* written up to here, without a hole */
+    /* Of a log: its batches are checked as far as they end within so many
+     * bytes, which is up to this slot. */
+    uint64_t checked, checked_slot;
 };
+
+/* Bytes that are checked after one write, at most. */
+#define CHECK_MAX ((uint64_t)8 * CATCHUP_RANGE_MAX)
 
 /* Ranges that were written while one before them was not: a few, since only a
  * few are under way. */
@@ -276,6 +285,7 @@ struct partition_transfer {
     size_t n_parts, at; /* at: the part being given out */
     struct catchup_range late[LATE_MAX];
     size_t n_late;
+    bool checking; /* a write under way does */
     /* receive_finish */
     struct partition *partition;
     struct segment *closed; /* the list to come */
@@ -432,11 +442,11 @@ static bool find_joint(const struct partition *p, struct partition_transfer *t)
 }
 
 static void add_part(struct partition_transfer *t, uint64_t number,
-                     uint64_t from, uint64_t size)
+                     uint64_t from, uint64_t size, uint64_t slot)
 {
     if (from < size) {
         t->parts[t->n_parts++] =
-            (struct transfer_part){number, from, size, from, from};
+            (struct transfer_part){number, from, size, from, from, from, slot};
     }
 }
 
@@ -448,9 +458,11 @@ static void plan_parts(struct partition_transfer *t)
     for (size_t i = t->joint; i < t->n_segments; i++) {
         const struct segment *s = &t->segments[i];
         uint64_t bytes = t->here[i].bytes, slots = t->here[i].slots;
-        add_part(t, file_number(s->base.v, TRANSFER_LOG), bytes, s->bytes);
+        /* The side file first: batches are checked by it. */
         add_part(t, file_number(s->base.v, TRANSFER_SIDE),
-                 slots == 0 ? 0 : side_offset(slots), side_offset(s->slots));
+                 slots == 0 ? 0 : side_offset(slots), side_offset(s->slots), 0);
+        add_part(t, file_number(s->base.v, TRANSFER_LOG), bytes, s->bytes,
+                 slots);
     }
     /* One of the same name is what we start from until the switch: it must not
      * be written over, and says the same. */
@@ -461,7 +473,7 @@ static void plan_parts(struct partition_transfer *t)
         add_part(
             t,
             file_number((int64_t)t->state.snapshot_index.v, TRANSFER_SNAPSHOT),
-            0, t->state.snapshot_bytes);
+            0, t->state.snapshot_bytes, 0);
     }
 }
 
@@ -505,6 +517,10 @@ static void take_over(struct partition_transfer *t,
                 was->done > part->from) {
                 uint64_t done = was->done < part->size ? was->done : part->size;
                 part->asked = part->done = done;
+                if (was->checked > part->from && was->checked <= done) {
+                    part->checked = was->checked;
+                    part->checked_slot = was->checked_slot;
+                }
             }
         }
     }
@@ -580,10 +596,79 @@ int64_t partition_received_bytes(const struct partition *p)
     return (int64_t)(all - left);
 }
 
+/* Opened by itself: the cache belongs to the shard's thread. */
+static struct segment_view view_of(const struct partition_transfer *t,
+                                   const struct segment *s)
+{
+    return (struct segment_view){
+        .env = t->partition->env, .dir = t->partition->dir, .segment = *s};
+}
+
+/* NULL: nothing of that file is received. */
+static struct transfer_part *part_numbered(const struct partition_transfer *t,
+                                           uint64_t number)
+{
+    for (size_t i = 0; i < t->n_parts; i++) {
+        if (t->parts[i].number == number) {
+            return &t->parts[i];
+        }
+    }
+    return NULL;
+}
+
 struct transfer_write {
     struct partition *partition;
     char path[LIMIT_PATH];
+    /* What is checked after it, as in struct transfer_part; 0 bytes: nothing.
+     */
+    struct segment_view view;
+    uint64_t checked, checked_slot;
 };
+
+/* The first log of which more is there than was checked. */
+static void verify_begin(struct partition_transfer *t, struct transfer_write *w)
+{
+    for (size_t i = 0; i < t->n_parts && !t->checking; i++) {
+        const struct transfer_part *log = &t->parts[i];
+        if ((log->number & 3) != TRANSFER_LOG || log->checked == log->done) {
+            continue;
+        }
+        const struct transfer_part *side =
+            part_numbered(t, log->number - TRANSFER_LOG + TRANSFER_SIDE);
+        if (side != NULL && side->done < side->size) {
+            return;
+        }
+        t->checking = true;
+        w->view = view_of(t, part_segment(t, log));
+        w->checked = log->done - log->checked < CHECK_MAX
+                         ? log->done
+                         : log->checked + CHECK_MAX;
+        w->checked_slot = log->checked_slot;
+    }
+}
+
+static enum err verify_run(struct transfer_write *w)
+{
+    enum err status = segment_view_open(&w->view, true);
+    if (status == ERR_OK) {
+        status = segment_verify(&w->view, w->checked, &w->checked_slot);
+    }
+    segment_view_close(&w->view);
+    return status;
+}
+
+static void verify_end(struct partition_transfer *t,
+                       const struct transfer_write *w, enum err status)
+{
+    struct transfer_part *log =
+        part_numbered(t, file_number(w->view.segment.base.v, TRANSFER_LOG));
+    ASSERT(t->checking && log != NULL); /* no manifest comes amid writes */
+    t->checking = false;
+    if (status == ERR_OK) {
+        log->checked = w->checked;
+        log->checked_slot = w->checked_slot;
+    }
+}
 
 static enum err transfer_write_run(struct catchup_job *job)
 {
@@ -605,7 +690,7 @@ static enum err transfer_write_run(struct catchup_job *job)
         status = env_file_pwritev(file, &iov, 1, job->range.offset, true);
         env_file_close(file);
     }
-    return status;
+    return status == ERR_OK && w->checked > 0 ? verify_run(w) : status;
 }
 
 static enum err write_begin(void *sm, struct catchup_job *job)
@@ -625,6 +710,7 @@ static enum err write_begin(void *sm, struct catchup_job *job)
         segment_path(w->path, p->dir, (int64_t)(job->range.file >> 2),
                      suffixes[TRANSFER_SNAPSHOT]);
     }
+    verify_begin(p->transfer, w);
     partition_ref(p);
     job->run = transfer_write_run;
     job->arg = w;
@@ -650,15 +736,12 @@ static void part_reach(struct partition_transfer *t, struct transfer_part *part)
 static void range_written(struct partition_transfer *t,
                           const struct catchup_range *range)
 {
-    for (size_t i = 0; i < t->n_parts; i++) {
-        struct transfer_part *part = &t->parts[i];
-        if (part->number == range->file) {
-            if (t->n_late < LATE_MAX) {
-                t->late[t->n_late++] = *range;
-            }
-            part_reach(t, part);
-            return;
+    struct transfer_part *part = part_numbered(t, range->file);
+    if (part != NULL) {
+        if (t->n_late < LATE_MAX) {
+            t->late[t->n_late++] = *range;
         }
+        part_reach(t, part);
     }
 }
 
@@ -670,54 +753,14 @@ static void write_end(void *sm, struct catchup_job *job)
     if (job->status == ERR_OK && p->transfer != NULL) {
         range_written(p->transfer, &job->range);
     }
+    if (w->checked > 0 && p->transfer != NULL) {
+        verify_end(p->transfer, w, job->status);
+    }
     mem_free(w);
     partition_unref(p);
 }
 
 /* ---- the end of a transfer, on a worker ---------------------------------- */
-/* Opened by itself: the cache belongs to the shard's thread. */
-static struct segment_view view_of(const struct partition_transfer *t,
-                                   const struct segment *s)
-{
-    return (struct segment_view){
-        .env = t->partition->env, .dir = t->partition->dir, .segment = *s};
-}
-
-/* All batches from slot `slot` on are read and checked. */
-static enum err verify_batches(struct segment_view *v, uint64_t slot)
-{
-    struct side_cursor c = {.next = slot};
-    struct side_entry e;
-    enum err status;
-    while ((status = side_cursor_next(v, &c, &e)) == ERR_OK) {
-        uint8_t *data;
-        size_t size;
-        kafka_offset bad;
-        if (e.type != ENTRY_DATA) {
-            continue;
-        }
-        status = segment_read(v, c.next - 1, CATCHUP_RANGE_MAX, true, &data,
-                              &size, &bad);
-        if (status == ERR_OK && (data == NULL || bad.v >= 0)) {
-            status = ERR_CORRUPT;
-        }
-        /* Go on behind what was read. */
-        size_t read = 0;
-        for (; status == ERR_OK && read + e.size < size;) {
-            read += e.size;
-            do {
-                status = side_cursor_next(v, &c, &e);
-            } while (status == ERR_OK && e.type != ENTRY_DATA);
-        }
-        mem_free(data);
-        if (status != ERR_OK) {
-            break;
-        }
-    }
-    side_cursor_free(&c);
-    return status == ERR_NOT_FOUND ? ERR_OK : status;
-}
-
 /* Where a chain stands while segments are walked. */
 struct walk {
     log_index index;
@@ -827,8 +870,10 @@ static enum err verify_segment(struct partition_transfer *t, size_t i,
         status = verify_chain(&v, w);
     }
     if (status == ERR_OK) {
-        uint64_t from = t->here[i].slots > 0 ? t->here[i].slots : 1;
-        status = verify_batches(&v, from);
+        const struct transfer_part *log =
+            part_numbered(t, file_number(v.segment.base.v, TRANSFER_LOG));
+        uint64_t slot = log != NULL ? log->checked_slot : t->here[i].slots;
+        status = segment_verify(&v, UINT64_MAX, &slot);
     }
     if (status == ERR_OK && i + 1 == t->n_segments) {
         status = save_tail(t, &v);

@@ -891,6 +891,50 @@ enum err segment_read_direct(struct segment_view *v, uint64_t slot,
                         bad);
 }
 
+/* Bytes that are read at once to be checked. */
+#define VERIFY_BYTES ((uint64_t)256 << 10)
+
+enum err segment_verify(struct segment_view *v, uint64_t bytes, uint64_t *slot)
+{
+    struct side_cursor c = {.next = *slot};
+    struct side_entry e;
+    enum err status;
+    while ((status = side_cursor_next(v, &c, &e)) == ERR_OK) {
+        uint8_t *data;
+        size_t size;
+        kafka_offset bad;
+        if (e.type != ENTRY_DATA) {
+            continue;
+        }
+        if (e.position > bytes || e.size > bytes - e.position) {
+            c.next--;
+            break;
+        }
+        uint64_t most = bytes - e.position;
+        status = segment_read(v, c.next - 1,
+                              most < VERIFY_BYTES ? most : VERIFY_BYTES, true,
+                              &data, &size, &bad);
+        if (status == ERR_OK && (data == NULL || bad.v >= 0)) {
+            status = ERR_CORRUPT;
+        }
+        /* Go on behind what was read. */
+        size_t read = 0;
+        for (; status == ERR_OK && read + e.size < size;) {
+            read += e.size;
+            do {
+                status = side_cursor_next(v, &c, &e);
+            } while (status == ERR_OK && e.type != ENTRY_DATA);
+        }
+        mem_free(data);
+        if (status != ERR_OK) {
+            break;
+        }
+    }
+    *slot = c.next;
+    side_cursor_free(&c);
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
 enum err segment_read_payload(struct segment_view *v, uint64_t slot,
                               const struct side_entry *e, uint8_t **data)
 {

@@ -200,6 +200,10 @@ MUST_USE enum err segment_read_direct(struct segment_view *v, uint64_t slot,
                                       size_t max_bytes, bool at_least_one,
                                       uint8_t **memory, uint8_t **data,
                                       size_t *size, kafka_offset *bad);
+/* Checks the batches from *slot on that end within so many bytes of the log;
+ * *slot is behind them then. */
+MUST_USE enum err segment_verify(struct segment_view *v, uint64_t bytes,
+                                 uint64_t *slot);
 /* The payload of an entry that is no batch, at `slot`. mem_free(*data). */
 MUST_USE enum err segment_read_payload(struct segment_view *v, uint64_t slot,
                                        const struct side_entry *e,

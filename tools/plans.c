@@ -12,7 +12,13 @@
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
 
-#define SAMPLE_MS 1000
+/* The rate is that of so many looks, half a second apart: of few where they
+ * agree, else of more, so that a disk that stalls for a moment counts little.
+ */
+#define SAMPLE_NS 500000000
+#define SAMPLES_LEAST 3
+#define SAMPLES_MOST 10
+#define STEADY_PERCENT 15
 
 /* ---- which plan a partition belongs to ----------------------------------- */
 static bool same_partition(const json_t *a, const json_t *b)
@@ -256,11 +262,10 @@ static void add_rate(json_t *now, const json_t *before, int64_t ms)
     bool moves = json_integer_value(json_object_get(now, "moving")) > 0;
     json_int_t rate = moves && copied > 0 ? copied * 1000 / ms : 0;
     json_object_set_new(now, "rate", json_integer(rate));
-    if (rate > 0) {
-        json_object_set_new(
-            now, "seconds",
-            json_integer((json_integer_value(left) + rate - 1) / rate));
-    }
+    json_object_set_new(
+        now, "seconds",
+        rate > 0 ? json_integer((json_integer_value(left) + rate - 1) / rate)
+                 : json_null());
 }
 
 json_t *plans_find(json_t *plans, const char *name)
@@ -277,26 +282,67 @@ json_t *plans_find(json_t *plans, const char *name)
     return NULL;
 }
 
-json_t *plans_ask(const struct cli *cli, bool rates, int *status)
+static void add_rates(json_t *plans, json_t *before, int64_t ms)
 {
-    const struct timespec pause = {SAMPLE_MS / 1000, 0};
-    int64_t begun = cli_now_ms();
-    json_t *before = look(cli, status);
-    if (before == NULL || !rates || json_array_size(before) == 0) {
-        return before;
-    }
-    nanosleep(&pause, NULL);
-    int64_t again = cli_now_ms();
-    json_t *plans = look(cli, status), *plan;
     size_t i;
+    json_t *plan;
     json_array_foreach(plans, i, plan)
     {
         const char *name = json_string_value(json_object_get(plan, "plan"));
         json_t *had = plans_find(before, name);
         if (had != NULL) {
-            add_rate(plan, had, again - begun);
+            add_rate(plan, had, ms);
         }
     }
-    json_decref(before);
+}
+
+/* Of all plans together. */
+static json_int_t sum_of(const json_t *plans, const char *key)
+{
+    json_int_t sum = 0;
+    for (size_t i = 0; i < json_array_size(plans); i++) {
+        sum +=
+            json_integer_value(json_object_get(json_array_get(plans, i), key));
+    }
+    return sum;
+}
+
+static bool any_moves(const json_t *plans)
+{
+    for (size_t i = 0; i < json_array_size(plans); i++) {
+        const json_t *state =
+            json_object_get(json_array_get(plans, i), "state");
+        if (strcmp(json_string_value(state), "moving") == 0) {
+            return sum_of(plans, "moving") > 0;
+        }
+    }
+    return false;
+}
+
+json_t *plans_ask(const struct cli *cli, bool rates, int *status)
+{
+    const struct timespec pause = {0, SAMPLE_NS};
+    int64_t begun = cli_now_ms(), looked = begun;
+    json_t *first = look(cli, status), *plans = json_incref(first);
+    json_int_t slowest = INT64_MAX, fastest = 0;
+    for (int n = 1; rates && json_array_size(plans) > 0; n++) {
+        json_t *before = plans;
+        nanosleep(&pause, NULL);
+        int64_t now = cli_now_ms();
+        plans = look(cli, status);
+        add_rates(plans, before, now - looked);
+        json_decref(before);
+        looked = now;
+        json_int_t rate = sum_of(plans, "rate");
+        slowest = rate < slowest ? rate : slowest;
+        fastest = rate > fastest ? rate : fastest;
+        bool steady = fastest - slowest < fastest / 100 * STEADY_PERCENT;
+        if (!any_moves(plans) || n == SAMPLES_MOST ||
+            (n >= SAMPLES_LEAST && steady)) {
+            add_rates(plans, first, now - begun);
+            break;
+        }
+    }
+    json_decref(first);
     return plans;
 }

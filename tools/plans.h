@@ -13,8 +13,8 @@
  * how many are not done, "moving", of these; "bytes" that are still to be
  * copied; "rate" of bytes a second and "seconds" left (null: not known);
  * "waits", for what; "rows", its partitions as node_plan and move_state have
- * them. Takes a second, to see how fast it goes, where `rates`. NULL: *status,
- * and a sentence was printed. */
+ * them. Takes up to five seconds, to see how fast it goes, where `rates`. NULL:
+ * *status, and a sentence was printed. */
 json_t *plans_ask(const struct cli *cli, bool rates, int *status);
 /* Of them the one of this name; NULL: there is none. */
 json_t *plans_find(json_t *plans, const char *name);

@@ -200,6 +200,47 @@ START_TEST(test_cluster__catch_up_from_a_damaged_snapshot)
 }
 END_TEST
 
+static void spoil_batches(void *arg, const char *path, uint64_t size)
+{
+    struct node *n = arg;
+    if (strstr(path, ".log") != NULL && size > 0) {
+        ck_assert(sim_disk_flip(n->sim_node, path, size / 2, 0));
+    }
+}
+
+static int64_t most_received;
+
+static bool transfer_is_over(void *arg)
+{
+    const struct node *n = arg;
+    int64_t received = n->p == NULL ? 0 : partition_received_bytes(n->p);
+    most_received = received > most_received ? received : most_received;
+    return most_received > 0 && n->p->transfer == NULL;
+}
+
+/* Not at its end, where that would hold up the settling of all other groups. */
+START_TEST(test_cluster__batches_are_checked_during_a_transfer)
+{
+    world_begin(50);
+    small_buffer = true;
+    producer_begin(20000);
+    world_start();
+    ck_assert(produce_until(40, 20));
+    struct node *away = leader() == &nodes[1] ? &nodes[2] : &nodes[1];
+    crash(away, SIM_KILL);
+    ck_assert(produce_until(producer.n + 500, 120));
+    sim_run_for(sim, 8 * SIM_S);
+    const struct log_state had = leader()->p->settled;
+    sim_disk_list(leader()->sim_node, spoil_batches, leader());
+    sim_node_restart(away->sim_node);
+    ck_assert(sim_run_while_not(sim, transfer_is_over, away, 60 * SIM_S));
+    ck_assert_int_lt(away->p->settled.next.v, had.next.v);
+    ck_assert_int_lt(most_received, (int64_t)had.bytes / 2);
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 static void call_set_level(struct env *env, void *arg)
 {
     (void)env;
@@ -529,6 +570,7 @@ int main(void)
     TCase *damage = tcase_create("damage");
     tcase_set_timeout(damage, 300);
     tcase_add_test(damage, test_cluster__catch_up_from_a_damaged_snapshot);
+    tcase_add_test(damage, test_cluster__batches_are_checked_during_a_transfer);
     suite_add_tcase(suite, damage);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
