@@ -29,7 +29,7 @@ struct broker {
     struct metadata *metadata;
     struct data_dirs *dirs;
     struct standing_desk *standing;
-    _Atomic uint64_t slow; /* a bit for each shard: pace.h */
+    _Atomic uint64_t slow, busy; /* a bit for each shard: pace.h */
     void *front_shared;
     struct buffer first_users; /* metadata_options */
     struct listener *listeners[CONFIG_LISTENERS_MAX];

@@ -6,12 +6,13 @@
 #include "broker/standing.h"
 
 #define RATE_MIN (UINT64_C(4) << 20)
-/* Where to begin, and the end. */
 #define RATE_MAX ((uint64_t)LIMIT_CATCHUP_BYTES_PER_S)
 /* Waits that nobody notices slow nothing down. */
 #define FAST_NS UINT64_C(10000000)
 /* Fewer say nothing of the slowest one in a hundred. */
 #define REQUESTS_MIN 20
+/* Producers that look for a new leader are not gone. */
+#define BUSY_LOOKS 6
 
 /* ---- what is decided ----------------------------------------------------- */
 /* Within this time 99 of 100 were answered, as near as the steps tell; 0: too
@@ -46,28 +47,38 @@ static uint64_t between(uint64_t rate)
     return rate < RATE_MIN ? RATE_MIN : rate > RATE_MAX ? RATE_MAX : rate;
 }
 
-void pace_look(struct pace *pace, const struct histogram *produced, bool moves,
-               bool others_wait)
+/* One bad moment is not what is usual, nor is a load that is over. */
+static uint64_t usual(uint64_t before, uint64_t ns)
+{
+    if (before == 0) {
+        return ns;
+    }
+    return ns < before / 4 ? (before + ns) / 2 : (7 * before + ns) / 8;
+}
+
+void pace_look(struct pace *pace, const struct histogram *produced,
+               struct pace_around around)
 {
     uint64_t ns = slowest(produced, &pace->produced);
     pace->produced = *produced;
-    if (!moves) {
+    pace->busy = ns > 0 ? BUSY_LOOKS : pace->busy - (pace->busy > 0);
+    bool anybody = pace->busy > 0 || around.others_produce;
+    if (!around.moves) {
         pace->slow = false;
-        pace->rate = PACE_RATE_FIRST;
-        if (ns > 0) { /* one bad moment is not what is usual */
-            pace->usual_ns =
-                pace->usual_ns == 0 ? ns : (7 * pace->usual_ns + ns) / 8;
+        pace->rate = anybody ? RATE_MIN : PACE_RATE_FIRST;
+        if (ns > 0) {
+            pace->usual_ns = usual(pace->usual_ns, ns);
         }
         return;
     }
     uint64_t fine = 2 * pace->usual_ns > FAST_NS ? 2 * pace->usual_ns : FAST_NS;
     pace->slow = ns > fine;
-    if (pace->slow || others_wait) {
+    if (pace->slow || around.others_wait) {
         pace->rate = between(pace->rate / 2);
-    } else if (ns == 0) { /* nobody produces */
+    } else if (!anybody) {
         pace->rate = between(pace->rate * 2);
-    } else {
-        pace->rate = between(pace->rate + pace->rate / 20);
+    } else if (around.held_back) {
+        pace->rate = between(pace->rate + pace->rate / 10);
     }
 }
 
@@ -77,6 +88,17 @@ struct shard_pace {
     struct env_timer timer;
     struct pace pace;
 };
+
+static void tell(_Atomic uint64_t *shards, const struct broker_shard *s,
+                 bool is)
+{
+    uint64_t bit = UINT64_C(1) << s->index;
+    if (is) {
+        atomic_fetch_or(shards, bit);
+    } else {
+        atomic_fetch_and(shards, ~bit);
+    }
+}
 
 static void look(struct env_timer *timer)
 {
@@ -89,15 +111,15 @@ static void look(struct env_timer *timer)
                                            ? b->options.front->produced(s)
                                            : NULL;
     uint64_t rate = p->pace.rate;
-    pace_look(&p->pace, produced != NULL ? produced : &none,
-              image_moves(s->image, &moves) > 0,
-              standing_any_slow(s->standing));
-    uint64_t bit = UINT64_C(1) << s->index;
-    if (p->pace.slow) {
-        atomic_fetch_or(&b->slow, bit);
-    } else {
-        atomic_fetch_and(&b->slow, ~bit);
-    }
+    pace_look(
+        &p->pace, produced != NULL ? produced : &none,
+        (struct pace_around){
+            .moves = image_moves(s->image, &moves) > 0,
+            .held_back = s->host != NULL && raft_host_newcomers_waited(s->host),
+            .others_produce = standing_any_busy(s->standing),
+            .others_wait = standing_any_slow(s->standing)});
+    tell(&b->slow, s, p->pace.slow);
+    tell(&b->busy, s, p->pace.busy > 0);
     if (p->pace.rate != rate) {
         shard_limit_newcomers(s);
     }
@@ -136,4 +158,9 @@ uint64_t pace_rate(const struct broker_shard *s)
 bool pace_is_slow(const struct broker *b)
 {
     return atomic_load(&b->slow) != 0;
+}
+
+bool pace_is_busy(const struct broker *b)
+{
+    return atomic_load(&b->busy) != 0;
 }

@@ -119,6 +119,7 @@ static void own_renew(struct standing_desk *desk)
     desk->own.version = version;
     desk->own.full = data_dirs_any_full(b->dirs);
     desk->own.slow = pace_is_slow(b);
+    desk->own.busy = pace_is_busy(b);
     DL_FOREACH(desk->neighbours, other)
     {
         if (other->reached) {
@@ -294,7 +295,8 @@ static void desk_tick(struct standing_desk *desk)
     desk->own_changed =
         desk->own_changed ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
-        desk->own.slow != pace_is_slow(desk->broker);
+        desk->own.slow != pace_is_slow(desk->broker) ||
+        desk->own.busy != pace_is_busy(desk->broker);
     desk->ticks++;
     DL_FOREACH(desk->neighbours, other)
     {

@@ -11,8 +11,8 @@
  * u32 n, n times i32: brokers it reaches. u32 n, n times i32: brokers that lag
  * in partitions which are not named, for they are too many. u32 n, n times: 16
  * topic id, i32 partition, u8 n, n times i32 brokers. u8: 1, its disk is full.
- * u8, which older releases leave out: 1, its producers wait (pace.h). Later
- * versions may append to both. */
+ * Which older releases leave out (pace.h): u8 1, its producers wait; u8 1, it
+ * has some. Later versions may append to both. */
 #ifndef BROKER_STANDING_H
 #define BROKER_STANDING_H
 
@@ -44,6 +44,7 @@ struct standing_word {
     struct standing_lag *lags;
     bool full; /* its disk: it takes no records of clients */
     bool slow; /* its producers wait longer than before replicas moved */
+    bool busy; /* it has producers */
 };
 void standing_word_free(struct standing_word *word); /* what it points to */
 void standing_nodes_add(struct standing_nodes *nodes, node_id node);
@@ -86,6 +87,7 @@ bool standing_is_offline(const struct standing_view *view,
 bool standing_is_full(const struct standing_view *view, node_id node);
 bool standing_any_full(const struct standing_view *view);
 bool standing_any_slow(const struct standing_view *view);
+bool standing_any_busy(const struct standing_view *view);
 
 /* ---- the broker's own ---------------------------------------------------- */
 struct broker;

@@ -94,6 +94,7 @@ void standing_word_encode(const struct standing_word *word, struct buffer *out)
     }
     codec_put_bool(out, word->full);
     codec_put_bool(out, word->slow);
+    codec_put_bool(out, word->busy);
 }
 
 static void get_nodes(struct reader *r, struct standing_nodes *out)
@@ -138,6 +139,7 @@ enum err standing_word_decode(const uint8_t *in, size_t size,
     }
     out->full = codec_get_bool(&r);
     out->slow = r.left > 0 && codec_get_bool(&r);
+    out->busy = r.left > 0 && codec_get_bool(&r);
     if (!codec_ok(&r)) {
         standing_word_free(out);
         return ERR_INVALID;
@@ -155,7 +157,7 @@ struct view_broker {
 struct standing_view {
     atomic_int refs;
     int n_brokers, n_lags;
-    bool any_full, any_slow;
+    bool any_full, any_slow, any_busy;
     struct view_broker *brokers;
     struct standing_lag *lags; /* of all, sorted by partition */
 };
@@ -225,9 +227,9 @@ struct standing_view *standing_view_new(const struct standing_broker *brokers,
     for (int i = 0; i < n; i++) {
         fill_broker(&view->brokers[i], brokers, n, i, reached > n / 2);
         view->any_full = view->any_full || view->brokers[i].full;
-        view->any_slow = view->any_slow ||
-                         (brokers[i].word != NULL && brokers[i].word->slow);
         if (brokers[i].word != NULL) {
+            view->any_slow = view->any_slow || brokers[i].word->slow;
+            view->any_busy = view->any_busy || brokers[i].word->busy;
             add_lags(view, &brokers[i]);
         }
     }
@@ -288,6 +290,11 @@ bool standing_any_full(const struct standing_view *view)
 bool standing_any_slow(const struct standing_view *view)
 {
     return view != NULL && view->any_slow;
+}
+
+bool standing_any_busy(const struct standing_view *view)
+{
+    return view != NULL && view->any_busy;
 }
 
 /* The first one that is not before `id`. */

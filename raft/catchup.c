@@ -219,8 +219,11 @@ static bool may_fetch(const struct group *g)
     struct raft_host *host = g->host;
     uint64_t now = env_now_ms(host->env);
 
+    if (is_newcomer(g) && !bucket_fill(&host->newcomers, now)) {
+        host->newcomers.ran_out = true;
+        return false;
+    }
     return bucket_fill(&host->all, now) &&
-           (!is_newcomer(g) || bucket_fill(&host->newcomers, now)) &&
            host->n_fetching < LIMIT_CATCHUP_FETCHES;
 }
 
@@ -242,6 +245,14 @@ void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate)
 
     host->newcomers.rate = rate < RATE_MAX ? rate : RATE_MAX;
     host->all.rate = rate > usual ? host->newcomers.rate : usual;
+}
+
+bool raft_host_newcomers_waited(struct raft_host *host)
+{
+    bool waited = host->newcomers.ran_out;
+
+    host->newcomers.ran_out = false;
+    return waited;
 }
 
 static void fetch_again(struct fetch *f, bool have_bytes)

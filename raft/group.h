@@ -285,6 +285,8 @@ void raft_host_set_level(struct raft_host *host, unsigned level);
 /* Replicas that join get so many bytes a second of what they lack, all of this
  * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. */
 void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate);
+/* Has that limit held one of them back since this was last asked? */
+bool raft_host_newcomers_waited(struct raft_host *host);
 /* Brokers that are to lead nothing, as long as others can: their groups hand
  * over to the most preferred replica elsewhere, and take the leadership back
  * when they are not named any more. */

@@ -330,6 +330,7 @@ enum group_pace { PACE_ALL, PACE_HALF, PACE_RESTING };
 struct catchup_bucket {
     uint64_t rate; /* a second */
     uint64_t bytes, filled_ms;
+    bool ran_out;
 };
 
 struct raft_wakeup {
