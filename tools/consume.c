@@ -13,6 +13,7 @@
 #include "tools/progress.h"
 #include "tools/record_print.h"
 #include "tools/topic_match.h"
+#include "tools/topic_watch.h"
 #include "tools/where.h"
 
 const struct cli_option consume_options[] = {
@@ -33,6 +34,8 @@ const struct cli_option consume_options[] = {
 const char consume_more[] =
     "A TOPIC that begins with ^ is a regular expression, as all are with\n"
     "--regex: it stands for the topics that have it somewhere in their name.\n"
+    "Without --exit, --until and --partition, partitions and such topics that "
+    "are\nmade later are read as well.\n"
     "FORMAT knows %k key, %v value, %t topic, %p partition, %o offset,\n"
     "%T timestamp in milliseconds, %h headers, %K and %S length of key and "
     "value, %%,\n\\n, \\t, \\r, \\0, \\xNN, \\\\. A null is printed as "
@@ -79,7 +82,8 @@ struct consuming {
     struct client_pace pace;
     int64_t idle_ms;  /* how long nothing may be written; 0: without end */
     int64_t moved_ms; /* when the last record came */
-    int status;       /* not EXIT_DONE: it ends, a sentence was printed */
+    rd_kafka_queue_t *queue; /* of records, without a group */
+    int status; /* not EXIT_DONE: it ends, a sentence was printed */
     /* as a member of a group */
     bool assigned; /* it has got its share, maybe nothing */
     bool leaving;
@@ -425,19 +429,98 @@ static void choose_parts(struct consuming *c,
     set_parts(c, list, ends);
 }
 
-static void start_parts(struct consuming *c, rd_kafka_queue_t *queue)
+static void start_part(struct consuming *c, struct part *p, int64_t offset)
+{
+    p->rkt = rd_kafka_topic_new(c->rk, p->topic, NULL);
+    if (rd_kafka_consume_start_queue(p->rkt, p->partition, offset, c->queue) !=
+        0) {
+        p->done = true; /* it need not be stopped */
+        c->status = client_fail(c->cli, rd_kafka_last_error(),
+                                "Reading cannot begin", NULL);
+    }
+}
+
+static void start_parts(struct consuming *c)
 {
     for (int i = 0; i < c->list->cnt && c->status == EXIT_DONE; i++) {
-        struct part *p = &c->parts[i];
-        if (p->done) {
-            continue;
+        if (!c->parts[i].done) {
+            start_part(c, &c->parts[i], c->list->elems[i].offset);
         }
-        p->rkt = rd_kafka_topic_new(c->rk, p->topic, NULL);
-        if (rd_kafka_consume_start_queue(
-                p->rkt, p->partition, c->list->elems[i].offset, queue) != 0) {
-            p->done = true; /* it need not be stopped */
-            c->status = client_fail(c->cli, rd_kafka_last_error(),
-                                    "Reading cannot begin", NULL);
+    }
+}
+
+/* How many parts come before this one, which need not be there. */
+static int place_of(const struct consuming *c, const char *topic,
+                    int32_t partition)
+{
+    int low = 0, high = c->list->cnt;
+    while (low < high) {
+        int mid = low + (high - low) / 2;
+        int order = strcmp(c->parts[mid].topic, topic);
+        if (order < 0 || (order == 0 && c->parts[mid].partition < partition)) {
+            low = mid + 1;
+        } else {
+            high = mid;
+        }
+    }
+    return low;
+}
+
+/* The library fails a partition that it has not heard of. */
+static int32_t partitions_known(const struct consuming *c, const char *topic)
+{
+    const struct rd_kafka_metadata *m = NULL;
+    int32_t n = 0;
+    rd_kafka_topic_t *rkt = rd_kafka_topic_new(c->rk, topic, NULL);
+    if (rkt == NULL) {
+        return 0;
+    }
+    if (rd_kafka_metadata(c->rk, 0, rkt, &m, EVENTS_MS) ==
+        RD_KAFKA_RESP_ERR_NO_ERROR) {
+        n = m->topic_cnt == 1 ? m->topics[0].partition_cnt : 0;
+        rd_kafka_metadata_destroy(m);
+    }
+    rd_kafka_topic_destroy(rkt);
+    return n;
+}
+
+/* Partitions `first` to before `end`, from their beginning: all that they have
+ * came after the start. */
+static void add_parts(struct consuming *c, const char *topic, int32_t first,
+                      int32_t end)
+{
+    int at = place_of(c, topic, first), n = end - first;
+    size_t behind = (size_t)(c->list->cnt - at);
+    for (int32_t k = first; k < end; k++) {
+        rd_kafka_topic_partition_list_add(c->list, topic, k);
+    }
+    rd_kafka_topic_partition_list_sort(c->list, NULL, NULL);
+    c->parts = mem_realloc(c->parts, (size_t)c->list->cnt * sizeof *c->parts);
+    memmove(&c->parts[at + n], &c->parts[at], behind * sizeof *c->parts);
+    for (int i = at; i < at + n; i++) {
+        c->parts[i] = (struct part){.topic = c->list->elems[i].topic,
+                                    .partition = c->list->elems[i].partition,
+                                    .until = -1};
+        start_part(c, &c->parts[i], RD_KAFKA_OFFSET_BEGINNING);
+    }
+    c->n_open += n;
+}
+
+static void on_topic(void *arg, const char *topic, int32_t n_partitions,
+                     bool anew)
+{
+    struct consuming *c = arg;
+    int32_t had = place_of(c, topic, INT32_MAX) - place_of(c, topic, 0);
+    if (anew && had > 0) {
+        cli_fail(c->cli, EXIT_DONE,
+                 "Topic %s was deleted and made anew. Its first records may "
+                 "be passed over, up to the offsets that the old one had.",
+                 topic);
+    }
+    if (n_partitions > had && !cli_has(c->cli, "partition")) {
+        int32_t known = partitions_known(c, topic);
+        if (known > had) {
+            add_parts(c, topic, had, known);
         }
     }
 }
@@ -445,16 +528,20 @@ static void start_parts(struct consuming *c, rd_kafka_queue_t *queue)
 static void read_plain(struct consuming *c,
                        rd_kafka_topic_partition_list_t *list)
 {
-    rd_kafka_queue_t *queue = rd_kafka_queue_new(c->rk);
+    struct topic_watch *watch = topic_watch_new(c->cli, c->topics);
+    c->queue = rd_kafka_queue_new(c->rk);
     choose_parts(c, list);
     c->assigned = true;
     begin_progress(c);
-    start_parts(c, queue);
+    start_parts(c);
     moved(c);
     catch_interrupts();
     int64_t polled_ms = cli_now_ms();
     while (!is_over(c)) {
-        step(c, queue);
+        if (!c->ends) {
+            topic_watch_look(watch, on_topic, c);
+        }
+        step(c, c->queue);
         if (cli_now_ms() - polled_ms > EVENTS_MS) {
             rd_kafka_poll(c->rk, 0); /* the queue has records alone */
             polled_ms = cli_now_ms();
@@ -465,7 +552,8 @@ static void read_plain(struct consuming *c,
             rd_kafka_consume_stop(c->parts[i].rkt, c->parts[i].partition);
         }
     }
-    rd_kafka_queue_destroy(queue);
+    rd_kafka_queue_destroy(c->queue);
+    topic_watch_free(watch);
 }
 
 /* ---- as a member --------------------------------------------------------- */

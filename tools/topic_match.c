@@ -72,6 +72,26 @@ static bool means(const struct one *o, const char *topic)
            regexec(&o->regex, topic, 0, NULL, 0) == 0;
 }
 
+bool topic_match_means(const struct topic_match *match, const char *topic)
+{
+    for (int i = 0; i < match->n; i++) {
+        if (means(&match->all[i], topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool topic_match_has_pattern(const struct topic_match *match)
+{
+    for (int i = 0; i < match->n; i++) {
+        if (match->all[i].pattern) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int add_topic(const struct cli *cli,
                      const struct rd_kafka_metadata_topic *t,
                      rd_kafka_topic_partition_list_t *list)

@@ -24,6 +24,8 @@ void topic_match_free(struct topic_match *match);
 int topic_match_find(const struct cli *cli, const struct topic_match *match,
                      const struct rd_kafka_metadata *m,
                      rd_kafka_topic_partition_list_t *list);
+bool topic_match_means(const struct topic_match *match, const char *topic);
+bool topic_match_has_pattern(const struct topic_match *match);
 /* For a group, which gets the topics that will be made later as well. */
 rd_kafka_topic_partition_list_t *topic_match_subscription(
     const struct topic_match *match);

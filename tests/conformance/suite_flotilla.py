@@ -11,7 +11,19 @@ import termios
 import threading
 import time
 
-from harness import LEARNT_S, ROOT, Cluster, Failed, comes_to, expect, free_ports, run, tail, until
+from harness import (
+    LEARNT_S,
+    ROOT,
+    Cluster,
+    Failed,
+    Lines,
+    comes_to,
+    expect,
+    free_ports,
+    run,
+    tail,
+    until,
+)
 
 PORT = 28900  # of brokers started here, up to 99 more
 
@@ -68,6 +80,7 @@ class Verbs:
         check("exit statuses", self.statuses)
         check("offsets and times that consume takes", self.places)
         check("several topics, patterns, --until", self.several)
+        check("consume follows topics that grow, come, or are made anew", self.follows)
         check("consume -e ends though records come all the time",
               self.busy)
         check("what cannot be written, and a reader who leaves", self.outputs)
@@ -777,6 +790,39 @@ class Verbs:
         read("^no-such-", "-e", status=3)
         read(names[0], names[0], status=2)
         read(names[0], "--until", "@2099-01-01", status=2)
+
+    def follows(self):
+        first, later = ("verbs-follow-%s-%s" % (self.tag, end) for end in "ba")
+        self.call("topic", "create", first, "-p", "1")
+        self.call("produce", first, stdin=b"old\n")
+        readers = [
+            subprocess.Popen([self.flotilla, "consume", *what, "-b", self.b],
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            for what in ([first], ["^" + first[:-1]], [first, "-p", "0"])]
+        named, matching, one = (Lines(reader.stdout) for reader in readers)
+
+        def comes(value, *to):
+            got = [lines.next(30) for lines in to]
+            expect(got == [value] * len(to), "%r, not %s" % (got, value))
+
+        try:
+            comes("old", named, matching, one)
+            self.call("topic", "add-partitions", first, "--to", "3")
+            until(lambda: run([self.flotilla, "produce", first, "-p", "2", "-v", "-b", self.b],
+                              stdin=b"added\n", status=None), lambda: "no partition 2")
+            comes("added", named, matching)
+            self.call("produce", later, stdin=b"later\n")
+            comes("later", matching)
+            self.call("produce", first, "-p", "0", stdin=b"last\n")
+            comes("last", named, matching, one)
+            self.call("topic", "delete", first, "--yes")
+            self.call("topic", "create", first, "-p", "3")
+            said = Lines(readers[2].stderr).next(30)
+            expect("made anew" in (said or ""), repr(said))
+        finally:
+            for reader in readers:
+                reader.kill()
+                reader.wait()
 
     def given_up(self, topic):
         """--idle: not kept by records that nobody writes."""

@@ -1,0 +1,22 @@
+/* What becomes of topics while they are read: they get partitions, they are
+ * made, or deleted and made anew. The client library tells only groups. */
+#ifndef TOOLS_TOPIC_WATCH_H
+#define TOOLS_TOPIC_WATCH_H
+
+#include "tools/cli.h"
+#include "tools/topic_match.h"
+
+struct topic_watch;
+
+/* `anew`: another topic had this name at an earlier look. */
+typedef void (*topic_seen)(void *arg, const char *topic, int32_t n_partitions,
+                           bool anew);
+
+struct topic_watch *topic_watch_new(const struct cli *cli,
+                                    const struct topic_match *match);
+void topic_watch_free(struct topic_watch *watch);
+/* To be called all the time: every few seconds it asks a broker, for a second
+ * at most, and tells of each topic that is meant. */
+void topic_watch_look(struct topic_watch *watch, topic_seen seen, void *arg);
+
+#endif
