@@ -8,6 +8,7 @@
 #include "tools/address.h"
 #include "tools/bearer.h"
 #include "base/arena.h"
+#include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/apis.h"
 #include "schema/metadata.h"
@@ -591,8 +592,48 @@ const struct rd_kafka_metadata_topic *client_find_topic(
     return NULL;
 }
 
+/* Lists leave out what a user may not see; who names it is refused, whether it
+ * is there or not. */
+static bool is_hidden(const struct cli *cli, const char *name)
+{
+    char why[256];
+    void *frame = NULL;
+    struct arena arena;
+    struct metadata_request in;
+    struct metadata_response out;
+    struct metadata_request_topic topic = {.name = wire_str_of(name)};
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = SILENCE_MS,
+                                   .api = API_METADATA,
+                                   .version = 4};
+    if (strlen(name) > INT16_MAX) {
+        return false; /* no request holds it */
+    }
+    metadata_request_init(&in);
+    in.topics = &topic;
+    in.n_topics = 1;
+    in.allow_auto_topic_creation = false;
+    arena_init(&arena, 1 << 20);
+    bool hidden =
+        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
+        out.n_topics == 1 &&
+        out.topics[0].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    mem_free(frame);
+    arena_free(&arena);
+    return hidden;
+}
+
 int client_no_topic(const struct cli *cli, const char *name)
 {
+    if (is_hidden(cli, name)) {
+        char what[300];
+        snprintf(what, sizeof what, "This user may not see topic %.250s", name);
+        return client_fail(cli, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
+                           what,
+                           "`flotilla acl allow` gives rights, `flotilla acl "
+                           "test` says why not");
+    }
     return cli_fail(cli, EXIT_NOT_FOUND,
                     "There is no topic %s at %s; `flotilla topic list` shows "
                     "those there are.",

@@ -421,6 +421,11 @@ static const char *error_detail(const struct producing *p)
         return "the broker refuses them; a compacted topic takes only records "
                "with a key (-k, -K)";
     }
+    if (client_cause(p->rk, p->error) ==
+        RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
+        return "this user may write to no topic; it takes `flotilla acl allow "
+               "USER write topic:NAME`";
+    }
     if (p->error == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
         return "their time is further from the broker's clock than the topic's "
                "message.timestamp.after.max.ms or .before.max.ms allows";

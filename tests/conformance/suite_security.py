@@ -16,8 +16,10 @@ import urllib.request
 
 import access_table
 from harness import (
+    LEARNT_S,
     Failed,
     Lines,
+    comes_to,
     die_with_parent,
     expect,
     free_ports,
@@ -829,6 +831,24 @@ class Security:
         until(lambda: "expires soon" in self.brokers.log(0), lambda: "nobody warns of its end", 10)
         return "%.1f s" % took
 
+    def without_rights(self, properties, topic):
+        """A new user is told of the right that is missing, not that the topic is."""
+        admin = ["--command-config", properties]
+        run([self.flotilla, "user", "create", "ida", *admin], stdin=b"new\n")
+        ida = [*admin, "-X", "sasl.username=ida", "-X", "sasl.password=new"]
+
+        def said(verb, how):
+            done = subprocess.run([self.flotilla, *verb.split(), *how], input=b"x\n",
+                                  capture_output=True, timeout=60)
+            return "%d: %s" % (done.returncode, done.stderr.decode())
+
+        for verb, words in (("consume %s -e", "may not see"), ("topic describe %s", "may not see"),
+                            ("produce %s", "may write to no topic")):
+            comes_to(lambda verb=verb: said(verb % topic, ida),
+                     lambda text, words=words: text.startswith("1: ") and words in text, LEARNT_S)
+        text = said("consume none -e", admin)
+        expect(text.startswith("3: ") and "There is no topic" in text, text)
+
     def dev_secure(self):
         data = os.path.join(self.brokers.folder, "dev {n}")  # as people name folders
         port = free_ports(self.port + 200, 6)
@@ -855,6 +875,7 @@ class Security:
                 run([self.flotilla, "topic", "list", "-b", at, "--wait", "2"], status=1)
                 wrong = ["-X", "sasl.password=wrong", "--wait", "2"]
                 run([self.flotilla, "topic", "list", "--command-config", java, *wrong], status=1)
+                self.without_rights(java, topic)
             finally:
                 dev.terminate()
                 dev.wait(60)
