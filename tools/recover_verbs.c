@@ -76,6 +76,7 @@ static int recover(const struct cli *cli, json_t *rows)
                                    .api = API_ELECT_LEADERS,
                                    .version = ELECT_VERSION};
     int status = EXIT_DONE;
+    bool some = false; /* went on */
     elect_leaders_request_init(&in);
     in.election_type = ELECT_UNCLEAN;
     in.topic_partitions = topics;
@@ -105,6 +106,9 @@ static int recover(const struct cli *cli, json_t *rows)
             if (out.replica_election_results[i].n_partition_result == 1) {
                 tell(json_array_get(rows, (size_t)i),
                      out.replica_election_results[i].partition_result, &status);
+                some =
+                    some || out.replica_election_results[i]
+                                    .partition_result->error_code == KAFKA_NONE;
             }
         }
     }
@@ -112,7 +116,7 @@ static int recover(const struct cli *cli, json_t *rows)
     arena_free(&arena);
     mem_free(topics);
     mem_free(partitions);
-    return status;
+    return some && status == EXIT_REFUSED ? EXIT_PARTLY : status;
 }
 
 int partition_recover_run(struct cli *cli)

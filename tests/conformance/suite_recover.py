@@ -8,7 +8,7 @@ import signal
 from harness import Cluster, expect, run, until
 
 TOPIC = "kept"
-REFUSED = 4
+REFUSED, PARTLY = 4, 5
 LINES = 5000
 
 
@@ -47,6 +47,8 @@ class Recover:
     def start(self):
         self.cluster.start()
         self.call("topic create %s -p 6 -r 3" % TOPIC)
+        self.call("topic create other -p 1 -r 3")
+        self.call("topic create single -p 3 -r 1")
         lines = os.path.join(self.cluster.data, "lines")
         with open(lines, "w", encoding="utf-8") as f:
             f.writelines("%d\n" % i for i in range(LINES))
@@ -82,6 +84,9 @@ class Recover:
     def partitions(self):
         rows = json.loads(self.call("partition force-recover %s --yes --wait 60 -o json" % TOPIC))
         expect([r["state"] for r in rows] == ["recovered"] * 6, repr(rows))
+        self.call("partition force-recover other single --yes --wait 60", status=PARTLY)
+        self.call("partition force-recover single --yes --wait 60", status=REFUSED)
+        self.call("topic delete single --yes")
         self.call("cluster health --until-healthy --wait 60")
         rows = json.loads(self.call("partition force-recover %s --yes -o json" % TOPIC))
         expect([r["state"] for r in rows] == ["has a leader"] * 6, repr(rows))
