@@ -238,6 +238,23 @@ static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
         json_string_value(json_object_get(first, "why")));
 }
 
+/* Who restarts the broker next must know what it goes on leading. */
+static void tell_kept(const struct cli *cli, int32_t id, const json_t *rows)
+{
+    const json_t *first;
+    int n = node_plan_stuck(rows, &first);
+    if (n > 0) {
+        cli_fail(
+            cli, EXIT_DONE,
+            "Broker %d keeps %d of %d leaderships, first that of %s/%d: no "
+            "other replica is in sync on a broker that is up and not "
+            "drained (`flotilla node list`).",
+            (int)id, n, (int)json_array_size(rows),
+            json_string_value(json_object_get(first, "topic")),
+            (int)json_integer_value(json_object_get(first, "partition")));
+    }
+}
+
 /* Says what is wanted, and watches. */
 static int go(const struct cli *cli, const struct nodes *nodes, int32_t id,
               enum drain drain)
@@ -266,6 +283,8 @@ int node_drain_run(struct cli *cli)
     }
     if (drain != DRAIN_LEADERS) {
         status = check_plan(cli, id, rows);
+    } else {
+        tell_kept(cli, id, rows);
     }
     if (status == EXIT_DONE && !cli_has(cli, "dry-run")) {
         status = go(cli, &nodes, id, drain);

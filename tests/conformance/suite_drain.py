@@ -63,6 +63,7 @@ class Drain:
             if check("start", self.start):
                 check("a dry run changes nothing", self.dry_run)
                 check("a broker loses its leaderships, and gets them back", self.leaders)
+                check("leaderships that nobody can take are told", self.leaders_kept)
                 check("a broker loses its replicas", self.drain)
                 check("it is cordoned, and new topics are kept away", self.cordoned)
                 check("one that runs is forgotten when it stops", self.remove_running)
@@ -150,6 +151,14 @@ class Drain:
         self.healthy()
         self.call("node undrain 3")
         until(lambda: self.nodes()[3]["leads"] > 0, lambda: repr(self.nodes()[3]))
+
+    def leaders_kept(self):
+        self.call("topic create kept -p 1 -r 1")
+        node = self.replicas_become("kept", bool)[0][0]
+        self.healthy()
+        self.refused("node drain %d --leaders --wait 60" % node, 0, "keeps 1 of")
+        self.call("node undrain %d" % node)
+        self.call("topic delete kept --yes")
 
     def drain(self):
         told = json.loads(self.call("node drain 2 --wait 150 -o json"))
