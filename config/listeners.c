@@ -357,6 +357,42 @@ static enum err peer_read(const struct broker_config *c,
     return ERR_OK;
 }
 
+/* Whether listening on host `a` takes the port on `b` as well. */
+static bool covers(const char *a, const char *b)
+{
+    return strcmp(a, b) == 0 || a[0] == '\0' ||
+           (strcmp(a, "0.0.0.0") == 0 && strchr(b, ':') == NULL);
+}
+
+static bool clash(const struct config_listener *a,
+                  const struct config_listener *b)
+{
+    return a->port == b->port && a->port != 0 &&
+           (covers(a->host, b->host) || covers(b->host, a->host));
+}
+
+static enum err ports_check(const struct config_listeners *l, char *why,
+                            size_t why_size)
+{
+    struct config_listener peer = {.port = 0};
+    (void)config_address_split(l->peer_listen, peer.host, sizeof peer.host,
+                               &peer.port);
+    for (int i = 0; i < l->n; i++) {
+        for (int k = i + 1; k <= l->n; k++) {
+            if (clash(&l->listen[i], k < l->n ? &l->listen[k] : &peer)) {
+                snprintf(
+                    why, why_size,
+                    "Listener %s and %s both have port %d: give each its own.",
+                    l->listen[i].name,
+                    k < l->n ? l->listen[k].name : "peer.listener",
+                    (int)l->listen[i].port);
+                return ERR_INVALID;
+            }
+        }
+    }
+    return ERR_OK;
+}
+
 static enum err admin_read(const struct broker_config *c,
                            struct config_listeners *out, char *why,
                            size_t why_size)
@@ -413,6 +449,9 @@ enum err config_listeners_read(const struct broker_config *c,
     }
     if (e == ERR_OK) {
         e = peer_read(c, out, &controller, &told, why, why_size);
+    }
+    if (e == ERR_OK) {
+        e = ports_check(out, why, why_size);
     }
     if (e == ERR_OK) {
         e = admin_read(c, out, why, why_size);

@@ -1279,6 +1279,7 @@ class Starting:
         check("0.0.0.0 is not advertised", self.any_address)
         check("a port in use", self.port_in_use)
         check("a port in use, of a broker that joins", self.port_of_joiner)
+        check("one port for two listeners", self.port_twice)
         check("seeds that name the port for clients", self.seeds_of_clients)
         check("a data directory in use", self.directory_in_use)
         check("a data directory that cannot be used", self.directory_unusable)
@@ -1382,6 +1383,17 @@ class Starting:
             ["-D", "log.dirs=%s/data" % d, "-D",
              "listeners=PLAINTEXT://127.0.0.1:%d" % self.cluster.port, "-D",
              "peer.listener=127.0.0.1:%d" % (PORT + 98)], str(self.cluster.port))
+
+    def port_twice(self):
+        port = PORT + 97
+        args = ["--check", "-D", "log.dirs=%s/data" % self.scratch(), "-D", "admin.listener=",
+                "-D", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+                *self.ports(), "-D"]
+        self.refused(args + ["listeners=A://127.0.0.1:%d,B://127.0.0.1:%d" % (port, port)],
+                     "A and B both have port %d" % port)
+        run([self.flotilla, "server", *args, "peer.listener=127.0.0.2:%d" % port])
+        return self.refused(args + ["peer.listener=0.0.0.0:%d" % port],
+                            "PLAINTEXT and peer.listener both have port")
 
     def directory_in_use(self):
         return self.refused(
