@@ -550,6 +550,12 @@ static bool choose_directory(struct dev *dev, bool ephemeral)
     bool fits = strlen(path) < sizeof dev->dir - 64;
     snprintf(dev->dir, sizeof dev->dir, "%s", path);
     mem_free(path);
+    if (strchr(dev->dir, ',') != NULL) {
+        cli_usage(dev->cli,
+                  "%s has a comma, which log.dirs takes for the end of a "
+                  "directory; choose another --data.",
+                  dev->dir);
+    }
     if (!fits) {
         cli_fail(dev->cli, EXIT_FAILED, "--data: the path is too long.");
     }

@@ -1741,6 +1741,7 @@ class Dev:
         check("a second one on the same ports is not ready", self.second)
         check("--ephemeral leaves nothing", self.ephemeral)
         check("data is kept over a restart", self.kept)
+        check("a comma in the path makes no other directories", self.comma)
 
     def cluster(self, port=None):
         return Cluster(os.path.dirname(self.flotilla), 3, port or PORT,
@@ -1838,6 +1839,12 @@ class Dev:
         finally:
             c.stop()
             c.remove()
+
+    def comma(self):
+        with tempfile.TemporaryDirectory(prefix="flotilla-comma-") as d:
+            run([self.flotilla, "dev", "-n", "1", "--port", str(free_ports(PORT, 2)),
+                 "-D", "admin.listener=", "--data", "%s/a,%s/b" % (d, d)], status=2, timeout=10)
+            expect(os.listdir(d) == [], repr(os.listdir(d)))
 
     def ephemeral(self):
         d = tempfile.mkdtemp(prefix="flotilla-ephemeral-")
