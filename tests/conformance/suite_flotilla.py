@@ -11,7 +11,19 @@ import termios
 import threading
 import time
 
-from harness import LEARNT_S, ROOT, Cluster, Failed, comes_to, expect, free_ports, run, tail, until
+from harness import (
+    LEARNT_S,
+    ROOT,
+    Cluster,
+    Failed,
+    Lines,
+    comes_to,
+    expect,
+    free_ports,
+    run,
+    tail,
+    until,
+)
 
 PORT = 28900  # of brokers started here, up to 99 more
 
@@ -68,6 +80,7 @@ class Verbs:
         check("exit statuses", self.statuses)
         check("offsets and times that consume takes", self.places)
         check("several topics, patterns, --until", self.several)
+        check("consume follows topics that grow, come, or are made anew", self.follows)
         check("consume -e ends though records come all the time",
               self.busy)
         check("what cannot be written, and a reader who leaves", self.outputs)
@@ -778,6 +791,39 @@ class Verbs:
         read(names[0], names[0], status=2)
         read(names[0], "--until", "@2099-01-01", status=2)
 
+    def follows(self):
+        first, later = ("verbs-follow-%s-%s" % (self.tag, end) for end in "ba")
+        self.call("topic", "create", first, "-p", "1")
+        self.call("produce", first, stdin=b"old\n")
+        readers = [
+            subprocess.Popen([self.flotilla, "consume", *what, "-b", self.b],
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            for what in ([first], ["^" + first[:-1]], [first, "-p", "0"])]
+        named, matching, one = (Lines(reader.stdout) for reader in readers)
+
+        def comes(value, *to):
+            got = [lines.next(30) for lines in to]
+            expect(got == [value] * len(to), "%r, not %s" % (got, value))
+
+        try:
+            comes("old", named, matching, one)
+            self.call("topic", "add-partitions", first, "--to", "3")
+            until(lambda: run([self.flotilla, "produce", first, "-p", "2", "-v", "-b", self.b],
+                              stdin=b"added\n", status=None), lambda: "no partition 2")
+            comes("added", named, matching)
+            self.call("produce", later, stdin=b"later\n")
+            comes("later", matching)
+            self.call("produce", first, "-p", "0", stdin=b"last\n")
+            comes("last", named, matching, one)
+            self.call("topic", "delete", first, "--yes")
+            self.call("topic", "create", first, "-p", "3")
+            said = Lines(readers[2].stderr).next(30)
+            expect("made anew" in (said or ""), repr(said))
+        finally:
+            for reader in readers:
+                reader.kill()
+                reader.wait()
+
     def given_up(self, topic):
         """--idle: not kept by records that nobody writes."""
         for args in (["-n", "7"], ["--until", "4"], [],
@@ -1233,6 +1279,7 @@ class Starting:
         check("0.0.0.0 is not advertised", self.any_address)
         check("a port in use", self.port_in_use)
         check("a port in use, of a broker that joins", self.port_of_joiner)
+        check("one port for two listeners", self.port_twice)
         check("seeds that name the port for clients", self.seeds_of_clients)
         check("a data directory in use", self.directory_in_use)
         check("a data directory that cannot be used", self.directory_unusable)
@@ -1336,6 +1383,17 @@ class Starting:
             ["-D", "log.dirs=%s/data" % d, "-D",
              "listeners=PLAINTEXT://127.0.0.1:%d" % self.cluster.port, "-D",
              "peer.listener=127.0.0.1:%d" % (PORT + 98)], str(self.cluster.port))
+
+    def port_twice(self):
+        port = PORT + 97
+        args = ["--check", "-D", "log.dirs=%s/data" % self.scratch(), "-D", "admin.listener=",
+                "-D", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+                *self.ports(), "-D"]
+        self.refused(args + ["listeners=A://127.0.0.1:%d,B://127.0.0.1:%d" % (port, port)],
+                     "A and B both have port %d" % port)
+        run([self.flotilla, "server", *args, "peer.listener=127.0.0.2:%d" % port])
+        return self.refused(args + ["peer.listener=0.0.0.0:%d" % port],
+                            "PLAINTEXT and peer.listener both have port")
 
     def directory_in_use(self):
         return self.refused(
@@ -1683,6 +1741,7 @@ class Dev:
         check("a second one on the same ports is not ready", self.second)
         check("--ephemeral leaves nothing", self.ephemeral)
         check("data is kept over a restart", self.kept)
+        check("a comma in the path makes no other directories", self.comma)
 
     def cluster(self, port=None):
         return Cluster(os.path.dirname(self.flotilla), 3, port or PORT,
@@ -1780,6 +1839,12 @@ class Dev:
         finally:
             c.stop()
             c.remove()
+
+    def comma(self):
+        with tempfile.TemporaryDirectory(prefix="flotilla-comma-") as d:
+            run([self.flotilla, "dev", "-n", "1", "--port", str(free_ports(PORT, 2)),
+                 "-D", "admin.listener=", "--data", "%s/a,%s/b" % (d, d)], status=2, timeout=10)
+            expect(os.listdir(d) == [], repr(os.listdir(d)))
 
     def ephemeral(self):
         d = tempfile.mkdtemp(prefix="flotilla-ephemeral-")
