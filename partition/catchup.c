@@ -619,6 +619,7 @@ static struct transfer_part *part_numbered(const struct partition_transfer *t,
 struct transfer_write {
     struct partition *partition;
     char path[LIMIT_PATH];
+    bool syncs;
     /* What is checked after it, as in struct transfer_part; 0 bytes: nothing.
      */
     struct segment_view view;
@@ -687,7 +688,10 @@ static enum err transfer_write_run(struct catchup_job *job)
     if (status == ERR_OK) {
         /* At the pace of the transfer: left to one sync at the end, whole
          * segments would keep the disk from the log at once. */
-        status = env_file_pwritev(file, &iov, 1, job->range.offset, true);
+        status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
+        if (status == ERR_OK && w->syncs) {
+            status = env_file_sync(file);
+        }
         env_file_close(file);
     }
     return status == ERR_OK && w->checked > 0 ? verify_run(w) : status;
@@ -697,13 +701,17 @@ static enum err write_begin(void *sm, struct catchup_job *job)
 {
     struct partition *p = sm;
     struct transfer_write *w = mem_zalloc(sizeof *w);
-    const struct transfer_part part = {.number = job->range.file};
-    const struct segment *s = part_segment(p->transfer, &part);
-    w->partition = p;
-    if (s == NULL && (job->range.file & 3) != TRANSFER_SNAPSHOT) {
+    const struct transfer_part *part =
+        part_numbered(p->transfer, job->range.file);
+    uint64_t at = job->range.offset, end = at + job->range.size;
+    if (part == NULL) {
         mem_free(w);
         return ERR_NOT_FOUND;
     }
+    const struct segment *s = part_segment(p->transfer, part);
+    w->partition = p;
+    w->syncs =
+        end == part->size || end / job->sync_bytes != at / job->sync_bytes;
     if (s != NULL) {
         segment_file(w->path, p->dir, s, suffixes[job->range.file & 3]);
     } else {

@@ -27,6 +27,8 @@
 #define READ_TIMEOUT_MS 20000
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
+#define SYNCS_PER_S 64
+#define SYNC_RANGES_MAX 32
 /* Beyond any device; a thousand times as much is still a number. */
 #define RATE_MAX ((uint64_t)1 << 40)
 
@@ -295,9 +297,22 @@ static void fetch_written(struct env_work *work)
     transfer_step(t);
 }
 
+/* The log's own writes queue behind a sync of what was received, so each is
+ * small; but where the rate is high, one for each range would be what limits
+ * it. */
+static uint64_t sync_bytes(const struct raft_host *host)
+{
+    uint64_t ranges = host->newcomers.rate / SYNCS_PER_S / CATCHUP_RANGE_MAX;
+
+    ranges = ranges < SYNC_RANGES_MAX ? ranges : SYNC_RANGES_MAX;
+    return (ranges > 0 ? ranges : 1) * CATCHUP_RANGE_MAX;
+}
+
 static void fetch_write(struct fetch *f)
 {
     struct transfer *t = f->t;
+
+    f->job.sync_bytes = sync_bytes(t->g->host);
     enum err e = ops_of(t)->write_begin(t->g->sm, &f->job);
 
     if (err_is_shortage(e)) {

@@ -59,6 +59,8 @@ struct catchup_job {
     /* Leader: room for range.size bytes, to be filled by run with all of them.
      * Follower: the bytes, as the leader sent them (CRC checked). */
     uint8_t *data;
+    /* Follower: so much of a file may be written before it is synced. */
+    uint64_t sync_bytes;
     enum err status; /* of run */
 };
 

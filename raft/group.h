@@ -175,13 +175,14 @@ struct raft_disk;
 /* What a change of members waits for. */
 enum group_wait {
     GROUP_WAIT_NONE,
-    GROUP_WAIT_LEADER,   /* this replica does not lead, or not yet */
-    GROUP_WAIT_LEVEL,    /* brokers of older releases may be there */
-    GROUP_WAIT_COMMIT,   /* the step before is not committed */
-    GROUP_WAIT_MAJORITY, /* a voter must live and have everything */
-    GROUP_WAIT_MEMBER,   /* a newcomer does not answer */
-    GROUP_WAIT_LOG,      /* a replica receives what it lacks */
-    GROUP_WAIT_SUCCESSOR /* nobody who stays can lead now */
+    GROUP_WAIT_LEADER,    /* this replica does not lead, or not yet */
+    GROUP_WAIT_LEVEL,     /* brokers of older releases may be there */
+    GROUP_WAIT_COMMIT,    /* the step before is not committed */
+    GROUP_WAIT_MAJORITY,  /* a voter must live and have everything */
+    GROUP_WAIT_MEMBER,    /* a newcomer does not answer */
+    GROUP_WAIT_LOG,       /* a replica receives what it lacks */
+    GROUP_WAIT_SUCCESSOR, /* nobody who stays can lead now */
+    GROUP_WAIT_PAUSE      /* newcomers may get nothing */
 };
 
 struct raft_host_options {
@@ -283,7 +284,8 @@ void raft_host_peer_up(struct raft_host *host, node_id node);
  * releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);
 /* Replicas that join get so many bytes a second of what they lack, all of this
- * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. */
+ * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. At 0
+ * no group but the metadata takes one in. */
 void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate);
 /* Has that limit held one of them back since this was last asked? */
 bool raft_host_newcomers_waited(struct raft_host *host);

@@ -241,13 +241,25 @@ static void take(struct group *g, const struct step *step,
         UNREACHABLE("it was asked before the step");
 }
 
+/* The limit holds back files only: a log that is all in memory would get
+ * through. */
+static bool is_paused(const struct group *g)
+{
+    return g->host->newcomers.rate == 0 &&
+           !partition_id_equal(&g->creation.id, &GROUP_METADATA);
+}
+
 static struct step decide(const struct group *g,
                           struct step_member members[GROUP_MEMBERS_MAX])
 {
     for (int i = 0; i < g->members.n; i++)
         members[i] = seen(g, &g->members.list[i]);
-    return next_step(members, g->members.n, g->creation.self, g->plan.list,
-                     g->plan.n, g->plan.n_voters);
+    struct step step = next_step(members, g->members.n, g->creation.self,
+                                 g->plan.list, g->plan.n, g->plan.n_voters);
+
+    if (step.kind == STEP_ADD && is_paused(g))
+        return (struct step){STEP_WAIT, step.who, GROUP_WAIT_PAUSE};
+    return step;
 }
 
 static uint64_t pause_ms(const struct group *g)

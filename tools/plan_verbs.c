@@ -34,8 +34,7 @@ const char plan_cancel_more[] =
     "flotilla plan cancel drain-2\n";
 const char plan_pause_more[] =
     "No replica begins to move, and nothing is copied of those that do, until "
-    "\n`flotilla plan resume`. Clients notice nothing. `flotilla partition "
-    "move` still\nmoves a partition all of which its leader has in memory.\n";
+    "\n`flotilla plan resume`. Clients notice nothing.\n";
 const char plan_limit_more[] =
     "How much a broker receives in a second of the replicas that move. auto, "
     "as it is\nat first: as much as leaves producers at most twice the latency "

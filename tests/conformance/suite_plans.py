@@ -2,13 +2,14 @@
 what a dead broker had is made anew, where that is wanted."""
 import json
 import os
+import subprocess
 import re
 import subprocess
 import time
 
 from harness import LEARNT_S, Cluster, comes_to, expect, run, until
 
-NOT_FOUND, USAGE = 3, 2
+NOT_FOUND, USAGE, TIMED_OUT = 3, 2, 124
 LINES, WIDTH = 30000, 1000
 
 
@@ -23,7 +24,9 @@ class Plans:
         try:
             if check("start", self.start):
                 check("a dry run tells how long it would take", self.dry_run)
+                check("two replicas are warned of", self.two_replicas)
                 check("what is paused does not move", self.pause)
+                check("nor what is all in memory", self.pause_young)
                 check("as fast as it may, and how long that takes", self.limit)
                 check("a plan is taken back", self.cancel)
                 check("no drain touches what the operator has cordoned", self.cordon)
@@ -77,6 +80,11 @@ class Plans:
         self.call("plan limit auto")
         expect(self.seconds_told("partition move big --off 2") <= 2, "not at the first rate")
 
+    def two_replicas(self):
+        verb = "topic create pair -r 2 --dry-run -b " + self.cluster.bootstrap
+        done = subprocess.run([self.cluster.binary, *verb.split()], capture_output=True)
+        expect(done.returncode == 0 and b"one of them is down" in done.stderr, repr(done))
+
     def pause(self):
         self.call("plan pause --dry-run")
         self.call("plan pause")
@@ -84,6 +92,13 @@ class Plans:
         plan = self.plans()["drain-2"]
         expect((plan["state"], plan["moving"], plan["rate"]) == ("paused", 0, 0), repr(plan))
         expect(plan["bytes"] >= plan["partitions"] * LINES * WIDTH // 16, repr(plan))
+
+    def pause_young(self):
+        self.call("topic create young -p 1 -r 1")
+        self.call("produce young -l " + __file__)
+        (had,) = json.loads(self.call("topic describe young -o json"))["partitions"][0]["replicas"]
+        self.call("partition move young --to %d --wait 3" % (4 if had == 3 else 3), TIMED_OUT)
+        self.call("topic delete young --yes")
 
     def limit(self):
         self.call("plan limit 5xx", USAGE)
@@ -97,6 +112,7 @@ class Plans:
 
         until(is_told, lambda: repr(seen[-1]))
         plan = seen[-1]
+        self.call("plan limit 10KB")  # something is left to be taken back
         self.call("cluster health")  # who is on its way is not missed
         # three brokers receive, each has some ranges at once to begin with
         expect(plan["rate"] < 12000000, repr(plan))
@@ -108,11 +124,11 @@ class Plans:
         self.call("plan cancel drain-2 --dry-run")
         expect("drain-2" in self.plans(), repr(self.plans()))
         back = json.loads(self.call("plan cancel drain-2 -o json"))
+        self.call("plan limit auto")
         until(lambda: self.plans() == {}, lambda: repr(self.plans()))
         comes_to(lambda: json.loads(self.call("topic describe big -o json"))["partitions"],
                  lambda told: all(sorted(told[row["partition"]]["replicas"]) == sorted(row["from"])
                                   for row in back), LEARNT_S)
-        self.call("plan limit auto")
 
     def cordon(self):
         own = os.path.join(self.cluster.data, "another-disk")
