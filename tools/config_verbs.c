@@ -76,6 +76,10 @@ struct resource {
     char text[300];                    /* for people */
     char addresses[ADDRESS_TEXT_SIZE]; /* of the one broker that knows; "": any
                                           does */
+    /* One connection for all of a change, which may be that no more are let
+     * in; or NULL. */
+    struct wire_kept *kept;
+    bool changed; /* what is asked now is only to show it */
 };
 
 static struct resource topic_resource(const char *name)
@@ -186,13 +190,20 @@ static bool call(const struct cli *cli, const struct resource *r, int16_t api,
                           .timeout_ms = client_timeout_ms(cli),
                           .api = api,
                           .version = version,
-                          .patient = r->addresses[0] == '\0'};
+                          .patient = r->addresses[0] == '\0',
+                          .kept = r->kept};
     arena_init(arena, ANSWER_BYTES_MAX);
     if (wire_call(&c, request, arena, response, frame, why, sizeof why)) {
         return true;
     }
     *status = EXIT_FAILED;
-    if (r->type == RESOURCE_BROKER && r->name[0] != '\0') {
+    bool of_one = r->type == RESOURCE_BROKER && r->name[0] != '\0';
+    if (r->changed) {
+        *status = cli_fail(cli, of_one ? EXIT_FAILED : EXIT_TIMED_OUT,
+                           "The configuration of %s was changed, but cannot "
+                           "be read back (%s).",
+                           r->text, why);
+    } else if (of_one) {
         cli_fail(cli, *status,
                  "There is no answer from %s (%s), and nobody else knows its "
                  "configuration.",
@@ -512,7 +523,8 @@ void config_tell_idle(const struct cli *cli, enum config_scope scope,
     }
 }
 
-static int change(const struct cli *cli, struct resource *r, struct changes *c)
+static int change_kept(const struct cli *cli, struct resource *r,
+                       struct changes *c)
 {
     struct wire_str keys[KEYS_MAX];
     struct answer before;
@@ -539,6 +551,7 @@ static int change(const struct cli *cli, struct resource *r, struct changes *c)
                 c->list[i].name.p, (size_t)c->list[i].name.n);
         }
     }
+    r->changed = status == EXIT_DONE;
     if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
         print_changes(cli, &before, NULL, c);
     } else if (status == EXIT_DONE &&
@@ -547,6 +560,16 @@ static int change(const struct cli *cli, struct resource *r, struct changes *c)
         answer_free(&after);
     }
     answer_free(&before);
+    return status;
+}
+
+static int change(const struct cli *cli, struct resource *r, struct changes *c)
+{
+    struct wire_kept kept = {0};
+    r->kept = &kept;
+    int status = change_kept(cli, r, c);
+    r->kept = NULL;
+    wire_kept_close(&kept);
     return status;
 }
 

@@ -204,7 +204,9 @@ static bool call_one(const struct wire_call *call,
                           sizeof reason)) &&
               wire_ask(channel, call->api, call->version, request, arena,
                        response, frame, &phrase);
-    if (channel != NULL) {
+    if (ok && call->kept != NULL) {
+        *call->kept = (struct wire_kept){channel, fd};
+    } else if (channel != NULL) {
         channel_free(channel);
     }
     if (!ok) {
@@ -213,14 +215,51 @@ static bool call_one(const struct wire_call *call,
     return ok;
 }
 
-static bool call_each(const struct wire_call *call, int timeout_ms,
+void wire_kept_close(struct wire_kept *kept)
+{
+    if (kept->channel != NULL) {
+        channel_free(kept->channel);
+        kept->channel = NULL;
+    }
+}
+
+/* False: there is none, or none any more. */
+static bool call_kept(const struct wire_call *call, int64_t end_ms,
                       const void *request, struct arena *arena, void *response,
-                      void **frame, char *why, size_t why_size)
+                      void **frame)
+{
+    const char *phrase;
+    if (call->kept == NULL || call->kept->channel == NULL) {
+        return false;
+    }
+    limit(call->kept->fd, end_ms);
+    if (wire_ask(call->kept->channel, call->api, call->version, request, arena,
+                 response, frame, &phrase)) {
+        return true;
+    }
+    wire_kept_close(call->kept);
+    return false;
+}
+
+static int count_addresses(const struct wire_call *call)
 {
     struct address address;
     int n = 0;
     for (const char *at = call->addresses; address_next(&at, &address);) {
         n++;
+    }
+    return n;
+}
+
+static bool call_each(const struct wire_call *call, int timeout_ms,
+                      const void *request, struct arena *arena, void *response,
+                      void **frame, char *why, size_t why_size)
+{
+    struct address address;
+    int n = count_addresses(call);
+    if (n > 0 && call_kept(call, cli_now_ms() + timeout_ms / n, request, arena,
+                           response, frame)) {
+        return true;
     }
     for (const char *at = call->addresses; address_next(&at, &address);) {
         int64_t end_ms = cli_now_ms() + timeout_ms / n;

@@ -10,6 +10,13 @@
 
 #define WIRE_CALL_ANSWER_MAX (64 << 20)
 
+/* A connection that serves several calls. Begins as {0}. */
+struct wire_kept {
+    struct channel *channel; /* NULL: none yet, or it broke */
+    int fd;
+};
+void wire_kept_close(struct wire_kept *kept);
+
 struct wire_call {
     const struct cli *cli; /* its -X says how to connect; NULL: in plain text */
     const char *addresses; /* "host:port,..." asked in turn until one answers */
@@ -17,6 +24,9 @@ struct wire_call {
     int16_t api;
     int version;
     bool patient; /* once more all of them, until the time is over */
+    /* Asked first, and left with the connection that answered; NULL: that is
+     * closed. */
+    struct wire_kept *kept;
 };
 /* Sends `request` and decodes the answer into `response`, whose arrays are
  * taken from `arena` and whose text points into `*frame`: mem_free(*frame) is
