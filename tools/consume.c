@@ -4,12 +4,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "tools/channel.h"
 #include "tools/client.h"
+#include "tools/held_back.h"
 #include "tools/progress.h"
 #include "tools/record_print.h"
 #include "tools/topic_match.h"
@@ -76,6 +79,7 @@ struct consuming {
     int n_open;   /* are not done */
     int n_behind; /* of them */
     bool settled; /* once none was behind, and more is still to be written */
+    struct held_back held; /* where they end at an open transaction */
     struct client_pace pace;
     int64_t idle_ms;  /* how long nothing may be written; 0: without end */
     int64_t moved_ms; /* when the last record came */
@@ -384,6 +388,12 @@ static int check_place(const struct consuming *c, struct where where,
                     (long long)p->offset, (int)p->partition);
 }
 
+static bool reads_committed(const struct cli *cli)
+{
+    return strcasecmp(channel_property(cli, "isolation.level", ""),
+                      "read_uncommitted") != 0;
+}
+
 /* Where the partitions of the list end, in a copy; NULL: nowhere, or
  * c->status. */
 static rd_kafka_topic_partition_list_t *find_ends(
@@ -401,6 +411,10 @@ static rd_kafka_topic_partition_list_t *find_ends(
         if (until.kind == WHERE_AT && !cli_has(c->cli, "exit")) {
             ends->elems[i].offset = until.n;
         }
+    }
+    if (c->status == EXIT_DONE && reads_committed(c->cli)) {
+        c->held = held_back_find(c->cli, c->rk, ends,
+                                 until.kind == WHERE_AT ? until.n : INT64_MAX);
     }
     return ends;
 }
@@ -733,6 +747,8 @@ static void tell_cut(const struct consuming *c)
         cli_fail(c->cli, EXIT_DONE,
                  "Interrupted after %lld records, before the end.",
                  (long long)c->n);
+    } else if (c->status == EXIT_DONE && c->left != 0) {
+        held_back_tell(c->cli, &c->held);
     }
 }
 

@@ -137,9 +137,9 @@ static int64_t place(struct where where, int64_t at_time, int64_t low,
 /* In one call of the client library, which goes through its list for each. */
 #define TOGETHER_MAX 2000
 
-static int32_t leader_of(const struct rd_kafka_metadata *m,
-                         const rd_kafka_topic_partition_t *p,
-                         const struct rd_kafka_metadata_topic **topic)
+int32_t where_leader(const struct rd_kafka_metadata *m,
+                     const rd_kafka_topic_partition_t *p,
+                     const struct rd_kafka_metadata_topic **topic)
 {
     if (*topic == NULL || strcmp((*topic)->topic, p->topic) != 0) {
         *topic = client_find_topic(m, p->topic);
@@ -194,7 +194,7 @@ static void ask_leaders(const struct cli *cli, rd_kafka_t *rk,
         for (int i = 0; i < list->cnt; i++) {
             rd_kafka_topic_partition_t *p = &list->elems[i];
             if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR ||
-                leader_of(m, p, &topic) != m->brokers[b].id) {
+                where_leader(m, p, &topic) != m->brokers[b].id) {
                 continue;
             }
             t->of[t->list->cnt] = p;

@@ -41,6 +41,11 @@ int64_t where_since(const struct cli *cli, const char *option,
 /* As the client library takes it when it begins to read; WHERE_BEHIND and
  * WHERE_TIME have to be resolved first. */
 int64_t where_logical(struct where where);
+/* Who leads the partition; -1: nobody. `topic` is NULL at first, and spares the
+ * search for the next one of the same topic. */
+int32_t where_leader(const struct rd_kafka_metadata *m,
+                     const rd_kafka_topic_partition_t *p,
+                     const struct rd_kafka_metadata_topic **topic);
 /* Asks for the same place in every partition of the list, all at once: the
  * first offset at or after a time in milliseconds, RD_KAFKA_OFFSET_BEGINNING or
  * _END. Sets the offsets, or `err` where no answer came; gives how many these

@@ -1,0 +1,26 @@
+/* Records that are written, but that readers of committed ones do not get yet:
+ * for these a partition ends where its oldest open transaction begins. */
+#ifndef TOOLS_HELD_BACK_H
+#define TOOLS_HELD_BACK_H
+
+#include <librdkafka/rdkafka.h>
+
+#include "tools/cli.h"
+
+struct held_back {
+    int n; /* partitions; the rest is of one of them */
+    char topic[256];
+    int32_t partition;
+    int64_t offset;
+};
+
+/* Those of the list whose offset is where an open transaction begins, and below
+ * `wanted`. The list is in the order of topics. A leader that does not answer
+ * soon is passed over. */
+struct held_back held_back_find(const struct cli *cli, rd_kafka_t *rk,
+                                const rd_kafka_topic_partition_list_t *ends,
+                                int64_t wanted);
+/* A sentence on standard error, if there are any. */
+void held_back_tell(const struct cli *cli, const struct held_back *held);
+
+#endif
