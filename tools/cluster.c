@@ -20,6 +20,7 @@
 #include "schema/metadata.h"
 #include "tools/wire_call.h"
 #include "tools/probe.h"
+#include "tools/silent.h"
 
 #define PROBE_MS 5000 /* a broker that needs longer is not well */
 
@@ -200,10 +201,11 @@ static void print_status(const struct cli *cli, json_t *status)
 
 static json_t *status_json(const struct cli *cli, rd_kafka_t *rk,
                            const struct rd_kafka_metadata *m,
-                           const int *min_isr)
+                           const int *min_isr, const json_t *dead)
 {
     char *id = rd_kafka_clusterid(rk, 1000);
-    int32_t controller = rd_kafka_controllerid(rk, 1000);
+    int32_t controller =
+        json_array_size(dead) > 0 ? -1 : rd_kafka_controllerid(rk, 1000);
     struct totals sum = count_all(m, min_isr);
     json_t *all = json_pack(
         "{s:s?, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster", id,
@@ -227,27 +229,19 @@ static void add_level(const struct cli *cli, const struct rd_kafka_metadata *m,
         level.note[0] == '\0' ? json_null() : output_text(level.note));
 }
 
-/* Metadata goes on listing the dead when they were the majority. */
-static void mark_dead(const struct cli *cli, json_t *rows)
+/* Takes the ids of those that silent_take_out found. */
+static void mark_dead(json_t *all, json_t *ids)
 {
-    char why[256];
-    struct nodes nodes;
     size_t i;
     json_t *row;
-    if (!nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes,
-                           why, sizeof why)) {
-        return;
-    }
-    nodes_ask_controller(cli, &nodes);
-    json_array_foreach(rows, i, row)
+    json_array_foreach(json_object_get(all, "brokers"), i, row)
     {
-        const struct node *n = nodes_find(
-            &nodes, (int32_t)json_integer_value(json_object_get(row, "node")));
-        if (n != NULL && !n->up) {
+        if (move_state_has(ids,
+                           json_integer_value(json_object_get(row, "node")))) {
             json_object_set_new(row, "state", json_string("down"));
         }
     }
-    nodes_free(&nodes);
+    json_decref(ids);
 }
 
 int cluster_status_run(struct cli *cli)
@@ -256,12 +250,12 @@ int cluster_status_run(struct cli *cli)
     cli_output(cli);
     rd_kafka_t *rk = client_admin(cli);
     const struct rd_kafka_metadata *m =
-        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+        rk != NULL ? move_state_metadata(cli, rk, &status) : NULL;
     if (m != NULL) {
-        move_state_leave_out(cli, m);
+        json_t *dead = silent_tell(cli, m);
         int *min_isr = min_isr_find(cli, rk, m);
-        json_t *all = status_json(cli, rk, m, min_isr);
-        mark_dead(cli, json_object_get(all, "brokers"));
+        json_t *all = status_json(cli, rk, m, min_isr, dead);
+        mark_dead(all, dead);
         add_level(cli, m, all);
         print_status(cli, all);
         json_decref(all);
@@ -506,14 +500,15 @@ static void print_health(const struct cli *cli, json_t *all)
 /* NULL: nobody answers; *status, and a sentence was printed. */
 static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
 {
-    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *m = move_state_metadata(cli, rk, status);
     if (m == NULL) {
         return NULL;
     }
-    move_state_leave_out(cli, m);
+    json_t *dead = silent_take_out(cli, m);
     int *min_isr = min_isr_find(cli, rk, m);
-    json_t *all = status_json(cli, rk, m, min_isr);
+    json_t *all = status_json(cli, rk, m, min_isr, dead);
     json_t *reasons = reasons_of(cli, m, min_isr, all);
+    mark_dead(all, dead); /* the reasons say how they failed to answer */
     mem_free(min_isr);
     bool healthy = json_array_size(reasons) == 0;
     json_object_set_new(all, "healthy", json_boolean(healthy));

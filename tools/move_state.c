@@ -337,24 +337,66 @@ static bool any_lacks(const struct rd_kafka_metadata *m)
     return false;
 }
 
-void move_state_leave_out(const struct cli *cli,
-                          const struct rd_kafka_metadata *metadata)
+/* Whether the partition is shown in the middle of a move from these brokers. */
+static bool is_amid(const struct rd_kafka_metadata_partition *p,
+                    const json_t *from)
 {
-    int status = 0;
-    json_t *moving =
-        any_lacks(metadata) ? partition_moving(cli, &status) : NULL;
+    size_t n = 0;
+    for (int i = 0; i < p->replica_cnt; i++) {
+        n += move_state_has(from, p->replicas[i]);
+    }
+    return n == json_array_size(from) && p->isr_cnt < p->replica_cnt;
+}
+
+/* `older`: the moves were read before the metadata, and may have ended. */
+static void leave_out_all(const struct rd_kafka_metadata *m,
+                          const json_t *moves, bool older)
+{
     size_t i;
     json_t *row;
-    json_array_foreach(moving, i, row)
+    json_array_foreach(moves, i, row)
     {
+        const json_t *from = json_object_get(row, "from");
         const struct rd_kafka_metadata_topic *t = client_find_topic(
-            metadata, json_string_value(json_object_get(row, "topic")));
+            m, json_string_value(json_object_get(row, "topic")));
         for (int k = 0; t != NULL && k < t->partition_cnt; k++) {
-            if (t->partitions[k].id ==
-                json_integer_value(json_object_get(row, "partition"))) {
-                leave_out(&t->partitions[k], json_object_get(row, "from"));
+            struct rd_kafka_metadata_partition *p = &t->partitions[k];
+            if (p->id ==
+                    json_integer_value(json_object_get(row, "partition")) &&
+                (!older || is_amid(p, from))) {
+                leave_out(p, from);
             }
         }
     }
-    json_decref(moving);
+}
+
+/* The moves of now, which are left out of `m`; NULL: nothing lacks there, or
+ * nobody says. */
+static json_t *explain(const struct cli *cli, const struct rd_kafka_metadata *m)
+{
+    int status = 0;
+    json_t *moves = any_lacks(m) ? partition_moving(cli, &status) : NULL;
+    leave_out_all(m, moves, false);
+    return moves;
+}
+
+/* Metadata and moves are two answers, and a move may end between them. What the
+ * moves do not explain is read again, so that they are known from before it and
+ * from after it. */
+const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
+                                                    rd_kafka_t *rk, int *status)
+{
+    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *again = NULL;
+    json_t *before = m == NULL ? NULL : explain(cli, m);
+    if (before != NULL && any_lacks(m) &&
+        rd_kafka_metadata(rk, 1, NULL, &again, client_timeout_ms(cli)) ==
+            RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_metadata_destroy(m);
+        m = again;
+        json_decref(explain(cli, m));
+        leave_out_all(m, before, true);
+    }
+    json_decref(before);
+    return m;
 }

@@ -3,6 +3,7 @@
 #define TOOLS_MOVE_STATE_H
 
 #include <jansson.h>
+#include <librdkafka/rdkafka.h>
 
 #include "tools/cli.h"
 
@@ -26,10 +27,10 @@ const char *move_state_pause(const struct cli *cli);
 /* Whether a row's "from" or "to" names the broker. */
 bool move_state_has(const json_t *list, json_int_t node);
 
-/* Takes out of the partitions' replicas those that only begin to have them:
- * while they learn, nothing is missing. */
-struct rd_kafka_metadata;
-void move_state_leave_out(const struct cli *cli,
-                          const struct rd_kafka_metadata *metadata);
+/* client_metadata without those replicas that only begin to be: while they
+ * learn, nothing is missing. */
+const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
+                                                    rd_kafka_t *rk,
+                                                    int *status);
 
 #endif

@@ -267,6 +267,32 @@ static bool ask_votes(const struct cli *cli, struct nodes *nodes)
            (answered && out.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED);
 }
 
+bool nodes_have_controller(const struct cli *cli)
+{
+    struct nodes none = {0};
+    arena_init(&none.arena, ANSWER_BYTES_MAX);
+    bool answers = ask_votes(cli, &none);
+    nodes_free(&none);
+    return answers;
+}
+
+bool nodes_is_silent(const struct cli *cli, const char *address)
+{
+    char why[256];
+    struct probe unused;
+    return !probe_broker(cli, address, PROBE_MS, &unused, why, sizeof why);
+}
+
+void nodes_tell_silent(const struct cli *cli, int n_silent, int of)
+{
+    if (n_silent > 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "No controller answers, nor %d of %d brokers: the rest is "
+                 "what was known last. `flotilla cluster health` says more.",
+                 n_silent, of);
+    }
+}
+
 void nodes_ask_controller(const struct cli *cli, struct nodes *nodes)
 {
     if (ask_votes(cli, nodes)) {
@@ -274,21 +300,13 @@ void nodes_ask_controller(const struct cli *cli, struct nodes *nodes)
     }
     int n_silent = 0;
     for (int i = 0; i < nodes->n; i++) {
-        char why[256];
-        struct probe unused;
         struct node *node = &nodes->list[i];
-        if (node->up && !probe_broker(cli, node->address, PROBE_MS, &unused,
-                                      why, sizeof why)) {
+        if (node->up && nodes_is_silent(cli, node->address)) {
             node->up = false;
             n_silent++;
         }
     }
-    if (n_silent > 0) {
-        cli_fail(cli, EXIT_DONE,
-                 "No controller answers, nor %d of %d brokers: the rest is "
-                 "what was known last. `flotilla cluster health` says more.",
-                 n_silent, nodes->n);
-    }
+    nodes_tell_silent(cli, n_silent, nodes->n);
 }
 
 static void count_partition(struct nodes *nodes,

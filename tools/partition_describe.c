@@ -77,6 +77,7 @@ int partition_describe_run(struct cli *cli)
     json_t *moving = named == NULL ? NULL : partition_moving(cli, &status);
     if (moving != NULL && node_ask(cli, &nodes, &status)) {
         json_t *rows = json_array();
+        nodes_ask_controller(cli, &nodes);
         for (size_t i = 0; i < json_array_size(named); i++) {
             const json_t *one = json_array_get(named, i);
             add_replicas(rows, &nodes, one, partition_find(moving, one));

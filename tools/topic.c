@@ -8,6 +8,7 @@
 #include "tools/client_call.h"
 #include "tools/config_verbs.h"
 #include "tools/output.h"
+#include "tools/silent.h"
 #include "tools/topic_match.h"
 #include "tools/where.h"
 
@@ -163,6 +164,7 @@ int topic_list_run(struct cli *cli)
         rk != NULL ? client_metadata(cli, rk, &status) : NULL;
     if (m != NULL) {
         json_t *rows = json_array();
+        json_decref(silent_tell(cli, m));
         qsort(m->topics, (size_t)m->topic_cnt, sizeof *m->topics,
               compare_topics);
         for (int i = 0; i < m->topic_cnt; i++) {
@@ -329,6 +331,7 @@ static int describe(const struct cli *cli, rd_kafka_t *rk,
     if (configs == NULL) {
         return status;
     }
+    json_decref(silent_tell(cli, m));
     json_t *topic = json_pack("{s:s, s:o, s:o}", "topic", name, "partitions",
                               partition_rows(cli, rk, t), "configs", configs);
     print_description(cli, topic);

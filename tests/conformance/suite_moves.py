@@ -32,11 +32,13 @@ LOST = (
 class Between:
     """Stands between clients and a broker. The next answer to the API `lose`
     is lost together with its connection, though the broker has done what was
-    asked; the next one to DeleteRecords has the error `refuse`."""
+    asked; the next one to DeleteRecords has the error `refuse`. Each request waits
+    for `before(API)`."""
 
     def __init__(self, port, to):
         self.to = to
         self.lose = self.refuse = None
+        self.before = lambda key: None
         self.listener = socket.create_server(("127.0.0.1", port))
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -66,8 +68,11 @@ class Between:
             yield stream.read(struct.unpack(">i", head)[0])
 
     def ask(self, client, broker, keys):
-        self.pump(self.frames(client), broker, client, lambda frame: (
-            keys.update({frame[4:8]: struct.unpack(">h", frame[:2])[0]}) or frame))
+        def note(frame):
+            keys[frame[4:8]] = struct.unpack(">h", frame[:2])[0]
+            self.before(keys[frame[4:8]])
+            return frame
+        self.pump(self.frames(client), broker, client, note)
 
     def answer(self, client, broker, keys):
         self.pump(self.frames(broker), client, broker,

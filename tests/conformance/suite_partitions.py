@@ -1,14 +1,18 @@
 """The verbs of `flotilla partition`, and --dry-run of every verb that changes brokers
 or replicas."""
+import contextlib
+import json
 import re
 import signal
 import subprocess
 import urllib.request
 
-from harness import expect, until
+from harness import expect, free_ports, run, until
 from members import Members
+from suite_moves import Between
 
 USAGE, NOT_FOUND, REFUSED = 2, 3, 4
+LIST_MOVES = 46
 DRY = ("node drain 2", "node drain 2 --leaders", "node undrain 2", "node remove 2",
        "partition move big --to 2,3,4", "partition move big --off 1",
        "partition move big --factor 4", "partition move big --cancel",
@@ -31,6 +35,7 @@ class Partitions:
                 check("another replica leads", self.transfer)
                 check("Ctrl-C stops watching, not the move", self.interrupt)
                 check("a replica that joins raises no alarm", self.no_alarm)
+                check("nor one whose move ends while health is asked", self.ends_meanwhile)
                 check("off a broker, and to another replication factor", self.placed)
                 check("leaderships return by the hundred", self.many)
                 check("a move does not wait for a dead replica that stays", self.bystander)
@@ -101,6 +106,25 @@ class Partitions:
             with urllib.request.urlopen(url, timeout=30) as page:
                 lines = re.findall(r"^\w*under_replicated.*", page.read().decode(), re.M)
             expect(lines and all(line.endswith(" 0") for line in lines), repr(lines))
+
+    def ends_meanwhile(self):
+        """Between Metadata and the list of moves, each time that these are read."""
+        c = self.cluster
+        c.call("partition move big/1 --off 2 --no-wait")
+        ends = [("partition move big/1 --cancel --no-wait", 1), ("plan resume", 0)]
+
+        def end_one(key):
+            if key == LIST_MOVES and ends:
+                verb, left = ends.pop(0)
+                c.call(verb)
+                until(lambda: len(c.ask("partition moves")) == left,
+                      lambda: c.call("partition moves"))
+        port = free_ports(c.port + 19, 1)
+        with contextlib.closing(Between(port, c.port)) as between:
+            between.before = end_one
+            told = json.loads(run([c.binary, "cluster", "health", "-o", "json", "--wait", "120",
+                                   "-b", "127.0.0.1:%d" % port], 150, status=None))
+        expect(told["healthy"] and not ends, repr((told["reasons"], ends)))
 
     def placed(self):
         c = self.cluster

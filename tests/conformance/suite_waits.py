@@ -1,10 +1,13 @@
 """--wait is kept: what the tool does when brokers do not answer."""
+import contextlib
 import json
 import socket
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import messages
+from delayed_end import NAME, Client
 from harness import LEARNT_S, Cluster, comes_to, expect, run, until
 
 WAIT = 3
@@ -32,6 +35,7 @@ bench latency orders"""
 class Waits:
     def __init__(self, report, build, port):
         self.report = report
+        self.build = build
         self.cluster = Cluster(build, 3, port,
                                ["group.initial.rebalance.delay.ms=0",
                                 "auto.create.topics.enable=false"])
@@ -46,15 +50,18 @@ class Waits:
             if check("start", self.start):
                 check("a topic that there is not, and that nobody makes",
                       self.no_topic)
+                check("an open transaction that ends reading is told of", self.held_back)
                 check("what has a leader is trimmed, whatever has none",
                       self.trims)
                 check("what is below min.insync.replicas is told of", self.min_isr)
                 check("no majority: every verb ends by --wait, and says so",
                       self.minority)
                 check("no majority: the dead are not listed as up", self.dead_majority)
+                check("no majority: nor are they in sync, or lead", self.dead_replicas)
         finally:
             self.cluster.stop()
             self.cluster.remove()
+        check("a setting that lets nobody in any more is read back", self.shut_out)
 
     def start(self):
         self.cluster.start()
@@ -114,6 +121,41 @@ class Waits:
                    for v in ("produce", "consume", "bench produce", "bench consume",
                              "bench latency", "topic describe")])
 
+    def held_back(self):
+        def consume(*more):
+            done = subprocess.run([self.flotilla, "consume", NAME, *more] + at,
+                                  capture_output=True, text=True, timeout=60)
+            expect(done.returncode == 0, "%r: %s" % (more, done.stderr))
+            return done.stdout.split(), done.stderr
+
+        def stops(records, offset, *more):
+            out, err = consume(*more)
+            expect(out == records and "open transaction" in err and "read_uncommitted" in err
+                   and "offset %d in partition 0 of %s" % (offset, NAME) in err,
+                   repr((more, out, err)))
+        at = ["-b", self.cluster.bootstrap]
+        run([self.flotilla, "topic", "create", NAME, "-p", "1"] + at)
+        with contextlib.closing(Client(self.cluster)) as c:
+            c.ask("find_coordinator", 3, {"key": NAME, "key_type": 1})
+            told = c.ask("init_producer_id", 4, {"transactional_id": NAME,
+                                                 "transaction_timeout_ms": 600000})
+            me = {"transactional_id": NAME, "producer_id": told["producer_id"],
+                  "producer_epoch": told["producer_epoch"]}
+            c.write(me, 0)
+            stops([], 0, "-e")
+            c.ask("end_txn", 3, dict(me, committed=True))
+            c.write(me, 1)  # behind the marker
+            run([self.flotilla, "produce", NAME] + at, stdin=b"behind\n")
+            for more in (["-e"], ["-u", "end"], ["-e", "-u", "9"], ["-e", "-g", "held"]):
+                stops(["0"], 2, *more)
+            for more in (["-e", "-n", "1"], ["-e", "-u", "2"]):
+                expect(consume(*more) == (["0"], ""), repr(more))
+            everything = (["0", "1", "behind"], "")
+            expect(consume("-e", "-X", "isolation.level=read_uncommitted") == everything,
+                   "the advice is wrong")
+            c.ask("end_txn", 3, dict(me, committed=True))
+        comes_to(lambda: consume("-e"), lambda got: got == everything)
+
     def trims(self):
         at = ["-b", self.cluster.bootstrap]
         run([self.flotilla, "topic", "create", "alone", "-p", "3", "-r", "1"] + at)
@@ -157,3 +199,38 @@ class Waits:
         for verb in ("node", "list"), ("cluster", "status"):
             until(lambda verb=verb: states(*verb) == ["down", "down", "up"],
                   lambda verb=verb: repr((verb, states(*verb))))
+
+    def dead_replicas(self):
+        def ask(verb, status=0):
+            return json.loads(run([self.flotilla, *verb.split(), "-o", "json", "--wait", "8",
+                                   "-b", self.cluster.bootstrap], status=status))
+        rows = ask("topic describe orders")["partitions"]
+        expect(all(set(r["in_sync"]) <= {1} and r["leader"] in (1, -1) for r in rows), repr(rows))
+        rows = [r for r in ask("topic list") if r["topic"] == "orders"]
+        expect(rows[0]["under_replicated"] == 3, repr(rows))
+        rows = ask("partition describe orders/0")
+        expect({r["node"] for r in rows if r["state"] == "down"} == {2, 3}, repr(rows))
+        for told in ask("cluster status"), ask("cluster health", 1):
+            # but for the one partition that broker 1 has alone
+            expect(told["under_replicated"] == told["partitions"] - 1, repr(told))
+            expect(told["controller"] == -1, repr(told))
+            expect([b["node"] for b in told["brokers"] if b["state"] == "up"] == [1], repr(told))
+
+    def shut_out(self):
+        """Others of this address have all connections that are allowed then."""
+        one = Cluster(self.build, 1, self.cluster.port + 10)
+        try:
+            one.start()
+            with contextlib.ExitStack() as held:
+                for _ in range(3):
+                    c = messages.Connection("127.0.0.1", one.port, messages.load())
+                    held.callback(c.close)
+                    c.ask("api_versions", 0, {})
+                rows = json.loads(run([self.flotilla, "config", "set", "max.connections.per.ip=3",
+                                       "-o", "json", "--wait", "10", "-b", one.bootstrap]))
+            expect([r["after"] for r in rows] == ["3"], repr(rows))
+            run([self.flotilla, "config", "set", "-u", "max.connections.per.ip",
+                 "-b", one.bootstrap])
+        finally:
+            one.stop()
+            one.remove()

@@ -1,0 +1,18 @@
+/* Without a majority nobody declares a broker down: Metadata goes on naming the
+ * dead as leaders and as in sync. Then the brokers themselves are asked. */
+#ifndef TOOLS_SILENT_H
+#define TOOLS_SILENT_H
+
+#include <jansson.h>
+#include <librdkafka/rdkafka.h>
+
+#include "tools/cli.h"
+
+/* Unless a controller answers, the brokers of `m` that do not lead nothing
+ * there any more, and are in sync nowhere. Gives their ids. */
+json_t *silent_take_out(const struct cli *cli,
+                        const struct rd_kafka_metadata *m);
+/* The same, with a sentence when there are any. */
+json_t *silent_tell(const struct cli *cli, const struct rd_kafka_metadata *m);
+
+#endif
