@@ -360,6 +360,9 @@
  */
 #define LIMIT_TURN_STEPS 1000
 #define LIMIT_TURN_STRUCTS 8000
+/* Offsets of one request that a coordinator commits or deletes in one turn,
+ * some 5 ms. */
+#define LIMIT_TURN_OFFSETS 2000
 /* Bytes answered in one turn of the loop, beyond which requests that may be
  * answered with much wait for the next: some 10 ms of work. */
 #define LIMIT_TURN_ANSWERS ((size_t)1 << 20)

@@ -400,10 +400,18 @@ static void feed(struct connection *c, const uint8_t *p, size_t n)
 }
 
 /* ---- the stream --------------------------------------------------------- */
+/* Nothing more is read then: the connection's end would drop it, and a producer
+ * with acks=0 closes as soon as it has sent. */
+static bool waits_for_pieces(const struct connection *c)
+{
+    return c->waiting != NULL && c->waiting != c->slots &&
+           c->waiting->prev->rq.in_pieces;
+}
+
 static bool has_room(const struct connection *c)
 {
     return c->n_slots < LIMIT_REQUESTS_IN_FLIGHT &&
-           c->out_bytes < LIMIT_CONNECTION_OUTPUT;
+           c->out_bytes < LIMIT_CONNECTION_OUTPUT && !waits_for_pieces(c);
 }
 
 static bool is_muted(const struct connection *c)

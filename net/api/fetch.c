@@ -1,15 +1,18 @@
 /* Fetch: one round reads every partition on the shard that owns it, the shards
  * side by side; when too little came and nothing went wrong, the request waits
  * in its partitions' lists until something moves or its time is up, then reads
- * once more.
+ * once more. Very many partitions are read and answered over several turns of
+ * the loop.
  *
  * The partitions come from the request or from its session (fetch_session.h),
  * in that order; so do the answers, of a session only what is new. A consumer
  * that says which rack it is in, where replica.selector.class is set, is sent
  * to a replica in that rack by the leader and served by that (KIP-392). */
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "net/api/api.h"
+#include "net/api/walk.h"
 #include "net/fetch_session.h"
 #include "net/front.h"
 #include "net/throttle.h"
@@ -48,6 +51,7 @@ struct fetch_lane {
     bool beginning; /* a part asks its partition; it may be answered at once */
     bool woken;     /* on the lane's shard: told home since waiting began */
     struct env_post wake_post;
+    struct env_timer pause; /* on the lane's shard: reading goes on next turn */
 };
 
 struct fetch_call {
@@ -65,6 +69,8 @@ struct fetch_call {
     struct env_deferred wake; /* one way out of waiting, at the turn's end */
     uint64_t deadline_ms;
     log_index rights_seen; /* version of the metadata that allowed it */
+    struct api_walk walk;  /* makes the answer */
+    int n_answered;        /* its steps so far */
     bool timer_on, waiting, wake_pending, gone, answer_later;
 };
 
@@ -250,16 +256,22 @@ static void call_list(struct fetch_call *call)
     }
 }
 
-/* The session that the request continues or begins; false: it was used by
- * another one meanwhile, and this one is answered with the error alone. */
-static bool call_session(struct fetch_call *call)
+/* The session that the request begins, if it does. */
+static void session_open(struct fetch_call *call)
 {
-    struct fetch_context *context = &call->context;
-    if (context->kind == FETCH_FULL) {
-        call->out.session_id =
-            fetch_context_open(call->rq->shard->clients->fetch_sessions,
-                               &call->in, call->rq->api_version, context);
-    } else if (context->kind == FETCH_INCREMENTAL) {
+    if (call->context.kind == FETCH_FULL) {
+        call->out.session_id = fetch_context_open(
+            call->rq->shard->clients->fetch_sessions, &call->in,
+            call->rq->api_version, &call->context);
+    }
+}
+
+/* False: the session that the request continues was used by another one
+ * meanwhile, and this one is answered with the error alone. */
+static bool session_holds(struct fetch_call *call)
+{
+    const struct fetch_context *context = &call->context;
+    if (context->kind == FETCH_INCREMENTAL) {
         call->out.session_id = context->session->id;
         if (context->session->epoch != context->epoch) {
             call->out.error_code = KAFKA_INVALID_FETCH_SESSION_EPOCH;
@@ -305,6 +317,34 @@ static void answer_nothing(struct fetch_call *call)
     request_respond(call->rq, &fetch_response_message, out);
 }
 
+/* Each part, a new session, then the list in one step: the session may change
+ * between turns.
+ */
+static int answer_step(struct api_walk *walk)
+{
+    struct fetch_call *call = walk->rq->handler_data;
+    int at = call->n_answered++;
+    if (at < call->n_parts) {
+        part_answer(call, &call->parts[at]);
+        return 1;
+    }
+    if (at > call->n_parts + 1) {
+        return 0;
+    }
+    if (at == call->n_parts) {
+        session_open(call);
+    } else if (session_holds(call)) {
+        call_list(call);
+    }
+    return call->n_parts < LIMIT_TURN_STEPS ? 1 : LIMIT_TURN_STEPS;
+}
+
+static void answer_made(struct api_walk *walk)
+{
+    struct fetch_call *call = walk->rq->handler_data;
+    request_respond(call->rq, &fetch_response_message, &call->out);
+}
+
 static void call_answer(struct fetch_call *call);
 
 static void call_counted(struct request *rq)
@@ -330,13 +370,8 @@ static void call_answer(struct fetch_call *call)
         answer_nothing(call);
         return;
     }
-    for (int i = 0; i < call->n_parts; i++) {
-        part_answer(call, &call->parts[i]);
-    }
-    if (call_session(call)) {
-        call_list(call);
-    }
-    request_respond(rq, &fetch_response_message, &call->out);
+    rq->abandoned = NULL; /* nothing waits any more */
+    api_walk_begin(&call->walk, rq, answer_step, answer_made);
 }
 
 /* ---- waiting ------------------------------------------------------------- */
@@ -420,18 +455,7 @@ static void part_woken(struct partition_waiter *waiter)
 {
     struct fetch_part *part = waiter->arg;
     struct fetch_call *call = part->call;
-    struct fetch_lane *lane = NULL;
-    for (int i = 0; i < call->n_lanes && lane == NULL; i++) {
-        for (int k = 0; k < call->lanes[i].n_parts; k++) {
-            if (call->lanes[i].parts[k] == part) {
-                lane = &call->lanes[i];
-                break;
-            }
-        }
-    }
-    if (lane == NULL) {
-        UNREACHABLE("a part in no lane");
-    }
+    struct fetch_lane *lane = part->lane;
     if (lane->woken) {
         return;
     }
@@ -677,8 +701,16 @@ static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
 
 static void lane_read_on(struct fetch_lane *lane)
 {
+    int steps = 0;
+    if (env_timer_running(&lane->pause)) {
+        return;
+    }
     while (lane->next < lane->n_parts &&
            may_begin(lane, lane->parts[lane->next])) {
+        if (steps++ == LIMIT_TURN_STEPS) {
+            env_timer_start(&lane->pause, 0);
+            return;
+        }
         struct fetch_part *part = lane->parts[lane->next++];
         if (part_read(lane, part)) {
             part_account(lane, part);
@@ -687,6 +719,11 @@ static void lane_read_on(struct fetch_lane *lane)
     if (lane->n_reading == 0) {
         shard_task_end(&lane->task);
     }
+}
+
+static void lane_go_on(struct env_timer *timer)
+{
+    lane_read_on(timer->arg);
 }
 
 static void lane_start(struct shard_task *task)
@@ -768,7 +805,9 @@ static void part_prepare(struct fetch_call *call,
         lane = &call->lanes[call->n_lanes++];
         lane->call = call;
         lane->shard = owner;
+        env_timer_init(owner->env, &lane->pause, lane_go_on, lane);
     }
+    part->lane = lane;
     lane->n_parts++;
 }
 
@@ -781,9 +820,7 @@ static void lanes_fill(struct fetch_call *call)
         lane->n_parts = 0;
         for (int k = 0; k < call->n_parts; k++) {
             struct fetch_part *part = &call->parts[k];
-            if (part->preset == KAFKA_NONE &&
-                shard_owner(call->rq->shard, &part->id) == lane->shard) {
-                part->lane = lane;
+            if (part->lane == lane) {
                 lane->parts[lane->n_parts++] = part;
             }
         }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "net/api/api.h"
+#include "net/api/walk.h"
 #include "schema/find_coordinator.h"
 
 #define CREATE_WAIT_MS 5000
@@ -16,6 +17,8 @@ struct find_call {
     struct api_metadata_step step;
     struct metadata_new_topic topic;
     bool created;
+    struct find_coordinator_response out;
+    struct api_walk walk;
 };
 
 static const struct image_topic *topic_of(const struct request *rq, int8_t type)
@@ -74,30 +77,46 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
     out->port = address.port;
 }
 
+static int find_next(struct api_walk *walk)
+{
+    struct find_call *call = walk->rq->handler_data;
+    int i = call->out.n_coordinators;
+    if (i >= call->in.n_coordinator_keys) {
+        return 0;
+    }
+    find_one(walk->rq, call->in.key_type, call->in.coordinator_keys[i],
+             &call->out.coordinators[i]);
+    call->out.n_coordinators++;
+    return 1;
+}
+
+static void respond(struct api_walk *walk)
+{
+    struct find_call *call = walk->rq->handler_data;
+    request_respond(walk->rq, &find_coordinator_response_message, &call->out);
+}
+
 static void answer(struct find_call *call)
 {
     struct request *rq = call->rq;
     const struct find_coordinator_request *in = &call->in;
-    struct find_coordinator_response out;
-    find_coordinator_response_init(&out);
-    if (rq->api_version < 4) {
-        struct find_coordinator_response_coordinator one = {0};
-        find_one(rq, in->key_type, in->key, &one);
-        out.error_code = one.error_code;
-        out.error_message = one.error_message;
-        out.node_id = one.node_id;
-        out.host = one.host;
-        out.port = one.port;
-    } else {
-        out.coordinators = api_alloc(rq, (size_t)in->n_coordinator_keys,
-                                     sizeof *out.coordinators);
-        out.n_coordinators = in->n_coordinator_keys;
-        for (int i = 0; i < in->n_coordinator_keys; i++) {
-            find_one(rq, in->key_type, in->coordinator_keys[i],
-                     &out.coordinators[i]);
-        }
+    struct find_coordinator_response *out = &call->out;
+    find_coordinator_response_init(out);
+    if (rq->api_version >= 4) {
+        out->coordinators = api_alloc(rq, (size_t)in->n_coordinator_keys,
+                                      sizeof *out->coordinators);
+        out->n_coordinators = 0;
+        api_walk_begin(&call->walk, rq, find_next, respond);
+        return;
     }
-    request_respond(rq, &find_coordinator_response_message, &out);
+    struct find_coordinator_response_coordinator one = {0};
+    find_one(rq, in->key_type, in->key, &one);
+    out->error_code = one.error_code;
+    out->error_message = one.error_message;
+    out->node_id = one.node_id;
+    out->host = one.host;
+    out->port = one.port;
+    request_respond(rq, &find_coordinator_response_message, out);
 }
 
 static void create_back(struct api_metadata_step *step)

@@ -1,5 +1,7 @@
 #include "net/api/group_api.h"
 
+#include "base/limits.h"
+
 enum kafka_error group_api_locate(struct request *rq, enum access op,
                                   struct wire_str group, int32_t *index,
                                   struct broker_shard **owner)
@@ -53,6 +55,38 @@ void group_api_run(struct request *rq, struct group_step *step, enum access op,
         return;
     }
     group_api_begin(rq, step, owner);
+}
+
+static void piece_run(struct group_pieces *pieces)
+{
+    pieces->first += pieces->n;
+    int left = pieces->total - pieces->first;
+    pieces->n = left < LIMIT_TURN_OFFSETS ? left : LIMIT_TURN_OFFSETS;
+    request_in_pieces(pieces->rq, pieces->n < left);
+    pieces->run(pieces);
+}
+
+static void piece_due(struct env_timer *timer)
+{
+    piece_run(timer->arg);
+}
+
+void group_pieces_begin(struct group_pieces *pieces, struct request *rq,
+                        int total, void (*run)(struct group_pieces *pieces))
+{
+    *pieces = (struct group_pieces){.rq = rq, .run = run, .total = total};
+    env_timer_init(rq->shard->env, &pieces->timer, piece_due, pieces);
+    piece_run(pieces);
+}
+
+bool group_pieces_next(struct group_pieces *pieces, bool failed)
+{
+    if (failed || pieces->first + pieces->n == pieces->total) {
+        request_in_pieces(pieces->rq, false);
+        return false;
+    }
+    env_timer_start(&pieces->timer, 0);
+    return true;
 }
 
 void *group_api_alloc(struct group_step *step, size_t count, size_t size)

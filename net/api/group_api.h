@@ -31,6 +31,24 @@ void group_api_run(struct request *rq, struct group_step *step, enum access op,
                    struct wire_str group, int32_t *index,
                    enum kafka_error *error);
 
+/* A coordinator decides and replays a write in one go. So very many offsets go
+ * to it in pieces, each a write of its own, the next when the last has ended.
+ * Requests behind it on the connection wait until the last one is on its way.
+ */
+struct group_pieces {
+    struct request *rq;
+    void (*run)(struct group_pieces *pieces); /* sends one */
+    int first, n;                             /* its offsets */
+    int total;
+    struct env_timer timer;
+};
+/* Runs the first piece, at once; also where there are no offsets. */
+void group_pieces_begin(struct group_pieces *pieces, struct request *rq,
+                        int total, void (*run)(struct group_pieces *pieces));
+/* A piece has ended. True: the next is run in a later turn. False: it was the
+ * last or has `failed` as a whole, and the request is to be answered. */
+bool group_pieces_next(struct group_pieces *pieces, bool failed);
+
 /* For the coordinator's shard: zeroed memory that lives as long as the request,
  * and copies of what the coordinator shows during its callback. */
 void *group_api_alloc(struct group_step *step, size_t count, size_t size);

@@ -4,7 +4,9 @@
 struct commit_call {
     struct group_step step;
     struct offset_commit_request in;
-    struct coordinator_commit commit;
+    struct coordinator_commit_offset *offsets;
+    struct group_pieces pieces;
+    struct coordinator_commit commit; /* of one piece */
 };
 
 static void respond(struct group_step *step)
@@ -13,6 +15,9 @@ static void respond(struct group_step *step)
     struct request *rq = step->rq;
     const struct coordinator_commit *commit = &call->commit;
     struct offset_commit_response out;
+    if (group_pieces_next(&call->pieces, commit->error != KAFKA_NONE)) {
+        return;
+    }
     offset_commit_response_init(&out);
     out.topics = api_alloc(rq, (size_t)call->in.n_topics, sizeof *out.topics);
     out.n_topics = call->in.n_topics;
@@ -29,9 +34,9 @@ static void respond(struct group_step *step)
             to->partitions[p].partition_index =
                 ti->partitions[p].partition_index;
             to->partitions[p].error_code =
-                (int16_t)(commit->error != KAFKA_NONE
+                (int16_t)(commit->error != KAFKA_NONE && k >= call->pieces.first
                               ? commit->error
-                              : commit->offsets[k].error);
+                              : call->offsets[k].error);
         }
     }
     request_respond(rq, &offset_commit_response_message, &out);
@@ -49,7 +54,17 @@ static void commit_start(struct group_step *step, struct coordinator *c)
     coordinator_commit(c, &call->commit);
 }
 
-static void fill_offsets(struct commit_call *call, struct request *rq)
+static void commit_piece(struct group_pieces *pieces)
+{
+    struct commit_call *call = pieces->rq->handler_data;
+    call->commit.offsets = call->offsets + pieces->first;
+    call->commit.n_offsets = pieces->n;
+    group_api_run(pieces->rq, &call->step, ACCESS_READ, call->in.group_id,
+                  &call->commit.index, &call->commit.error);
+}
+
+/* How many they are. */
+static int fill_offsets(struct commit_call *call, struct request *rq)
 {
     const struct offset_commit_request *in = &call->in;
     size_t n = 0;
@@ -57,8 +72,7 @@ static void fill_offsets(struct commit_call *call, struct request *rq)
         n += (size_t)in->topics[t].n_partitions;
     }
     struct coordinator_commit_offset *o = api_alloc(rq, n, sizeof *o);
-    call->commit.offsets = o;
-    call->commit.n_offsets = (int)n;
+    call->offsets = o;
     for (int t = 0; t < in->n_topics; t++) {
         const struct offset_commit_request_topic *ti = &in->topics[t];
         for (int p = 0; p < ti->n_partitions; p++, o++) {
@@ -80,6 +94,7 @@ static void fill_offsets(struct commit_call *call, struct request *rq)
             o->metadata = api_text(pi->committed_metadata);
         }
     }
+    return (int)n;
 }
 
 void api_offset_commit(struct request *rq)
@@ -99,9 +114,8 @@ void api_offset_commit(struct request *rq)
         .cb = committed,
         .arg = call,
     };
-    fill_offsets(call, rq);
+    rq->handler_data = call;
     call->step.start = commit_start;
     call->step.back = respond;
-    group_api_run(rq, &call->step, ACCESS_READ, in->group_id,
-                  &call->commit.index, &call->commit.error);
+    group_pieces_begin(&call->pieces, rq, fill_offsets(call, rq), commit_piece);
 }

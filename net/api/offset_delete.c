@@ -6,9 +6,24 @@ struct delete_call {
     struct group_step step;
     struct offset_delete_request in;
     struct offset_delete_response out;
-    struct coordinator_offset_delete delete;
+    struct coordinator_deleted_offset *offsets;
+    struct group_pieces pieces;
+    struct coordinator_offset_delete delete; /* of one piece */
     struct deeds_done deeds;
 };
+
+/* Also of a request that a later piece makes fail. */
+static void note_piece(struct delete_call *call)
+{
+    for (int i = 0; i < call->delete.n_offsets; i++) {
+        const struct coordinator_deleted_offset *o = &call->delete.offsets[i];
+        if (o->error == KAFKA_NONE) {
+            deeds_note(call->step.rq, &call->deeds, DEED_DELETE_OFFSETS,
+                       ACL_GROUP, call->in.group_id, "%.*s/%d", (int)o->topic.n,
+                       o->topic.p, (int)o->partition);
+        }
+    }
+}
 
 static void respond(struct group_step *step)
 {
@@ -16,6 +31,12 @@ static void respond(struct group_step *step)
     struct request *rq = step->rq;
     const struct offset_delete_request *in = &call->in;
     struct offset_delete_response out;
+    if (call->delete.error == KAFKA_NONE) {
+        note_piece(call);
+    }
+    if (group_pieces_next(&call->pieces, call->delete.error != KAFKA_NONE)) {
+        return;
+    }
     offset_delete_response_init(&out);
     out.error_code = (int16_t)call->delete.error;
     if (call->delete.error == KAFKA_NONE) {
@@ -33,13 +54,7 @@ static void respond(struct group_step *step)
         for (int p = 0; p < ti->n_partitions; p++, k++) {
             to->partitions[p].partition_index =
                 ti->partitions[p].partition_index;
-            to->partitions[p].error_code =
-                (int16_t)call->delete.offsets[k].error;
-            if (call->delete.offsets[k].error == KAFKA_NONE) {
-                deeds_note(rq, &call->deeds, DEED_DELETE_OFFSETS, ACL_GROUP,
-                           in->group_id, "%.*s/%d", (int)ti->name.n, ti->name.p,
-                           (int)ti->partitions[p].partition_index);
-            }
+            to->partitions[p].error_code = (int16_t)call->offsets[k].error;
         }
     }
     call->out = out;
@@ -59,7 +74,17 @@ static void delete_start(struct group_step *step, struct coordinator *c)
     coordinator_offset_delete(c, &call->delete);
 }
 
-static void fill_offsets(struct delete_call *call, struct request *rq)
+static void delete_piece(struct group_pieces *pieces)
+{
+    struct delete_call *call = pieces->rq->handler_data;
+    call->delete.offsets = call->offsets + pieces->first;
+    call->delete.n_offsets = pieces->n;
+    group_api_run(pieces->rq, &call->step, ACCESS_DELETE, call->in.group_id,
+                  &call->delete.index, &call->delete.error);
+}
+
+/* How many they are. */
+static int fill_offsets(struct delete_call *call, struct request *rq)
 {
     const struct offset_delete_request *in = &call->in;
     size_t n = 0;
@@ -67,8 +92,7 @@ static void fill_offsets(struct delete_call *call, struct request *rq)
         n += (size_t)in->topics[t].n_partitions;
     }
     struct coordinator_deleted_offset *o = api_alloc(rq, n, sizeof *o);
-    call->delete.offsets = o;
-    call->delete.n_offsets = (int)n;
+    call->offsets = o;
     for (int t = 0; t < in->n_topics; t++) {
         for (int p = 0; p < in->topics[t].n_partitions; p++, o++) {
             o->topic = api_text(in->topics[t].name);
@@ -78,6 +102,7 @@ static void fill_offsets(struct delete_call *call, struct request *rq)
                                         NULL, o->partition, &topic);
         }
     }
+    return (int)n;
 }
 
 void api_offset_delete(struct request *rq)
@@ -88,9 +113,8 @@ void api_offset_delete(struct request *rq)
     }
     call->delete = (struct coordinator_offset_delete){
         .group_id = api_text(call->in.group_id), .cb = deleted, .arg = call};
-    fill_offsets(call, rq);
+    rq->handler_data = call;
     call->step.start = delete_start;
     call->step.back = respond;
-    group_api_run(rq, &call->step, ACCESS_DELETE, call->in.group_id,
-                  &call->delete.index, &call->delete.error);
+    group_pieces_begin(&call->pieces, rq, fill_offsets(call, rq), delete_piece);
 }

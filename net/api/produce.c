@@ -1,8 +1,11 @@
 /* Produce: each partition's batch goes to the shard that owns the partition;
- * the answer leaves when all are decided, in the order of the request. */
+ * the answer leaves when all are decided, in the order of the request. Very
+ * many go in pieces, which no later request of the connection passes (walk.h).
+ */
 #include "base/limits.h"
 #include "base/mem.h"
 #include "net/api/api.h"
+#include "net/api/walk.h"
 #include "partition/batch.h"
 #include "schema/produce.h"
 
@@ -30,6 +33,12 @@ struct produce_call {
     struct env_timer timer;
     bool timer_on;
     bool refused; /* it is part of a transaction that is not the client's */
+    uint64_t deadline_ms;
+    /* where the request is gone through */
+    struct api_walk walk;
+    int topic_at, part_at;
+    const struct image_topic *topic;
+    enum kafka_error topic_error;
 };
 
 static struct wire_str produce_text(const char *s)
@@ -196,16 +205,14 @@ static void call_timed_out(struct env_timer *timer)
     }
 }
 
-/* Checks what needs no partition; fills the part or the answer. */
-static void part_prepare(struct produce_call *call,
-                         const struct produce_request_topic *topic_in,
-                         const struct image_topic *topic,
-                         enum kafka_error error,
-                         const struct produce_request_partition *in,
-                         struct produce_response_partition *out)
+/* Checks what needs no partition; begins the part or fills the answer. */
+static void part_begin(struct produce_call *call,
+                       const struct produce_request_partition *in,
+                       struct produce_response_partition *out)
 {
     struct request *rq = call->rq;
-    (void)topic_in;
+    const struct image_topic *topic = call->topic;
+    enum kafka_error error = call->topic_error;
     out->index = in->index;
     out->log_append_time_ms = -1;
     out->log_start_offset = -1;
@@ -233,6 +240,7 @@ static void part_prepare(struct produce_call *call,
         return;
     }
     struct produce_part *part = &call->parts[call->n_parts++];
+    memset(part, 0, sizeof *part);
     part->call = call;
     part->out = out;
     part->id =
@@ -254,6 +262,8 @@ static void part_prepare(struct produce_call *call,
     };
     part->task = (struct shard_task){
         .start = part_start, .finish = task_ended, .arg = part};
+    call->outstanding++;
+    shard_task_begin(&part->task, rq->shard, shard_owner(rq->shard, &part->id));
 }
 
 static bool is_transactional(const struct produce_request *in)
@@ -284,7 +294,8 @@ static void call_prepare(struct produce_call *call)
     for (int t = 0; t < in->n_topic_data; t++) {
         n += (size_t)in->topic_data[t].n_partition_data;
     }
-    call->parts = api_alloc(rq, n, sizeof *call->parts);
+    /* not zeroed at once: it may be megabytes */
+    call->parts = arena_alloc(&rq->arena, n * sizeof *call->parts);
     out->responses =
         api_alloc(rq, (size_t)in->n_topic_data, sizeof *out->responses);
     out->n_responses = in->n_topic_data;
@@ -296,17 +307,59 @@ static void call_prepare(struct produce_call *call)
         to->partition_responses = api_alloc(rq, (size_t)ti->n_partition_data,
                                             sizeof *to->partition_responses);
         to->n_partition_responses = ti->n_partition_data;
-        const struct image_topic *topic = NULL;
-        enum kafka_error e =
-            access_topic(rq, ACCESS_WRITE, ti->name, &ti->topic_id, &topic);
-        if (topic == NULL && rq->api_version >= 13 &&
-            e != KAFKA_TOPIC_AUTHORIZATION_FAILED) {
-            e = KAFKA_UNKNOWN_TOPIC_ID; /* also of no id at all */
-        }
-        for (int p = 0; p < ti->n_partition_data; p++) {
-            part_prepare(call, ti, topic, e, &ti->partition_data[p],
-                         &to->partition_responses[p]);
-        }
+    }
+}
+
+static void topic_find(struct produce_call *call,
+                       const struct produce_request_topic *in)
+{
+    struct request *rq = call->rq;
+    call->topic = NULL;
+    call->topic_error =
+        access_topic(rq, ACCESS_WRITE, in->name, &in->topic_id, &call->topic);
+    if (call->topic == NULL && rq->api_version >= 13 &&
+        call->topic_error != KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+        call->topic_error = KAFKA_UNKNOWN_TOPIC_ID; /* also of no id at all */
+    }
+}
+
+static int call_step(struct api_walk *walk)
+{
+    struct produce_call *call = walk->rq->handler_data;
+    if (call->topic_at >= call->in.n_topic_data) {
+        return 0;
+    }
+    const struct produce_request_topic *in =
+        &call->in.topic_data[call->topic_at];
+    struct produce_response_topic *out = &call->out.responses[call->topic_at];
+    if (walk->fresh || call->part_at == 0) {
+        topic_find(call, in);
+    }
+    if (call->part_at < in->n_partition_data) {
+        part_begin(call, &in->partition_data[call->part_at],
+                   &out->partition_responses[call->part_at]);
+        call->part_at++;
+    }
+    if (call->part_at >= in->n_partition_data) {
+        call->topic_at++;
+        call->part_at = 0;
+    }
+    return 1;
+}
+
+/* Not before all parts are under way: the time-out gives up all of them. */
+static void call_begun(struct api_walk *walk)
+{
+    struct produce_call *call = walk->rq->handler_data;
+    struct env *env = walk->rq->shard->env;
+    if (--call->outstanding == 0) {
+        call_finish(call);
+    } else if (call->in.acks != 0) {
+        uint64_t now = env_now_ms(env);
+        env_timer_init(env, &call->timer, call_timed_out, call);
+        env_timer_start(&call->timer,
+                        call->deadline_ms > now ? call->deadline_ms - now : 0);
+        call->timer_on = true;
     }
 }
 
@@ -319,19 +372,9 @@ void api_produce(struct request *rq)
     }
     produce_response_init(&call->out);
     call_prepare(call);
-    call->outstanding = call->n_parts + 1;
-    if (call->n_parts > 0 && call->in.acks != 0) {
-        env_timer_init(rq->shard->env, &call->timer, call_timed_out, call);
-        env_timer_start(&call->timer, call->in.timeout_ms < 0
-                                          ? 0
-                                          : (uint64_t)call->in.timeout_ms);
-        call->timer_on = true;
-    }
-    for (int i = 0; i < call->n_parts; i++) {
-        shard_task_begin(&call->parts[i].task, rq->shard,
-                         shard_owner(rq->shard, &call->parts[i].id));
-    }
-    if (--call->outstanding == 0) {
-        call_finish(call);
-    }
+    call->outstanding = 1; /* until all parts are under way */
+    call->deadline_ms =
+        env_now_ms(rq->shard->env) + api_timeout_ms(call->in.timeout_ms);
+    rq->handler_data = call;
+    api_walk_begin(&call->walk, rq, call_step, call_begun);
 }

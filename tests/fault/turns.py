@@ -6,6 +6,7 @@ the time it worked, as the machine may be busy. Ends with "N passed, M failed"."
 import argparse
 import os
 import re
+import socket
 import sys
 import time
 import urllib.request
@@ -13,7 +14,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "conformance"))
 import messages
-from harness import Cluster, Report, expect, run, until
+from harness import Cluster, Report, comes_to, expect, run, until
 from suite_wire import batch
 
 TOLD_EVERY = 1.2  # seconds: a broker tells of turns once a second
@@ -89,6 +90,13 @@ class Turns:
     def numbers(self, key="name", to="partition_indexes"):
         return [{key: t, to: list(range(self.n))} for t in self.topics]
 
+    def of_all(self, topics, field, holds):
+        """Each partition is answered, without an error, and so."""
+        parts = [p for t in topics for p in t[field]]
+        wrong = [p for p in parts if p["error_code"] != 0 or not holds(p)]
+        expect(len(parts) == self.n * len(self.topics) and not wrong,
+               f"{len(wrong)} of {len(parts)} are wrong: {wrong[:1]}")
+
     # ---- what may be asked ------------------------------------------------
     def metadata(self):
         n = self.args.names
@@ -142,7 +150,9 @@ class Turns:
             "acks": -1, "timeout_ms": 30000, "topic_data": [
                 {"name": t, "partition_data": [
                     {"index": p, "records": records}
-                    for p in range(self.n)]} for t in self.topics]})
+                    for p in range(self.n)]} for t in self.topics]},
+            lambda a: self.of_all(a["responses"], "partition_responses",
+                                  lambda p: p["base_offset"] == 0))
         fetch = {
             "replica_id": -1, "max_wait_ms": 500, "min_bytes": 1,
             "max_bytes": 50 << 20, "session_id": 0, "session_epoch": 0,
@@ -150,7 +160,9 @@ class Turns:
                 {"partition": p, "fetch_offset": 0,
                  "partition_max_bytes": 1 << 20}
                 for p in range(self.n)]} for t in self.topics]}
-        self.case("fetch: all, from the start", "fetch", 12, fetch)
+        self.case("fetch: all, from the start", "fetch", 12, fetch,
+                  lambda a: self.of_all(a["responses"], "partitions", lambda p: len(
+                      p["records"]) == len(records) * p["high_watermark"]))
         for t in fetch["topics"]:
             for p in t["partitions"]:
                 p["fetch_offset"] = 1
@@ -165,12 +177,14 @@ class Turns:
         self.case("offset_fetch: all", "offset_fetch", 7, {
             "group_id": "g", "topics": None})
         self.case("offset_fetch: named", "offset_fetch", 7, {
-            "group_id": "g", "topics": self.numbers()})
+            "group_id": "g", "topics": self.numbers()},
+            lambda a: self.of_all(a["topics"], "partitions",
+                                  lambda p: p["committed_offset"] == 0))
         self.case("offset_delete: all", "offset_delete", 0, {
             "group_id": "g", "topics": [
                 {"name": t, "partitions": [{"partition_index": p}
                                            for p in range(self.n)]}
-                for t in self.topics]})
+                for t in self.topics]}, self.none_left)
         names = [f"group-{i}" for i in range(n)]
         self.case("find_coordinator", "find_coordinator", 4, {
             "key_type": 0, "coordinator_keys": names})
@@ -178,6 +192,56 @@ class Turns:
             "groups": names})
         self.case("delete_groups: unknown names", "delete_groups", 2, {
             "groups_names": names})
+
+    def none_left(self, answer):
+        self.of_all(answer["topics"], "partitions", lambda p: True)
+        left = self.ask("offset_fetch", 7, {"group_id": "g", "topics": None})
+        expect(not left["topics"], "offsets are left")
+
+    def in_order(self):
+        """A small request does not pass a large one before it, nor is it lost
+        when its client closes without waiting."""
+        topic, last = self.topics[-1], self.n - 1
+
+        def produce(value, partitions):
+            records = batch(value)
+            return {"acks": 0, "timeout_ms": 30000, "topic_data": [
+                {"name": topic, "partition_data": [
+                    {"index": p, "records": records} for p in partitions]}]}
+
+        def commit(offset, partitions):
+            return {"group_id": "order", "member_id": "", "topics": [
+                {"name": topic, "partitions": [
+                    {"partition_index": p, "committed_offset": offset}
+                    for p in partitions]}]}
+
+        def records():
+            return self.ask("fetch", 12, {
+                "replica_id": -1, "max_bytes": 1 << 20, "session_epoch": -1,
+                "topics": [{"topic": topic, "partitions": [
+                    {"partition": last, "partition_max_bytes": 1 << 20}]}]}
+            )["responses"][0]["partitions"][0]["records"]
+
+        def committed():
+            return [p["committed_offset"] for p in self.ask("offset_fetch", 7, {
+                "group_id": "order", "topics": [
+                    {"name": topic, "partition_indexes": [last - 1, last]}]}
+            )["topics"][0]["partitions"]]
+        c = messages.Connection("127.0.0.1", self.cluster.port, self.apis)
+        c.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        c.send("produce", 9, produce(b"first", range(self.n)))
+        c.send("produce", 9, produce(b"second", [last]))
+        c.close()
+        got = comes_to(records, lambda r: b"first" in r and b"second" in r, 30)
+        expect(got.index(b"first") < got.index(b"second"), "a record passed")
+        self.ask("find_coordinator", 4, {"key_type": 0, "coordinator_keys": ["order"]})
+        until(lambda: self.commit_all("order"), lambda: "not committed")
+        c = messages.Connection("127.0.0.1", self.cluster.port, self.apis)
+        c.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        c.send("offset_commit", 8, commit(1, range(self.n)))
+        c.send("offset_commit", 8, commit(2, [last]))
+        comes_to(committed, lambda offsets: offsets == [1, 2], 30)
+        c.close()
 
     def page(self, path):
         with urllib.request.urlopen(f"http://{self.admin}{path}") as answer:
@@ -226,6 +290,8 @@ class Turns:
             self.partitions()
             self.groups()
             self.scrapes()
+            if self.args.case in "order":
+                self.report.check("order behind a large request", self.in_order)
         finally:
             self.cluster.stop()
             self.cluster.remove()
