@@ -296,6 +296,13 @@ enum err env_file_set_time(struct env_file *file, int64_t wall_ms)
     return file->env->ops->file_set_time(file, wall_ms);
 }
 
+void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size)
+{
+    if (file->env->ops->file_evict != NULL && size > 0) {
+        file->env->ops->file_evict(file, offset, size);
+    }
+}
+
 enum err env_file_rename(struct env *env, const char *from, const char *to)
 {
     return env->ops->file_rename(env, from, to);

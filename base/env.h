@@ -134,6 +134,8 @@ MUST_USE enum err env_file_pwritev(struct env_file *file,
 MUST_USE enum err env_file_sync(struct env_file *file); /* fdatasync */
 MUST_USE enum err env_file_size(struct env_file *file, uint64_t *size);
 MUST_USE enum err env_file_truncate(struct env_file *file, uint64_t size);
+/* These bytes will not be read soon: those that are synced need no memory. */
+void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
 /* When it was last written, in wall-clock milliseconds; and what is to be told
  * of it until it is written again: of a copy, the time of the original. Neither
  * is durable before the file's next sync that writes its size. */

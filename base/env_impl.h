@@ -36,6 +36,8 @@ struct env_ops {
     enum err (*file_truncate)(struct env_file *file, uint64_t size);
     enum err (*file_time)(struct env_file *file, int64_t *wall_ms);
     enum err (*file_set_time)(struct env_file *file, int64_t wall_ms);
+    /* NULL: there is no cache */
+    void (*file_evict)(struct env_file *file, uint64_t offset, uint64_t size);
     enum err (*file_rename)(struct env *env, const char *from, const char *to);
     enum err (*file_unlink)(struct env *env, const char *path);
     /* Both durable on return; a shortage is told before anything is done. */

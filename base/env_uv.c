@@ -428,6 +428,7 @@ const struct env_ops env_uv_ops = {
     .file_truncate = uv_file_truncate,
     .file_time = uv_file_time,
     .file_set_time = uv_file_set_time,
+    .file_evict = uv_file_evict,
     .file_rename = uv_file_rename,
     .file_unlink = uv_file_unlink,
     .file_replace = uv_file_replace,

@@ -254,6 +254,12 @@ enum err uv_file_set_time(struct env_file *base, int64_t wall_ms)
                                                       : err_of_write(errno);
 }
 
+void uv_file_evict(struct env_file *base, uint64_t offset, uint64_t size)
+{
+    (void)posix_fadvise(uv_file_of(base)->fd, (off_t)offset, (off_t)size,
+                        POSIX_FADV_DONTNEED);
+}
+
 enum err uv_file_rename(struct env *env, const char *from, const char *to)
 {
     (void)env;

@@ -97,6 +97,7 @@ enum err uv_file_size(struct env_file *file, uint64_t *size);
 enum err uv_file_truncate(struct env_file *file, uint64_t size);
 enum err uv_file_time(struct env_file *file, int64_t *wall_ms);
 enum err uv_file_set_time(struct env_file *file, int64_t wall_ms);
+void uv_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
 enum err uv_file_rename(struct env *env, const char *from, const char *to);
 enum err uv_file_unlink(struct env *env, const char *path);
 enum err uv_file_replace(struct env *env, const char *from, const char *to);

@@ -200,6 +200,10 @@ static enum err read_begin(void *sm, struct catchup_job *job)
     r->kind = kind;
     if (kind == TRANSFER_SNAPSHOT) {
         segment_path(r->path, p->dir, number, suffixes[kind]);
+    } else if (kind == TRANSFER_LOG &&
+               job->range.offset % ENV_BLOCK_SIZE == 0 &&
+               job->range.size % ENV_BLOCK_SIZE == 0) {
+        partition_view_take_direct(p, i, &r->view); /* it is read once */
     } else {
         partition_view_take(p, i, &r->view);
     }
@@ -570,7 +574,9 @@ static bool receive_next(void *sm, struct catchup_range *out)
     uint64_t left = part->size - part->asked;
     out->file = part->number;
     out->offset = part->asked;
-    out->size = left < CATCHUP_RANGE_MAX ? (uint32_t)left : CATCHUP_RANGE_MAX;
+    /* All but the first and the last are whole blocks. */
+    uint64_t most = CATCHUP_RANGE_MAX - part->asked % ENV_BLOCK_SIZE;
+    out->size = (uint32_t)(left < most ? left : most);
     part->asked += out->size;
     return true;
 }
@@ -620,6 +626,9 @@ struct transfer_write {
     struct partition *partition;
     char path[LIMIT_PATH];
     bool syncs;
+    /* What is checked of its file: it shall not push out of memory what
+     * consumers read. */
+    uint64_t cold_from, cold_bytes;
     /* What is checked after it, as in struct transfer_part; 0 bytes: nothing.
      */
     struct segment_view view;
@@ -691,6 +700,7 @@ static enum err transfer_write_run(struct catchup_job *job)
         status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
         if (status == ERR_OK && w->syncs) {
             status = env_file_sync(file);
+            env_file_evict(file, w->cold_from, w->cold_bytes);
         }
         env_file_close(file);
     }
@@ -710,6 +720,8 @@ static enum err write_begin(void *sm, struct catchup_job *job)
     }
     const struct segment *s = part_segment(p->transfer, part);
     w->partition = p;
+    w->cold_from = part->from;
+    w->cold_bytes = part->checked - part->from;
     w->syncs =
         end == part->size || end / job->sync_bytes != at / job->sync_bytes;
     if (s != NULL) {

@@ -56,8 +56,9 @@ struct catchup_job {
     /* Set by read_begin / write_begin; called on a worker. */
     enum err (*run)(struct catchup_job *job);
     void *arg; /* the state machine's */
-    /* Leader: room for range.size bytes, to be filled by run with all of them.
-     * Follower: the bytes, as the leader sent them (CRC checked). */
+    /* Leader: room for range.size bytes, aligned to blocks, to be filled by run
+     * with all of them. Follower: the bytes, as the leader sent them (CRC
+     * checked). */
     uint8_t *data;
     /* Follower: so much of a file may be written before it is synced. */
     uint64_t sync_bytes;

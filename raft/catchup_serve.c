@@ -161,7 +161,7 @@ static void serving_done(struct env_work *work)
     host->catchup_reads--;
     if (--g->jobs == 0 && g->life == GROUP_CLOSING)
         raft_host_want_turn(host);
-    mem_free(s->job.data);
+    mem_free_aligned(s->job.data);
     mem_free(s);
 }
 
@@ -192,7 +192,7 @@ static void serve_read(struct group *g, struct rpc_request *request,
         mem_free(s);
         return;
     }
-    s->job.data = mem_alloc(range->size);
+    s->job.data = mem_alloc_aligned(ENV_BLOCK_SIZE, range->size);
     s->work =
         (struct env_work){.run = serving_run, .done = serving_done, .arg = s};
     host->catchup_reads++;
