@@ -28,8 +28,10 @@
 /* Rounds follow each other at this distance at least, so that they gather. */
 #define ROUND_GAP_MS 50
 #define ROUND_GROUPS_MAX 256
-/* A checkpoint names all groups: where they are many, so are a round's. */
+/* A checkpoint names all groups: where they are many, so are a round's; but
+ * it begins in one turn of the loop, and ends in one. */
 #define ROUND_PART 4
+#define ROUND_GROUPS_TURN 1500
 /* Up to so many files are synced one by one. */
 #define SYNC_EACH_MAX 16
 #define SHORT_RETRY_MS 1000
@@ -881,6 +883,7 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
     }
     round = mem_zalloc(sizeof *round);
     max = max > ROUND_GROUPS_MAX ? max : ROUND_GROUPS_MAX;
+    max = max < ROUND_GROUPS_TURN ? max : ROUND_GROUPS_TURN;
     max = due < max ? due : max;
     round->host = host;
     round->disk = disk;
