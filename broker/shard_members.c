@@ -215,7 +215,9 @@ void shard_limit_newcomers(struct broker_shard *s)
     if (s->host == NULL || s->closing) {
         return;
     }
-    if (upkeep_read(s->image, config, self).paused) {
+    bool paused = upkeep_read(s->image, config, self).paused;
+    raft_host_pause_newcomers(s->host, paused);
+    if (paused) {
         raft_host_limit_newcomers(s->host, 0);
         return;
     }

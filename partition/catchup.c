@@ -680,6 +680,13 @@ static void verify_end(struct partition_transfer *t,
     }
 }
 
+/* Not to be tried again, whatever it lacked: the kernel may have dropped what
+ * was written before, and says so only once. */
+static enum err sync_received(struct env_file *file)
+{
+    return env_file_sync(file) == ERR_OK ? ERR_OK : ERR_IO;
+}
+
 static enum err transfer_write_run(struct catchup_job *job)
 {
     struct transfer_write *w = job->arg;
@@ -699,7 +706,7 @@ static enum err transfer_write_run(struct catchup_job *job)
          * segments would keep the disk from the log at once. */
         status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
         if (status == ERR_OK && w->syncs) {
-            status = env_file_sync(file);
+            status = sync_received(file);
             env_file_evict(file, w->cold_from, w->cold_bytes);
         }
         env_file_close(file);
@@ -824,8 +831,8 @@ static enum err verify_chain(struct segment_view *v, struct walk *w)
 
 static enum err sync_view(struct segment_view *v)
 {
-    enum err status = env_file_sync(v->log.file);
-    return status == ERR_OK ? env_file_sync(v->side.file) : status;
+    enum err status = sync_received(v->log.file);
+    return status == ERR_OK ? sync_received(v->side.file) : status;
 }
 
 /* A segment without batches: nothing of its log was to be fetched, but the file
@@ -958,7 +965,7 @@ static enum err verify_snapshot(const struct partition_transfer *t)
                                ENV_FILE_READ | ENV_FILE_WRITE, &file);
     }
     if (status == ERR_OK) {
-        status = env_file_sync(file);
+        status = sync_received(file);
         env_file_close(file);
     }
     return status;

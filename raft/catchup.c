@@ -249,6 +249,11 @@ void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate)
     host->all.rate = rate > usual ? host->newcomers.rate : usual;
 }
 
+void raft_host_pause_newcomers(struct raft_host *host, bool paused)
+{
+    host->paused = paused;
+}
+
 bool raft_host_newcomers_waited(struct raft_host *host)
 {
     bool waited = host->newcomers.ran_out;
@@ -665,9 +670,25 @@ static void transfer_begin(struct group *g, node_id from)
     for (int i = 0; i < FETCHES; i++)
         t->fetches[i].t = t;
     g->transfer = t;
-    DL_APPEND(host->receiving, t);
+    if (is_newcomer(g))
+        DL_APPEND(host->receiving, t);
+    else /* served first at each tick */
+        DL_PREPEND(host->receiving, t);
     host->n_receiving++;
     transfer_step(t);
+}
+
+/* Newcomers may be held back for as long as the operator likes: they leave room
+ * for voters, and these for the metadata. */
+static bool has_room_for(const struct group *g)
+{
+    uint32_t most = LIMIT_CATCHUP_TRANSFERS;
+
+    if (is_newcomer(g))
+        most -= most / 4;
+    else if (!partition_id_equal(&g->creation.id, &GROUP_METADATA))
+        most--;
+    return g->host->n_receiving < most;
 }
 
 void catchup_offered(struct group *g, const struct message *offer)
@@ -687,8 +708,7 @@ void catchup_offered(struct group *g, const struct message *offer)
         t->from = from;
         t->offered_ms = group_now(g);
     } else if (g->ops->catchup != NULL && g->host->options.transport != NULL &&
-               g->host->n_receiving < LIMIT_CATCHUP_TRANSFERS &&
-               group_now(g) >= g->catchup_again_ms) {
+               has_room_for(g) && group_now(g) >= g->catchup_again_ms) {
         transfer_begin(g, from);
     }
 }

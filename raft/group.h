@@ -284,11 +284,12 @@ void raft_host_peer_up(struct raft_host *host, node_id node);
  * releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);
 /* Replicas that join get so many bytes a second of what they lack, all of this
- * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. At 0
- * no group but the metadata takes one in. */
+ * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. */
 void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate);
 /* Has that limit held one of them back since this was last asked? */
 bool raft_host_newcomers_waited(struct raft_host *host);
+/* The groups led here take none in, but for the metadata. */
+void raft_host_pause_newcomers(struct raft_host *host, bool paused);
 /* Brokers that are to lead nothing, as long as others can: their groups hand
  * over to the most preferred replica elsewhere, and take the leadership back
  * when they are not named any more. */

@@ -245,7 +245,7 @@ static void take(struct group *g, const struct step *step,
  * through. */
 static bool is_paused(const struct group *g)
 {
-    return g->host->newcomers.rate == 0 &&
+    return g->host->paused &&
            !partition_id_equal(&g->creation.id, &GROUP_METADATA);
 }
 

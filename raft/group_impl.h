@@ -412,6 +412,7 @@ struct raft_host {
     uint32_t n_receiving, n_fetching, catchup_reads;
     bool room_due;                        /* room may have been made */
     struct catchup_bucket all, newcomers; /* what transfers may fetch now */
+    bool paused;                          /* no newcomers are taken in */
     uint64_t catchup_offer_ms;
     struct {
         struct settle_lane lane; /* of the log's disk; others have theirs */

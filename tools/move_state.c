@@ -128,6 +128,40 @@ static int64_t bytes_left(const json_t *row, const struct disk *disks, int n)
     return whole < 0 ? -1 : left;
 }
 
+/* The most that one of its directories has free; -1: it does not say. */
+static int64_t room_on(const struct disk *disk)
+{
+    int64_t most = -1;
+    for (int d = 0; disk->told && d < disk->dirs.n_results; d++) {
+        int64_t usable = disk->dirs.results[d].usable_bytes;
+        most = usable > most ? usable : most;
+    }
+    return most;
+}
+
+/* A broker that is to have it, and cannot hold it. */
+static json_t *lacks_room(const json_t *row, const struct disk *disks, int n)
+{
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_object_get(row, "to"), i, node)
+    {
+        const struct disk *disk = disk_of(disks, n, json_integer_value(node));
+        if (disk == NULL || room_on(disk) < 0) {
+            continue;
+        }
+        json_t *alone = json_copy((json_t *)(uintptr_t)row);
+        json_object_set_new(alone, "to", json_pack("[O]", node));
+        int64_t left = bytes_left(alone, disks, n);
+        json_decref(alone);
+        if (left > room_on(disk)) {
+            return json_sprintf("the disk of broker %d has no room for it",
+                                (int)disk->node->id);
+        }
+    }
+    return json_null();
+}
+
 /* Brokers that are to have it, or must agree, and are down. */
 static json_t *waits_for(const json_t *row, const struct disk *disks, int n)
 {
@@ -168,7 +202,7 @@ static json_t *waits_for(const json_t *row, const struct disk *disks, int n)
             }
         }
     }
-    return used == 0 ? json_null() : json_string(text);
+    return used == 0 ? lacks_room(row, disks, n) : json_string(text);
 }
 
 void move_state_add(const struct cli *cli, json_t *rows)
@@ -287,7 +321,8 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
             "broker, %s%s.\n",
             size, (long long)(seconds / 60), (int)(seconds % 60), pace,
             limit > 0 ? "which is the limit"
-                      : "which rises or falls as producers bear it",
+                      : "if nobody produces; else it begins at 4 MiB/s a shard "
+                        "and rises as producers bear it",
             move_state_pause(cli));
 }
 

@@ -10,6 +10,7 @@
 #include "tools/broker_set.h"
 #include "tools/client.h"
 #include "tools/node_verbs.h"
+#include "tools/move_state.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
 #include "tools/watch_line.h"
@@ -120,12 +121,13 @@ static int n_missing(const struct nodes *nodes, int32_t id)
     return n;
 }
 
-static void show(struct watch_line *line, const struct node *n, int left)
+static void show(const struct cli *cli, struct watch_line *line,
+                 const struct node *n, int left)
 {
     char text[sizeof line->shown];
     if (n->up) {
-        snprintf(text, sizeof text, "broker %d: %d of %d replicas left",
-                 (int)n->id, left, n->replicas);
+        snprintf(text, sizeof text, "broker %d: %d of %d replicas left%s",
+                 (int)n->id, left, n->replicas, move_state_pause(cli));
     } else {
         snprintf(text, sizeof text,
                  "broker %d is down: start it with an empty directory",
@@ -149,7 +151,7 @@ static bool is_done(const struct cli *cli, struct watch_line *line, int32_t id)
     int left = n_missing(&nodes, id);
     bool done = n != NULL && n->up && left == 0;
     if (n != NULL && !done) {
-        show(line, n, left);
+        show(cli, line, n, left);
     }
     nodes_free(&nodes);
     return done;
@@ -172,8 +174,8 @@ static int watch(const struct cli *cli, int32_t id)
                 : cli_fail(cli, EXIT_TIMED_OUT,
                            "It is not done yet, but goes on once broker %d "
                            "runs with an empty directory: `flotilla cluster "
-                           "health` shows how far it is.",
-                           (int)id);
+                           "health` shows how far it is%s.",
+                           (int)id, move_state_pause(cli));
 }
 
 /* ---- the verb ------------------------------------------------------------ */

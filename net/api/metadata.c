@@ -58,16 +58,29 @@ static bool is_listed(const struct request *rq, node_id node)
             env_now_ms(s->env) < s->failover.until_ms);
 }
 
+/* kafka-reassign-partitions.sh sends a throttle to each broker of a partition,
+ * and gives up when one is down (KAFKA-13392). Any broker can set it, so this
+ * one stands in for those, to that tool alone. */
+static bool stands_in(const struct request *rq)
+{
+    const struct topics_call *call = rq->handler_data;
+    return !call->all && call->n_asked == 0 &&
+           wire_str_is(rq->client_id, "reassign-partitions-tool");
+}
+
 static void answer_brokers(struct request *rq, struct metadata_response *out)
 {
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(rq->shard->image, &brokers);
     out->brokers = api_alloc(rq, (size_t)n, sizeof *out->brokers);
     for (int i = 0; i < n; i++) {
-        if (!is_listed(rq, brokers[i]->node)) {
+        const struct image_broker *at = brokers[i];
+        if (!is_listed(rq, at->node) &&
+            !(stands_in(rq) &&
+              api_endpoint(rq->shard, broker_node(rq->shard->broker), &at))) {
             continue;
         }
-        struct api_address address = api_address_of(rq, brokers[i]);
+        struct api_address address = api_address_of(rq, at);
         out->brokers[out->n_brokers++] = (struct metadata_response_broker){
             .node_id = brokers[i]->node,
             .host = address.host,

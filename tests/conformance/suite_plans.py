@@ -2,12 +2,14 @@
 what a dead broker had is made anew, where that is wanted."""
 import json
 import os
-import subprocess
 import re
+import shutil
+import signal
 import subprocess
+import tempfile
 import time
 
-from harness import LEARNT_S, Cluster, comes_to, expect, run, until
+from harness import LEARNT_S, Cluster, comes_to, expect, free_ports, run, until
 
 NOT_FOUND, USAGE, TIMED_OUT = 3, 2, 124
 LINES, WIDTH = 30000, 1000
@@ -15,7 +17,7 @@ LINES, WIDTH = 30000, 1000
 
 class Plans:
     def __init__(self, report, build, port):
-        self.report = report
+        self.report, self.build = report, build
         self.cluster = Cluster(build, 4, port, ["offsets.topic.replication.factor=3"])
 
     def all(self):
@@ -30,9 +32,11 @@ class Plans:
                 check("as fast as it may, and how long that takes", self.limit)
                 check("a plan is taken back", self.cancel)
                 check("no drain touches what the operator has cordoned", self.cordon)
+                check("moves that are held back keep no replica behind", self.crowd)
                 check("what a dead broker had is made anew", self.repair)
                 check("who comes back gets its share", self.even)
                 check("every line is there", self.read)
+                check("a move says that it waits for room", self.room)
         finally:
             self.cluster.stop()
             if self.report.failed():
@@ -102,7 +106,7 @@ class Plans:
 
     def limit(self):
         self.call("plan limit 5xx", USAGE)
-        self.call("plan limit 500KB")
+        self.call("plan limit 300KB")
         self.call("plan resume")
         seen = []
 
@@ -143,6 +147,37 @@ class Plans:
         self.call("config set --node 3 cordoned.log.dirs=")
         self.call("plan resume")
 
+    def crowd(self):
+        """More moves than a broker takes transfers; then it falls behind in another topic."""
+        c, lines = self.cluster, os.path.join(self.cluster.data, "lines")
+        self.call("topic create many -p 70 -r 1")
+        self.call("topic create behind -p 1 -r 3")
+        self.call("partition move many --to 1 --wait 60")
+        self.call("partition move behind --to 1,2,3 --wait 60")
+        for partition in range(70):
+            self.call(f"produce many -p {partition} -l {__file__}")
+        c.wait_dead(1, c.kill(1, signal.SIGTERM))  # so that they are in files only
+        c.restart(1)
+        self.call("cluster health --until-healthy --wait 60")
+        self.call("plan limit 1KB")
+        self.call("partition move many --to 3 --no-wait")
+        until(lambda: self.transfers(3) >= 48, lambda: "%d transfers" % self.transfers(3))
+        c.kill(3, signal.SIGSTOP)
+        try:
+            for _ in range(2):
+                run([c.binary, "produce", "behind", "-l", lines, "-b", f"127.0.0.1:{c.port}"])
+        finally:
+            c.kill(3, signal.SIGCONT)
+        self.call("cluster health --until-healthy --wait 40")
+        self.call("topic delete many --yes")
+        self.call("topic delete behind --yes")
+        self.call("plan limit auto")
+
+    def transfers(self, node):
+        with open(self.cluster.path(node, "broker.log"), encoding="utf-8") as log:
+            text = log.read()
+        return text.count('msg="begun"') - text.count('msg="switched"') - text.count('"given up"')
+
     def repair(self):
         self.call("config set broker.dead.after.ms=4000 cluster.upkeep=repair")
         self.cluster.wait_dead(4, self.cluster.kill(4))
@@ -161,3 +196,29 @@ class Plans:
         lines = self.call("consume big -e").split()
         expect(sorted(int(line[:8]) for line in lines) == list(range(LINES)),
                "%d lines" % len(lines))
+
+    def room(self):
+        """On two brokers of their own, of which the second has a small disk."""
+        first, top = self.cluster, tempfile.mkdtemp(prefix="flotilla-room-")
+        small = os.path.join(top, "broker-2")
+        os.mkdir(small)
+        mount = ["mount", "-t", "tmpfs", "-o", "size=100m", "none", small]
+        if subprocess.run(mount, stderr=subprocess.DEVNULL).returncode != 0:
+            shutil.rmtree(top)
+            return "not tried: no tmpfs may be mounted here"
+        self.cluster = Cluster(self.build, 2, free_ports(first.port + 20, 4), data=top)
+        try:
+            self.cluster.start()
+            self.call("topic create large -p 1 -r 1")
+            self.call("partition move large --to 1 --wait 60")
+            for _ in range(4):
+                self.call("produce large -l " + os.path.join(first.data, "lines"))
+            self.call("partition move large --to 2 --no-wait")
+            until(lambda: "broker 2 has no room" in (self.plans()["moves"]["waits"] or ""),
+                  lambda: repr(self.plans()))
+        finally:
+            self.cluster.stop()
+            self.cluster = first
+            subprocess.run(["umount", small])
+            shutil.rmtree(top, ignore_errors=True)
+        return None

@@ -24,7 +24,7 @@ class Reassign:
                       "--throttle", "50000")
                 check("cordoned.log.dirs by kafka-configs.sh", self.cordon)
                 check("kafka-leader-election.sh while a broker is down", self.elect)
-                check("--generate, --execute, --cancel while it is down", self.cancel_down)
+                check("the same with a throttle while it is down", self.cancel_down)
                 check("--execute and --verify take its replicas off it", self.finish)
         finally:
             self.cluster.close(self.report.failed())
@@ -91,13 +91,11 @@ class Reassign:
         expect("already elected" in out, out)
 
     def cancel_down(self):
-        """The tool would send --throttle to the broker that is down, and time out."""
-        self.cluster.call("plan limit 50KB")
-        self.cancel()
-        self.cluster.call("plan limit auto")
+        """The tool sends the throttle to the broker that is down, too."""
+        self.cancel("--throttle", "50000")
 
     def finish(self):
-        self.reassign("Successfully started", "--execute")
+        self.reassign("Successfully started", "--execute", "--throttle", "100000000")
         self.settled()
         out = self.reassign("Clearing broker-level throttles", "--verify")
         expect(out.count("is completed") == 2, out)

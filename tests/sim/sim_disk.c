@@ -84,10 +84,11 @@ struct sim_disk {
     uint64_t reserved;  /* held by a file for nothing */
     uint64_t counts[4]; /* operations by kind */
     int fail_kinds;
-    uint64_t fail_in;           /* 0: not */
-    uint64_t short_one_in;      /* 0: there are descriptors enough */
-    uint64_t n_short;           /* openings that got none */
-    uint64_t rot_inode, rot_in; /* the n-th read of this file; 0: none */
+    const char *no_space_at_sync; /* part of a path; NULL: none */
+    uint64_t fail_in;             /* 0: not */
+    uint64_t short_one_in;        /* 0: there are descriptors enough */
+    uint64_t n_short;             /* openings that got none */
+    uint64_t rot_inode, rot_in;   /* the n-th read of this file; 0: none */
     uint64_t n_rotten;
     bool any_lost;           /* a sync failed */
     char *mount;             /* another file system, or NULL */
@@ -933,6 +934,11 @@ void sim_disk_fail_nth(struct sim_node *node, int kinds, uint64_t n)
     node->disk->fail_in = n;
 }
 
+void sim_disk_no_space_at_sync(struct sim_node *node, const char *part)
+{
+    node->disk->no_space_at_sync = part;
+}
+
 uint64_t sim_disk_ops(const struct sim_node *node, int kinds)
 {
     uint64_t n = 0;
@@ -1319,6 +1325,16 @@ static enum err sync_op(struct sim_disk *disk, enum op_kind kind,
 
 enum err sim_file_sync(struct env_file *base)
 {
+    struct sim_disk *disk = disk_of(base->env);
+    for (size_t i = 0; disk->no_space_at_sync != NULL && i < disk->seen.size;
+         i++) {
+        const struct name *name = &disk->seen.all[i];
+        if (name->inode == sim_file_of(base)->inode &&
+            strstr(name->path, disk->no_space_at_sync) != NULL) {
+            disk->no_space_at_sync = NULL;
+            return ERR_NOSPACE;
+        }
+    }
     return sync_op(disk_of(base->env), OP_SYNC_FILE, sim_file_of(base)->inode,
                    NULL);
 }

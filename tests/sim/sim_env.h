@@ -162,6 +162,9 @@ enum sim_disk_kind {
     SIM_DISK_NAME = 8, /* create, rename, unlink, directories */
 };
 void sim_disk_fail_nth(struct sim_node *node, int kinds, uint64_t n);
+/* The next sync of a file with this in its path finds no space, as on a thin
+ * volume. `part` stays the caller's. */
+void sim_disk_no_space_at_sync(struct sim_node *node, const char *part);
 /* What lies at or below this path is a file system of its own, synced by
  * itself; one a node. */
 void sim_disk_mount(struct sim_node *node, const char *path);

@@ -241,6 +241,36 @@ START_TEST(test_cluster__batches_are_checked_during_a_transfer)
 }
 END_TEST
 
+static bool has_received(void *arg)
+{
+    const struct node *n = arg;
+    return n->p != NULL && partition_received_bytes(n->p) > 0;
+}
+
+/* What was written before that sync may be gone, and is not written again. */
+START_TEST(test_cluster__a_failed_sync_ends_a_transfer)
+{
+    world_begin(50);
+    small_buffer = true;
+    producer_begin(20000);
+    world_start();
+    ck_assert(produce_until(40, 20));
+    struct node *away = leader() == &nodes[1] ? &nodes[2] : &nodes[1];
+    crash(away, SIM_KILL);
+    ck_assert(produce_until(producer.n + 250, 60));
+    sim_run_for(sim, 8 * SIM_S);
+    int64_t end = leader()->p->settled.next.v;
+    sim_node_restart(away->sim_node);
+    ck_assert(sim_run_while_not(sim, has_received, away, 60 * SIM_S));
+    sim_disk_no_space_at_sync(away->sim_node, ".log");
+    ck_assert(sim_run_while_not(sim, transfer_is_over, away, 60 * SIM_S));
+    ck_assert_int_lt(away->p->settled.next.v, end);
+    check_replicas();
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 static void call_set_level(struct env *env, void *arg)
 {
     (void)env;
@@ -571,6 +601,7 @@ int main(void)
     tcase_set_timeout(damage, 300);
     tcase_add_test(damage, test_cluster__catch_up_from_a_damaged_snapshot);
     tcase_add_test(damage, test_cluster__batches_are_checked_during_a_transfer);
+    tcase_add_test(damage, test_cluster__a_failed_sync_ends_a_transfer);
     suite_add_tcase(suite, damage);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
