@@ -97,11 +97,50 @@ static unsigned edit_distance(const char *a, const char *b)
     return row[n_b];
 }
 
+/* Topics and groups have other names than brokers for the same thing. NULL:
+ * `name` is none of the other side. */
+static const char *counterpart(enum config_scope scope, const char *name)
+{
+    const struct config_key *keys;
+    if (scope == CONFIG_BROKER) {
+        const struct config_key *key = config_key_find(CONFIG_TOPIC, name);
+        return key == NULL ? NULL : key->synonym;
+    }
+    int n = config_keys(scope, &keys);
+    for (int i = 0; i < n; i++) {
+        if (keys[i].synonym != NULL && strcmp(keys[i].synonym, name) == 0) {
+            return keys[i].name;
+        }
+    }
+    return NULL;
+}
+
+/* The key that takes in milliseconds what `name` gives in hours or minutes. */
+static const char *in_ms(enum config_scope scope, const char *name)
+{
+    char finer[CONFIG_NAME_MAX];
+    const char *unit = strrchr(name, '.');
+    if (unit == NULL || strlen(name) >= sizeof finer ||
+        (strcmp(unit, ".hours") != 0 && strcmp(unit, ".minutes") != 0)) {
+        return NULL;
+    }
+    memcpy(finer, name, (size_t)(unit - name));
+    memcpy(finer + (unit - name), ".ms", sizeof ".ms");
+    const struct config_key *key = config_key_find(scope, finer);
+    return key != NULL ? key->name : counterpart(scope, finer);
+}
+
 const char *config_key_nearest(enum config_scope scope, const char *name)
 {
     const struct config_key *keys;
     int n = config_keys(scope, &keys);
-    const char *nearest = NULL;
+    const char *nearest = counterpart(scope, name);
+    if (nearest == NULL && scope != CONFIG_BROKER) {
+        nearest = in_ms(scope, name);
+    }
+    if (nearest != NULL) {
+        return nearest;
+    }
     /* A third of the letters wrong is another word, not a slip. */
     unsigned best = (unsigned)(strnlen(name, CONFIG_NAME_MAX) / 3) + 1;
     for (int i = 0; i < n; i++) {

@@ -104,6 +104,16 @@ START_TEST(test_keys__nearest)
                      "num.partitions");
     ck_assert_str_eq(config_key_nearest(CONFIG_TOPIC, "retention.mss"),
                      "retention.ms");
+    ck_assert_str_eq(config_key_nearest(CONFIG_TOPIC, "log.retention.ms"),
+                     "retention.ms");
+    ck_assert_str_eq(config_key_nearest(CONFIG_TOPIC, "log.retention.hours"),
+                     "retention.ms");
+    ck_assert_str_eq(config_key_nearest(CONFIG_TOPIC, "retention.minutes"),
+                     "retention.ms");
+    ck_assert_str_eq(config_key_nearest(CONFIG_TOPIC, "message.max.bytes"),
+                     "max.message.bytes");
+    ck_assert_str_eq(config_key_nearest(CONFIG_BROKER, "max.message.bytes"),
+                     "message.max.bytes");
     ck_assert_ptr_null(config_key_nearest(CONFIG_BROKER, "purple.elephants"));
     ck_assert_ptr_null(config_key_nearest(CONFIG_BROKER, ""));
     char *longer = mem_zalloc(5000);
