@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
+#include <openssl/pkcs12.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
@@ -194,6 +195,32 @@ static bool load_own_text(const struct cli *cli, SSL_CTX *ctx)
     return used;
 }
 
+/* Key, certificate and who signed it, in one PKCS12 file. */
+static bool load_own_store(const struct cli *cli, SSL_CTX *ctx)
+{
+    const char *path = channel_property(cli, "ssl.keystore.location", NULL);
+    if (path == NULL) {
+        return true;
+    }
+    EVP_PKEY *key = NULL;
+    X509 *own = NULL;
+    STACK_OF(X509) *chain = NULL;
+    BIO *file = BIO_new_file(path, "rb");
+    PKCS12 *store = file == NULL ? NULL : d2i_PKCS12_bio(file, NULL);
+    bool used =
+        store != NULL &&
+        PKCS12_parse(store, channel_property(cli, "ssl.keystore.password", ""),
+                     &key, &own, &chain) == 1 &&
+        own != NULL && key != NULL &&
+        SSL_CTX_use_cert_and_key(ctx, own, key, chain, 1) == 1;
+    sk_X509_pop_free(chain, X509_free);
+    X509_free(own);
+    EVP_PKEY_free(key);
+    PKCS12_free(store);
+    BIO_free(file);
+    return used;
+}
+
 static bool load_own(const struct cli *cli, SSL_CTX *ctx)
 {
     const char *chain = channel_property(cli, "ssl.certificate.location", NULL);
@@ -204,20 +231,8 @@ static bool load_own(const struct cli *cli, SSL_CTX *ctx)
            (chain == NULL ||
             SSL_CTX_use_certificate_chain_file(ctx, chain) == 1) &&
            (key == NULL ||
-            SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) == 1);
-}
-
-/* What the client library takes, and this does not. */
-static const char *not_taken(const struct cli *cli)
-{
-    static const char *const keys[] = {"ssl.keystore.location",
-                                       "ssl.ca.certificate.stores"};
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        if (channel_property(cli, keys[i], NULL) != NULL) {
-            return keys[i];
-        }
-    }
-    return NULL;
+            SSL_CTX_use_PrivateKey_file(ctx, key, SSL_FILETYPE_PEM) == 1) &&
+           load_own_store(cli, ctx);
 }
 
 static void expect_host(const struct cli *cli, SSL *ssl, const char *host)
@@ -275,12 +290,11 @@ static bool shake_hands(const struct cli *cli, struct channel *c,
 static bool begin_tls(const struct cli *cli, struct channel *c,
                       const char *host, char *why, size_t why_size)
 {
-    const char *key = not_taken(cli);
-    if (key != NULL) {
+    /* which the client library takes */
+    if (channel_property(cli, "ssl.ca.certificate.stores", NULL) != NULL) {
         snprintf(why, why_size,
-                 "this command does not take %s: use ssl.ca.location, "
-                 "ssl.certificate.location and ssl.key.location",
-                 key);
+                 "this command does not take ssl.ca.certificate.stores: use "
+                 "ssl.ca.location");
         return false;
     }
     c->ctx = SSL_CTX_new(TLS_client_method());
