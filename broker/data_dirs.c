@@ -227,6 +227,37 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
     return ERR_OK;
 }
 
+static enum err check_belongs(const char *path, const struct identity *own,
+                              const struct identity *first, char *why,
+                              size_t why_size)
+{
+    if (!uuid_equal(&own->first, &first->directory)) {
+        snprintf(why, why_size,
+                 "%.400s, one of log.dirs, belongs to another broker, or to a "
+                 "first directory that this one had before; empty it if nobody "
+                 "needs what is there, or take it out of log.dirs",
+                 path);
+        return ERR_REFUSED;
+    }
+    return ERR_OK;
+}
+
+enum err data_dirs_check_others(struct env *env, const struct broker_config *c,
+                                const struct identity *first, char *why,
+                                size_t why_size)
+{
+    char path[LIMIT_PATH];
+    for (int i = 1; config_log_dir(c, i, path); i++) {
+        struct identity own;
+        enum err e = identity_look(env, path, first->node, &own, why, why_size);
+        e = e == ERR_OK ? check_belongs(path, &own, first, why, why_size) : e;
+        if (e == ERR_REFUSED) {
+            return e;
+        }
+    }
+    return ERR_OK;
+}
+
 /* One that was never used, or whose list says that it was. */
 static enum err open_empty(struct env *env, struct data_dirs *dirs,
                            struct data_dir *dir, const struct identity *first)
@@ -257,12 +288,7 @@ static enum err open_used(struct env *env, struct data_dir *dir,
                           char *why, size_t why_size)
 {
     dir->id = own->directory;
-    if (!uuid_equal(&own->first, &first->directory)) {
-        snprintf(why, why_size,
-                 "%.400s, one of log.dirs, belongs to another broker, or to a "
-                 "first directory that this one had before; empty it if nobody "
-                 "needs what is there, or take it out of log.dirs",
-                 dir->path);
+    if (check_belongs(dir->path, own, first, why, why_size) != ERR_OK) {
         return ERR_REFUSED;
     }
     if (uuid_equal(&own->cluster, &first->cluster)) {

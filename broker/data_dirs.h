@@ -34,6 +34,12 @@ struct data_dirs;
 MUST_USE enum err data_dirs_check_first(struct env *env,
                                         const struct broker_config *c,
                                         char *why, size_t why_size);
+/* Is one of the others somebody else's, as data_dirs_open would find? Writes
+ * nothing. ERR_REFUSED and a sentence. */
+MUST_USE enum err data_dirs_check_others(struct env *env,
+                                         const struct broker_config *c,
+                                         const struct identity *first,
+                                         char *why, size_t why_size);
 /* Opens and locks the others; `first` is the identity of the first. One that
  * cannot be used has failed, and is told of in the log. ERR_REFUSED, ERR_BUSY
  * and a sentence: one is somebody else's. */

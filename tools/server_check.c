@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "broker/broker.h"
+#include "broker/data_dirs.h"
 #include "broker/layout.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
@@ -92,6 +93,11 @@ static void check_data(struct check *c)
         problem(c, why);
     } else if (e == ERR_NOT_FOUND || identity.state != IDENTITY_FORMED) {
         check_first_users(c);
+    }
+    if (data_dirs_check_first(c->env, c->config, why, sizeof why) != ERR_OK ||
+        (e == ERR_OK && data_dirs_check_others(c->env, c->config, &identity,
+                                               why, sizeof why) != ERR_OK)) {
+        problem(c, why);
     }
     e = layout_read(c->env, c->data, &layout);
     if (e != ERR_OK) {
