@@ -18,6 +18,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "tools/client_file.h"
+#include "tools/interrupt.h"
 #include "tools/version.h"
 #include "tools/commit.h"
 
@@ -323,6 +324,12 @@ static int output_status(int status)
 {
     if (!cli_output_fails()) {
         return status;
+    }
+    if (interrupt_cut_output()) {
+        fprintf(stderr,
+                "flotilla: Interrupted while nobody read what is printed: its "
+                "end is missing.\n");
+        return EXIT_FAILED;
     }
     if (reader_is_gone()) { /* `| head` has enough: end as others do */
         signal(SIGPIPE, SIG_DFL);

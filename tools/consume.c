@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "tools/client.h"
+#include "tools/interrupt.h"
 #include "tools/progress.h"
 #include "tools/record_print.h"
 #include "tools/topic_match.h"
@@ -90,22 +91,11 @@ struct consuming {
     int64_t committed_ms;
 };
 
-static volatile sig_atomic_t interrupted;
-
-static void on_interrupt(int signo)
-{
-    (void)signo;
-    interrupted = 1;
-}
-
 /* From now on Ctrl-C, or a reader who has enough, ends in order: a member
  * leaves its group. A second one ends at once. */
 static void catch_interrupts(void)
 {
-    struct sigaction act = {.sa_handler = on_interrupt,
-                            .sa_flags = (int)SA_RESETHAND};
-    sigaction(SIGINT, &act, NULL);
-    sigaction(SIGTERM, &act, NULL);
+    interrupt_catch(false);
     signal(SIGPIPE, SIG_IGN);
 }
 
@@ -237,7 +227,7 @@ static bool print_one(struct consuming *c, const rd_kafka_message_t *m)
 
 static bool is_over(const struct consuming *c)
 {
-    return c->status != EXIT_DONE || c->left == 0 || interrupted ||
+    return c->status != EXIT_DONE || c->left == 0 || interrupt_came() ||
            (c->ends && c->assigned && c->n_open == 0);
 }
 
@@ -506,11 +496,22 @@ static void add_parts(struct consuming *c, const char *topic, int32_t first,
     c->n_open += n;
 }
 
+static void tell_deleted(void *arg, const char *topic, int32_t n_partitions,
+                         bool anew)
+{
+    const struct consuming *c = arg;
+    (void)anew;
+    if (n_partitions == 0) {
+        cli_fail(c->cli, EXIT_DONE, "Topic %s was deleted.", topic);
+    }
+}
+
 static void on_topic(void *arg, const char *topic, int32_t n_partitions,
                      bool anew)
 {
     struct consuming *c = arg;
     int32_t had = place_of(c, topic, INT32_MAX) - place_of(c, topic, 0);
+    tell_deleted(c, topic, n_partitions, anew);
     if (anew && had > 0) {
         cli_fail(c->cli, EXIT_DONE,
                  "Topic %s was deleted and made anew. Its first records may "
@@ -703,13 +704,18 @@ static void read_as_member(struct consuming *c)
     c->committed_ms = cli_now_ms();
     moved(c);
     catch_interrupts();
+    struct topic_watch *watch = topic_watch_new(c->cli, c->topics);
     while (!is_over(c)) {
+        if (!c->ends) {
+            topic_watch_look(watch, tell_deleted, c);
+        }
         step(c, NULL);
         if (cli_now_ms() - c->committed_ms > COMMIT_MS &&
             c->status == EXIT_DONE) {
             c->status = commit_printed(c);
         }
     }
+    topic_watch_free(watch);
     if (!client_is_given_up()) {
         int committed = commit_printed(c);
         c->status = c->status == EXIT_DONE ? committed : c->status;
@@ -816,7 +822,7 @@ static void consume(struct consuming *c)
 /* Who asked for all there is must not take a part for it. */
 static void tell_cut(const struct consuming *c)
 {
-    if (interrupted && c->ends && c->left != 0 &&
+    if (interrupt_came() && c->ends && c->left != 0 &&
         (!c->assigned || c->n_open > 0)) {
         cli_fail(c->cli, EXIT_DONE,
                  "Interrupted after %lld records, before the end.",

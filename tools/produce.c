@@ -1,6 +1,5 @@
 #include "tools/produce.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -9,6 +8,7 @@
 #include "base/mem.h"
 #include "tools/client.h"
 #include "tools/input.h"
+#include "tools/interrupt.h"
 #include "tools/line_record.h"
 #include "tools/output.h"
 #include "tools/progress.h"
@@ -128,30 +128,13 @@ static rd_kafka_headers_t *read_headers(const struct cli *cli)
     return headers;
 }
 
-static volatile sig_atomic_t interrupted;
-
-static void on_interrupt(int signo)
-{
-    (void)signo;
-    interrupted = 1;
-}
-
-/* Ctrl-C ends the input, what was read is written; a second one ends all. */
-static void catch_interrupts(void)
-{
-    struct sigaction act = {.sa_handler = on_interrupt,
-                            .sa_flags = (int)SA_RESETHAND};
-    sigaction(SIGINT, &act, NULL);
-    sigaction(SIGTERM, &act, NULL);
-}
-
 /* Takes answers. False: nothing more shall be read. */
 static bool attend(void *arg)
 {
     struct producing *p = arg;
     rd_kafka_poll(p->rk, 0);
     p->stalled = client_stalled(p->cli, &p->pace);
-    return !interrupted && !p->stalled;
+    return !interrupt_came() && !p->stalled;
 }
 
 /* Waits while the queue is full, but no longer than --wait. */
@@ -351,7 +334,7 @@ static bool send_line(struct producing *p, struct input *in, char *line,
 
 static bool next_line(struct input *in, char **line, size_t *n)
 {
-    if (interrupted) {
+    if (interrupt_came()) {
         input_cut(in);
     }
     return input_line(in, line, n);
@@ -381,7 +364,7 @@ static bool send_lines(struct producing *p, struct input *in)
                  where, in->why);
         return false;
     }
-    if (interrupted && input_has_more(in)) {
+    if (interrupt_came() && input_has_more(in)) {
         cli_fail(p->cli, EXIT_FAILED,
                  "Interrupted: what follows line %lld of %s is not written.",
                  (long long)in->line, in->name);
@@ -395,11 +378,11 @@ static bool send_inputs(struct producing *p)
 {
     bool ok = true;
     begin_progress(p);
-    catch_interrupts();
+    interrupt_catch(true); /* it ends the input; what was read is written */
     for (int i = 0; ok && i < p->n_inputs && !p->stalled; i++) {
         p->inputs[i].attend = attend;
         p->inputs[i].arg = p;
-        if (interrupted) {
+        if (interrupt_came()) {
             input_cut(&p->inputs[i]);
         }
         ok = (p->whole ? send_whole : send_lines)(p, &p->inputs[i]);

@@ -24,6 +24,7 @@ struct topic_watch {
     json_t *brokers; /* addresses, as the last answer had them */
     size_t turn;     /* who is asked: the next one after a silence */
     json_t *ids;     /* by name: its id, then the one that it had before */
+    json_t *there;   /* as keys, the names that the last answer had */
 };
 
 struct topic_watch *topic_watch_new(const struct cli *cli,
@@ -33,7 +34,8 @@ struct topic_watch *topic_watch_new(const struct cli *cli,
     *w = (struct topic_watch){.cli = cli,
                               .match = match,
                               .brokers = json_array(),
-                              .ids = json_object()};
+                              .ids = json_object(),
+                              .there = json_object()};
     return w;
 }
 
@@ -41,6 +43,7 @@ void topic_watch_free(struct topic_watch *watch)
 {
     json_decref(watch->brokers);
     json_decref(watch->ids);
+    json_decref(watch->there);
     mem_free(watch);
 }
 
@@ -79,17 +82,31 @@ static void keep_brokers(struct topic_watch *w,
 static void tell(struct topic_watch *w, const struct metadata_response *m,
                  topic_seen seen, void *arg)
 {
+    const char *gone;
+    json_t *unused, *before = w->there;
+    w->there = json_object();
     for (int i = 0; i < m->n_topics; i++) {
         const struct metadata_response_topic *t = &m->topics[i];
         char name[256];
-        if (t->error_code != KAFKA_NONE || t->name.n <= 0) {
+        if (t->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+            t->name.n <= 0) {
             continue;
         }
         snprintf(name, sizeof name, "%.*s", (int)t->name.n, t->name.p);
-        if (topic_match_means(w->match, name)) {
+        if (!topic_match_means(w->match, name)) {
+            continue;
+        }
+        json_object_set_new_nocheck(w->there, name, json_true());
+        json_object_del(before, name);
+        if (t->error_code == KAFKA_NONE && t->n_partitions > 0) {
             seen(arg, name, t->n_partitions, is_anew(w, name, t->topic_id));
         }
     }
+    json_object_foreach(before, gone, unused)
+    {
+        seen(arg, gone, 0, false);
+    }
+    json_decref(before);
 }
 
 /* For patterns all topics, else those named; mem_free(in->topics) is the

@@ -1,5 +1,6 @@
 /* What becomes of topics while they are read: they get partitions, they are
- * made, or deleted and made anew. The client library tells only groups. */
+ * made, deleted, or made anew. The client library tells only groups, and late.
+ */
 #ifndef TOOLS_TOPIC_WATCH_H
 #define TOOLS_TOPIC_WATCH_H
 
@@ -8,7 +9,8 @@
 
 struct topic_watch;
 
-/* `anew`: another topic had this name at an earlier look. */
+/* `anew`: another topic had this name at an earlier look. No partitions: it was
+ * there at the last look, and is deleted. */
 typedef void (*topic_seen)(void *arg, const char *topic, int32_t n_partitions,
                            bool anew);
 

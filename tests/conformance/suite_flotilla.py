@@ -3,6 +3,7 @@ import fcntl
 import glob
 import json
 import os
+import select
 import shutil
 import signal
 import subprocess
@@ -86,6 +87,8 @@ class Verbs:
         check("what cannot be written, and a reader who leaves", self.outputs)
         check("Ctrl-C", self.interrupts)
         check("Ctrl-C before the end is not taken for the end", self.cut_short)
+        check("one signal is enough where nobody reads", self.unread)
+        check("consume says that its topic was deleted", self.deleted)
         check("the line that was refused is named", self.failed_line)
         check("a date without its dashes trims nothing", self.bare_date)
         check("an ACL that is about nothing is told", self.void_acls)
@@ -817,7 +820,10 @@ class Verbs:
             comes("last", named, matching, one)
             self.call("topic", "delete", first, "--yes")
             self.call("topic", "create", first, "-p", "3")
-            said = Lines(readers[2].stderr).next(30)
+            told = Lines(readers[2].stderr)
+            said = told.next(30)
+            if (said or "").endswith("was deleted."):  # it looked in between
+                said = told.next(30)
             expect("made anew" in (said or ""), repr(said))
         finally:
             for reader in readers:
@@ -991,6 +997,55 @@ class Verbs:
         status, _, err = self.interrupted(
             ["consume", name, "-e", "-f", "%v" + " " * 1000])
         expect(b"before the end" in err, repr((status, err)))
+
+    def unread(self):
+        name = "verbs-unread-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas))
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(b"a line of some length\n" * 50000)
+            self.call("produce", name, "-l", file.name)
+            for args, signo in ((["consume", name], signal.SIGINT),
+                                (["consume", name, "-g", name], signal.SIGTERM),
+                                (["produce", name, "-v", "-l", file.name], signal.SIGTERM)):
+                out, into = os.pipe()
+                with subprocess.Popen([self.flotilla, *args, "-b", self.b], stdout=into,
+                                      stderr=subprocess.PIPE) as child:
+                    timer = threading.Timer(30, child.kill)
+                    timer.start()
+                    until(lambda: not select.select([], [into], [], 0)[1],
+                          lambda: "the pipe does not fill")
+                    child.send_signal(signo)
+                    said = child.stderr.read()
+                    timer.cancel()
+                os.close(into)
+                os.close(out)
+                expect(child.returncode == 1 and b"nobody read" in said,
+                       repr((args, child.returncode, said)))
+        group = self.rows("group", "describe", name)
+        expect(group["state"] == "Empty", repr(group))
+
+    def deleted(self):
+        name = "verbs-deleted-" + self.tag
+        self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas))
+        self.call("produce", name, stdin=b"old\n")
+        readers = [
+            subprocess.Popen([self.flotilla, "consume", *what, "-b", self.b],
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            for what in ([name], ["^" + name], [name, "-g", name])]
+        try:
+            for reader in readers:
+                expect(Lines(reader.stdout).next(30) == "old", repr(reader.args))
+            # else the commit that fails says it first
+            comes_to(lambda: self.rows("group", "describe", name),
+                     lambda group: [p["committed"] for p in group["offsets"]] == [1])
+            self.call("topic", "delete", name, "--yes")
+            for reader in readers:
+                said = Lines(reader.stderr).next(20)
+                expect(name + " was deleted." in (said or ""), repr((reader.args, said)))
+        finally:
+            for reader in readers:
+                reader.kill()
+                reader.wait()
 
     def failed_line(self):
         name = "verbs-failed-line-" + self.tag
@@ -1286,6 +1341,7 @@ class Starting:
         check("a configuration that cannot be read", self.config_unreadable)
         check("a wrong value of every key", self.wrong_values)
         check("--check: every problem, and no start", self.check_only)
+        check("--check knows whose the directories are", self.check_dirs)
         check("a limit on the size of files", self.file_size)
         check("a full disk", self.full_disk)
         check("one full disk of three", self.one_full_disk)
@@ -1509,6 +1565,26 @@ class Starting:
             refused += 1
         expect(refused > 30, "%d keys" % refused)
         return "%d keys" % refused
+
+    def check_dirs(self):
+        """It refuses the directories that a start refuses."""
+        d = self.scratch()
+
+        def args(names):
+            return ["-D", "log.dirs=" + ",".join("%s/%s" % (d, n) for n in names),
+                    "-D", "admin.listener="] + self.ports()
+
+        for names in "ab", "cd":
+            with subprocess.Popen([self.flotilla, "server"] + args(names),
+                                  stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as server:
+                line_with(server, b'msg="ready')
+                server.terminate()
+                server.communicate()
+        run([self.flotilla, "server", "--check"] + args("abe"))
+        for names, words in (("ba", "put that one first"), ("b", "has replicas only"),
+                             ("eb", "is empty, but others"), ("ad", "another broker")):
+            self.refused(["--check"] + args(names), words)
+            self.refused(args(names), words)
 
     def check_only(self):
         d = self.scratch()
