@@ -594,7 +594,7 @@ const struct rd_kafka_metadata_topic *client_find_topic(
 
 /* Lists leave out what a user may not see; who names it is refused, whether it
  * is there or not. */
-static bool is_hidden(const struct cli *cli, const char *name)
+static bool is_hidden(const struct cli *cli, const char *name, int timeout_ms)
 {
     char why[256];
     void *frame = NULL;
@@ -604,7 +604,7 @@ static bool is_hidden(const struct cli *cli, const char *name)
     struct metadata_request_topic topic = {.name = wire_str_of(name)};
     const struct wire_call call = {.cli = cli,
                                    .addresses = client_addresses(cli),
-                                   .timeout_ms = SILENCE_MS,
+                                   .timeout_ms = timeout_ms,
                                    .api = API_METADATA,
                                    .version = 4};
     if (strlen(name) > INT16_MAX) {
@@ -624,9 +624,23 @@ static bool is_hidden(const struct cli *cli, const char *name)
     return hidden;
 }
 
+bool client_sees_some_topics(const struct cli *cli, int timeout_ms)
+{
+    return is_hidden(cli, "__consumer_offsets", timeout_ms);
+}
+
+void client_tell_hidden(const struct cli *cli, int timeout_ms)
+{
+    if (client_sees_some_topics(cli, timeout_ms)) {
+        fprintf(stderr,
+                "Only topics that this user may describe were looked at. For "
+                "all: flotilla acl allow USER describe 'topic:*'\n");
+    }
+}
+
 int client_no_topic(const struct cli *cli, const char *name)
 {
-    if (is_hidden(cli, name)) {
+    if (is_hidden(cli, name, SILENCE_MS)) {
         char what[300];
         snprintf(what, sizeof what, "This user may not see topic %.250s", name);
         return client_fail(cli, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,

@@ -70,6 +70,11 @@ int client_delete(struct cli *cli, const char *kind, client_deleting dry,
 /* NULL: there is no such topic (nothing printed). */
 const struct rd_kafka_metadata_topic *client_find_topic(
     const struct rd_kafka_metadata *metadata, const char *name);
+/* Brokers tell nothing of topics that one may not describe. Whether there are
+ * such, judged by the cluster's own; false, too, when nobody says in time. */
+bool client_sees_some_topics(const struct cli *cli, int timeout_ms);
+/* Says so on standard error, if it is so. */
+void client_tell_hidden(const struct cli *cli, int timeout_ms);
 int client_no_topic(const struct cli *cli, const char *name);
 int client_no_group(const struct cli *cli, const char *name);
 

@@ -12,13 +12,9 @@
 #include "tools/local_health.h"
 #include "tools/min_isr.h"
 #include "tools/move_state.h"
+#include "tools/node_verbs.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
-#include "base/arena.h"
-#include "base/kafka_error.h"
-#include "schema/apis.h"
-#include "schema/metadata.h"
-#include "tools/wire_call.h"
 #include "tools/probe.h"
 
 #define PROBE_MS 5000 /* a broker that needs longer is not well */
@@ -263,6 +259,7 @@ int cluster_status_run(struct cli *cli)
         json_t *all = status_json(cli, rk, m, min_isr);
         mark_dead(cli, json_object_get(all, "brokers"));
         add_level(cli, m, all);
+        node_tell_hidden(cli);
         print_status(cli, all);
         json_decref(all);
         mem_free(min_isr);
@@ -446,44 +443,13 @@ static int n_up(json_t *all)
     return n;
 }
 
-/* Brokers tell nothing of topics that one may not describe. */
-static bool are_topics_hidden(const struct cli *cli)
-{
-    char why[256];
-    void *frame = NULL;
-    struct arena arena;
-    struct metadata_request in;
-    struct metadata_response out;
-    struct metadata_request_topic topic = {.name =
-                                               WIRE_STR("__consumer_offsets")};
-    const struct wire_call call = {.cli = cli,
-                                   .addresses = client_addresses(cli),
-                                   .timeout_ms = probe_ms(cli),
-                                   .api = API_METADATA,
-                                   .version = 4};
-    metadata_request_init(&in);
-    in.topics = &topic;
-    in.n_topics = 1;
-    in.allow_auto_topic_creation = false;
-    arena_init(&arena, 1 << 24);
-    bool hidden =
-        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
-        out.n_topics == 1 &&
-        out.topics[0].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    mem_free(frame);
-    arena_free(&arena);
-    return hidden;
-}
-
 static void print_health(const struct cli *cli, json_t *all)
 {
     size_t i;
     json_t *reason;
     json_t *reasons = json_object_get(all, "reasons");
-    if (json_array_size(reasons) == 0 && are_topics_hidden(cli)) {
-        fprintf(stderr,
-                "Only topics that this user may describe were looked at. For "
-                "all: flotilla acl allow USER describe 'topic:*'\n");
+    if (json_array_size(reasons) == 0) {
+        client_tell_hidden(cli, probe_ms(cli));
     }
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(all);

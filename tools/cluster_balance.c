@@ -89,7 +89,7 @@ int cluster_balance_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_ask(cli, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) || !node_ask(cli, &nodes, &status)) {
         return status;
     }
     json_t *rows = node_plan_balance(&nodes);

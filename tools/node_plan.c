@@ -9,6 +9,8 @@
 #include "tools/partition_verbs.h"
 #include "tools/move_state.h"
 
+#define NO_PLACE "every other broker that takes replicas has one already"
+
 struct planning {
     const struct nodes *nodes;
     int32_t id;
@@ -92,9 +94,7 @@ static const char *place(struct planning *plan, struct image_partition *p)
         return "too few brokers are up and take replicas";
     }
     (void)placement_replace(plan->brokers, plan->nodes->n, p, 0);
-    return has_replica(p, plan->id)
-               ? "every other broker that takes replicas has one already"
-               : NULL;
+    return has_replica(p, plan->id) ? NO_PLACE : NULL;
 }
 
 static void plan_partition(struct planning *plan, const char *topic,
@@ -323,6 +323,34 @@ int node_plan_stuck(const json_t *rows, const json_t **first)
         }
     }
     return n;
+}
+
+void node_plan_remedy(const json_t *row, char *out, size_t size)
+{
+    const char *topic = json_string_value(json_object_get(row, "topic"));
+    const char *why = json_string_value(json_object_get(row, "why"));
+    size_t n = json_array_size(json_object_get(row, "from"));
+    if (strcmp(why, NO_PLACE) == 0 && n == 1) {
+        snprintf(out, size, "Start or undrain another broker.");
+    } else if (strcmp(why, NO_PLACE) == 0) {
+        snprintf(out, size,
+                 "Start or undrain another broker, or do with fewer replicas: "
+                 "`flotilla partition move %s --factor %zu`.",
+                 topic, n - 1);
+    } else if (n == 1) {
+        snprintf(out, size,
+                 "Start that broker again. If its disk is lost for good, save "
+                 "what the other partitions have (`flotilla consume "
+                 "--partition`), then `flotilla topic delete %s`.",
+                 topic);
+    } else {
+        snprintf(
+            out, size,
+            "Start those brokers again. One whose disk is lost for good starts "
+            "with an empty directory; then `flotilla node replace-disk ID "
+            "--lose-data` and `flotilla partition force-recover %s`.",
+            topic);
+    }
 }
 
 void node_plan_print(const struct cli *cli, json_t *rows)

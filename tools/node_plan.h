@@ -26,5 +26,7 @@ int32_t node_plan_successor(const struct nodes *nodes,
                             int32_t id);
 /* Of these rows those without a way. */
 int node_plan_stuck(const json_t *rows, const json_t **first);
+/* What helps such a row of node_plan, in sentences. */
+void node_plan_remedy(const json_t *row, char *out, size_t size);
 
 #endif

@@ -12,9 +12,11 @@
 #include "tools/node_verbs.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
+#include "tools/probe.h"
 #include "tools/watch_line.h"
 
 #define LOOK_MS 500
+#define PROBE_MS 2000
 #define CALL_MS 10000
 
 const struct cli_option node_replace_options[] = {
@@ -181,6 +183,16 @@ static int check(const struct cli *cli, const struct node *n,
                  const json_t *rows)
 {
     const json_t *first = json_array_get(rows, 0);
+    char why[256];
+    struct probe unused;
+    if (n->up &&
+        !probe_broker(cli, n->address, PROBE_MS, &unused, why, sizeof why)) {
+        return cli_fail(cli, EXIT_REFUSED,
+                        "Broker %d does not answer (%s), but is not yet taken "
+                        "for down. That takes some seconds, and a controller: "
+                        "ask again when `flotilla cluster status` shows it so.",
+                        (int)n->id, why);
+    }
     if (n->up) {
         return cli_fail(cli, EXIT_REFUSED,
                         "Broker %d runs, so its disk is not lost.", (int)n->id);
@@ -220,7 +232,7 @@ int node_replace_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_ask(cli, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) || !node_ask(cli, &nodes, &status)) {
         return status;
     }
     const struct node gone = {.id = id, .replicas = n_replicas(&nodes, id)};

@@ -14,6 +14,8 @@
 #include "tools/nodes.h"
 #include "tools/output.h"
 
+#define RIGHTS_MS 2000
+
 #define WATCH_OPTIONS                                     \
     {"no-wait", 0, NULL, "do not wait until it is done"}, \
     {                                                     \
@@ -78,6 +80,26 @@ bool node_ask(const struct cli *cli, struct nodes *out, int *status)
     *status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
                        client_addresses(cli), why);
     return false;
+}
+
+bool node_sees_all(const struct cli *cli, int *status)
+{
+    if (!client_meet(cli, status)) {
+        return false;
+    }
+    if (client_sees_some_topics(cli, RIGHTS_MS)) {
+        *status = cli_fail(
+            cli, EXIT_REFUSED,
+            "This user may not see all topics, and so not what brokers have. "
+            "It takes: flotilla acl allow USER describe 'topic:*'");
+        return false;
+    }
+    return true;
+}
+
+void node_tell_hidden(const struct cli *cli)
+{
+    client_tell_hidden(cli, RIGHTS_MS);
 }
 
 int32_t node_given_id(const struct cli *cli)
@@ -174,6 +196,7 @@ int node_list_run(struct cli *cli)
         return status;
     }
     json_t *rows = json_array();
+    node_tell_hidden(cli);
     nodes_ask_controller(cli, &nodes);
     for (int i = 0; i < nodes.n; i++) {
         struct node *n = &nodes.list[i];
@@ -227,15 +250,19 @@ static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
     if (n == 0) {
         return EXIT_DONE;
     }
+    char remedy[1024];
+    node_plan_remedy(first, remedy, sizeof remedy);
     return cli_fail(
         cli, EXIT_REFUSED,
         "%d of %d replicas on broker %d cannot go anywhere, first that of "
         "%s/%d: "
-        "%s.",
+        "%s. %s%s",
         n, (int)json_array_size(rows), (int)id,
         json_string_value(json_object_get(first, "topic")),
         (int)json_integer_value(json_object_get(first, "partition")),
-        json_string_value(json_object_get(first, "why")));
+        json_string_value(json_object_get(first, "why")), remedy,
+        n > 1 && !cli_has(cli, "dry-run") ? " --dry-run shows all of them."
+                                          : "");
 }
 
 /* Who restarts the broker next must know what it goes on leading. */
@@ -273,7 +300,8 @@ int node_drain_run(struct cli *cli)
     int status = EXIT_DONE;
     enum drain drain = cli_has(cli, "leaders") ? DRAIN_LEADERS : DRAIN_REPLICAS;
     cli_output(cli);
-    if (!node_ask_about(cli, id, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) ||
+        !node_ask_about(cli, id, &nodes, &status)) {
         return status;
     }
     json_t *rows = drain == DRAIN_LEADERS ? node_plan_leaders(&nodes, id)
@@ -355,7 +383,8 @@ int node_remove_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_ask_about(cli, id, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) ||
+        !node_ask_about(cli, id, &nodes, &status)) {
         return status;
     }
     json_t *rows = node_plan(&nodes, id);

@@ -20,6 +20,11 @@ int node_remove_run(struct cli *cli);
 int32_t node_given_id(const struct cli *cli);
 /* What there is. False: *status, and a sentence was printed. */
 bool node_ask(const struct cli *cli, struct nodes *out, int *status);
+/* For verbs that judge by all that a broker has: to who may not describe its
+ * topics it looks empty. False: *status, and a sentence was printed. */
+bool node_sees_all(const struct cli *cli, int *status);
+/* For those that only show it: a sentence, if it is not all. */
+void node_tell_hidden(const struct cli *cli);
 /* Says that there is no such broker; the exit status. */
 int node_unknown(const struct cli *cli, int32_t id);
 /* What there is, that broker among it. False: *status, and a sentence was

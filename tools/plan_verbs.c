@@ -12,6 +12,7 @@
 #include "tools/broker_set.h"
 #include "tools/client.h"
 #include "tools/move_state.h"
+#include "tools/node_verbs.h"
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
 #include "tools/plans.h"
@@ -62,6 +63,7 @@ int plan_list_run(struct cli *cli)
     if (plans == NULL) {
         return status;
     }
+    node_tell_hidden(cli);
     json_array_foreach(plans, i, plan)
     {
         json_object_del(plan, "rows");

@@ -44,6 +44,16 @@ static void tell(json_t *row,
                  int *status)
 {
     bool idle = p->error_code == KAFKA_ELECTION_NOT_NEEDED;
+    if (idle && json_is_integer(json_object_get(row, "goes_on"))) {
+        /* its replicas know better than metadata that is behind */
+        *status = EXIT_REFUSED;
+        json_object_set_new(row, "state", json_string("refused"));
+        json_object_set_new(
+            row, "why",
+            json_string("Nobody leads it, but the cluster does not know that "
+                        "yet: ask again in ten seconds."));
+        return;
+    }
     if (p->error_code != KAFKA_NONE && !idle) {
         *status = EXIT_REFUSED;
     }

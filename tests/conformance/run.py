@@ -33,6 +33,7 @@ from suite_mirror import Mirror
 from suite_monitoring import Monitoring
 from suite_moves import Moves
 from suite_node_rdkafka import NodeRdkafka
+from suite_operators import Operators
 from suite_partitions import Partitions
 from suite_peer_tls import PeerTls
 from suite_plans import Plans
@@ -57,7 +58,8 @@ FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
            "partitions", "reassign", "voters",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
-           "metrics", "transactions", "first-users", "deeds", "librdkafka-secure",
+           "metrics", "transactions", "first-users", "operators", "deeds",
+           "librdkafka-secure",
            "groups", "librdkafka", "node-rdkafka", "kafka-python") + tuple(CLIENTS) + (
                "connect", "streams", "mirror", "copier", "flink", "database",
                "librdkafka-consumer")
@@ -195,6 +197,8 @@ def foreign(args, report):
         PeerTls(report, args.build, args.port + 780).all()
     if "security" in args.only or "logins" in args.only:
         Logins(report, args.build, args.port + 700).all(args.full)
+    if "security" in args.only or "operators" in args.only:
+        Operators(report, args.build, args.port + 700).all()
     if "security" in args.only or "first-users" in args.only:
         FirstUsers(report, args.build, args.port + 700).all()
     if "security" in args.only or "deeds" in args.only:

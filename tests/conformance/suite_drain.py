@@ -193,6 +193,7 @@ class Drain:
         self.cluster.wait_dead(5, self.cluster.kill(5))
         until(lambda: self.nodes()[5]["state"] == "down", lambda: repr(self.nodes()[5]))
         self.refused("node remove 5 --yes", REFUSED, "only copy")
+        self.refused("node remove 5 --yes", REFUSED, "`flotilla topic delete one`")
         expect(self.nodes()[5]["drain"] is None, repr(self.nodes()[5]))
         self.call("topic delete one --yes")
 

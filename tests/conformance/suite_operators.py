@@ -1,0 +1,120 @@
+"""Our verbs for an operator who is no super user, and comes with a certificate in a PKCS12
+file: they work as far as the rights go, and take nothing that is hidden for absent."""
+
+import json
+import os
+import subprocess
+
+from harness import ROOT, comes_to, expect, run, until
+from suite_security import Brokers
+
+REFUSED = 4
+ADVICE = "describe 'topic:*'"
+
+
+class Operators:
+    def __init__(self, report, build, port):
+        self.report = report
+        self.brokers = Brokers(os.path.join(ROOT, build, "flotilla"), port)
+        self.pem = self.brokers.authority.sign("alice")
+        self.store = self.brokers.authority.path("alice.p12")
+
+    def all(self):
+        self.report.suite("operators")
+        check = self.report.check
+        try:
+            if not check("start of three brokers", self.start):
+                return
+            check("every verb takes a PKCS12 file", self.keystore)
+            check("a broker whose topics are hidden is not taken for empty", self.hidden)
+            check("a broker that does not answer is not said to run", self.silent)
+            check("what nobody leads is not said to have a leader", self.unled)
+        finally:
+            self.brokers.stop()
+            self.brokers.remove()
+
+    def call(self, verb, how):
+        args = [self.brokers.flotilla, *verb.split(), *how]
+        return subprocess.run(args, capture_output=True, text=True, timeout=90, check=False)
+
+    def says(self, verb, how, status, words=""):
+        done = self.call(verb, how)
+        said = "%s: status %d: %s%s" % (verb, done.returncode, done.stdout, done.stderr)
+        expect(done.returncode == status and words in done.stderr, said)
+        return done
+
+    def admin(self):
+        return ["-b", self.brokers.bootstrap("PLAINTEXT")]
+
+    def third(self):
+        return ["-b", "localhost:%d" % self.brokers.port("PLAINTEXT", 2)]
+
+    def alice(self, *own):
+        how = ["security.protocol=ssl", "ssl.ca.location=" + self.brokers.authority.file]
+        how += own or ("ssl.certificate.location=" + self.pem, "ssl.key.location=" + self.pem)
+        return ["-b", self.brokers.bootstrap("MUTUAL"), *(w for x in how for w in ("-X", x))]
+
+    def sees_orders(self, wanted):
+        """At every broker."""
+        for i in range(3):
+            at = ["-b", "localhost:%d" % self.brokers.port("MUTUAL", i), *self.alice()[2:]]
+            until(
+                lambda at=at: ("orders" in self.call("topic list", at).stdout) == wanted,
+                lambda: "the ACL does not count",
+            )
+
+    def start(self):
+        self.brokers.start()
+        self.says("topic create orders -p 3 -r 1", self.admin(), 0)
+        self.says("topic create thrice -p 3 -r 3", self.admin(), 0)
+        self.sees_orders(True)
+        # with an ACL about all topics none is open to everybody any more
+        self.says("acl allow nobody describe topic:*", self.admin(), 0)
+        self.sees_orders(False)
+
+    def keystore(self):
+        export = ["openssl", "pkcs12", "-export", "-in", self.pem, "-out", self.store]
+        run([*export, "-certfile", self.brokers.authority.file, "-passout", "pass:sesame"])
+        how = self.alice("ssl.keystore.location=" + self.store, "ssl.keystore.password=sesame")
+        for verb in ("node list", "acl list", "config get", "user list", "quota get", "audit"):
+            self.says(verb + " --wait 10", how, 0)
+        self.says("topic describe orders", how, 1, "may not see")
+
+    def hidden(self):
+        for verb in (
+            "cluster balance",
+            "node drain 2",
+            "node drain 2 --leaders",
+            "node drain 2 --dry-run",
+            "node remove 2 --yes --wait 5",
+            "node replace-disk 2 --dry-run",
+        ):
+            self.says(verb, self.alice(), REFUSED, ADVICE)
+        for verb in ("node list", "cluster status", "plan list"):
+            self.says(verb, self.alice(), 0, ADVICE)
+        nodes = json.loads(self.says("node list -o json", self.admin(), 0).stdout)
+        expect(all(n["drain"] is None for n in nodes), repr(nodes))
+        self.says("acl allow ALICE describe topic:*", self.admin(), 0)
+        self.sees_orders(True)
+        done = self.says("node drain 2 --leaders --dry-run", self.alice(), 0)
+        expect("orders" in done.stdout, done.stdout)
+        expect(ADVICE not in self.says("node list", self.alice(), 0).stderr, "still warned")
+
+    def silent(self):
+        """Without a majority nobody declares them down."""
+        self.says("node replace-disk 2 --dry-run", self.admin(), REFUSED, "Broker 2 runs")
+        for i in (0, 1):
+            self.brokers.processes[i].kill()
+        for i in (0, 1):
+            self.brokers.processes[i].wait()
+        said = self.says("node replace-disk 2 --dry-run", self.third(), REFUSED).stderr
+        expect("Broker 2 runs" not in said, said)
+
+    def unled(self):
+        recover = "partition force-recover thrice -o json --wait 5 "
+        comes_to(
+            lambda: json.loads(self.call(recover + "--dry-run", self.third()).stdout),
+            lambda rows: all(row["goes_on"] == 3 for row in rows),
+        )
+        done = self.call(recover + "--yes", self.third())
+        expect(done.returncode != 0 and "has a leader" not in done.stdout, done.stdout)
