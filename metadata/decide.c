@@ -103,6 +103,19 @@ void decide_load_brokers(struct decide *d)
     }
 }
 
+void decide_doubt_reach(struct decide *d)
+{
+    int n_usable = 0, n_open = 0;
+    for (int i = 0; i < d->n_brokers; i++) {
+        n_usable += d->brokers[i].usable;
+        n_open += d->brokers[i].usable && !d->brokers[i].cordoned;
+    }
+    for (int i = 0;
+         i < d->n_brokers && n_open == 0 && 2 * n_usable <= d->n_brokers; i++) {
+        d->brokers[i].usable = true;
+    }
+}
+
 bool decide_refuse_cordoned(const struct decide *d, node_id node,
                             struct metadata_topic_result *result)
 {

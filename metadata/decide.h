@@ -62,6 +62,9 @@ bool decide_is_dead(const struct decide *d, const struct image_broker *broker);
 /* Fills d->brokers from the image, unless a change before needed them: who is
  * registered, and what each holds, or will hold when all moves are over. */
 void decide_load_brokers(struct decide *d);
+/* For new partitions: where only cordoned brokers are reached, and no majority,
+ * who decides may be cut off itself, and takes all for usable. */
+void decide_doubt_reach(struct decide *d);
 /* True: who sent the change names a broker for a new replica that is to get
  * none. */
 bool decide_refuse_cordoned(const struct decide *d, node_id node,

@@ -152,7 +152,9 @@ static bool hear_seed(void *arg, const char *address)
         return true;
     }
     h->out->n++;
-    if (transport_seed_refuses(t, address)) {
+    if (transport_seed_refuses(t, address) &&
+        strstr(transport_seed_refusal(t, address), REFUSAL_UNCONFIRMED) ==
+            NULL) {
         h->out->n_refusing++;
         snprintf(h->out->refusal, sizeof h->out->refusal, "%s",
                  transport_seed_refusal(t, address));

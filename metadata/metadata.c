@@ -716,9 +716,13 @@ enum err metadata_admit(const struct metadata *m, const struct uuid *cluster,
         !uuid_equal(known, directory)) {
         snprintf(why, why_size, "node id %d belongs to another data directory",
                  node);
-        return ERR_REFUSED;
+    } else if (uuid_is_zero(cluster) ||
+               !quorum_refuses(m, node, why, why_size)) {
+        return ERR_OK;
     }
-    return !uuid_is_zero(cluster) && quorum_refuses(m, node, why, why_size)
-               ? ERR_REFUSED
-               : ERR_OK;
+    if (!m->ready_told || !metadata_is_heard(m)) {
+        size_t n = strlen(why);
+        snprintf(why + n, why_size - n, "%s", REFUSAL_UNCONFIRMED);
+    }
+    return ERR_REFUSED;
 }

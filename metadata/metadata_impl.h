@@ -249,6 +249,9 @@ void quorum_follow(struct metadata *m);
 void quorum_review(struct metadata *m);
 /* From time to time: may what this broker knows of the others be outdated? */
 void quorum_check_behind(struct metadata *m);
+/* Ends the refusal of a broker that has just started, or hears no leader: who
+ * is refused so goes on asking. */
+#define REFUSAL_UNCONFIRMED " (not confirmed by a controller)"
 /* True: the cluster has nothing to do with this broker any more. */
 bool quorum_refuses(const struct metadata *m, node_id node, char *why,
                     size_t why_size);

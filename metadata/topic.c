@@ -318,6 +318,7 @@ static enum err place(struct decide *d, const struct image_topic *held,
                           : "");
         return ERR_INVALID;
     }
+    decide_doubt_reach(d);
     enum err e = placement_make(
         d->brokers, d->n_brokers, held == NULL ? NULL : held->partitions,
         held == NULL ? 0 : held->n_partitions, n_replicas, n, out);

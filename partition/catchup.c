@@ -77,7 +77,7 @@ static enum err manifest_make(void *sm, log_index settled, struct buffer *out)
     struct partition *p = sm;
     uint8_t blob[SETTLE_BLOB_MAX], head[MANIFEST_HEAD] = {0};
     uint8_t count[MANIFEST_COUNT];
-    if (settled.v != p->settled.index.v || p->switching ||
+    if (settled.v != p->settled.index.v || p->switching || refetch_waits(p) ||
         (p->settled.slots == 0 && p->settled.next.v == 0)) {
         return ERR_NOT_READY;
     }
@@ -159,6 +159,15 @@ static size_t segment_named(const struct partition *p, int64_t base)
     size_t n = partition_segment_count(p);
     size_t i = n == 0 ? 0 : partition_segment_find(p, (kafka_offset){base});
     return i < n && partition_segment_at(p, i).base.v == base ? i : n;
+}
+
+static void on_suspect(void *sm, uint64_t file)
+{
+    struct partition *p = sm;
+    kafka_offset base = {(int64_t)(file >> 2)};
+    if (segment_named(p, base.v) < partition_segment_count(p)) {
+        repair_found(p, base);
+    }
 }
 
 static bool range_within(const struct catchup_range *range, uint64_t size)
@@ -248,6 +257,10 @@ static void read_end(void *sm, struct catchup_job *job)
     if (sm != NULL && r->bad_snapshot) {
         renew_snapshot(p, (log_index){job->range.file >> 2});
     }
+    if (sm != NULL && r->kind != TRANSFER_SNAPSHOT && job->status != ERR_OK &&
+        !err_is_shortage(job->status)) {
+        on_suspect(p, job->range.file); /* it is too short, or not there */
+    }
     partition_view_give(p, &r->view);
     mem_free(r);
     partition_unref(p);
@@ -290,6 +303,9 @@ struct partition_transfer {
     struct catchup_range late[LATE_MAX];
     size_t n_late;
     bool checking; /* a write under way does */
+    /* Checking failed in the segment of this name, or where ours ends before
+     * it; -1: no. */
+    kafka_offset damaged;
     /* receive_finish */
     struct partition *partition;
     struct segment *closed; /* the list to come */
@@ -541,6 +557,7 @@ static enum err receive_begin(void *sm, log_index index, raft_term_t term,
         return ERR_NOT_READY; /* names are being given free */
     }
     t->partition = p;
+    t->damaged.v = -1;
     t->state.index = index;
     t->generation =
         p->transfer != NULL ? p->transfer->generation : p->next_generation++;
@@ -677,6 +694,8 @@ static void verify_end(struct partition_transfer *t,
     if (status == ERR_OK) {
         log->checked = w->checked;
         log->checked_slot = w->checked_slot;
+    } else if (status == ERR_CORRUPT) {
+        t->damaged = w->view.segment.base;
     }
 }
 
@@ -983,11 +1002,16 @@ static enum err finish_run(struct settle_job *job)
     if (n > 0) {
         status = cut_before_joint(t, &t->closed[n - 1], &w);
     }
+    size_t at = t->joint;
     for (size_t i = t->joint; i < t->n_segments && status == ERR_OK; i++) {
+        at = i;
         status = verify_segment(t, i, &w);
         if (i + 1 < t->n_segments) {
             t->closed[n++] = t->segments[i];
         }
+    }
+    if (status == ERR_CORRUPT || status == ERR_NOT_FOUND) {
+        t->damaged = t->segments[at].base;
     }
     if (status == ERR_OK && t->n_segments > 0 &&
         (w.index.v != t->state.index.v || w.chain != t->state.chain)) {
@@ -1075,9 +1099,31 @@ static void cut_later(struct partition *p, const struct segment *s)
     partition_work(p->env, &c->work, cutting_run, cutting_done, c);
 }
 
+static bool receive_damage(const void *sm, uint64_t *file)
+{
+    kafka_offset base = ((const struct partition *)sm)->transfer->damaged;
+    if (base.v >= 0) {
+        *file = file_number(base.v, TRANSFER_LOG);
+    }
+    return base.v >= 0;
+}
+
+/* What was here already is part of what is checked. */
+static void suspect_own(struct partition *p, const struct partition_transfer *t)
+{
+    kafka_offset at = t->damaged;
+    if (at.v < 0 || t->apart || partition_segment_count(p) == 0 ||
+        at.v != t->segments[t->joint].base.v) {
+        return;
+    }
+    at.v -= t->here[t->joint].slots == 0 && at.v > 0;
+    repair_found(p, at);
+}
+
 static void receive_end(void *sm, bool switched)
 {
     struct partition *p = sm;
+    suspect_own(p, p->transfer);
     if (switched && p->transfer->cut) {
         cut_later(p, &p->transfer->closed[p->transfer->n_closed - 1]);
     }
@@ -1095,6 +1141,8 @@ const struct catchup_ops partition_catchup_ops = {
     .lease = on_lease,
     .read_begin = read_begin,
     .read_end = read_end,
+    .suspect = on_suspect,
+    .receive_damage = receive_damage,
     .receive_begin = receive_begin,
     .receive_next = receive_next,
     .receive_progress = receive_progress,

@@ -423,6 +423,8 @@ struct refetch;
 bool refetch_begin(struct partition *p, const struct segment *damaged);
 /* Something it may have waited for has ended. */
 void refetch_poll(struct partition *p);
+/* All is there, and takes its place when no peer holds a lease any more. */
+bool refetch_waits(const struct partition *p);
 /* The group is closed, or another state is being restored. */
 void refetch_stop(struct partition *p);
 /* A peer asks for the segment that holds an offset: i64 base, i64 end, u64

@@ -761,6 +761,11 @@ static void work_done(struct env_work *work)
 }
 
 /* ---- from outside -------------------------------------------------------- */
+bool refetch_waits(const struct partition *p)
+{
+    return p->refetch != NULL && p->refetch->phase == READY;
+}
+
 void refetch_poll(struct partition *p)
 {
     struct refetch *r = p->refetch;

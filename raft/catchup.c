@@ -155,6 +155,8 @@ static void transfer_end(struct transfer *t, const char *why)
     transfer_cancel(t);
     if (is_working(t) || g->settling)
         return; /* catchup_round_over, or the last write */
+    if (t->began && ops_of(t)->receive_damage != NULL)
+        g->has_suspect = ops_of(t)->receive_damage(g->sm, &g->suspect);
     if (t->began)
         ops_of(t)->receive_end(g->sm, false);
     g->catchup_again_ms = group_now(g) + ANEW_MS;
@@ -546,16 +548,19 @@ static void ask_answered(struct rpc_call *call, enum err status,
 
 static void transfer_ask(struct transfer *t)
 {
-    uint8_t body[CATCHUP_REQUEST_HEAD + 8];
+    uint8_t body[CATCHUP_REQUEST_HEAD + 16];
+    size_t size = t->g->has_suspect ? sizeof body : sizeof body - 8;
 
     if (t->asking || group_now(t->g) < t->again_ms)
         return;
     request_head(t, CATCHUP_MANIFEST, body);
     le_put64(body + CATCHUP_REQUEST_HEAD, t->state == T_CONFIRM ? t->index : 0);
+    le_put64(body + CATCHUP_REQUEST_HEAD + 8, t->g->suspect);
+    t->g->has_suspect = false;
     t->asking = true;
     t->ask = (struct rpc_call){.cb = ask_answered, .arg = t};
     transport_call(t->g->host->options.transport, t->from, RPC_CATCHUP, body,
-                   sizeof body, ASK_TIMEOUT_MS, &t->ask);
+                   size, ASK_TIMEOUT_MS, &t->ask);
 }
 
 /* ---- steps --------------------------------------------------------------- */

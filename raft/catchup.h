@@ -87,6 +87,9 @@ struct catchup_ops {
     /* After run (status is set); also when the group was closed meanwhile
      * (then sm is NULL). Frees job->arg. */
     void (*read_end)(void *sm, struct catchup_job *job);
+    /* A follower found damage in what it got of this file, perhaps from another
+     * leader: it is to be looked through here. May be NULL. */
+    void (*suspect)(void *sm, uint64_t file);
 
     /* ---- on the follower ---- */
     /* A manifest arrived: decide what is needed. Bytes from the network: check
@@ -119,6 +122,9 @@ struct catchup_ops {
      * goes back to them. job->upto is set to the manifest's index. After
      * a shortage it is called again. */
     void (*receive_finish)(void *sm, struct settle_job *job);
+    /* Before a transfer is given up: true if that is for damage in this file.
+     * May be NULL. */
+    bool (*receive_damage)(const void *sm, uint64_t *file);
     /* The transfer is over. switched: the checkpoint with the blob is durable
      * and `restore` follows at once: close everything of the old state, its
      * files that are not part of the new may be deleted. Else: forget it. The

@@ -8,7 +8,8 @@
 
 /* A request is the group's 20 bytes (as RPC_CATCHUP has them), one byte of
  * operation, then little-endian:
- *   MANIFEST  u64 index that the follower has all of, 0: nothing
+ *   MANIFEST  u64 index that the follower has all of, 0: nothing; perhaps u64
+ *             file in which its last transfer found damage
  *   READ      u64 file, u64 offset, u32 size
  *   LAST      nothing
  * Answers:

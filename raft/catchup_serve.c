@@ -83,6 +83,7 @@ static void answer_go(struct group *g, struct rpc_request *request,
 {
     uint8_t body[CATCHUP_ANSWER_GO];
 
+    lease(g);
     for (int i = 0; i < g->n_peers; i++) {
         if (g->peers[i].node != from)
             continue;
@@ -100,7 +101,7 @@ static void answer_manifest(struct group *g, struct rpc_request *request)
     uint8_t *head;
     enum err e;
 
-    ASSERT(g->raft.state == RAFT_LEADER && is_leased(g));
+    ASSERT(g->raft.state == RAFT_LEADER);
     buffer_init(&out);
     head = buffer_reserve(&out, CATCHUP_ANSWER_HEAD);
     le_put64(head, g->settled);
@@ -114,18 +115,23 @@ static void answer_manifest(struct group *g, struct rpc_request *request)
     if (e == ERR_OK && out.size > CATCHUP_MANIFEST_MAX + CATCHUP_ANSWER_HEAD +
                                       (size_t)g->config.size)
         e = ERR_TOO_LARGE;
+    if (e == ERR_OK) /* else it may wait for the end of the lease */
+        lease(g);
     rpc_respond(request, e, out.data, e == ERR_OK ? out.size : 0);
     buffer_free(&out);
 }
 
 static void serve_manifest(struct group *g, struct rpc_request *request,
-                           node_id from, uint64_t have)
+                           node_id from, const uint8_t *body, size_t size)
 {
+    uint64_t have = le_get64(body);
+
     if (g->raft.state != RAFT_LEADER) {
         rpc_respond(request, ERR_NOT_LEADER, NULL, 0);
         return;
     }
-    lease(g);
+    if (size >= 16 && g->ops->catchup->suspect != NULL)
+        g->ops->catchup->suspect(g->sm, le_get64(body + 8));
     if (have != 0 && have <= g->settled && have + 1 >= g->table.first)
         answer_go(g, request, from, have);
     else
@@ -224,7 +230,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     else if (g->ops->catchup == NULL)
         rpc_respond(request, ERR_UNSUPPORTED, NULL, 0);
     else if (body[20] == CATCHUP_MANIFEST && size >= 8)
-        serve_manifest(g, request, from, le_get64(p));
+        serve_manifest(g, request, from, p, size);
     else if (body[20] == CATCHUP_READ && size >= 20)
         serve_read(g, request,
                    &(struct catchup_range){.file = le_get64(p),

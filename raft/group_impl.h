@@ -296,6 +296,8 @@ struct group {
     /* catch-up (catchup_impl.h) */
     struct transfer *transfer; /* receiving; NULL: none */
     uint64_t catchup_again_ms; /* no new one before */
+    bool has_suspect;          /* the last one found damage */
+    uint64_t suspect;          /* in this file */
     uint64_t cut_position;     /* of a log cut before the switch */
     uint64_t lease_until_ms;   /* as leader: somebody reads; 0: nobody */
     uint32_t jobs;             /* of catch-up, with workers */

@@ -1098,6 +1098,35 @@ START_TEST(test_wiped_directory__waits_until_it_may_come_back)
 }
 END_TEST
 
+static bool has_joined(void *arg)
+{
+    return metadata_group(((const struct broker *)arg)->m) != NULL;
+}
+
+/* After a start the others know only of its old disk, until they have a leader
+ * again. */
+START_TEST(test_wiped_directory__outlasts_who_has_forgotten_it)
+{
+    three();
+    sim_run_for(sim, 10 * SIM_S);
+    sim_node_crash(brokers[2].node, SIM_KILL);
+    sim_disk_wipe(brokers[2].node);
+    sim_node_restart(brokers[2].node);
+    ck_assert(sim_run_while_not(sim, is_told_to_ask, &brokers[2], 10 * SIM_S));
+    alter(&brokers[0], 3, "broker.disk.replace", "once");
+    ck_assert(sim_run_while_not(sim, has_joined, &brokers[2], 10 * SIM_S));
+    sim_net_cut_both(sim, brokers[0].node, brokers[1].node);
+    for (int i = 0; i < 3; i++) {
+        sim_node_crash(brokers[i].node, SIM_DROP_ALL);
+        sim_node_restart(brokers[i].node);
+    }
+    ck_assert(!sim_run_while_not(sim, is_refused, &brokers[2], 8 * SIM_S));
+    ck_assert(!is_up_at_second(&brokers[2]));
+    sim_net_heal_all(sim);
+    wait_ready(20 * SIM_S);
+}
+END_TEST
+
 static bool leads_alone(void *arg)
 {
     const struct broker *b = arg;
@@ -1779,6 +1808,7 @@ int main(void)
     tcase_add_test(c, test_lost_majority__its_ids_stay_given);
     tcase_add_test(c, test_lost_majority__replicas_of_before);
     tcase_add_test(c, test_wiped_directory__is_not_heard);
+    tcase_add_test(c, test_wiped_directory__outlasts_who_has_forgotten_it);
     tcase_add_test(c, test_directory_of_another_cluster__is_refused);
     tcase_add_test(c, test_lost_log__is_refused);
     tcase_add_test(c, test_create__usable_everywhere_when_answered);

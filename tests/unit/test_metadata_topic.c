@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/decide.h"
+#include "metadata/drain.h"
 #include "metadata/leadership.h"
 #include "metadata/record.h"
 
@@ -277,6 +278,26 @@ START_TEST(test_create__brokers_down)
     ck_assert_int_eq(image_topic(image, "b", 1)->partitions[0].n_replicas, 3);
     ck_assert_int_eq(create_plain("c", 1, 4).error,
                      KAFKA_INVALID_REPLICATION_FACTOR);
+}
+END_TEST
+
+/* Who decides reaches only itself, and is being drained. */
+START_TEST(test_create__cut_off_and_cordoned)
+{
+    struct buffer b = {0};
+    add_broker(4, true);
+    record_batch_begin(&b);
+    record_put_broker_config(&b, 1, DRAIN_KEY, "replicas");
+    apply(&b);
+    buffer_free(&b);
+    for (node_id n = 2; n <= 4; n++) {
+        add_broker(n, false);
+    }
+    ck_assert_int_eq(create_plain("a", 1, 3).error, KAFKA_NONE);
+    const struct image_partition *p = image_topic(image, "a", 1)->partitions;
+    for (int k = 0; k < 3; k++) {
+        ck_assert_int_ne(p->replicas[k].node, 1);
+    }
 }
 END_TEST
 
@@ -649,6 +670,7 @@ int main(void)
     tcase_add_test(c, test_create__validate_only);
     tcase_add_test(c, test_create__configs);
     tcase_add_test(c, test_create__brokers_down);
+    tcase_add_test(c, test_create__cut_off_and_cordoned);
     tcase_add_test(c, test_delete);
     tcase_add_test(c, test_delete__badly_named);
     tcase_add_test(c, test_unregister);

@@ -510,6 +510,50 @@ START_TEST(test_repair__compacted_apart)
 }
 END_TEST
 
+/* ---- met by a transfer --------------------------------------------------- */
+static bool has_all(void *arg)
+{
+    const struct node *n = arg;
+    return n->p != NULL && partition_end(n->p).v == producer.value;
+}
+
+/* Nobody reads or scrubs what is damaged at the leader: batches, side files, or
+ * batches of which the third replica has only what compaction left. */
+START_TEST(test_repair__a_leader_hears_of_what_it_sends)
+{
+    bool compacted = _i % 3 == 2;
+    world_begin((uint64_t)_i + 231);
+    small_buffer = true;
+    keyed = config.cleanup_compact = compacted;
+    config.cleanup_delete = !compacted;
+    config.min_cleanable_dirty_ratio = 0.01;
+    producer_begin(4000);
+    world_start();
+    ck_assert(produce_until(1, 20));
+    struct node *sender = leader();
+    struct node *late = sender == &nodes[0] ? &nodes[1] : &nodes[0];
+    compacts(sender, false, compacted);
+    crash(late, SIM_DROP_ALL);
+    ck_assert(produce_until(800, 120));
+    sim_run_for(sim, 60 * SIM_S);
+    ck_assert_ptr_eq(leader(), sender);
+    if (_i % 3 == 1) {
+        char path[LIMIT_PATH];
+        segment_file(path, sender->p->dir, &sender->p->closed_segments[1],
+                     "side");
+        ck_assert(sim_disk_flip(sender->sim_node, path, side_offset(2) + 9, 3));
+    } else {
+        damage_one(sender, true);
+    }
+    ck_assert(!is_whole(sender));
+    sim_node_restart(late->sim_node);
+    ck_assert(sim_run_while_not(sim, has_all, late, 120 * SIM_S));
+    ck_assert(is_whole(sender) && is_whole(late));
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 /* Where the last flush of the log begins, and whether it is an attestation. */
 static uint64_t last_flush(struct node *n, bool *attested)
 {
@@ -876,6 +920,8 @@ int main(void)
     TCase *compacted = tcase_create("compacted");
     tcase_set_timeout(compacted, 300);
     tcase_add_loop_test(compacted, test_repair__compacted_apart, 0, 25);
+    tcase_add_loop_test(compacted, test_repair__a_leader_hears_of_what_it_sends,
+                        0, 9);
     suite_add_tcase(suite, compacted);
     TCase *bytes = tcase_create("every_byte");
     tcase_set_timeout(bytes, 36000);

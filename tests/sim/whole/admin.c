@@ -1050,6 +1050,10 @@ static void tick(struct env_timer *timer)
             return;
         }
     }
+    if (!w->finale && !admin_sure(a)) { /* finds connections that are dead */
+        start(a, JOB_LOOK, 0);
+        return;
+    }
     if (w->finale) {
         finale(a);
     }

@@ -22,9 +22,9 @@ struct in_part {
     uint64_t not_before_ns;
     /* order of each producer's records */
     uint64_t next_r[PRODUCERS_MAX];
-    /* high watermark told by a broker's incarnation */
+    /* high watermark that a broker told, and when it was asked for */
     int64_t watermark[BROKERS_MAX];
-    unsigned starts[BROKERS_MAX];
+    uint64_t asked_ns[BROKERS_MAX];
 };
 
 struct consumer {
@@ -146,19 +146,24 @@ static void read_batches(struct consumer *c, int part,
     }
 }
 
-/* One broker's word about the high watermark never goes back. */
+/* One replica's word about the high watermark never goes back while it is open.
+ * After a start, or in another directory, it follows from what it had settled.
+ */
 static void check_watermark(struct consumer *c, int part, int64_t watermark,
                             const struct answer *a)
 {
     struct in_part *in = &c->parts[part];
-    if (in->starts[a->broker] == a->starts &&
-        watermark < in->watermark[a->broker]) {
+    char topic[16];
+    topic_name(part_topic(part), topic);
+    if (watermark < in->watermark[a->broker] &&
+        probe_opened_ns(c->client.world, topic, part_index(part), a->broker) <
+            in->asked_ns[a->broker]) {
         sim_fail(c->client.world->sim,
                  "%s: t%d-%d: b%d's high watermark %lld after %lld",
                  c->client.name, part_topic(part), part_index(part), a->broker,
                  (long long)watermark, (long long)in->watermark[a->broker]);
     }
-    in->starts[a->broker] = a->starts;
+    in->asked_ns[a->broker] = a->asked_ns;
     in->watermark[a->broker] = watermark;
 }
 

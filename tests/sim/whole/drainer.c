@@ -125,8 +125,12 @@ static void choose(struct drainer *d)
     int joined[BROKERS_MAX];
     int n = brokers_joined(w, joined);
     d->at = joined[prng_below(rng, (uint64_t)n)];
-    d->want =
-        n == 3 ? DRAIN_LEADERS : wants[prng_between(rng, d->n_drains == 0, 3)];
+    const struct image *image = probe_image(w);
+    const struct image_broker *const *known;
+    /* the one that was removed before may not be back yet */
+    bool is_spare = n > 3 && image != NULL && image_brokers(image, &known) > 3;
+    d->want = is_spare ? wants[prng_between(rng, d->n_drains == 0, 3)]
+                       : DRAIN_LEADERS;
     d->n_drains += d->want >= DRAIN_REPLICAS;
     d->empty = false;
     d->stops = d->want == DRAIN_REMOVE && prng_chance(rng, 5, 6);

@@ -516,6 +516,9 @@ bool probe_survives(const struct world *w, unsigned lost, int *alone);
 bool probe_lacks_majority(const struct world *w, unsigned lost);
 /* Some group has a voter that its broker has not. */
 bool probe_misses_disks(const struct world *w);
+/* When the replica on this broker was opened last. */
+uint64_t probe_opened_ns(const struct world *w, const char *topic,
+                         int partition, int broker);
 struct probe *probe_new(struct world *w);
 void probe_free(struct probe *p);
 /* After an event of this node. */

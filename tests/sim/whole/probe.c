@@ -23,6 +23,7 @@ struct seen_replica {
     replica_id self;
     unsigned starts; /* of the broker, when it was seen last; 0: never */
     const struct group *group;
+    uint64_t opened_ns;
     uint64_t term, last, last_term, commit, applied;
     uint64_t durable, durable_term; /* claimed, and its entry's term */
     uint64_t checked;               /* commits compared up to here */
@@ -414,6 +415,7 @@ static void check_recovered(struct probe *p, struct seen_group *g, int b,
     }
     s->starts = sim_node_starts(p->world->brokers[b].node);
     s->group = group;
+    s->opened_ns = sim_now_ns(p->world->sim);
     s->term = s->last = s->last_term = s->commit = s->applied = 0;
     s->led_term = 0;
     s->ready = false;
@@ -710,6 +712,21 @@ int64_t probe_watermark(const struct world *w, const struct uuid *topic,
     struct seen_group *g = NULL;
     HASH_FIND(hh, w->probe->groups, &id, sizeof id, g);
     return g == NULL ? -1 : g->watermark;
+}
+
+uint64_t probe_opened_ns(const struct world *w, const char *topic,
+                         int partition, int broker)
+{
+    const struct image *image = probe_image(w);
+    const struct image_topic *t =
+        image == NULL ? NULL : image_topic(image, topic, strlen(topic));
+    if (t == NULL) {
+        return sim_now_ns(w->sim); /* no broker runs that knows it */
+    }
+    struct partition_id id = {.topic = t->id, .partition = partition};
+    struct seen_group *g = NULL;
+    HASH_FIND(hh, w->probe->groups, &id, sizeof id, g);
+    return g == NULL ? 0 : g->seen[broker].opened_ns;
 }
 
 uint64_t probe_leader(const struct world *w, const struct uuid *topic,
