@@ -116,6 +116,7 @@ static const struct partition_ops coordinator_partition_callbacks = {
     .appended = partition_appended_told,
     .applied = partition_applied_told,
     .closed = partition_closed_told,
+    .urgent = true,
 };
 
 /* ---- one partition ------------------------------------------------------- */

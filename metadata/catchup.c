@@ -268,7 +268,14 @@ static void receive_end(void *sm, bool switched)
     m->receive_next = 0;
 }
 
+static bool is_urgent(const void *sm)
+{
+    (void)sm;
+    return true;
+}
+
 const struct catchup_ops metadata_catchup_ops = {
+    .is_urgent = is_urgent,
     .manifest_make = manifest_make,
     .lease = lease,
     .read_begin = read_begin,

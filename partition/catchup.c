@@ -1136,7 +1136,13 @@ static void receive_end(void *sm, bool switched)
     }
 }
 
+static bool is_urgent(const void *sm)
+{
+    return ((const struct partition *)sm)->ops.urgent;
+}
+
 const struct catchup_ops partition_catchup_ops = {
+    .is_urgent = is_urgent,
     .manifest_make = manifest_make,
     .lease = on_lease,
     .read_begin = read_begin,

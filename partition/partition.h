@@ -102,6 +102,8 @@ struct partition_ops {
     /* The last word: the partition was deleted or the broker stops. Its memory
      * is gone when this returns. */
     void (*closed)(void *arg, struct partition *partition);
+    /* It catches up before others: a coordinator's log. */
+    bool urgent;
 };
 
 /* Where a replica's files are. */

@@ -27,6 +27,7 @@
 #define READ_TIMEOUT_MS 20000
 #define ROUNDS_MAX 8 /* manifests of one transfer before it switches anyway */
 #define FETCHES 4    /* ranges of one transfer under way, at most */
+#define FETCHES_URGENT 2 /* of a shard's are for urgent transfers only */
 #define SYNCS_PER_S 64
 #define SYNC_RANGES_MAX 32
 /* Beyond any device; a thousand times as much is still a number. */
@@ -217,26 +218,35 @@ static bool is_newcomer(const struct group *g)
            !group_is_voter(&g->raft.configuration, g->creation.self);
 }
 
+static bool is_urgent(const struct group *g)
+{
+    const struct catchup_ops *ops = g->ops->catchup;
+
+    return ops->is_urgent != NULL && ops->is_urgent(g->sm) && !is_newcomer(g);
+}
+
 /* Room for one more range under way, and the allowed rate not used up. */
 static bool may_fetch(const struct group *g)
 {
     struct raft_host *host = g->host;
     uint64_t now = env_now_ms(host->env);
 
+    if (is_urgent(g))
+        return host->n_fetching < LIMIT_CATCHUP_FETCHES;
     if (is_newcomer(g) && !bucket_fill(&host->newcomers, now)) {
         host->newcomers.ran_out = true;
         return false;
     }
     return bucket_fill(&host->all, now) &&
-           host->n_fetching < LIMIT_CATCHUP_FETCHES;
+           host->n_fetching < LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
 }
 
 static void take_tokens(const struct group *g, uint32_t size)
 {
     struct raft_host *host = g->host;
 
-    ASSERT(size <= host->all.bytes);
-    host->all.bytes -= size;
+    ASSERT(size <= host->all.bytes || is_urgent(g));
+    host->all.bytes -= size < host->all.bytes ? size : host->all.bytes;
     if (is_newcomer(g)) {
         ASSERT(size <= host->newcomers.bytes);
         host->newcomers.bytes -= size;
@@ -684,13 +694,15 @@ static void transfer_begin(struct group *g, node_id from)
 }
 
 /* Newcomers may be held back for as long as the operator likes: they leave room
- * for voters, and these for the metadata. */
+ * for voters, these for what is urgent, and that for the metadata. */
 static bool has_room_for(const struct group *g)
 {
     uint32_t most = LIMIT_CATCHUP_TRANSFERS;
 
     if (is_newcomer(g))
         most -= most / 4;
+    else if (!is_urgent(g))
+        most -= most / 8;
     else if (!partition_id_equal(&g->creation.id, &GROUP_METADATA))
         most--;
     return g->host->n_receiving < most;

@@ -92,6 +92,9 @@ struct catchup_ops {
     void (*suspect)(void *sm, uint64_t file);
 
     /* ---- on the follower ---- */
+    /* Its state is small, and much waits for it: it goes before the others,
+     * whatever these have used up. May be NULL: no. */
+    bool (*is_urgent)(const void *sm);
     /* A manifest arrived: decide what is needed. Bytes from the network: check
      * everything. Local files whose bytes are the same may be used; files
      * received for an earlier manifest (of this or an earlier incarnation),

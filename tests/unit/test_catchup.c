@@ -9,6 +9,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "raft/catchup.h"
+#include "raft/group_impl.h"
 #include "raft/peer/transport.h"
 #include "raft/log/wal_format.h"
 #include "tests/sim/sim_env.h"
@@ -366,7 +367,16 @@ static void tape_receive_end(void *sm, bool switched)
     ck_assert_int_eq(env_file_unlink(t->env, path), ERR_OK);
 }
 
+static bool urgent;
+
+static bool tape_is_urgent(const void *sm)
+{
+    (void)sm;
+    return urgent;
+}
+
 static const struct catchup_ops tape_catchup = {
+    .is_urgent = tape_is_urgent,
     .manifest_make = tape_manifest,
     .read_begin = tape_read_begin,
     .read_end = tape_read_end,
@@ -652,6 +662,31 @@ START_TEST(test_catchup__a_follower_far_behind_gets_the_settled_state)
 }
 END_TEST
 
+static bool is_open(void *arg)
+{
+    return is_alive(arg);
+}
+
+/* Other transfers have used up the rate, or the ranges. */
+START_TEST(test_catchup__what_is_urgent_goes_first)
+{
+    urgent = _i % 2 == 1;
+    start(2);
+    sim_node_crash(nodes[2].sim_node, SIM_KILL);
+    write_entries(3 * WINDOW);
+    restart(&nodes[2]);
+    ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
+    struct raft_host *host = nodes[2].host;
+    if (_i / 2 == 0)
+        host->all.rate = host->all.bytes = 0;
+    else
+        host->n_fetching += LIMIT_CATCHUP_FETCHES - 2;
+    sim_run_for(sim, 30 * SIM_S);
+    ck_assert_int_eq(nodes[2].switches, urgent);
+    finish();
+}
+END_TEST
+
 static void call_delete(struct env *env, void *arg)
 {
     struct node *n = arg;
@@ -871,6 +906,7 @@ int main(void)
                    test_catchup__a_follower_far_behind_gets_the_settled_state);
     tcase_add_test(tc, test_catchup__deleted_at_the_switch);
     tcase_add_loop_test(tc, test_catchup__while_it_settles, 0, 3);
+    tcase_add_loop_test(tc, test_catchup__what_is_urgent_goes_first, 0, 4);
     tcase_add_test(tc, test_catchup__under_load);
     tcase_add_test(tc, test_catchup__a_stuck_follower_does_not_stop_the_others);
     tcase_add_test(tc, test_catchup__a_slow_follower_in_sync_is_waited_for);
