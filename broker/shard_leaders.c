@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/standing.h"
+#include "metadata/recover.h"
 #include "metadata/replace.h"
 
 struct shard_leader *shard_leader_find(const struct broker_shard *s,
@@ -38,6 +39,41 @@ static bool is_offline(const struct broker_shard *s,
            standing_is_offline(s->standing, id, recorded->leader);
 }
 
+/* A broker that is fenced may vote all the same: it is back while no controller
+ * is there to say so. */
+static int n_may_vote(const struct broker_shard *s,
+                      const struct partition_id *id,
+                      const struct group_replica *replicas, int n)
+{
+    int count = 0;
+    for (int i = 0; i < n; i++) {
+        node_id node = replicas[i].node;
+        count += (shard_broker_is_up(s, node) ||
+                  standing_is_reached(s->standing, node)) &&
+                 !image_is_lost(s->image, &replicas[i]) &&
+                 !standing_is_offline(s->standing, id, node);
+    }
+    return count;
+}
+
+/* Nobody records that a leader has stepped down for want of followers. Who
+ * votes during a move only the group knows: then too few must be left for any
+ * list of voters on the way. */
+static bool lacks_majority(const struct broker_shard *s,
+                           const struct image_partition *recorded,
+                           const struct partition_id *id)
+{
+    const struct image_move *move = image_move(s->image, id);
+    if (move == NULL) {
+        return 2 * n_may_vote(s, id, recorded->replicas,
+                              recorded->n_replicas) <=
+               recorded->n_replicas;
+    }
+    struct group_replica left[SURVIVORS_MAX];
+    int n = n_may_vote(s, id, left, image_survivors(s->image, id, left));
+    return move->alone == 0 && 2 * n < move->n_origin && 2 * n < move->n_target;
+}
+
 void shard_leader_of(const struct broker_shard *s,
                      const struct image_topic *topic, int32_t partition,
                      node_id *leader, int32_t *epoch)
@@ -49,12 +85,14 @@ void shard_leader_of(const struct broker_shard *s,
     struct partition_id id = {.topic = topic->id, .partition = partition};
     const struct shard_leader *known = shard_leader_find(s, &id);
     if (known != NULL && known->epoch >= recorded->leader_epoch) {
-        *leader = known->leader;
+        /* a group at rest takes many seconds to miss its followers */
+        bool lost = s->caught_up && lacks_majority(s, recorded, &id);
+        *leader = lost ? -1 : known->leader;
         *epoch = known->epoch;
         return;
     }
     if (!shard_broker_is_up(s, *leader) || led_on_lost_disk(s, recorded, &id) ||
-        is_offline(s, recorded, &id)) {
+        is_offline(s, recorded, &id) || lacks_majority(s, recorded, &id)) {
         *leader = -1; /* clients ask again until another leads */
     }
 }

@@ -75,6 +75,8 @@ void standing_view_unref(struct standing_view *view); /* NULL is fine */
 /* A majority of the brokers, this one among them, cannot reach it, and nobody
  * can: it is gone, though its session may not be over yet. */
 bool standing_is_gone(const struct standing_view *view, node_id node);
+/* This broker has a connection to it, or is it. */
+bool standing_is_reached(const struct standing_view *view, node_id node);
 /* Is the replica on `node` in sync, by what the leader says? */
 bool standing_is_in_sync(const struct standing_view *view,
                          const struct partition_id *id, node_id leader,

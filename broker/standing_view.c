@@ -150,7 +150,7 @@ enum err standing_word_decode(const uint8_t *in, size_t size,
 /* ---- the view ------------------------------------------------------------ */
 struct view_broker {
     node_id node;
-    bool gone, silent, heard, full;
+    bool gone, reached, silent, heard, full;
     struct standing_nodes vague;
 };
 
@@ -201,6 +201,7 @@ static void fill_broker(struct view_broker *out,
 {
     const struct standing_broker *b = &brokers[i];
     out->node = b->node;
+    out->reached = b->reached;
     out->silent = b->silent;
     out->heard = b->word != NULL;
     out->full = b->word != NULL && b->word->full;
@@ -274,6 +275,12 @@ bool standing_is_gone(const struct standing_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->gone;
+}
+
+bool standing_is_reached(const struct standing_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->reached;
 }
 
 bool standing_is_full(const struct standing_view *view, node_id node)

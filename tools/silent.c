@@ -21,14 +21,17 @@ static json_t *find(const struct cli *cli, const struct rd_kafka_metadata *m)
 
 static void take_out(struct rd_kafka_metadata_partition *p, const json_t *ids)
 {
-    int n = 0;
+    int n = 0, n_silent = 0;
+    for (int i = 0; i < p->replica_cnt; i++) {
+        n_silent += move_state_has(ids, p->replicas[i]);
+    }
     for (int i = 0; i < p->isr_cnt; i++) {
         if (!move_state_has(ids, p->isrs[i])) {
             p->isrs[n++] = p->isrs[i];
         }
     }
     p->isr_cnt = n;
-    if (move_state_has(ids, p->leader)) {
+    if (move_state_has(ids, p->leader) || 2 * n_silent >= p->replica_cnt) {
         p->leader = -1;
     }
 }

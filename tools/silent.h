@@ -9,7 +9,8 @@
 #include "tools/cli.h"
 
 /* Unless a controller answers, the brokers of `m` that do not lead nothing
- * there any more, and are in sync nowhere. Gives their ids. */
+ * there any more, and are in sync nowhere; what has no majority without them
+ * has no leader. Gives their ids. */
 json_t *silent_take_out(const struct cli *cli,
                         const struct rd_kafka_metadata *m);
 /* The same, with a sentence when there are any. */
