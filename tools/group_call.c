@@ -2,7 +2,13 @@
 
 #include <stdio.h>
 
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/list_groups.h"
+
 #define AGAIN_MS 200
+#define LIST_VERSION 4 /* the first with states */
 
 static void send_call(const struct cli *cli, rd_kafka_t *rk, const void *what,
                       const struct client_call *call)
@@ -171,45 +177,57 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
     }
 }
 
-static void send_list(const struct cli *cli, rd_kafka_t *rk, const void *wanted,
-                      const struct client_call *call)
+/* States by the client library's names, as `group describe` has them. */
+static void add_group(json_t *rows, const struct list_groups_response_group *g)
 {
-    (void)cli;
-    (void)wanted;
-    rd_kafka_ListConsumerGroups(rk, call->options, call->queue);
+    char state[32] = "";
+    if (g->group_state.n > 0) {
+        snprintf(state, sizeof state, "%.*s", (int)g->group_state.n,
+                 g->group_state.p);
+    }
+    json_t *name = output_bytes(g->group_id.n > 0 ? g->group_id.p : "",
+                                (size_t)g->group_id.n);
+    json_object_setn_new(
+        rows, json_string_value(name), json_string_length(name),
+        json_pack("{s:o, s:s}", "group", name, "state",
+                  rd_kafka_consumer_group_state_name(
+                      rd_kafka_consumer_group_state_code(state))));
 }
 
-/* Some brokers failed in a way that passes. */
-static bool is_partial(rd_kafka_event_t *event)
+static int16_t ask_list(const void *arg, struct wire_call call, int32_t node,
+                        json_t *rows)
 {
-    size_t n;
-    const rd_kafka_error_t **errors = rd_kafka_ListConsumerGroups_result_errors(
-        rd_kafka_event_ListConsumerGroups_result(event), &n);
-    for (size_t i = 0; i < n; i++) {
-        if (client_call_moved(rd_kafka_error_code(errors[i]))) {
-            return true;
+    char why[256];
+    void *frame;
+    struct arena arena;
+    struct list_groups_request in;
+    struct list_groups_response out;
+    int16_t error = KAFKA_NETWORK_EXCEPTION;
+    (void)arg;
+    (void)node;
+    call.api = API_LIST_GROUPS;
+    call.version = LIST_VERSION;
+    list_groups_request_init(&in);
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+        error = out.error_code;
+        for (int i = 0; i < out.n_groups; i++) {
+            struct wire_str type = out.groups[i].protocol_type;
+            if (type.n <= 0 || wire_str_is(type, "consumer")) {
+                add_group(rows, &out.groups[i]);
+            }
         }
     }
-    return false;
+    mem_free(frame);
+    arena_free(&arena);
+    return error;
 }
 
-bool group_call_list(const struct cli *cli, rd_kafka_t *rk,
-                     struct client_call *call, int *status)
+json_t *group_call_list(const struct cli *cli, struct gather *g, int *status)
 {
-    for (;;) {
-        rd_kafka_event_t *event =
-            client_call(cli, rk, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPS,
-                        send_list, NULL, call, status);
-        if (event != NULL &&
-            (!is_partial(event) || client_timeout_ms(cli) <= AGAIN_MS)) {
-            return true;
-        }
-        client_call_end(call);
-        if (event == NULL) {
-            return false;
-        }
-        rd_kafka_poll(rk, AGAIN_MS);
-    }
+    *g = (struct gather){
+        .topic = "__consumer_offsets", .what = "groups", .ask = ask_list};
+    return gather(cli, g, status);
 }
 
 rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,

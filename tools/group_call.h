@@ -4,6 +4,7 @@
 #define TOOLS_GROUP_CALL_H
 
 #include "tools/client_call.h"
+#include "tools/gather.h"
 
 struct group_call {
     rd_kafka_admin_op_t op; /* DESCRIBECONSUMERGROUPS and the like */
@@ -21,10 +22,9 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
  * about offsets. */
 const rd_kafka_topic_partition_list_t *group_call_partitions(
     const struct client_call *call);
-/* The groups of all brokers, as group_call has it: true also when some brokers
- * did not list theirs, even at last. */
-bool group_call_list(const struct cli *cli, rd_kafka_t *rk,
-                     struct client_call *call, int *status);
+/* The consumer groups of all brokers, {group, state}, as `gather` gives them;
+ * fills `g`. */
+json_t *group_call_list(const struct cli *cli, struct gather *g, int *status);
 /* What the group has committed, in order. NULL: *status, a sentence was
  * printed. */
 rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,

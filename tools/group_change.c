@@ -37,41 +37,48 @@ static int delete_groups(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
     return failed > 0 && failed < n ? EXIT_PARTLY : status;
 }
 
-static const rd_kafka_ConsumerGroupListing_t *find_group(
-    rd_kafka_event_t *event, const char *name)
+/* NULL: it is not listed. */
+static const char *state_of(const json_t *groups, const char *name)
 {
-    size_t n;
-    const rd_kafka_ConsumerGroupListing_t **groups =
-        rd_kafka_ListConsumerGroups_result_valid(
-            rd_kafka_event_ListConsumerGroups_result(event), &n);
-    for (size_t i = 0; i < n; i++) {
-        if (strcmp(rd_kafka_ConsumerGroupListing_group_id(groups[i]), name) ==
-            0) {
-            return groups[i];
+    size_t i;
+    const json_t *row;
+    const char *state = NULL;
+    json_t *wanted = output_text(name);
+    json_array_foreach(groups, i, row)
+    {
+        if (json_equal(json_object_get(row, "group"), wanted)) {
+            state = json_string_value(json_object_get(row, "state"));
         }
     }
-    return NULL;
+    json_decref(wanted);
+    return state;
 }
 
 /* Which of them there are, and without members. */
 static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
                              json_t *rows)
 {
-    struct client_call call;
+    struct gather g;
     int status;
     int failed = 0;
     int n = cli_n_arguments(cli);
-    if (!group_call_list(cli, rk, &call, &status)) {
+    (void)rk;
+    json_t *groups = group_call_list(cli, &g, &status);
+    if (groups == NULL) {
         return status;
     }
     for (int i = 0; i < n; i++) {
         const char *name = cli_argument(cli, i);
-        const rd_kafka_ConsumerGroupListing_t *group =
-            find_group(call.event, name);
-        if (group == NULL) {
-            status = client_no_group(cli, name);
+        const char *state = state_of(groups, name);
+        if (state == NULL) {
+            status =
+                g.lacks[0] == '\0'
+                    ? client_no_group(cli, name)
+                    : cli_fail(cli, EXIT_TIMED_OUT,
+                               "Nobody tells whether there is a group %s: %s.",
+                               name, g.lacks);
             failed++;
-        } else if (rd_kafka_ConsumerGroupListing_state(group) !=
+        } else if (rd_kafka_consumer_group_state_code(state) !=
                    RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY) {
             status = cli_fail(cli, EXIT_FAILED,
                               "Group %s would not be deleted: it has members, "
@@ -82,7 +89,7 @@ static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
             output_deleted(rows, "group", name, false);
         }
     }
-    client_call_end(&call);
+    json_decref(groups);
     return failed > 0 && failed < n ? EXIT_PARTLY : status;
 }
 

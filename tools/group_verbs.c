@@ -21,29 +21,18 @@ const struct cli_option group_describe_options[] = {
 
 /* ---- list ---------------------------------------------------------------- */
 
-static int list_groups(const struct cli *cli, rd_kafka_event_t *event)
+int group_list_run(struct cli *cli)
 {
     static const struct output_column columns[] = {
         {"GROUP", "group", false, false},
         {"STATE", "state", false, false},
         {0}};
-    const rd_kafka_ListConsumerGroups_result_t *result =
-        rd_kafka_event_ListConsumerGroups_result(event);
-    size_t n, n_errors;
-    const rd_kafka_ConsumerGroupListing_t **groups =
-        rd_kafka_ListConsumerGroups_result_valid(result, &n);
-    const rd_kafka_error_t **errors =
-        rd_kafka_ListConsumerGroups_result_errors(result, &n_errors);
-    json_t *rows = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_array_append_new(
-            rows,
-            json_pack(
-                "{s:o, s:s}", "group",
-                output_text(rd_kafka_ConsumerGroupListing_group_id(groups[i])),
-                "state",
-                rd_kafka_consumer_group_state_name(
-                    rd_kafka_ConsumerGroupListing_state(groups[i]))));
+    struct gather g;
+    int status = EXIT_FAILED;
+    cli_output(cli);
+    json_t *rows = group_call_list(cli, &g, &status);
+    if (rows == NULL) {
+        return status;
     }
     rows = output_sorted(rows, "group");
     if (cli_output(cli) == OUTPUT_JSON) {
@@ -52,29 +41,7 @@ static int list_groups(const struct cli *cli, rd_kafka_event_t *event)
         output_table(cli, rows, columns);
     }
     json_decref(rows);
-    if (n_errors > 0) { /* they mostly fail alike */
-        char what[64];
-        snprintf(what, sizeof what, "%zu broker(s) did not list their groups",
-                 n_errors);
-        client_fail(cli, rd_kafka_error_code(errors[0]), what,
-                    rd_kafka_error_string(errors[0]));
-    }
-    return n_errors > 0 ? EXIT_PARTLY : EXIT_DONE;
-}
-
-int group_list_run(struct cli *cli)
-{
-    struct client_call call;
-    int status = EXIT_FAILED;
-    cli_output(cli);
-    rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && client_reach(cli, rk, &status) &&
-        group_call_list(cli, rk, &call, &status)) {
-        status = list_groups(cli, call.event);
-        client_call_end(&call);
-    }
-    client_free(rk);
-    return status;
+    return gather_status(cli, &g);
 }
 
 /* ---- describe ------------------------------------------------------------ */

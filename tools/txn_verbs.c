@@ -14,6 +14,7 @@
 #include "schema/list_transactions.h"
 #include "tools/client.h"
 #include "tools/coordinator_call.h"
+#include "tools/gather.h"
 #include "tools/node_verbs.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
@@ -55,27 +56,32 @@ const char txn_abort_more[] =
     "  flotilla txn abort --hanging --producer 17\n";
 
 /* ---- list ---------------------------------------------------------------- */
-/* Those that the broker coordinates. False: it does not say. */
-static bool list_of(const struct cli *cli, const struct node *node,
-                    const struct list_transactions_request *in, json_t *rows)
+/* Those that the broker coordinates; `in` is the request. */
+static int16_t list_of(const void *in, struct wire_call call, int32_t node,
+                       json_t *rows)
 {
+    char why[256];
     struct list_transactions_response out;
     struct txn_answer a;
-    if (!txn_ask_list(cli, node, in, &out, &a)) {
-        return false;
+    call.api = API_LIST_TRANSACTIONS;
+    call.version = 1;
+    arena_init(&a.arena, WIRE_CALL_ANSWER_MAX);
+    if (!wire_call(&call, in, &a.arena, &out, &a.frame, why, sizeof why)) {
+        txn_answer_free(&a);
+        return KAFKA_NETWORK_EXCEPTION;
     }
     for (int i = 0; i < out.n_transaction_states; i++) {
         const struct list_transactions_response_transaction_state *t =
             &out.transaction_states[i];
-        json_array_append_new(
-            rows, json_pack("{s:o, s:o, s:I, s:i}", "transaction",
-                            txn_text(t->transactional_id), "state",
-                            txn_text(t->transaction_state), "producer",
-                            (json_int_t)t->producer_id, "coordinator",
-                            (int)node->id));
+        json_t *id = txn_text(t->transactional_id);
+        json_object_set_new(
+            rows, json_string_value(id),
+            json_pack("{s:o, s:o, s:I, s:i}", "transaction", id, "state",
+                      txn_text(t->transaction_state), "producer",
+                      (json_int_t)t->producer_id, "coordinator", (int)node));
     }
     txn_answer_free(&a);
-    return true;
+    return out.error_code;
 }
 
 static int list_all(struct cli *cli)
@@ -89,7 +95,10 @@ static int list_all(struct cli *cli)
     struct wire_str open[] = {WIRE_STR("Ongoing"), WIRE_STR("PrepareCommit"),
                               WIRE_STR("PrepareAbort")};
     struct list_transactions_request in;
-    struct nodes nodes;
+    struct gather g = {.topic = "__transaction_state",
+                       .what = "transactions",
+                       .ask = list_of,
+                       .arg = &in};
     int status = EXIT_DONE;
     int64_t longer_s = cli_number(cli, "longer", -1, 0, INT32_MAX);
     list_transactions_request_init(&in);
@@ -99,18 +108,10 @@ static int list_all(struct cli *cli)
         in.n_state_filters = (int32_t)(sizeof open / sizeof *open);
     }
     (void)cli_output(cli);
-    if (!node_ask(cli, &nodes, &status)) {
+    json_t *rows = gather(cli, &g, &status);
+    if (rows == NULL) {
         return status;
     }
-    json_t *rows = json_array();
-    for (int i = 0; i < nodes.n; i++) {
-        if (nodes.list[i].up && !list_of(cli, &nodes.list[i], &in, rows)) {
-            status = cli_fail(cli, EXIT_PARTLY,
-                              "Broker %d does not list its transactions.",
-                              (int)nodes.list[i].id);
-        }
-    }
-    nodes_free(&nodes);
     rows = output_sorted(rows, "transaction");
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
@@ -118,7 +119,7 @@ static int list_all(struct cli *cli)
         output_table(cli, rows, columns);
     }
     json_decref(rows);
-    return status;
+    return gather_status(cli, &g);
 }
 
 int txn_list_run(struct cli *cli)
