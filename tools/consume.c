@@ -55,6 +55,7 @@ const char consume_more[] =
 
 #define POLL_MS 100
 #define COMMIT_MS 5000 /* a group's offsets, so often */
+#define LEAVE_MS 1000
 #define EVENTS_MS 1000 /* what is no record, as that a new token is due */
 
 /* A partition that is read. */
@@ -88,10 +89,14 @@ struct consuming {
     int64_t idle_ms;  /* how long nothing may be written; 0: without end */
     int64_t moved_ms; /* when the last record came */
     rd_kafka_queue_t *queue; /* of records, without a group */
-    int status; /* not EXIT_DONE: it ends, a sentence was printed */
+    struct topic_watch *watch;
+    const char *in_hand; /* topic of a record that waits for a look; NULL: none,
+                          * or it comes again */
+    int status;          /* not EXIT_DONE: it ends, a sentence was printed */
     /* as a member of a group */
     bool assigned; /* it has got its share, maybe nothing */
     bool leaving;
+    bool outdated; /* its offsets may be those of a topic that is gone */
     int64_t committed_ms;
 };
 
@@ -314,10 +319,32 @@ static rd_kafka_message_t *next(const struct consuming *c,
                          : rd_kafka_consumer_poll(c->rk, timeout_ms);
 }
 
+static void on_topic(void *arg, const char *topic, int32_t n_partitions,
+                     bool anew);
+
+/* A partition's first record may be of a topic that was made anew: that is
+ * found out before it is printed, so that it is printed once. */
+static bool comes_again(struct consuming *c, const rd_kafka_message_t *m)
+{
+    if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR || m->offset != 0) {
+        return false;
+    }
+    c->in_hand = rd_kafka_topic_name(m->rkt);
+    topic_watch_hurry(c->watch);
+    topic_watch_look(c->watch, on_topic, c);
+    bool again = c->in_hand == NULL;
+    c->in_hand = NULL;
+    return again;
+}
+
 /* What came, if anything. What was printed is written out as soon as there is
  * nothing else to do. */
 static void step(struct consuming *c, rd_kafka_queue_t *queue)
 {
+    topic_watch_look(c->watch, on_topic, c);
+    if (c->status != EXIT_DONE) {
+        return;
+    }
     rd_kafka_message_t *m = next(c, queue, 0);
     if (m == NULL && cli_output_fails()) {
         c->status = EXIT_FAILED;
@@ -325,7 +352,9 @@ static void step(struct consuming *c, rd_kafka_queue_t *queue)
     }
     m = m == NULL ? next(c, queue, POLL_MS) : m;
     if (m != NULL) {
-        take(c, m);
+        if (!comes_again(c, m) && c->status == EXIT_DONE) {
+            take(c, m);
+        }
         rd_kafka_message_destroy(m);
     } else if (client_stalled(c->cli, &c->pace)) {
         c->status = give_up(c);
@@ -457,7 +486,7 @@ static void start_parts(struct consuming *c)
 static int place_of(const struct consuming *c, const char *topic,
                     int32_t partition)
 {
-    int low = 0, high = c->list->cnt;
+    int low = 0, high = c->list != NULL ? c->list->cnt : 0;
     while (low < high) {
         int mid = low + (high - low) / 2;
         int order = strcmp(c->parts[mid].topic, topic);
@@ -510,78 +539,13 @@ static void add_parts(struct consuming *c, const char *topic, int32_t first,
     c->n_open += n;
 }
 
-static void tell_deleted(void *arg, const char *topic, int32_t n_partitions,
-                         bool anew)
+/* `offsets` NULL: those that are stored. */
+static int commit(struct consuming *c,
+                  const rd_kafka_topic_partition_list_t *offsets)
 {
-    const struct consuming *c = arg;
-    (void)anew;
-    if (n_partitions == 0) {
-        cli_fail(c->cli, EXIT_DONE, "Topic %s was deleted.", topic);
-    }
-}
-
-static void on_topic(void *arg, const char *topic, int32_t n_partitions,
-                     bool anew)
-{
-    struct consuming *c = arg;
-    int32_t had = place_of(c, topic, INT32_MAX) - place_of(c, topic, 0);
-    tell_deleted(c, topic, n_partitions, anew);
-    if (anew && had > 0) {
-        cli_fail(c->cli, EXIT_DONE,
-                 "Topic %s was deleted and made anew. Its first records may "
-                 "be passed over, up to the offsets that the old one had.",
-                 topic);
-    }
-    if (n_partitions > had && !cli_has(c->cli, "partition")) {
-        int32_t known = partitions_known(c, topic);
-        if (known > had) {
-            add_parts(c, topic, had, known);
-        }
-    }
-}
-
-static void read_plain(struct consuming *c,
-                       rd_kafka_topic_partition_list_t *list)
-{
-    struct topic_watch *watch = topic_watch_new(c->cli, c->topics);
-    c->queue = rd_kafka_queue_new(c->rk);
-    choose_parts(c, list);
-    c->assigned = true;
-    begin_progress(c);
-    start_parts(c);
-    moved(c);
-    catch_interrupts();
-    int64_t polled_ms = cli_now_ms();
-    while (!is_over(c)) {
-        if (!c->ends) {
-            topic_watch_look(watch, on_topic, c);
-        }
-        step(c, c->queue);
-        if (cli_now_ms() - polled_ms > EVENTS_MS) {
-            rd_kafka_poll(c->rk, 0); /* the queue has records alone */
-            polled_ms = cli_now_ms();
-        }
-    }
-    for (int i = 0; i < c->list->cnt && !client_is_given_up(); i++) {
-        if (c->parts[i].rkt != NULL && !c->parts[i].done) {
-            rd_kafka_consume_stop(c->parts[i].rkt, c->parts[i].partition);
-        }
-    }
-    rd_kafka_queue_destroy(c->queue);
-    topic_watch_free(watch);
-}
-
-/* ---- as a member --------------------------------------------------------- */
-
-/* What is printed has reached the reader before it counts as read. */
-static int commit_printed(struct consuming *c)
-{
-    if (cli_output_fails()) {
-        return EXIT_FAILED;
-    }
     rd_kafka_queue_t *queue = rd_kafka_queue_new(c->rk);
     rd_kafka_resp_err_t err =
-        rd_kafka_commit_queue(c->rk, NULL, queue, NULL, NULL);
+        rd_kafka_commit_queue(c->rk, offsets, queue, NULL, NULL);
     if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         rd_kafka_event_t *event =
             rd_kafka_queue_poll(queue, client_patience_ms(c->cli));
@@ -595,6 +559,138 @@ static int commit_printed(struct consuming *c)
                    err == RD_KAFKA_RESP_ERR__NO_OFFSET
                ? EXIT_DONE
                : client_fail(c->cli, err, "Offsets were not committed", NULL);
+}
+
+/* By itself the library commits no offset below the last one. */
+static int commit_beginning(struct consuming *c,
+                            rd_kafka_topic_partition_list_t *list)
+{
+    for (int i = 0; i < list->cnt; i++) {
+        list->elems[i].offset = 0;
+    }
+    rd_kafka_offsets_store(c->rk, list);
+    return commit(c, list);
+}
+
+/* The library would go on at the offsets that the old topic had. */
+static void begin_anew(struct consuming *c, const char *topic, int first,
+                       int end)
+{
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(end - first);
+    for (int i = first; i < end; i++) {
+        rd_kafka_topic_partition_list_add(list, topic, c->parts[i].partition)
+            ->offset = RD_KAFKA_OFFSET_BEGINNING;
+    }
+    rd_kafka_error_t *error =
+        rd_kafka_seek_partitions(c->rk, list, client_patience_ms(c->cli));
+    rd_kafka_resp_err_t err = rd_kafka_error_code(error);
+    for (int i = 0; i < list->cnt && err == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
+        err = list->elems[i].err;
+    }
+    rd_kafka_error_destroy(error);
+    if (c->in_hand != NULL && strcmp(c->in_hand, topic) == 0) {
+        c->in_hand = NULL;
+    }
+    c->outdated = err != RD_KAFKA_RESP_ERR_NO_ERROR;
+    c->status = c->outdated
+                    ? cli_fail(c->cli, EXIT_FAILED,
+                               "Topic %s was deleted and made anew, and cannot "
+                               "be read from its beginning: %s.",
+                               topic, rd_kafka_err2str(err))
+                    : cli_fail(c->cli, EXIT_DONE,
+                               "Topic %s was deleted and made anew. It is read "
+                               "from its beginning; what was printed of it "
+                               "already comes again.",
+                               topic);
+    if (!c->outdated && c->queue == NULL) {
+        c->status = commit_beginning(c, list);
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+}
+
+/* For who cannot begin again: the ends were those of the old one, or it is
+ * over. */
+static void end_if_anew(void *arg, const char *topic, int32_t n_partitions,
+                        bool anew)
+{
+    struct consuming *c = arg;
+    (void)n_partitions;
+    if (anew && place_of(c, topic, INT32_MAX) > place_of(c, topic, 0)) {
+        c->outdated = true;
+        c->status = cli_fail(c->cli, EXIT_FAILED,
+                             "Topic %s was deleted and made anew while it was "
+                             "read: records of the new one may be missing.",
+                             topic);
+    }
+}
+
+static void on_topic(void *arg, const char *topic, int32_t n_partitions,
+                     bool anew)
+{
+    struct consuming *c = arg;
+    int first = place_of(c, topic, 0);
+    int32_t had = place_of(c, topic, INT32_MAX) - first;
+    if (c->ends || c->status != EXIT_DONE) {
+        end_if_anew(c, topic, n_partitions, anew);
+        return;
+    }
+    if (n_partitions == 0) {
+        cli_fail(c->cli, EXIT_DONE, "Topic %s was deleted.", topic);
+    }
+    if (anew && had > 0) {
+        begin_anew(c, topic, first, first + had);
+    }
+    if (n_partitions > had && c->queue != NULL &&
+        !cli_has(c->cli, "partition")) {
+        int32_t known = partitions_known(c, topic);
+        if (known > had) {
+            add_parts(c, topic, had, known);
+        }
+    }
+}
+
+/* What was printed since the last look was of the same topics. */
+static void look_last(struct consuming *c)
+{
+    if (!client_is_given_up() && !c->outdated) {
+        topic_watch_look_now(c->watch, end_if_anew, c);
+    }
+}
+
+static void read_plain(struct consuming *c,
+                       rd_kafka_topic_partition_list_t *list)
+{
+    c->queue = rd_kafka_queue_new(c->rk);
+    choose_parts(c, list);
+    c->assigned = true;
+    begin_progress(c);
+    start_parts(c);
+    moved(c);
+    catch_interrupts();
+    int64_t polled_ms = cli_now_ms();
+    while (!is_over(c)) {
+        step(c, c->queue);
+        if (cli_now_ms() - polled_ms > EVENTS_MS) {
+            rd_kafka_poll(c->rk, 0); /* the queue has records alone */
+            polled_ms = cli_now_ms();
+        }
+    }
+    look_last(c);
+    for (int i = 0; i < c->list->cnt && !client_is_given_up(); i++) {
+        if (c->parts[i].rkt != NULL && !c->parts[i].done) {
+            rd_kafka_consume_stop(c->parts[i].rkt, c->parts[i].partition);
+        }
+    }
+    rd_kafka_queue_destroy(c->queue);
+}
+
+/* ---- as a member --------------------------------------------------------- */
+
+/* What is printed has reached the reader before it counts as read. */
+static int commit_printed(struct consuming *c)
+{
+    return cli_output_fails() ? EXIT_FAILED : commit(c, NULL);
 }
 
 /* Nobody waits until these are seen to be empty. With --until nothing wanted is
@@ -703,6 +799,25 @@ static void on_assigned(rd_kafka_t *rk, rd_kafka_resp_err_t err,
     }
 }
 
+/* Also who has given up on a partition tells the group: else the others wait
+ * until its session is over. The coordinator may be what does not answer. */
+static void leave(struct consuming *c)
+{
+    c->leaving = true;
+    if (!client_is_given_up()) {
+        rd_kafka_consumer_close(c->rk);
+        return;
+    }
+    int64_t end_ms = cli_now_ms() + LEAVE_MS;
+    c->queue = rd_kafka_queue_new(c->rk); /* stays, as the client does */
+    rd_kafka_error_t *error = rd_kafka_consumer_close_queue(c->rk, c->queue);
+    while (error == NULL && !rd_kafka_consumer_closed(c->rk) &&
+           cli_now_ms() < end_ms) {
+        rd_kafka_queue_poll_callback(c->queue, POLL_MS);
+    }
+    rd_kafka_error_destroy(error);
+}
+
 static void read_as_member(struct consuming *c)
 {
     rd_kafka_topic_partition_list_t *topics =
@@ -718,26 +833,20 @@ static void read_as_member(struct consuming *c)
     c->committed_ms = cli_now_ms();
     moved(c);
     catch_interrupts();
-    struct topic_watch *watch = topic_watch_new(c->cli, c->topics);
+    interrupt_catch_hangup();
     while (!is_over(c)) {
-        if (!c->ends) {
-            topic_watch_look(watch, tell_deleted, c);
-        }
         step(c, NULL);
         if (cli_now_ms() - c->committed_ms > COMMIT_MS &&
             c->status == EXIT_DONE) {
             c->status = commit_printed(c);
         }
     }
-    topic_watch_free(watch);
-    if (!client_is_given_up()) {
+    look_last(c);
+    if (!client_is_given_up() && !c->outdated) {
         int committed = commit_printed(c);
         c->status = c->status == EXIT_DONE ? committed : c->status;
     }
-    c->leaving = true;
-    if (!client_is_given_up()) {
-        rd_kafka_consumer_close(c->rk);
-    }
+    leave(c);
 }
 
 /* ---- the command --------------------------------------------------------- */
@@ -857,6 +966,7 @@ int consume_run(struct cli *cli)
         .idle_ms = cli_number(cli, "idle", 0, 1, 86400) * 1000};
     check_options(&c);
     c.topics = topic_match_new(cli);
+    c.watch = topic_watch_new(cli, c.topics);
     c.rk = make_consumer(&c);
     if (c.rk != NULL) {
         consume(&c);
@@ -867,6 +977,8 @@ int consume_run(struct cli *cli)
     }
     forget_parts(&c);
     client_free(c.rk);
+    topic_watch_free(c.watch);
     topic_match_free(c.topics);
+    interrupt_end_if_hung_up();
     return c.status;
 }

@@ -5,10 +5,15 @@
 
 #include <stdbool.h>
 
-/* From now on the first one is only noted; a second one ends the process.
+/* From now on the first one is only noted; a second one ends the process,
+ * unless it comes at once: `timeout` sends its signal twice.
  * `breaks_calls`: a read or write that waits just then fails. Where standard
  * output takes nothing some seconds later, all writing to it fails. */
 void interrupt_catch(bool breaks_calls);
+/* SIGHUP is noted as well, however often it comes, unless it is ignored. */
+void interrupt_catch_hangup(void);
+/* When all is in order: ends the process by SIGHUP, if that came. */
+void interrupt_end_if_hung_up(void);
 bool interrupt_came(void);
 /* Whether standard output was given up so. */
 bool interrupt_cut_output(void);

@@ -14,13 +14,14 @@
 #include "tools/wire_call.h"
 
 #define LOOK_MS 5000
+#define HURRIED_MS 500
 #define CALL_MS 1000
 #define METADATA_VERSION 10 /* the first with the ids of topics */
 
 struct topic_watch {
     const struct cli *cli;
     const struct topic_match *match;
-    int64_t due_ms;
+    int64_t looked_ms, due_ms;
     json_t *brokers; /* addresses, as the last answer had them */
     size_t turn;     /* who is asked: the next one after a silence */
     json_t *ids;     /* by name: its id, then the one that it had before */
@@ -126,11 +127,22 @@ static void ask_for(const struct topic_watch *w, struct metadata_request *in)
     }
 }
 
+void topic_watch_hurry(struct topic_watch *watch)
+{
+    if (cli_now_ms() - watch->looked_ms >= HURRIED_MS) {
+        watch->due_ms = 0;
+    }
+}
+
 void topic_watch_look(struct topic_watch *watch, topic_seen seen, void *arg)
 {
-    if (cli_now_ms() < watch->due_ms) {
-        return;
+    if (cli_now_ms() >= watch->due_ms) {
+        topic_watch_look_now(watch, seen, arg);
     }
+}
+
+void topic_watch_look_now(struct topic_watch *watch, topic_seen seen, void *arg)
+{
     char why[256];
     void *frame = NULL;
     struct arena arena;
@@ -156,5 +168,6 @@ void topic_watch_look(struct topic_watch *watch, topic_seen seen, void *arg)
     mem_free(in.topics);
     mem_free(frame);
     arena_free(&arena);
-    watch->due_ms = cli_now_ms() + LOOK_MS;
+    watch->looked_ms = cli_now_ms();
+    watch->due_ms = watch->looked_ms + LOOK_MS;
 }

@@ -20,5 +20,11 @@ void topic_watch_free(struct topic_watch *watch);
 /* To be called all the time: every few seconds it asks a broker, for a second
  * at most, and tells of each topic that is meant. */
 void topic_watch_look(struct topic_watch *watch, topic_seen seen, void *arg);
+/* There is a reason to look: the next one is due now, unless the last was a
+ * moment ago. */
+void topic_watch_hurry(struct topic_watch *watch);
+/* Looks whether that is due or not. */
+void topic_watch_look_now(struct topic_watch *watch, topic_seen seen,
+                          void *arg);
 
 #endif
