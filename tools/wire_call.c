@@ -12,6 +12,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/header.h"
 #include "tools/address.h"
@@ -19,6 +20,8 @@
 #include "tools/wire_login.h"
 
 #define AGAIN_MS 200
+#define GREETING_MS \
+    1000 /* who is silent for so long is asked after the others */
 
 /* ---- names --------------------------------------------------------------- */
 /* A look-up that goes on in a thread of the C library. */
@@ -185,25 +188,47 @@ bool wire_ask(struct channel *channel, int16_t key, int version,
     return ok;
 }
 
+/* The system takes connections also for a process that stands still. */
+static bool greet(struct channel *channel, const char **why)
+{
+    void *frame;
+    struct arena arena;
+    struct api_versions_request in;
+    struct api_versions_response out;
+    api_versions_request_init(&in);
+    arena_init(&arena, 1 << 20);
+    bool ok =
+        wire_ask(channel, API_API_VERSIONS, 0, &in, &arena, &out, &frame, why);
+    mem_free(frame);
+    arena_free(&arena);
+    return ok;
+}
+
+/* `greeted_ms`: by then it must have shown that it answers; 0: it need not. */
 static bool call_one(const struct wire_call *call,
-                     const struct address *address, int64_t end_ms,
-                     const void *request, struct arena *arena, void *response,
-                     void **frame, char *why, size_t why_size)
+                     const struct address *address, int64_t greeted_ms,
+                     int64_t end_ms, const void *request, struct arena *arena,
+                     void *response, void **frame, char *why, size_t why_size)
 {
     char reason[256];
     const char *phrase = reason;
-    int fd = wire_connect(address, end_ms, why, why_size);
+    int fd = wire_connect(address, greeted_ms != 0 ? greeted_ms : end_ms, why,
+                          why_size);
     if (fd < 0) {
         return false;
     }
     struct channel *channel =
         channel_new(call->cli, fd, address->host, reason, sizeof reason);
-    bool ok = channel != NULL &&
-              (!channel_logs_in(call->cli) ||
-               wire_login(call->cli, channel, address->host, reason,
-                          sizeof reason)) &&
-              wire_ask(channel, call->api, call->version, request, arena,
-                       response, frame, &phrase);
+    bool ok = channel != NULL && (greeted_ms == 0 || greet(channel, &phrase));
+    if (ok) {
+        limit(fd, end_ms);
+    }
+    ok = ok &&
+         (!channel_logs_in(call->cli) ||
+          wire_login(call->cli, channel, address->host, reason,
+                     sizeof reason)) &&
+         wire_ask(channel, call->api, call->version, request, arena, response,
+                  frame, &phrase);
     if (ok && call->kept != NULL) {
         *call->kept = (struct wire_kept){channel, fd};
     } else if (channel != NULL) {
@@ -251,24 +276,61 @@ static int count_addresses(const struct wire_call *call)
     return n;
 }
 
+/* Of several addresses the one that answered last: it is asked first. */
+static _Thread_local char favourite[ADDRESS_TEXT_SIZE];
+
+/* In the order in which they are asked; mem_free is the caller's. */
+static struct address *in_turn(const struct wire_call *call, int n)
+{
+    struct address *list = mem_zalloc(((size_t)n + 1) * sizeof *list);
+    const char *at = call->addresses;
+    for (int i = 0; i < n && address_next(&at, &list[i]); i++) {
+        if (strcmp(list[i].text, favourite) == 0) {
+            struct address first = list[i];
+            memmove(list + 1, list, (size_t)i * sizeof *list);
+            list[0] = first;
+        }
+    }
+    return list;
+}
+
+/* Each has its share of the time. One that does not greet soon has the rest of
+ * its share when the others have failed. */
 static bool call_each(const struct wire_call *call, int timeout_ms,
                       const void *request, struct arena *arena, void *response,
                       void **frame, char *why, size_t why_size)
 {
-    struct address address;
-    int n = count_addresses(call);
-    if (n > 0 && call_kept(call, cli_now_ms() + timeout_ms / n, request, arena,
+    int n = count_addresses(call), n_late = 0;
+    int share_ms = n > 0 ? timeout_ms / n : 0;
+    if (n > 0 && call_kept(call, cli_now_ms() + share_ms, request, arena,
                            response, frame)) {
         return true;
     }
-    for (const char *at = call->addresses; address_next(&at, &address);) {
-        int64_t end_ms = cli_now_ms() + timeout_ms / n;
-        if (call_one(call, &address, end_ms, request, arena, response, frame,
-                     why, why_size)) {
-            return true;
+    struct address *list = in_turn(call, n);
+    const struct address *answered = NULL;
+    bool greets = n > 1 && share_ms > 2 * GREETING_MS;
+    for (int i = 0; i < n && answered == NULL; i++) {
+        int64_t now = cli_now_ms();
+        if (call_one(call, &list[i], greets ? now + GREETING_MS : 0,
+                     now + share_ms, request, arena, response, frame, why,
+                     why_size)) {
+            answered = &list[i];
+        } else if (greets && cli_now_ms() - now > GREETING_MS / 2 &&
+                   cli_now_ms() - now < 2 * GREETING_MS) {
+            list[n_late++] = list[i];
         }
     }
-    return false;
+    for (int i = 0; i < n_late && answered == NULL; i++) {
+        if (call_one(call, &list[i], 0, cli_now_ms() + share_ms - GREETING_MS,
+                     request, arena, response, frame, why, why_size)) {
+            answered = &list[i];
+        }
+    }
+    if (answered != NULL && n > 1) {
+        memcpy(favourite, answered->text, sizeof favourite);
+    }
+    mem_free(list);
+    return answered != NULL;
 }
 
 bool wire_call(const struct wire_call *call, const void *request,
