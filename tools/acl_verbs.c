@@ -544,6 +544,39 @@ static void print_decision(const struct cli *cli, bool allowed, json_t *because)
     json_decref(told);
 }
 
+/* Would it count for a client that comes from where it says? */
+static bool counts_there(const struct acl *acl, struct acl_question q)
+{
+    struct acls one = {0};
+    acls_add(&one, acl);
+    q.host = acl->host;
+    bool counts = acls_decide(&one, &q).by != NULL;
+    acls_clear(&one);
+    return counts;
+}
+
+/* A question without an address is answered by the ACLs for all addresses. */
+static void tell_left_out(const struct cli *cli, const struct acls *acls,
+                          const struct acl_question *q)
+{
+    int n = 0;
+    const struct acl *first = NULL;
+    for (int i = 0; i < acls->n; i++) {
+        if (!acls->list[i].any_host && counts_there(&acls->list[i], *q)) {
+            first = n++ == 0 ? &acls->list[i] : first;
+        }
+    }
+    if (first != NULL) {
+        cli_fail(cli, EXIT_DONE,
+                 "%d ACL%s bound to an address %s left out, such as one that "
+                 "%s it from %s; "
+                 "--from ADDRESS asks for a client there.",
+                 n, n == 1 ? "" : "s", n == 1 ? "was" : "were",
+                 first->permission == ACL_DENY ? "denies" : "allows",
+                 first->host);
+    }
+}
+
 static int decide(const struct cli *cli, const struct wanted *w,
                   const struct describe_acls_response *response)
 {
@@ -568,6 +601,9 @@ static int decide(const struct cli *cli, const struct wanted *w,
         json_t *because = why(&d, super);
         print_decision(cli, super || d.allowed, because);
         json_decref(because);
+        if (!super && strcmp(from, "*") == 0) {
+            tell_left_out(cli, &acls, &q);
+        }
         status = super || d.allowed ? EXIT_DONE : EXIT_FAILED;
     }
     mem_free(settings.super_users);

@@ -35,12 +35,23 @@ void admin_answer_free(struct admin_answer *answer)
     arena_free(&answer->arena);
 }
 
+struct wire_str admin_reason(int16_t code, struct wire_str message)
+{
+    if (message.n > 0) {
+        message.n -= message.p[message.n - 1] == '.';
+        return message;
+    }
+    return wire_str_of(
+        strstr(kafka_error_name(code), "AUTHORIZATION_FAILED") != NULL
+            ? "this user has no right to it; `flotilla acl allow` gives "
+              "rights, `flotilla acl test` says why not"
+            : "refused");
+}
+
 int admin_refused(const struct cli *cli, const char *failed, int16_t code,
                   struct wire_str message)
 {
-    const char *text = message.n > 0 ? message.p : kafka_error_name(code);
-    int n = message.n > 0 ? message.n : (int)strlen(text);
-    n -= n > 0 && text[n - 1] == '.';
-    return cli_fail(cli, EXIT_FAILED, "%s: %.*s (%s, %d).", failed, n, text,
-                    kafka_error_name(code), (int)code);
+    struct wire_str why = admin_reason(code, message);
+    return cli_fail(cli, EXIT_FAILED, "%s: %.*s (%s, %d).", failed, (int)why.n,
+                    why.p, kafka_error_name(code), (int)code);
 }

@@ -18,6 +18,9 @@ bool admin_call(const struct cli *cli, int16_t api, int version,
                 const char *failed, const void *request,
                 struct admin_answer *answer, void *response, int *status);
 void admin_answer_free(struct admin_answer *answer);
+/* The broker's words for an error, without a full stop; ours where it has none.
+ */
+struct wire_str admin_reason(int16_t code, struct wire_str message);
 /* Prints what the cluster says of an error; gives EXIT_FAILED. */
 int admin_refused(const struct cli *cli, const char *failed, int16_t code,
                   struct wire_str message);

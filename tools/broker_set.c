@@ -1,7 +1,6 @@
 #include "tools/broker_set.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/arena.h"
 #include "base/assert.h"
@@ -9,6 +8,7 @@
 #include "base/mem.h"
 #include "schema/apis.h"
 #include "schema/incremental_alter_configs.h"
+#include "tools/admin_call.h"
 #include "tools/client.h"
 #include "tools/wire_call.h"
 
@@ -23,13 +23,11 @@ static int tell_refused(
     const struct cli *cli, const char *broker,
     const struct incremental_alter_configs_response_response *r)
 {
-    const char *text =
-        r->error_message.n > 0 ? r->error_message.p : "no reason was given";
-    int n = r->error_message.n > 0 ? r->error_message.n : (int)strlen(text);
-    n -= n > 0 && text[n - 1] == '.';
+    struct wire_str why = admin_reason(r->error_code, r->error_message);
     return cli_fail(cli, EXIT_REFUSED, "%s%s: %.*s (%s, %d).",
-                    broker[0] == '\0' ? "All brokers" : "Broker ", broker, n,
-                    text, kafka_error_name(r->error_code), (int)r->error_code);
+                    broker[0] == '\0' ? "All brokers" : "Broker ", broker,
+                    (int)why.n, why.p, kafka_error_name(r->error_code),
+                    (int)r->error_code);
 }
 
 int broker_set(const struct cli *cli, int broker,

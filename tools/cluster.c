@@ -356,8 +356,8 @@ static bool disk_is_full(const struct cli *cli, const char *address, int node,
 
 /* The cluster takes a while to see that one is gone; and it does not see
  * whether clients reach one by the address that it tells them. */
-static void add_ailing(const struct cli *cli, json_t *reasons, json_t *broker,
-                       int timeout_ms)
+static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
+                       json_t *broker, int timeout_ms)
 {
     char address[ADDRESS_TEXT_SIZE], why[256];
     struct probe probe;
@@ -371,8 +371,14 @@ static void add_ailing(const struct cli *cli, json_t *reasons, json_t *broker,
         return;
     }
     struct probe_disk disk;
-    if (probe_disk(cli, address, timeout_ms, &disk) &&
-        disk_is_full(cli, address, node, timeout_ms, &disk)) {
+    if (!probe_disk(cli, address, timeout_ms, &disk)) {
+        return;
+    }
+    if (disk.offline[0] != '\0') {
+        add_reason(offline, "broker %d has a directory offline: %s", node,
+                   disk.offline);
+    }
+    if (disk_is_full(cli, address, node, timeout_ms, &disk)) {
         add_reason(reasons,
                    "broker %d takes no records, its disk is full: %lld of %lld "
                    "MiB are free (`flotilla topic trim` makes room)",
@@ -402,7 +408,7 @@ static json_t *reasons_of(const struct cli *cli,
                           const struct rd_kafka_metadata *m, const int *min_isr,
                           json_t *all)
 {
-    json_t *reasons = json_array();
+    json_t *reasons = json_array(), *offline = json_array();
     size_t i;
     json_t *row;
     if (json_integer_value(json_object_get(all, "controller")) < 0) {
@@ -411,7 +417,7 @@ static json_t *reasons_of(const struct cli *cli,
     json_array_foreach(json_object_get(all, "brokers"), i, row)
     {
         if (is_up(row)) {
-            add_ailing(cli, reasons, row, probe_ms(cli));
+            add_ailing(cli, reasons, offline, row, probe_ms(cli));
         } else if (is_missed(cli, row)) {
             add_reason(reasons, "broker %d is down",
                        (int)json_integer_value(json_object_get(row, "node")));
@@ -422,6 +428,16 @@ static json_t *reasons_of(const struct cli *cli,
                    "with replicas that are not in sync");
     add_partitions(reasons, m, min_isr, BELOW_MIN_ISR,
                    "below min.insync.replicas, so acks=all is refused");
+    if (json_array_size(reasons) > 0) {
+        json_array_extend(reasons, offline);
+    } else { /* no replica is missed there */
+        json_array_foreach(offline, i, row)
+        {
+            cli_fail(cli, EXIT_DONE, "No replica needs it, but %s.",
+                     json_string_value(row));
+        }
+    }
+    json_decref(offline);
     return reasons;
 }
 

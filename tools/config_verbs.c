@@ -13,6 +13,7 @@
 #include "schema/describe_configs.h"
 #include "schema/incremental_alter_configs.h"
 #include "tools/address.h"
+#include "tools/admin_call.h"
 #include "tools/client.h"
 #include "tools/output.h"
 #include "tools/wire_call.h"
@@ -157,12 +158,10 @@ static int refused(const struct cli *cli, const struct resource *r,
     if (code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION && r->type == RESOURCE_TOPIC) {
         return client_no_topic(cli, r->name);
     }
-    const char *text = message.n > 0 ? message.p : kafka_error_name(code);
-    int n = message.n > 0 ? message.n : (int)strlen(text);
-    n -= n > 0 && text[n - 1] == '.';
+    struct wire_str why = admin_reason(code, message);
     return cli_fail(cli, EXIT_FAILED,
                     "The configuration of %s %s: %.*s (%s, %d).", r->text, what,
-                    n, text, kafka_error_name(code), (int)code);
+                    (int)why.n, why.p, kafka_error_name(code), (int)code);
 }
 
 /* ---- asking -------------------------------------------------------------- */

@@ -14,6 +14,7 @@
 #include "schema/alter_partition_reassignments.h"
 #include "schema/apis.h"
 #include "schema/list_partition_reassignments.h"
+#include "tools/admin_call.h"
 #include "tools/client.h"
 #include "tools/move_state.h"
 #include "tools/output.h"
@@ -284,13 +285,11 @@ static int tell_refused(
     const struct alter_partition_reassignments_response_partition *p,
     int16_t error)
 {
-    const char *text = p->error_message.n > 0 ? p->error_message.p : "refused";
-    int n = p->error_message.n > 0 ? p->error_message.n : (int)strlen(text);
-    n -= n > 0 && text[n - 1] == '.';
+    struct wire_str why = admin_reason(error, p->error_message);
     return cli_fail(cli, EXIT_REFUSED, "%.*s/%d: %.*s (%s, %d).",
                     (int)topic->name.n, topic->name.p,
-                    (int)topic->partitions[0].partition_index, n, text,
-                    kafka_error_name(error), error);
+                    (int)topic->partitions[0].partition_index, (int)why.n,
+                    why.p, kafka_error_name(error), error);
 }
 
 /* Of the request, a topic for each row: the answer is in the same order. */

@@ -1,5 +1,8 @@
 #include "tools/probe.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/mem.h"
 #include "schema/apis.h"
 #include "schema/describe_log_dirs.h"
@@ -48,10 +51,14 @@ static void look(const struct describe_log_dirs_response *told,
 {
     const struct describe_log_dirs_response_result *worst = &told->results[0];
     out->all_cordoned = true;
+    out->offline[0] = '\0';
     for (int i = 0; i < told->n_results; i++) {
         const struct describe_log_dirs_response_result *dir = &told->results[i];
         if (dir->error_code != 0) {
-            continue; /* its disk has failed */
+            size_t used = strlen(out->offline);
+            snprintf(out->offline + used, sizeof out->offline - used, "%s%.*s",
+                     used > 0 ? ", " : "", (int)dir->log_dir.n, dir->log_dir.p);
+            continue;
         }
         out->all_cordoned = out->all_cordoned && dir->is_cordoned;
         if (worst->error_code != 0 || lacks_more(dir, worst)) {

@@ -24,6 +24,7 @@ struct probe_disk {
                     * new replicas */
     bool all_cordoned;        /* and so are the others */
     int64_t bytes, available; /* -1: not known */
+    char offline[400];        /* directories that have failed, with commas */
 };
 /* False: no answer, or it does not say. */
 bool probe_disk(const struct cli *cli, const char *address, int timeout_ms,

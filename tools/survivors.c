@@ -9,6 +9,7 @@
 #include "schema/apis.h"
 #include "schema/describe_quorum.h"
 #include "tools/client.h"
+#include "tools/move_state.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
 #include "tools/wire_call.h"
@@ -65,7 +66,7 @@ static void add_replica(json_t *row, int32_t node,
 }
 
 /* A topic for each row: the answer is in the same order. */
-static void ask(const struct cli *cli, const struct node *node, json_t *rows)
+static bool ask(const struct cli *cli, const struct node *node, json_t *rows)
 {
     char why[256];
     void *frame = NULL;
@@ -95,7 +96,8 @@ static void ask(const struct cli *cli, const struct node *node, json_t *rows)
         in.topics[i].partitions->partition_index =
             (int32_t)number(row, "partition");
     }
-    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+    bool told = wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
+    if (told) {
         for (size_t i = 0; i < n && (int)i < out.n_topics; i++) {
             if (out.topics[i].n_partitions == 1) {
                 add_replica(json_array_get(rows, i), node->id,
@@ -105,6 +107,37 @@ static void ask(const struct cli *cli, const struct node *node, json_t *rows)
     }
     mem_free(frame);
     arena_free(&arena);
+    return told;
+}
+
+/* What the cluster would answer, where that can be seen from here. `heard`: the
+ * brokers that have told. */
+static void foresee(json_t *row, const json_t *heard)
+{
+    size_t i;
+    const json_t *node;
+    json_t *why = NULL;
+    if (json_object_get(row, "leader") != NULL) {
+        json_object_set_new(row, "state", json_string("has a leader"));
+        return;
+    }
+    json_array_foreach(json_object_get(row, "from"), i, node)
+    {
+        int id = (int)json_integer_value(node);
+        if (why == NULL && !move_state_has(heard, id)) {
+            why = json_sprintf(
+                "Start broker %d; if its disk is lost, with an empty "
+                "directory, and say so: `flotilla node replace-disk %d`.",
+                id, id);
+        }
+    }
+    if (why == NULL && json_array_size(json_object_get(row, "left")) == 0) {
+        why = json_string("No broker has a replica of it.");
+    }
+    json_object_set_new(
+        row, "state",
+        json_string(why == NULL ? "would be asked for" : "would be refused"));
+    json_object_set_new(row, "why", why == NULL ? json_null() : why);
 }
 
 static void add_loss(json_t *row)
@@ -128,7 +161,7 @@ void survivors_add(const struct cli *cli, json_t *rows)
     char why[256];
     struct nodes nodes;
     size_t i;
-    json_t *row;
+    json_t *row, *heard = json_array();
     json_array_foreach(rows, i, row)
     {
         json_object_set_new(row, "left", json_array());
@@ -136,16 +169,18 @@ void survivors_add(const struct cli *cli, json_t *rows)
     if (nodes_ask_brokers(cli, client_addresses(cli), client_timeout_ms(cli),
                           &nodes, why, sizeof why)) {
         for (int k = 0; k < nodes.n; k++) {
-            if (nodes.list[k].up) {
-                ask(cli, &nodes.list[k], rows);
+            if (nodes.list[k].up && ask(cli, &nodes.list[k], rows)) {
+                json_array_append_new(heard, json_integer(nodes.list[k].id));
             }
         }
         nodes_free(&nodes);
     }
     json_array_foreach(rows, i, row)
     {
+        foresee(row, heard);
         add_loss(row);
     }
+    json_decref(heard);
 }
 
 void survivors_print(const struct cli *cli, const json_t *rows)
