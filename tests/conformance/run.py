@@ -34,6 +34,7 @@ from suite_monitoring import Monitoring
 from suite_moves import Moves
 from suite_node_rdkafka import NodeRdkafka
 from suite_operators import Operators
+from suite_outages import Outages
 from suite_partitions import Partitions
 from suite_peer_tls import PeerTls
 from suite_plans import Plans
@@ -54,7 +55,7 @@ from suite_wire import Wire
 ON_ONE = ("verbs", "kcat", "confluent", "java", "wire", "rounds", "starts",
           "dev", "first-record")
 # bring brokers of their own, set up as each needs them
-FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
+FOREIGN = ("waits", "outages", "moves", "disks", "drain", "plans", "laden", "recover",
            "partitions", "reassign", "voters",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
@@ -64,14 +65,14 @@ FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
                "connect", "streams", "mirror", "copier", "flink", "database",
                "librdkafka-consumer")
 # the foreign ones that the short set has, some of them in part
-FOREIGN_SHORT = ("waits", "moves", "disks", "drain", "plans", "recover",
+FOREIGN_SHORT = ("waits", "outages", "moves", "disks", "drain", "plans", "recover",
                  "bad-requests", "elections",
                  "state", "service", "security", "monitoring", "quotas", "codecs",
                  "transactions", "copier", "groups", "librdkafka",
                  "kafka-python", "sarama")
 # of these, the half that mostly waits: it may run beside the other
 SHORT_WAITING = ("monitoring", "transactions", "copier", "groups", "security",
-                 "librdkafka")
+                 "librdkafka", "outages")
 # timed: in neither half
 ALONE = ("first-record",)
 HALF_PORTS = 1500
@@ -165,6 +166,8 @@ def one_cluster(args, report, flotilla, build):
 def foreign(args, report):
     if "waits" in args.only:
         Waits(report, args.build, args.port + 50).all()
+    if "outages" in args.only:
+        Outages(report, args.build, args.port + 140).all()
     if "moves" in args.only:
         Moves(report, args.build, args.port + 110).all()
     if "disks" in args.only:

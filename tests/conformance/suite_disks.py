@@ -5,7 +5,7 @@ import os
 import signal
 import tempfile
 
-from harness import Cluster, Failed, expect, run, until
+from harness import LEARNT_S, Cluster, Failed, comes_to, expect, run, until
 from suite_clients import Java
 
 TOPIC = "spread"
@@ -128,12 +128,19 @@ class Disks:
         until(lambda: self.told(1)[disk2][0] is not None, lambda: self.told(1))
         self.write()
         expect(self.cluster.pid(1) > 0, "the broker ended")
+        self.named_offline()
+
+    def named_offline(self):
+        line = "not healthy: broker 1 has a directory offline: %s\n" % self.dirs(1)[1]
+        comes_to(lambda: run([self.flotilla, "cluster", "health", "-b", self.cluster.bootstrap],
+                             status=None).decode(), lambda out: line in out, LEARNT_S)
 
     def unmounted(self):
         os.mkdir(self.dirs(1)[1])
         self.again(1)
         expect("is its disk mounted?" in self.cluster.logs(100000), "nothing in the log")
         expect(os.listdir(self.dirs(1)[1]) == [], "something was written there")
+        self.named_offline()
         self.write()
 
     def back(self):

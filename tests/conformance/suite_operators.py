@@ -5,7 +5,7 @@ import json
 import os
 import subprocess
 
-from harness import ROOT, comes_to, expect, run, until
+from harness import LEARNT_S, ROOT, comes_to, expect, run, until
 from suite_security import Brokers
 
 REFUSED = 4
@@ -27,6 +27,8 @@ class Operators:
                 return
             check("every verb takes a PKCS12 file", self.keystore)
             check("a broker whose topics are hidden is not taken for empty", self.hidden)
+            check("a right that is lacking is named as the reason", self.no_right)
+            check("acl test tells of ACLs for addresses", self.addresses)
             check("a broker that does not answer is not said to run", self.silent)
             check("what nobody leads is not said to have a leader", self.unled)
         finally:
@@ -99,6 +101,24 @@ class Operators:
         done = self.says("node drain 2 --leaders --dry-run", self.alice(), 0)
         expect("orders" in done.stdout, done.stdout)
         expect(ADVICE not in self.says("node list", self.alice(), 0).stderr, "still warned")
+
+    def no_right(self):
+        self.says("acl allow ALICE describe cluster", self.admin(), 0)
+        for verb in ("node drain 2 --leaders", "plan pause", "config set log.retention.hours=5"):
+            comes_to(
+                lambda verb=verb: self.call(verb, self.alice()).stderr,
+                lambda said: "has no right" in said and "CLUSTER_AUTHORIZATION_FAILED" in said,
+                LEARNT_S,
+            )
+        self.says("acl remove ALICE describe cluster", self.admin(), 0)
+
+    def addresses(self):
+        self.says("acl allow bob read topic:orders", self.third(), 0)
+        self.says("acl deny bob read topic:orders --from 127.0.0.0/8", self.third(), 0)
+        self.says("acl test bob read topic:orders", self.third(), 0, "denies it from 127.0.0.0/8")
+        for more in ("read topic:orders --from 127.0.0.1", "write topic:orders"):
+            said = self.says("acl test bob " + more, self.third(), 1).stderr
+            expect(said == "", said)
 
     def silent(self):
         """Without a majority nobody declares them down."""
