@@ -223,7 +223,8 @@ static enum err read_begin(void *sm, struct catchup_job *job)
 }
 
 /* No peer has the same snapshot, and no transfer succeeds with this one: a new
- * one is made of what is in memory. That takes an entry to be settled. */
+ * one is made of what is in memory. That takes an entry to be settled, which
+ * no-ops and configurations alone are not. */
 static void renew_snapshot(struct partition *p, log_index bad)
 {
     if (bad.v != p->settled.snapshot_index.v) {
@@ -236,9 +237,7 @@ static void renew_snapshot(struct partition *p, log_index bad)
             p->name);
     }
     p->bad_snapshot = bad;
-    if (p->last.v == p->settled.index.v) {
-        retention_touch(p);
-    }
+    retention_touch(p);
 }
 
 static void read_end(void *sm, struct catchup_job *job)

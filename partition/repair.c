@@ -375,6 +375,8 @@ static void repair_end(struct repair *r)
     if (r->failed > 0 && r->status == ERR_OK &&
         refetch_begin(p, &r->view.segment)) {
         /* it tells */
+    } else if (r->failed == 0 && err_is_shortage(r->status)) {
+        repair_again(p, r->view.segment.base); /* nothing is known of it */
     } else if (r->failed > 0 || r->status != ERR_OK) {
         repair_again(p, r->view.segment.base);
         log_error("partition",

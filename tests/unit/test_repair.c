@@ -554,6 +554,32 @@ START_TEST(test_repair__a_leader_hears_of_what_it_sends)
 }
 END_TEST
 
+/* Behind what is settled there is only the first entry of a term, for which
+ * alone nothing is settled. */
+START_TEST(test_repair__a_snapshot_of_producers_behind_an_election)
+{
+    world_begin((uint64_t)_i + 251);
+    small_buffer = true;
+    producer_begin(4000);
+    world_start();
+    ck_assert(produce_until(1, 20));
+    struct node *first = leader();
+    struct node *late = first == &nodes[0] ? &nodes[1] : &nodes[0];
+    crash(late, SIM_DROP_ALL);
+    ck_assert(produce_until(800, 120));
+    sim_run_for(sim, 10 * SIM_S);
+    crash(first, SIM_KILL);
+    sim_node_restart(first->sim_node);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert_uint_gt(leader()->p->last.v, leader()->p->settled.index.v);
+    ck_assert_int_gt(flip_two(leader(), ".producers", sim_prng(sim)), 0);
+    sim_node_restart(late->sim_node);
+    ck_assert(sim_run_while_not(sim, has_all, late, 60 * SIM_S));
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 /* Where the last flush of the log begins, and whether it is an attestation. */
 static uint64_t last_flush(struct node *n, bool *attested)
 {
@@ -922,6 +948,9 @@ int main(void)
     tcase_add_loop_test(compacted, test_repair__compacted_apart, 0, 25);
     tcase_add_loop_test(compacted, test_repair__a_leader_hears_of_what_it_sends,
                         0, 9);
+    tcase_add_loop_test(compacted,
+                        test_repair__a_snapshot_of_producers_behind_an_election,
+                        0, 3);
     suite_add_tcase(suite, compacted);
     TCase *bytes = tcase_create("every_byte");
     tcase_set_timeout(bytes, 36000);
