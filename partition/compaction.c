@@ -25,7 +25,7 @@
 #include "partition/compact.h"
 #include "partition/partition_impl.h"
 
-/* After a run that failed or found nothing to do. */
+/* After a run that failed or got nowhere. */
 #define AGAIN_MS 60000
 
 enum phase {
@@ -256,11 +256,13 @@ static void compaction_end(struct compaction *k)
     }
     l->partition = p;
     l->c = k->c;
-    if (k->status != ERR_OK || (!k->changed && !k->c.frames_only)) {
+    bool further = k->phase == END && k->c.to.v > k->c.from.v;
+    if (k->status != ERR_OK || (!k->changed && !further && !k->c.frames_only)) {
         p->compact_again_ms = env_now_ms(p->env) + AGAIN_MS;
     }
     p->compaction = NULL;
     p->shard->compacting = NULL;
+    retention_soon(p->shard); /* which finds the next one */
     mem_free(k->inputs);
     mem_free(k->list);
     mem_free(k);

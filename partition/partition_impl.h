@@ -357,6 +357,8 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
 /* The leader logs an entry that changes nothing, if it can. */
 void retention_touch(struct partition *p);
 void retention_run(struct env_timer *timer);
+/* The next round over all partitions comes after a short pause. */
+void retention_soon(struct partition_shard *shard);
 /* It leaves the shard's list. */
 void retention_skip(struct partition *p);
 /* Forgets closed segments below the settled log start and removes their

@@ -26,6 +26,9 @@
 /* Of producers, when there are too many. */
 #define FORGET_AGE_MS 5000
 
+/* Leaves the loop and the disk to others between rounds that hurry. */
+#define SOON_MS 50
+
 /* ---- apply --------------------------------------------------------------- */
 static void apply_log_start(struct partition *p, kafka_offset offset)
 {
@@ -340,6 +343,14 @@ void retention_run(struct env_timer *timer)
     }
     compaction_consider(shard);
     env_timer_start(timer, shard->options.retention_check_ms);
+}
+
+void retention_soon(struct partition_shard *shard)
+{
+    if (shard->maintained == NULL &&
+        shard->options.retention_check_ms > SOON_MS) {
+        env_timer_start(&shard->maintenance, SOON_MS);
+    }
 }
 
 /* ---- removal of files ---------------------------------------------------- */

@@ -192,6 +192,8 @@ static int64_t wall_ms(void)
     return env_wall_ms(w.p->env);
 }
 
+static bool keys_in_order; /* else by chance */
+
 static void produce(int n, int keys, int pid, enum batch_codec codec,
                     int tombstones_in_100)
 {
@@ -201,7 +203,8 @@ static void produce(int n, int keys, int pid, enum batch_codec codec,
     ck_assert_int_lt(model.end + n, RECORDS);
     for (int i = 0; i < n; i++) {
         model.records[model.end + i] = (struct model_record){
-            .key = (int)prng_below(prng, (uint64_t)keys),
+            .key = keys_in_order ? (int)((model.end + i) % keys)
+                                 : (int)prng_below(prng, (uint64_t)keys),
             .tombstone = prng_below(prng, 100) < (uint64_t)tombstones_in_100,
             .timestamp = wall_ms() - 100 + i};
     }
@@ -420,6 +423,19 @@ static bool at_rest(void *arg)
 static void compact_all(void)
 {
     sim_run_for(w.sim, 5100 * SIM_MS);
+    ck_assert(sim_run_while_not(w.sim, at_rest, NULL, 60 * SIM_S));
+}
+
+static bool is_compacting(void *arg)
+{
+    (void)arg;
+    return w.shard->compacting != NULL;
+}
+
+/* Runs until the next run has ended. */
+static void compact_once(void)
+{
+    ck_assert(sim_run_while_not(w.sim, is_compacting, NULL, 5100 * SIM_MS));
     ck_assert(sim_run_while_not(w.sim, at_rest, NULL, 60 * SIM_S));
 }
 
@@ -722,7 +738,7 @@ START_TEST(test_compaction__several_runs)
     int64_t last = 0;
     int runs = 0;
     for (int i = 0; i < 100 && runs < 4; i++) {
-        compact_all();
+        compact_once();
         check_table();
         ck_assert_int_eq(reading.twice, 0);
         ck_assert_int_ge(w.p->compacted.v, last);
@@ -735,6 +751,36 @@ START_TEST(test_compaction__several_runs)
     ck_assert_int_eq(reading.twice, 0);
     ck_assert_int_lt(reading.tombstones, 100);
     verify();
+    world_end();
+}
+END_TEST
+
+/* The shard does not wait for its next round while more is to be compacted,
+ * whether a run took something out or, with keys that are all new, nothing. */
+START_TEST(test_compaction__one_run_follows_the_other)
+{
+    world_begin(4);
+    w.config.compaction_off = true;
+    w.config.min_cleanable_dirty_ratio = 0;
+    partition_configure(w.p, &w.config);
+    keys_in_order = _i == 1;
+    for (int i = 0; i < KEYS_MAX / 6; i++) {
+        produce(6, KEYS_MAX, 0, CODEC_NONE, 0);
+    }
+    keys_in_order = false;
+    settle();
+    w.config.compaction_off = false;
+    partition_configure(w.p, &w.config);
+    int64_t end = w.p->closed_segments[w.p->n_closed_segments - 1].end.v;
+    compact_once();
+    ck_assert_int_lt(w.p->compacted.v, end); /* the map was full */
+    while (w.p->compacted.v < end) {
+        ck_assert(sim_run_while_not(w.sim, is_compacting, NULL, SIM_S / 10));
+        ck_assert(sim_run_while_not(w.sim, at_rest, NULL, 60 * SIM_S));
+    }
+    ck_assert(!sim_run_while_not(w.sim, is_compacting, NULL, 100 * SIM_S));
+    check_table();
+    ck_assert_int_eq(reading.twice, 0);
     world_end();
 }
 END_TEST
@@ -881,6 +927,7 @@ int main(void)
     tcase_add_loop_test(tc, test_compaction__lag_of_the_oldest, 0, 2);
     tcase_add_test(tc, test_offset_map__grows_up_to_its_bound);
     tcase_add_test(tc, test_compaction__several_runs);
+    tcase_add_loop_test(tc, test_compaction__one_run_follows_the_other, 0, 2);
     tcase_add_test(tc, test_compaction__reader_under_way);
     tcase_add_loop_test(tc, test_compaction__crash_after_every_step, 0, 5);
     tcase_add_loop_test(tc, test_compaction__random, 0, 40);
