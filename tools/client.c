@@ -321,8 +321,11 @@ rd_kafka_t *client_new(const struct cli *cli, rd_kafka_type_t type,
 
 rd_kafka_t *client_admin(const struct cli *cli)
 {
+    rd_kafka_conf_t *conf = client_conf(cli);
+    /* else a partition would seem to end where an open transaction begins */
+    client_set(cli, conf, "isolation.level", "read_uncommitted");
     /* a consumer: a producer's requests for metadata create topics */
-    return client_new(cli, RD_KAFKA_CONSUMER, client_conf(cli));
+    return client_new(cli, RD_KAFKA_CONSUMER, conf);
 }
 
 /* Of this process: a broker has answered, so it is there, and the way to it;

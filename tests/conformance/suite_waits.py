@@ -153,8 +153,19 @@ class Waits:
             everything = (["0", "1", "behind"], "")
             expect(consume("-e", "-X", "isolation.level=read_uncommitted") == everything,
                    "the advice is wrong")
+            self.ends_are(4, at)
             c.ask("end_txn", 3, dict(me, committed=True))
         comes_to(lambda: consume("-e"), lambda got: got == everything)
+
+    def ends_are(self, end, at):
+        """For whoever does not read, an open transaction is no end."""
+        def told(line):
+            return json.loads(run([self.flotilla, *line.split(), "-o", "json"] + at))
+        ends = [told("topic describe " + NAME)["partitions"][0]["end"],
+                told("topic trim --before end --dry-run " + NAME)[0]["start"],
+                told("group reset-offsets held --to end --dry-run")[0]["after"],
+                told("group reset-offsets held --shift-by 9 --dry-run")[0]["after"]]
+        expect(ends == [end] * 4, repr(ends))
 
     def trims(self):
         at = ["-b", self.cluster.bootstrap]
