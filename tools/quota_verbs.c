@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/keys.h"
 #include "schema/alter_client_quotas.h"
 #include "schema/apis.h"
 #include "schema/describe_client_quotas.h"
@@ -139,16 +140,17 @@ static void print_quotas(const struct cli *cli,
     json_decref(rows);
 }
 
-int quota_get_run(struct cli *cli)
+/* Of whom the options name; unless `strict` also with more names than these.
+ * The rest as admin_call. */
+static bool describe(const struct cli *cli, bool strict,
+                     struct admin_answer *answer,
+                     struct describe_client_quotas_response *response,
+                     int *status)
 {
     enum { EXACT = 0, OF_DEFAULT = 1 };
     struct describe_client_quotas_request_component parts[N_TYPES];
-    struct describe_client_quotas_request request = {.components = parts};
-    struct describe_client_quotas_response response;
-    struct admin_answer answer;
-    int status;
-    check_names(cli);
-    cli_output(cli);
+    struct describe_client_quotas_request request = {.components = parts,
+                                                     .strict = strict};
     for (int i = 0; i < N_TYPES; i++) {
         const char *name = cli_value(cli, types[i], NULL);
         if (name != NULL) {
@@ -160,8 +162,18 @@ int quota_get_run(struct cli *cli)
                         is_default(name) ? WIRE_NULL_STR : wire_str_of(name)};
         }
     }
-    if (call(cli, API_DESCRIBE_CLIENT_QUOTAS, &request, &answer, &response,
-             &status)) {
+    return call(cli, API_DESCRIBE_CLIENT_QUOTAS, &request, answer, response,
+                status);
+}
+
+int quota_get_run(struct cli *cli)
+{
+    struct describe_client_quotas_response response;
+    struct admin_answer answer;
+    int status;
+    check_names(cli);
+    cli_output(cli);
+    if (describe(cli, false, &answer, &response, &status)) {
         if (response.error_code != 0) {
             status = admin_refused(cli, "The quotas cannot be read",
                                    response.error_code, response.error_message);
@@ -204,8 +216,50 @@ static void read_ops(const struct cli *cli,
     }
 }
 
+/* True as well where it may not be told. */
+static bool may_have(const struct describe_client_quotas_response *r,
+                     const char *key)
+{
+    bool has = r->error_code != 0;
+    for (int i = 0; i < r->n_entries; i++) {
+        for (int k = 0; k < r->entries[i].n_values; k++) {
+            has = has || wire_str_is(r->entries[i].values[k].key, key);
+        }
+    }
+    return has;
+}
+
+/* Brokers take away without a word what is not there, whether key or name is
+ * misspelt. Marks in `idle` the ops that change nothing; gives an exit status.
+ */
+static int check_unset(const struct cli *cli,
+                       const struct alter_client_quotas_request_entry *entry,
+                       bool idle[KEYS_MAX])
+{
+    struct describe_client_quotas_response before;
+    struct admin_answer answer;
+    int status = EXIT_DONE;
+    if (!cli_has(cli, "unset")) {
+        return EXIT_DONE;
+    }
+    bool told = describe(cli, true, &answer, &before, &status);
+    for (int i = 0; told && status == EXIT_DONE && i < entry->n_ops; i++) {
+        const char *key = entry->ops[i].key.p;
+        idle[i] = entry->ops[i].remove && !may_have(&before, key);
+        if (idle[i] && config_key_find(CONFIG_CLIENT, key) == NULL) {
+            status = cli_fail(cli, EXIT_NOT_FOUND,
+                              "There is no key %s for quotas; `flotilla quota "
+                              "set --help` names those there are.",
+                              key);
+        }
+    }
+    admin_answer_free(&answer);
+    return status;
+}
+
 static void print_changed(const struct cli *cli,
-                          const struct alter_client_quotas_request_entry *entry)
+                          const struct alter_client_quotas_request_entry *entry,
+                          const bool idle[KEYS_MAX])
 {
     static const struct output_column columns[] = {
         {"KEY", "key", false, false},
@@ -219,7 +273,7 @@ static void print_changed(const struct cli *cli,
             rows, json_pack("{s:o, s:o, s:b}", "key",
                             output_bytes(op->key.p, (size_t)op->key.n), "value",
                             op->remove ? json_null() : number(op->value),
-                            "changed", !cli_has(cli, "dry-run")));
+                            "changed", !idle[i] && !cli_has(cli, "dry-run")));
     }
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
@@ -267,6 +321,11 @@ int quota_set_run(struct cli *cli)
                              "' is everybody who has none of its own."
                            : "Nothing to change.");
     }
+    bool idle[KEYS_MAX] = {false};
+    status = check_unset(cli, &entry, idle);
+    if (status != EXIT_DONE) {
+        return status;
+    }
     if (call(cli, API_ALTER_CLIENT_QUOTAS, &request, &answer, &response,
              &status)) {
         if (response.n_entries != 1) {
@@ -276,7 +335,7 @@ int quota_set_run(struct cli *cli)
                                    response.entries[0].error_code,
                                    response.entries[0].error_message);
         } else {
-            print_changed(cli, &entry);
+            print_changed(cli, &entry, idle);
         }
     }
     admin_answer_free(&answer);

@@ -234,7 +234,10 @@ class Verbs:
         expect(told(*both) == two, repr(told(*both)))
         expect(set(one) < set(told()), repr(told()))
         expect(b" 1234.5\n" in self.call("quota", "get", *client), "table")
-        self.call("quota", "set", *both, "-u", "consumer_byte_rate")
+        self.call("quota", "set", *both, "-u", "consumer_byte_rat", status=3)
+        for who, changed in ((client, False), (both, True), (both, False)):
+            rows = self.rows("quota", "set", *who, "-u", "consumer_byte_rate")
+            expect([r["changed"] for r in rows] == [changed], repr((who, rows)))
         self.call("quota", "set", *client, "-u", "producer_byte_rate", "-u",
                   "controller_mutation_rate")
         expect(told(*client) == {}, repr(told(*client)))
