@@ -82,6 +82,22 @@ bool path_is_directory(const char *path)
     return errno == 0;
 }
 
+bool file_has(const char *path, const char *text)
+{
+    int saved = errno;
+    FILE *f = fopen(path, "r");
+    bool same = f != NULL;
+    for (; same && *text != '\0'; text++) {
+        same = fgetc(f) == (unsigned char)*text;
+    }
+    if (f != NULL) {
+        same = same && fgetc(f) == EOF;
+        fclose(f);
+    }
+    errno = saved;
+    return same;
+}
+
 bool file_write_atomic(const char *path, const char *text)
 {
     char temporary[LIMIT_PATH];

@@ -42,6 +42,8 @@ char *path_parent(const char *path);
 bool path_make_directory(const char *path);
 /* False: errno says why not. */
 bool path_is_directory(const char *path);
+/* Whether that is all that is in the file; errno stays as it is. */
+bool file_has(const char *path, const char *text);
 /* Replaces a small file atomically; false: errno says why. */
 bool file_write_atomic(const char *path, const char *text);
 /* The number in a pid file; 0: none. */

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -30,6 +31,7 @@
 /* A broker that does not stop in this time is killed. */
 #define STOP_MS 30000
 #define PROBE_MS 1000
+#define FULL_BYTES (1 << 20) /* a disk that has less is full */
 #define ADMIN_KEY "admin.listener"
 
 const struct cli_option dev_options[] = {
@@ -170,7 +172,9 @@ static bool write_properties(const struct dev *dev, const struct dev_broker *b)
     put_properties(f, dev, b);
     char path[LIMIT_PATH];
     snprintf(path, sizeof path, "%s/server.properties", b->dir);
-    bool ok = fclose(f) == 0 && file_write_atomic(path, text);
+    /* on a full disk the one that is there may do */
+    bool ok = fclose(f) == 0 &&
+              (file_write_atomic(path, text) || file_has(path, text));
     free(text);
     return ok;
 }
@@ -274,7 +278,7 @@ static long process_by_hand(const struct dev_broker *b)
     return has_config(pid, b) ? pid : 0;
 }
 
-/* The last line a broker wrote, usually why it ended. */
+/* The last line a broker wrote since its start, usually why it ended. */
 static void last_line(const struct dev_broker *b, char *out, size_t size)
 {
     char path[LIMIT_PATH], tail[1024];
@@ -286,6 +290,9 @@ static void last_line(const struct dev_broker *b, char *out, size_t size)
     }
     if (fseek(f, -(long)(sizeof tail - 1), SEEK_END) != 0) {
         rewind(f);
+    }
+    if (ftell(f) < b->log_was) {
+        (void)fseek(f, b->log_was, SEEK_SET);
     }
     size_t n = fread(tail, 1, sizeof tail - 1, f);
     fclose(f);
@@ -520,6 +527,19 @@ static int attend(struct dev *dev)
     }
 }
 
+/* Brokers could not tell of that: their logs lie there, too. */
+static void tell_full(const struct dev *dev)
+{
+    struct statvfs disk;
+    if (statvfs(dev->dir, &disk) == 0 && disk.f_blocks > 0 &&
+        (uint64_t)disk.f_bavail * disk.f_frsize < FULL_BYTES) {
+        cli_fail(dev->cli, EXIT_FAILED,
+                 "The disk of %s is full: make room there, or choose another "
+                 "--data.",
+                 dev->dir);
+    }
+}
+
 static int remove_one(const char *path, const struct stat *st, int type,
                       struct FTW *ftw)
 {
@@ -661,13 +681,16 @@ int dev_run(struct cli *cli)
     bool ephemeral = cli_has(cli, "ephemeral");
     int status = EXIT_FAILED;
     if (check_defines(cli) && choose_directory(dev, ephemeral) &&
-        name_brokers(dev) && same_cluster(dev) && secure(dev)) {
+        name_brokers(dev) && same_cluster(dev)) {
+        bool started = secure(dev);
         catch_signals(dev);
-        bool started = true;
         for (int i = 0; started && i < dev->n; i++) {
             started = start_broker(dev, &dev->brokers[i]);
         }
         status = started ? attend(dev) : EXIT_FAILED;
+        if (status != EXIT_DONE) {
+            tell_full(dev);
+        }
         stop_all(dev);
         if (ephemeral) {
             nftw(dev->dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);

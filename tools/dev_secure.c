@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <time.h>
@@ -11,6 +12,7 @@
 #include "base/mem.h"
 #include "base/tls_make.h"
 #include "tools/channel.h"
+#include "tools/config_load.h"
 
 #define USER "admin"
 #define PASSWORD_BYTES 16
@@ -51,14 +53,14 @@ static bool file_end(FILE *f, const char *dir, const char *file)
 }
 
 /* ---- certificates -------------------------------------------------------- */
-static bool write_whole(const char *dir, const char *file,
-                        const struct buffer *text)
+static bool write_whole(const char *dir, const char *file, const void *text,
+                        size_t size)
 {
     FILE *f = file_begin(dir, file);
     if (f == NULL) {
         return false;
     }
-    bool ok = fwrite(text->data, 1, text->size, f) == text->size;
+    bool ok = fwrite(text, 1, size, f) == size;
     return file_end(f, dir, file) && ok;
 }
 
@@ -69,8 +71,8 @@ static bool make_certificates(const char *dir)
     bool ok = tls_make("flotilla dev", "DNS:localhost,IP:127.0.0.1,IP:::1",
                        (int64_t)time(NULL) * 1000, DAYS, &authority,
                        &own) == ERR_OK &&
-              write_whole(dir, "ca.pem", &authority) &&
-              write_whole(dir, "broker.pem", &own);
+              write_whole(dir, "ca.pem", authority.data, authority.size) &&
+              write_whole(dir, "broker.pem", own.data, own.size);
     buffer_free(&authority);
     buffer_free(&own);
     return ok;
@@ -135,7 +137,9 @@ void dev_secure_put(FILE *f, const struct cli *cli, const char *dir)
 static bool write_client(const char *dir, const char *file, bool java,
                          const char *bootstrap, const char *password)
 {
-    FILE *f = file_begin(dir, file);
+    char *text = NULL, path[LIMIT_PATH];
+    size_t size = 0;
+    FILE *f = open_memstream(&text, &size);
     if (f == NULL) {
         return false;
     }
@@ -155,7 +159,12 @@ static bool write_client(const char *dir, const char *file, bool java,
                 "\nsasl.password=%s\nssl.ca.location=%s/ca.pem\n",
                 password, dir);
     }
-    return file_end(f, dir, file);
+    path_of(dir, file, path);
+    /* on a full disk the one that is there may do */
+    bool ok = fclose(f) == 0 &&
+              (write_whole(dir, file, text, size) || file_has(path, text));
+    free(text);
+    return ok;
 }
 
 static void login_by(struct cli *cli, const char *key, const char *value)

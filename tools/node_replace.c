@@ -19,6 +19,7 @@
 #define LOOK_MS 500
 #define PROBE_MS 2000
 #define CALL_MS 10000
+#define DOWN_MS 15000 /* the cluster takes a silent broker for down sooner */
 
 const struct cli_option node_replace_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -228,13 +229,36 @@ static int replace(struct cli *cli, const struct node *n, size_t n_lost)
                                                            : status;
 }
 
+/* Asks until the broker answers or is taken for down: one that is started with
+ * an empty disk at once stays up for some seconds. False: as node_ask. */
+static bool ask_settled(const struct cli *cli, int32_t id, struct nodes *nodes,
+                        int *status)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    int half = client_timeout_ms(cli) / 2;
+    int64_t end = cli_now_ms() + (half < DOWN_MS ? half : DOWN_MS);
+    while (node_ask(cli, nodes, status)) {
+        char why[256];
+        struct probe unused;
+        const struct node *n = nodes_find(nodes, id);
+        if (n == NULL || !n->up || cli_now_ms() + PROBE_MS >= end ||
+            probe_broker(cli, n->address, PROBE_MS, &unused, why, sizeof why)) {
+            return true;
+        }
+        nodes_free(nodes);
+        nanosleep(&pause, NULL);
+    }
+    return false;
+}
+
 int node_replace_run(struct cli *cli)
 {
     int32_t id = node_given_id(cli);
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_sees_all(cli, &status) || !node_ask(cli, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) ||
+        !ask_settled(cli, id, &nodes, &status)) {
         return status;
     }
     const struct node gone = {.id = id, .replicas = n_replicas(&nodes, id)};

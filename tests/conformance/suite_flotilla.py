@@ -1,4 +1,5 @@
 """The flotilla binary's own verbs and what it promises about them."""
+import contextlib
 import fcntl
 import glob
 import json
@@ -1821,6 +1822,8 @@ class Dev:
         check("--ephemeral leaves nothing", self.ephemeral)
         check("data is kept over a restart", self.kept)
         check("a comma in the path makes no other directories", self.comma)
+        check("a cluster starts again on a full disk", self.full)
+        check("replace-disk straight after the start with an empty one", self.wiped)
 
     def cluster(self, port=None):
         return Cluster(os.path.dirname(self.flotilla), 3, port or PORT,
@@ -1924,6 +1927,68 @@ class Dev:
             run([self.flotilla, "dev", "-n", "1", "--port", str(free_ports(PORT, 2)),
                  "-D", "admin.listener=", "--data", "%s/a,%s/b" % (d, d)], status=2, timeout=10)
             expect(os.listdir(d) == [], repr(os.listdir(d)))
+
+    def full(self):
+        """Else no topic could be trimmed. What cannot start says why, also
+        when its log has no room."""
+        with tempfile.TemporaryDirectory(prefix="flotilla-full-") as d:
+            if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100m", "none", d],
+                              stderr=subprocess.DEVNULL).returncode != 0:
+                return "not tried: no tmpfs may be mounted here"
+            c = Cluster(os.path.dirname(self.flotilla), 3, PORT, data=d)
+            c.more = ["--secure"]
+            at = ["-b", c.bootstrap, "--command-config", d + "/client.properties"]
+
+            def fill():
+                for path in [d + "/other"] + [c.path(n, "broker.log") for n in (1, 2, 3)]:
+                    with open(path, "ab", buffering=0) as f:
+                        with contextlib.suppress(OSError):
+                            while f.write(b"\n" * 65536):
+                                pass
+
+            def refused(*more):
+                done = subprocess.run(
+                    [self.flotilla, "dev", "--secure", "--port", str(c.port), "--data", d,
+                     "-D", "group.initial.rebalance.delay.ms=3000", *more],
+                    capture_output=True, text=True, timeout=60)
+                expect(done.returncode == 1 and "is full: make room" in done.stderr,
+                       repr(done))
+            try:
+                c.start()
+                run([self.flotilla, "produce", "kept"] + at, stdin=b"a\n")
+                until(lambda: sum(os.stat(p).st_blocks > 0 for p in glob.glob(
+                    d + "/broker-*/data/kept-space")) == 3, lambda: "no room is kept")
+                c.stop()
+                fill()
+                refused("-D", "num.partitions=2")
+                c.start(20)
+                expect(run([self.flotilla, "consume", "kept", "-e"] + at) == b"a\n", "lost")
+                run([self.flotilla, "topic", "trim", "kept", "--before", "end", "-y"] + at)
+                c.stop()
+                for path in glob.glob(d + "/broker-*/data"):
+                    shutil.rmtree(path)
+                fill()
+                refused()
+            finally:
+                c.stop()
+                subprocess.run(["umount", d])
+
+    def wiped(self):
+        """The cluster takes the broker for alive some seconds longer."""
+        c = self.cluster()
+        try:
+            c.start()
+            at = ["-b", c.bootstrap]
+            run([self.flotilla, "produce", "kept"] + at, stdin=b"a\n")
+            node = json.loads(run([self.flotilla, "cluster", "status", "-o", "json"] +
+                                  at))["controller"]
+            c.wait_dead(node, c.kill(node, signal.SIGTERM))
+            shutil.rmtree(c.path(node, "data"))
+            c.restart(node)
+            run([self.flotilla, "node", "replace-disk", str(node), "--yes", "--wait", "50"] + at)
+        finally:
+            c.stop()
+            c.remove()
 
     def ephemeral(self):
         d = tempfile.mkdtemp(prefix="flotilla-ephemeral-")
