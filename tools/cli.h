@@ -43,6 +43,12 @@ struct cli_option {
     {                                                     \
         "dry-run", 0, NULL, "only say what would be done" \
     }
+/* Of a change that can be undone: scripts may say --yes to every one. */
+#define CLI_UNASKED_OPTIONS                                     \
+    {"yes", 'y', NULL, "is accepted; nothing is asked anyway"}, \
+    {                                                           \
+        "dry-run", 0, NULL, "only say what would be done"       \
+    }
 #define CLI_WAIT_OPTION                                              \
     {                                                                \
         "wait", 0, "SECONDS", "give up after this time (default 30)" \

@@ -9,7 +9,7 @@
 #include "metadata/balance.h"
 #include "tools/broker_set.h"
 #include "tools/client.h"
-#include "tools/move_state.h"
+#include "tools/move_watch.h"
 #include "tools/node_plan.h"
 #include "tools/node_verbs.h"
 #include "tools/watch_line.h"
@@ -19,7 +19,7 @@
 
 const struct cli_option cluster_balance_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"dry-run", 0, NULL, "only say what would be done"},
+    CLI_UNASKED_OPTIONS,
     {"no-wait", 0, NULL, "do not wait until it is done"},
     {"wait", 0, "SECONDS", "stop watching after this time (it goes on)"},
     CLI_OUTPUT_OPTION,
@@ -28,58 +28,70 @@ const char cluster_balance_more[] =
     "Replicas and leaderships are made even over the brokers, of each topic "
     "first,\nwith as few moves as that takes: after brokers were added, or "
     "drained and let\nback. Clients go on meanwhile. Ctrl-C stops watching, "
-    "not the work; to stop\nthat:\n  flotilla config set --unset "
-    "cluster.balance\n";
+    "not the work; to stop\nthat:\n  flotilla plan cancel balance\n";
 
-/* How many partitions are to change, and whether the cluster is at it. False:
- * nobody answers. */
-static bool look(const struct cli *cli, int *left, bool *goes_on)
+/* The cluster takes the key back when no partition moves any more. */
+static json_t *rows_of(const struct nodes *nodes, bool begun)
 {
-    char why[256];
+    json_t *rows = node_plan_balance(nodes);
+    if (begun) {
+        json_array_extend(rows, nodes->moves);
+    }
+    return rows;
+}
+
+/* Tells how far it is, while the cluster is at it. False: nobody answers. */
+static bool look(const struct cli *cli, struct watch_line *line,
+                 struct move_watch *moves, int total, bool *goes_on)
+{
+    char why[256], text[sizeof line->shown];
     struct nodes nodes;
-    if (!nodes_ask(cli, client_addresses(cli), CALL_MS, &nodes, why,
-                   sizeof why)) {
+    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes, why,
+                         sizeof why)) {
         return false;
     }
-    json_t *rows = node_plan_balance(&nodes);
-    *left = (int)json_array_size(rows);
-    json_decref(rows);
+    bool heard =
+        nodes_ask_balancing(cli, client_addresses(cli), CALL_MS, goes_on);
+    if (heard && *goes_on) {
+        json_t *rows = rows_of(&nodes, true);
+        int left = (int)json_array_size(rows);
+        total = left > total ? left : total;
+        move_watch_look(moves, cli, &nodes, rows);
+        snprintf(text, sizeof text, "%d of %d partitions to change", left,
+                 total);
+        move_watch_tell(moves, rows, text, sizeof text);
+        watch_line_show(
+            line, text,
+            move_watch_json(
+                moves, json_pack("{s:i, s:i}", "left", left, "total", total)));
+        json_decref(rows);
+    }
     nodes_free(&nodes);
-    return nodes_ask_balancing(cli, client_addresses(cli), CALL_MS, goes_on);
+    return heard;
 }
 
 static int watch(const struct cli *cli, int total)
 {
     const struct timespec pause = {0, LOOK_MS * 1000000L};
-    int64_t begun = cli_now_ms();
-    int64_t end =
-        cli_has(cli, "wait") ? begun + client_patience_ms(cli) : INT64_MAX;
+    int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
+                                       : INT64_MAX;
     struct watch_line line;
+    struct move_watch moves = {0};
     bool goes_on = true, heard = true;
     watch_line_begin(&line, cli);
     while (goes_on && heard && cli_now_ms() < end) {
-        char text[128], rest[48];
-        int left = 0;
         nanosleep(&pause, NULL);
-        heard = look(cli, &left, &goes_on);
-        watch_line_left(total - left, total, begun, rest, sizeof rest);
-        const char *paused = heard ? move_state_pause(cli) : "";
-        snprintf(text, sizeof text, "%d of %d partitions to change%s", left,
-                 total, paused[0] != '\0' ? paused : rest);
-        if (goes_on && heard) {
-            watch_line_show(
-                &line, text,
-                json_pack("{s:i, s:i}", "left", left, "total", total));
-        }
+        heard = look(cli, &line, &moves, total, &goes_on);
     }
-    watch_line_end(&line);
+    watch_line_end(&line, !goes_on);
+    move_watch_free(&moves);
     return !heard    ? cli_fail(cli, EXIT_TIMED_OUT,
                                 "No broker answers at %s; what was begun goes "
                                    "on when they are back.",
                                 client_addresses(cli))
            : goes_on ? cli_fail(cli, EXIT_TIMED_OUT,
                                 "It is not done yet, but goes on: `flotilla "
-                                "partition moves` shows what moves now.")
+                                "plan list` shows how far it is.")
                      : EXIT_DONE;
 }
 
@@ -89,10 +101,13 @@ int cluster_balance_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_sees_all(cli, &status) || !node_ask(cli, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) || !node_ask_moves(cli, &nodes, &status)) {
         return status;
     }
-    json_t *rows = node_plan_balance(&nodes);
+    bool begun = false;
+    (void)nodes_ask_balancing(cli, client_addresses(cli),
+                              client_timeout_ms(cli), &begun);
+    json_t *rows = rows_of(&nodes, begun);
     nodes_free(&nodes);
     if (!cli_has(cli, "dry-run") && json_array_size(rows) > 0) {
         status = broker_set(cli, -1, &once, 1);

@@ -127,6 +127,8 @@ static const struct command commands[] = {
      node_undrain_options, node_undrain_run},
     {"node remove", "ID", 1, "Take a broker out of the cluster.",
      node_remove_more, node_remove_options, node_remove_run},
+    {"node replace", "ID", 1, "Give all of a broker to another, and remove it.",
+     node_succeed_more, node_succeed_options, node_succeed_run},
     {"node replace-disk", "ID", 1,
      "Let a broker come back with an empty disk.",
      node_replace_more, node_replace_options, node_replace_run},

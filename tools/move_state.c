@@ -11,6 +11,7 @@
 #include "tools/output.h"
 #include "tools/watch_line.h"
 #include "metadata/upkeep.h"
+#include "tools/partition_target.h"
 #include "tools/partition_verbs.h"
 #include "tools/wire_call.h"
 
@@ -32,15 +33,15 @@ static void disk_ask(const struct cli *cli, struct disk *disk)
     struct describe_log_dirs_request in;
     const struct wire_call call = {.cli = cli,
                                    .addresses = disk->node->address,
-                                   .timeout_ms = client_timeout_ms(cli),
+                                   .timeout_ms = NODE_CALL_MS,
                                    .api = API_DESCRIBE_LOG_DIRS,
                                    .version = DIRS_VERSION};
     describe_log_dirs_request_init(&in);
     in.n_topics = -1; /* all */
     arena_init(&disk->arena, ANSWER_BYTES_MAX);
-    disk->told =
-        disk->node->up && wire_call(&call, &in, &disk->arena, &disk->dirs,
-                                    &disk->frame, why, sizeof why);
+    disk->told = disk->node->up && !disk->node->settings.silent &&
+                 wire_call(&call, &in, &disk->arena, &disk->dirs, &disk->frame,
+                           why, sizeof why);
 }
 
 static struct disk *disks_ask(const struct cli *cli, const struct nodes *nodes)
@@ -128,6 +129,29 @@ static int64_t bytes_left(const json_t *row, const struct disk *disks, int n)
     return whole < 0 ? -1 : left;
 }
 
+static bool is_newcomer(const json_t *row, int32_t id)
+{
+    return move_state_has(json_object_get(row, "to"), id) &&
+           !move_state_has(json_object_get(row, "from"), id);
+}
+
+static struct files files_of(const json_t *row, const struct disk *disk)
+{
+    return files_on(disk, json_string_value(json_object_get(row, "topic")),
+                    json_integer_value(json_object_get(row, "partition")));
+}
+
+static int64_t bytes_copied(const json_t *row, const struct disk *disks, int n)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < n; i++) {
+        sum += is_newcomer(row, disks[i].node->id)
+                   ? files_of(row, &disks[i]).size
+                   : 0;
+    }
+    return sum;
+}
+
 /* The most that one of its directories has free; -1: it does not say. */
 static int64_t room_on(const struct disk *disk)
 {
@@ -163,7 +187,7 @@ static json_t *lacks_room(const json_t *row, const struct disk *disks, int n)
 }
 
 /* Brokers that are to have it, or must agree, and are down. */
-static json_t *waits_for(const json_t *row, const struct disk *disks, int n)
+static json_t *lacks_brokers(const json_t *row, const struct disk *disks, int n)
 {
     char text[256] = "";
     size_t used = 0;
@@ -202,30 +226,86 @@ static json_t *waits_for(const json_t *row, const struct disk *disks, int n)
             }
         }
     }
-    return used == 0 ? lacks_room(row, disks, n) : json_string(text);
+    return used == 0 ? NULL : json_string(text);
+}
+
+/* Of a broker that counts as up, and should have the replica; NULL: nothing. */
+static json_t *trouble_at(const json_t *row, const struct disk *disk)
+{
+    if (disk->node->up && !disk->told) {
+        return json_sprintf("broker %d does not answer", (int)disk->node->id);
+    }
+    bool lacks = disk->told && json_object_get(row, "state") != NULL &&
+                 files_of(row, disk).directory.p == NULL;
+    for (int d = 0; lacks && d < disk->dirs.n_results; d++) {
+        const struct describe_log_dirs_response_result *dir =
+            &disk->dirs.results[d];
+        if (dir->error_code != 0) {
+            json_t *path = output_bytes(dir->log_dir.p, (size_t)dir->log_dir.n);
+            json_t *text =
+                json_sprintf("the directory %s of broker %d has failed",
+                             json_string_value(path), (int)disk->node->id);
+            json_decref(path);
+            return text;
+        }
+    }
+    return NULL;
+}
+
+static json_t *waits_for(const json_t *row, const struct nodes *nodes,
+                         const struct disk *disks)
+{
+    const struct metadata_response_partition *p = partition_of_row(nodes, row);
+    bool led = p == NULL || p->leader_id >= 0;
+    json_t *why = lacks_brokers(row, disks, nodes->n);
+    for (int i = 0; i < nodes->n && why == NULL; i++) {
+        int32_t id = disks[i].node->id;
+        if (is_newcomer(row, id) || (p != NULL && p->leader_id == id) ||
+            (!led && move_state_has(json_object_get(row, "from"), id))) {
+            why = trouble_at(row, &disks[i]);
+        }
+    }
+    if (why == NULL) {
+        why = led ? lacks_room(row, disks, nodes->n)
+                  : json_string("it has no leader");
+    }
+    return json_is_null(why) && nodes->paused &&
+                   json_is_array(json_object_get(row, "to"))
+               ? json_string(MOVE_PAUSED)
+               : why;
+}
+
+void move_state_fill(const struct cli *cli, const struct nodes *nodes,
+                     json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    if (json_array_size(rows) == 0) {
+        return;
+    }
+    struct disk *disks = disks_ask(cli, nodes);
+    json_array_foreach(rows, i, row)
+    {
+        int64_t left = bytes_left(row, disks, nodes->n);
+        json_object_set_new(row, "left",
+                            left < 0 ? json_null() : json_integer(left));
+        json_object_set_new(row, "copied",
+                            json_integer(bytes_copied(row, disks, nodes->n)));
+        json_object_set_new(row, "waits", waits_for(row, nodes, disks));
+    }
+    disks_free(disks, nodes->n);
 }
 
 void move_state_add(const struct cli *cli, json_t *rows)
 {
     char why[256];
     struct nodes nodes;
-    size_t i;
-    json_t *row;
-    if (json_array_size(rows) == 0 ||
-        !nodes_ask(cli, client_addresses(cli), client_timeout_ms(cli), &nodes,
-                   why, sizeof why)) {
-        return;
+    if (json_array_size(rows) > 0 &&
+        nodes_ask_moves(cli, client_addresses(cli), client_timeout_ms(cli),
+                        &nodes, why, sizeof why)) {
+        move_state_fill(cli, &nodes, rows);
+        nodes_free(&nodes);
     }
-    struct disk *disks = disks_ask(cli, &nodes);
-    json_array_foreach(rows, i, row)
-    {
-        int64_t left = bytes_left(row, disks, nodes.n);
-        json_object_set_new(row, "left",
-                            left < 0 ? json_null() : json_integer(left));
-        json_object_set_new(row, "waits", waits_for(row, disks, nodes.n));
-    }
-    disks_free(disks, nodes.n);
-    nodes_free(&nodes);
 }
 
 void move_state_add_files(const struct cli *cli, const struct nodes *nodes,
@@ -329,9 +409,9 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
 const char *move_state_pause(const struct cli *cli)
 {
     bool paused = false;
-    (void)nodes_ask_flag(cli, client_addresses(cli), client_timeout_ms(cli),
-                         PAUSED_KEY, "true", &paused);
-    return paused ? "; paused until `flotilla plan resume`" : "";
+    (void)nodes_ask_flag(cli, client_addresses(cli), NODE_CALL_MS, PAUSED_KEY,
+                         "true", &paused);
+    return paused ? "; " MOVE_PAUSED : "";
 }
 
 /* ---- newcomers ----------------------------------------------------------- */

@@ -30,6 +30,36 @@ static struct image_partition held_of(
     return out;
 }
 
+static struct image_partition listed(const json_t *list, int32_t leader)
+{
+    struct image_partition out = {.leader = leader};
+    for (size_t k = 0; k < json_array_size(list) && k < GROUP_REPLICAS_MAX;
+         k++) {
+        out.replicas[out.n_replicas++].node =
+            (int32_t)json_integer_value(json_array_get(list, k));
+    }
+    return out;
+}
+
+static const json_t *move_of(const struct nodes *nodes,
+                             const struct metadata_response_topic *topic,
+                             int32_t i)
+{
+    return nodes_move_of(nodes, topic->name,
+                         topic->partitions[i].partition_index);
+}
+
+/* What it has when the move that is under way has ended. */
+static struct image_partition wanted_of(
+    const struct nodes *nodes, const struct metadata_response_topic *topic,
+    int32_t i)
+{
+    const json_t *move = move_of(nodes, topic, i);
+    return move == NULL ? held_of(&topic->partitions[i])
+                        : listed(json_object_get(move, "to"),
+                                 topic->partitions[i].leader_id);
+}
+
 static struct placement_broker *brokers_of(const struct nodes *nodes,
                                            int32_t id)
 {
@@ -83,9 +113,11 @@ static json_t *nodes_json(const struct image_partition *p)
 }
 
 /* Changes `p` to what it is to be; else says why not. */
-static const char *place(struct planning *plan, struct image_partition *p)
+static const char *place(struct planning *plan,
+                         const struct image_partition *held,
+                         struct image_partition *p)
 {
-    const char *why = why_stuck(plan, p);
+    const char *why = why_stuck(plan, held);
     if (why != NULL) {
         return why;
     }
@@ -98,18 +130,28 @@ static const char *place(struct planning *plan, struct image_partition *p)
 }
 
 static void plan_partition(struct planning *plan, const char *topic,
-                           int32_t index, const struct image_partition *held)
+                           int32_t index, const struct image_partition *wanted,
+                           const json_t *move)
 {
-    struct image_partition to = *held;
+    struct image_partition to = *wanted;
+    struct image_partition held =
+        move == NULL ? to : listed(json_object_get(move, "from"), to.leader);
+    if (!plan->named && !has_replica(&held, plan->id) &&
+        !has_replica(&to, plan->id)) {
+        return;
+    }
     json_t *new = json_pack("{s:o, s:i, s:o}", "topic", output_text(topic),
-                            "partition", (int)index, "from", nodes_json(held));
+                            "partition", (int)index, "from", nodes_json(&held));
     json_t *row = plan->named ? partition_find(plan->rows, new) : new;
     if (row != NULL) {
-        const char *why = place(plan, &to);
+        const char *why = place(plan, &held, &to);
         json_object_set_new(row, "to",
                             why != NULL ? json_null() : nodes_json(&to));
         json_object_set_new(row, "why",
                             why != NULL ? json_string(why) : json_null());
+    }
+    if (move != NULL) {
+        json_object_set(new, "state", json_object_get(move, "state"));
     }
     if (!plan->named) {
         json_array_append(plan->rows, new);
@@ -134,14 +176,12 @@ static void plan_topic(struct planning *plan,
     struct image_partition *held = mem_zalloc((n + 1) * sizeof *held);
     topic_text(topic, name);
     for (size_t i = 0; i < n; i++) {
-        held[i] = held_of(&topic->partitions[i]);
+        held[i] = wanted_of(plan->nodes, topic, (int32_t)i);
     }
     placement_topic(plan->brokers, plan->nodes->n, held, topic->n_partitions);
     for (size_t i = 0; i < n; i++) {
-        if (plan->named || has_replica(&held[i], plan->id)) {
-            plan_partition(plan, name, topic->partitions[i].partition_index,
-                           &held[i]);
-        }
+        plan_partition(plan, name, topic->partitions[i].partition_index,
+                       &held[i], move_of(plan->nodes, topic, (int32_t)i));
     }
     mem_free(held);
 }
@@ -152,7 +192,8 @@ static void plan_all(struct planning *plan)
     plan->brokers = brokers_of(plan->nodes, plan->id);
     for (int t = 0; t < m->n_topics; t++) {
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
-            struct image_partition held = held_of(&m->topics[t].partitions[i]);
+            struct image_partition held =
+                wanted_of(plan->nodes, &m->topics[t], i);
             placement_count(plan->brokers, plan->nodes->n, &held);
         }
     }
@@ -167,6 +208,29 @@ json_t *node_plan(const struct nodes *nodes, int32_t id)
     struct planning plan = {.nodes = nodes, .id = id, .rows = json_array()};
     plan_all(&plan);
     return plan.rows;
+}
+
+json_t *node_plan_give(json_t *rows, int32_t id, int32_t with)
+{
+    json_t *given = json_array(), *row;
+    size_t i;
+    json_array_foreach(rows, i, row)
+    {
+        const json_t *from = json_object_get(row, "from");
+        if (json_object_get(row, "state") != NULL ||
+            move_state_has(from, with) ||
+            json_is_null(json_object_get(row, "to"))) {
+            continue;
+        }
+        struct image_partition to = listed(from, -1);
+        for (int k = 0; k < to.n_replicas; k++) {
+            to.replicas[k].node =
+                to.replicas[k].node == id ? with : to.replicas[k].node;
+        }
+        json_object_set_new(row, "to", nodes_json(&to));
+        json_array_append(given, row);
+    }
+    return given;
 }
 
 void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
@@ -193,7 +257,7 @@ struct spread_topic {
     struct image_partition *now, *better;
 };
 
-static void spread_begin(struct spread_topic *t,
+static void spread_begin(struct spread_topic *t, const struct nodes *nodes,
                          const struct metadata_response_topic *told)
 {
     size_t n = (size_t)told->n_partitions;
@@ -202,21 +266,22 @@ static void spread_begin(struct spread_topic *t,
     t->now = mem_zalloc((n + 1) * sizeof *t->now);
     t->better = mem_zalloc((n + 1) * sizeof *t->better);
     for (size_t i = 0; i < n; i++) {
-        t->now[i] = t->better[i] = held_of(&told->partitions[i]);
+        t->now[i] = t->better[i] = wanted_of(nodes, told, (int32_t)i);
     }
 }
 
 /* Once over all partitions; whether anything got better. */
-static bool spread_pass(struct placement_broker *brokers, int n_brokers,
-                        struct spread_topic *topics, int n)
+static bool spread_pass(struct placement_broker *brokers,
+                        const struct nodes *nodes, struct spread_topic *topics,
+                        int n)
 {
     bool any = false;
     for (int t = 0; t < n; t++) {
-        placement_topic(brokers, n_brokers, topics[t].better,
+        placement_topic(brokers, nodes->n, topics[t].better,
                         topics[t].told->n_partitions);
         for (int32_t i = 0; i < topics[t].told->n_partitions; i++) {
-            while (
-                placement_improve(brokers, n_brokers, &topics[t].better[i])) {
+            while (move_of(nodes, topics[t].told, i) == NULL &&
+                   placement_improve(brokers, nodes->n, &topics[t].better[i])) {
                 any = true;
             }
         }
@@ -249,12 +314,12 @@ json_t *node_plan_balance(const struct nodes *nodes)
         mem_zalloc(((size_t)m->n_topics + 1) * sizeof *topics);
     json_t *rows = json_array();
     for (int t = 0; t < m->n_topics; t++) {
-        spread_begin(&topics[t], &m->topics[t]);
+        spread_begin(&topics[t], nodes, &m->topics[t]);
         for (int32_t i = 0; i < m->topics[t].n_partitions; i++) {
             placement_count(brokers, nodes->n, &topics[t].now[i]);
         }
     }
-    while (spread_pass(brokers, nodes->n, topics, m->n_topics)) {
+    while (spread_pass(brokers, nodes, topics, m->n_topics)) {
     }
     for (int t = 0; t < m->n_topics; t++) {
         spread_end(&topics[t], rows);

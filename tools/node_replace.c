@@ -11,8 +11,11 @@
 #include "tools/client.h"
 #include "tools/node_verbs.h"
 #include "tools/move_state.h"
+#include "tools/move_watch.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
+#include "tools/partition_target.h"
+#include "tools/plans.h"
 #include "tools/probe.h"
 #include "tools/watch_line.h"
 
@@ -107,54 +110,61 @@ static void print_needing(const struct cli *cli, json_t *rows)
 
 /* ---- until it is done ---------------------------------------------------- */
 /* Replicas of the broker that are not in sync, of partitions that can be. */
-static int n_missing(const struct nodes *nodes, int32_t id)
+static json_t *missing(const struct nodes *nodes, int32_t id)
 {
-    const struct metadata_response *m = &nodes->metadata;
-    int n = 0;
-    for (int t = 0; t < m->n_topics; t++) {
-        for (int i = 0; i < m->topics[t].n_partitions; i++) {
-            const struct metadata_response_partition *p =
-                &m->topics[t].partitions[i];
-            n += nodes_among(p->replica_nodes, p->n_replica_nodes, id) &&
-                 !nodes_among(p->isr_nodes, p->n_isr_nodes, id) &&
-                 !needs(nodes, p, id);
+    json_t *all = plans_behind(nodes, id), *rows = json_array(), *row;
+    size_t i;
+    json_array_foreach(all, i, row)
+    {
+        const struct metadata_response_partition *p =
+            partition_of_row(nodes, row);
+        if (p == NULL || !needs(nodes, p, id)) {
+            json_array_append(rows, row);
         }
     }
-    return n;
+    json_decref(all);
+    return rows;
 }
 
-static void show(const struct cli *cli, struct watch_line *line,
-                 const struct node *n, int left)
+static void show(struct watch_line *line, const struct move_watch *moves,
+                 const struct node *n, const json_t *rows)
 {
     char text[sizeof line->shown];
+    int left = (int)json_array_size(rows);
     if (n->up) {
-        snprintf(text, sizeof text, "broker %d: %d of %d replicas left%s",
-                 (int)n->id, left, n->replicas, move_state_pause(cli));
+        snprintf(text, sizeof text, "broker %d: %d of %d replicas left",
+                 (int)n->id, left, n->replicas);
+        move_watch_tell(moves, rows, text, sizeof text);
     } else {
         snprintf(text, sizeof text,
                  "broker %d is down: start it with an empty directory",
                  (int)n->id);
     }
-    watch_line_show(line, text,
-                    json_pack("{s:i, s:b, s:i, s:i}", "node", (int)n->id, "up",
-                              n->up, "left", left, "total", n->replicas));
+    watch_line_show(
+        line, text,
+        move_watch_json(
+            moves, json_pack("{s:i, s:b, s:i, s:i}", "node", (int)n->id, "up",
+                             n->up, "left", left, "total", n->replicas)));
 }
 
 /* False: not yet. */
-static bool is_done(const struct cli *cli, struct watch_line *line, int32_t id)
+static bool is_done(const struct cli *cli, struct watch_line *line,
+                    struct move_watch *moves, int32_t id)
 {
     char why[256];
     struct nodes nodes;
-    if (!nodes_ask(cli, client_addresses(cli), CALL_MS, &nodes, why,
-                   sizeof why)) {
+    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes, why,
+                         sizeof why)) {
         return false;
     }
     const struct node *n = nodes_find(&nodes, id);
-    int left = n_missing(&nodes, id);
-    bool done = n != NULL && n->up && left == 0;
+    json_t *rows = missing(&nodes, id);
+    bool done = n != NULL && n->up && json_array_size(rows) == 0;
     if (n != NULL && !done) {
-        show(cli, line, n, left);
+        move_watch_look(moves, cli, &nodes, rows);
+        show(line, moves, n, rows);
     }
+    json_decref(rows);
     nodes_free(&nodes);
     return done;
 }
@@ -165,13 +175,15 @@ static int watch(const struct cli *cli, int32_t id)
     int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
                                        : INT64_MAX;
     struct watch_line line;
+    struct move_watch moves = {0};
     watch_line_begin(&line, cli);
-    bool done = is_done(cli, &line, id);
+    bool done = is_done(cli, &line, &moves, id);
     while (!done && cli_now_ms() < end) {
         nanosleep(&pause, NULL);
-        done = is_done(cli, &line, id);
+        done = is_done(cli, &line, &moves, id);
     }
-    watch_line_end(&line);
+    watch_line_end(&line, done);
+    move_watch_free(&moves);
     return done ? EXIT_DONE
                 : cli_fail(cli, EXIT_TIMED_OUT,
                            "It is not done yet, but goes on once broker %d "

@@ -13,6 +13,7 @@
 #include "tools/node_watch.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
+#include "tools/partition_verbs.h"
 
 #define RIGHTS_MS 2000
 
@@ -34,7 +35,8 @@ const char node_list_more[] =
 const struct cli_option node_drain_options[] = {
     CLI_CLIENT_OPTIONS,
     {"leaders", 0, NULL, "only what it leads; it keeps its replicas"},
-    {"dry-run", 0, NULL, "only say what would be done"},
+    {"data", 0, NULL, "its replicas as well (the default)"},
+    CLI_UNASKED_OPTIONS,
     CLI_OUTPUT_OPTION,
     WATCH_OPTIONS,
     {0}};
@@ -47,12 +49,11 @@ const char node_drain_more[] =
     "  flotilla node drain 2 --leaders --wait 60    before its machine "
     "restarts\n";
 
-const struct cli_option node_undrain_options[] = {
-    CLI_CLIENT_OPTIONS,
-    {"dry-run", 0, NULL, "only say what would be done"},
-    CLI_OUTPUT_OPTION,
-    CLI_WAIT_OPTION,
-    {0}};
+const struct cli_option node_undrain_options[] = {CLI_CLIENT_OPTIONS,
+                                                  CLI_UNASKED_OPTIONS,
+                                                  CLI_OUTPUT_OPTION,
+                                                  CLI_WAIT_OPTION,
+                                                  {0}};
 
 const struct cli_option node_remove_options[] = {CLI_CLIENT_OPTIONS,
                                                  CLI_CONFIRM_OPTIONS,
@@ -66,20 +67,41 @@ const char node_remove_more[] =
     "node undrain` lets it\ncome back.\nExample:\n  flotilla node remove 2 "
     "--yes --wait 600\n";
 
+const struct cli_option node_succeed_options[] = {
+    CLI_CLIENT_OPTIONS,  {"with", 0, "ID", "the broker that gets its replicas"},
+    CLI_CONFIRM_OPTIONS, CLI_OUTPUT_OPTION,
+    WATCH_OPTIONS,       {0}};
+const char node_succeed_more[] =
+    "As `flotilla node remove`, but all replicas go to one broker, whatever "
+    "its rack.\nWhere that has one already, the cluster chooses "
+    "another.\nExample:\n  flotilla node replace 2 --with 5 --yes\n";
+
 /* ---- asking -------------------------------------------------------------- */
-bool node_ask(const struct cli *cli, struct nodes *out, int *status)
+static bool ask(const struct cli *cli, bool moves, struct nodes *out,
+                int *status)
 {
     char why[512];
     if (!client_meet(cli, status)) {
         return false;
     }
-    if (nodes_ask(cli, client_addresses(cli), client_timeout_ms(cli), out, why,
-                  sizeof why)) {
+    if ((moves ? nodes_ask_moves : nodes_ask)(cli, client_addresses(cli),
+                                              client_timeout_ms(cli), out, why,
+                                              sizeof why)) {
         return true;
     }
     *status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
                        client_addresses(cli), why);
     return false;
+}
+
+bool node_ask(const struct cli *cli, struct nodes *out, int *status)
+{
+    return ask(cli, false, out, status);
+}
+
+bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status)
+{
+    return ask(cli, true, out, status);
 }
 
 bool node_sees_all(const struct cli *cli, int *status)
@@ -125,7 +147,7 @@ int node_unknown(const struct cli *cli, int32_t id)
 bool node_ask_about(const struct cli *cli, int32_t id, struct nodes *out,
                     int *status)
 {
-    if (!node_ask(cli, out, status)) {
+    if (!node_ask_moves(cli, out, status)) {
         return false;
     }
     if (nodes_find(out, id) == NULL) {
@@ -224,13 +246,12 @@ static void print_node(const struct cli *cli, int32_t id)
     struct nodes nodes;
     char why[512];
     json_t *rows = json_array();
-    if (nodes_ask(cli, client_addresses(cli), client_timeout_ms(cli), &nodes,
-                  why, sizeof why)) {
+    if (nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &nodes, why,
+                  sizeof why)) {
         struct node *n = nodes_find(&nodes, id);
         if (n != NULL) {
             nodes_ask_controller(cli, &nodes);
-            n->bytes =
-                n->up ? nodes_ask_bytes(cli, n, client_timeout_ms(cli)) : -1;
+            n->bytes = n->up ? nodes_ask_bytes(cli, n, NODE_CALL_MS) : -1;
             json_array_append_new(rows, node_row(&nodes, n));
         }
         nodes_free(&nodes);
@@ -299,6 +320,9 @@ int node_drain_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     enum drain drain = cli_has(cli, "leaders") ? DRAIN_LEADERS : DRAIN_REPLICAS;
+    if (drain == DRAIN_LEADERS && cli_has(cli, "data")) {
+        cli_usage(cli, "--leaders keeps its replicas, --data moves them.");
+    }
     cli_output(cli);
     if (!node_sees_all(cli, &status) ||
         !node_ask_about(cli, id, &nodes, &status)) {
@@ -358,7 +382,9 @@ int node_undrain_run(struct cli *cli)
 }
 
 /* ---- node remove --------------------------------------------------------- */
-static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id)
+/* `first`: moves that are asked for before the cluster chooses any. */
+static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id,
+                     json_t *first)
 {
     const struct node *n = nodes_find(nodes, id);
     if (!cli_confirmed(cli,
@@ -367,7 +393,12 @@ static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id)
                        (int)id, n->up ? "up" : "down", n->replicas)) {
         return EXIT_REFUSED;
     }
-    int status = go(cli, nodes, id, DRAIN_REMOVE);
+    int status = json_array_size(first) > 0 ? partition_move_begin(cli, first)
+                                            : EXIT_DONE;
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    status = go(cli, nodes, id, DRAIN_REMOVE);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait") &&
         cli_output(cli) != OUTPUT_JSON) {
         printf("Broker %d is removed.\n", (int)id);
@@ -377,9 +408,23 @@ static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id)
     return status;
 }
 
-int node_remove_run(struct cli *cli)
+static int check_successor(const struct cli *cli, const struct nodes *nodes,
+                           int32_t id)
 {
-    int32_t id = node_given_id(cli);
+    const struct node *n = nodes_find(nodes, id);
+    if (n == NULL) {
+        return node_unknown(cli, id);
+    }
+    return !n->up || n->settings.cordoned
+               ? cli_fail(cli, EXIT_REFUSED,
+                          "Broker %d takes no replicas: it is %s.", (int)id,
+                          n->up ? "drained or cordoned" : "down")
+               : EXIT_DONE;
+}
+
+/* `with`: who gets its replicas; -1: the cluster chooses. */
+static int take_out(struct cli *cli, int32_t id, int32_t with)
+{
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
@@ -387,7 +432,13 @@ int node_remove_run(struct cli *cli)
         !node_ask_about(cli, id, &nodes, &status)) {
         return status;
     }
+    if (with >= 0 &&
+        (status = check_successor(cli, &nodes, with)) != EXIT_DONE) {
+        nodes_free(&nodes);
+        return status;
+    }
     json_t *rows = node_plan(&nodes, id);
+    json_t *first = with < 0 ? NULL : node_plan_give(rows, id, with);
     if (cli_has(cli, "dry-run")) {
         node_plan_print(cli, rows);
     }
@@ -397,9 +448,28 @@ int node_remove_run(struct cli *cli)
                        "Broker %d is all there is of the cluster.", (int)id)
             : check_plan(cli, id, rows);
     if (status == EXIT_DONE && !cli_has(cli, "dry-run")) {
-        status = remove_it(cli, &nodes, id);
+        status = remove_it(cli, &nodes, id, first);
     }
+    json_decref(first);
     json_decref(rows);
     nodes_free(&nodes);
     return status;
+}
+
+int node_remove_run(struct cli *cli)
+{
+    return take_out(cli, node_given_id(cli), -1);
+}
+
+int node_succeed_run(struct cli *cli)
+{
+    int32_t id = node_given_id(cli);
+    int32_t with = (int32_t)cli_number(cli, "with", -1, 0, INT32_MAX);
+    cli_once(cli, "with");
+    if (with < 0 || with == id) {
+        cli_usage(cli,
+                  "--with names another broker. For a new disk in the same "
+                  "one: `flotilla node replace-disk`.");
+    }
+    return take_out(cli, id, with);
 }

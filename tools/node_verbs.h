@@ -15,11 +15,17 @@ int node_undrain_run(struct cli *cli);
 extern const struct cli_option node_remove_options[];
 extern const char node_remove_more[];
 int node_remove_run(struct cli *cli);
+/* `node replace` */
+extern const struct cli_option node_succeed_options[];
+extern const char node_succeed_more[];
+int node_succeed_run(struct cli *cli);
 
 /* The broker that the first argument names; ends the process if it is none. */
 int32_t node_given_id(const struct cli *cli);
 /* What there is. False: *status, and a sentence was printed. */
 bool node_ask(const struct cli *cli, struct nodes *out, int *status);
+/* With what moves, as nodes_ask_moves. */
+bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status);
 /* For verbs that judge by all that a broker has: to who may not describe its
  * topics it looks empty. False: *status, and a sentence was printed. */
 bool node_sees_all(const struct cli *cli, int *status);
@@ -27,8 +33,8 @@ bool node_sees_all(const struct cli *cli, int *status);
 void node_tell_hidden(const struct cli *cli);
 /* Says that there is no such broker; the exit status. */
 int node_unknown(const struct cli *cli, int32_t id);
-/* What there is, that broker among it. False: *status, and a sentence was
- * printed. */
+/* What there is and moves, that broker among it. False: *status, and a sentence
+ * was printed. */
 bool node_ask_about(const struct cli *cli, int32_t id, struct nodes *out,
                     int *status);
 

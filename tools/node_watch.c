@@ -4,14 +4,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/mem.h"
-#include "schema/apis.h"
-#include "schema/list_partition_reassignments.h"
 #include "tools/client.h"
-#include "tools/move_state.h"
+#include "tools/move_watch.h"
 #include "tools/node_plan.h"
 #include "tools/watch_line.h"
-#include "tools/wire_call.h"
 
 #define LOOK_MS 500
 #define CALL_MS                                                   \
@@ -26,10 +22,11 @@ struct watch {
     enum drain until;
     char addresses[ADDRESSES_MAX]; /* of all, for some may go */
     struct watch_line line;
+    struct move_watch moves;
     int total;
     int64_t begun_ms, end_ms;
     /* now */
-    int left, n_moving;
+    int left;
     int64_t bytes;
     const struct node *node; /* NULL: gone */
 };
@@ -49,97 +46,33 @@ int node_leads_in_vain(const struct nodes *nodes, int32_t id)
     return n;
 }
 
-struct moves {
-    struct arena arena;
-    void *frame;
-    struct list_partition_reassignments_response list;
-};
-
-static bool moves_ask(const struct watch *w, struct moves *out)
-{
-    char why[256];
-    struct list_partition_reassignments_request in;
-    const struct wire_call call = {.cli = w->cli,
-                                   .addresses = w->addresses,
-                                   .timeout_ms = CALL_MS,
-                                   .api = API_LIST_PARTITION_REASSIGNMENTS,
-                                   .version = 0};
-    list_partition_reassignments_request_init(&in);
-    in.n_topics = -1; /* all */
-    arena_init(&out->arena, (size_t)1 << 30);
-    return wire_call(&call, &in, &out->arena, &out->list, &out->frame, why,
-                     sizeof why);
-}
-
-static void moves_free(struct moves *moves)
-{
-    mem_free(moves->frame);
-    arena_free(&moves->arena);
-}
-
-static int n_moving(const struct moves *moves, int32_t id)
+static int n_moving(const json_t *rows)
 {
     int n = 0;
-    for (int t = 0; t < moves->list.n_topics; t++) {
-        for (int i = 0; i < moves->list.topics[t].n_partitions; i++) {
-            const struct list_partition_reassignments_response_partition *p =
-                &moves->list.topics[t].partitions[i];
-            for (int k = 0; k < p->n_removing_replicas; k++) {
-                n += p->removing_replicas[k] == id;
-            }
-        }
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        n += json_object_get(json_array_get(rows, i), "state") != NULL;
     }
     return n;
 }
 
-static bool is_moving(const struct moves *moves, const json_t *row)
+/* Of these rows the first that stand still, each with "why". */
+static json_t *waits_of(const json_t *rows)
 {
-    const char *topic = json_string_value(json_object_get(row, "topic"));
-    json_int_t index = json_integer_value(json_object_get(row, "partition"));
-    for (int t = 0; t < moves->list.n_topics; t++) {
-        for (int i = 0; i < moves->list.topics[t].n_partitions; i++) {
-            if (wire_str_is(moves->list.topics[t].name, topic) &&
-                moves->list.topics[t].partitions[i].partition_index == index) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-/* Rows of the plan for what stands still, and why. */
-static json_t *waits_of(const struct nodes *nodes, const struct moves *moves,
-                        int32_t id)
-{
-    json_t *all = node_plan(nodes, id), *out = json_array(), *row;
+    json_t *out = json_array(), *row;
     size_t i;
-    json_array_foreach(all, i, row)
+    json_array_foreach(rows, i, row)
     {
-        if (json_is_null(json_object_get(row, "to")) &&
-            !is_moving(moves, row)) {
+        const char *why = move_watch_why(row);
+        if (why != NULL && json_array_size(out) < WAITS_MAX) {
+            json_object_set_new(row, "why", json_string(why));
             json_array_append(out, row);
         }
     }
-    json_decref(all);
     return out;
 }
 
 /* ---- telling ------------------------------------------------------------- */
-static void add_waits(const json_t *waits, char *text, size_t size)
-{
-    size_t n = json_array_size(waits), used = strlen(text);
-    const json_t *row = json_array_get(waits, 0);
-    if (n == 0) {
-        return;
-    }
-    snprintf(
-        text + used, size - used, "; %zu wait%s: %s/%d (%s)%s", n,
-        n == 1 ? "s" : "", json_string_value(json_object_get(row, "topic")),
-        (int)json_integer_value(json_object_get(row, "partition")),
-        json_string_value(json_object_get(row, "why")), n > 1 ? ", ..." : "");
-}
-
-static void describe(const struct watch *w, const json_t *waits, char *text,
+static void describe(const struct watch *w, const json_t *rows, char *text,
                      size_t size)
 {
     char bytes[32] = "";
@@ -156,40 +89,33 @@ static void describe(const struct watch *w, const json_t *waits, char *text,
         snprintf(bytes, sizeof bytes, ", ");
         watch_line_size(w->bytes, bytes + 2, sizeof bytes - 2);
     }
-    char left[48];
-    const char *pause =
-        w->until == DRAIN_LEADERS ? "" : move_state_pause(w->cli);
     int used =
         snprintf(text, size, "broker %d: %d of %d %s left%s", (int)w->id,
                  w->left, w->total,
                  w->until == DRAIN_LEADERS ? "leaderships" : "replicas", bytes);
-    if (w->until != DRAIN_LEADERS && used > 0 && (size_t)used < size) {
-        used += snprintf(text + used, size - (size_t)used, ", %d move now",
-                         w->n_moving);
+    if (w->until == DRAIN_LEADERS) {
+        watch_line_left(w->total - w->left, w->total, w->begun_ms, text + used,
+                        size - (size_t)used);
+    } else {
+        snprintf(text + used, size - (size_t)used, ", %d move now",
+                 n_moving(rows));
+        move_watch_tell(&w->moves, rows, text, size);
     }
-    watch_line_left(w->total - w->left, w->total, w->begun_ms, left,
-                    sizeof left);
-    if (used > 0 && (size_t)used < size) {
-        snprintf(text + used, size - (size_t)used, "%s",
-                 pause[0] != '\0' ? pause : left);
-    }
-    add_waits(waits, text, size);
 }
 
-static void show(struct watch *w, json_t *waits)
+static void show(struct watch *w, const json_t *rows)
 {
     char text[sizeof w->line.shown];
-    describe(w, waits, text, sizeof text);
-    while (json_array_size(waits) > WAITS_MAX) {
-        json_array_remove(waits, json_array_size(waits) - 1);
-    }
+    describe(w, rows, text, sizeof text);
     watch_line_show(
         &w->line, text,
-        json_pack("{s:i, s:b, s:i, s:i, s:i, s:o, s:O}", "node", (int)w->id,
-                  "up", w->node->up, "left", w->left, "total", w->total,
-                  "moving", w->n_moving, "bytes",
-                  w->bytes < 0 ? json_null() : json_integer(w->bytes), "waits",
-                  waits));
+        move_watch_json(
+            &w->moves,
+            json_pack("{s:i, s:b, s:i, s:i, s:i, s:o, s:o}", "node", (int)w->id,
+                      "up", w->node->up, "left", w->left, "total", w->total,
+                      "moving", n_moving(rows), "bytes",
+                      w->bytes < 0 ? json_null() : json_integer(w->bytes),
+                      "waits", waits_of(rows))));
 }
 
 /* ---- the loop ------------------------------------------------------------ */
@@ -199,15 +125,15 @@ static enum look look(struct watch *w)
 {
     char why[256];
     struct nodes nodes;
-    struct moves moves;
     enum look found = LOOK_GOES_ON;
-    if (!nodes_ask(w->cli, w->addresses, CALL_MS, &nodes, why, sizeof why)) {
+    if (!nodes_ask_moves(w->cli, w->addresses, CALL_MS, &nodes, why,
+                         sizeof why)) {
         return LOOK_SILENCE;
     }
     w->node = nodes_find(&nodes, w->id);
     if (w->node == NULL) {
         found = LOOK_DONE;
-    } else if (w->node->settings.drain < w->until) {
+    } else if (w->node->settings.told && w->node->settings.drain < w->until) {
         found = LOOK_TAKEN_BACK;
     } else {
         w->left = w->until == DRAIN_LEADERS ? node_leads_in_vain(&nodes, w->id)
@@ -218,15 +144,11 @@ static enum look look(struct watch *w)
     }
     if (found == LOOK_GOES_ON) {
         w->bytes = w->node->up ? nodes_ask_bytes(w->cli, w->node, CALL_MS) : -1;
-        json_t *waits = json_array();
-        if (moves_ask(w, &moves) && w->until != DRAIN_LEADERS) {
-            w->n_moving = n_moving(&moves, w->id);
-            json_decref(waits);
-            waits = waits_of(&nodes, &moves, w->id);
-        }
-        show(w, waits);
-        json_decref(waits);
-        moves_free(&moves);
+        json_t *rows =
+            w->until == DRAIN_LEADERS ? json_array() : node_plan(&nodes, w->id);
+        move_watch_look(&w->moves, w->cli, &nodes, rows);
+        show(w, rows);
+        json_decref(rows);
     }
     w->node = NULL;
     nodes_free(&nodes);
@@ -267,7 +189,8 @@ int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
         nanosleep(&pause, NULL);
         found = look(&w);
     }
-    watch_line_end(&w.line);
+    watch_line_end(&w.line, found != LOOK_GOES_ON);
+    move_watch_free(&w.moves);
     switch (found) {
         case LOOK_DONE:
             return EXIT_DONE;
@@ -285,6 +208,7 @@ int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
             break;
     }
     return cli_fail(cli, EXIT_TIMED_OUT,
-                    "It is not done yet, but goes on: `flotilla node list` "
-                    "shows how far it is.");
+                    "It is not done yet, but goes on: `flotilla %s list` "
+                    "shows how far it is.",
+                    until == DRAIN_LEADERS || w.left == 0 ? "node" : "plan");
 }

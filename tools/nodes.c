@@ -7,11 +7,13 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "metadata/balance.h"
+#include "metadata/upkeep.h"
 #include "schema/apis.h"
 #include "schema/describe_configs.h"
 #include "schema/describe_log_dirs.h"
 #include "schema/describe_quorum.h"
 #include "tools/client.h"
+#include "tools/move_list.h"
 #include "tools/probe.h"
 #include "tools/wire_call.h"
 
@@ -21,11 +23,20 @@
 #define METADATA_VERSION 12
 #define DIRS_VERSION 4
 #define CONFIGS_VERSION 4
+#define SENDS_KEY "leader.replication.throttled.rate"
+#define RECEIVES_KEY "follower.replication.throttled.rate"
 #define ANSWER_BYTES_MAX ((size_t)1 << 30)
 
 enum { RESOURCE_BROKER = 4 }; /* Kafka's */
 
+enum answer { ANSWER_NONE, ANSWER_REFUSED, ANSWER_TOLD };
+
 /* ---- one broker ---------------------------------------------------------- */
+static int for_one(int timeout_ms)
+{
+    return timeout_ms < NODE_CALL_MS ? timeout_ms : NODE_CALL_MS;
+}
+
 static int64_t bytes_in(const struct describe_log_dirs_response_result *dir)
 {
     int64_t bytes = 0;
@@ -41,7 +52,7 @@ int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                         int timeout_ms)
 {
     char why[256];
-    void *frame;
+    void *frame = NULL;
     struct arena arena;
     struct describe_log_dirs_request in;
     struct describe_log_dirs_response out;
@@ -54,7 +65,8 @@ int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
     describe_log_dirs_request_init(&in);
     in.n_topics = -1; /* all */
     arena_init(&arena, ANSWER_BYTES_MAX);
-    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
+    if (!node->settings.silent &&
+        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
         out.n_results > 0) {
         bytes = 0;
         for (int i = 0; i < out.n_results; i++) {
@@ -67,12 +79,12 @@ int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
 }
 
 /* What is set of these keys for broker `id`, -1: for all; `each` is told. */
-static bool ask_configs(const struct cli *cli, const char *addresses,
-                        int32_t id, int timeout_ms, struct wire_str *keys,
-                        int n_keys,
-                        void (*each)(void *arg, struct wire_str key,
-                                     struct wire_str value),
-                        void *arg)
+static enum answer ask_configs(const struct cli *cli, const char *addresses,
+                               int32_t id, int timeout_ms,
+                               struct wire_str *keys, int n_keys,
+                               void (*each)(void *arg, struct wire_str key,
+                                            struct wire_str value),
+                               void *arg)
 {
     char why[256], name[16] = "";
     void *frame;
@@ -94,20 +106,38 @@ static bool ask_configs(const struct cli *cli, const char *addresses,
     }
     resource.resource_name = wire_str_of(name);
     arena_init(&arena, ANSWER_BYTES_MAX);
-    bool ok = wire_call(&call, &in, &arena, &told, &frame, why, sizeof why) &&
-              told.n_results == 1 && told.results[0].error_code == 0;
+    bool answered =
+        wire_call(&call, &in, &arena, &told, &frame, why, sizeof why);
+    bool ok =
+        answered && told.n_results == 1 && told.results[0].error_code == 0;
     for (int i = 0; ok && i < told.results[0].n_configs; i++) {
         each(arg, told.results[0].configs[i].name,
              told.results[0].configs[i].value);
     }
     mem_free(frame);
     arena_free(&arena);
-    return ok;
+    return ok ? ANSWER_TOLD : answered ? ANSWER_REFUSED : ANSWER_NONE;
+}
+
+static void read_number(void *arg, struct wire_str key, struct wire_str value)
+{
+    char text[24] = "";
+    (void)key;
+    if (value.n > 0) {
+        snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
+    }
+    *(int64_t *)arg = strtoll(text, NULL, 10);
 }
 
 static void read_setting(void *arg, struct wire_str key, struct wire_str value)
 {
     struct node_settings *out = arg;
+    if (wire_str_is(key, SENDS_KEY)) {
+        read_number(&out->sends, key, value);
+    }
+    if (wire_str_is(key, RECEIVES_KEY)) {
+        read_number(&out->receives, key, value);
+    }
     if (wire_str_is(key, CORDON_KEY)) {
         out->cordoned = out->cordoned || value.n > 0;
     }
@@ -123,10 +153,15 @@ static void read_setting(void *arg, struct wire_str key, struct wire_str value)
 bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
                         int timeout_ms, struct node_settings *out)
 {
-    struct wire_str keys[] = {wire_str_of(DRAIN_KEY), wire_str_of(CORDON_KEY)};
+    struct wire_str keys[] = {wire_str_of(DRAIN_KEY), wire_str_of(CORDON_KEY),
+                              wire_str_of(SENDS_KEY),
+                              wire_str_of(RECEIVES_KEY)};
     *out = (struct node_settings){0};
-    return ask_configs(cli, address, id, timeout_ms, keys, 2, read_setting,
-                       out);
+    enum answer answer =
+        ask_configs(cli, address, id, timeout_ms, keys, 4, read_setting, out);
+    out->silent = answer == ANSWER_NONE;
+    out->told = answer == ANSWER_TOLD;
+    return out->told;
 }
 
 struct flag {
@@ -149,17 +184,7 @@ bool nodes_ask_flag(const struct cli *cli, const char *addresses,
     struct flag flag = {value, out};
     *out = false;
     return ask_configs(cli, addresses, -1, timeout_ms, keys, 1, read_flag,
-                       &flag);
-}
-
-static void read_number(void *arg, struct wire_str key, struct wire_str value)
-{
-    char text[24] = "";
-    (void)key;
-    if (value.n > 0) {
-        snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
-    }
-    *(int64_t *)arg = strtoll(text, NULL, 10);
+                       &flag) == ANSWER_TOLD;
 }
 
 int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
@@ -387,21 +412,69 @@ bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
     make_list(out);
     for (int i = 0; i < out->n; i++) {
         struct node *node = &out->list[i];
-        (void)nodes_ask_settings(cli, node->up ? node->address : addresses,
-                                 node->id, timeout_ms, &node->settings);
+        (void)nodes_ask_settings(
+            cli, node->up ? node->address : addresses, node->id,
+            node->up ? for_one(timeout_ms) : timeout_ms, &node->settings);
         if (node->up && node->settings.cordoned &&
             node->settings.drain < DRAIN_REPLICAS) {
             struct probe_disk disk; /* one of several may be meant */
             node->settings.cordoned =
-                !probe_disk(cli, node->address, timeout_ms, &disk) ||
+                !probe_disk(cli, node->address, for_one(timeout_ms), &disk) ||
                 disk.all_cordoned;
         }
     }
     return true;
 }
 
+bool nodes_ask_moves(const struct cli *cli, const char *addresses,
+                     int timeout_ms, struct nodes *out, char *why,
+                     size_t why_size)
+{
+    int16_t error;
+    int64_t end = cli_now_ms() + timeout_ms;
+    json_t *before = move_list_ask(cli, addresses, for_one(timeout_ms), &error,
+                                   why, why_size);
+    int64_t left = end - cli_now_ms();
+    if (!nodes_ask(cli, addresses, left > 0 ? (int)left : 1, out, why,
+                   why_size)) {
+        json_decref(before);
+        return false;
+    }
+    out->before = before;
+    out->moves =
+        move_list_ask(cli, addresses, timeout_ms, &error, why, why_size);
+    (void)nodes_ask_flag(cli, addresses, timeout_ms, PAUSED_KEY, "true",
+                         &out->paused);
+    out->limit = nodes_ask_number(cli, addresses, timeout_ms, MOVE_LIMIT_KEY);
+    return true;
+}
+
+static json_t *move_among(const json_t *moves, struct wire_str topic,
+                          int32_t partition)
+{
+    for (size_t i = 0; i < json_array_size(moves); i++) {
+        json_t *row = json_array_get(moves, i);
+        if (json_integer_value(json_object_get(row, "partition")) ==
+                partition &&
+            wire_str_is(topic,
+                        json_string_value(json_object_get(row, "topic")))) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
+                      int32_t partition)
+{
+    json_t *move = move_among(nodes->moves, topic, partition);
+    return move != NULL ? move : move_among(nodes->before, topic, partition);
+}
+
 void nodes_free(struct nodes *nodes)
 {
+    json_decref(nodes->moves);
+    json_decref(nodes->before);
     mem_free(nodes->frames[0]);
     mem_free(nodes->frames[1]);
     mem_free(nodes->list);

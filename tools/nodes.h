@@ -3,6 +3,8 @@
 #ifndef TOOLS_NODES_H
 #define TOOLS_NODES_H
 
+#include <jansson.h>
+
 #include "base/arena.h"
 #include "metadata/drain.h"
 #include "schema/describe_cluster.h"
@@ -10,8 +12,16 @@
 #include "tools/address.h"
 #include "tools/cli.h"
 
+#define MOVE_LIMIT_KEY "moves.bytes.per.second"
+/* For what only one broker can tell: if it hangs, there is time for the rest.
+ */
+#define NODE_CALL_MS 3000
+
 /* What is set for one broker. */
 struct node_settings {
+    bool told;               /* else the rest is not known */
+    bool silent;             /* who was asked did not answer */
+    int64_t sends, receives; /* Kafka's throttles, bytes a second; 0: none */
     enum drain drain;
     bool cordoned; /* it gets no new replicas; as nodes_ask_settings alone knows
                     * it, one of its disks at least does not */
@@ -37,12 +47,25 @@ struct nodes {
     struct metadata_response metadata; /* of all topics */
     int n;
     struct node *list; /* sorted by id */
+    /* by nodes_ask_moves alone */
+    json_t *moves;  /* as move_list has them; NULL: nobody says */
+    json_t *before; /* the same, read before the metadata */
+    bool paused;
+    int64_t limit; /* of bytes a second; 0: auto */
 };
 
 /* `addresses` are asked until one answers, for `timeout_ms`, as -X of `cli` has
  * it. False: `why` is a phrase, and there is nothing to free. */
 bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
                struct nodes *out, char *why, size_t why_size);
+/* The same with what moves. The metadata lists the replicas of such a partition
+ * from before and after together: who plans needs these. */
+bool nodes_ask_moves(const struct cli *cli, const char *addresses,
+                     int timeout_ms, struct nodes *out, char *why,
+                     size_t why_size);
+/* Its row of `moves`, or of one that has just ended; NULL: it stays. */
+json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
+                      int32_t partition);
 /* Only who they are and whether they are up; asks for no partitions. */
 bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
                        int timeout_ms, struct nodes *out, char *why,

@@ -42,7 +42,7 @@ const struct metadata_response_partition *partition_of_row(
 static bool ask(const struct cli *cli, int32_t id, struct nodes *out,
                 int *status)
 {
-    return id < 0 ? node_ask(cli, out, status)
+    return id < 0 ? node_ask_moves(cli, out, status)
                   : node_ask_about(cli, id, out, status);
 }
 

@@ -13,9 +13,10 @@
 #include "base/mem.h"
 #include "schema/alter_partition_reassignments.h"
 #include "schema/apis.h"
-#include "schema/list_partition_reassignments.h"
 #include "tools/client.h"
+#include "tools/move_list.h"
 #include "tools/move_state.h"
+#include "tools/move_watch.h"
 #include "tools/output.h"
 #include "tools/partition_target.h"
 #include "tools/watch_line.h"
@@ -35,24 +36,24 @@ const struct cli_option partition_move_options[] = {
     {"off", 0, "ID", "away from this broker; the cluster's rules say where to"},
     {"factor", 0, "COUNT", "so many replicas, placed by the same rules"},
     {"cancel", 0, NULL, "back to the brokers that it had"},
-    {"dry-run", 0, NULL, "only say what would be done"},
+    CLI_UNASKED_OPTIONS,
     {"no-wait", 0, NULL, "do not wait until it is done"},
+    {"wait", 0, "SECONDS", "stop watching after this time (it goes on)"},
     CLI_OUTPUT_OPTION,
-    CLI_WAIT_OPTION,
     {0}};
 const char partition_move_more[] =
     "TOPIC/N is a partition, TOPIC alone all of its partitions: the brokers "
     "named\ntake turns as their preferred leaders. The number of replicas may "
     "change.\nRecords are copied while clients go on; a replica is given up "
     "when the others\nhave everything. What takes longer than --wait goes on "
-    "by itself: see `flotilla\npartition moves`.\nExamples:\n  flotilla "
+    "by itself: see `flotilla\nplan list`.\nExamples:\n  flotilla "
     "partition move orders/3 --to 1,2,4\n  flotilla partition move orders "
     "--off 2\n  flotilla partition move orders --factor 5\n  flotilla "
     "partition move orders --cancel\n";
 const struct cli_option partition_transfer_options[] = {
     CLI_CLIENT_OPTIONS,
     {"to", 't', "ID", "the new leader (default: the next replica in sync)"},
-    {"dry-run", 0, NULL, "only say what would be done"},
+    CLI_UNASKED_OPTIONS,
     {"no-wait", 0, NULL, "do not wait until it is done"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
@@ -115,47 +116,20 @@ static int tell_error(const struct cli *cli, int16_t error)
 
 json_t *partition_moving(const struct cli *cli, int *status)
 {
-    struct asked a;
-    struct list_partition_reassignments_response out;
-    struct list_partition_reassignments_request in;
-    json_t *rows = NULL;
-    list_partition_reassignments_request_init(&in);
-    in.n_topics = -1; /* all */
-    bool answered =
-        ask(cli, API_LIST_PARTITION_REASSIGNMENTS, &in, &out, &a, status);
-    if (answered && out.error_code != 0) {
-        *status = tell_error(cli, out.error_code);
-    } else if (answered) {
-        rows = json_array();
-        for (int t = 0; t < out.n_topics; t++) {
-            for (int i = 0; i < out.topics[t].n_partitions; i++) {
-                const struct list_partition_reassignments_response_partition
-                    *p = &out.topics[t].partitions[i];
-                json_t *from = json_array(), *to = json_array();
-                int n_stay = p->n_replicas - p->n_removing_replicas;
-                for (int k = 0; k < p->n_replicas; k++) {
-                    bool adds = false;
-                    for (int j = 0; j < p->n_adding_replicas; j++) {
-                        adds = adds || p->adding_replicas[j] == p->replicas[k];
-                    }
-                    if (!adds) {
-                        json_array_append_new(from,
-                                              json_integer(p->replicas[k]));
-                    }
-                    if (k < n_stay) {
-                        json_array_append_new(to, json_integer(p->replicas[k]));
-                    }
-                }
-                json_array_append_new(
-                    rows, json_pack("{s:s%, s:i, s:o, s:o, s:s}", "topic",
-                                    out.topics[t].name.p,
-                                    (size_t)out.topics[t].name.n, "partition",
-                                    (int)p->partition_index, "from", from, "to",
-                                    to, "state", "moving"));
-            }
-        }
+    char why[256];
+    int16_t error;
+    if (!client_meet(cli, status)) {
+        return NULL;
     }
-    asked_free(&a);
+    json_t *rows =
+        move_list_ask(cli, client_addresses(cli), client_timeout_ms(cli),
+                      &error, why, sizeof why);
+    if (rows == NULL) {
+        *status = error != 0 ? tell_error(cli, error)
+                             : cli_fail(cli, EXIT_TIMED_OUT,
+                                        "No broker answers at %s (%s).",
+                                        client_addresses(cli), why);
+    }
     return rows;
 }
 
@@ -361,6 +335,11 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
     return status;
 }
 
+int partition_move_begin(const struct cli *cli, json_t *rows)
+{
+    return move_all(cli, rows, false);
+}
+
 int partition_move_back(const struct cli *cli, json_t *rows)
 {
     return move_all(cli, rows, true);
@@ -431,52 +410,66 @@ static json_t *look_at_leaders(const struct cli *cli, json_t *rows, int *status)
     return left;
 }
 
-static void show(const struct cli *cli, struct watch_line *line, json_t *left,
-                 size_t total)
+static void show(const struct cli *cli, struct watch_line *line,
+                 struct move_watch *watch, json_t *left, size_t total)
 {
-    char text[sizeof line->shown], size[32];
+    char text[sizeof line->shown], size[32], why[256];
     const char *waits = NULL;
-    move_state_add(cli, left);
-    for (size_t i = 0; i < json_array_size(left) && waits == NULL; i++) {
-        waits = json_string_value(
-            json_object_get(json_array_get(left, i), "waits"));
+    struct nodes nodes;
+    if (!nodes_ask_moves(cli, client_addresses(cli), NODE_CALL_MS, &nodes, why,
+                         sizeof why)) {
+        return;
     }
-    watch_line_size(move_state_sum(left), size, sizeof size);
-    snprintf(text, sizeof text, "%zu of %zu partitions left, %s to copy%s%s%s",
-             json_array_size(left), total, size, waits != NULL ? "; " : "",
-             waits != NULL ? waits : "", move_state_pause(cli));
+    move_watch_look(watch, cli, &nodes, left);
+    nodes_free(&nodes);
+    for (size_t i = 0; i < json_array_size(left) && waits == NULL; i++) {
+        waits = move_watch_why(json_array_get(left, i));
+    }
+    watch_line_size(watch->left, size, sizeof size);
+    snprintf(text, sizeof text, "%zu of %zu partitions left, %s to copy",
+             json_array_size(left), total, size);
+    move_watch_tell(watch, left, text, sizeof text);
     watch_line_show(
         line, text,
-        json_pack("{s:i, s:i, s:I, s:s?}", "left", (int)json_array_size(left),
-                  "total", (int)total, "bytes",
-                  (json_int_t)move_state_sum(left), "waits", waits));
+        move_watch_json(
+            watch,
+            json_pack("{s:i, s:i, s:I, s:s?}", "left",
+                      (int)json_array_size(left), "total", (int)total, "bytes",
+                      (json_int_t)watch->left, "waits", waits)));
 }
 
-/* Until all are done, or --wait is over. */
+/* Until all are done, or --wait is over; a copy takes what it takes. */
 static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
 {
     const struct timespec pause = {0, LOOK_MS * 1000000L};
-    int64_t shown = cli_now_ms(), end = shown + client_patience_ms(cli);
+    bool endless = look == look_at_moves && !cli_has(cli, "wait");
+    int64_t shown = cli_now_ms(),
+            end = endless ? INT64_MAX : shown + client_patience_ms(cli);
     size_t n = json_array_size(rows);
     int status = EXIT_DONE;
     struct watch_line line;
+    struct move_watch watch = {0};
     watch_line_begin(&line, cli);
     while (n > 0 && cli_now_ms() < end) {
+        if (endless) {
+            client_restart_timeout();
+        }
         json_t *left = look(cli, rows, &status);
         n = json_array_size(left);
         if (n > 0 && cli_now_ms() - shown >= SHOW_MS) {
-            show(cli, &line, left, json_array_size(rows));
+            show(cli, &line, &watch, left, json_array_size(rows));
             shown = cli_now_ms();
         } else if (n > 0) {
             nanosleep(&pause, NULL);
         }
         json_decref(left);
     }
-    watch_line_end(&line);
+    watch_line_end(&line, n == 0);
+    move_watch_free(&watch);
     return n == 0 ? status
                   : cli_fail(cli, EXIT_TIMED_OUT,
                              "%zu of them are not done yet; that goes on: "
-                             "`flotilla partition moves` shows them.",
+                             "`flotilla plan list` shows how far it is.",
                              n);
 }
 

@@ -23,6 +23,8 @@ json_t *partition_moving(const struct cli *cli, int *status);
 /* Those of `rows` that move go back; their "state" says so. Gives the exit
  * status. */
 int partition_move_back(const struct cli *cli, json_t *rows);
+/* Asks for the moves of these rows, each to its "to"; the same. */
+int partition_move_begin(const struct cli *cli, json_t *rows);
 /* Rows (topic, partition, from, whole) of what the arguments name. NULL:
  * *status, and a sentence was printed. */
 json_t *partition_named(const struct cli *cli, int *status);

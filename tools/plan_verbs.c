@@ -11,7 +11,6 @@
 #include "metadata/upkeep.h"
 #include "tools/broker_set.h"
 #include "tools/client.h"
-#include "tools/move_state.h"
 #include "tools/node_verbs.h"
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
@@ -19,16 +18,16 @@
 
 const struct cli_option plan_show_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
-const struct cli_option plan_change_options[] = {
-    CLI_CLIENT_OPTIONS,
-    {"dry-run", 0, NULL, "only say what would be done"},
-    CLI_OUTPUT_OPTION,
-    CLI_WAIT_OPTION,
-    {0}};
+const struct cli_option plan_change_options[] = {CLI_CLIENT_OPTIONS,
+                                                 CLI_UNASKED_OPTIONS,
+                                                 CLI_OUTPUT_OPTION,
+                                                 CLI_WAIT_OPTION,
+                                                 {0}};
 const char plan_list_more[] =
-    "drain-2 and remove-2: what broker 2 is to lose; balance; moves: what was "
-    "asked\nfor one by one, or is done by itself; sync-2: what broker 2 has, "
-    "but not all of\nit. `flotilla plan show` lists the partitions of one.\n";
+    "drain-2 and remove-2: what broker 2 is to lose; moves: what was asked for "
+    "one by\none, or is done by itself; balance: while there is one, these are "
+    "part of it;\nsync-2: what broker 2 has, but not all of it. `flotilla plan "
+    "show` lists the\npartitions of one.\n";
 const char plan_cancel_more[] =
     "Nothing more begins, and partitions on their way go back to the brokers "
     "that\nthey had. Those that are done stay where they are.\nExample:\n  "
@@ -101,7 +100,7 @@ int plan_show_run(struct cli *cli)
     size_t i;
     json_t *row;
     cli_output(cli);
-    json_t *plans = plans_ask(cli, cli_output(cli) == OUTPUT_JSON, &status);
+    json_t *plans = plans_ask(cli, true, &status);
     json_t *plan =
         plans == NULL ? NULL : plans_find(plans, cli_argument(cli, 0));
     if (plan == NULL) {

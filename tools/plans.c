@@ -4,11 +4,10 @@
 #include <string.h>
 #include <time.h>
 
-#include "metadata/upkeep.h"
 #include "tools/client.h"
-#include "tools/move_state.h"
+#include "tools/move_watch.h"
 #include "tools/node_plan.h"
-#include "tools/nodes.h"
+#include "tools/node_verbs.h"
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
 
@@ -116,14 +115,10 @@ static bool is_in_sync(const struct metadata_response_partition *p, int32_t id)
     return false;
 }
 
-/* What a broker that is up has, but not all of it. */
-static void add_sync(json_t *plans, const struct nodes *nodes,
-                     const json_t *moving, int32_t id)
+json_t *plans_behind(const struct nodes *nodes, int32_t id)
 {
     const struct metadata_response *m = &nodes->metadata;
     json_t *rows = json_array();
-    char name[32];
-    snprintf(name, sizeof name, "sync-%d", (int)id);
     for (int t = 0; t < m->n_topics; t++) {
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
             const struct metadata_response_partition *p =
@@ -135,17 +130,31 @@ static void add_sync(json_t *plans, const struct nodes *nodes,
             if (!has || is_in_sync(p, id)) {
                 continue;
             }
-            json_t *row = json_pack(
-                "{s:s%, s:i, s:o, s:o}", "topic", m->topics[t].name.p,
-                (size_t)m->topics[t].name.n, "partition",
-                (int)p->partition_index, "from",
-                numbers(p->isr_nodes, p->n_isr_nodes), "to", numbers(&id, 1));
-            if (find(moving, row) < 0) {
-                json_array_append(rows, row);
-            }
-            json_decref(row);
+            json_t *row =
+                json_pack("{s:s%, s:i, s:o, s:o, s:s}", "topic",
+                          m->topics[t].name.p, (size_t)m->topics[t].name.n,
+                          "partition", (int)p->partition_index, "from",
+                          numbers(p->isr_nodes, p->n_isr_nodes), "to",
+                          numbers(&id, 1), "state", "behind");
+            json_array_append_new(rows, row);
         }
     }
+    return rows;
+}
+
+static void add_sync(json_t *plans, const struct nodes *nodes, int32_t id)
+{
+    json_t *all = plans_behind(nodes, id), *rows = json_array(), *row;
+    char name[32];
+    size_t i;
+    json_array_foreach(all, i, row)
+    {
+        if (find(nodes->moves, row) < 0) {
+            json_array_append(rows, row);
+        }
+    }
+    json_decref(all);
+    snprintf(name, sizeof name, "sync-%d", (int)id);
     add_plan(plans, name, rows);
 }
 
@@ -154,20 +163,24 @@ static void sum_up(json_t *plan, bool paused)
 {
     char text[512] = "";
     json_int_t bytes = 0;
-    int n_moving = 0, n_waiting = 0;
+    int n_moving = 0, n_waiting = 0, n_held = 0;
     bool known = true;
     size_t i;
     json_t *row;
     json_array_foreach(json_object_get(plan, "rows"), i, row)
     {
         const json_t *left = json_object_get(row, "left");
-        const char *why = json_string_value(json_object_get(row, "waits"));
-        why =
-            why != NULL ? why : json_string_value(json_object_get(row, "why"));
+        const char *why = move_watch_why(row);
+        bool held = json_object_get(row, "held") != NULL;
         known = known && json_is_integer(left);
         bytes += json_integer_value(left);
         n_moving += json_object_get(row, "state") != NULL;
-        if (why != NULL && n_waiting++ == 0) {
+        /* what will not pass by itself is told before what will */
+        bool first =
+            why != NULL && (held ? n_waiting == 0 : n_waiting == n_held);
+        n_waiting += why != NULL;
+        n_held += held;
+        if (first) {
             snprintf(text, sizeof text, "%s/%d: %s",
                      json_string_value(json_object_get(row, "topic")),
                      (int)json_integer_value(json_object_get(row, "partition")),
@@ -180,10 +193,11 @@ static void sum_up(json_t *plan, bool paused)
                  n_waiting - 1);
     }
     size_t n = json_array_size(json_object_get(plan, "rows"));
-    json_object_set_new(plan, "state",
-                        json_string(paused                   ? "paused"
-                                    : (size_t)n_waiting == n ? "waits"
-                                                             : "moving"));
+    json_object_set_new(
+        plan, "state",
+        json_string(paused                              ? "paused"
+                    : (size_t)(n_waiting - n_held) == n ? "waits"
+                                                        : "moving"));
     json_object_set_new(plan, "partitions", json_integer((json_int_t)n));
     json_object_set_new(plan, "moving", json_integer(n_moving));
     json_object_set_new(plan, "bytes",
@@ -205,48 +219,46 @@ static json_t *all_rows(const json_t *plans)
     return all;
 }
 
-static json_t *look(const struct cli *cli, int *status)
+static json_t *look(const struct cli *cli, struct move_watch *watch,
+                    int *status)
 {
     struct nodes nodes;
-    char why[256];
-    bool balancing = false, paused = false;
-    json_t *moving = partition_moving(cli, status);
-    if (moving == NULL) {
+    bool balancing = false;
+    if (!node_ask_moves(cli, &nodes, status)) {
         return NULL;
     }
-    if (!nodes_ask(cli, client_addresses(cli), client_timeout_ms(cli), &nodes,
-                   why, sizeof why)) {
-        json_decref(moving);
-        *status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
-                           client_addresses(cli), why);
+    if (nodes.moves == NULL) {
+        nodes.moves = partition_moving(cli, status); /* says why not */
+    }
+    if (nodes.moves == NULL) {
+        nodes_free(&nodes);
         return NULL;
     }
-    json_t *plans = json_array(), *plan, *all = json_copy(moving);
+    json_t *plans = json_array(), *plan, *moving = json_copy(nodes.moves);
     (void)nodes_ask_balancing(cli, client_addresses(cli),
                               client_timeout_ms(cli), &balancing);
-    (void)nodes_ask_flag(cli, client_addresses(cli), client_timeout_ms(cli),
-                         PAUSED_KEY, "true", &paused);
     add_drains(plans, &nodes, moving);
     if (balancing) {
-        add_plan(plans, "balance",
-                 with_moves(node_plan_balance(&nodes), moving));
+        /* it ends when no partition moves, whoever has asked for that */
+        json_t *planned = node_plan_balance(&nodes);
+        json_array_extend(moving, planned);
+        json_decref(planned);
     }
-    add_plan(plans, "moves", moving);
+    add_plan(plans, balancing ? "balance" : "moves", moving);
     for (int i = 0; i < nodes.n; i++) {
         if (nodes.list[i].up) {
-            add_sync(plans, &nodes, all, nodes.list[i].id);
+            add_sync(plans, &nodes, nodes.list[i].id);
         }
     }
-    json_decref(all);
-    nodes_free(&nodes);
     json_t *rows = all_rows(plans);
-    move_state_add(cli, rows);
+    move_watch_look(watch, cli, &nodes, rows);
     json_decref(rows);
     size_t i;
     json_array_foreach(plans, i, plan)
     {
-        sum_up(plan, paused);
+        sum_up(plan, nodes.paused);
     }
+    nodes_free(&nodes);
     return plans;
 }
 
@@ -313,7 +325,7 @@ static bool any_moves(const json_t *plans)
         const json_t *state =
             json_object_get(json_array_get(plans, i), "state");
         if (strcmp(json_string_value(state), "moving") == 0) {
-            return sum_of(plans, "moving") > 0;
+            return true;
         }
     }
     return false;
@@ -323,13 +335,14 @@ json_t *plans_ask(const struct cli *cli, bool rates, int *status)
 {
     const struct timespec pause = {0, SAMPLE_NS};
     int64_t begun = cli_now_ms(), looked = begun;
-    json_t *first = look(cli, status), *plans = json_incref(first);
+    struct move_watch watch = {0};
+    json_t *first = look(cli, &watch, status), *plans = json_incref(first);
     json_int_t slowest = INT64_MAX, fastest = 0;
     for (int n = 1; rates && json_array_size(plans) > 0; n++) {
         json_t *before = plans;
         nanosleep(&pause, NULL);
         int64_t now = cli_now_ms();
-        plans = look(cli, status);
+        plans = look(cli, &watch, status);
         add_rates(plans, before, now - looked);
         json_decref(before);
         looked = now;
@@ -343,6 +356,7 @@ json_t *plans_ask(const struct cli *cli, bool rates, int *status)
             break;
         }
     }
+    move_watch_free(&watch);
     json_decref(first);
     return plans;
 }

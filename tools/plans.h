@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "tools/cli.h"
+#include "tools/nodes.h"
 
 /* An object for each plan: "plan", its name: drain-2, remove-2, balance, moves
  * (what was asked for one by one, or is done by itself), sync-2 (replicas that
@@ -16,6 +16,8 @@
  * them. Takes up to five seconds, to see how fast it goes, where `rates`. NULL:
  * *status, and a sentence was printed. */
 json_t *plans_ask(const struct cli *cli, bool rates, int *status);
+/* A row for each replica that the broker has, but not all of. */
+json_t *plans_behind(const struct nodes *nodes, int32_t id);
 /* Of them the one of this name; NULL: there is none. */
 json_t *plans_find(json_t *plans, const char *name);
 

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define JSON_MS 1000
@@ -16,6 +17,18 @@ void watch_line_begin(struct watch_line *line, const struct cli *cli)
     }
 }
 
+/* A line that is wider than the terminal has taken several of its rows. */
+static void wipe(struct watch_line *line)
+{
+    struct winsize terminal;
+    size_t n = strlen(line->last);
+    if (ioctl(STDERR_FILENO, TIOCGWINSZ, &terminal) == 0 &&
+        terminal.ws_col > 0 && n > terminal.ws_col) {
+        fprintf(stderr, "\033[%zuA", (n - 1) / terminal.ws_col);
+    }
+    fputs("\r\033[J", stderr);
+}
+
 void watch_line_show(struct watch_line *line, const char *text, json_t *object)
 {
     int64_t now = cli_now_ms();
@@ -24,21 +37,26 @@ void watch_line_show(struct watch_line *line, const char *text, json_t *object)
         fputc('\n', stderr);
         line->shown_ms = now;
     } else if (line->terminal) {
-        fprintf(stderr, "\r%s\033[K", text);
+        wipe(line);
+        fputs(text, stderr);
     } else if (!line->json && strcmp(text, line->shown) != 0 &&
                (line->shown_ms == 0 || now - line->shown_ms >= LINE_MS)) {
         fprintf(stderr, "%s\n", text);
         line->shown_ms = now;
         snprintf(line->shown, sizeof line->shown, "%s", text);
     }
+    snprintf(line->last, sizeof line->last, "%s", text);
     fflush(stderr);
     json_decref(object);
 }
 
-void watch_line_end(struct watch_line *line)
+void watch_line_end(struct watch_line *line, bool done)
 {
     if (line->terminal) {
-        fputs("\r\033[K", stderr);
+        wipe(line);
+    }
+    if (!done && !line->json && strcmp(line->last, line->shown) != 0) {
+        fprintf(stderr, "%s\n", line->last);
     }
 }
 
