@@ -5,6 +5,7 @@
 
 #include "tools/move_state.h"
 #include "tools/partition_target.h"
+#include "tools/partition_verbs.h"
 #include "tools/watch_line.h"
 
 #define STILL_MS 4000
@@ -72,17 +73,17 @@ static json_t *held_by(const char *what, int64_t rate, int64_t ms)
 }
 
 /* `served`: brokers to which something has come. */
-static json_t *why_held(const struct nodes *nodes, const struct node *leader,
-                        const struct node *to, const json_t *served, int64_t ms)
+static json_t *why_held(const struct nodes *nodes, const struct node *to,
+                        const json_t *served, int64_t ms)
 {
     json_t *why = held_by("`flotilla plan limit`", nodes->limit, ms);
     if (why == NULL) {
         why = held_by("follower.replication.throttled.rate",
                       to->settings.receives, ms);
     }
-    if (why == NULL && leader != NULL) {
+    for (int i = 0; why == NULL && i < nodes->n; i++) { /* any holds all back */
         why = held_by("leader.replication.throttled.rate",
-                      leader->settings.sends, ms);
+                      nodes->list[i].settings.sends, ms);
     }
     if (why == NULL && move_state_has(served, to->id)) {
         why = json_sprintf("broker %d receives others first", (int)to->id);
@@ -97,7 +98,16 @@ static void explain(const struct nodes *nodes, json_t *row,
     const struct node *leader =
         p == NULL ? NULL : nodes_find(nodes, p->leader_id);
     const struct node *to = receiver_of(nodes, row);
-    json_t *why = to == NULL ? NULL : why_held(nodes, leader, to, served, ms);
+    if (p != NULL && p->n_isr_nodes <= p->n_replica_nodes / 2 &&
+        partition_find(nodes->moves, row) == NULL) {
+        json_object_set_new(
+            row, "waits",
+            json_string(
+                "most of its replicas are behind and get nothing; if their "
+                "disks were lost: `flotilla partition force-recover`"));
+        return;
+    }
+    json_t *why = to == NULL ? NULL : why_held(nodes, to, served, ms);
     if (why != NULL) {
         json_object_set_new(row, "held", json_true());
     } else if (leader != NULL && to != NULL && to != leader) {

@@ -160,8 +160,10 @@ static bool is_done(const struct cli *cli, struct watch_line *line,
     const struct node *n = nodes_find(&nodes, id);
     json_t *rows = missing(&nodes, id);
     bool done = n != NULL && n->up && json_array_size(rows) == 0;
-    if (n != NULL && !done) {
+    if (n != NULL && !done && n->up) {
         move_watch_look(moves, cli, &nodes, rows);
+    }
+    if (n != NULL && !done) {
         show(line, moves, n, rows);
     }
     json_decref(rows);
@@ -187,12 +189,31 @@ static int watch(const struct cli *cli, int32_t id)
     return done ? EXIT_DONE
                 : cli_fail(cli, EXIT_TIMED_OUT,
                            "It is not done yet, but goes on once broker %d "
-                           "runs with an empty directory: `flotilla cluster "
-                           "health` shows how far it is%s.",
+                           "runs with an empty directory: `flotilla plan "
+                           "list` shows how far it is%s.",
                            (int)id, move_state_pause(cli));
 }
 
 /* ---- the verb ------------------------------------------------------------ */
+/* A broker that has just ended counts as up for some seconds, and so do all
+ * after `cluster force-recover`: that is waited for, within --wait. */
+static bool ask_when_known(const struct cli *cli, int32_t id, struct nodes *out,
+                           int *status)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    while (node_ask(cli, out, status)) {
+        const struct node *n = nodes_find(out, id);
+        if (n == NULL || !n->up || !n->settings.silent ||
+            client_timeout_ms(cli) < 2 * NODE_CALL_MS ||
+            !nodes_have_controller(cli)) {
+            return true;
+        }
+        nodes_free(out);
+        nanosleep(&pause, NULL);
+    }
+    return false;
+}
+
 static int check(const struct cli *cli, const struct node *n,
                  const json_t *rows)
 {
@@ -209,7 +230,9 @@ static int check(const struct cli *cli, const struct node *n,
     }
     if (n->up) {
         return cli_fail(cli, EXIT_REFUSED,
-                        "Broker %d runs, so its disk is not lost.", (int)n->id);
+                        "Broker %d runs, so its disk is not lost. `flotilla "
+                        "plan list` shows what it has yet to copy.",
+                        (int)n->id);
     }
     if (first != NULL && !cli_has(cli, "lose-data")) {
         return cli_fail(
@@ -246,7 +269,8 @@ int node_replace_run(struct cli *cli)
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_sees_all(cli, &status) || !node_ask(cli, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) ||
+        !ask_when_known(cli, id, &nodes, &status)) {
         return status;
     }
     const struct node gone = {.id = id, .replicas = n_replicas(&nodes, id)};

@@ -40,6 +40,7 @@ from suite_plans import Plans
 from suite_programs import CLIENTS, Program
 from suite_quotas import Quotas
 from suite_reassign import Reassign
+from suite_reasons import Reasons
 from suite_recover import Recover, RecoverFrom
 from suite_rounds import Rounds
 from suite_security import Security
@@ -55,7 +56,7 @@ ON_ONE = ("verbs", "kcat", "confluent", "java", "wire", "rounds", "starts",
           "dev", "first-record")
 # bring brokers of their own, set up as each needs them
 FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
-           "partitions", "reassign", "voters",
+           "partitions", "reassign", "voters", "reasons",
            "bad-requests", "elections", "state",
            "service", "security", "logins", "monitoring", "quotas", "codecs",
            "metrics", "transactions", "first-users", "operators", "deeds",
@@ -64,7 +65,7 @@ FOREIGN = ("waits", "moves", "disks", "drain", "plans", "laden", "recover",
                "connect", "streams", "mirror", "copier", "flink", "database",
                "librdkafka-consumer")
 # the foreign ones that the short set has, some of them in part
-FOREIGN_SHORT = ("waits", "moves", "disks", "drain", "plans", "recover",
+FOREIGN_SHORT = ("waits", "moves", "disks", "drain", "plans", "recover", "reasons",
                  "bad-requests", "elections",
                  "state", "service", "security", "monitoring", "quotas", "codecs",
                  "transactions", "copier", "groups", "librdkafka",
@@ -181,6 +182,8 @@ def foreign(args, report):
         Reassign(report, args.build, args.port + 140).all()
     if "voters" in args.only:
         Voters(report, args.build, args.port + 140).all()
+    if "reasons" in args.only:
+        Reasons(report, args.build, args.port + 140).all()
     if "recover" in args.only:
         Recover(report, args.build, args.port + 140).all()
         RecoverFrom(report, args.build, args.port + 160).all()
