@@ -8,7 +8,7 @@ import signal
 import subprocess
 import time
 
-from harness import Lines, comes_to, expect
+from harness import Lines, comes_to, expect, run
 from members import Members
 
 USAGE, NOT_FOUND, TIMED_OUT = 2, 3, 124
@@ -127,8 +127,8 @@ class Reasons:
     def balance(self):
         c = self.cluster
         c.call("plan pause")
-        c.call("partition move wide/0 --off 2 --no-wait")
         c.call("cluster balance --no-wait")
+        c.call("partition move wide --off 2 --no-wait")
         try:
             plans = [p["plan"] for p in c.ask("plan list") if not p["plan"].startswith("sync")]
             expect(plans == ["balance"], repr(plans))
@@ -138,8 +138,12 @@ class Reasons:
 
     def wiped(self):
         c = self.cluster
-        c.end(3)
-        c.call("node replace-disk 3 --yes --no-wait")
+        c.kill(3, signal.SIGSTOP)  # it counts as up for longer than one that is killed
+        try:
+            run([c.binary, "node", "replace-disk", "3", "--yes", "--no-wait", "-b",
+                 "127.0.0.1:%d" % c.port])
+        finally:
+            c.end(3)
         shutil.rmtree(c.path(3, "data"))
         c.restart(3)
         c.wait_state(3, "up")
