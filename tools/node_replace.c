@@ -11,15 +11,17 @@
 #include "tools/client.h"
 #include "tools/node_verbs.h"
 #include "tools/move_state.h"
+#include "tools/move_watch.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
+#include "tools/partition_target.h"
+#include "tools/plans.h"
 #include "tools/probe.h"
 #include "tools/watch_line.h"
 
 #define LOOK_MS 500
 #define PROBE_MS 2000
 #define CALL_MS 10000
-#define DOWN_MS 15000 /* the cluster takes a silent broker for down sooner */
 
 const struct cli_option node_replace_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -108,54 +110,63 @@ static void print_needing(const struct cli *cli, json_t *rows)
 
 /* ---- until it is done ---------------------------------------------------- */
 /* Replicas of the broker that are not in sync, of partitions that can be. */
-static int n_missing(const struct nodes *nodes, int32_t id)
+static json_t *missing(const struct nodes *nodes, int32_t id)
 {
-    const struct metadata_response *m = &nodes->metadata;
-    int n = 0;
-    for (int t = 0; t < m->n_topics; t++) {
-        for (int i = 0; i < m->topics[t].n_partitions; i++) {
-            const struct metadata_response_partition *p =
-                &m->topics[t].partitions[i];
-            n += nodes_among(p->replica_nodes, p->n_replica_nodes, id) &&
-                 !nodes_among(p->isr_nodes, p->n_isr_nodes, id) &&
-                 !needs(nodes, p, id);
+    json_t *all = plans_behind(nodes, id), *rows = json_array(), *row;
+    size_t i;
+    json_array_foreach(all, i, row)
+    {
+        const struct metadata_response_partition *p =
+            partition_of_row(nodes, row);
+        if (p == NULL || !needs(nodes, p, id)) {
+            json_array_append(rows, row);
         }
     }
-    return n;
+    json_decref(all);
+    return rows;
 }
 
-static void show(const struct cli *cli, struct watch_line *line,
-                 const struct node *n, int left)
+static void show(struct watch_line *line, const struct move_watch *moves,
+                 const struct node *n, const json_t *rows)
 {
     char text[sizeof line->shown];
+    int left = (int)json_array_size(rows);
     if (n->up) {
-        snprintf(text, sizeof text, "broker %d: %d of %d replicas left%s",
-                 (int)n->id, left, n->replicas, move_state_pause(cli));
+        snprintf(text, sizeof text, "broker %d: %d of %d replicas left",
+                 (int)n->id, left, n->replicas);
+        move_watch_tell(moves, rows, text, sizeof text);
     } else {
         snprintf(text, sizeof text,
                  "broker %d is down: start it with an empty directory",
                  (int)n->id);
     }
-    watch_line_show(line, text,
-                    json_pack("{s:i, s:b, s:i, s:i}", "node", (int)n->id, "up",
-                              n->up, "left", left, "total", n->replicas));
+    watch_line_show(
+        line, text,
+        move_watch_json(
+            moves, json_pack("{s:i, s:b, s:i, s:i}", "node", (int)n->id, "up",
+                             n->up, "left", left, "total", n->replicas)));
 }
 
 /* False: not yet. */
-static bool is_done(const struct cli *cli, struct watch_line *line, int32_t id)
+static bool is_done(const struct cli *cli, struct watch_line *line,
+                    struct move_watch *moves, int32_t id)
 {
     char why[256];
     struct nodes nodes;
-    if (!nodes_ask(cli, client_addresses(cli), CALL_MS, &nodes, why,
-                   sizeof why)) {
+    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes, why,
+                         sizeof why)) {
         return false;
     }
     const struct node *n = nodes_find(&nodes, id);
-    int left = n_missing(&nodes, id);
-    bool done = n != NULL && n->up && left == 0;
-    if (n != NULL && !done) {
-        show(cli, line, n, left);
+    json_t *rows = missing(&nodes, id);
+    bool done = n != NULL && n->up && json_array_size(rows) == 0;
+    if (n != NULL && !done && n->up) {
+        move_watch_look(moves, cli, &nodes, rows);
     }
+    if (n != NULL && !done) {
+        show(line, moves, n, rows);
+    }
+    json_decref(rows);
     nodes_free(&nodes);
     return done;
 }
@@ -166,22 +177,43 @@ static int watch(const struct cli *cli, int32_t id)
     int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
                                        : INT64_MAX;
     struct watch_line line;
+    struct move_watch moves = {0};
     watch_line_begin(&line, cli);
-    bool done = is_done(cli, &line, id);
+    bool done = is_done(cli, &line, &moves, id);
     while (!done && cli_now_ms() < end) {
         nanosleep(&pause, NULL);
-        done = is_done(cli, &line, id);
+        done = is_done(cli, &line, &moves, id);
     }
-    watch_line_end(&line);
+    watch_line_end(&line, done);
+    move_watch_free(&moves);
     return done ? EXIT_DONE
                 : cli_fail(cli, EXIT_TIMED_OUT,
                            "It is not done yet, but goes on once broker %d "
-                           "runs with an empty directory: `flotilla cluster "
-                           "health` shows how far it is%s.",
+                           "runs with an empty directory: `flotilla plan "
+                           "list` shows how far it is%s.",
                            (int)id, move_state_pause(cli));
 }
 
 /* ---- the verb ------------------------------------------------------------ */
+/* A broker that has just ended counts as up for some seconds, and so do all
+ * after `cluster force-recover`: that is waited for, within --wait. */
+static bool ask_when_known(const struct cli *cli, int32_t id, struct nodes *out,
+                           int *status)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    while (node_ask(cli, out, status)) {
+        const struct node *n = nodes_find(out, id);
+        if (n == NULL || !n->up || !n->settings.silent ||
+            client_timeout_ms(cli) < 2 * NODE_CALL_MS ||
+            !nodes_have_controller(cli)) {
+            return true;
+        }
+        nodes_free(out);
+        nanosleep(&pause, NULL);
+    }
+    return false;
+}
+
 static int check(const struct cli *cli, const struct node *n,
                  const json_t *rows)
 {
@@ -198,7 +230,9 @@ static int check(const struct cli *cli, const struct node *n,
     }
     if (n->up) {
         return cli_fail(cli, EXIT_REFUSED,
-                        "Broker %d runs, so its disk is not lost.", (int)n->id);
+                        "Broker %d runs, so its disk is not lost. `flotilla "
+                        "plan list` shows what it has yet to copy.",
+                        (int)n->id);
     }
     if (first != NULL && !cli_has(cli, "lose-data")) {
         return cli_fail(
@@ -229,28 +263,6 @@ static int replace(struct cli *cli, const struct node *n, size_t n_lost)
                                                            : status;
 }
 
-/* Asks until the broker answers or is taken for down: one that is started with
- * an empty disk at once stays up for some seconds. False: as node_ask. */
-static bool ask_settled(const struct cli *cli, int32_t id, struct nodes *nodes,
-                        int *status)
-{
-    const struct timespec pause = {0, LOOK_MS * 1000000L};
-    int half = client_timeout_ms(cli) / 2;
-    int64_t end = cli_now_ms() + (half < DOWN_MS ? half : DOWN_MS);
-    while (node_ask(cli, nodes, status)) {
-        char why[256];
-        struct probe unused;
-        const struct node *n = nodes_find(nodes, id);
-        if (n == NULL || !n->up || cli_now_ms() + PROBE_MS >= end ||
-            probe_broker(cli, n->address, PROBE_MS, &unused, why, sizeof why)) {
-            return true;
-        }
-        nodes_free(nodes);
-        nanosleep(&pause, NULL);
-    }
-    return false;
-}
-
 int node_replace_run(struct cli *cli)
 {
     int32_t id = node_given_id(cli);
@@ -258,7 +270,7 @@ int node_replace_run(struct cli *cli)
     int status = EXIT_DONE;
     cli_output(cli);
     if (!node_sees_all(cli, &status) ||
-        !ask_settled(cli, id, &nodes, &status)) {
+        !ask_when_known(cli, id, &nodes, &status)) {
         return status;
     }
     const struct node gone = {.id = id, .replicas = n_replicas(&nodes, id)};
