@@ -1,6 +1,15 @@
 # Flotilla's build. `make` builds; `make deps` installs what the build needs;
 # `make run` and `make test` do everything by themselves.
 MAKEFLAGS += -rR
+# These count on make's command line alone: what the environment has by such
+# names is of other programs.
+OPTIONS := ARGS B CHAOS CUT DIR FROM FUZZ_SEED GROWTH_MB HALF HASH_SEEDS \
+  IMAGE_FROM IMAGE_MAKE IMAGE_ROOT KAFKA_VERSION KINDS LOAD MATRIX MEMORY_TIME \
+  MODE MOVES_MB MOVES_SECONDS MUTANT_ARGS N NEMESIS NODES ONLY OPT PACE \
+  PARTITIONS PARTS PATIENCE PEER RATE RECORDS REPLAY ROUNDS ROUNDS_BENCH ROWS \
+  SAN SANITIZED_SEEDS SCALE SEED SET SHARDS SHORT STOPS SYSTEMS TARGET TESTS \
+  TIME V WORKLOAD WRITE
+$(foreach o,$(OPTIONS),$(if $(filter environment,$(origin $(o))),$(eval undefine $(o))))
 CC ?= gcc
 ifeq ($(origin CC),default)
 CC := gcc
