@@ -68,6 +68,23 @@ bool config_lists_dirs(const char *list, const char *paths)
     return true;
 }
 
+enum err config_cordon_check(const char *list, const char *dirs, char *why,
+                             size_t why_size)
+{
+    const char *item;
+    size_t size;
+    while (next_dir(&list, &item, &size)) {
+        if ((size != 1 || *item != '*') && !lists(dirs, item, size)) {
+            snprintf(why, why_size,
+                     "cordoned.log.dirs names %.*s, which is not among that "
+                     "broker's log.dirs: %.200s",
+                     (int)(size < 100 ? size : 100), item, dirs);
+            return ERR_INVALID;
+        }
+    }
+    return ERR_OK;
+}
+
 /* Is one of them the other, or in it? */
 static bool overlap(const char *a, const char *b)
 {

@@ -12,6 +12,10 @@ bool config_log_dir(const struct broker_config *c, int i, char out[LIMIT_PATH]);
 bool config_lists_dir(const char *list, const char *path);
 /* The same for all of these paths, with commas between them. */
 bool config_lists_dirs(const char *list, const char *paths);
+/* ERR_INVALID with a sentence: the list of `cordoned.log.dirs` names a path
+ * that is none of `dirs`. */
+MUST_USE enum err config_cordon_check(const char *list, const char *dirs,
+                                      char *why, size_t why_size);
 /* ERR_INVALID with a sentence: too many, too long, one twice or in another. */
 MUST_USE enum err config_log_dirs_check(const struct broker_config *c,
                                         char *why, size_t why_size);

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "config/listeners.h"
+#include "config/log_dirs.h"
 #include "metadata/balance.h"
 #include "metadata/decide.h"
 #include "metadata/drain.h"
@@ -304,6 +305,25 @@ static enum err check_addresses(const struct image_config *config,
     return ERR_OK;
 }
 
+/* The directory of a broker that has only one, that broker alone knows. */
+static enum err check_cordon(const struct decide *d, node_id node,
+                             const struct image_config *config,
+                             struct metadata_topic_result *result)
+{
+    char why[384];
+    if (strcmp(config->name, CORDON_KEY) != 0) {
+        return ERR_OK;
+    }
+    const struct image_broker *b = image_broker(d->image, node);
+    if (b == NULL || b->dirs == NULL ||
+        config_cordon_check(config->value, b->dirs, why, sizeof why) ==
+            ERR_OK) {
+        return ERR_OK;
+    }
+    decide_refuse(result, KAFKA_INVALID_REQUEST, "%s", why);
+    return ERR_INVALID;
+}
+
 static enum err check_all(const struct decide *d,
                           const struct metadata_config_change *c,
                           const struct image_topic *topic,
@@ -344,7 +364,8 @@ static enum err check_all(const struct decide *d,
         }
         if (scope == CONFIG_BROKER && config->value != NULL &&
             (check_level(d, config, result) != ERR_OK ||
-             check_addresses(config, result) != ERR_OK)) {
+             check_addresses(config, result) != ERR_OK ||
+             check_cordon(d, c->node, config, result) != ERR_OK)) {
             return ERR_INVALID;
         }
     }

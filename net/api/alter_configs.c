@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/log_dirs.h"
 #include "metadata/config_effective.h"
+#include "metadata/drain.h"
 #include "net/api/api.h"
 #include "schema/alter_configs.h"
 #include "schema/incremental_alter_configs.h"
@@ -296,6 +298,28 @@ static char *list_change(struct request *rq, const char *have,
     return out;
 }
 
+/* Clients send what is for one broker to that broker. A path that it has not
+ * would cordon nothing, or its only directory. */
+static void check_own_cordon(struct alter_call *call, struct alter_one *a,
+                             const struct metadata_config_change *c)
+{
+    char why[384];
+    struct broker *b = call->rq->shard->broker;
+    if (scope_of(c) != CONFIG_BROKER || c->node != broker_node(b)) {
+        return;
+    }
+    const char *dirs = broker_config_get(broker_current_config(b), "log.dirs");
+    for (int i = 0; i < c->n_configs; i++) {
+        const char *list = c->configs[i].value;
+        if (list != NULL && strcmp(c->configs[i].name, CORDON_KEY) == 0 &&
+            config_cordon_check(list, dirs, why, sizeof why) != ERR_OK) {
+            withdraw(call, a, KAFKA_INVALID_REQUEST,
+                     arena_strdup(&call->rq->arena, why));
+            return;
+        }
+    }
+}
+
 static void alter_incremental_one(
     struct alter_call *call, struct alter_one *a,
     const struct incremental_alter_configs_request_resource *in)
@@ -339,6 +363,7 @@ static void alter_incremental_one(
     }
     c->configs = configs;
     c->n_configs = in->n_configs;
+    check_own_cordon(call, a, c);
 }
 
 /* What is set for the resource itself; NULL: nothing. */
@@ -402,6 +427,7 @@ static void alter_whole_one(struct alter_call *call, struct alter_one *a,
     }
     c->configs = configs;
     c->n_configs = n;
+    check_own_cordon(call, a, c);
 }
 
 static void call_begin(struct alter_call *call)

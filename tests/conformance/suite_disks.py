@@ -1,10 +1,12 @@
 """Brokers get a second data directory, and Kafka's tools show and move what is in
 which; one that goes away costs its replicas, and not the broker."""
+import contextlib
 import json
 import os
 import signal
 import tempfile
 
+import messages
 from harness import LEARNT_S, Cluster, Failed, comes_to, expect, run, until
 from suite_clients import Java
 
@@ -116,6 +118,15 @@ class Disks:
         self.write()
 
     def cordon(self):
+        """Whichever broker is asked, a path that this one has not is refused."""
+        for node in (1, 2):
+            with contextlib.closing(messages.Connection(
+                    "127.0.0.1", self.cluster.port + node - 1, messages.load())) as c:
+                told = c.ask("incremental_alter_configs", 1, {"resources": [{
+                    "resource_type": 4, "resource_name": "1", "configs": [{
+                        "name": "cordoned.log.dirs", "config_operation": 0,
+                        "value": "/nope"}]}]})["responses"][0]
+            expect(told["error_code"] == 42 and "/nope" in told["error_message"], told)
         run([self.flotilla, "config", "set", "--node", "1",
              "cordoned.log.dirs=" + self.dirs(1)[1], "-b", self.cluster.bootstrap])
         rows = json.loads(run([self.flotilla, "node", "list", "-o", "json", "-b",

@@ -135,7 +135,8 @@ class Plans:
                                   for row in back), LEARNT_S)
 
     def cordon(self):
-        own = os.path.join(self.cluster.data, "another-disk")
+        own = self.cluster.path(3, "data")
+        self.call("config set --node 3 cordoned.log.dirs=%s,/nope" % own, status=1)
         self.call("config set --node 3 cordoned.log.dirs=" + own)
         self.call("plan pause")
         for verb in ("node drain 3 --no-wait", "plan cancel drain-3",
