@@ -9,6 +9,9 @@
 #include "tools/progress.h"
 
 #define POLL_MS 100
+#define LIBRARY_BYTES_MAX 1000000 /* its message.max.bytes */
+#define RECORD_OVERHEAD 1000
+#define TELLING_NS 100000000 /* reading that ends sooner has no rate */
 #define GAPS_MAX 4096
 #define SILENCE_MS 10000 /* a consumer that gets nothing for so long ends */
 
@@ -109,6 +112,15 @@ char *bench_value(size_t size)
     return value;
 }
 
+void bench_allow_size(const struct cli *cli, rd_kafka_conf_t *conf, size_t size)
+{
+    char text[24];
+    if (size + RECORD_OVERHEAD > LIBRARY_BYTES_MAX) {
+        snprintf(text, sizeof text, "%zu", size + RECORD_OVERHEAD);
+        client_set(cli, conf, "message.max.bytes", text);
+    }
+}
+
 static int stalled(const struct load *load)
 {
     char what[128];
@@ -203,6 +215,7 @@ int bench_produce_run(struct cli *cli)
     int64_t rate = cli_number(cli, "rate", 0, 0, 100000000);
     rd_kafka_conf_t *conf = client_conf(cli);
     client_set_acks(cli, conf);
+    bench_allow_size(cli, conf, size);
     rd_kafka_conf_set_dr_msg_cb(conf, on_acked);
     rd_kafka_conf_set_opaque(conf, &load);
     rd_kafka_t *rk = client_new(cli, RD_KAFKA_PRODUCER, conf);
@@ -352,6 +365,12 @@ int bench_consume_run(struct cli *cli)
     if (r.n > 0 || status == EXIT_DONE) {
         report_consume(cli, r.n, r.bytes,
                        (double)(r.last_ns - r.begun_ns + 1) / 1e9);
+    }
+    if (r.n > 0 && r.last_ns - r.begun_ns < TELLING_NS) {
+        fflush(stdout);
+        cli_fail(cli, EXIT_DONE,
+                 "Too few records for a rate: time counts from the first, and "
+                 "most may have come with it.");
     }
     if (status == EXIT_DONE && r.n < r.wanted) {
         status =

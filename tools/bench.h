@@ -24,6 +24,9 @@ void bench_sort(uint32_t *latencies, int64_t n);
 double bench_percentile(const uint32_t *sorted, int64_t n, double p);
 /* `size` bytes that no disk can guess; free() is the caller's. */
 char *bench_value(size_t size);
+/* Lets the library take such values, so that the topic's bound counts. */
+void bench_allow_size(const struct cli *cli, rd_kafka_conf_t *conf,
+                      size_t size);
 /* Assigns every partition of the topic from this offset on, `*n` of them. Gives
  * an exit status; a sentence was printed then. */
 int bench_assign(const struct cli *cli, rd_kafka_t *rk, int64_t offset, int *n);

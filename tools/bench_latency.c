@@ -207,12 +207,13 @@ static int report(struct run *run)
     return EXIT_DONE;
 }
 
-static rd_kafka_t *make_producer(struct run *run)
+static rd_kafka_t *make_producer(struct run *run, size_t size)
 {
     const struct cli *cli = run->cli;
     rd_kafka_conf_t *conf = client_conf(cli);
     client_set(cli, conf, "linger.ms", "0");
     client_set_acks(cli, conf);
+    bench_allow_size(cli, conf, size);
     rd_kafka_conf_set_dr_msg_cb(conf, on_acked);
     rd_kafka_conf_set_opaque(conf, run);
     return client_new(cli, RD_KAFKA_PRODUCER, conf);
@@ -225,6 +226,8 @@ static int begin_reading(struct run *run)
     client_set(run->cli, conf, "group.id", "flotilla-bench");
     client_set(run->cli, conf, "enable.auto.commit", "false");
     client_set(run->cli, conf, "enable.partition.eof", "true");
+    /* else its records would wait for transactions of others */
+    client_set(run->cli, conf, "isolation.level", "read_uncommitted");
     client_set(run->cli, conf, "allow.auto.create.topics", "false");
     client_set(run->cli, conf, "fetch.wait.max.ms", "500");
     run->consumer = client_new(run->cli, RD_KAFKA_CONSUMER, conf);
@@ -263,7 +266,7 @@ int bench_latency_run(struct cli *cli)
     int64_t rate = cli_number(cli, "rate", 1000, 1, 1000000);
     cli_output(cli);
     int status = begin_reading(&run);
-    run.producer = status == EXIT_DONE ? make_producer(&run) : NULL;
+    run.producer = status == EXIT_DONE ? make_producer(&run, size) : NULL;
     if (run.producer != NULL) {
         size_t n = (size_t)run.wanted;
         run.sent_ns = calloc(n, sizeof *run.sent_ns);

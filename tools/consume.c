@@ -14,6 +14,7 @@
 #include "tools/client.h"
 #include "tools/held_back.h"
 #include "tools/interrupt.h"
+#include "tools/last_records.h"
 #include "tools/progress.h"
 #include "tools/record_print.h"
 #include "tools/topic_match.h"
@@ -44,6 +45,7 @@ const char consume_more[] =
     "%T timestamp in milliseconds, %h headers, %K and %S length of key and "
     "value, %%,\n\\n, \\t, \\r, \\0, \\xNN, \\\\. A null is printed as "
     "nothing.\n" WHERE_TIMES
+    "-N counts the records of each partition, +N its offsets.\n"
     "With --group, --offset is beginning or end: where a group begins that "
     "has\ncommitted nothing. What does not come for --wait is given up, but "
     "not what\nis still to be written: that is waited for without end, or for "
@@ -63,8 +65,9 @@ struct part {
     const char *topic;
     rd_kafka_topic_t *rkt; /* NULL: as a member of a group */
     int32_t partition;
-    int64_t until; /* it ends before this offset; -1: never */
-    bool behind;   /* there is more of it than has come */
+    int64_t until;  /* it ends before this offset; -1: never */
+    int64_t beyond; /* what the group has committed, if beyond the end; or 0 */
+    bool behind;    /* there is more of it than has come */
     bool done;
 };
 
@@ -240,6 +243,25 @@ static bool is_over(const struct consuming *c)
            (c->ends && c->assigned && c->n_open == 0);
 }
 
+static int commit(struct consuming *c,
+                  const rd_kafka_topic_partition_list_t *offsets);
+
+/* By itself the library commits no offset below the last one. */
+static int went_back(struct consuming *c, const struct part *p, int64_t offset)
+{
+    cli_fail(c->cli, EXIT_DONE,
+             "The group has committed %lld in partition %d of %s, which is "
+             "beyond its end: it goes on at %lld.",
+             (long long)p->beyond, (int)p->partition, p->topic,
+             (long long)offset);
+    rd_kafka_topic_partition_list_t *one = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_add(one, p->topic, p->partition)->offset =
+        offset;
+    int status = commit(c, one);
+    rd_kafka_topic_partition_list_destroy(one);
+    return status;
+}
+
 static void take(struct consuming *c, const rd_kafka_message_t *m)
 {
     bool at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
@@ -251,6 +273,10 @@ static void take(struct consuming *c, const rd_kafka_message_t *m)
     if (p == NULL || p->done) {
         return;
     }
+    if (m->offset < p->beyond) {
+        c->status = went_back(c, p, m->offset);
+    }
+    p->beyond = 0;
     bool wanted = p->until < 0 || m->offset < p->until;
     if (at_end) {
         catch_up(c, p);
@@ -417,6 +443,19 @@ static bool reads_committed(const struct cli *cli)
                       "read_uncommitted") != 0;
 }
 
+/* As where_resolve, but -N counts records. */
+static int resolve(const struct consuming *c, struct where where,
+                   rd_kafka_topic_partition_list_t *list)
+{
+    if (where.kind != WHERE_LAST) {
+        return where_resolve(c->cli, c->rk, where, list);
+    }
+    int status =
+        where_resolve(c->cli, c->rk, (struct where){.kind = WHERE_END}, list);
+    return status == EXIT_DONE ? last_records_find(c->cli, where.n, list)
+                               : status;
+}
+
 /* Where the partitions of the list end, in a copy; NULL: nowhere, or
  * c->status. */
 static rd_kafka_topic_partition_list_t *find_ends(
@@ -428,7 +467,7 @@ static rd_kafka_topic_partition_list_t *find_ends(
     }
     rd_kafka_topic_partition_list_t *ends =
         rd_kafka_topic_partition_list_copy(list);
-    c->status = where_resolve(c->cli, c->rk, until, ends);
+    c->status = resolve(c, until, ends);
     for (int i = 0; i < ends->cnt; i++) {
         /* what is still to be written counts, unless --exit is there */
         if (until.kind == WHERE_AT && !cli_has(c->cli, "exit")) {
@@ -442,24 +481,78 @@ static rd_kafka_topic_partition_list_t *find_ends(
     return ends;
 }
 
+/* Nothing is due of a partition that is read from behind an open transaction:
+ * not even that it ends. */
+static void excuse_held(struct consuming *c, const struct held_back_end *told)
+{
+    for (int i = 0; reads_committed(c->cli) && i < c->list->cnt; i++) {
+        int64_t at = c->list->elems[i].offset;
+        if (told[i].stable >= 0 && told[i].stable < at &&
+            at <= told[i].written) {
+            catch_up(c, &c->parts[i]);
+        }
+    }
+}
+
+/* The library ends a partition at an open transaction, but the offset that is
+ * asked for may lie behind that. NULL: none does. */
+static struct held_back_end *place_behind(const struct consuming *c,
+                                          int64_t offset,
+                                          rd_kafka_topic_partition_list_t *list)
+{
+    struct held_back_end *told = NULL;
+    for (int i = 0; i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (p->offset >= offset) {
+            continue;
+        }
+        told = told != NULL ? told : held_back_ends(c->cli, c->rk, list);
+        if (told[i].written > p->offset) {
+            p->offset = told[i].written < offset ? told[i].written : offset;
+        }
+    }
+    return told;
+}
+
+/* Sets where each of the list begins. The last records are those before the
+ * ends that were found, however much is written meanwhile. */
+static int find_starts(const struct consuming *c, struct where where,
+                       rd_kafka_topic_partition_list_t *list,
+                       const rd_kafka_topic_partition_list_t *ends)
+{
+    bool from_ends = where.kind == WHERE_LAST && ends != NULL &&
+                     where_option(c->cli, "until", "end").kind == WHERE_END;
+    for (int i = 0; i < list->cnt; i++) {
+        list->elems[i].offset =
+            from_ends ? ends->elems[i].offset : where_logical(where);
+    }
+    if (from_ends) {
+        return last_records_find(c->cli, where.n, list);
+    }
+    return c->ends || (where.kind != WHERE_BEGINNING && where.kind != WHERE_END)
+               ? resolve(c, where, list)
+               : EXIT_DONE;
+}
+
 /* Takes the list of what is there. */
 static void choose_parts(struct consuming *c,
                          rd_kafka_topic_partition_list_t *list)
 {
     struct where where = where_option(c->cli, "offset", "beginning");
     rd_kafka_topic_partition_list_t *ends = find_ends(c, list);
-    for (int i = 0; i < list->cnt; i++) {
-        list->elems[i].offset = where_logical(where);
+    struct held_back_end *told = NULL;
+    if (c->status == EXIT_DONE) {
+        c->status = find_starts(c, where, list, ends);
     }
-    if (c->status == EXIT_DONE &&
-        (c->ends || where.kind == WHERE_TIME || where.kind == WHERE_AT ||
-         where.kind == WHERE_BEHIND)) {
-        c->status = where_resolve(c->cli, c->rk, where, list);
-        if (c->status == EXIT_DONE) {
-            c->status = check_place(c, where, list);
-        }
+    if (c->status == EXIT_DONE && where.kind == WHERE_AT) {
+        told = place_behind(c, where.n, list);
+        c->status = check_place(c, where, list);
     }
     set_parts(c, list, ends);
+    if (told != NULL) {
+        excuse_held(c, told);
+    }
+    mem_free(told);
 }
 
 static void start_part(struct consuming *c, struct part *p, int64_t offset)
@@ -713,6 +806,71 @@ static void store_empty(const struct consuming *c)
     rd_kafka_topic_partition_list_destroy(empty);
 }
 
+/* What is committed may lie behind an open transaction, or beyond the end:
+ * then the library goes elsewhere, and there may be something to read. */
+static void judge_committed(struct consuming *c)
+{
+    bool any = false;
+    for (int i = 0; i < c->list->cnt; i++) {
+        any = any || c->list->elems[i].offset > 0;
+    }
+    if (!any) {
+        return;
+    }
+    struct held_back_end *told = held_back_ends(c->cli, c->rk, c->list);
+    excuse_held(c, told);
+    for (int i = 0; i < c->list->cnt; i++) {
+        struct part *p = &c->parts[i];
+        if (told[i].written >= 0 &&
+            told[i].written < c->list->elems[i].offset) {
+            p->beyond = c->list->elems[i].offset;
+            c->n_open += p->done;
+            c->n_behind += !p->behind;
+            p->done = false;
+            p->behind = true;
+        }
+    }
+    mem_free(told);
+}
+
+/* --offset end is for where nothing is committed. As auto.offset.reset it would
+ * also skip all that is left behind records that are deleted. */
+static bool begins_at_end(const struct cli *cli)
+{
+    return where_option(cli, "offset", "beginning").kind == WHERE_END &&
+           channel_property(cli, "auto.offset.reset", NULL) == NULL;
+}
+
+/* Of partitions that were added to the share. */
+static void place_uncommitted(const struct consuming *c,
+                              rd_kafka_topic_partition_list_t *list)
+{
+    for (int i = 0; begins_at_end(c->cli) && i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        int at = place_of(c, p->topic, p->partition);
+        if (c->list->elems[at].offset < 0) {
+            p->offset = RD_KAFKA_OFFSET_END;
+        }
+    }
+}
+
+/* Sets the offsets of the list. */
+static void find_committed(struct consuming *c,
+                           rd_kafka_topic_partition_list_t *list)
+{
+    rd_kafka_resp_err_t err =
+        rd_kafka_committed(c->rk, list, client_patience_ms(c->cli));
+    for (int i = 0; i < list->cnt && err == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
+        err = list->elems[i].err;
+    }
+    /* else the library finds them by itself */
+    if (err != RD_KAFKA_RESP_ERR_NO_ERROR && begins_at_end(c->cli) &&
+        c->status == EXIT_DONE) {
+        c->status = client_fail(
+            c->cli, err, "What the group has committed is not known", NULL);
+    }
+}
+
 /* Takes the list. Of partitions that the member had already, it remembers how
  * far they are. */
 static void set_share(struct consuming *c,
@@ -723,12 +881,15 @@ static void set_share(struct consuming *c,
     c->parts = NULL;
     rd_kafka_topic_partition_list_sort(mine, NULL, NULL);
     client_restart_timeout();
-    rd_kafka_topic_partition_list_t *ends =
-        c->leaving || mine->cnt == 0 ? NULL : find_ends(c, mine);
-    if (ends != NULL) { /* else there is no use for where it is */
-        (void)rd_kafka_committed(c->rk, mine, client_patience_ms(c->cli));
+    bool reads = !c->leaving && mine->cnt > 0;
+    rd_kafka_topic_partition_list_t *ends = reads ? find_ends(c, mine) : NULL;
+    if (reads) {
+        find_committed(c, mine);
     }
     set_parts(c, mine, ends);
+    if (reads && c->status == EXIT_DONE) {
+        judge_committed(c);
+    }
     for (int i = 0; before.list != NULL && i < mine->cnt; i++) {
         struct part *p = &c->parts[i];
         const rd_kafka_topic_partition_t *had =
@@ -739,6 +900,7 @@ static void set_share(struct consuming *c,
             c->n_open += p->done - old->done;
             c->n_behind += old->behind - p->behind;
             p->until = old->until;
+            p->beyond = old->beyond;
             p->done = old->done;
             p->behind = old->behind;
         }
@@ -748,7 +910,7 @@ static void set_share(struct consuming *c,
 
 /* A cooperative rebalance names only the partitions that come or go. */
 static void change_share(struct consuming *c, bool assign,
-                         const rd_kafka_topic_partition_list_t *list)
+                         rd_kafka_topic_partition_list_t *list)
 {
     rd_kafka_topic_partition_list_t *mine =
         assign ? rd_kafka_topic_partition_list_copy(list)
@@ -761,6 +923,9 @@ static void change_share(struct consuming *c, bool assign,
         }
     }
     set_share(c, mine);
+    if (assign) {
+        place_uncommitted(c, list);
+    }
     rd_kafka_error_t *error = assign
                                   ? rd_kafka_incremental_assign(c->rk, list)
                                   : rd_kafka_incremental_unassign(c->rk, list);
@@ -789,6 +954,7 @@ static void on_assigned(rd_kafka_t *rk, rd_kafka_resp_err_t err,
         forget_parts(c);
         if (assign) {
             set_share(c, rd_kafka_topic_partition_list_copy(list));
+            place_uncommitted(c, list);
         }
         rd_kafka_assign(rk, assign ? list : NULL);
     }
@@ -860,14 +1026,10 @@ static rd_kafka_t *make_consumer(struct consuming *c)
     client_set(c->cli, conf, "enable.partition.eof", "true");
     client_set(c->cli, conf, "allow.auto.create.topics", "false");
     if (group != NULL) {
-        bool end =
-            where_option(c->cli, "offset", "beginning").kind == WHERE_END;
         const char *without = topic_match_without(c->topics);
         client_set(c->cli, conf, "group.id", group);
         client_set(c->cli, conf, "enable.auto.commit", "false");
         client_set(c->cli, conf, "enable.auto.offset.store", "false");
-        client_set(c->cli, conf, "auto.offset.reset",
-                   end ? "latest" : "earliest");
         if (without != NULL) {
             client_set(c->cli, conf, "topic.blacklist", without);
         }

@@ -265,7 +265,7 @@ const struct cli_option group_reset_offsets_options[] = {
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
-const char group_reset_offsets_more[] = WHERE_TIMES
+const char group_reset_offsets_more[] = WHERE_TIMES WHERE_OFFSETS
     "The group must have no members at that time. Examples:\n"
     "  flotilla group reset-offsets billing --to beginning --dry-run\n"
     "  flotilla group reset-offsets billing --topic orders --shift-by -100\n";
@@ -296,6 +296,7 @@ static int shift(const struct cli *cli, rd_kafka_t *rk,
                  rd_kafka_topic_partition_list_t *list)
 {
     int64_t by = cli_number(cli, "shift-by", 0, INT64_MIN, INT64_MAX);
+    int uncommitted = 0;
     rd_kafka_topic_partition_list_t *highs =
         rd_kafka_topic_partition_list_copy(list);
     int status =
@@ -309,8 +310,16 @@ static int shift(const struct cli *cli, rd_kafka_t *rk,
         int64_t low = p->offset;
         int64_t high = highs->elems[i].offset;
         int64_t at = committed_at(before, p);
-        int64_t to = at < 0 ? 0 : at + by;
-        p->offset = to < low ? low : to > high ? high : to;
+        int64_t to = at < 0 ? 0 : by > high - at ? high : at + by;
+        p->offset = to < low ? low : to;
+        uncommitted += at < 0 && low < high;
+    }
+    if (status == EXIT_DONE && uncommitted > 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "In %d partition%s with records the group has committed "
+                 "nothing to shift from: there it goes to the beginning. "
+                 "--partition leaves such out.",
+                 uncommitted, uncommitted == 1 ? "" : "s");
     }
     rd_kafka_topic_partition_list_destroy(highs);
     return status;
@@ -411,6 +420,8 @@ int group_reset_offsets_run(struct cli *cli)
 {
     int status = EXIT_FAILED;
     cli_once(cli, "topic");
+    cli_once(cli, "to");
+    cli_once(cli, "shift-by");
     if (cli_has(cli, "to") == cli_has(cli, "shift-by")) {
         cli_usage(cli, "Expected one of --to and --shift-by.");
     }

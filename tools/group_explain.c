@@ -90,12 +90,12 @@ static void add_held_back(json_t *group, json_t *row,
                        ? 0
                        : o->end - json_integer_value(end);
     if (more > 0) {
-        json_t *const of[] = {row, group};
+        json_int_t lag = json_integer_value(json_object_get(row, "lag"));
+        json_int_t sum = json_integer_value(json_object_get(group, "lag"));
+        sum += (lag + more > 0 ? lag + more : 0) - (lag > 0 ? lag : 0);
         json_object_set_new(row, "end", json_integer(o->end));
-        for (int i = 0; i < 2; i++) {
-            json_int_t lag = json_integer_value(json_object_get(of[i], "lag"));
-            json_object_set_new(of[i], "lag", json_integer(lag + more));
-        }
+        json_object_set_new(row, "lag", json_integer(lag + more));
+        json_object_set_new(group, "lag", json_integer(sum));
     }
 }
 
@@ -221,6 +221,12 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
         member == NULL ? json_null() : json_object_get(member, "client"));
     if (json_is_integer(lag) && json_integer_value(lag) == 0) {
         state = "read";
+    } else if (json_integer_value(lag) < 0) {
+        state = member == NULL ? "gone" : "stuck";
+        json_decref(why);
+        why = json_string(
+            "committed beyond the end, as of a topic that was made anew: see "
+            "`flotilla group reset-offsets`");
     } else if (member == NULL) {
         state = "gone";
         json_decref(why);

@@ -119,6 +119,7 @@ static void add_assigned(rd_kafka_topic_partition_list_t *read,
     }
 }
 
+/* What is committed beyond an end makes up for nothing. */
 static json_int_t total_lag(json_t *rows)
 {
     json_int_t sum = 0;
@@ -126,7 +127,8 @@ static json_int_t total_lag(json_t *rows)
     json_t *row;
     json_array_foreach(rows, i, row)
     {
-        sum += json_integer_value(json_object_get(row, "lag"));
+        json_int_t lag = json_integer_value(json_object_get(row, "lag"));
+        sum += lag > 0 ? lag : 0;
     }
     return sum;
 }

@@ -74,8 +74,9 @@ static void ask(struct asked *a, int8_t isolation, int64_t *ends)
 
 /* In this order: without a transaction the stable end has reached what was
  * written before, however much is written meanwhile. */
-static void ask_leader(struct asked *a, struct held_back *held)
+static void find_held(struct asked *a, void *arg)
 {
+    struct held_back *held = arg;
     bool more = false;
     ask(a, READ_UNCOMMITTED, a->written);
     for (int k = 0; k < a->n; k++) {
@@ -107,13 +108,15 @@ static void asked_init(struct asked *a, struct arena *arena, size_t room)
     a->stable = arena_array(arena, room, sizeof *a->stable);
 }
 
-struct held_back held_back_find(const struct cli *cli, rd_kafka_t *rk,
-                                const rd_kafka_topic_partition_list_t *ends,
-                                int64_t wanted)
+/* About those of `ends` whose offset is below `wanted`. */
+static void each_leader(const struct cli *cli, rd_kafka_t *rk,
+                        const rd_kafka_topic_partition_list_t *ends,
+                        int64_t wanted,
+                        void (*ask_leader)(struct asked *a, void *arg),
+                        void *arg)
 {
     char address[ADDRESS_TEXT_SIZE];
     const struct rd_kafka_metadata *m = NULL;
-    struct held_back held = {0};
     struct arena arena;
     struct asked a = {.call = {.cli = cli,
                                .addresses = address,
@@ -121,7 +124,7 @@ struct held_back held_back_find(const struct cli *cli, rd_kafka_t *rk,
                                .version = VERSION}};
     if (rd_kafka_metadata(rk, 1, NULL, &m, client_timeout_ms(cli)) !=
         RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return held;
+        return;
     }
     arena_init(&arena, 0);
     asked_init(&a, &arena, (size_t)ends->cnt);
@@ -139,12 +142,56 @@ struct held_back held_back_find(const struct cli *cli, rd_kafka_t *rk,
         }
         if (a.n > 0) {
             address_write(m->brokers[b].host, m->brokers[b].port, address);
-            ask_leader(&a, &held);
+            ask_leader(&a, arg);
         }
     }
     arena_free(&arena);
     rd_kafka_metadata_destroy(m);
+}
+
+struct held_back held_back_find(const struct cli *cli, rd_kafka_t *rk,
+                                const rd_kafka_topic_partition_list_t *ends,
+                                int64_t wanted)
+{
+    struct held_back held = {0};
+    each_leader(cli, rk, ends, wanted, find_held, &held);
     return held;
+}
+
+struct both_ends {
+    const rd_kafka_topic_partition_list_t *list;
+    struct held_back_end *ends;
+};
+
+static void find_both(struct asked *a, void *arg)
+{
+    const struct both_ends *both = arg;
+    ask(a, READ_UNCOMMITTED, a->written);
+    bool told = false;
+    for (int k = 0; k < a->n; k++) {
+        told = told || a->written[k] >= 0;
+    }
+    if (!told) {
+        return;
+    }
+    ask(a, READ_COMMITTED, a->stable);
+    for (int k = 0; k < a->n; k++) {
+        both->ends[a->of[k] - both->list->elems] =
+            (struct held_back_end){a->written[k], a->stable[k]};
+    }
+}
+
+struct held_back_end *held_back_ends(
+    const struct cli *cli, rd_kafka_t *rk,
+    const rd_kafka_topic_partition_list_t *list)
+{
+    struct both_ends both = {
+        list, mem_zalloc((size_t)list->cnt * sizeof *both.ends + 1)};
+    for (int i = 0; i < list->cnt; i++) {
+        both.ends[i] = (struct held_back_end){-1, -1};
+    }
+    each_leader(cli, rk, list, INT64_MAX, find_both, &both);
+    return both.ends;
 }
 
 void held_back_tell(const struct cli *cli, const struct held_back *held)

@@ -20,6 +20,15 @@ struct held_back {
 struct held_back held_back_find(const struct cli *cli, rd_kafka_t *rk,
                                 const rd_kafka_topic_partition_list_t *ends,
                                 int64_t wanted);
+/* Where a partition ends, and where for readers of committed records; -1: its
+ * leader did not tell soon. */
+struct held_back_end {
+    int64_t written, stable;
+};
+/* One for each of the list, which is in the order of topics; to be freed. */
+struct held_back_end *held_back_ends(
+    const struct cli *cli, rd_kafka_t *rk,
+    const rd_kafka_topic_partition_list_t *list);
 /* A sentence on standard error, if there are any. */
 void held_back_tell(const struct cli *cli, const struct held_back *held);
 

@@ -119,7 +119,7 @@ const struct cli_option topic_trim_options[] = {
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
-const char topic_trim_more[] = WHERE_TIMES
+const char topic_trim_more[] = WHERE_TIMES WHERE_OFFSETS
     "BEFORE and START are the first offset kept, before and after; OFFSETS how "
     "far\nit goes. Examples, everything older than a day, or than a moment:\n"
     "  flotilla topic trim orders --before @-1d --dry-run\n"
@@ -370,6 +370,7 @@ int topic_trim_run(struct cli *cli)
     if (!cli_has(cli, "before")) {
         cli_usage(cli, "Expected --before " WHERE_WORDS ".");
     }
+    cli_once(cli, "before");
     where_option(cli, "before", "");
     cli_output(cli);
     if (!cli_confirmed(cli, "Delete the records of %s before %s?",

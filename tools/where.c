@@ -81,7 +81,7 @@ struct where where_option(const struct cli *cli, const char *option,
         refuse_doubtful(cli, option, text);
         return (struct where){.kind = WHERE_TIME, .n = n};
     }
-    if (!parse_number(text, &n)) {
+    if (!parse_number(text, &n) || n == INT64_MIN) {
         cli_usage(cli, "--%s %s: expected " WHERE_WORDS ".", option, text);
     }
     return n < 0            ? (struct where){.kind = WHERE_LAST, .n = -n}
@@ -97,7 +97,6 @@ int64_t where_logical(struct where where)
         case WHERE_AT:
             return where.n;
         case WHERE_LAST:
-            return RD_KAFKA_OFFSET_TAIL(where.n);
         case WHERE_BEGINNING:
         case WHERE_BEHIND:
         case WHERE_TIME:

@@ -1,6 +1,6 @@
 /* Places in a partition as people name them: "beginning" (or "start"), "end",
- * N, -N (the last N), +N (all but the first N) and @TIME (the first record at
- * or after that time). */
+ * N, -N (the last N offsets), +N (all but the first N) and @TIME (the first
+ * record at or after that time). */
 #ifndef TOOLS_WHERE_H
 #define TOOLS_WHERE_H
 
@@ -10,6 +10,10 @@
 
 #define WHERE_WORDS \
     "beginning, end, N, -N (the last N), +N (behind the first N) or @TIME"
+#define WHERE_OFFSETS                                                        \
+    "-N and +N count offsets: markers of transactions, and what is aborted " \
+    "or\n"                                                                   \
+    "compacted away, count as well.\n"
 #define WHERE_TIMES                                                         \
     "TIME is in milliseconds since 1970 (with ten digits in seconds), or "  \
     "2026-11-21\nor 2026-11-21T13:30 (to fractions of a second, in UTC "    \
@@ -38,8 +42,8 @@ int64_t where_time(const struct cli *cli, const char *option,
 /* The same, also an age without its minus: "1h". */
 int64_t where_since(const struct cli *cli, const char *option,
                     int64_t otherwise);
-/* As the client library takes it when it begins to read; WHERE_BEHIND and
- * WHERE_TIME have to be resolved first. */
+/* As the client library takes it when it begins to read; WHERE_LAST,
+ * WHERE_BEHIND and WHERE_TIME have to be resolved first. */
 int64_t where_logical(struct where where);
 /* Who leads the partition; -1: nobody. `topic` is NULL at first, and spares the
  * search for the next one of the same topic. */

@@ -1,9 +1,11 @@
 """The flotilla binary's own verbs and what it promises about them."""
 import contextlib
 import fcntl
+import functools
 import glob
 import json
 import os
+import re
 import select
 import shutil
 import signal
@@ -13,6 +15,7 @@ import termios
 import threading
 import time
 
+import messages
 from harness import (
     LEARNT_S,
     ROOT,
@@ -78,9 +81,11 @@ class Verbs:
         check("bench", self.bench)
         check("completion and manual page", self.table)
         check("make install, and uninstall", self.installed)
+        check("make takes no options from the environment", self.make_options)
         check("cluster status", self.status)
         check("exit statuses", self.statuses)
         check("offsets and times that consume takes", self.places)
+        check("a group whose offset is deleted, or beyond the end", self.misplaced)
         check("several topics, patterns, --until", self.several)
         check("consume follows topics that grow, come, or are made anew", self.follows)
         check("consume -e ends though records come all the time",
@@ -600,6 +605,13 @@ class Verbs:
         told = self.rows("bench", "latency", name, "-n", "500")
         expect(told["acknowledged"]["records"] == 500 and
                told["consumed"]["records"] == 500, repr(told))
+        self.call("topic", "alter", name, "-c", "max.message.bytes=3000000")
+        for verb in ("produce", "latency"):
+            large = [self.flotilla, "bench", verb, name, "-n", "1", "-s", "1200000", "-b", self.b]
+            comes_to(functools.partial(subprocess.run, large, capture_output=True, timeout=60),
+                     lambda done: done.returncode == 0, LEARNT_S)
+        for verb in (["produce"], ["bench", "produce"]):
+            self.call(*verb, name, "-X", "transactional.id=t", status=2, stdin=b"a\n")
 
     def table(self):
         verbs = [b"add-partitions", b"reset-offsets", b"--strict-config"]
@@ -695,6 +707,49 @@ class Verbs:
         open(other, "w").close()
         expect(make("uninstall") == [other], "not all, or more")
         shutil.rmtree(d)
+
+    def make_options(self):
+        names = set()
+        for path in [ROOT + "/Makefile", *glob.glob(ROOT + "/make/*.mk")]:
+            with open(path) as f:
+                names.update(re.findall(r"\$\(([A-Z_]+)[):]", f.read()))
+        names -= {"CC", "PREFIX", "DESTDIR", "SIM_SEEDS", "CLANG", "CLANG_FORMAT",
+                  "CLANG_TIDY", "CPPCHECK", "MAKE", "CURDIR"}
+        env = dict.fromkeys(names, "of-others") | {"PATH": os.environ["PATH"]}
+        told = run(["make", "-C", ROOT, "-pn", "clean", "SEED=77"], env=env).decode()
+        taken = [line[:60] for line in told.splitlines() if "of-others" in line]
+        expect(not taken and "\nSEED = 77\n" in told, repr(taken[:9]))
+
+    def misplaced(self):
+        name = "verbs-misplaced-" + self.tag
+        self.call("topic", "create", name, "-p", "2", "-r", str(self.replicas))
+        for p in "01":
+            self.call("produce", name, "-p", p, stdin=b"a\nb\nc\n")
+        self.call("group", "reset-offsets", name, "-t", name, "-p", "0", "--to", "0", "-y")
+        self.call("topic", "trim", name, "--before", "1", "-y")
+        got = self.call("consume", name, "-g", name, "-o", "end", "-e", "-f", "%p%v ")
+        expect(got == b"0b 0c ", "what was left is skipped: %r" % got)
+        for twice in (["topic", "trim", name, "--before", "1", "--before", "2"],
+                      ["group", "reset-offsets", name, "--to", "1", "--to", "2"]):
+            self.call(*twice, "-y", status=2)
+        self.call("group", "reset-offsets", name, "--to", "2", "-y")
+        host, port = self.b.split(",")[0].rsplit(":", 1)
+        apis = messages.load()
+        with contextlib.closing(messages.Connection(host, int(port), apis)) as c:
+            at = c.ask("find_coordinator", 3, {"key": name, "key_type": 0})
+        with contextlib.closing(messages.Connection(at["host"], at["port"], apis)) as c:
+            c.ask("offset_commit", 7, {
+                "group_id": name, "generation_id_or_member_epoch": -1, "topics": [{
+                    "name": name,
+                    "partitions": [{"partition_index": 0, "committed_offset": 10}]}]})
+        for verb in ("describe", "explain"):
+            told = self.rows("group", verb, name)
+            expect([o["lag"] for o in told["offsets"]] == [-7, 1] and told["lag"] == 1,
+                   repr(told))
+        expect("beyond the end" in told["offsets"][0]["why"], repr(told))
+        for wanted in ([b"0b", b"0c", b"1c"], []):
+            got = self.call("consume", name, "-g", name, "-e", "-f", "%p%v ")
+            expect(sorted(got.split()) == wanted, repr(got))
 
     def places(self):
         """A record that is gone, or not there yet, is never passed over in
@@ -884,6 +939,8 @@ class Verbs:
                 out = self.call("consume", name, "-e", *group)
                 expect(out.count(b"first") == 12, "not from the beginning")
                 expect(writer.poll() is None, "it ended with the writer only")
+            out = self.call("consume", name, "-o", "-2", "-e", "-f", "%p ").split()
+            expect(sorted(map(int, out)) == sorted(2 * list(range(12))), repr(out))
         finally:
             writer.kill()
             writer.wait()

@@ -154,8 +154,30 @@ class Waits:
             expect(consume("-e", "-X", "isolation.level=read_uncommitted") == everything,
                    "the advice is wrong")
             self.ends_are(4, at)
+            stops(["0"], 2, "-e", "-o", "-1")
+            stops([], 2, "-e", "-o", "3", "-p", "0")
+            self.waits_behind(at)
             c.ask("end_txn", 3, dict(me, committed=True))
-        comes_to(lambda: consume("-e"), lambda got: got == everything)
+            comes_to(lambda: consume("-e"), lambda got: got == everything)
+            for sequence in (2, 3, 4):
+                c.write(me, sequence)
+                c.ask("end_txn", 3, dict(me, committed=False))
+        for more, last in ((["-o", "-1", "-e"], ["behind"]), (["-o", "-1", "-n", "1"], ["behind"]),
+                           (["-o", "-2", "-e"], ["1", "behind"]), (["-u", "-1"], ["0", "1"]),
+                           (["-o", "-4", "-e"], everything[0])):
+            got = consume(*more)[0]
+            expect(got == last, "the last records: %r" % ((more, got),))
+        with contextlib.closing(Client(self.cluster)) as c:
+            c.write(me, 5)
+            run([self.flotilla, "bench", "latency", NAME, "-n", "5", "--wait", "10"] + at)
+            c.ask("end_txn", 3, dict(me, committed=False))
+
+    def waits_behind(self, at):
+        """Who begins behind an open transaction has no broker to blame."""
+        run([self.flotilla, "group", "reset-offsets", "held", "--to", "end", "-y"] + at)
+        done = subprocess.run([self.flotilla, "consume", NAME, "-g", "held", "--idle", "1",
+                               "--wait", "10"] + at, capture_output=True, text=True, timeout=60)
+        expect("Nothing more was written" in done.stderr, done.stderr)
 
     def ends_are(self, end, at):
         """For whoever does not read, an open transaction is no end."""
