@@ -510,6 +510,13 @@ void decide_delete_topics(struct decide *d, const struct change *change)
 }
 
 /* ---- more partitions ----------------------------------------------------- */
+/* Also where somebody made them before the cluster did. */
+static bool is_of_coordinators(const struct image_topic *topic)
+{
+    return strcmp(topic->name, "__consumer_offsets") == 0 ||
+           strcmp(topic->name, "__transaction_state") == 0;
+}
+
 static enum err check_more(const struct image_topic *topic,
                            const struct metadata_more_partitions *m,
                            struct metadata_topic_result *result)
@@ -519,6 +526,14 @@ static enum err check_more(const struct image_topic *topic,
                       "The topic %.100s currently has %d partition(s); %d "
                       "would not be an increase.",
                       topic->name, topic->n_partitions, m->count);
+        return ERR_INVALID;
+    }
+    if (is_of_coordinators(topic)) {
+        decide_refuse(result, KAFKA_INVALID_PARTITIONS,
+                      "%s keeps its number of partitions: groups and "
+                      "transactions are found by it, and would lose their "
+                      "offsets and states.",
+                      topic->name);
         return ERR_INVALID;
     }
     if (m->count > LIMIT_TOPIC_PARTITIONS) {

@@ -398,6 +398,12 @@ START_TEST(test_more_partitions)
     ck_assert_int_eq(t->partitions[5].replicas[0].node, 3);
     m.name = "x";
     ck_assert_int_eq(run(&c)[0].error, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    const char *const own[] = {"__consumer_offsets", "__transaction_state"};
+    for (int i = 0; i < 2; i++) {
+        create_plain(own[i], 1, 1);
+        m = (struct metadata_more_partitions){.name = own[i], .count = 2};
+        ck_assert_int_eq(run(&c)[0].error, KAFKA_INVALID_PARTITIONS);
+    }
 }
 END_TEST
 
