@@ -232,10 +232,10 @@ void shard_limit_newcomers(struct broker_shard *s)
                                         "leader.replication.throttled.rate");
         least = rate < least ? rate : least;
     }
-    least = set > 0 && set < least ? set : least;
-    uint64_t rate = (uint64_t)least / s->broker->options.n_shards;
-    uint64_t fits = set > 0 ? rate : pace_rate(s);
-    raft_host_limit_newcomers(s->host, rate < fits ? rate : fits);
+    unsigned n_shards = s->broker->options.n_shards;
+    raft_host_throttle(s->host, (uint64_t)least / n_shards);
+    raft_host_limit_newcomers(
+        s->host, set > 0 ? (uint64_t)set / n_shards : pace_rate(s));
 }
 
 /* Brokers that are to lead nothing: they are drained, or their disk is full and

@@ -18,6 +18,13 @@ static const char *effective(struct broker_shard *s,
                                   broker_node(s->broker), key, &source);
 }
 
+static bool is_set(struct broker_shard *s, const struct image_topic *topic,
+                   const char *name)
+{
+    const char *v = effective(s, topic, name);
+    return v != NULL && v[0] != '\0';
+}
+
 static int64_t effective_int(struct broker_shard *s,
                              const struct image_topic *topic, const char *name)
 {
@@ -97,6 +104,8 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
         .delete_retention_ms = effective_int(s, t, "delete.retention.ms"),
         .min_compaction_lag_ms = effective_int(s, t, "min.compaction.lag.ms"),
         .max_compaction_lag_ms = effective_int(s, t, "max.compaction.lag.ms"),
+        .throttled = is_set(s, t, "leader.replication.throttled.replicas") ||
+                     is_set(s, t, "follower.replication.throttled.replicas"),
     };
     if ((strcmp(t->name, OFFSETS_TOPIC) == 0 ||
          strcmp(t->name, TRANSACTIONS_TOPIC) == 0) &&

@@ -93,15 +93,18 @@ const struct config_key config_topic_table[] = {
     TOPIC("flush.ms", LONG, LONG_MAX_TEXT, "log.flush.interval.ms", true, 0,
         INT64_MAX, NULL,
         "Time between syncs. Every acknowledged record is synced here."),
-    TOPIC("follower.replication.throttled.replicas", LIST, "", NULL, true,
+    TOPIC("follower.replication.throttled.replicas", LIST, "", NULL, false,
         INT64_MIN, INT64_MAX, NULL,
-        "Followers whose replication is throttled." IDLE),
+        "While it names any, all new replicas of the topic keep to the brokers' "
+        "throttled rates."),
     TOPIC("index.interval.bytes", INT, "4096", "log.index.interval.bytes",
         true, 0, INT32_MAX, NULL,
         "Bytes of log between two entries of the offset index. Every batch is "
         "in it here."),
-    TOPIC("leader.replication.throttled.replicas", LIST, "", NULL, true,
-        INT64_MIN, INT64_MAX, NULL, "Leaders whose replication is throttled." IDLE),
+    TOPIC("leader.replication.throttled.replicas", LIST, "", NULL, false,
+        INT64_MIN, INT64_MAX, NULL,
+        "While it names any, all new replicas of the topic keep to the brokers' "
+        "throttled rates."),
     TOPIC("local.retention.bytes", LONG, "-2", "log.local.retention.bytes",
         true, -2, INT64_MAX, NULL,
         "Size kept on local disks when tiered storage is on." IDLE),
@@ -413,7 +416,7 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("follower.replication.throttled.rate", LONG, LONG_MAX_TEXT, 0,
         INT64_MAX, NULL,
         "Bytes a second that replicas which are new on this broker may copy "
-        "from others."),
+        "from others, in topics that name throttled replicas."),
     NO_OP("group.consumer.assignors", LIST, "uniform,range", true, INT64_MIN,
         INT64_MAX, NULL, NO_PROTOCOL),
     STATIC("group.consumer.heartbeat.interval.ms", INT, "5000", 1, INT32_MAX,
@@ -475,8 +478,8 @@ const struct config_key config_broker_table[] = {
         INT32_MAX, NULL, NOTHING),
     DYNAMIC("leader.replication.throttled.rate", LONG, LONG_MAX_TEXT, 0,
         INT64_MAX, NULL,
-        "Bytes a second that replicas which are new on other brokers may copy; "
-        "the least of all brokers counts."),
+        "Bytes a second that replicas which are new on other brokers may copy, "
+        "in topics that name throttled replicas; the least of all brokers counts."),
     STATIC("listener.security.protocol.map", STRING,
         "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,"
         "SASL_PLAINTEXT:SASL_PLAINTEXT", INT64_MIN, INT64_MAX, NULL,

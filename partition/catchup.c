@@ -1140,8 +1140,14 @@ static bool is_urgent(const void *sm)
     return ((const struct partition *)sm)->ops.urgent;
 }
 
+static bool is_throttled(const void *sm)
+{
+    return ((const struct partition *)sm)->config.throttled;
+}
+
 const struct catchup_ops partition_catchup_ops = {
     .is_urgent = is_urgent,
+    .is_throttled = is_throttled,
     .manifest_make = manifest_make,
     .lease = on_lease,
     .read_begin = read_begin,

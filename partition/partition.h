@@ -41,6 +41,7 @@ struct partition_config {
     double min_cleanable_dirty_ratio;
     int64_t delete_retention_ms;
     int64_t min_compaction_lag_ms, max_compaction_lag_ms;
+    bool throttled; /* its new replicas are: raft_host_throttle */
 };
 
 /* What the partitions of one shard share: directory, bounded cache of open

@@ -372,10 +372,9 @@ static void reset(struct partition *p)
     p->log_start.v = 0;
 }
 
-enum err settled_restore(void *sm, log_index settled, raft_term_t term,
-                         const uint8_t *blob, uint32_t size)
+static enum err restore(struct partition *p, log_index settled,
+                        raft_term_t term, const uint8_t *blob, uint32_t size)
 {
-    struct partition *p = sm;
     enum err status = ERR_OK;
     reset(p);
     p->settled.index = settled;
@@ -394,6 +393,17 @@ enum err settled_restore(void *sm, log_index settled, raft_term_t term,
         status = load_producers(p);
     }
     p->settled.stable = partition_last_stable(p);
+    return status;
+}
+
+enum err settled_restore(void *sm, log_index settled, raft_term_t term,
+                         const uint8_t *blob, uint32_t size)
+{
+    struct partition *p = sm;
+    enum err status = restore(p, settled, term, blob, size);
+    if (status == ERR_CORRUPT) { /* one wrong read shall not cost a replica */
+        status = restore(p, settled, term, blob, size);
+    }
     if (err_is_shortage(status)) {
         /* What could not be opened may be whole: it is tried again. */
         file_cache_close_unused(p->shard->files);

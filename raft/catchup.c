@@ -225,6 +225,14 @@ static bool is_urgent(const struct group *g)
     return ops->is_urgent != NULL && ops->is_urgent(g->sm) && !is_newcomer(g);
 }
 
+static bool is_throttled(const struct group *g)
+{
+    const struct catchup_ops *ops = g->ops->catchup;
+
+    return ops->is_throttled != NULL && ops->is_throttled(g->sm) &&
+           is_newcomer(g);
+}
+
 /* Room for one more range under way, and the allowed rate not used up. */
 static bool may_fetch(const struct group *g)
 {
@@ -233,6 +241,8 @@ static bool may_fetch(const struct group *g)
 
     if (is_urgent(g))
         return host->n_fetching < LIMIT_CATCHUP_FETCHES;
+    if (is_throttled(g) && !bucket_fill(&host->throttled, now))
+        return false;
     if (is_newcomer(g) && !bucket_fill(&host->newcomers, now)) {
         host->newcomers.ran_out = true;
         return false;
@@ -251,6 +261,10 @@ static void take_tokens(const struct group *g, uint32_t size)
         ASSERT(size <= host->newcomers.bytes);
         host->newcomers.bytes -= size;
     }
+    if (is_throttled(g)) {
+        ASSERT(size <= host->throttled.bytes);
+        host->throttled.bytes -= size;
+    }
 }
 
 void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate)
@@ -259,6 +273,11 @@ void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate)
 
     host->newcomers.rate = rate < RATE_MAX ? rate : RATE_MAX;
     host->all.rate = rate > usual ? host->newcomers.rate : usual;
+}
+
+void raft_host_throttle(struct raft_host *host, uint64_t rate)
+{
+    host->throttled.rate = rate < RATE_MAX ? rate : RATE_MAX;
 }
 
 void raft_host_pause_newcomers(struct raft_host *host, bool paused)

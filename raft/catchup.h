@@ -95,6 +95,8 @@ struct catchup_ops {
     /* Its state is small, and much waits for it: it goes before the others,
      * whatever these have used up. May be NULL: no. */
     bool (*is_urgent)(const void *sm);
+    /* As a newcomer it keeps to raft_host_throttle. May be NULL: no. */
+    bool (*is_throttled)(const void *sm);
     /* A manifest arrived: decide what is needed. Bytes from the network: check
      * everything. Local files whose bytes are the same may be used; files
      * received for an earlier manifest (of this or an earlier incarnation),

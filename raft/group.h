@@ -286,7 +286,9 @@ void raft_host_set_level(struct raft_host *host, unsigned level);
 /* Replicas that join get so many bytes a second of what they lack, all of this
  * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. */
 void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate);
-/* Has that limit held one of them back since this was last asked? */
+/* A second limit, for those of them that are throttled (catchup.h). */
+void raft_host_throttle(struct raft_host *host, uint64_t rate);
+/* Has the first limit held one of them back since this was last asked? */
 bool raft_host_newcomers_waited(struct raft_host *host);
 /* The groups led here take none in, but for the metadata. */
 void raft_host_pause_newcomers(struct raft_host *host, bool paused);

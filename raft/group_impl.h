@@ -414,6 +414,7 @@ struct raft_host {
     uint32_t n_receiving, n_fetching, catchup_reads;
     bool room_due;                        /* room may have been made */
     struct catchup_bucket all, newcomers; /* what transfers may fetch now */
+    struct catchup_bucket throttled;      /* of the newcomers, these */
     bool paused;                          /* no newcomers are taken in */
     uint64_t catchup_offer_ms;
     struct {

@@ -728,6 +728,7 @@ struct raft_host *raft_host_new_over(const struct raft_host_options *options,
     host->recovered_whole = true;
     host->entry_bytes_max = LIMIT_ENTRY_BYTES;
     host->all.rate = host->newcomers.rate = LIMIT_CATCHUP_BYTES_PER_S;
+    raft_host_throttle(host, UINT64_MAX);
     env_timer_init(host->env, &host->ticker, ticker_fired, host);
     env_timer_init(host->env, &host->tell.timer, tell_due, host);
     return host;

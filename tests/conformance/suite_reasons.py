@@ -97,6 +97,7 @@ class Reasons:
     def in_time(self):
         c = self.cluster
         c.call("config set --node 3 follower.replication.throttled.rate=1000")
+        c.call("topic alter slow -c follower.replication.throttled.replicas=0:3")
         c.call("partition move slow --to 3 --no-wait")
         c.call("partition move hurt --to 2 --no-wait")
         try:

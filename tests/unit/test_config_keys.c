@@ -147,7 +147,8 @@ static void begin(void)
     X(min_cleanable_dirty_ratio) \
     X(delete_retention_ms)       \
     X(min_compaction_lag_ms)     \
-    X(max_compaction_lag_ms)
+    X(max_compaction_lag_ms)     \
+    X(throttled)
 
 /* As the topic's partitions have them now. */
 struct settings {
@@ -183,8 +184,8 @@ static bool is_usable(const struct config_key *key, const char *value)
 /* A value that is not the default. */
 static void other_value(const struct config_key *key, char out[64])
 {
-    static const char *const tries[] = {"true", "false", "2097152",
-                                        "7",    "0.25",  "10.0.0.7:1"};
+    static const char *const tries[] = {"true", "false",      "2097152", "7",
+                                        "0.25", "10.0.0.7:1", "0:1"};
     for (size_t i = 0; i < sizeof tries / sizeof tries[0]; i++) {
         snprintf(out, 64, "%s", tries[i]);
         if (key->values == NULL && is_usable(key, out)) {
@@ -390,6 +391,17 @@ static bool limits_newcomers(const struct config_key *key)
     return h->newcomers.rate == before && before > 2097152;
 }
 
+static bool throttles_only(const struct config_key *key)
+{
+    const struct raft_host *h = broker_shard(unit.broker, 0)->host;
+    uint64_t others = h->newcomers.rate;
+    set(key, "2097152");
+    ck_assert_uint_eq(h->throttled.rate, 2097152);
+    ck_assert_uint_eq(h->newcomers.rate, others);
+    set(key, NULL);
+    return h->throttled.rate > others;
+}
+
 static bool holds_newcomers(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
@@ -537,8 +549,8 @@ static const struct {
     {"cluster.finalize.after.ms", lets_the_cluster_rise},
     {"cluster.upkeep", keeps_up},
     {"cordoned.log.dirs", cordons_the_broker},
-    {"follower.replication.throttled.rate", limits_newcomers},
-    {"leader.replication.throttled.rate", limits_newcomers},
+    {"follower.replication.throttled.rate", throttles_only},
+    {"leader.replication.throttled.rate", throttles_only},
     {"log.format", reaches_the_log},
     {"log.level", reaches_the_log},
     {"replica.alter.log.dirs.io.max.bytes.per.second", limits_relocations},

@@ -510,13 +510,34 @@ START_TEST(test_repair__compacted_apart)
 }
 END_TEST
 
-/* ---- met by a transfer --------------------------------------------------- */
 static bool has_all(void *arg)
 {
     const struct node *n = arg;
     return n->p != NULL && partition_end(n->p).v == producer.value;
 }
 
+START_TEST(test_repair__one_wrong_read_costs_no_replica)
+{
+    world_begin(271);
+    producer_begin(1000);
+    world_start();
+    ck_assert(produce_until(600, 60));
+    sim_run_for(sim, 3 * SIM_S);
+    struct node *victim = &nodes[0];
+    crash(victim, SIM_DROP_ALL);
+    files.n = 0;
+    sim_disk_list(victim->sim_node, note_file, ".producers");
+    ck_assert_int_gt(files.n, 0);
+    sim_disk_rot_read(victim->sim_node, files.paths[files.n - 1], 1);
+    sim_node_restart(victim->sim_node);
+    sim_run_for(sim, SIM_MS);
+    ck_assert(proven(victim) && has_all(victim));
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+/* ---- met by a transfer --------------------------------------------------- */
 /* Nobody reads or scrubs what is damaged at the leader: batches, side files, or
  * batches of which the third replica has only what compaction left. */
 START_TEST(test_repair__a_leader_hears_of_what_it_sends)
@@ -951,6 +972,7 @@ int main(void)
     tcase_add_loop_test(compacted,
                         test_repair__a_snapshot_of_producers_behind_an_election,
                         0, 3);
+    tcase_add_test(compacted, test_repair__one_wrong_read_costs_no_replica);
     suite_add_tcase(suite, compacted);
     TCase *bytes = tcase_create("every_byte");
     tcase_set_timeout(bytes, 36000);
