@@ -122,6 +122,15 @@ static bool broker_usable(void *arg, const struct image_broker *broker)
            transport_peer_is_up(m->options.transport, broker->node);
 }
 
+/* A connection does not tell: it may be that of another with the same id. */
+static bool broker_silent(void *arg, const struct image_broker *broker)
+{
+    struct metadata *m = arg;
+    return broker->node != m->options.node &&
+           env_now_ms(m->env) - session_of(m, broker->node)->heard_ms >
+               m->options.session_ms / 3;
+}
+
 /* ---- levels -------------------------------------------------------------- */
 void controller_note_levels(struct metadata *m,
                             const struct image_broker *broker,
@@ -429,6 +438,7 @@ static bool work_decide(struct work *w)
     d.replication_factor = m->options.default_replication_factor;
     d.usable = broker_usable;
     d.levels = controller_levels;
+    d.silent = broker_silent;
     d.usable_arg = m;
     d.sender_level = w->change.kind == CHANGE_REGISTER
                          ? transport_peer_level(m->options.transport,

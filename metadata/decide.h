@@ -25,7 +25,10 @@ struct decide {
     /* It has been down for so long that its replicas are made anew elsewhere;
      * NULL: none is. */
     bool (*dead)(void *arg, const struct image_broker *broker);
-    void *usable_arg; /* of all three */
+    /* Its heartbeats have ceased, though it may still count as live; NULL:
+     * nobody's have. */
+    bool (*silent)(void *arg, const struct image_broker *broker);
+    void *usable_arg; /* of all four */
     bool paused;      /* nothing begins to move by itself */
     bool evens;       /* balance.h, without being asked */
     /* broker.disk.replace=auto in the controller's own configuration. */

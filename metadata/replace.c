@@ -122,10 +122,14 @@ static const char *replacing(const struct decide *d, node_id node)
     return set != NULL ? set : d->replaces_disks ? "auto" : "ask";
 }
 
-/* To this controller: each new one grants a dead broker another session. */
+/* Just now, and to this controller: each new one grants a dead broker another
+ * session. */
 static bool has_spoken(const struct decide *d, const struct image_broker *b)
 {
     struct levels levels;
+    if (d->silent != NULL && d->silent(d->usable_arg, b)) {
+        return false;
+    }
     return d->levels == NULL ||
            d->levels(d->usable_arg, b, &levels) == LEVELS_TOLD;
 }

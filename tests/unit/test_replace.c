@@ -64,10 +64,20 @@ static void teardown(void)
 /* ---- changes ------------------------------------------------------------- */
 static struct change_answer answer;
 
+static bool all_silent;
+
+static bool is_silent(void *arg, const struct image_broker *broker)
+{
+    (void)arg;
+    (void)broker;
+    return all_silent;
+}
+
 static void run(const struct change *change)
 {
     struct decide d;
     decide_init(&d, image, &prng);
+    d.silent = is_silent;
     decide_change(&d, change);
     answer = d.answer;
     if (d.records.size > 0) {
@@ -139,6 +149,11 @@ START_TEST(test_replace__is_asked_for)
     ck_assert_int_eq(join(2, 9), 0);
     ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_BROKER_REGISTRATION);
     ck_assert_ptr_nonnull(strstr(answer.sentence, "runs"));
+    all_silent = true; /* it was killed, and its session is not over yet */
+    ck_assert_int_eq(join(2, 9), 0);
+    all_silent = false;
+    ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_RESOURCE);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "a moment ago"));
     ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
     ck_assert_int_eq(join(2, 9), 0); /* nor then */
     put_broker(2, 2, false);
