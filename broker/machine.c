@@ -137,6 +137,13 @@ uint64_t machine_streams(const struct machine *m, const struct broker_config *c,
     return n > STREAMS_LEAST ? n : STREAMS_LEAST;
 }
 
+uint32_t machine_strangers(uint64_t descriptors)
+{
+    uint64_t n = descriptors / 16;
+    n = n < LIMIT_PEER_STRANGERS ? n : LIMIT_PEER_STRANGERS;
+    return n > STREAMS_LEAST ? (uint32_t)n : STREAMS_LEAST;
+}
+
 /* ---- all of it ----------------------------------------------------------- */
 /* A container may have all processors of a large machine, and little memory. */
 static int64_t shards_that_fit(const struct machine *m,

@@ -26,4 +26,8 @@ void machine_fit(const struct machine *m, struct broker_config *c,
 uint64_t machine_streams(const struct machine *m, const struct broker_config *c,
                          unsigned n_shards, const char **why);
 
+/* Of one address at the peer listener, which refuses nobody for lack of room:
+ * connections that have not said who they are. */
+uint32_t machine_strangers(uint64_t descriptors);
+
 #endif

@@ -95,6 +95,7 @@ enum err shard_open(struct broker_shard *s)
         .ping_ms = (uint32_t)broker_config_int(c, "peer.ping.interval.ms"),
         .silence_ms = (uint32_t)broker_config_int(c, "peer.silence.ms"),
         .queue_bytes_max = (uint64_t)broker_config_int(c, "peer.queue.bytes"),
+        .strangers_max = b->options.strangers_max,
         .address = b->addresses.peer_advertised,
         .levels = b->options.levels,
         .tls = peers_tls(c),

@@ -345,7 +345,9 @@ static void serve(struct server *s)
         env_uv_free(s->envs[0]);
         return;
     }
+    uint32_t strangers = machine_strangers(env_uv_machine("").descriptors);
     struct broker_options options = {.front = &net_front,
+                                     .strangers_max = strangers,
                                      .n_shards = s->n_shards,
                                      .config = s->config,
                                      .ready = on_ready,

@@ -46,6 +46,8 @@ struct transport *transport_new(const struct transport_options *options,
         t->options.ping_ms = 100;
     if (t->options.silence_ms == 0)
         t->options.silence_ms = 600;
+    if (t->options.strangers_max == 0)
+        t->options.strangers_max = LIMIT_PEER_STRANGERS;
     t->ops = ops;
     t->arg = arg;
     t->incarnation = env_random(t->env) | 1;

@@ -47,6 +47,9 @@ struct transport_options {
     /* Per connection; beyond it Raft messages are dropped and calls answered
      * ERR_BUSY. One message is always taken when nothing is queued. */
     uint64_t queue_bytes_max;
+    /* Connections of one address that have not said who they are, where there
+     * are too few descriptors for LIMIT_PEER_STRANGERS; 0: that many. */
+    uint32_t strangers_max;
     /* Where peers dial this broker; told in the hello, so that a broker that
      * is dialled by one it does not know can dial back. NULL: not told. */
     const char *address;

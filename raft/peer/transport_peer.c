@@ -682,8 +682,8 @@ static bool is_one_too_many(const struct transport *t,
 {
     struct incoming *in, *next;
     char host[LIMIT_ADDRESS];
-    int n = 0;
-    if (HASH_COUNT(t->incoming) < LIMIT_PEER_STRANGERS)
+    uint32_t n = 0;
+    if (HASH_COUNT(t->incoming) < t->options.strangers_max)
         return false;
     transport_host_of(env_stream_peer(stream), host);
     HASH_ITER(hh, t->incoming, in, next)
@@ -691,7 +691,7 @@ static bool is_one_too_many(const struct transport *t,
         n += in->peer == NULL &&
              strncmp(in->host, host, sizeof in->host - 1) == 0;
     }
-    return n >= LIMIT_PEER_STRANGERS;
+    return n >= t->options.strangers_max;
 }
 
 void incoming_accept(void *arg, struct env_stream *stream)

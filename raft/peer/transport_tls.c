@@ -112,8 +112,9 @@ void tls_accept(struct transport *t, struct env_stream *stream,
 {
     char host[LIMIT_ADDRESS];
     transport_host_of(env_stream_peer(stream), host);
+    uint32_t n = (uint32_t)shaking_with(t, host);
     if (env_tls_shaking(t->tls) >= LIMIT_PEER_HANDSHAKES ||
-        shaking_with(t, host) >= LIMIT_PEER_HANDSHAKES / 2) {
+        n >= LIMIT_PEER_HANDSHAKES / 2 || n >= t->options.strangers_max) {
         env_stream_close(stream);
         return;
     }
