@@ -108,11 +108,40 @@ static void read_again(struct env_work *work)
     config_load(r->cli, true, &r->fresh);
 }
 
+static bool file_sets_any(const struct reload *r, const struct broker_config *c)
+{
+    const struct config_key *keys;
+    const char *path = cli_value(r->cli, "config", NULL);
+    int n = path == NULL ? 0 : config_keys(CONFIG_BROKER, &keys);
+    for (int i = 0; i < n; i++) {
+        const char *source = broker_config_is_set(c, keys[i].name)
+                                 ? broker_config_source(c, keys[i].name)
+                                 : "";
+        if (strncmp(source, path, strlen(path)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* As while it is written, or after that failed on a full disk. Taking the
+ * defaults then would delete what a longer retention has kept. */
+static bool was_emptied(const struct reload *r)
+{
+    return file_sets_any(r, r->asked) && !file_sets_any(r, r->fresh.asked);
+}
+
 static void was_read(struct env_work *work)
 {
     struct reload *r = work->arg;
     r->under_way = false;
-    if (!r->stopped) {
+    if (!r->stopped && r->fresh.config != NULL && was_emptied(r)) {
+        log_error("config",
+                  "nothing is changed: %s sets nothing any more. If that is "
+                  "meant, restart the broker.",
+                  cli_value(r->cli, "config", ""));
+        notify("READY=1");
+    } else if (!r->stopped) {
         config_loaded_tell(&r->fresh);
         if (r->fresh.config == NULL) {
             log_error("config", "nothing is changed: %s", r->fresh.refusal);

@@ -22,6 +22,7 @@ class Service:
         self.flotilla = flotilla
         self.data = tempfile.mkdtemp(prefix="flotilla-service-")
         self.file = os.path.join(self.data, "server.properties")
+        self.before = ()  # a command that starts it
         self.port = free_ports(port, 3)
         self.config = {
             "node.id": 1,
@@ -38,7 +39,7 @@ class Service:
     def __enter__(self):
         self.write()
         self.process = subprocess.Popen(
-            [self.flotilla, "server", "--config", self.file],
+            [*self.before, self.flotilla, "server", "--config", self.file],
             env=dict(os.environ, NOTIFY_SOCKET=os.path.join(self.data, "notify")),
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
@@ -114,6 +115,7 @@ class Services:
         check("SIGHUP: the cluster's settings come first", self.reload_hidden)
         check("log.level and log.format by Kafka's way", self.dynamic_log)
         check("the service manager is told", self.notify)
+        check("idle connections at the peer port leave clients room", self.strangers)
         check("debug bundle: all there is, and no secret", self.bundle)
         check("debug bundle: of a dead broker, and what is missing", self.bundle_dead)
         check("it is a started service while it waits for its seeds", self.notify_waiting)
@@ -159,10 +161,26 @@ class Services:
             s.hang_up(message_max_bytes=20000000, socket_request_max_bytes=30000000)
             expect("socket.request.max.bytes" in s.until("nothing is changed")[-1], "why")
             expect(s.get("message.max.bytes") == "1048588", s.get("message.max.bytes"))
+            os.truncate(s.file, 0)
+            s.process.send_signal(signal.SIGHUP)
+            expect("nothing is changed" in s.until("sets nothing")[-1], "an empty file counts")
             os.unlink(s.file)
             s.process.send_signal(signal.SIGHUP)
             expect(s.file in s.until("nothing is changed")[-1], "does not say why")
             s.end()
+
+    def strangers(self):
+        s = Service(self.flotilla, self.port)
+        s.before = ("prlimit", "--nofile=256")
+        with s:
+            s.until(READY)
+            idle = [socket.create_connection(("127.0.0.1", s.port + 1)) for _ in range(300)]
+            expect(idle[-1].recv(1) == b"", "the last one is answered")
+            s.get("node.id")
+            lines = s.end()
+        for one in idle:
+            one.close()
+        expect(not any("too many open files" in line for line in lines), "\n".join(lines))
 
     def set(self, s, *settings):
         run([self.flotilla, "config", "set", "-b", "127.0.0.1:%d" % s.port, *settings])
