@@ -153,7 +153,8 @@ static int send_all(struct load *load, rd_kafka_t *rk, const char *value,
             continue;
         }
         if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-            return client_fail(load->cli, err, "Cannot produce", NULL);
+            return client_fail(load->cli, client_cause(rk, err),
+                               "Cannot produce", NULL);
         }
         i++;
         client_due(&load->pace);
@@ -265,6 +266,15 @@ int bench_assign(const struct cli *cli, rd_kafka_t *rk, int64_t offset, int *n)
     return EXIT_DONE;
 }
 
+int bench_may_read(const struct cli *cli, const rd_kafka_message_t *m)
+{
+    return m->err != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
+               ? EXIT_DONE
+               : client_fail(cli, m->err, "The topic cannot be read",
+                             "it takes `flotilla acl allow USER read "
+                             "topic:NAME`");
+}
+
 static void report_consume(const struct cli *cli, int64_t n, int64_t bytes,
                            double seconds)
 {
@@ -313,22 +323,25 @@ static int read_all(struct reading *r)
                    cli_output(r->cli) == OUTPUT_JSON);
     r->begun_ns = r->last_ns = bench_now_ns();
     client_due(&pace);
-    while (r->n < r->wanted && !client_stalled(r->cli, &pace) &&
+    int status = EXIT_DONE;
+    while (status == EXIT_DONE && r->n < r->wanted &&
+           !client_stalled(r->cli, &pace) &&
            (r->at_end < r->partitions ||
             bench_now_ns() - r->last_ns < (int64_t)SILENCE_MS * 1000000)) {
         rd_kafka_message_t *m = rd_kafka_consumer_poll(r->rk, POLL_MS);
         if (m != NULL) {
             pace.moved_ms = cli_now_ms();
             take(r, m, ended);
+            status = bench_may_read(r->cli, m);
             rd_kafka_message_destroy(m);
             progress_step(&progress, r->n, r->n);
         }
     }
     progress_end(&progress);
     free(ended);
-    return r->n < r->wanted && r->at_end < r->partitions
+    return status == EXIT_DONE && r->n < r->wanted && r->at_end < r->partitions
                ? client_no_answer(r->cli, "Not all partitions could be read")
-               : EXIT_DONE;
+               : status;
 }
 
 int bench_consume_run(struct cli *cli)

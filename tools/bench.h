@@ -27,5 +27,8 @@ char *bench_value(size_t size);
 /* Assigns every partition of the topic from this offset on, `*n` of them. Gives
  * an exit status; a sentence was printed then. */
 int bench_assign(const struct cli *cli, rd_kafka_t *rk, int64_t offset, int *n);
+/* Of what a consumer was given: EXIT_DONE unless it says that this user may not
+ * read; a sentence was printed then. */
+int bench_may_read(const struct cli *cli, const rd_kafka_message_t *m);
 
 #endif

@@ -95,7 +95,8 @@ static int send_one(struct run *run, int64_t number, char *value, size_t size)
         RD_KAFKA_V_VALUE(value, size), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
         RD_KAFKA_V_OPAQUE((void *)(intptr_t)number), RD_KAFKA_V_END);
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return client_fail(run->cli, err, "Cannot produce", NULL);
+        return client_fail(run->cli, client_cause(run->producer, err),
+                           "Cannot produce", NULL);
     }
     client_due(&run->pace);
     client_due(&run->pace);
@@ -124,7 +125,8 @@ static int warm_up(struct run *run)
     }
     return err == RD_KAFKA_RESP_ERR_NO_ERROR
                ? EXIT_DONE
-               : client_fail(run->cli, err, "Cannot produce", NULL);
+               : client_fail(run->cli, client_cause(run->producer, err),
+                             "Cannot produce", NULL);
 }
 
 static int wait_on(struct run *run, int timeout_ms)
@@ -241,16 +243,18 @@ static int begin_reading(struct run *run)
     }
     int64_t end =
         bench_now_ns() + (int64_t)client_timeout_ms(run->cli) * 1000000;
-    while (left > 0 && bench_now_ns() < end) {
+    while (status == EXIT_DONE && left > 0 && bench_now_ns() < end) {
         rd_kafka_message_t *m = rd_kafka_consumer_poll(run->consumer, 100);
         if (m != NULL) {
             left -= m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+            status = bench_may_read(run->cli, m);
             rd_kafka_message_destroy(m);
         }
     }
     char what[64];
     snprintf(what, sizeof what, "%d partitions could not be read", left);
-    return left == 0 ? EXIT_DONE : client_no_answer(run->cli, what);
+    return status != EXIT_DONE || left == 0 ? status
+                                            : client_no_answer(run->cli, what);
 }
 
 int bench_latency_run(struct cli *cli)

@@ -393,10 +393,12 @@ int client_fail(const struct cli *cli, rd_kafka_resp_err_t err,
 rd_kafka_resp_err_t client_cause(rd_kafka_t *rk, rd_kafka_resp_err_t err)
 {
     char text[512];
+    /* a fatal error purges the records that wait */
+    bool follows = err == RD_KAFKA_RESP_ERR__FATAL ||
+                   err == RD_KAFKA_RESP_ERR__PURGE_QUEUE ||
+                   err == RD_KAFKA_RESP_ERR__PURGE_INFLIGHT;
     rd_kafka_resp_err_t cause =
-        err == RD_KAFKA_RESP_ERR__FATAL
-            ? rd_kafka_fatal_error(rk, text, sizeof text)
-            : err;
+        follows ? rd_kafka_fatal_error(rk, text, sizeof text) : err;
     return cause != RD_KAFKA_RESP_ERR_NO_ERROR ? cause : err;
 }
 

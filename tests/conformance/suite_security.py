@@ -520,6 +520,10 @@ class Security:
             told = self.writes([*self.as_alice(), "-p", str(partition)])
             expect(told is not None and "uthoriz" in told, repr(told))
         took = time.monotonic() - begun
+        for verb in ("produce", "consume", "latency"):
+            command = [self.flotilla, "bench", verb, "acl-orders", *self.as_alice()]
+            done = subprocess.run(command, capture_output=True, timeout=60, check=False)
+            expect(done.returncode == 1 and b"AUTHORIZATION_FAILED" in done.stderr, repr(done))
         self.acl("remove", "alice", "write", "topic:acl-orders")
         expect(self.writes(self.as_alice()) is None, "alice may write again")
         _, err = other.communicate(timeout=120)
