@@ -13,13 +13,15 @@
 #define CALM_TICKS 10
 #define SAY_AGAIN_MS 60000
 #define KEPT_FILE "kept-space"
+#define TRIAL_FILE "trial-file"
 
 /* What a look finds; the worker has it for itself meanwhile. */
 struct disk_look {
     uint64_t total, available;
     uint64_t kept; /* what the file holds; 1: something, perhaps */
     bool may_keep;
-    bool needed; /* something of ours needs what is kept */
+    bool needed;  /* something of ours needs what is kept */
+    bool refuses; /* another file, though it has bytes to spare */
     enum err status;
     uint64_t taken; /* when it began */
     int64_t owed;   /* then: what is written meanwhile counts twice */
@@ -80,6 +82,16 @@ static uint64_t kept_for_start(uint64_t total)
 }
 
 /* ---- on a worker --------------------------------------------------------- */
+/* Inodes and a user's quota end without a sign in the bytes that are free. */
+static bool refuses_files(const struct disk_space *s)
+{
+    char path[LIMIT_PATH + sizeof TRIAL_FILE];
+    snprintf(path, sizeof path, "%s/" TRIAL_FILE, s->dir);
+    enum err e = env_fs_reserve(s->env, path, 1);
+    e = e == ERR_OK ? env_fs_reserve(s->env, path, 0) : e;
+    return e == ERR_NOSPACE;
+}
+
 static void look_at(struct disk_space *s)
 {
     struct disk_look *look = &s->look;
@@ -87,6 +99,9 @@ static void look_at(struct disk_space *s)
     if (look->status != ERR_OK) {
         return;
     }
+    look->refuses = look->may_keep && (look->needed || look->refuses) &&
+                    look->available > 2 * margin_of(look->total) &&
+                    refuses_files(s);
     uint64_t want = kept_of(look->total);
     uint64_t least = look->may_keep ? kept_for_start(look->total) : 0;
     uint64_t kept = look->kept;
@@ -119,7 +134,15 @@ static void say(struct disk_space *s)
 {
     uint64_t now = env_now_ms(s->env);
     bool low = atomic_load(&s->low);
-    if (low && (s->said_ms == 0 || now - s->said_ms >= SAY_AGAIN_MS)) {
+    bool due = s->said_ms == 0 || now - s->said_ms >= SAY_AGAIN_MS;
+    if (due && s->look.refuses) {
+        log_warn("disk",
+                 "the disk is full: it has free bytes, but takes no more files "
+                 "(`df -i`, `quota`); no records are taken until it does "
+                 "dir=%s",
+                 LOG_VALUE(s->dir));
+        s->said_ms = now == 0 ? 1 : now;
+    } else if (due && low) {
         log_warn("disk",
                  "the disk is full: no records are taken until there is room; "
                  "trim or delete topics, or enlarge it dir=%s "
@@ -150,7 +173,7 @@ static void look_over(struct disk_space *s)
     atomic_store(&s->available, look->available);
     atomic_store(&s->margin, margin);
     atomic_store(&s->limit, (int64_t)look->taken + left);
-    if (left <= 0) {
+    if (left <= 0 || look->refuses) {
         atomic_store(&s->low, true);
     } else if (left > margin) {
         atomic_store(&s->low, false);

@@ -381,9 +381,12 @@ static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
     if (disk_is_full(cli, address, node, timeout_ms, &disk)) {
         add_reason(reasons,
                    "broker %d takes no records, its disk is full: %lld of %lld "
-                   "MiB are free (`flotilla topic trim` makes room)",
+                   "MiB are free (`flotilla topic trim` makes room)%s",
                    node, (long long)disk.available >> 20,
-                   (long long)disk.bytes >> 20);
+                   (long long)disk.bytes >> 20,
+                   disk.available > disk.bytes / 8
+                       ? "; see also `df -i` and `quota` there"
+                       : "");
     }
 }
 

@@ -1348,6 +1348,7 @@ class Starting:
         check("--check knows whose the directories are", self.check_dirs)
         check("a limit on the size of files", self.file_size)
         check("a full disk", self.full_disk)
+        check("a disk without inodes", self.no_inodes)
         check("one full disk of three", self.one_full_disk)
         check("another node's data directory", self.other_node)
         check("another cluster's data directory", self.other_cluster)
@@ -1655,6 +1656,37 @@ class Starting:
             subprocess.run(["umount", d])
         expect(status == 0, "status %d" % status)
         return told[0].strip()
+
+    def no_inodes(self):
+        """A disk that takes no more files is full, until it takes some."""
+        d = os.path.join(self.scratch(), "few")
+        os.mkdir(d)
+        if subprocess.run(["mount", "-t", "tmpfs", "-o",
+                           "size=400m,nr_inodes=60", "none", d],
+                          stderr=subprocess.DEVNULL).returncode != 0:
+            return "not tried: no tmpfs may be mounted here"
+        at = ["-b", "127.0.0.1:%d" % (PORT + 97)]
+        server = subprocess.Popen(
+            [self.flotilla, "server", "-D", "log.dirs=%s/data" % d, "-D",
+             "settle.interval.ms=100"] + self.ports(),
+            stderr=subprocess.DEVNULL, stdout=subprocess.PIPE)
+        try:
+            expect(server.stdout.readline().startswith(b"ready: "), "ready")
+            run([self.flotilla, "topic", "create", "many", "-p", "80"] + at)
+            subprocess.run(
+                [self.flotilla, "produce", "many", "-K", ":", "--wait", "3"] +
+                at, input=b"".join(b"%d:x\n" % i for i in range(400)),
+                capture_output=True, timeout=60)
+            until(lambda: b"df -i" in subprocess.run(
+                [self.flotilla, "cluster", "health"] + at, capture_output=True,
+                timeout=60).stdout, lambda: "it is called healthy", 20)
+            run(["mount", "-o", "remount,nr_inodes=2000", d])
+            run([self.flotilla, "produce", "many", "--wait", "60"] + at,
+                stdin=b"again\n")
+        finally:
+            server.terminate()
+            server.wait(30)
+            subprocess.run(["umount", d])
 
     def one_full_disk(self):
         """The others lead what its broker led, and take all records, until it
