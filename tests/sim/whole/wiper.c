@@ -5,7 +5,10 @@
  * Two go in a moment in which what is left has all that is committed, so that
  * nothing may be missing afterwards, and all other checks hold as they are. */
 #include <stdio.h>
+#include <string.h>
 
+#include "broker/broker_impl.h"
+#include "metadata/metadata.h"
 #include "metadata/replace.h"
 #include "schema/elect_leaders.h"
 #include "schema/incremental_alter_configs.h"
@@ -20,7 +23,10 @@ struct wiper {
     enum { WIPER_WAITS, WIPER_REPLACES, WIPER_RECOVERS, WIPER_DONE } state;
     unsigned
         untold; /* brokers whose loss the cluster does not know, a bit each */
+    uint64_t told_ns;
 };
+
+#define AGAIN_NS (30 * SIM_S) /* nothing of what was told is under way then */
 
 static void again(struct wiper *w)
 {
@@ -37,6 +43,7 @@ static void replaced(void *arg, const struct answer *answer)
     }
     if (e == KAFKA_NONE) {
         w->untold &= w->untold - 1;
+        w->told_ns = sim_now_ns(w->client.world->sim);
         w->state = w->untold == 0 ? WIPER_RECOVERS : WIPER_REPLACES;
     } else if (e != KAFKA_REQUEST_TIMED_OUT && e != KAFKA_NOT_CONTROLLER) {
         sim_fail(w->client.world->sim, "the disk of b%d: %s",
@@ -131,10 +138,35 @@ static void wipe(void *arg)
     w->state = WIPER_REPLACES;
 }
 
+/* A heartbeat of the old broker that came late takes the permission back, and
+ * the new one says that it waits for it. */
+static unsigned still_waiting(const struct wiper *w)
+{
+    const struct world *world = w->client.world;
+    unsigned waiting = 0;
+    if (sim_now_ns(world->sim) < w->told_ns + AGAIN_NS) {
+        return 0;
+    }
+    for (int i = 0; i < world->plan.n_brokers; i++) {
+        const struct whole_broker *b = &world->brokers[i];
+        const struct metadata *m =
+            b->broker == NULL ? NULL : broker_metadata(b->broker);
+        if (m != NULL && metadata_group(m) == NULL &&
+            strstr(metadata_waiting_for(m), "node replace-disk") != NULL) {
+            waiting |= 1u << i;
+        }
+    }
+    return waiting;
+}
+
 static void tick(struct env_timer *timer)
 {
     struct wiper *w = timer->arg;
     struct world *world = w->client.world;
+    if (w->state == WIPER_RECOVERS) {
+        w->untold = still_waiting(w);
+        w->state = w->untold == 0 ? WIPER_RECOVERS : WIPER_REPLACES;
+    }
     if (w->state == WIPER_WAITS) {
         sim_at(world->sim, sim_now_ns(world->sim), wipe, w);
         env_timer_start(
