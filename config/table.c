@@ -311,6 +311,9 @@ const struct config_key config_broker_table[] = {
         "What one broker is to lose, set while the cluster runs (`flotilla node "
         "drain`): its leaderships, its replicas too, or all and its place in "
         "the cluster."),
+    DYNAMIC("broker.drain.until.ms", LONG, "0", 0, INT64_MAX, NULL,
+        "When the drain of one broker is taken back, in milliseconds since "
+        "1970; 0: never. It goes when broker.drain is changed without it."),
     NO_OP("broker.heartbeat.interval.ms", INT, "2000", true, INT64_MIN,
         INT32_MAX, NULL, NOTHING),
     STATIC("broker.id", INT, NULL, 0, INT32_MAX, NULL, "Old name of node.id."),

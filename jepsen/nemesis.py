@@ -566,7 +566,7 @@ class Members(Nemesis):
         self.drained = self.paused = None
         if kind in ("leaders", "drain"):
             self.drained = str(self.rng.choice(self.brokers).id)
-            options = ["--leaders"] if kind == "leaders" else []
+            options = [] if kind == "leaders" else ["--data"]
             status = self.cluster.tool("node", "drain", self.drained, "--no-wait",
                                        *options)
             return "%s of %s: status %d" % (kind, self.drained, status)

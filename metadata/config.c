@@ -196,7 +196,7 @@ static bool only_replaces(const struct image *image,
 static bool is_of_one_broker(const char *name)
 {
     return strcmp(name, DRAIN_KEY) == 0 || strcmp(name, CORDON_KEY) == 0 ||
-           strcmp(name, VOTER_KEY) == 0;
+           strcmp(name, DRAIN_UNTIL_KEY) == 0 || strcmp(name, VOTER_KEY) == 0;
 }
 
 /* What all salts of unknown users hang on: the first one stays. */
@@ -380,6 +380,28 @@ static bool is_known(const struct metadata_config_change *c,
     return config_key_find(scope_of(c), config->name) != NULL;
 }
 
+static bool names(const struct metadata_config_change *c, const char *key)
+{
+    for (int k = 0; k < c->n_configs; k++) {
+        if (strcmp(c->configs[k].name, key) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The end of one drain is not that of the next. */
+static void forget_drain_end(struct decide *d,
+                             const struct metadata_config_change *c)
+{
+    if (scope_of(c) == CONFIG_BROKER && names(c, DRAIN_KEY) &&
+        !names(c, DRAIN_UNTIL_KEY) &&
+        image_broker_config(d->image, c->node, DRAIN_UNTIL_KEY) != NULL) {
+        record_put_broker_config(decide_records(d), c->node, DRAIN_UNTIL_KEY,
+                                 NULL);
+    }
+}
+
 void decide_alter_configs(struct decide *d, const struct change *change)
 {
     for (int i = 0; i < change->n; i++) {
@@ -395,6 +417,7 @@ void decide_alter_configs(struct decide *d, const struct change *change)
              image_resource(d->image, CONFIG_USER, "") != NULL)) {
             continue;
         }
+        forget_drain_end(d, c);
         for (int k = 0; k < c->n_configs; k++) {
             const struct image_config *config = &c->configs[k];
             if (!is_known(c, config)) {

@@ -1,5 +1,6 @@
 #include "metadata/drain.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -10,6 +11,7 @@
 #include "metadata/record.h"
 
 const char DRAIN_KEY[] = "broker.drain";
+const char DRAIN_UNTIL_KEY[] = "broker.drain.until.ms";
 const char CORDON_KEY[] = "cordoned.log.dirs";
 
 /* ---- what is set --------------------------------------------------------- */
@@ -237,9 +239,31 @@ static void forget_brokers(struct decide *d)
     }
 }
 
+/* True: there was one. */
+static bool end_those_over(struct decide *d)
+{
+    const struct image_broker *const *brokers;
+    int n = image_brokers(d->image, &brokers);
+    bool any = false;
+    for (int i = 0; i < n; i++) {
+        node_id node = brokers[i]->node;
+        const char *set = image_broker_config(d->image, node, DRAIN_UNTIL_KEY);
+        int64_t until = set == NULL ? 0 : strtoll(set, NULL, 10);
+        enum drain drain = image_drain(d->image, node);
+        if (until > 0 && until <= d->wall_ms &&
+            (drain == DRAIN_LEADERS || drain == DRAIN_REPLICAS)) {
+            record_put_broker_config(decide_records(d), node, DRAIN_KEY, NULL);
+            record_put_broker_config(decide_records(d), node, DRAIN_UNTIL_KEY,
+                                     NULL);
+            any = true;
+        }
+    }
+    return any;
+}
+
 void decide_drains(struct decide *d)
 {
-    if (!any_leaves(d)) {
+    if (end_those_over(d) || !any_leaves(d)) {
         return;
     }
     decide_load_brokers(d);

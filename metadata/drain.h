@@ -7,7 +7,7 @@
 
 #include "metadata/image.h"
 
-extern const char DRAIN_KEY[], CORDON_KEY[];
+extern const char DRAIN_KEY[], DRAIN_UNTIL_KEY[], CORDON_KEY[];
 
 enum drain {
     DRAIN_NONE,
@@ -32,7 +32,8 @@ struct decide;
 /* Of the metadata leader, whenever something may have changed: the moves that
  * begin now, LIMIT_DRAIN_MOVES of them under way at most, and the brokers that
  * are done with. Replicas leave dead brokers too (decide_is_dead), which keep
- * their place in the cluster. Pure, like all decisions (decide.h). */
+ * their place in the cluster. A drain whose time is over is taken back first;
+ * a removal has no such time. Pure, like all decisions (decide.h). */
 void decide_drains(struct decide *d);
 
 #endif

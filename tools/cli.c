@@ -105,6 +105,16 @@ void cli_once(const struct cli *cli, const char *option)
     }
 }
 
+void cli_tell_twice(const struct cli *cli, const char *option)
+{
+    const char *first = cli_value_at(cli, option, 0);
+    const char *last = cli_value(cli, option, NULL);
+    if (first != NULL && strcmp(first, last) != 0) {
+        cli_fail(cli, EXIT_DONE, "--%s is there twice: %s counts, not %s.",
+                 option, last, first);
+    }
+}
+
 int64_t cli_number(const struct cli *cli, const char *option, int64_t otherwise,
                    int64_t min, int64_t max)
 {

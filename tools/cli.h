@@ -94,6 +94,9 @@ void cli_insert(struct cli *cli, int at, const char *option, const char *value);
 /* Ends the process with EXIT_USAGE when the option has two values that differ:
  * where it names what is read or changed, no one of them is meant alone. */
 void cli_once(const struct cli *cli, const char *option);
+/* Says on standard error which one counts when the option has two values that
+ * differ. */
+void cli_tell_twice(const struct cli *cli, const char *option);
 /* A whole number in [min, max]; ends the process with EXIT_USAGE else. */
 int64_t cli_number(const struct cli *cli, const char *option, int64_t otherwise,
                    int64_t min, int64_t max);

@@ -686,9 +686,10 @@ void client_set_acks(const struct cli *cli, rd_kafka_conf_t *conf)
         cli_usage(cli, "--acks %s: expected 0, 1 or all.", acks);
     }
     if (channel_property(cli, "transactional.id", "")[0] != '\0') {
-        cli_usage(cli,
-                  "-X transactional.id: this command writes no transactions; "
-                  "`kcat -P` does with that property.");
+        exit(cli_fail(
+            cli, EXIT_FAILED,
+            "-X transactional.id: this command writes no transactions; "
+            "`kcat -P` does with that property."));
     }
     client_set(cli, conf, "acks", acks);
     client_set(cli, conf, "enable.idempotence",

@@ -420,8 +420,8 @@ int group_reset_offsets_run(struct cli *cli)
 {
     int status = EXIT_FAILED;
     cli_once(cli, "topic");
-    cli_once(cli, "to");
-    cli_once(cli, "shift-by");
+    cli_tell_twice(cli, "to");
+    cli_tell_twice(cli, "shift-by");
     if (cli_has(cli, "to") == cli_has(cli, "shift-by")) {
         cli_usage(cli, "Expected one of --to and --shift-by.");
     }

@@ -80,8 +80,8 @@ static json_t *age_of(const struct explain_group_response_offset *o,
                : seconds(o == NULL ? -1 : o->unread_ms);
 }
 
-/* The client library ends a partition where a transaction is open: what is
- * behind that is unread all the same. */
+/* Where the broker knows of a later end than the client library told, that one
+ * counts. */
 static void add_held_back(json_t *group, json_t *row,
                           const struct explain_group_response_offset *o)
 {

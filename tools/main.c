@@ -121,7 +121,7 @@ static const struct command commands[] = {
      plan_limit_more, plan_change_options, plan_limit_run},
     {"node list", "", 0, "List the brokers.", node_list_more, node_list_options,
      node_list_run},
-    {"node drain", "ID", 1, "Move what a broker has to others.",
+    {"node drain", "ID", 1, "Take a broker's leaderships, or all it has.",
      node_drain_more, node_drain_options, node_drain_run},
     {"node undrain", "ID", 1, "Let a broker have something again.", NULL,
      node_undrain_options, node_undrain_run},

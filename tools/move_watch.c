@@ -3,11 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/client.h"
 #include "tools/move_state.h"
 #include "tools/partition_target.h"
 #include "tools/partition_verbs.h"
 #include "tools/watch_line.h"
 
+#define CONFIG_MS 2000
 #define STILL_MS 4000
 #define RATE_MS 10000
 #define RATE_LEAST_MS 1000
@@ -72,28 +74,59 @@ static json_t *held_by(const char *what, int64_t rate, int64_t ms)
     return json_sprintf("held back by %s, %s/s", what, size);
 }
 
-/* `served`: brokers to which something has come. */
-static json_t *why_held(const struct nodes *nodes, const struct node *to,
-                        const json_t *served, int64_t ms)
+/* What all rows of one look are judged by. */
+struct look {
+    const struct cli *cli;
+    const struct nodes *nodes;
+    json_t *served;    /* brokers to which something has come */
+    json_t *throttled; /* by topic, of those that were asked about */
+};
+
+static bool is_throttled(const struct look *l, const json_t *row)
 {
-    json_t *why = held_by("`flotilla plan limit`", nodes->limit, ms);
-    if (why == NULL) {
-        why = held_by("follower.replication.throttled.rate",
-                      to->settings.receives, ms);
+    const char *topic = json_string_value(json_object_get(row, "topic"));
+    if (json_object_get(l->throttled, topic) == NULL) {
+        json_object_set_new(
+            l->throttled, topic,
+            json_boolean(nodes_ask_throttled(l->cli, client_addresses(l->cli),
+                                             CONFIG_MS, topic)));
     }
-    for (int i = 0; why == NULL && i < nodes->n; i++) { /* any holds all back */
+    return json_is_true(json_object_get(l->throttled, topic));
+}
+
+static json_t *why_throttled(const struct look *l, const json_t *row,
+                             const struct node *to, int64_t ms)
+{
+    json_t *why = held_by("follower.replication.throttled.rate",
+                          to->settings.receives, ms);
+    for (int i = 0; why == NULL && i < l->nodes->n;
+         i++) { /* the least counts */
         why = held_by("leader.replication.throttled.rate",
-                      nodes->list[i].settings.sends, ms);
+                      l->nodes->list[i].settings.sends, ms);
     }
-    if (why == NULL && move_state_has(served, to->id)) {
+    if (why != NULL && !is_throttled(l, row)) {
+        json_decref(why);
+        return NULL;
+    }
+    return why;
+}
+
+static json_t *why_held(const struct look *l, const json_t *row,
+                        const struct node *to, int64_t ms)
+{
+    json_t *why = held_by("`flotilla plan limit`", l->nodes->limit, ms);
+    if (why == NULL) {
+        why = why_throttled(l, row, to, ms);
+    }
+    if (why == NULL && move_state_has(l->served, to->id)) {
         why = json_sprintf("broker %d receives others first", (int)to->id);
     }
     return why;
 }
 
-static void explain(const struct nodes *nodes, json_t *row,
-                    const json_t *served, int64_t ms)
+static void explain(const struct look *l, json_t *row, int64_t ms)
 {
+    const struct nodes *nodes = l->nodes;
     const struct metadata_response_partition *p = partition_of_row(nodes, row);
     const struct node *leader =
         p == NULL ? NULL : nodes_find(nodes, p->leader_id);
@@ -107,7 +140,7 @@ static void explain(const struct nodes *nodes, json_t *row,
                 "disks were lost: `flotilla partition force-recover`"));
         return;
     }
-    json_t *why = to == NULL ? NULL : why_held(nodes, to, served, ms);
+    json_t *why = to == NULL ? NULL : why_held(l, row, to, ms);
     if (why != NULL) {
         json_object_set_new(row, "held", json_true());
     } else if (leader != NULL && to != NULL && to != leader) {
@@ -124,11 +157,12 @@ static void explain(const struct nodes *nodes, json_t *row,
     json_object_set_new(row, "waits", why);
 }
 
-static void find_still(struct move_watch *w, const struct nodes *nodes,
-                       json_t *rows, int64_t now)
+static void find_still(struct move_watch *w, const struct cli *cli,
+                       const struct nodes *nodes, json_t *rows, int64_t now)
 {
     json_t *seen = json_object(), *served = json_array(),
            *stills = json_array(), *row;
+    const struct look look = {cli, nodes, served, json_object()};
     bool any_goes = false;
     size_t i;
     json_array_foreach(rows, i, row)
@@ -146,7 +180,7 @@ static void find_still(struct move_watch *w, const struct nodes *nodes,
     {
         int64_t ms = json_integer_value(json_array_get(stills, i));
         if (ms >= STILL_MS && is_under_way(row)) {
-            explain(nodes, row, served, ms);
+            explain(&look, row, ms);
         } else if (ms >= STILL_MS && !any_goes &&
                    json_array_size(nodes->moves) == 0) {
             json_object_set_new(
@@ -154,6 +188,7 @@ static void find_still(struct move_watch *w, const struct nodes *nodes,
                 json_string("no move begins, see `flotilla cluster status`"));
         }
     }
+    json_decref(look.throttled);
     json_decref(stills);
     json_decref(served);
     json_decref(w->seen);
@@ -181,7 +216,7 @@ void move_watch_look(struct move_watch *w, const struct cli *cli,
     int64_t now = cli_now_ms();
     w->paused = nodes->paused;
     w->left = move_state_sum(rows);
-    find_still(w, nodes, rows, now);
+    find_still(w, cli, nodes, rows, now);
     find_rate(w, now);
 }
 

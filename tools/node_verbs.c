@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "tools/broker_set.h"
 #include "tools/client.h"
@@ -14,6 +15,7 @@
 #include "tools/nodes.h"
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
+#include "tools/time_text.h"
 
 #define RIGHTS_MS 2000
 
@@ -34,20 +36,19 @@ const char node_list_more[] =
 
 const struct cli_option node_drain_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"leaders", 0, NULL, "only what it leads; it keeps its replicas"},
-    {"data", 0, NULL, "its replicas as well (the default)"},
+    {"leaders", 0, NULL, "only what it leads (the default)"},
+    {"data", 0, NULL, "its replicas as well"},
+    {"for", 0, "TIME", "take it back after this time: 90s, 10m, 2h, 1d"},
     CLI_UNASKED_OPTIONS,
     CLI_OUTPUT_OPTION,
     WATCH_OPTIONS,
     {0}};
 const char node_drain_more[] =
-    "All replicas of the broker go to others, while clients go on, and it gets "
-    "no new\nones until `flotilla node undrain`. Ctrl-C stops watching, not "
-    "the "
-    "work.\nExamples:\n"
-    "  flotilla node drain 2 --dry-run\n"
-    "  flotilla node drain 2 --leaders --wait 60    before its machine "
-    "restarts\n";
+    "Others lead in its place, while clients go on. With --data its replicas "
+    "go to\nothers too, and it gets no new ones. Both last until `flotilla "
+    "node undrain`.\nCtrl-C stops watching, not the work.\nExamples:\n"
+    "  flotilla node drain 2 --for 10m    before its machine restarts\n"
+    "  flotilla node drain 2 --data --dry-run\n";
 
 const struct cli_option node_undrain_options[] = {CLI_CLIENT_OPTIONS,
                                                   CLI_UNASKED_OPTIONS,
@@ -232,12 +233,18 @@ int node_list_run(struct cli *cli)
 }
 
 /* ---- what is wanted of it ------------------------------------------------ */
-/* A drain keeps new replicas away by itself: CORDON_KEY is the operator's. */
-static int want(const struct cli *cli, int32_t id, enum drain drain)
+/* A drain keeps new replicas away by itself: CORDON_KEY is the operator's.
+ * `for_ms` 0: for good. */
+static int want(const struct cli *cli, int32_t id, enum drain drain,
+                int64_t for_ms)
 {
-    const struct broker_setting setting = {
-        DRAIN_KEY, drain == DRAIN_NONE ? NULL : drain_name(drain)};
-    return broker_set(cli, id, &setting, 1);
+    char until[24];
+    const struct broker_setting settings[] = {
+        {DRAIN_KEY, drain == DRAIN_NONE ? NULL : drain_name(drain)},
+        {DRAIN_UNTIL_KEY, until}};
+    snprintf(until, sizeof until, "%lld",
+             ((long long)time(NULL) + 1) * 1000 + (long long)for_ms);
+    return broker_set(cli, id, settings, for_ms > 0 ? 2 : 1);
 }
 
 /* How it stands now; without its row where it is gone. */
@@ -305,13 +312,26 @@ static void tell_kept(const struct cli *cli, int32_t id, const json_t *rows)
 
 /* Says what is wanted, and watches. */
 static int go(const struct cli *cli, const struct nodes *nodes, int32_t id,
-              enum drain drain)
+              enum drain drain, int64_t for_ms)
 {
-    int status = want(cli, id, drain);
+    int status = want(cli, id, drain, for_ms);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
         status = node_watch(cli, nodes, id, drain);
     }
     return status;
+}
+
+/* 0: not given. */
+static int64_t given_span_ms(const struct cli *cli)
+{
+    const char *text = cli_value(cli, "for", NULL);
+    int64_t ms = 0;
+    cli_once(cli, "for");
+    if (text != NULL && (!time_text_span(text, &ms) || ms == 0)) {
+        cli_usage(cli, "--for %s: a time has a unit, as 90s, 10m, 2h or 1d.",
+                  text);
+    }
+    return ms;
 }
 
 int node_drain_run(struct cli *cli)
@@ -319,8 +339,9 @@ int node_drain_run(struct cli *cli)
     int32_t id = node_given_id(cli);
     struct nodes nodes;
     int status = EXIT_DONE;
-    enum drain drain = cli_has(cli, "leaders") ? DRAIN_LEADERS : DRAIN_REPLICAS;
-    if (drain == DRAIN_LEADERS && cli_has(cli, "data")) {
+    int64_t for_ms = given_span_ms(cli);
+    enum drain drain = cli_has(cli, "data") ? DRAIN_REPLICAS : DRAIN_LEADERS;
+    if (drain == DRAIN_REPLICAS && cli_has(cli, "leaders")) {
         cli_usage(cli, "--leaders keeps its replicas, --data moves them.");
     }
     cli_output(cli);
@@ -339,7 +360,7 @@ int node_drain_run(struct cli *cli)
         tell_kept(cli, id, rows);
     }
     if (status == EXIT_DONE && !cli_has(cli, "dry-run")) {
-        status = go(cli, &nodes, id, drain);
+        status = go(cli, &nodes, id, drain, for_ms);
         print_node(cli, id);
     }
     json_decref(rows);
@@ -367,7 +388,7 @@ int node_undrain_run(struct cli *cli)
                      "that went stay where they are.\n",
                (int)id);
     } else {
-        status = want(cli, id, DRAIN_NONE);
+        status = want(cli, id, DRAIN_NONE, 0);
         if (status == EXIT_REFUSED && n == NULL) {
             status = EXIT_NOT_FOUND;
         }
@@ -398,7 +419,7 @@ static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id,
     if (status != EXIT_DONE) {
         return status;
     }
-    status = go(cli, nodes, id, DRAIN_REMOVE);
+    status = go(cli, nodes, id, DRAIN_REMOVE, 0);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait") &&
         cli_output(cli) != OUTPUT_JSON) {
         printf("Broker %d is removed.\n", (int)id);

@@ -196,8 +196,8 @@ int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
             return EXIT_DONE;
         case LOOK_TAKEN_BACK:
             return cli_fail(cli, EXIT_FAILED,
-                            "Somebody has taken it back: broker %d is not "
-                            "drained any more.",
+                            "Somebody has taken it back, or its time was "
+                            "over: broker %d is not drained any more.",
                             (int)id);
         case LOOK_SILENCE:
             return cli_fail(cli, EXIT_TIMED_OUT,

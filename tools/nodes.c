@@ -27,7 +27,7 @@
 #define RECEIVES_KEY "follower.replication.throttled.rate"
 #define ANSWER_BYTES_MAX ((size_t)1 << 30)
 
-enum { RESOURCE_BROKER = 4 }; /* Kafka's */
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's */
 
 enum answer { ANSWER_NONE, ANSWER_REFUSED, ANSWER_TOLD };
 
@@ -78,21 +78,18 @@ int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
     return bytes;
 }
 
-/* What is set of these keys for broker `id`, -1: for all; `each` is told. */
-static enum answer ask_configs(const struct cli *cli, const char *addresses,
-                               int32_t id, int timeout_ms,
-                               struct wire_str *keys, int n_keys,
-                               void (*each)(void *arg, struct wire_str key,
-                                            struct wire_str value),
-                               void *arg)
+typedef void (*config_cb)(void *arg, struct wire_str key,
+                          struct wire_str value);
+
+/* What is set of the resource's keys; `each` is told. */
+static enum answer ask_resource(
+    const struct cli *cli, const char *addresses, int timeout_ms,
+    struct describe_configs_request_resource resource, config_cb each,
+    void *arg)
 {
-    char why[256], name[16] = "";
+    char why[256];
     void *frame;
     struct arena arena;
-    struct describe_configs_request_resource resource = {
-        .resource_type = RESOURCE_BROKER,
-        .configuration_keys = keys,
-        .n_configuration_keys = n_keys};
     struct describe_configs_request in = {.resources = &resource,
                                           .n_resources = 1};
     struct describe_configs_response told;
@@ -101,10 +98,6 @@ static enum answer ask_configs(const struct cli *cli, const char *addresses,
                                    .timeout_ms = timeout_ms,
                                    .api = API_DESCRIBE_CONFIGS,
                                    .version = CONFIGS_VERSION};
-    if (id >= 0) {
-        snprintf(name, sizeof name, "%d", (int)id);
-    }
-    resource.resource_name = wire_str_of(name);
     arena_init(&arena, ANSWER_BYTES_MAX);
     bool answered =
         wire_call(&call, &in, &arena, &told, &frame, why, sizeof why);
@@ -117,6 +110,40 @@ static enum answer ask_configs(const struct cli *cli, const char *addresses,
     mem_free(frame);
     arena_free(&arena);
     return ok ? ANSWER_TOLD : answered ? ANSWER_REFUSED : ANSWER_NONE;
+}
+
+/* Of broker `id`, -1: of all. */
+static enum answer ask_configs(const struct cli *cli, const char *addresses,
+                               int32_t id, int timeout_ms,
+                               struct wire_str *keys, int n_keys,
+                               config_cb each, void *arg)
+{
+    char name[16] = "";
+    if (id >= 0) {
+        snprintf(name, sizeof name, "%d", (int)id);
+    }
+    const struct describe_configs_request_resource resource = {
+        RESOURCE_BROKER, wire_str_of(name), keys, n_keys};
+    return ask_resource(cli, addresses, timeout_ms, resource, each, arg);
+}
+
+static void read_any(void *arg, struct wire_str key, struct wire_str value)
+{
+    (void)key;
+    *(bool *)arg |= value.n > 0;
+}
+
+bool nodes_ask_throttled(const struct cli *cli, const char *addresses,
+                         int timeout_ms, const char *topic)
+{
+    struct wire_str keys[] = {
+        WIRE_STR("leader.replication.throttled.replicas"),
+        WIRE_STR("follower.replication.throttled.replicas")};
+    const struct describe_configs_request_resource resource = {
+        RESOURCE_TOPIC, wire_str_of(topic), keys, 2};
+    bool any = false;
+    (void)ask_resource(cli, addresses, timeout_ms, resource, read_any, &any);
+    return any;
 }
 
 static void read_number(void *arg, struct wire_str key, struct wire_str value)

@@ -99,5 +99,8 @@ int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
 /* Whether the cluster is being made even (metadata/balance.h). */
 bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
                          int timeout_ms, bool *out);
+/* Whether the topic names throttled replicas; false too when nobody says. */
+bool nodes_ask_throttled(const struct cli *cli, const char *addresses,
+                         int timeout_ms, const char *topic);
 
 #endif

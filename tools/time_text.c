@@ -23,8 +23,7 @@ static bool read_since(const char *text, int64_t *ms)
     return end != text && *end == '\0' && errno == 0;
 }
 
-/* "90m", behind the minus: so long ago. */
-static bool read_age(const char *text, int64_t now_ms, int64_t *ms)
+bool time_text_span(const char *text, int64_t *ms)
 {
     static const char units[] = "smhd";
     static const int64_t unit_ms[] = {1000, MINUTE_MS, 3600000, 86400000};
@@ -36,8 +35,18 @@ static bool read_age(const char *text, int64_t now_ms, int64_t *ms)
         n > AGE_MAX) {
         return false;
     }
-    *ms = now_ms - n * unit_ms[unit - units];
-    *ms = *ms < 0 ? 0 : *ms;
+    *ms = n * unit_ms[unit - units];
+    return true;
+}
+
+/* "90m", behind the minus: so long ago. */
+static bool read_age(const char *text, int64_t now_ms, int64_t *ms)
+{
+    int64_t age;
+    if (!time_text_span(text, &age)) {
+        return false;
+    }
+    *ms = age > now_ms ? 0 : now_ms - age;
     return true;
 }
 

@@ -9,6 +9,8 @@
  * with or without a time and a zone (else UTC), or as an age ("-90m"). False:
  * it is none of them. */
 bool time_text_read(const char *text, int64_t now_ms, int64_t *ms);
+/* How long "90m" is; the units are s, m, h and d. False: it is no such text. */
+bool time_text_span(const char *text, int64_t *ms);
 /* A number that is read as a time, but was hardly meant as that one: what it
  * looks like, as a phrase; else NULL. */
 const char *time_text_doubt(const char *text, int64_t now_ms);

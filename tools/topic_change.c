@@ -370,7 +370,7 @@ int topic_trim_run(struct cli *cli)
     if (!cli_has(cli, "before")) {
         cli_usage(cli, "Expected --before " WHERE_WORDS ".");
     }
-    cli_once(cli, "before");
+    cli_tell_twice(cli, "before");
     where_option(cli, "before", "");
     cli_output(cli);
     if (!cli_confirmed(cli, "Delete the records of %s before %s?",

@@ -184,7 +184,7 @@ class Moves:
         n = 0
         while time.monotonic() < changes + self.options.seconds:
             node = 2 + n % (BROKERS - 1)
-            self.call("node drain %d --wait 600" % node)
+            self.call("node drain %d --data --wait 600" % node)
             self.call("node undrain %d" % node)
             self.call("cluster balance --wait 600")
             n += 1

@@ -172,7 +172,7 @@ class KubernetesTest:
         self.wait_for("readiness", new)
         self.brokers_are(range(new + 1))
         self.inside(0, "cluster", "balance")
-        self.inside(0, "node", "drain", str(new + 1))
+        self.inside(0, "node", "drain", str(new + 1), "--data")
         self.pods.delete(new)
         self.pods.publish()
         self.inside(0, "node", "remove", str(new + 1), "--yes")

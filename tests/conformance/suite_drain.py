@@ -136,7 +136,7 @@ class Drain:
 
     def dry_run(self):
         before = self.replicas(TOPIC)
-        rows = json.loads(self.call("node drain 2 --dry-run -o json"))
+        rows = json.loads(self.call("node drain 2 --data --dry-run -o json"))
         expect(len(rows) == self.nodes()[2]["replicas"], repr(rows))
         expect(all(2 in r["from"] and 2 not in r["to"] for r in rows), repr(rows))
         expect(self.replicas(TOPIC) == before and self.nodes()[2]["state"] == "up",
@@ -144,13 +144,17 @@ class Drain:
 
     def leaders(self):
         held = self.nodes()[3]["replicas"]
-        self.call("node drain 3 --leaders --wait 60")
+        self.call("node drain 3 --wait 60")
         node = self.nodes()[3]
         expect((node["leads"], node["replicas"], node["state"]) == (0, held, "drained"),
                repr(node))
         self.healthy()
         self.call("node undrain 3")
         until(lambda: self.nodes()[3]["leads"] > 0, lambda: repr(self.nodes()[3]))
+        self.refused("node drain 3 --for 10", 2, "a time has a unit")
+        told = json.loads(self.call("node drain 3 --for 5s --no-wait -o json"))
+        expect(told[0]["drain"] == "leaders", repr(told))
+        until(lambda: self.nodes()[3]["drain"] is None, lambda: repr(self.nodes()[3]))
 
     def leaders_kept(self):
         self.call("topic create kept -p 1 -r 1")
@@ -161,7 +165,7 @@ class Drain:
         self.call("topic delete kept --yes")
 
     def drain(self):
-        told = json.loads(self.call("node drain 2 --wait 150 -o json"))
+        told = json.loads(self.call("node drain 2 --data --wait 150 -o json"))
         expect(told[0]["replicas"] == 0 and told[0]["state"] == "drained", repr(told))
         held = self.replicas_become(TOPIC, lambda held: not any(2 in r for r in held))
         expect(all(len(set(r)) == 3 for r in held), "replicas are missing")
@@ -211,7 +215,7 @@ class Drain:
         self.call("node undrain 5")
         self.cluster.restart(5)
         until(lambda: self.nodes().get(5, {}).get("state") == "up", lambda: repr(self.nodes()))
-        self.call("node drain 4 --wait 150")
+        self.call("node drain 4 --data --wait 150")
         expect(self.nodes()[5]["replicas"] > 0, repr(self.nodes()))
 
     def join(self):
@@ -236,7 +240,7 @@ class Drain:
         self.cluster.wait_dead(node, self.cluster.kill(node))
         until(lambda: self.nodes()[node]["state"] == "down", lambda: repr(self.nodes()))
         self.health_becomes(["broker %d is down" % node])
-        self.call("node drain %d" % node)
+        self.call("node drain %d --data" % node)
         self.health_becomes([])
         self.call("node undrain %d" % node)
         self.cluster.restart(node)

@@ -611,7 +611,7 @@ class Verbs:
             comes_to(functools.partial(subprocess.run, large, capture_output=True, timeout=60),
                      lambda done: done.returncode == 0, LEARNT_S)
         for verb in (["produce"], ["bench", "produce"]):
-            self.call(*verb, name, "-X", "transactional.id=t", status=2, stdin=b"a\n")
+            self.call(*verb, name, "-X", "transactional.id=t", status=1, stdin=b"a\n")
 
     def table(self):
         verbs = [b"add-partitions", b"reset-offsets", b"--strict-config"]
@@ -729,9 +729,11 @@ class Verbs:
         self.call("topic", "trim", name, "--before", "1", "-y")
         got = self.call("consume", name, "-g", name, "-o", "end", "-e", "-f", "%p%v ")
         expect(got == b"0b 0c ", "what was left is skipped: %r" % got)
-        for twice in (["topic", "trim", name, "--before", "1", "--before", "2"],
-                      ["group", "reset-offsets", name, "--to", "1", "--to", "2"]):
-            self.call(*twice, "-y", status=2)
+        for twice in (["topic", "trim", name, "--before", "2", "--before", "1"],
+                      ["group", "reset-offsets", name, "--to", "2", "--to", "1"]):
+            done = subprocess.run([self.flotilla, *twice, "-y", "-b", self.b],
+                                  capture_output=True, timeout=60)
+            expect(done.returncode == 0 and b"1 counts, not 2" in done.stderr, repr(done))
         self.call("group", "reset-offsets", name, "--to", "2", "-y")
         host, port = self.b.split(",")[0].rsplit(":", 1)
         apis = messages.load()

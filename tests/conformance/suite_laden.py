@@ -98,7 +98,7 @@ class Laden:
         told = json.loads(self.call("topic describe big -o json"))["partitions"]
         there = sum(2 in p["replicas"] for p in told) * FILLS * LINES * WIDTH // len(told)
         begun = time.monotonic()
-        self.call("node drain 2 --no-wait")
+        self.call("node drain 2 --data --no-wait")
         until(lambda: "drain-2" not in self.plans(), lambda: repr(self.plans()), 150, 0.5)
         rate = there / (time.monotonic() - begun)
         expect(rate >= LEAST, "%d bytes a second" % rate)

@@ -85,9 +85,9 @@ class Operators:
     def hidden(self):
         for verb in (
             "cluster balance",
-            "node drain 2",
+            "node drain 2 --data",
             "node drain 2 --leaders",
-            "node drain 2 --dry-run",
+            "node drain 2 --data --dry-run",
             "node remove 2 --yes --wait 5",
             "node replace-disk 2 --dry-run",
         ):

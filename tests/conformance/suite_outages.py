@@ -153,17 +153,19 @@ class Outages:
         group = "leaves-%d" % signo
         with self.reader("kept -g " + group) as (child, lines):
             expect(lines.next(30) == "a", "nothing was read")
+            begun = time.monotonic()
             child.send_signal(signo)
             until(lambda: child.poll() is not None or not is_pending(child.pid),
                   lambda: "the signal is not taken", pause=0)
-            child.send_signal(signo)
+            if time.monotonic() - begun < 0.1:  # a later one means: at once
+                child.send_signal(signo)
             status = child.wait(30)
         self.is_empty(group)
         expect(status == (-signo if signo == signal.SIGHUP else 0), "status %d" % status)
 
     def gives_up(self):
         """With broker 4 gone."""
-        self.call("consume two -g patience --wait 3", status=TIMED_OUT)
+        self.call("consume two -g patience --wait 8", status=TIMED_OUT)
         self.is_empty("patience")
 
     # ---- brokers

@@ -13,7 +13,7 @@ from suite_moves import Between
 
 USAGE, NOT_FOUND, REFUSED = 2, 3, 4
 LIST_MOVES = 46
-DRY = ("node drain 2", "node drain 2 --leaders", "node undrain 2", "node remove 2",
+DRY = ("node drain 2 --data", "node drain 2 --leaders", "node undrain 2", "node remove 2",
        "partition move big --to 2,3,4", "partition move big --off 1",
        "partition move big --factor 4", "partition move big --cancel",
        "partition transfer-leader big", "partition force-recover big", "plan pause",
@@ -61,7 +61,7 @@ class Partitions:
 
     def dry(self):
         self.unchanged_by(DRY)
-        left = sum(row["left"] for row in self.cluster.ask("node drain 2 --dry-run"))
+        left = sum(row["left"] for row in self.cluster.ask("node drain 2 --data --dry-run"))
         expect(70e6 < left < 90e6, "%d bytes would be copied" % left)
 
     def wrong(self):

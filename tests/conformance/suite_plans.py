@@ -75,11 +75,11 @@ class Plans:
 
     def dry_run(self):
         """Brokers receive side by side: who gets most decides."""
-        rows = json.loads(self.call("node drain 2 --dry-run -o json"))
+        rows = json.loads(self.call("node drain 2 --data --dry-run -o json"))
         most = max(sum(r["left"] for r in rows if node in r["to"] and node not in r["from"])
                    for node in (1, 3, 4))
         self.call("plan limit 100KB")
-        seconds = self.seconds_told("node drain 2")
+        seconds = self.seconds_told("node drain 2 --data")
         expect(abs(seconds - most / 100000) <= 2, "%d s for %d bytes" % (seconds, most))
         self.call("plan limit auto")
         expect(self.seconds_told("partition move big --off 2") <= 2, "not at the first rate")
@@ -92,7 +92,7 @@ class Plans:
     def pause(self):
         self.call("plan pause --dry-run")
         self.call("plan pause")
-        self.call("node drain 2 --no-wait")
+        self.call("node drain 2 --data --no-wait")
         plan = self.plans()["drain-2"]
         expect((plan["state"], plan["moving"], plan["rate"]) == ("paused", 0, 0), repr(plan))
         expect(plan["bytes"] >= plan["partitions"] * LINES * WIDTH // 16, repr(plan))
@@ -139,7 +139,7 @@ class Plans:
         self.call("config set --node 3 cordoned.log.dirs=%s,/nope" % own, status=1)
         self.call("config set --node 3 cordoned.log.dirs=" + own)
         self.call("plan pause")
-        for verb in ("node drain 3 --no-wait", "plan cancel drain-3",
+        for verb in ("node drain 3 --data --no-wait", "plan cancel drain-3",
                      "node remove 3 --yes --no-wait", "node drain 3 --leaders --no-wait",
                      "node undrain 3"):
             self.call(verb)

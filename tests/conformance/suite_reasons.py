@@ -75,7 +75,7 @@ class Reasons:
         c.call("plan pause")
         c.call("partition move wide --off 2 --no-wait")
         try:
-            c.refused("node drain 2 --wait 1", TIMED_OUT, "4 move now; paused")
+            c.refused("node drain 2 --data --wait 4", TIMED_OUT, "4 move now; paused")
         finally:
             self.take_back("moves" if c.nodes()[2]["drain"] is None else "drain-2")
 
@@ -97,6 +97,7 @@ class Reasons:
     def in_time(self):
         c = self.cluster
         c.call("config set --node 3 follower.replication.throttled.rate=1000")
+        c.call("config set --node 2 follower.replication.throttled.rate=1000")  # `hurt` names none
         c.call("topic alter slow -c follower.replication.throttled.replicas=0:3")
         c.call("partition move slow --to 3 --no-wait")
         c.call("partition move hurt --to 2 --no-wait")
@@ -106,6 +107,7 @@ class Reasons:
             expect("damaged" in c.log(1), c.log(1))
         finally:
             c.call("topic delete hurt --yes")
+            c.call("config set --node 2 -u follower.replication.throttled.rate")
 
     def frozen(self):
         """With the move of `slow` to broker 3."""

@@ -449,6 +449,29 @@ static bool relieves_the_broker(const struct config_key *key)
     return relieved && !raft_host_is_relieved(h, 1);
 }
 
+/* Not a later drain, though. */
+static bool ends_the_drain(const struct config_key *key)
+{
+    const struct raft_host *h = broker_shard(unit.broker, 0)->host;
+    const struct config_key *drain = config_key_find(CONFIG_BROKER, DRAIN_KEY);
+    char until[24];
+    for (int later = 1; later >= 0; later--) {
+        snprintf(until, sizeof until, "%lld",
+                 (long long)env_wall_ms(sim_env(unit.node, 0)) + 10000);
+        set_of(1, drain, "leaders");
+        set_of(1, key, until);
+        if (later) {
+            set_of(1, drain, "leaders");
+        }
+        sim_run_for(sim, 9 * SIM_S);
+        ck_assert(raft_host_is_relieved(h, 1));
+        sim_run_for(sim, 4 * SIM_S);
+        ck_assert_int_eq(raft_host_is_relieved(h, 1), later);
+    }
+    return image_broker_config(broker_shard(unit.broker, 0)->image, 1,
+                               key->name) == NULL;
+}
+
 static bool names_a_voter(const struct config_key *key)
 {
     const struct image *image = metadata_image(broker_metadata(unit.broker));
@@ -545,6 +568,7 @@ static const struct {
     {"broker.dead.after.ms", takes_for_dead},
     {"broker.disk.replace", lets_a_new_disk_in},
     {"broker.drain", relieves_the_broker},
+    {"broker.drain.until.ms", ends_the_drain},
     {"cluster.balance", balances},
     {"cluster.finalize.after.ms", lets_the_cluster_rise},
     {"cluster.upkeep", keeps_up},
