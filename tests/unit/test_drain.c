@@ -447,7 +447,9 @@ START_TEST(test_cordon__keeps_replicas_away)
     ck_assert_int_eq(decide(&move), KAFKA_INVALID_REPLICA_ASSIGNMENT);
     m.nodes = stays;
     ck_assert_int_eq(decide(&move), KAFKA_NONE);
-    down = 1u << 1 | 1u << 2 | 1u << 3; /* who is left may get nothing */
+    down = 1u << 1; /* who is left, a majority, may get nothing */
+    ck_assert_int_eq(set(2, CORDON_KEY, "*"), KAFKA_NONE);
+    ck_assert_int_eq(set(3, CORDON_KEY, "*"), KAFKA_NONE);
     ck_assert_int_eq(create("late", 1, 1), KAFKA_INVALID_REPLICATION_FACTOR);
 }
 END_TEST

@@ -123,11 +123,12 @@ static void read_committed(int64_t from, int32_t max, struct seen *seen)
     seen->n = 0;
     seen->next = from;
     for (;;) {
+        uint32_t era = w.p->era; /* compacted meanwhile, it is asked again */
         struct fetched f = fetch_committed(seen->next, max);
         ck_assert_int_eq(f.error, KAFKA_NONE);
         filter(&f, seen);
         free(f.batches);
-        if (f.bytes == 0) {
+        if (f.bytes == 0 && era == w.p->era) {
             return;
         }
     }
