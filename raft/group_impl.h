@@ -255,6 +255,9 @@ struct group {
     uint64_t barrier_term; /* whose no-op was submitted */
     uint64_t noop;         /* its index */
     uint64_t leader_term;  /* of the newest leadership of this replica */
+    /* Of the newest append. The core keeps a follower's leader when the term
+     * rises by a vote; clients must not hear of two leaders of one epoch. */
+    uint64_t followed_term;
     uint64_t leader_since_ms, led_ms; /* when it last led */
     uint64_t told_commit;
     uint64_t uncommitted; /* bytes beyond the commit index */

@@ -351,6 +351,10 @@ static void deliver(struct group *g, struct message *m, const uint8_t *body,
         g->in_core++;
         g->core_recv(&g->io, &in);
         g->in_core--;
+        if (m->type == MESSAGE_APPEND && m->term == g->raft.current_term &&
+            g->raft.state == RAFT_FOLLOWER &&
+            g->raft.follower_state.current_leader.id == m->from)
+            g->followed_term = m->term;
         if (g->delivery != DELIVERS_NO_APPEND)
             group_has_leader(g);
         if (g->delivery == DELIVERS_REST)

@@ -69,7 +69,8 @@ static struct group_role role_now(const struct group *g)
                          : !guard_on(g, GUARD_NOOP);
         role.noop.v = role.ready ? g->noop : 0;
     } else if (r->state == RAFT_FOLLOWER &&
-               r->follower_state.current_leader.id != 0) {
+               r->follower_state.current_leader.id != 0 &&
+               g->followed_term == r->current_term) {
         role.leader = group_node_of(g, r->follower_state.current_leader.id);
     }
     return role;

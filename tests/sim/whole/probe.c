@@ -243,6 +243,19 @@ static void check_leader(struct probe *p, struct seen_group *g, int b,
     }
 }
 
+/* Clients take the term for the leader's epoch, and one has one leader. */
+static void check_named_leader(struct probe *p, const struct seen_group *g,
+                               int b, const struct group *group)
+{
+    uint64_t term = group->role.term.v;
+    if (group->role.leader >= 0 && term < g->n_terms &&
+        g->leaders[term] != group->role.leader) {
+        fail(p, g, b, "names b%d as leader of term %llu, not b%d",
+             group->role.leader - 1, (unsigned long long)term,
+             g->leaders[term] - 1);
+    }
+}
+
 static void check_vote(struct probe *p, struct seen_group *g, int b,
                        const struct group *group, struct seen_replica *s)
 {
@@ -501,6 +514,7 @@ static void check_replica(struct probe *p, struct seen_group *g, int b,
             note_members(g, group);
         }
     }
+    check_named_leader(p, g, b, group);
     if (commit != s->commit) {
         s->commit = commit;
         check_commit(p, g, b, group, s, commit);
