@@ -287,6 +287,17 @@ bool group_is_restless(const struct group *g)
     return false;
 }
 
+/* A voter gives up a silent leader by campaigning, or when it is asked for its
+ * vote. Neither happens to a learner. */
+static void forget_silent_leader(struct group *g)
+{
+    struct raft *r = &g->raft;
+
+    if (r->state == RAFT_FOLLOWER &&
+        group_now(g) - r->election_timer_start >= 2u * r->election_timeout)
+        r->follower_state.current_leader.id = 0;
+}
+
 void group_tick(struct group *g)
 {
     bool slow;
@@ -308,6 +319,7 @@ void group_tick(struct group *g)
         g->core_tick(&g->io);
         g->in_core--;
     }
+    forget_silent_leader(g);
     if (g->raft.state == RAFT_LEADER) {
         preferred_tick(g);
         transfer_tick(g);

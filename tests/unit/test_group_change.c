@@ -502,6 +502,35 @@ START_TEST(a_learner_goes_on_alone)
 }
 END_TEST
 
+/* The only voter that is left steps down and lives on: nobody tells the
+ * learner.
+ */
+START_TEST(a_learner_forgets_a_silent_leader)
+{
+    const struct group_member list[] = {{A + 1, A, MEMBER_VOTER},
+                                        {B + 1, B, MEMBER_VOTER},
+                                        {C + 1, C, MEMBER_LEARNER}};
+
+    begin(3, 2);
+    ck_assert_int_eq(group_log_members(group(A), list, 3), ERR_OK);
+    lab_run(lab, 600);
+    for (int i = 0; i < 300; i++) {
+        lab_run(lab, 100);
+        ck_assert_int_eq(group_role(group(C)).leader, A);
+    }
+    lab_crash(lab, B, 0);
+    raft_host_peer_down(lab->nodes[A].host, B);
+    lab_run(lab, 10000);
+    ck_assert_int_eq(lab_leader(lab), -1);
+    ck_assert_int_eq(group_role(group(C)).leader, -1);
+    lab_up(lab, B);
+    lab_run(lab, 10000);
+    ck_assert_int_ge(lab_leader(lab), A);
+    ck_assert_int_eq(group_role(group(C)).leader, lab_leader(lab));
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("group_change");
@@ -528,6 +557,7 @@ int main(void)
     tcase_add_test(tc, one_goes_on_alone);
     tcase_add_test(tc, one_goes_on_alone_below_that_level);
     tcase_add_test(tc, a_learner_goes_on_alone);
+    tcase_add_test(tc, a_learner_forgets_a_silent_leader);
     suite_add_tcase(suite, tc);
     runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
