@@ -25,7 +25,6 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t size)
 /* Checksums are remainders of polynomials over GF(2), the highest bit being the
  * factor of x^0. Bytes behind a piece multiply its remainder by x^8 each; the
  * inversions at begin and end cancel out. */
-#define POLYNOMIAL 0x82f63b78u
 
 /* Factors of x^8: of 1 to 15 bytes, of 16 to 240, and so on. */
 static const uint32_t powers[8][15] = {
@@ -55,15 +54,22 @@ static const uint32_t powers[8][15] = {
      0x00040000, 0x00020000, 0x00010000},
 };
 
-/* Without branches: what is multiplied is as good as random. */
+/* Four bits of `a` at a time, and without branches: what is multiplied is as
+ * good as random. The product's upper factors are reduced as bytes are. */
 static uint32_t multiply(uint32_t a, uint32_t b)
 {
-    uint32_t sum = 0;
-    for (int i = 31; i >= 0; i--) {
-        sum ^= b & (0 - (a >> i & 1));
-        b = (b >> 1) ^ (POLYNOMIAL & (0 - (b & 1))); /* times x */
+    uint64_t times[16] = {0, b}, product = 0;
+    for (int i = 2; i < 16; i += 2) {
+        times[i] = times[i / 2] << 1;
+        times[i + 1] = times[i] ^ b;
     }
-    return sum;
+    for (int shift = 0; shift < 32; shift += 4) {
+        product ^= times[a >> shift & 15] << (shift + 1);
+    }
+    unsigned char upper[4] = {
+        (unsigned char)product, (unsigned char)(product >> 8),
+        (unsigned char)(product >> 16), (unsigned char)(product >> 24)};
+    return crc32_iscsi(upper, sizeof upper, 0) ^ (uint32_t)(product >> 32);
 }
 
 uint32_t crc32c_join(uint32_t first, uint32_t second, size_t size)

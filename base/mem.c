@@ -37,6 +37,9 @@ struct mem_arena {
 #define MEM_FRESH 0xa5
 #define MEM_FREED 0xdd
 
+/* glibc's calloc passes by the thread's cache of small blocks, and locks. */
+#define CALLOC_ABOVE 1024
+
 _Static_assert(sizeof(struct mem_head) == 16, "payload stays aligned to 16");
 _Static_assert(sizeof(struct mem_links) % 16 == 0,
                "payload stays aligned to 16");
@@ -121,7 +124,8 @@ void *mem_alloc(size_t size)
 
 void *mem_zalloc(size_t size)
 {
-    if (arena_now == NULL && size <= PTRDIFF_MAX - sizeof(struct mem_head)) {
+    if (arena_now == NULL && size > CALLOC_ABOVE &&
+        size <= PTRDIFF_MAX - sizeof(struct mem_head)) {
         /* calloc knows which pages are zero already. */
         struct mem_head *head = calloc(1, sizeof *head + size);
         if (head == NULL) {

@@ -144,6 +144,12 @@ static enum err use_trust(const struct tls_context *c,
 }
 
 /* ---- versions and ciphers ------------------------------------------------ */
+/* The library's three, the cheapest first. The order of who calls decides, so
+ * this is what brokers speak with each other; a client gets what it prefers. */
+#define CIPHERS_V1_3                                                       \
+    "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_" \
+    "SHA256"
+
 /* Adds a name to a list; false: no room. */
 static bool list_add(char *list, size_t size, const char *name)
 {
@@ -177,7 +183,9 @@ static enum err use_ciphers(const struct tls_context *c,
     bool all = o->ciphers[0] == '\0';
     bool use_1_2 = o->v1_2 && (all || v1_2[0] != '\0');
     bool use_1_3 = o->v1_3 && (all || v1_3[0] != '\0');
-    if (known && !all) {
+    if (all) {
+        known = SSL_CTX_set_ciphersuites(c->ctx, CIPHERS_V1_3) == 1;
+    } else if (known) {
         known =
             (v1_2[0] == '\0' || SSL_CTX_set_cipher_list(c->ctx, v1_2) == 1) &&
             (v1_3[0] == '\0' || SSL_CTX_set_ciphersuites(c->ctx, v1_3) == 1);
