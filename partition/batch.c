@@ -69,6 +69,24 @@ bool batch_is_whole(const uint8_t *batch, size_t size)
            batch_crc(batch, size) == h.crc;
 }
 
+void batch_write_empty(kafka_offset offset, int32_t leader_epoch,
+                       uint8_t out[BATCH_HEADER_SIZE])
+{
+    const struct batch_header h = {
+        .base_offset = offset,
+        .length = BATCH_HEADER_SIZE - BATCH_LOG_OVERHEAD,
+        .leader_epoch = leader_epoch,
+        .magic = BATCH_MAGIC,
+        .base_timestamp = -1,
+        .max_timestamp = -1,
+        .producer_id = -1,
+        .producer_epoch = -1,
+        .base_sequence = -1,
+    };
+    batch_header_write(&h, out);
+    put_u32(out + 17, batch_crc(out, BATCH_HEADER_SIZE));
+}
+
 /* ---- records ------------------------------------------------------------- */
 /* Zigzag varint of at most 64 bits; false when it does not end in time. */
 static bool read_varlong(const uint8_t **at, const uint8_t *end, int64_t *out)

@@ -92,6 +92,10 @@ uint32_t batch_crc(const uint8_t *batch, size_t size);
  * come from a file or a peer. */
 bool batch_is_whole(const uint8_t *batch, size_t size);
 
+/* A batch of no records and no producer that takes up this offset. */
+void batch_write_empty(kafka_offset offset, int32_t leader_epoch,
+                       uint8_t out[BATCH_HEADER_SIZE]);
+
 /* ---- validation at produce ----------------------------------------------- */
 struct batch_limits {
     int32_t max_message_bytes; /* of the batch with its 12 bytes */

@@ -490,7 +490,8 @@ static enum err copy_batch(struct compact *c, struct side_entry *e,
         return output_batch(o, e, batch);
     }
     enum standing standing = standing_of(c, e);
-    if (standing == STAYS_APART) {
+    if (standing == STAYS_APART || ((e->attributes & BATCH_CONTROL) != 0 &&
+                                    side_last_offset(e).v + 1 == c->end.v)) {
         return output_batch(o, e, batch);
     }
     if (standing == GOES) {

@@ -17,7 +17,8 @@
  *
  * Transactions have ended wherever it is compacted (compaction.c sees to it).
  * What was aborted goes; what was committed becomes as if it had been written
- * without a transaction, and markers, which then say nothing more, go as well.
+ * without a transaction, and markers, which then say nothing more, go as well;
+ * one that ends the run stays until the next, for readers to commit behind it.
  * Where there is no room to know which were aborted (`decided`) all that
  * belongs to transactions stays as it is, and takes nothing out.
  *
@@ -50,6 +51,7 @@ struct compact {
     int64_t now_ms, delete_retention_ms;
     kafka_offset from; /* compacted up to here before */
     kafka_offset to;   /* the map's end: moved back when it is full */
+    kafka_offset end;  /* of the run's last segment */
     struct compact_producer *producers; /* by id */
     size_t n_producers;
     struct offset_map *map;

@@ -191,7 +191,7 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
     c->group = p->id;
     c->id = env_random(p->env) | 1;
     c->now_ms = env_wall_ms(p->env);
-    c->to = k->inputs[n - 1].end;
+    c->to = c->end = k->inputs[n - 1].end;
     p->compaction = k;
     p->shard->compacting = p;
     partition_ref(p);

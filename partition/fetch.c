@@ -579,6 +579,28 @@ static bool ahead_take(struct partition *p, struct partition_fetch *req,
 
 /* ---- reading ------------------------------------------------------------- */
 
+/* Nothing is left between the reader and `limit`. Only a batch moves a reader
+ * on, so it gets an empty one that ends there. */
+static void fetch_nothing_left(struct partition *p, struct partition_fetch *req,
+                               kafka_offset limit)
+{
+    kafka_offset last = {limit.v - 1};
+    if (last.v < req->offset.v ||
+        (req->max_bytes < BATCH_HEADER_SIZE && !req->at_least_one)) {
+        return;
+    }
+    struct fetch_pins *pins = pins_new(p->shard, 1);
+    pins->memory = mem_alloc(BATCH_HEADER_SIZE);
+    pins->budget = BATCH_HEADER_SIZE;
+    p->shard->read_bytes += pins->budget;
+    batch_write_empty(last, epochs_at(&p->epochs, last), pins->memory);
+    pins->iov[0] = (struct iovec){pins->memory, BATCH_HEADER_SIZE};
+    req->pins = pins;
+    req->iov = pins->iov;
+    req->n_iov = 1;
+    req->bytes = BATCH_HEADER_SIZE;
+}
+
 /* Compaction took away everything from there to the segment's end: what comes
  * next may lie in the next segment (true: it is read) or in memory. */
 static bool read_behind_gap(struct fetch_read *r)
@@ -586,15 +608,18 @@ static bool read_behind_gap(struct fetch_read *r)
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
     r->offset = r->view.segment.end;
+    kafka_offset limit = partition_limit(p, req->isolation);
     uint32_t at = memory_find(p, r->offset);
-    if (at == p->ring.count && r->offset.v < p->settled.next.v) {
+    if (r->offset.v < limit.v && at == p->ring.count &&
+        r->offset.v < p->settled.next.v) {
         read_segment(r);
         return true;
     }
     read_drop(r);
     fetch_describe(p, req);
-    if (at < p->ring.count &&
-        r->offset.v < partition_limit(p, req->isolation).v) {
+    if (r->offset.v >= limit.v) {
+        fetch_nothing_left(p, req, limit);
+    } else if (at < p->ring.count) {
         fetch_memory(p, req, at);
     }
     return false;

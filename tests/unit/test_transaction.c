@@ -667,6 +667,7 @@ static void model_check(struct prng *r)
         }
     }
     ck_assert_int_eq(at, seen.n);
+    ck_assert_int_eq(seen.next, from > stable ? from : stable);
 }
 
 static void deleted_cb(struct partition_delete_records *req)
@@ -778,6 +779,48 @@ START_TEST(test_transaction__compaction_forgets_it)
     ck_assert_int_eq(partition_dump(w.p->env, w.p->dir, &ops, n, &sum), ERR_OK);
     ck_assert_int_eq(n[0], 0);
     ck_assert_int_eq(n[1], 0);
+    world_end();
+}
+END_TEST
+
+/* What ends the compacted segments, right before an open transaction: a marker
+ * that commits (0) or aborts (1), or a record of one that is aborted later (2).
+ */
+START_TEST(test_transaction__reader_gets_to_the_open_one)
+{
+    static struct seen seen;
+    txn_world_begin(11);
+    w.config.segment_bytes = 150; /* one for each batch */
+    w.config.cleanup_compact = true;
+    w.config.min_cleanable_dirty_ratio = 0.01;
+    partition_configure(w.p, &w.config);
+    produce_plain(1, 1000, 20);
+    write(7, 0, 0, 1);
+    if (_i < 2) {
+        end(7, 0, _i == 0);
+    }
+    int64_t open = write(8, 0, 0, 1);
+    if (_i == 2) {
+        write(7, 0, 1, 1); /* of a producer's last batch the header stays */
+        end(7, 0, false);
+    }
+    settle_and_evict();
+    sim_run_for(w.sim, 20 * SIM_S);
+    ck_assert_int_eq(w.p->compacted.v, open);
+    for (int64_t from = 0; from < open; from++) {
+        read_committed(from, 1 << 20, &seen);
+        ck_assert_int_eq(seen.next, open);
+        ck_assert_int_eq(seen.n, (from == 0) + (from <= 1 && _i == 0));
+    }
+    /* librdkafka commits behind a marker, but not behind an empty batch */
+    struct batch_header h;
+    struct fetched f = fetch_committed(open - 1, 1 << 20);
+    ck_assert_int_eq(batch_header_read(f.batches, (size_t)f.bytes, &h), ERR_OK);
+    ck_assert_int_eq(h.record_count, _i < 2);
+    ck_assert_int_eq(h.leader_epoch, epochs_at(&w.p->epochs, h.base_offset));
+    free(f.batches);
+    end(8, 0, true);
+    ck_assert_int_eq(count_committed(0), 2 + (_i == 0));
     world_end();
 }
 END_TEST
@@ -908,6 +951,8 @@ int main(void)
                    test_transaction__marker_sent_again_is_done_kafka_19999);
     tcase_add_test(seen, test_transaction__older_release_gets_none_kafka_16692);
     tcase_add_test(seen, test_transaction__compaction_forgets_it);
+    tcase_add_loop_test(seen, test_transaction__reader_gets_to_the_open_one, 0,
+                        3);
     tcase_add_loop_test(seen, test_transaction__random_beside_a_model, 1, 25);
     tcase_add_test(waits, test_transaction__begins_when_the_coordinator_agrees);
     tcase_add_test(waits,
