@@ -39,8 +39,10 @@ int broker_set(const struct cli *cli, int broker,
     struct incremental_alter_configs_request_config configs[SETTINGS_MAX];
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = RESOURCE_BROKER, .configs = configs, .n_configs = n};
-    struct incremental_alter_configs_request in = {.resources = &resource,
-                                                   .n_resources = 1};
+    struct incremental_alter_configs_request in = {
+        .resources = &resource,
+        .n_resources = 1,
+        .validate_only = cli_has(cli, "dry-run")};
     struct incremental_alter_configs_response out;
     const struct wire_call call = {.cli = cli,
                                    .addresses = client_addresses(cli),

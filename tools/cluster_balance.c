@@ -109,13 +109,14 @@ int cluster_balance_run(struct cli *cli)
                               client_timeout_ms(cli), &begun);
     json_t *rows = rows_of(&nodes, begun);
     nodes_free(&nodes);
-    if (!cli_has(cli, "dry-run") && json_array_size(rows) > 0) {
+    bool dry = cli_has(cli, "dry-run");
+    if (json_array_size(rows) > 0) {
         status = broker_set(cli, -1, &once, 1);
-        if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
+        if (status == EXIT_DONE && !dry && !cli_has(cli, "no-wait")) {
             status = watch(cli, (int)json_array_size(rows));
         }
     }
-    if (status == EXIT_DONE || status == EXIT_TIMED_OUT) {
+    if (dry || status == EXIT_DONE || status == EXIT_TIMED_OUT) {
         node_plan_print(cli, rows);
     }
     json_decref(rows);

@@ -8,6 +8,7 @@
 #include "tools/group_call.h"
 #include "tools/output.h"
 #include "tools/where.h"
+#include "tools/group_foresee.h"
 
 /* ---- delete -------------------------------------------------------------- */
 const struct cli_option group_delete_options[] = {CLI_CLIENT_OPTIONS,
@@ -37,21 +38,18 @@ static int delete_groups(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
     return failed > 0 && failed < n ? EXIT_PARTLY : status;
 }
 
-/* NULL: it is not listed. */
-static const char *state_of(const json_t *groups, const char *name)
+static bool is_listed(const json_t *groups, const char *name)
 {
     size_t i;
     const json_t *row;
-    const char *state = NULL;
+    bool listed = false;
     json_t *wanted = output_text(name);
     json_array_foreach(groups, i, row)
     {
-        if (json_equal(json_object_get(row, "group"), wanted)) {
-            state = json_string_value(json_object_get(row, "state"));
-        }
+        listed = listed || json_equal(json_object_get(row, "group"), wanted);
     }
     json_decref(wanted);
-    return state;
+    return listed;
 }
 
 /* Which of them there are, and without members. */
@@ -69,8 +67,7 @@ static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
     }
     for (int i = 0; i < n; i++) {
         const char *name = cli_argument(cli, i);
-        const char *state = state_of(groups, name);
-        if (state == NULL) {
+        if (!is_listed(groups, name)) {
             status =
                 g.lacks[0] == '\0'
                     ? client_no_group(cli, name)
@@ -78,12 +75,11 @@ static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
                                "Nobody tells whether there is a group %s: %s.",
                                name, g.lacks);
             failed++;
-        } else if (rd_kafka_consumer_group_state_code(state) !=
-                   RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY) {
-            status = cli_fail(cli, EXIT_FAILED,
-                              "Group %s would not be deleted: it has members, "
-                              "which must be stopped before.",
-                              name);
+            continue;
+        }
+        int one = group_foresee_delete(cli, name);
+        if (one != EXIT_DONE) {
+            status = one;
             failed++;
         } else {
             output_deleted(rows, "group", name, false);
@@ -216,8 +212,10 @@ static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
     if (list == NULL) {
         return status;
     }
-    bool dry = cli_has(cli, "dry-run");
-    if (!dry && group_call(cli, rk, &wanted, &call, &status)) {
+    status = EXIT_DONE;
+    if (cli_has(cli, "dry-run")) {
+        status = group_foresee_offsets(cli, wanted.group, false, list);
+    } else if (group_call(cli, rk, &wanted, &call, &status)) {
         const rd_kafka_topic_partition_list_t *done =
             group_call_partitions(&call);
         for (int i = 0; i < done->cnt; i++) {
@@ -227,7 +225,7 @@ static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
         }
         client_call_end(&call);
     }
-    if (dry || status == EXIT_DONE) {
+    if (status == EXIT_DONE) {
         status = print_offsets_deleted(cli, list);
     }
     rd_kafka_topic_partition_list_destroy(list);
@@ -381,6 +379,16 @@ static int alter_offsets(const struct cli *cli, rd_kafka_t *rk,
     return status;
 }
 
+/* Where it would go is shown also while members are in the way. */
+static int dry_reset(const struct cli *cli,
+                     const rd_kafka_topic_partition_list_t *before,
+                     rd_kafka_topic_partition_list_t *list)
+{
+    int refused = group_foresee_offsets(cli, cli_argument(cli, 0), true, list);
+    int status = print_reset(cli, before, list);
+    return refused != EXIT_DONE ? refused : status;
+}
+
 static int reset(const struct cli *cli, rd_kafka_t *rk)
 {
     int status;
@@ -405,7 +413,7 @@ static int reset(const struct cli *cli, rd_kafka_t *rk)
                 : where_resolve(cli, rk, where_option(cli, "to", ""), list);
         if (status == EXIT_DONE) {
             status = cli_has(cli, "dry-run")
-                         ? print_reset(cli, before, list)
+                         ? dry_reset(cli, before, list)
                          : alter_offsets(cli, rk, before, list);
         }
     }

@@ -259,8 +259,10 @@ static int replace(struct cli *cli, const struct node *n, size_t n_lost)
         return EXIT_REFUSED;
     }
     int status = broker_set(cli, n->id, &once, 1);
-    return status == EXIT_DONE && !cli_has(cli, "no-wait") ? watch(cli, n->id)
-                                                           : status;
+    return status == EXIT_DONE && !cli_has(cli, "no-wait") &&
+                   !cli_has(cli, "dry-run")
+               ? watch(cli, n->id)
+               : status;
 }
 
 int node_replace_run(struct cli *cli)
@@ -285,9 +287,10 @@ int node_replace_run(struct cli *cli)
         print_needing(cli, rows);
     }
     status = check(cli, n, rows);
-    if (status == EXIT_DONE && !cli_has(cli, "dry-run")) {
+    if (status == EXIT_DONE) {
         status = replace(cli, n, json_array_size(rows));
-        if (status == EXIT_DONE && cli_output(cli) != OUTPUT_JSON) {
+        if (status == EXIT_DONE && !cli_has(cli, "dry-run") &&
+            cli_output(cli) != OUTPUT_JSON) {
             printf(cli_has(cli, "no-wait")
                        ? "Broker %d may come back with an empty directory.\n"
                    : json_array_size(rows) > 0

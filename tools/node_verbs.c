@@ -16,6 +16,7 @@
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
 #include "tools/time_text.h"
+#include "tools/rights.h"
 
 #define RIGHTS_MS 2000
 
@@ -359,7 +360,9 @@ int node_drain_run(struct cli *cli)
     } else {
         tell_kept(cli, id, rows);
     }
-    if (status == EXIT_DONE && !cli_has(cli, "dry-run")) {
+    if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
+        status = want(cli, id, drain, for_ms);
+    } else if (status == EXIT_DONE) {
         status = go(cli, &nodes, id, drain, for_ms);
         print_node(cli, id);
     }
@@ -378,7 +381,10 @@ int node_undrain_run(struct cli *cli)
         return status;
     }
     const struct node *n = nodes_find(&nodes, id);
-    if (cli_has(cli, "dry-run") && cli_output(cli) == OUTPUT_JSON) {
+    status = want(cli, id, DRAIN_NONE, 0);
+    if (status != EXIT_DONE) {
+        status = status == EXIT_REFUSED && n == NULL ? EXIT_NOT_FOUND : status;
+    } else if (cli_has(cli, "dry-run") && cli_output(cli) == OUTPUT_JSON) {
         print_node(cli, id);
     } else if (cli_has(cli, "dry-run")) {
         printf(n == NULL ? "Broker %d would be allowed to come back.\n"
@@ -387,16 +393,10 @@ int node_undrain_run(struct cli *cli)
                    : "Broker %d would be drained no longer; the replicas "
                      "that went stay where they are.\n",
                (int)id);
-    } else {
-        status = want(cli, id, DRAIN_NONE, 0);
-        if (status == EXIT_REFUSED && n == NULL) {
-            status = EXIT_NOT_FOUND;
-        }
-        if (status == EXIT_DONE && n != NULL) {
-            print_node(cli, id);
-        } else if (status == EXIT_DONE && cli_output(cli) != OUTPUT_JSON) {
-            printf("Broker %d may come back: start it.\n", (int)id);
-        }
+    } else if (n != NULL) {
+        print_node(cli, id);
+    } else if (cli_output(cli) != OUTPUT_JSON) {
+        printf("Broker %d may come back: start it.\n", (int)id);
     }
     nodes_free(&nodes);
     return status;
@@ -468,7 +468,11 @@ static int take_out(struct cli *cli, int32_t id, int32_t with)
             ? cli_fail(cli, EXIT_REFUSED,
                        "Broker %d is all there is of the cluster.", (int)id)
             : check_plan(cli, id, rows);
-    if (status == EXIT_DONE && !cli_has(cli, "dry-run")) {
+    if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
+        status = json_array_size(first) > 0 ? rights_to_alter(cli, EXIT_REFUSED)
+                                            : EXIT_DONE;
+        status = status == EXIT_DONE ? want(cli, id, DRAIN_REMOVE, 0) : status;
+    } else if (status == EXIT_DONE) {
         status = remove_it(cli, &nodes, id, first);
     }
     json_decref(first);

@@ -214,6 +214,16 @@ bool nodes_ask_flag(const struct cli *cli, const char *addresses,
                        &flag) == ANSWER_TOLD;
 }
 
+bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
+                        const char *key, const char *value, bool *out)
+{
+    struct wire_str keys[] = {wire_str_of(key)};
+    struct flag flag = {value, out};
+    *out = false;
+    return ask_configs(cli, address, id, for_one(client_timeout_ms(cli)), keys,
+                       1, read_flag, &flag) == ANSWER_TOLD;
+}
+
 int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
                          int timeout_ms, const char *key)
 {

@@ -23,6 +23,7 @@
 #include "tools/watch_line.h"
 #include "tools/node_verbs.h"
 #include "tools/wire_call.h"
+#include "tools/rights.h"
 
 #define VERSION 0
 #define ANSWER_BYTES_MAX (64 << 20)
@@ -509,6 +510,21 @@ static int refuse_moving(const struct cli *cli, const json_t *rows)
     return status;
 }
 
+/* As the cluster answers who takes back what does not move. */
+static int refuse_idle(const struct cli *cli, const json_t *rows)
+{
+    int status = EXIT_DONE;
+    bool moves = false;
+    json_t *now = partition_moving(cli, &status);
+    for (size_t i = 0; i < json_array_size(now); i++) {
+        moves = moves || partition_find(rows, json_array_get(now, i)) != NULL;
+    }
+    json_decref(now);
+    return status != EXIT_DONE || moves
+               ? status
+               : cli_fail(cli, EXIT_REFUSED, "None of them moves.");
+}
+
 /* Rows that have their "to" are carried out, or only told. */
 static int carry_out(const struct cli *cli, json_t *rows, bool back,
                      look_fn look)
@@ -522,10 +538,12 @@ static int carry_out(const struct cli *cli, json_t *rows, bool back,
         json_object_del(row, "why");
     }
     if (dry) {
-        status = partition_target_check(cli, rows);
+        status =
+            back ? refuse_idle(cli, rows) : partition_target_check(cli, rows);
         if (status != EXIT_DONE) {
             return status;
         }
+        status = rights_to_alter(cli, EXIT_REFUSED);
         move_state_add(cli, rows);
     } else {
         status = move_all(cli, rows, back);

@@ -15,6 +15,7 @@
 #include "tools/output.h"
 #include "tools/partition_verbs.h"
 #include "tools/plans.h"
+#include "tools/rights.h"
 
 const struct cli_option plan_show_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
@@ -132,8 +133,7 @@ static int change(const struct cli *cli, const char *key, const char *value,
                   const char *sentence)
 {
     const struct broker_setting setting = {key, value};
-    int status =
-        cli_has(cli, "dry-run") ? EXIT_DONE : broker_set(cli, -1, &setting, 1);
+    int status = broker_set(cli, -1, &setting, 1);
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
         json_t *told = json_pack("{s:s, s:s?, s:b}", "key", key, "value", value,
                                  "done", !cli_has(cli, "dry-run"));
@@ -249,11 +249,10 @@ int plan_cancel_run(struct cli *cli)
             json_array_append(back, row);
         }
     }
-    if (!cli_has(cli, "dry-run")) {
-        status = take_back(cli, name);
-        if (status == EXIT_DONE && json_array_size(back) > 0) {
-            status = partition_move_back(cli, back);
-        }
+    status = take_back(cli, name);
+    if (status == EXIT_DONE && json_array_size(back) > 0) {
+        status = cli_has(cli, "dry-run") ? rights_to_alter(cli, EXIT_REFUSED)
+                                         : partition_move_back(cli, back);
     }
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
         output_json(back);

@@ -11,6 +11,8 @@
 #include "tools/silent.h"
 #include "tools/topic_match.h"
 #include "tools/where.h"
+#include "tools/rights.h"
+#include "tools/nodes.h"
 
 /* ---- create -------------------------------------------------------------- */
 
@@ -425,6 +427,21 @@ static int delete_topics(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
     return status;
 }
 
+static bool deleting_is_off(const struct cli *cli,
+                            const struct rd_kafka_metadata *m)
+{
+    for (int i = 0; i < m->broker_cnt; i++) {
+        char address[ADDRESS_TEXT_SIZE];
+        bool off;
+        address_write(m->brokers[i].host, m->brokers[i].port, address);
+        if (nodes_ask_own_flag(cli, address, m->brokers[i].id,
+                               "delete.topic.enable", "false", &off)) {
+            return off;
+        }
+    }
+    return false;
+}
+
 static int dry_delete(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
 {
     int status;
@@ -433,10 +450,21 @@ static int dry_delete(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
     if (m == NULL) {
         return status;
     }
+    bool off = deleting_is_off(cli, m);
     for (int i = 0; i < cli_n_arguments(cli); i++) {
         const char *name = cli_argument(cli, i);
         if (client_find_topic(m, name) == NULL) {
             status = client_no_topic(cli, name);
+            failed++;
+        } else if (off) {
+            status = cli_fail(cli, EXIT_FAILED,
+                              "Topic %s would not be deleted: the brokers have "
+                              "delete.topic.enable=false.",
+                              name);
+            failed++;
+        } else if (!rights_on_topic(cli, name, ACL_DELETE)) {
+            status =
+                rights_lacking(cli, EXIT_FAILED, ACL_DELETE, ACL_TOPIC, name);
             failed++;
         } else {
             output_deleted(rows, "topic", name, false);

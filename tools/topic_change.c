@@ -255,9 +255,13 @@ static void send_trim(const struct cli *cli, rd_kafka_t *rk, const void *list,
     rd_kafka_DeleteRecords_destroy(wanted);
 }
 
+/* What a dry run asks for. Nothing lies before it, and a leader says that it is
+ * out of range only when it has no other reason to refuse. */
+#define NO_OFFSET (-2)
+
 /* What the leaders said; nothing of those that somebody else leads by now. */
 static void take_trimmed(rd_kafka_topic_partition_list_t *list,
-                         rd_kafka_event_t *event)
+                         rd_kafka_event_t *event, bool dry)
 {
     const rd_kafka_topic_partition_list_t *done =
         rd_kafka_DeleteRecords_result_offsets(
@@ -266,7 +270,10 @@ static void take_trimmed(rd_kafka_topic_partition_list_t *list,
         const rd_kafka_topic_partition_t *d = &done->elems[i];
         rd_kafka_topic_partition_t *p =
             rd_kafka_topic_partition_list_find(list, d->topic, d->partition);
-        if (p != NULL && !client_call_moved(d->err)) {
+        if (p != NULL && dry &&
+            d->err == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
+            p->err = RD_KAFKA_RESP_ERR_NO_ERROR;
+        } else if (p != NULL && !client_call_moved(d->err)) {
             p->offset = d->offset;
             p->err = d->err;
         }
@@ -280,6 +287,7 @@ static int trim(const struct cli *cli, rd_kafka_t *rk,
 {
     struct client_call call;
     int status = EXIT_DONE;
+    bool dry = cli_has(cli, "dry-run");
     rd_kafka_topic_partition_list_t *wanted =
         rd_kafka_topic_partition_list_new(0);
     for (int i = 0; i < list->cnt; i++) {
@@ -288,18 +296,14 @@ static int trim(const struct cli *cli, rd_kafka_t *rk,
             p->err != NO_LEADER) {
             continue;
         }
-        if (cli_has(cli, "dry-run")) {
-            p->err = RD_KAFKA_RESP_ERR_NO_ERROR;
-            continue;
-        }
         rd_kafka_topic_partition_list_add(wanted, p->topic, p->partition)
-            ->offset = p->offset;
+            ->offset = dry ? NO_OFFSET : p->offset;
     }
     if (wanted->cnt > 0) {
         rd_kafka_resp_err_t err = client_call_once(
             cli, rk, RD_KAFKA_ADMIN_OP_DELETERECORDS, send_trim, wanted, &call);
         if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
-            take_trimmed(list, call.event);
+            take_trimmed(list, call.event, dry);
         } else if (!client_call_moved(err)) {
             status = client_fail(cli, err, "The request failed",
                                  rd_kafka_event_error_string(call.event));

@@ -20,6 +20,7 @@
 #include "tools/node_verbs.h"
 #include "tools/output.h"
 #include "tools/txn_call.h"
+#include "tools/rights.h"
 
 #define STATE_TOPIC "__transaction_state"
 
@@ -641,10 +642,16 @@ static int abort_all(const struct cli *cli, json_t *rows)
     size_t i, failed = 0, n = json_array_size(rows);
     int status = EXIT_DONE;
     json_t *row;
+    if (n > 0 && cli_has(cli, "dry-run") &&
+        !rights_on_cluster(cli, ACL_CLUSTER_ACTION)) {
+        status = rights_to_alter(cli, EXIT_REFUSED);
+    }
     json_array_foreach(rows, i, row)
     {
         if (cli_has(cli, "dry-run")) {
-            json_object_set_new(row, "state", json_string("would be aborted"));
+            json_object_set_new(
+                row, "state",
+                json_string(status == EXIT_DONE ? "would be aborted" : "open"));
             continue;
         }
         int one = abort_one(cli, row);

@@ -16,6 +16,7 @@
 #include "tools/client.h"
 #include "tools/input.h"
 #include "tools/output.h"
+#include "tools/rights.h"
 
 #define MECHANISMS 2 /* from SCRAM_SHA_256 on */
 #define PASSWORD_MAX 1024
@@ -305,7 +306,7 @@ int user_delete_run(struct cli *cli)
     const struct alter_user_scram_credentials_request request = {
         .deletions = gone, .n_deletions = n};
     bool dry = cli_has(cli, "dry-run");
-    status = dry ? EXIT_DONE : change(cli, &request);
+    status = dry ? rights_to_alter(cli, EXIT_FAILED) : change(cli, &request);
     if (status == EXIT_DONE) {
         json_t *rows = json_array();
         output_deleted(rows, "user", name, !dry);

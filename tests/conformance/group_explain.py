@@ -69,6 +69,9 @@ class Explain:
             expect(reader.stdout.readline() == "read\n", "nothing is read")
             row = self.becomes(group, "read")
             expect((row["lag"], row["seconds"]) == (0, 0), repr(row))
+            for verb in ("reset-offsets --to end", "delete-offsets -t " + topic):
+                run([self.cluster.tool, "group", *verb.split(), group, "--dry-run",
+                     "-b", self.cluster.bootstrap], status=1)
             writer = self.child(WRITER, topic)
             expect(writer.stdout.readline() == "open\n", "nothing is open")
             row = self.becomes(group, "waits")

@@ -61,6 +61,13 @@ class Verbs:
         return run([self.flotilla] + list(args) + ["-b", self.b],
                    status=status, stdin=stdin)
 
+    def says(self, status, words, *args, stdin=None):
+        """Gives all that it says on standard error."""
+        done = subprocess.run([self.flotilla, *args, "-b", self.b], input=stdin,
+                              capture_output=True, timeout=60)
+        expect(done.returncode == status and words in done.stderr, repr(done))
+        return done.stderr
+
     def all(self, full):
         self.report.suite("flotilla verbs")
         check = self.report.check
@@ -279,6 +286,9 @@ class Verbs:
         expect(out.split() == [b"%d" % i for i in range(90, 100)], tail(out))
         out = self.call("consume", name, "-o", "@1", "-e")
         expect(len(out.split()) == 10, tail(out))
+        self.call("topic", "create", name + "-c", "-c", "cleanup.policy=compact")
+        for how in ("--dry-run", "--yes"):
+            self.says(4, b"compacted only", "topic", "trim", name + "-c", "--before", "end", how)
 
     def group_changes(self):
         name, group = "verbs-reset-" + self.tag, "verbs-r-" + self.tag
@@ -338,11 +348,9 @@ class Verbs:
         member.stdout.readline()
         for verb in (["delete-offsets", "-t", other], ["delete"],
                      ["reset-offsets", "--to", "end"]):
-            done = subprocess.run(
-                [self.flotilla, "group", *verb, group, "--yes", "-b", self.b],
-                stderr=subprocess.PIPE, stdout=subprocess.DEVNULL)
-            expect(done.returncode == 1 and b"it has members" in done.stderr,
-                   done.stderr)
+            for how in ("--dry-run", "--yes"):
+                self.says(1, b"it has members", "group", *verb, group, how)
+        self.call("group", "delete-offsets", group, "-t", name, "--dry-run")
         member.send_signal(2)
         member.communicate(timeout=60)
 

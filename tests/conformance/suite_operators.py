@@ -110,6 +110,19 @@ class Operators:
                 lambda said: "has no right" in said and "CLUSTER_AUTHORIZATION_FAILED" in said,
                 LEARNT_S,
             )
+        self.says("group reset-offsets g -t orders --to end --yes", self.admin(), 0)
+        for verb, status in (
+            ("node drain 2", REFUSED),
+            ("node undrain 2", REFUSED),
+            ("plan pause", REFUSED),
+            ("partition move orders/0 --to 1,2", REFUSED),
+            ("topic delete orders", 1),
+            ("topic trim orders --before end", 1),
+            ("group reset-offsets g --to end", 1),
+            ("group delete-offsets g -t orders", 1),
+        ):
+            for how in (" --dry-run", " --yes"):
+                self.says(verb + how, self.alice(), status)
         self.says("acl remove ALICE describe cluster", self.admin(), 0)
 
     def addresses(self):

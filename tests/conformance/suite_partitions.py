@@ -70,6 +70,7 @@ class Partitions:
                 ("move big --factor 5", REFUSED, "too few"), ("move big --off 9", NOT_FOUND, "9"),
                 ("move big --off 1 --to 2", USAGE, "--to"), ("move big --factor 0", USAGE, "0"),
                 ("transfer-leader big/0 --to 4", REFUSED, "no replica"),
+                ("move big --cancel", REFUSED, "None of them moves"),
                 ("transfer-leader big/9", NOT_FOUND, "9")):
             for dry in ("", " --dry-run"):
                 self.cluster.refused("partition " + verb + dry, status, text)
