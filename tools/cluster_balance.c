@@ -13,9 +13,11 @@
 #include "tools/node_plan.h"
 #include "tools/node_verbs.h"
 #include "tools/watch_line.h"
+#include "tools/coordinator_call.h"
 
 #define LOOK_MS 500
 #define CALL_MS 10000
+#define ELECTION_MS 5000
 
 const struct cli_option cluster_balance_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -95,13 +97,30 @@ static int watch(const struct cli *cli, int total)
                      : EXIT_DONE;
 }
 
+/* Without one, what brokers tell is what was known last: the dead lead and look
+ * even. False: *status, and a sentence was printed. */
+static bool has_controller(const struct cli *cli, int *status)
+{
+    int64_t end = cli_now_ms() + ELECTION_MS;
+    do {
+        if (nodes_have_controller(cli)) {
+            return true;
+        }
+    } while (cli_now_ms() < end && coordinator_again(cli));
+    *status = cli_fail(cli, EXIT_TIMED_OUT,
+                       "No controller answers, so nothing can be planned or "
+                       "moved. `flotilla cluster health` says more.");
+    return false;
+}
+
 int cluster_balance_run(struct cli *cli)
 {
     const struct broker_setting once = {BALANCE_KEY, "once"};
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_sees_all(cli, &status) || !node_ask_moves(cli, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) || !has_controller(cli, &status) ||
+        !node_ask_moves(cli, &nodes, &status)) {
         return status;
     }
     bool begun = false;

@@ -142,6 +142,7 @@ class Operators:
             self.brokers.processes[i].wait()
         said = self.says("node replace-disk 2 --dry-run", self.third(), REFUSED).stderr
         expect("Broker 2 runs" not in said, said)
+        self.says("cluster balance --wait 1", self.third(), 124, "No controller answers")
 
     def unled(self):
         recover = "partition force-recover thrice -o json --wait 5 "
