@@ -186,26 +186,33 @@ static bool go_round(struct round *r)
     return answered;
 }
 
-/* Who may not see the topic does not see what has no leader there. */
-static void tell_unsure(const struct cli *cli, const struct gather *g)
+/* Who may not see the topic does not see what has no leader there. Three
+ * replicas do without one broker; with more of them down, or half of all, the
+ * list does not count as whole. */
+static void tell_unsure(const struct cli *cli, struct gather *g)
 {
     char why[256];
     struct nodes nodes;
-    bool down = false;
+    int down = 0;
     if (!nodes_ask_brokers(cli, client_addresses(cli), FIRST_CALL_MS, &nodes,
                            why, sizeof why)) {
         return;
     }
     for (int i = 0; i < nodes.n; i++) {
-        down = down || !nodes.list[i].up;
+        down += !nodes.list[i].up;
     }
-    nodes_free(&nodes);
-    if (down) {
+    if (down > 1 || (down > 0 && 2 * down >= nodes.n)) {
+        snprintf(g->lacks, sizeof g->lacks,
+                 "%d of %d brokers are down, and which %s have no coordinator "
+                 "is told to who may describe topic %s",
+                 down, nodes.n, g->what, g->topic);
+    } else if (down > 0) {
         cli_fail(cli, EXIT_DONE,
                  "A broker is down; whether %s are missing is told to who may "
                  "describe topic %s.",
                  g->what, g->topic);
     }
+    nodes_free(&nodes);
 }
 
 json_t *gather(const struct cli *cli, struct gather *g, int *status)

@@ -13,6 +13,7 @@
 #include "tools/group_explain.h"
 #include "tools/output.h"
 #include "tools/where.h"
+#include "tools/rights.h"
 
 const struct cli_option group_list_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
@@ -41,6 +42,11 @@ int group_list_run(struct cli *cli)
         output_table(cli, rows, columns);
     }
     json_decref(rows);
+    if (!rights_on_cluster(cli, ACL_DESCRIBE)) {
+        cli_fail(cli, EXIT_DONE,
+                 "Only groups that this user may describe are listed. For all: "
+                 "flotilla acl allow USER describe cluster");
+    }
     return gather_status(cli, &g);
 }
 
