@@ -22,7 +22,9 @@ const struct cli_option group_explain_options[] = {
 const char group_explain_more[] =
     "For each partition that the group has read:\n"
     "  read     it has all there is\n"
+    "  current  it keeps up: what is left is younger than --stuck\n"
     "  slow     it gets on, but is behind\n"
+    "  unknown  it has committed nothing, or the end is not told\n"
     "  stuck    somebody has it, but what is committed does not move\n"
     "  waits    as stuck, and a transaction is open there: who reads "
     "committed\n"
@@ -203,6 +205,27 @@ static json_t *way_sentence(const json_t *t)
                      first);
 }
 
+/* Of a partition that a member has, with nothing in its way. Commits come every
+ * few seconds, so a group that keeps up has a lag most of the time. */
+static const char *judge_pace(const json_t *row, int64_t stuck_s, json_t **why)
+{
+    const json_t *lag = json_object_get(row, "lag");
+    const json_t *age = json_object_get(row, "seconds");
+    if (!json_is_integer(lag)) {
+        *why = json_string(json_is_integer(json_object_get(row, "end"))
+                               ? "its member has committed nothing yet"
+                               : "no leader tells where it ends");
+        return "unknown";
+    }
+    if (!json_is_integer(age)) {
+        *why = json_string("the age of what is left is not known");
+        return "slow";
+    }
+    *why = json_sprintf("the oldest record that is left is %lld s old",
+                        (long long)json_integer_value(age));
+    return json_integer_value(age) < stuck_s ? "current" : "slow";
+}
+
 /* Sets "state" and "why". `open`: transactions in its topic, or NULL. */
 static void judge(const json_t *group, json_t *row, const json_t *open,
                   int64_t stuck_s)
@@ -214,7 +237,7 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
         json_integer_value(json_object_get(row, "committed_ago"));
     json_int_t moved = json_integer_value(json_object_get(row, "moved_ago"));
     const json_t *way = in_the_way(open, row);
-    const char *state = "slow";
+    const char *state;
     json_t *why = json_string("");
     json_object_set(
         row, "member",
@@ -250,6 +273,9 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
                         "%lld s ago",
                         (long long)committed,
                         json_integer_value(json_object_get(member, "silent")));
+    } else {
+        json_decref(why);
+        state = judge_pace(row, stuck_s, &why);
     }
     json_object_set_new(row, "state", json_string(state));
     json_object_set_new(row, "why", why);

@@ -48,8 +48,8 @@ class Explain:
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL, text=True)
 
-    def told(self, group):
-        return json.loads(self.tool("group", "explain", group, "--stuck", "1",
+    def told(self, group, stuck="1"):
+        return json.loads(self.tool("group", "explain", group, "--stuck", stuck,
                                     "-o", "json"))["offsets"][0]
 
     def becomes(self, group, state):
@@ -79,6 +79,8 @@ class Explain:
             writer.communicate("\n", timeout=60)
             row = self.becomes(group, "stuck")
             expect(row["lag"] > 0 and row["seconds"] >= 1, repr(row))
+            row = self.told(group, stuck="3600")
+            expect(row["state"] == "current" and "s old" in row["why"], repr(row))
             reader.kill()
             self.becomes(group, "gone")
         finally:
