@@ -3,6 +3,7 @@
  * say why. */
 #include "tools/acl_verbs.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -43,7 +44,8 @@ const struct cli_option acl_list_options[] = {
     "delete, alter, describe, describe-configs, alter-configs,\n"              \
     "cluster-action, idempotent-write or all. RESOURCE is topic:NAME,\n"       \
     "group:NAME, transactional-id:NAME or cluster; a NAME with * at its end\n" \
-    "is all that begin so.\n"
+    "is all that begin so. Kafka's spellings, as DescribeConfigs, count "      \
+    "too.\n"
 const char acl_more[] = WORDS
     "What is denied is denied, whatever else is allowed. Examples:\n"
     "  flotilla acl allow alice write topic:orders\n"
@@ -54,11 +56,25 @@ const char acl_test_more[] = WORDS
     "  flotilla acl test alice write topic:orders --from 10.1.2.3\n";
 
 /* ---- words --------------------------------------------------------------- */
+/* Also as Kafka spells it: DescribeConfigs, DESCRIBE_CONFIGS. */
+static bool spells(const char *word, const char *text, size_t n)
+{
+    const char *end = text + n;
+    for (; *word != '\0'; word++) {
+        if (*word == '-') {
+            text += text < end && (*text == '-' || *text == '_');
+        } else if (text == end || tolower((unsigned char)*text++) != *word) {
+            return false;
+        }
+    }
+    return text == end;
+}
+
 static int8_t number_of(const struct acl_word *words, const char *text,
                         size_t n)
 {
     for (; words->text != NULL; words++) {
-        if (strlen(words->text) == n && strncmp(words->text, text, n) == 0) {
+        if (spells(words->text, text, n)) {
             return words->number;
         }
     }
@@ -75,7 +91,7 @@ static void read_resource(const struct cli *cli, const char *text,
                           struct wanted *w)
 {
     size_t n = strcspn(text, ":");
-    bool cluster = strcmp(text, "cluster") == 0;
+    bool cluster = strcasecmp(text, "cluster") == 0;
     const char *name = cluster ? ACL_CLUSTER_NAME : text + n + (text[n] == ':');
     size_t size = strlen(name);
     w->acl.resource_type = number_of(acl_resources, text, n);

@@ -32,7 +32,8 @@ const struct cli_option produce_options[] = {
     {"acks", 0, "0|1|all", "when a record counts as written (default all)"},
     {"compression", 'z', "none|gzip|snappy|lz4|zstd",
      "how batches are packed (default none)"},
-    {"verbose", 'v', NULL, "print partition and offset of every record"},
+    {"verbose", 'v', NULL,
+     "print partition and offset of every record (-1 with --acks 0)"},
     CLI_WAIT_OPTION,
     {0}};
 
@@ -108,7 +109,8 @@ static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *arg)
     }
     p->delivered++;
     if (p->verbose) {
-        printf("%d %lld\n", (int)m->partition, (long long)m->offset);
+        printf("%d %lld\n", (int)m->partition,
+               m->offset < 0 ? -1LL : (long long)m->offset);
     }
 }
 

@@ -375,7 +375,11 @@ int topic_trim_run(struct cli *cli)
         cli_usage(cli, "Expected --before " WHERE_WORDS ".");
     }
     cli_tell_twice(cli, "before");
-    where_option(cli, "before", "");
+    const char *before = cli_value(cli, "before", "");
+    if (where_option(cli, "before", "").kind == WHERE_END && before[0] == '-') {
+        cli_usage(cli, "--before %s would keep nothing; `end` says so.",
+                  before);
+    }
     cli_output(cli);
     if (!cli_confirmed(cli, "Delete the records of %s before %s?",
                        cli_argument(cli, 0), cli_value(cli, "before", ""))) {

@@ -434,6 +434,15 @@ static const struct output_column columns[] = {
     {"EPOCH", "epoch", true, false},
     {"SECONDS", "seconds", true, false},
     {0}};
+static const struct output_column open_columns[] = {
+    {"TOPIC", "topic", false, false},
+    {"PARTITION", "partition", true, false},
+    {"FIRST", "first", true, false},
+    {"PRODUCER", "producer", true, false},
+    {"EPOCH", "epoch", true, false},
+    {"SECONDS", "seconds", true, false},
+    {"TRANSACTION", "transaction", false, false},
+    {0}};
 static const struct output_column aborted_columns[] = {
     {"TOPIC", "topic", false, false}, {"PARTITION", "partition", true, false},
     {"FIRST", "first", true, false},  {"PRODUCER", "producer", true, false},
@@ -447,7 +456,8 @@ static void print(const struct cli *cli, json_t *rows,
     } else if (json_array_size(rows) > 0) {
         output_table(cli, rows, shown);
     } else {
-        printf("no transaction hangs\n");
+        printf("no transaction %s\n",
+               shown == open_columns ? "is open" : "hangs");
     }
 }
 
@@ -462,22 +472,26 @@ int txn_hanging_list(struct cli *cli)
     int status;
     struct place at = place_read(cli);
     int64_t longer_s = cli_number(cli, "longer", -1, 0, INT32_MAX);
+    bool all = cli_has(cli, "open") && !cli_has(cli, "hanging");
     (void)cli_output(cli);
     json_t *rows = find(cli, &at, &status);
     if (rows == NULL) {
         return status;
     }
     for (size_t i = json_array_size(rows); i-- > 0;) {
-        const json_t *row = json_array_get(rows, i);
+        json_t *row = json_array_get(rows, i);
         const json_t *seconds = json_object_get(row, "seconds");
-        if (json_object_get(row, "transaction") != NULL ||
-            (json_is_integer(seconds) &&
-             json_integer_value(seconds) <= longer_s)) {
+        bool hangs = json_object_get(row, "transaction") == NULL;
+        if (all && hangs) {
+            json_object_set_new(row, "transaction", json_null());
+        }
+        if ((!all && !hangs) || (json_is_integer(seconds) &&
+                                 json_integer_value(seconds) <= longer_s)) {
             json_array_remove(rows, i);
         }
     }
     rows = output_sorted(rows, "topic");
-    print(cli, rows, columns);
+    print(cli, rows, all ? open_columns : columns);
     json_decref(rows);
     return status;
 }

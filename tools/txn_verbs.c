@@ -44,7 +44,9 @@ const char txn_list_more[] =
     "Who reads committed records only waits for the transactions under way:\n"
     "  flotilla txn list --longer 60\n"
     "and for ever for those that hang, as no coordinator will end them:\n"
-    "  flotilla txn list --hanging\n";
+    "  flotilla txn list --hanging\n"
+    "Both kinds, in one topic:\n"
+    "  flotilla txn list --open --partition orders\n";
 const char txn_abort_more[] =
     "What was written in the transaction is never read as committed, offsets\n"
     "neither. Its producer is fenced: it is told so at its next request, and "

@@ -84,6 +84,9 @@ struct where where_option(const struct cli *cli, const char *option,
     if (!parse_number(text, &n) || n == INT64_MIN) {
         cli_usage(cli, "--%s %s: expected " WHERE_WORDS ".", option, text);
     }
+    if (n == 0 && text[0] == '-') {
+        return (struct where){.kind = WHERE_END}; /* the last none */
+    }
     return n < 0            ? (struct where){.kind = WHERE_LAST, .n = -n}
            : text[0] == '+' ? (struct where){.kind = WHERE_BEHIND, .n = n}
                             : (struct where){.kind = WHERE_AT, .n = n};

@@ -286,6 +286,8 @@ class Verbs:
         expect(out.split() == [b"%d" % i for i in range(90, 100)], tail(out))
         out = self.call("consume", name, "-o", "@1", "-e")
         expect(len(out.split()) == 10, tail(out))
+        out = self.call("produce", name, "-p", "1", "-v", "--acks", "0", stdin=b"a\n")
+        expect(out == b"1 -1\n", tail(out))
         self.call("topic", "create", name + "-c", "-c", "cleanup.policy=compact")
         for how in ("--dry-run", "--yes"):
             self.says(4, b"compacted only", "topic", "trim", name + "-c", "--before", "end", how)
@@ -779,6 +781,8 @@ class Verbs:
         expect(read("-o", "5", "-p", "0") == list(range(10, 20)), "and so")
         expect(read("-o", "15") == list(range(15, 20)), "an offset")
         expect(read("-o", "-3") == [17, 18, 19], "the last")
+        expect(read("-o", "-0") == [], "the last none")
+        self.says(2, b"would keep nothing", "topic", "trim", name, "--before", "-0", "--yes")
         expect(read("-o", "+7") == [17, 18, 19], "behind the first")
         expect(read("-o", "+99") == [], "behind all")
         now = int(time.time())

@@ -29,6 +29,7 @@ class Operators:
             check("a broker whose topics are hidden is not taken for empty", self.hidden)
             check("a right that is lacking is named as the reason", self.no_right)
             check("acl test tells of ACLs for addresses", self.addresses)
+            check("acl takes Kafka's spellings", self.spellings)
             check("a broker that does not answer is not said to run", self.silent)
             check("what nobody leads is not said to have a leader", self.unled)
         finally:
@@ -132,6 +133,14 @@ class Operators:
         for more in ("read topic:orders --from 127.0.0.1", "write topic:orders"):
             said = self.says("acl test bob " + more, self.third(), 1).stderr
             expect(said == "", said)
+
+    def spellings(self):
+        for words in ("DescribeConfigs TransactionalId:a", "DESCRIBE_CONFIGS TRANSACTIONAL_ID:a"):
+            row = json.loads(self.says("acl allow bob %s -o json" % words, self.third(), 0).stdout)
+            told = row[0]["operation"], row[0]["resource"]
+            expect(told == ("describe-configs", "transactional-id:a"), repr(row))
+        self.says("acl test bob Describe Cluster", self.third(), 0)
+        self.says("acl test bob Describes Cluster", self.third(), 2)
 
     def silent(self):
         """Without a majority nobody declares them down."""

@@ -235,6 +235,10 @@ class Transactions:
             expect(child.stdout.readline() == "open\n", "nothing is open")
             names = [r["transaction"] for r in rows("list", "--open")]
             expect(names == ["left"], "open are %r" % names)
+            there = [(r["partition"], r["transaction"])
+                     for r in rows("list", "-p", "verbs", "--open")]
+            expect(there == [(1, "left")], "open there are %r" % there)
+            expect(rows("list", "-p", "verbs") == [], "it is said to hang")
             expect(len(rows("list")) > 1, "only what is open is listed")
             told = rows("describe", "left")
             expect((told["state"], told["partitions"]) == ("Ongoing", [
