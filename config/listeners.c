@@ -398,19 +398,28 @@ static enum err admin_read(const struct broker_config *c,
                            size_t why_size)
 {
     const char *address = broker_config_get(c, "admin.listener");
-    char host[LIMIT_ADDRESS];
-    int32_t port;
+    struct config_listener admin = {.port = 0};
     if (address == NULL || address[0] == '\0') {
         return ERR_OK;
     }
-    if (!config_address_split(address, host, sizeof host, &port)) {
+    if (!config_address_split(address, admin.host, sizeof admin.host,
+                              &admin.port)) {
         snprintf(why, why_size,
                  "Cannot read admin.listener=%.120s: write HOST:PORT, or "
                  "nothing for no admin port.",
                  address);
         return ERR_INVALID;
     }
-    address_join(out->admin_listen, host, port);
+    for (int i = 0; i < out->n; i++) {
+        if (clash(&out->listen[i], &admin)) {
+            snprintf(why, why_size,
+                     "Listener %s and admin.listener both have port %d: give "
+                     "each its own.",
+                     out->listen[i].name, (int)admin.port);
+            return ERR_INVALID;
+        }
+    }
+    address_join(out->admin_listen, admin.host, admin.port);
     return ERR_OK;
 }
 

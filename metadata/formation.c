@@ -85,16 +85,9 @@ static bool seeds_each(const char *list,
 {
     while (list != NULL && *list != '\0') {
         char address[LIMIT_ADDRESS];
-        size_t n = strcspn(list, ",");
+        size_t n = strcspn(list, ", \t"); /* as config_seed reads it */
         const char *begin = list;
-        list += n + (list[n] == ',');
-        while (n > 0 && *begin == ' ') {
-            begin++;
-            n--;
-        }
-        while (n > 0 && begin[n - 1] == ' ') {
-            n--;
-        }
+        list += n + (list[n] != '\0');
         if (n >= sizeof address) {
             return false;
         }
@@ -487,7 +480,7 @@ static bool judge_refusals(struct formation *f)
 
 static void say_missing(struct formation *f)
 {
-    char missing[400] = "";
+    char missing[sizeof f->m->waiting_for - sizeof "seeds"] = "";
     size_t used = 0;
     for (int i = 0; i < f->n_seeds; i++) {
         const struct seed *seed = &f->seeds[i];
@@ -500,7 +493,7 @@ static void say_missing(struct formation *f)
                 why += n + 2; /* it stands before it already */
             }
             used += (size_t)snprintf(missing + used, sizeof missing - used,
-                                     "%s%s%s%.80s%s", used == 0 ? "" : ", ",
+                                     "%s%s%s%s%s", used == 0 ? "" : ", ",
                                      seed->address, *why == '\0' ? "" : " (",
                                      why, *why == '\0' ? "" : ")");
         }

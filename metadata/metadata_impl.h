@@ -96,7 +96,7 @@ struct metadata {
     struct prng random;
     bool refused;
     struct formation *formation; /* NULL: formed */
-    char waiting_for[512];
+    char waiting_for[1024];
 
     /* work at the end of the turn */
     struct env_deferred turn;

@@ -80,6 +80,24 @@ static void check_first_users(struct check *c)
     buffer_free(&records);
 }
 
+/* Of a broker that has no cluster yet. */
+static void check_seeds(struct check *c)
+{
+    char seed[LIMIT_ADDRESS], other[LIMIT_ADDRESS], why[128];
+    int n = 0;
+    for (int i = 0; n <= LIMIT_SEEDS && config_seed(c->config, i, seed); i++) {
+        int k = 0;
+        while (config_seed(c->config, k, other) && strcmp(seed, other) != 0) {
+            k++;
+        }
+        n += k == i;
+    }
+    if (n > LIMIT_SEEDS) {
+        snprintf(why, sizeof why, "seeds: at most %d addresses.", LIMIT_SEEDS);
+        problem(c, why);
+    }
+}
+
 /* Whose data it is. */
 static void check_data(struct check *c)
 {
@@ -93,6 +111,10 @@ static void check_data(struct check *c)
         problem(c, why);
     } else if (e == ERR_NOT_FOUND || identity.state != IDENTITY_FORMED) {
         check_first_users(c);
+    }
+    if (e == ERR_NOT_FOUND ||
+        (e == ERR_OK && identity.state == IDENTITY_EMPTY)) {
+        check_seeds(c);
     }
     if (data_dirs_check_first(c->env, c->config, why, sizeof why) != ERR_OK ||
         (e == ERR_OK && data_dirs_check_others(c->env, c->config, &identity,

@@ -1524,6 +1524,10 @@ class Starting:
         self.refused(args + ["listeners=A://127.0.0.1:%d,B://127.0.0.1:%d" % (port, port)],
                      "A and B both have port %d" % port)
         run([self.flotilla, "server", *args, "peer.listener=127.0.0.2:%d" % port])
+        self.refused(args + ["admin.listener=127.0.0.1:%d" % port],
+                     "PLAINTEXT and admin.listener both have port")
+        self.refused(args + ["seeds=" + ",".join("127.0.0.%d:%d" % (i, port) for i in range(1, 9)),
+                             "-D", "node.id=1"], "seeds: at most 7")
         return self.refused(args + ["peer.listener=0.0.0.0:%d" % port],
                             "PLAINTEXT and peer.listener both have port")
 
@@ -1540,10 +1544,12 @@ class Starting:
             server = subprocess.Popen(
                 [self.flotilla, "server", "-D", "node.id=77", "-D", "admin.listener=",
                  "-D", "log.dirs=%s/data" % self.scratch(),
-                 "-D", "seeds=127.0.0.1:%d" % self.cluster.port] + self.ports(),
+                 "-D", "seeds=127.0.0.1:%d 127.0.0.1:%d" % (self.cluster.port, PORT + 98)]
+                + self.ports(),
                 stderr=subprocess.PIPE)
             try:
-                own = line_with(server, b"peer.listener?")
+                own = line_with(server, b"waiting for seeds")
+                expect(b"peer.listener?)" in own, own.decode())
                 until(lambda: b"seeds must name the port of peer.listener" in theirs.read(),
                       lambda: "it says nothing of that")
             finally:
