@@ -288,6 +288,9 @@ class Verbs:
         expect(len(out.split()) == 10, tail(out))
         out = self.call("produce", name, "-p", "1", "-v", "--acks", "0", stdin=b"a\n")
         expect(out == b"1 -1\n", tail(out))
+        for verb, topic in ("alter", name), ("create", name + "-c"):
+            self.says(1, b"INVALID_CONFIG", "topic", verb, topic,
+                      "-c", "remote.storage.enable=true")
         self.call("topic", "create", name + "-c", "-c", "cleanup.policy=compact")
         for how in ("--dry-run", "--yes"):
             self.says(4, b"compacted only", "topic", "trim", name + "-c", "--before", "end", how)
