@@ -222,8 +222,9 @@ int bench_produce_run(struct cli *cli)
     rd_kafka_t *rk = client_new(cli, RD_KAFKA_PRODUCER, conf);
     int status = EXIT_FAILED;
     rd_kafka_topic_t *topic =
-        rk != NULL ? rd_kafka_topic_new(rk, cli_argument(cli, 0), NULL) : NULL;
-    if (rk == NULL || !client_reach_topic(cli, rk, topic, &status)) {
+        rk != NULL ? client_reach_topic(cli, rk, cli_argument(cli, 0), &status)
+                   : NULL;
+    if (topic == NULL) {
         return status;
     }
     rd_kafka_topic_destroy(topic);

@@ -507,9 +507,24 @@ static void check_length(const struct cli *cli, const char *word)
     }
 }
 
+/* `topic alter t k=v` */
+static void refuse_bare_setting(const struct cli *cli)
+{
+    int wanted = cli->command->n_arguments;
+    const char *extra = wanted >= 0 ? cli_argument(cli, wanted) : NULL;
+    for (int i = 0; extra != NULL && i < n_options(cli->command); i++) {
+        const struct cli_option *o = &cli->command->options[i];
+        if (o->letter == 'c' && strcmp(o->name, "config") == 0 &&
+            strchr(extra, '=') != NULL) {
+            cli_usage(cli, "A setting goes behind -c: -c %.200s.", extra);
+        }
+    }
+}
+
 static void check_arguments(const struct cli *cli)
 {
     int wanted = cli->command->n_arguments;
+    refuse_bare_setting(cli);
     if (wanted == CLI_SOME ? cli->n_arguments == 0
                            : wanted >= 0 && cli->n_arguments != wanted) {
         cli_usage(cli, "Expected %s, %d given.",

@@ -535,19 +535,14 @@ bool client_meet(const struct cli *cli, int *status)
 /* A topic that the cluster makes when it is asked for takes a moment. */
 #define TOPIC_MS 2000
 
-bool client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
-                        rd_kafka_topic_t *topic, int *status)
+static int16_t topic_error(const struct cli *cli, const char *name,
+                           int timeout_ms);
+
+static bool reach_topic(const struct cli *cli, rd_kafka_t *rk,
+                        rd_kafka_topic_t *topic, bool *made, int *status)
 {
     int64_t end = cli_now_ms() + TOPIC_MS;
     rd_kafka_resp_err_t err = RD_KAFKA_RESP_ERR_NO_ERROR;
-    if (topic == NULL) {
-        *status = client_fail(cli, rd_kafka_last_error(),
-                              "There can be no such topic", NULL);
-        return false;
-    }
-    if (!client_reach(cli, rk, status)) {
-        return false;
-    }
     do {
         const struct rd_kafka_metadata *m = NULL;
         if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
@@ -568,7 +563,37 @@ bool client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
                  rd_kafka_topic_name(topic));
         *status = client_fail(cli, err, what, NULL);
     }
+    *made = *made && (err == RD_KAFKA_RESP_ERR_NO_ERROR ||
+                      err == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE);
     return *status == EXIT_DONE; /* the records tell of other errors */
+}
+
+rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
+                                     const char *name, int *status)
+{
+    if (!client_reach(cli, rk, status)) {
+        return NULL;
+    }
+    /* before the library hears of it, which has it made */
+    bool made =
+        topic_error(cli, name, TOPIC_MS) == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, name, NULL);
+    if (topic == NULL) {
+        *status = client_fail(cli, rd_kafka_last_error(),
+                              "There can be no such topic", NULL);
+        return NULL;
+    }
+    if (!reach_topic(cli, rk, topic, &made, status)) {
+        rd_kafka_topic_destroy(topic);
+        return NULL;
+    }
+    if (made) {
+        cli_fail(cli, EXIT_DONE,
+                 "There was no topic %s; the cluster creates it "
+                 "(auto.create.topics.enable).",
+                 name);
+    }
+    return topic;
 }
 
 int client_delete(struct cli *cli, const char *kind, client_deleting dry,
@@ -597,9 +622,9 @@ const struct rd_kafka_metadata_topic *client_find_topic(
     return NULL;
 }
 
-/* Lists leave out what a user may not see; who names it is refused, whether it
- * is there or not. */
-static bool is_hidden(const struct cli *cli, const char *name, int timeout_ms)
+/* What Metadata says of it, without making it; none where nobody answers. */
+static int16_t topic_error(const struct cli *cli, const char *name,
+                           int timeout_ms)
 {
     char why[256];
     void *frame = NULL;
@@ -613,20 +638,29 @@ static bool is_hidden(const struct cli *cli, const char *name, int timeout_ms)
                                    .api = API_METADATA,
                                    .version = 4};
     if (strlen(name) > INT16_MAX) {
-        return false; /* no request holds it */
+        return KAFKA_NONE; /* no request holds it */
     }
     metadata_request_init(&in);
     in.topics = &topic;
     in.n_topics = 1;
     in.allow_auto_topic_creation = false;
     arena_init(&arena, 1 << 20);
-    bool hidden =
-        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
-        out.n_topics == 1 &&
-        out.topics[0].error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    int16_t error = KAFKA_NONE;
+    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
+        out.n_topics == 1) {
+        error = out.topics[0].error_code;
+    }
     mem_free(frame);
     arena_free(&arena);
-    return hidden;
+    return error;
+}
+
+/* Lists leave out what a user may not see; who names it is refused, whether it
+ * is there or not. */
+static bool is_hidden(const struct cli *cli, const char *name, int timeout_ms)
+{
+    return topic_error(cli, name, timeout_ms) ==
+           KAFKA_TOPIC_AUTHORIZATION_FAILED;
 }
 
 bool client_sees_some_topics(const struct cli *cli, int timeout_ms)

@@ -57,10 +57,10 @@ const struct rd_kafka_metadata *client_metadata(const struct cli *cli,
 bool client_reach(const struct cli *cli, rd_kafka_t *rk, int *status);
 /* The same with a client of its own, for what asks by wire_call; once. */
 bool client_meet(const struct cli *cli, int *status);
-/* And knows the topic; for a producer also makes it, where the cluster does so.
- */
-bool client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
-                        rd_kafka_topic_t *topic, int *status);
+/* And knows the topic; for a producer also makes it, where the cluster does so,
+ * and says that. The caller destroys it; NULL: as false above. */
+rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
+                                     const char *name, int *status);
 /* Deletes what the arguments name, or with --dry-run says what would be: gives
  * the exit status. Either adds its rows by output_deleted; `kind` as there. */
 typedef int (*client_deleting)(const struct cli *cli, rd_kafka_t *rk,

@@ -114,8 +114,10 @@ static int tell(const struct cli *cli, bool ready, bool well, json_t *reasons)
 /* Nobody listens there. */
 static json_t *nobody(const char *data)
 {
-    char why[LIMIT_PATH + 128];
-    snprintf(why, sizeof why, "no broker runs on the data in %.4000s (%s)",
+    char why[LIMIT_PATH + 256];
+    snprintf(why, sizeof why,
+             "no broker runs on the data in %.4000s (%s); --config FILE or -D "
+             "log.dirs=DIR says where its data is",
              data, strerror(errno));
     json_t *reasons = json_array();
     json_array_append_new(reasons, output_text(why));

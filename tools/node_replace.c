@@ -137,7 +137,8 @@ static void show(struct watch_line *line, const struct move_watch *moves,
         move_watch_tell(moves, rows, text, sizeof text);
     } else {
         snprintf(text, sizeof text,
-                 "broker %d is down: start it with an empty directory",
+                 "broker %d is not back yet: it is let in once it runs with an "
+                 "empty directory",
                  (int)n->id);
     }
     watch_line_show(

@@ -576,9 +576,10 @@ static int produce(struct producing *p)
     if (p->rk == NULL) {
         return status;
     }
-    p->topic = rd_kafka_topic_new(p->rk, cli_argument(p->cli, 0), NULL);
     /* a broker and the topic must be there before lines are swallowed */
-    if (client_reach_topic(p->cli, p->rk, p->topic, &status)) {
+    p->topic =
+        client_reach_topic(p->cli, p->rk, cli_argument(p->cli, 0), &status);
+    if (p->topic != NULL) {
         bool read = send_inputs(p);
         status = finish(p);
         progress_end(&p->progress);

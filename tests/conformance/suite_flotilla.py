@@ -291,6 +291,9 @@ class Verbs:
         for verb, topic in ("alter", name), ("create", name + "-c"):
             self.says(1, b"INVALID_CONFIG", "topic", verb, topic,
                       "-c", "remote.storage.enable=true")
+        self.says(2, b"-c retention.ms=1", "topic", "alter", name, "retention.ms=1")
+        self.says(0, b"There was no topic", "produce", name + "-new", stdin=b"a\n")
+        expect(self.says(0, b"", "produce", name + "-new", stdin=b"a\n") == b"", "said again")
         self.call("topic", "create", name + "-c", "-c", "cleanup.policy=compact")
         for how in ("--dry-run", "--yes"):
             self.says(4, b"compacted only", "topic", "trim", name + "-c", "--before", "end", how)
@@ -1542,17 +1545,19 @@ class Starting:
 
     def seeds_of_clients(self):
         """The port that everybody knows, where that of brokers is meant."""
+        data = "log.dirs=%s/data" % self.scratch()
         with open(self.cluster.path(1, "broker.log"), "rb") as theirs:
             theirs.seek(0, os.SEEK_END)
             server = subprocess.Popen(
                 [self.flotilla, "server", "-D", "node.id=77", "-D", "admin.listener=",
-                 "-D", "log.dirs=%s/data" % self.scratch(),
+                 "-D", data,
                  "-D", "seeds=127.0.0.1:%d 127.0.0.1:%d" % (self.cluster.port, PORT + 98)]
                 + self.ports(),
                 stderr=subprocess.PIPE)
             try:
-                own = line_with(server, b"waiting for seeds")
-                expect(b"peer.listener?)" in own, own.decode())
+                own = line_with(server, b"peer.listener?")
+                comes_to(lambda: run([self.flotilla, "cluster", "health", "--local", "-D", data],
+                                     status=1), lambda said: b"peer.listener?)" in said)
                 until(lambda: b"seeds must name the port of peer.listener" in theirs.read(),
                       lambda: "it says nothing of that")
             finally:

@@ -124,7 +124,11 @@ class Operators:
         ):
             for how in (" --dry-run", " --yes"):
                 self.says(verb + how, self.alice(), status)
+        self.says("acl allow nobody describe cluster", self.admin(), 0)
         self.says("acl remove ALICE describe cluster", self.admin(), 0)
+        comes_to(lambda: self.says("group list", self.alice(), 0).stderr,
+                 lambda said: "Only groups that this user may describe" in said, LEARNT_S)
+        self.says("acl remove nobody describe cluster", self.admin(), 0)
 
     def addresses(self):
         self.says("acl allow bob read topic:orders", self.third(), 0)
