@@ -13,9 +13,11 @@
 #include "tools/node_plan.h"
 #include "tools/node_verbs.h"
 #include "tools/watch_line.h"
+#include "tools/coordinator_call.h"
 
 #define LOOK_MS 500
 #define CALL_MS 10000
+#define ELECTION_MS 5000
 
 const struct cli_option cluster_balance_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -95,13 +97,30 @@ static int watch(const struct cli *cli, int total)
                      : EXIT_DONE;
 }
 
+/* Without one, what brokers tell is what was known last: the dead lead and look
+ * even. False: *status, and a sentence was printed. */
+static bool has_controller(const struct cli *cli, int *status)
+{
+    int64_t end = cli_now_ms() + ELECTION_MS;
+    do {
+        if (nodes_have_controller(cli)) {
+            return true;
+        }
+    } while (cli_now_ms() < end && coordinator_again(cli));
+    *status = cli_fail(cli, EXIT_TIMED_OUT,
+                       "No controller answers, so nothing can be planned or "
+                       "moved. `flotilla cluster health` says more.");
+    return false;
+}
+
 int cluster_balance_run(struct cli *cli)
 {
     const struct broker_setting once = {BALANCE_KEY, "once"};
     struct nodes nodes;
     int status = EXIT_DONE;
     cli_output(cli);
-    if (!node_sees_all(cli, &status) || !node_ask_moves(cli, &nodes, &status)) {
+    if (!node_sees_all(cli, &status) || !has_controller(cli, &status) ||
+        !node_ask_moves(cli, &nodes, &status)) {
         return status;
     }
     bool begun = false;
@@ -109,13 +128,14 @@ int cluster_balance_run(struct cli *cli)
                               client_timeout_ms(cli), &begun);
     json_t *rows = rows_of(&nodes, begun);
     nodes_free(&nodes);
-    if (!cli_has(cli, "dry-run") && json_array_size(rows) > 0) {
+    bool dry = cli_has(cli, "dry-run");
+    if (json_array_size(rows) > 0) {
         status = broker_set(cli, -1, &once, 1);
-        if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
+        if (status == EXIT_DONE && !dry && !cli_has(cli, "no-wait")) {
             status = watch(cli, (int)json_array_size(rows));
         }
     }
-    if (status == EXIT_DONE || status == EXIT_TIMED_OUT) {
+    if (dry || status == EXIT_DONE || status == EXIT_TIMED_OUT) {
         node_plan_print(cli, rows);
     }
     json_decref(rows);

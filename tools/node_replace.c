@@ -137,7 +137,8 @@ static void show(struct watch_line *line, const struct move_watch *moves,
         move_watch_tell(moves, rows, text, sizeof text);
     } else {
         snprintf(text, sizeof text,
-                 "broker %d is down: start it with an empty directory",
+                 "broker %d is not back yet: it is let in once it runs with an "
+                 "empty directory",
                  (int)n->id);
     }
     watch_line_show(
@@ -259,8 +260,10 @@ static int replace(struct cli *cli, const struct node *n, size_t n_lost)
         return EXIT_REFUSED;
     }
     int status = broker_set(cli, n->id, &once, 1);
-    return status == EXIT_DONE && !cli_has(cli, "no-wait") ? watch(cli, n->id)
-                                                           : status;
+    return status == EXIT_DONE && !cli_has(cli, "no-wait") &&
+                   !cli_has(cli, "dry-run")
+               ? watch(cli, n->id)
+               : status;
 }
 
 int node_replace_run(struct cli *cli)
@@ -285,9 +288,10 @@ int node_replace_run(struct cli *cli)
         print_needing(cli, rows);
     }
     status = check(cli, n, rows);
-    if (status == EXIT_DONE && !cli_has(cli, "dry-run")) {
+    if (status == EXIT_DONE) {
         status = replace(cli, n, json_array_size(rows));
-        if (status == EXIT_DONE && cli_output(cli) != OUTPUT_JSON) {
+        if (status == EXIT_DONE && !cli_has(cli, "dry-run") &&
+            cli_output(cli) != OUTPUT_JSON) {
             printf(cli_has(cli, "no-wait")
                        ? "Broker %d may come back with an empty directory.\n"
                    : json_array_size(rows) > 0

@@ -61,6 +61,13 @@ class Verbs:
         return run([self.flotilla] + list(args) + ["-b", self.b],
                    status=status, stdin=stdin)
 
+    def says(self, status, words, *args, stdin=None):
+        """Gives all that it says on standard error."""
+        done = subprocess.run([self.flotilla, *args, "-b", self.b], input=stdin,
+                              capture_output=True, timeout=60)
+        expect(done.returncode == status and words in done.stderr, repr(done))
+        return done.stderr
+
     def all(self, full):
         self.report.suite("flotilla verbs")
         check = self.report.check
@@ -279,6 +286,17 @@ class Verbs:
         expect(out.split() == [b"%d" % i for i in range(90, 100)], tail(out))
         out = self.call("consume", name, "-o", "@1", "-e")
         expect(len(out.split()) == 10, tail(out))
+        out = self.call("produce", name, "-p", "1", "-v", "--acks", "0", stdin=b"a\n")
+        expect(out == b"1 -1\n", tail(out))
+        for verb, topic in ("alter", name), ("create", name + "-c"):
+            self.says(1, b"INVALID_CONFIG", "topic", verb, topic,
+                      "-c", "remote.storage.enable=true")
+        self.says(2, b"-c retention.ms=1", "topic", "alter", name, "retention.ms=1")
+        self.says(0, b"There was no topic", "produce", name + "-new", stdin=b"a\n")
+        expect(self.says(0, b"", "produce", name + "-new", stdin=b"a\n") == b"", "said again")
+        self.call("topic", "create", name + "-c", "-c", "cleanup.policy=compact")
+        for how in ("--dry-run", "--yes"):
+            self.says(4, b"compacted only", "topic", "trim", name + "-c", "--before", "end", how)
 
     def group_changes(self):
         name, group = "verbs-reset-" + self.tag, "verbs-r-" + self.tag
@@ -338,11 +356,9 @@ class Verbs:
         member.stdout.readline()
         for verb in (["delete-offsets", "-t", other], ["delete"],
                      ["reset-offsets", "--to", "end"]):
-            done = subprocess.run(
-                [self.flotilla, "group", *verb, group, "--yes", "-b", self.b],
-                stderr=subprocess.PIPE, stdout=subprocess.DEVNULL)
-            expect(done.returncode == 1 and b"it has members" in done.stderr,
-                   done.stderr)
+            for how in ("--dry-run", "--yes"):
+                self.says(1, b"it has members", "group", *verb, group, how)
+        self.call("group", "delete-offsets", group, "-t", name, "--dry-run")
         member.send_signal(2)
         member.communicate(timeout=60)
 
@@ -771,6 +787,8 @@ class Verbs:
         expect(read("-o", "5", "-p", "0") == list(range(10, 20)), "and so")
         expect(read("-o", "15") == list(range(15, 20)), "an offset")
         expect(read("-o", "-3") == [17, 18, 19], "the last")
+        expect(read("-o", "-0") == [], "the last none")
+        self.says(2, b"would keep nothing", "topic", "trim", name, "--before", "-0", "--yes")
         expect(read("-o", "+7") == [17, 18, 19], "behind the first")
         expect(read("-o", "+99") == [], "behind all")
         now = int(time.time())
@@ -1512,6 +1530,10 @@ class Starting:
         self.refused(args + ["listeners=A://127.0.0.1:%d,B://127.0.0.1:%d" % (port, port)],
                      "A and B both have port %d" % port)
         run([self.flotilla, "server", *args, "peer.listener=127.0.0.2:%d" % port])
+        self.refused(args + ["admin.listener=127.0.0.1:%d" % port],
+                     "PLAINTEXT and admin.listener both have port")
+        self.refused(args + ["seeds=" + ",".join("127.0.0.%d:%d" % (i, port) for i in range(1, 9)),
+                             "-D", "node.id=1"], "seeds: at most 7")
         return self.refused(args + ["peer.listener=0.0.0.0:%d" % port],
                             "PLAINTEXT and peer.listener both have port")
 
@@ -1523,15 +1545,19 @@ class Starting:
 
     def seeds_of_clients(self):
         """The port that everybody knows, where that of brokers is meant."""
+        data = "log.dirs=%s/data" % self.scratch()
         with open(self.cluster.path(1, "broker.log"), "rb") as theirs:
             theirs.seek(0, os.SEEK_END)
             server = subprocess.Popen(
                 [self.flotilla, "server", "-D", "node.id=77", "-D", "admin.listener=",
-                 "-D", "log.dirs=%s/data" % self.scratch(),
-                 "-D", "seeds=127.0.0.1:%d" % self.cluster.port] + self.ports(),
+                 "-D", data,
+                 "-D", "seeds=127.0.0.1:%d 127.0.0.1:%d" % (self.cluster.port, PORT + 98)]
+                + self.ports(),
                 stderr=subprocess.PIPE)
             try:
                 own = line_with(server, b"peer.listener?")
+                comes_to(lambda: run([self.flotilla, "cluster", "health", "--local", "-D", data],
+                                     status=1), lambda said: b"peer.listener?)" in said)
                 until(lambda: b"seeds must name the port of peer.listener" in theirs.read(),
                       lambda: "it says nothing of that")
             finally:

@@ -29,6 +29,7 @@ class Operators:
             check("a broker whose topics are hidden is not taken for empty", self.hidden)
             check("a right that is lacking is named as the reason", self.no_right)
             check("acl test tells of ACLs for addresses", self.addresses)
+            check("acl takes Kafka's spellings", self.spellings)
             check("a broker that does not answer is not said to run", self.silent)
             check("what nobody leads is not said to have a leader", self.unled)
         finally:
@@ -110,7 +111,24 @@ class Operators:
                 lambda said: "has no right" in said and "CLUSTER_AUTHORIZATION_FAILED" in said,
                 LEARNT_S,
             )
+        self.says("group reset-offsets g -t orders --to end --yes", self.admin(), 0)
+        for verb, status in (
+            ("node drain 2", REFUSED),
+            ("node undrain 2", REFUSED),
+            ("plan pause", REFUSED),
+            ("partition move orders/0 --to 1,2", REFUSED),
+            ("topic delete orders", 1),
+            ("topic trim orders --before end", 1),
+            ("group reset-offsets g --to end", 1),
+            ("group delete-offsets g -t orders", 1),
+        ):
+            for how in (" --dry-run", " --yes"):
+                self.says(verb + how, self.alice(), status)
+        self.says("acl allow nobody describe cluster", self.admin(), 0)
         self.says("acl remove ALICE describe cluster", self.admin(), 0)
+        comes_to(lambda: self.says("group list", self.alice(), 0).stderr,
+                 lambda said: "Only groups that this user may describe" in said, LEARNT_S)
+        self.says("acl remove nobody describe cluster", self.admin(), 0)
 
     def addresses(self):
         self.says("acl allow bob read topic:orders", self.third(), 0)
@@ -119,6 +137,14 @@ class Operators:
         for more in ("read topic:orders --from 127.0.0.1", "write topic:orders"):
             said = self.says("acl test bob " + more, self.third(), 1).stderr
             expect(said == "", said)
+
+    def spellings(self):
+        for words in ("DescribeConfigs TransactionalId:a", "DESCRIBE_CONFIGS TRANSACTIONAL_ID:a"):
+            row = json.loads(self.says("acl allow bob %s -o json" % words, self.third(), 0).stdout)
+            told = row[0]["operation"], row[0]["resource"]
+            expect(told == ("describe-configs", "transactional-id:a"), repr(row))
+        self.says("acl test bob Describe Cluster", self.third(), 0)
+        self.says("acl test bob Describes Cluster", self.third(), 2)
 
     def silent(self):
         """Without a majority nobody declares them down."""
@@ -129,6 +155,7 @@ class Operators:
             self.brokers.processes[i].wait()
         said = self.says("node replace-disk 2 --dry-run", self.third(), REFUSED).stderr
         expect("Broker 2 runs" not in said, said)
+        self.says("cluster balance --wait 1", self.third(), 124, "No controller answers")
 
     def unled(self):
         recover = "partition force-recover thrice -o json --wait 5 "
