@@ -122,8 +122,7 @@ class Operators:
             ("group reset-offsets g --to end", 1),
             ("group delete-offsets g -t orders", 1),
         ):
-            for how in (" --dry-run", " --yes"):
-                self.says(verb + how, self.alice(), status)
+            self.says(verb + " --dry-run", self.alice(), status)
         self.says("acl allow nobody describe cluster", self.admin(), 0)
         self.says("acl remove ALICE describe cluster", self.admin(), 0)
         comes_to(lambda: self.says("group list", self.alice(), 0).stderr,

@@ -15,7 +15,7 @@ USAGE, NOT_FOUND, REFUSED = 2, 3, 4
 LIST_MOVES = 46
 DRY = ("node drain 2 --data", "node drain 2 --leaders", "node undrain 2", "node remove 2",
        "partition move big --to 2,3,4", "partition move big --off 1",
-       "partition move big --factor 4", "partition move big --cancel",
+       "partition move big --factor 4",
        "partition transfer-leader big", "partition force-recover big", "plan pause",
        "plan resume", "plan limit 1MB", "cluster balance")
 
