@@ -154,7 +154,7 @@ const struct config_key config_topic_table[] = {
         INT64_MIN, INT64_MAX, NULL,
         "Delete tiered data when tiered storage is switched off." IDLE),
     TOPIC("remote.storage.enable", BOOLEAN, "false", NULL, true, INT64_MIN,
-        INT64_MAX, NULL,
+        INT64_MAX, "false",
         "There is no tiered storage here: only false is possible."),
     TOPIC("retention.bytes", LONG, "-1", "log.retention.bytes", false, -1,
         INT64_MAX, NULL,

@@ -284,7 +284,10 @@ static enum err words_check(const struct config_key *key, const char *value,
         return ERR_OK;
     }
     char expected[160];
-    snprintf(expected, sizeof expected, "%s %s", list ? "a list of" : "one of",
+    snprintf(expected, sizeof expected, "%s%s",
+             list                               ? "a list of "
+             : strchr(key->values, '|') != NULL ? "one of "
+                                                : "",
              key->values);
     return say(why, why_size, key->name, value, expected);
 }
@@ -295,7 +298,7 @@ static enum err spelled_check(const struct config_key *key, const char *value,
     switch (key->type) {
         case CONFIG_BOOLEAN:
             if (strcmp(value, "true") == 0 || strcmp(value, "false") == 0) {
-                return ERR_OK;
+                return words_check(key, value, why, why_size);
             }
             return say(why, why_size, key->name, value, "true or false");
         case CONFIG_INT:

@@ -56,12 +56,6 @@ static enum err check_one(enum config_scope scope,
                       config->value, key->name, must != NULL ? must : why);
         return ERR_INVALID;
     }
-    if (strcmp(key->name, "remote.storage.enable") == 0 &&
-        strcasestr(config->value, "true") != NULL) {
-        decide_refuse(result, KAFKA_INVALID_CONFIG, "%s: %s", key->name,
-                      key->doc);
-        return ERR_INVALID;
-    }
     return ERR_OK;
 }
 

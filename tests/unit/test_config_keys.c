@@ -218,6 +218,10 @@ static void set_codec_of(const struct config_key *key)
 static bool reaches_partitions(const struct config_key *key)
 {
     char value[64];
+    if (key->values != NULL && strcmp(key->values, "false") == 0) {
+        ck_assert(!is_usable(key, "true")); /* it cannot be changed */
+        return false;
+    }
     set_codec_of(key);
     other_value(key, value);
     struct settings before = settings();
