@@ -231,6 +231,9 @@
 #define LIMIT_BROKERS 60
 /* Partitions that leave drained brokers at a time. */
 #define LIMIT_DRAIN_MOVES 16
+/* A broker that they are on their way to may be away so long, as for a restart,
+ * before others get them. */
+#define LIMIT_DRAIN_AWAY_MS 120000
 /* Seeds that a first start may name: voters of the metadata group. With more
  * of them a change of the metadata waits for four brokers and more. */
 #define LIMIT_SEEDS 7

@@ -480,6 +480,11 @@ bool controller_misses(struct metadata *m, node_id node, uint64_t ms)
     return silent >= ms || (c->dead_after_ms > 0 && silent >= c->dead_after_ms);
 }
 
+static bool broker_awaited(void *arg, const struct image_broker *broker)
+{
+    return !controller_misses(arg, broker->node, LIMIT_DRAIN_AWAY_MS);
+}
+
 /* Replicas that a broker gets because another one is away would come back with
  * it. */
 static bool all_usable(struct metadata *m)
@@ -522,6 +527,7 @@ static void relocate(struct metadata *m)
     c->relocate_wanted = false;
     decide_init(&d, m->image, &m->random);
     d.usable = broker_usable;
+    d.awaited = broker_awaited;
     d.usable_arg = m;
     d.wall_ms = env_wall_ms(m->env);
     relocate_as_kept_up(m, &d);

@@ -28,7 +28,10 @@ struct decide {
     /* Its heartbeats have ceased, though it may still count as live; NULL:
      * nobody's have. */
     bool (*silent)(void *arg, const struct image_broker *broker);
-    void *usable_arg; /* of all four */
+    /* It is down, but not for long yet: what is on its way there waits. NULL:
+     * nothing does. */
+    bool (*awaited)(void *arg, const struct image_broker *broker);
+    void *usable_arg; /* of all five */
     bool paused;      /* nothing begins to move by itself */
     bool evens;       /* balance.h, without being asked */
     /* broker.disk.replace=auto in the controller's own configuration. */

@@ -142,9 +142,14 @@ static bool had(const struct image_move *move, node_id node)
     return false;
 }
 
+static bool stays_away(const struct decide *d, const struct image_broker *b)
+{
+    return !b->live && (d->awaited == NULL || !d->awaited(d->usable_arg, b));
+}
+
 /* Of those wanted, a bit for each that nobody can wait for: on a broker that is
- * not known any more, or on its way to one that is down. What the partition had
- * before may come back. */
+ * not known any more, or on its way to one that stays away. What the partition
+ * had before may come back. */
 static unsigned lost_of(const struct decide *d, const struct image_move *move,
                         const struct image_partition *wanted)
 {
@@ -153,7 +158,7 @@ static unsigned lost_of(const struct decide *d, const struct image_move *move,
         node_id node = wanted->replicas[i].node;
         const struct image_broker *b = image_broker(d->image, node);
         bool is_lost =
-            b == NULL || (move != NULL && !b->live && !had(move, node));
+            b == NULL || (move != NULL && stays_away(d, b) && !had(move, node));
         lost |= (unsigned)is_lost << i;
     }
     return lost;

@@ -443,6 +443,36 @@ static int check_successor(const struct cli *cli, const struct nodes *nodes,
                : EXIT_DONE;
 }
 
+/* The cluster does not wait for ever for a successor that is down. */
+static int tell_diverted(const struct cli *cli, int32_t with,
+                         const json_t *given)
+{
+    size_t i;
+    const json_t *row;
+    struct nodes now;
+    char why[512];
+    int diverted = 0;
+    if (!nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &now, why,
+                   sizeof why)) {
+        return EXIT_DONE;
+    }
+    json_array_foreach(given, i, row)
+    {
+        diverted += nodes_is_without(
+            &now, json_string_value(json_object_get(row, "topic")),
+            (int32_t)json_integer_value(json_object_get(row, "partition")),
+            with);
+    }
+    nodes_free(&now);
+    return diverted == 0
+               ? EXIT_DONE
+               : cli_fail(cli, EXIT_PARTLY,
+                          "%d of %d replicas went to others than broker %d, "
+                          "which was down or drained meanwhile. `flotilla "
+                          "cluster balance` makes that even.",
+                          diverted, (int)json_array_size(given), (int)with);
+}
+
 /* `with`: who gets its replicas; -1: the cluster chooses. */
 static int take_out(struct cli *cli, int32_t id, int32_t with)
 {
@@ -474,6 +504,9 @@ static int take_out(struct cli *cli, int32_t id, int32_t with)
         status = status == EXIT_DONE ? want(cli, id, DRAIN_REMOVE, 0) : status;
     } else if (status == EXIT_DONE) {
         status = remove_it(cli, &nodes, id, first);
+        if (status == EXIT_DONE && with >= 0 && !cli_has(cli, "no-wait")) {
+            status = tell_diverted(cli, with, first);
+        }
     }
     json_decref(first);
     json_decref(rows);

@@ -501,6 +501,28 @@ static json_t *move_among(const json_t *moves, struct wire_str topic,
     return NULL;
 }
 
+bool nodes_is_without(const struct nodes *nodes, const char *topic,
+                      int32_t partition, int32_t id)
+{
+    for (int i = 0; i < nodes->metadata.n_topics; i++) {
+        const struct metadata_response_topic *t = &nodes->metadata.topics[i];
+        if (!wire_str_equal(t->name, wire_str_of(topic))) {
+            continue;
+        }
+        for (int k = 0; k < t->n_partitions; k++) {
+            const struct metadata_response_partition *p = &t->partitions[k];
+            int at = 0;
+            while (at < p->n_replica_nodes && p->replica_nodes[at] != id) {
+                at++;
+            }
+            if (p->partition_index == partition) {
+                return at == p->n_replica_nodes;
+            }
+        }
+    }
+    return false;
+}
+
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition)
 {

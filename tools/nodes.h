@@ -66,6 +66,9 @@ bool nodes_ask_moves(const struct cli *cli, const char *addresses,
 /* Its row of `moves`, or of one that has just ended; NULL: it stays. */
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition);
+/* Whether there is such a partition, and it has no replica on that broker. */
+bool nodes_is_without(const struct nodes *nodes, const char *topic,
+                      int32_t partition, int32_t id);
 /* Only who they are and whether they are up; asks for no partitions. */
 bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
                        int timeout_ms, struct nodes *out, char *why,

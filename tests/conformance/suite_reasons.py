@@ -31,7 +31,7 @@ class Reasons:
                 check("a broker that hangs holds up no answer", self.frozen)
                 check("a balance is taken back whole", self.balance)
                 check("an empty disk is let in without asking twice", self.wiped)
-                check("one broker gets all of another, which is killed", self.replace)
+                check("one broker gets all of another, though both end meanwhile", self.replace)
         finally:
             self.cluster.close(self.report.failed())
 
@@ -155,10 +155,20 @@ class Reasons:
     def replace(self):
         c = self.cluster
         wanted = [sorted(4 if node == 2 else node for node in had) for had in c.replicas("wide")]
-        with subprocess.Popen(c.command("node replace 2 --with 4 --yes --wait 60 -o json"),
+        c.call("topic create lone -p 1 -r 1")  # any broker could have it
+        c.call("partition move lone --to 2")
+        c.fill("lone", 4)
+        c.call("plan limit 100KB")
+        with subprocess.Popen(c.command("node replace 2 --with 4 --yes --wait 90 -o json"),
                               stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as tool:
             lines = Lines(tool.stderr)
             expect((lines.next(30) or "").startswith("{"), "no line of progress")
+            c.end(4, signal.SIGTERM)
+            comes_to(lambda: {r["topic"]: r["waits"] for r in c.ask("partition moves")},
+                     lambda waits: waits.get("lone") == "broker 4 is down", 20)
+            c.restart(4)
+            c.call("plan limit auto")
+            comes_to(lambda: c.replicas("lone"), lambda held: held == [[4]], 30)
             c.end(2)
             expect(tool.wait(90) == 0, "%r" % list(iter(lambda: lines.next(1), None)))
         expect([sorted(has) for has in c.replicas("wide")] == wanted, repr(c.replicas("wide")))

@@ -128,12 +128,21 @@ static enum kafka_error set(node_id node, const char *key, const char *value)
 
 /* ---- moves --------------------------------------------------------------- */
 /* What the leader decides now; whether that was anything. */
+static bool restarting; /* who is down has not been for long */
+
+static bool is_awaited(void *arg, const struct image_broker *broker)
+{
+    (void)arg, (void)broker;
+    return restarting;
+}
+
 static bool drain(void)
 {
     struct decide d;
     decide_init(&d, image, &prng);
     d.usable = is_usable;
     d.dead = is_dead;
+    d.awaited = is_awaited;
     d.evens = evens;
     d.paused = paused;
     decide_drains(&d);
@@ -346,6 +355,21 @@ static void set_live(node_id node, bool live)
     down ^= 1u << node;
 }
 
+/* Of partitions with two replicas. */
+static int on_their_way_to(node_id node)
+{
+    const struct image_move *const *moves;
+    int n = 0;
+    for (int i = image_moves(image, &moves); i-- > 0;) {
+        for (int k = 0; k < moves[i]->n_target; k++) {
+            n += moves[i]->target[k].node == node &&
+                 moves[i]->origin[0].node != node &&
+                 moves[i]->origin[1].node != node;
+        }
+    }
+    return n;
+}
+
 /* Who is to have them dies on the way: another one gets them, and who is moved
  * to a broker that is drained then goes on to the next. */
 START_TEST(test_drain__finds_another_heir)
@@ -356,17 +380,16 @@ START_TEST(test_drain__finds_another_heir)
     ck_assert(drain());
     ck_assert_int_eq(n_moves(), LIMIT_DRAIN_MOVES);
     ck_assert(!drain());
+    int coming = on_their_way_to(2);
+    ck_assert_int_gt(coming, 0);
     set_live(2, false);
+    restarting = true;
+    (void)drain(); /* others begin in place of those that stand still */
+    ck_assert_int_eq(on_their_way_to(2), coming);
+    restarting = false;
     ck_assert(drain());
     ck_assert(!drain());
-    const struct image_move *const *moves;
-    for (int i = image_moves(image, &moves); i-- > 0;) {
-        for (int k = 0; k < moves[i]->n_target; k++) {
-            ck_assert(moves[i]->target[k].node != 2 ||
-                      moves[i]->origin[0].node == 2 ||
-                      moves[i]->origin[1].node == 2);
-        }
-    }
+    ck_assert_int_eq(on_their_way_to(2), 0);
     set_live(2, true);
     moves_most =
         2 * LIMIT_DRAIN_MOVES; /* some stood still while others began */
