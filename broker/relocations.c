@@ -145,6 +145,10 @@ static void work_done(struct env_work *work)
         end(m); /* the next start judges by the marks */
         return;
     }
+    if (m->stage == CLEANING && err_is_shortage(m->status)) {
+        env_timer_start(&m->timer, SLOW_MS);
+        return;
+    }
     if (m->stage == CLEANING) {
         end(m);
         return;
@@ -324,6 +328,7 @@ static void go_on(struct relocating *m)
             finish(m);
             break;
         case CLEANING:
+            work_begin(m);
             break;
     }
 }
