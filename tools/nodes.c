@@ -350,7 +350,7 @@ void nodes_tell_silent(const struct cli *cli, int n_silent, int of)
     if (n_silent > 0) {
         cli_fail(cli, EXIT_DONE,
                  "No controller answers, nor %d of %d brokers: the rest is "
-                 "what was known last. `flotilla cluster health` says more.",
+                 "what was known last. It takes more than half of the voters.",
                  n_silent, of);
     }
 }
