@@ -979,7 +979,13 @@ static void leave(struct consuming *c)
     rd_kafka_error_t *error = rd_kafka_consumer_close_queue(c->rk, c->queue);
     while (error == NULL && !rd_kafka_consumer_closed(c->rk) &&
            cli_now_ms() < end_ms) {
-        rd_kafka_queue_poll_callback(c->queue, POLL_MS);
+        /* As events: served by callbacks, a late record ends the process. */
+        rd_kafka_event_t *event = rd_kafka_queue_poll(c->queue, POLL_MS);
+        if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_REBALANCE) {
+            on_assigned(c->rk, rd_kafka_event_error(event),
+                        rd_kafka_event_topic_partition_list(event), c);
+        }
+        rd_kafka_event_destroy(event);
     }
     rd_kafka_error_destroy(error);
 }

@@ -41,6 +41,7 @@ class Outages:
                 check("a broker that stands still is passed over", self.frozen)
                 check("groups are listed just after a broker has ended", self.just_after)
                 check("a member that gives up leaves", self.gives_up)
+                check("and ends well with records that it has not printed", self.uncommitted)
                 check("no broker names a leader that has no majority", self.unled)
                 check("lists say that they are partial", self.partial)
                 check("force-recover --dry-run says what would come of it", self.foreseen)
@@ -199,8 +200,19 @@ class Outages:
         return {t["name"]: (t["partitions"][0]["leader_id"] >= 0, t["partitions"][0]["error_code"])
                 for t in told["topics"]}
 
+    def uncommitted(self):
+        """Broker 5 takes the majority of the group's offsets with it, not that of the topic."""
+        with self.reader("kept -g late0 --wait 5") as (child, lines):
+            expect(lines.next(30) == "a", "nothing was read")
+            self.cluster.wait_dead(5, self.cluster.kill(5))
+
+            def is_over():
+                self.call("produce kept", stdin=b"b\n")
+                return child.poll() is not None
+            until(is_over, lambda: "it goes on")
+            expect(child.returncode == TIMED_OUT, repr((child.returncode, child.stderr.read())))
+
     def unled(self):
-        self.cluster.wait_dead(5, self.cluster.kill(5))
         wanted = dict.fromkeys(PLACES, (False, LEADER_NOT_AVAILABLE)) | {"kept": (True, 0)}
         comes_to(lambda: [self.leaders(n) for n in (1, 2, 3)], lambda told: told == [wanted] * 3,
                  LEARNT_S)
