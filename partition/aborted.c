@@ -147,14 +147,23 @@ static kafka_offset memory_from(const struct partition *p)
                              : p->high_watermark;
 }
 
+/* Memory may still have markers that compaction took out of a segment. */
+static bool is_in_files(const struct partition *p, kafka_offset offset)
+{
+    if (offset.v >= p->settled.next.v || partition_segment_count(p) == 0) {
+        return false;
+    }
+    size_t at = partition_segment_find(p, offset);
+    return offset.v < memory_from(p).v ||
+           partition_segment_at(p, at).compaction != 0;
+}
+
 /* The next segment, unless memory has the rest; true: it is over. */
 static bool look_on(struct aborted_search *s)
 {
     struct partition *p = s->partition;
     ASSERT(s->from.v <= s->looked.v);
-    if (!s->over && s->looked.v < memory_from(p).v &&
-        s->looked.v < p->settled.next.v && partition_segment_count(p) > 0 &&
-        !partition_is_closed(p)) {
+    if (!s->over && !partition_is_closed(p) && is_in_files(p, s->looked)) {
         size_t at = partition_segment_find(p, s->looked);
         partition_view_take(p, at, &s->view);
         partition_work(p->env, &s->work, look_run, look_done, s);

@@ -175,16 +175,20 @@ static void tell_aborted(struct partition_fetch *req)
     req->n_aborted = (int32_t)list->count;
 }
 
-/* Those among batches that lie in memory, as their markers do. */
+/* Those among batches that lie in memory, as their markers do. What was asked
+ * for may lie before them, in a gap: of a transaction that ended there the
+ * client would see no marker, and take all that its producer wrote later for
+ * aborted. */
 static void memory_aborted(struct partition *p, struct partition_fetch *req,
-                           uint32_t end)
+                           uint32_t from, uint32_t end)
 {
     if (req->isolation == 0 || p->aborted.count == 0 || req->pins == NULL) {
         return;
     }
     kafka_offset upto =
         end < p->ring.count ? ring_at(&p->ring, end)->base_offset : p->end;
-    aborted_find(&p->aborted, req->offset, upto, &req->pins->aborted);
+    aborted_find(&p->aborted, ring_at(&p->ring, from)->base_offset, upto,
+                 &req->pins->aborted);
     aborted_sort(&req->pins->aborted);
     tell_aborted(req);
 }
@@ -212,12 +216,12 @@ static void fetch_memory(struct partition *p, struct partition_fetch *req,
     if (req->n_iov == 0) {
         mem_free(pins);
         fetch_copies(p, req, from, end);
-        memory_aborted(p, req, end);
+        memory_aborted(p, req, from, end);
         return;
     }
     req->pins = pins;
     req->iov = pins->iov;
-    memory_aborted(p, req, end);
+    memory_aborted(p, req, from, end);
 }
 
 /* ---- from files ---------------------------------------------------------- */

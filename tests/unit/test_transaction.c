@@ -115,6 +115,12 @@ static void filter(const struct fetched *f, struct seen *seen)
         from += (int32_t)batch_size(&h);
         left -= (int32_t)batch_size(&h);
     }
+    /* without its marker a client would take all that follows for aborted */
+    int open = 0;
+    for (int i = 0; i < at; i++) {
+        open += f->aborted[i].marker.v >= seen->next;
+    }
+    ck_assert_int_eq(n_gone, open);
 }
 
 /* All that is to be had from `from` on. */
@@ -704,9 +710,15 @@ static void model_step(struct prng *r)
             break;
         case 2:
             settle();
+            if (w.config.cleanup_compact) { /* while memory has it too */
+                sim_run_for(w.sim, 6 * SIM_S);
+                model_check(r);
+            }
             break;
         case 3:
-            settle_and_evict();
+            if (!w.config.cleanup_compact || prng_below(r, 8) == 0) {
+                settle_and_evict();
+            }
             break;
         case 4:
             if (prng_below(r, 8) == 0) {
@@ -821,6 +833,39 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
     free(f.batches);
     end(8, 0, true);
     ck_assert_int_eq(count_committed(0), 2 + (_i == 0));
+    world_end();
+}
+END_TEST
+
+/* Memory still has the marker that compaction took out of the files. */
+START_TEST(test_transaction__abort_that_is_gone_hides_nothing)
+{
+    static struct seen seen;
+    txn_world_begin(12);
+    w.config.segment_bytes = _i == 0 ? 150 : 400;
+    w.config.cleanup_compact = true;
+    w.config.min_cleanable_dirty_ratio = 0.01;
+    partition_configure(w.p, &w.config);
+    produce_plain(1, 1000, 20);
+    for (int n = 1; n < 12; n++) {
+        int32_t sequence = 3 * (n - 1);
+        write(7, 0, sequence, 1);
+        end(7, 0, false);
+        write(7, 0, sequence + 1, 1);
+        settle();
+        end(7, 0, false);
+        settle();
+        int64_t last = write(7, 0, sequence + 2, 1);
+        sim_run_for(w.sim, 20 * SIM_S);
+        end(7, 0, true);
+        for (int64_t from = 0; from <= last; from++) {
+            read_committed(from, 1 << 20, &seen);
+            ck_assert_int_gt(seen.n, 0);
+            ck_assert_int_eq(seen.offsets[seen.n - 1], last);
+        }
+        ck_assert_int_eq(count_committed(0), 1 + n);
+    }
+    ck_assert_int_gt(w.p->compacted.v, 40);
     world_end();
 }
 END_TEST
@@ -953,6 +998,8 @@ int main(void)
     tcase_add_test(seen, test_transaction__compaction_forgets_it);
     tcase_add_loop_test(seen, test_transaction__reader_gets_to_the_open_one, 0,
                         3);
+    tcase_add_loop_test(
+        seen, test_transaction__abort_that_is_gone_hides_nothing, 0, 2);
     tcase_add_loop_test(seen, test_transaction__random_beside_a_model, 1, 25);
     tcase_add_test(waits, test_transaction__begins_when_the_coordinator_agrees);
     tcase_add_test(waits,
