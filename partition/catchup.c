@@ -1100,11 +1100,13 @@ static void cut_later(struct partition *p, const struct segment *s)
 
 static bool receive_damage(const void *sm, uint64_t *file)
 {
-    kafka_offset base = ((const struct partition *)sm)->transfer->damaged;
-    if (base.v >= 0) {
-        *file = file_number(base.v, TRANSFER_LOG);
+    const struct partition_transfer *t =
+        ((const struct partition *)sm)->transfer;
+    if (t == NULL || t->damaged.v < 0) {
+        return false;
     }
-    return base.v >= 0;
+    *file = file_number(t->damaged.v, TRANSFER_LOG);
+    return true;
 }
 
 /* What was here already is part of what is checked. */
@@ -1122,7 +1124,9 @@ static void suspect_own(struct partition *p, const struct partition_transfer *t)
 static void receive_end(void *sm, bool switched)
 {
     struct partition *p = sm;
-    suspect_own(p, p->transfer);
+    if (p->transfer != NULL) { /* else its manifest was refused */
+        suspect_own(p, p->transfer);
+    }
     if (switched && p->transfer->cut) {
         cut_later(p, &p->transfer->closed[p->transfer->n_closed - 1]);
     }

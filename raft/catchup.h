@@ -104,7 +104,8 @@ struct catchup_ops {
      * without receive_end in between when a newer manifest replaces the former:
      * what was received for it stays valid as far as it still fits. From here
      * to receive_end nothing else settles, nor does anything at this call.
-     * ERR_CORRUPT, ERR_INVALID: not usable (logged; asked for again later). */
+     * ERR_CORRUPT, ERR_INVALID: not usable (logged; asked for again later).
+     * receive_damage and receive_end follow also when it has failed. */
     enum err (*receive_begin)(void *sm, log_index index, raft_term_t term,
                               const uint8_t *manifest, size_t size);
     /* The next range to fetch, each once; false: all were given out. */

@@ -1767,6 +1767,28 @@ START_TEST(test_partition__random_beside_model)
 }
 END_TEST
 
+static void call_refused_transfer(struct env *env, void *arg)
+{
+    const struct catchup_ops *ops = &partition_catchup_ops;
+    const uint8_t manifest[8] = {0};
+    uint64_t file;
+    (void)env, (void)arg;
+    ck_assert_int_eq(ops->receive_begin(w.p, (log_index){9}, (raft_term_t){1},
+                                        manifest, sizeof manifest),
+                     ERR_CORRUPT);
+    ck_assert(!ops->receive_damage(w.p, &file));
+    ops->receive_end(w.p, false);
+}
+
+START_TEST(test_partition__transfer_ends_at_its_first_manifest)
+{
+    world_begin(1);
+    sim_node_call(w.node, 0, call_refused_transfer, NULL);
+    ck_assert_int_eq(produce_plain(1, 1000, 10), 0);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("partition");
@@ -1812,6 +1834,7 @@ int main(void)
     tcase_add_test(tc, test_partition__records_without_time);
     tcase_add_test(tc, test_partition__producers_expire);
     tcase_add_test(tc, test_partition__dump);
+    tcase_add_test(tc, test_partition__transfer_ends_at_its_first_manifest);
     tcase_add_loop_test(tc, test_partition__random_beside_model, 0, 8);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
