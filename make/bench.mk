@@ -1,5 +1,6 @@
 # Figures of this machine. SYSTEMS=all measures Apache Kafka and NATS beside
-# it, taking turns (NATS needs Go); ROWS=text takes the rows with it in the name.
+# it, taking turns (NATS needs Go); ROWS=text takes the rows with it in the name;
+# TOGETHER=1 warms each system once and keeps them all up.
 .PHONY: bench
 SYSTEMS ?= flotilla
 ROUNDS_BENCH ?= 3
@@ -8,7 +9,8 @@ SCALE ?= 1.0
 bench: deps-foreign
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/bench.py --build $(B) --rounds $(ROUNDS_BENCH) \
-	  --systems $(SYSTEMS) --only "$(ROWS)" --scale $(SCALE)
+	  --systems $(SYSTEMS) --only "$(ROWS)" --scale $(SCALE) \
+	  $(if $(TOGETHER),--together)
 
 # What moving partitions costs: its speed beside a synced cp, the time left that is
 # told at half way, and the latency of producers meanwhile.

@@ -2,13 +2,16 @@
 """Throughput, latency, CPU, memory and bytes written of three brokers on this
 machine, beside Apache Kafka 4.3.1 and NATS JetStream in the same run. The
 systems take turns: in every round, one after the other, each is started, does
-all rows and is stopped. Figures are medians over the rounds; brokers' CPU is
-user and system time of all three for a GB produced, settling included.
+all rows and is stopped; with --together all are started and warmed once, and
+stay up, so that turns follow each other closely. Figures are medians over the
+rounds; brokers' CPU is user and system time of all three for a GB produced,
+settling included.
 
-  tests/bench/bench.py [--rounds 3] [--systems flotilla,kafka,nats]
+  tests/bench/bench.py [--rounds 3] [--together] [--systems flotilla,kafka,nats]
                        [--only TEXT] [--scale 1.0] [--out FOLDER]
 """
 import argparse
+import contextlib
 import os
 import re
 import sys
@@ -49,6 +52,16 @@ def usage(pids):
 def is_steady(rates):
     return (len(rates) > 1 and
             abs(rates[-1] - rates[-2]) < STEADY * rates[-2])
+
+
+def rows_for(name, rows):
+    """An earlier release takes the rows of today's."""
+    return [r for r in rows if name.replace("release", "flotilla") in r.systems]
+
+
+def can_repeat(row):
+    """It leaves a cluster as it found it."""
+    return row.kind in ("produce", "consume", "tail") and not row.alone
 
 
 class Bench:
@@ -154,9 +167,7 @@ class Bench:
             "" if is_steady(rates) else ": NOT STEADY"), flush=True)
 
     def turn(self, system, rows):
-        # an earlier release takes the rows of today's
-        name = system.name.replace("release", "flotilla")
-        mine = [r for r in rows if name in r.systems]
+        mine = rows_for(system.name, rows)
         self.on_one(system, [r for r in mine if not r.alone])
         for row in mine:
             if row.alone:
@@ -179,11 +190,29 @@ class Bench:
         finally:
             cluster.stop()
 
-    def run(self, names, rows):
+    def turns(self, names):
+        """Who is next, through all rounds."""
         for i in range(self.options.rounds):
             print("round %d of %d" % (i + 1, self.options.rounds), flush=True)
-            for name in names if i % 2 == 0 else reversed(names):
-                self.turn(systems.ALL[name], rows)
+            yield from names if i % 2 == 0 else reversed(names)
+
+    def run(self, names, rows):
+        for name in self.turns(names):
+            self.turn(systems.ALL[name], rows)
+
+    def run_together(self, names, rows):
+        names = [name for name in names if rows_for(name, rows)]
+        clusters = {}
+        with contextlib.ExitStack() as running:
+            for name in names:
+                clusters[name] = systems.ALL[name](self.options)
+                running.callback(clusters[name].stop)
+                self.start(clusters[name], None)
+                self.warm_up(clusters[name])
+            for name in self.turns(names):
+                os.sync()  # or the one before has its pages written in this turn
+                for row in rows_for(name, rows):
+                    self.row(clusters[name], row)
 
 
 def main():
@@ -192,6 +221,8 @@ def main():
     parser.add_argument("--build", default="build")
     parser.add_argument("--port", type=int, default=29592)
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--together", action="store_true",
+                        help="the systems stay up between their turns")
     parser.add_argument("--systems", default="flotilla",
                         help="of %s, or all" % ", ".join(systems.ALL))
     parser.add_argument("--only", default="", help="rows with this in the name")
@@ -208,13 +239,17 @@ def main():
             if any(part in r.name for part in options.only.split("|"))]
     plain = {r.plain for r in rows}
     rows = [r for r in rows_of.ROWS if r in rows or r.name in plain]
+    once = [r.name for r in rows if not can_repeat(r)]
+    if options.together and once:
+        parser.error("these rows need a new cluster for each round, so leave "
+                     "out them or --together: " + "; ".join(once))
     for row in rows:
         row.records = int(row.records * options.scale)
         row.warm = int(row.warm * options.scale)
     systems.install(names, options.build)
     bench = Bench(options)
     try:
-        bench.run(names, rows)
+        (bench.run_together if options.together else bench.run)(names, rows)
     finally:
         if bench.results:
             folder = options.out or os.path.join(harness.ROOT, options.build,

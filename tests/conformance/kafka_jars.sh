@@ -5,7 +5,7 @@
 # The jars are then in DIR/jars; java -cp 'DIR/jars/*' MAIN-CLASS runs one.
 set -eu
 version=4.3.1
-dir=$1
+dir=$(realpath -m "$1") # Maven would begin at the folder of its pom.xml
 shift
 [ $# != 0 ] || set -- kafka_2.13 kafka-tools
 [ ! -e "$dir/jars/.done-$version" ] || exit 0
