@@ -517,10 +517,13 @@ static void add_acl(void *arg, const struct create_acls_request_creation *in)
     mem_free(acl.host);
 }
 
-static json_t *why(const struct acl_decision *d, bool super)
+static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
 {
     if (super) {
         return json_string("a super user (" SUPER ")");
+    }
+    if (d->by == NULL && of_cluster) {
+        return json_string("no ACL is about the cluster (" WITHOUT ")");
     }
     if (d->by == NULL) {
         return json_string(d->about     ? "no ACL allows it"
@@ -593,6 +596,23 @@ static void tell_left_out(const struct cli *cli, const struct acls *acls,
     }
 }
 
+/* Who may create or delete in the cluster may do so with any topic. */
+static struct acl_decision decide_as_brokers(const struct acls *acls,
+                                             struct acl_question q,
+                                             bool *of_cluster)
+{
+    struct acl_decision d = acls_decide(acls, &q);
+    if (d.allowed || q.resource != ACL_TOPIC ||
+        (q.operation != ACL_CREATE && q.operation != ACL_DELETE)) {
+        return d;
+    }
+    q.resource = ACL_CLUSTER;
+    q.name = WIRE_STR(ACL_CLUSTER_NAME);
+    struct acl_decision wider = acls_decide(acls, &q);
+    *of_cluster = wider.allowed;
+    return wider.allowed ? wider : d;
+}
+
 static int decide(const struct cli *cli, const struct wanted *w,
                   const struct describe_acls_response *response)
 {
@@ -611,10 +631,12 @@ static int decide(const struct cli *cli, const struct wanted *w,
         struct acl_question whole = q;
         whole.allow_without = settings.allow_without;
         each(response, add_acl, &acls);
-        const struct acl_decision d = acls_decide(&acls, &whole);
+        bool of_cluster = false;
+        const struct acl_decision d =
+            decide_as_brokers(&acls, whole, &of_cluster);
         bool super = settings.super_users != NULL &&
                      authorizer_is_super(settings.super_users, q.user);
-        json_t *because = why(&d, super);
+        json_t *because = why(&d, super, of_cluster);
         print_decision(cli, super || d.allowed, because);
         json_decref(because);
         if (!super && strcmp(from, "*") == 0) {

@@ -8,6 +8,7 @@
 
 #define METADATA_VERSION 8 /* tells both kinds */
 #define UNTOLD INT32_MIN
+#define ALL_ON_CLUSTER 8096 /* a bit for each operation that is told */
 
 bool rights_allow(int32_t operations, enum acl_operation operation)
 {
@@ -57,6 +58,12 @@ bool rights_on_topic(const struct cli *cli, const char *topic,
 bool rights_on_cluster(const struct cli *cli, enum acl_operation operation)
 {
     return rights_allow(ask(cli, NULL), operation);
+}
+
+bool rights_to_delete_topic(const struct cli *cli, const char *topic)
+{
+    return rights_on_topic(cli, topic, ACL_DELETE) ||
+           (ask(cli, NULL) & ALL_ON_CLUSTER) == ALL_ON_CLUSTER;
 }
 
 int rights_lacking(const struct cli *cli, int status,

@@ -11,6 +11,9 @@ bool rights_allow(int32_t operations, enum acl_operation operation);
 bool rights_on_topic(const struct cli *cli, const char *topic,
                      enum acl_operation operation);
 bool rights_on_cluster(const struct cli *cli, enum acl_operation operation);
+/* DELETE on the cluster is never told; who has all that are is taken to have
+ * it, too. */
+bool rights_to_delete_topic(const struct cli *cli, const char *topic);
 /* Says which right is lacking; `name` NULL: on the cluster. Gives `status`. */
 int rights_lacking(const struct cli *cli, int status,
                    enum acl_operation operation, enum acl_resource kind,

@@ -462,7 +462,7 @@ static int dry_delete(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
                               "delete.topic.enable=false.",
                               name);
             failed++;
-        } else if (!rights_on_topic(cli, name, ACL_DELETE)) {
+        } else if (!rights_to_delete_topic(cli, name)) {
             status =
                 rights_lacking(cli, EXIT_FAILED, ACL_DELETE, ACL_TOPIC, name);
             failed++;

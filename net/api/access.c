@@ -111,6 +111,12 @@ enum kafka_error access_create_topic(const struct request *rq,
                : access_topic_name(rq, ACCESS_CREATE, name);
 }
 
+bool access_deletes_any_topic(const struct request *rq)
+{
+    return is_allowed(rq, ACCESS_DELETE, ACL_CLUSTER,
+                      WIRE_STR(ACL_CLUSTER_NAME));
+}
+
 int access_topics(struct request *rq, enum access op,
                   const struct image_topic *const **topics)
 {

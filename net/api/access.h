@@ -47,6 +47,8 @@ enum kafka_error access_topic_name(const struct request *rq, enum access op,
  * topic. NONE or TOPIC_AUTHORIZATION_FAILED. */
 enum kafka_error access_create_topic(const struct request *rq,
                                      struct wire_str name);
+/* DELETE on the cluster lets it delete any topic. */
+bool access_deletes_any_topic(const struct request *rq);
 /* All topics that the client may do this to, sorted by name; how many. The list
  * lives as long as the request, its topics for this turn. */
 int access_topics(struct request *rq, enum access op,

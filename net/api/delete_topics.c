@@ -3,6 +3,8 @@
 #include "net/throttle.h"
 #include "schema/delete_topics.h"
 
+#define SYNC_WAIT_MS 5000
+
 struct delete_call {
     struct request *rq;
     struct delete_topics_request in;
@@ -18,7 +20,10 @@ struct delete_call {
     int64_t n_partitions; /* of them */
     struct delete_topics_response out;
     struct api_walk walk;
-    int next; /* topic to be taken, then to be answered */
+    int next;    /* topic to be taken, then to be answered */
+    bool any;    /* the client may delete any topic */
+    bool synced; /* the controller was asked for what this broker lacks, */
+    enum kafka_error unsynced; /* in vain */
 };
 
 static int answer_next(struct api_walk *walk)
@@ -66,6 +71,34 @@ static void delete_start(struct api_metadata_step *step, struct metadata *m)
                            api_timeout_ms(call->in.timeout_ms), &step->call);
 }
 
+/* What a client is told whose rights are those of single topics; NONE: the
+ * controller decides. An id is never sent on without the rights of its name. */
+static enum kafka_error refusal(const struct delete_call *call,
+                                struct delete_one *one)
+{
+    struct request *rq = call->rq;
+    const struct image_topic *topic = NULL;
+    bool by_id = !uuid_is_zero(&one->id);
+    if (by_id == (one->name.n >= 0)) {
+        return KAFKA_NONE; /* both or neither: the controller refuses that */
+    }
+    enum kafka_error seen =
+        access_topic(rq, ACCESS_DESCRIBE, one->name, &one->id, &topic);
+    if (seen == KAFKA_UNKNOWN_TOPIC_ID) {
+        return call->unsynced != KAFKA_NONE ? call->unsynced : seen;
+    }
+    if (by_id && topic != NULL) {
+        one->name = api_copy(rq, topic->name);
+    }
+    if (access_topic(rq, ACCESS_DELETE, one->name, &one->id, &topic) ==
+        KAFKA_TOPIC_AUTHORIZATION_FAILED) {
+        /* who may know of a topic may know that there is none */
+        return seen != KAFKA_NONE ? seen : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    }
+    return !by_id && seen == KAFKA_TOPIC_AUTHORIZATION_FAILED ? seen
+                                                              : KAFKA_NONE;
+}
+
 /* The controller says whether there is such a topic; this broker may lag
  * behind. */
 static void delete_one(struct delete_call *call, struct wire_str name,
@@ -73,17 +106,12 @@ static void delete_one(struct delete_call *call, struct wire_str name,
 {
     struct request *rq = call->rq;
     const struct image_topic *topic = NULL;
-    enum kafka_error e = access_topic(rq, ACCESS_DELETE, name, id, &topic);
-    one->item.sent = -1;
-    one->id = *id;
-    one->name = name;
-    if (e == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
-        /* who may know of a topic may know that there is none */
-        bool gone = access_topic(rq, ACCESS_DESCRIBE, name, id, &topic) ==
-                    KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        one->item.error = gone ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : e;
+    *one = (struct delete_one){.item.sent = -1, .name = name, .id = *id};
+    one->item.error = call->any ? KAFKA_NONE : refusal(call, one);
+    if (one->item.error != KAFKA_NONE) {
         return;
     }
+    (void)access_topic(rq, ACCESS_GRANTED, name, id, &topic);
     one->item.sent = call->n_refs++;
     struct metadata_topic_ref *ref = &call->refs[one->item.sent];
     ref->id = *id;
@@ -109,12 +137,50 @@ static int take_next(struct api_walk *walk)
     return 1;
 }
 
+static void taken(struct api_walk *walk);
+
+static void take_all(struct delete_call *call)
+{
+    call->next = call->n_refs = 0;
+    call->n_partitions = 0;
+    api_walk_begin(&call->walk, call->rq, take_next, taken);
+}
+
+static void sync_start(struct api_metadata_step *step, struct metadata *m)
+{
+    metadata_sync(m, SYNC_WAIT_MS, &step->call);
+}
+
+static void sync_back(struct api_metadata_step *step)
+{
+    struct delete_call *call = step->rq->handler_data;
+    call->synced = true;
+    call->unsynced = step->call.error;
+    take_all(call);
+}
+
+static bool lacks_an_id(const struct delete_call *call)
+{
+    for (int i = 0; i < call->n; i++) {
+        if (call->each[i].item.error == KAFKA_UNKNOWN_TOPIC_ID) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void taken(struct api_walk *walk)
 {
     struct request *rq = walk->rq;
     struct delete_call *call = rq->handler_data;
-    call->step.then = delete_start;
-    call->step.back = delete_back;
+    if (!call->synced && lacks_an_id(call)) {
+        call->step =
+            (struct api_metadata_step){.then = sync_start, .back = sync_back};
+        api_metadata_begin(rq, &call->step);
+        return;
+    }
+    call->step =
+        (struct api_metadata_step){.then = delete_start, .back = delete_back};
     if (!broker_config_bool(broker_static_config(rq->shard->broker),
                             "delete.topic.enable")) {
         call->step.call.error = KAFKA_TOPIC_DELETION_DISABLED;
@@ -137,5 +203,6 @@ void api_delete_topics(struct request *rq)
     call->n = rq->api_version >= 6 ? in->n_topics : in->n_topic_names;
     call->refs = api_alloc(rq, (size_t)call->n, sizeof *call->refs);
     call->each = api_alloc(rq, (size_t)call->n, sizeof *call->each);
-    api_walk_begin(&call->walk, rq, take_next, taken);
+    call->any = access_deletes_any_topic(rq);
+    take_all(call);
 }

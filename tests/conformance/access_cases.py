@@ -1,28 +1,58 @@
-"""The users and requests of access_table.py. A right is KIND-OPERATION: of
-topics, groups and transactional ids whose names begin with "acc" (t, g, x), or
-of the cluster (c). There are topics acc-a and other-a, groups acc-g and other-g;
-acc-none and other-none do not exist. A case is (API, version, name, values) and
-what is asked before, as somebody who may do everything."""
+"""The users and requests of access_table.py. There are topics acc-a and other-a,
+groups acc-g and other-g; acc-none and other-none do not exist. A case is (API, version,
+name, values) and what is asked before, as somebody who may do everything."""
 
 from suite_wire import batch
 
-TOPIC_RIGHTS = ("read", "write", "create", "delete", "alter", "describe", "describe_configs")
-TOPIC_RIGHTS += ("alter_configs",)
-GROUP_RIGHTS = ("read", "delete", "describe", "describe_configs", "alter_configs")
-CLUSTER_RIGHTS = ("create", "alter", "describe", "cluster_action", "describe_configs")
-CLUSTER_RIGHTS += ("alter_configs", "idempotent_write")
+# Kafka's numbers: topics, groups, the cluster, transactional ids, delegation tokens, users.
+KINDS = {"t": 2, "g": 3, "c": 4, "x": 5, "d": 6, "u": 7}
+OPERATIONS = {
+    name: 2 + i
+    for i, name in enumerate(
+        (
+            *("all", "read", "write", "create", "delete", "alter", "describe", "cluster_action"),
+            *("describe_configs", "alter_configs", "idempotent_write"),
+            *("create_tokens", "describe_tokens"),
+        )
+    )
+}
+LITERAL, PREFIXED = 3, 4
+DENY, ALLOW = 2, 3
+NAMES = {"c": "kafka-cluster", "d": "*", "u": "User:x"}
+
+
+def right(kind, operation, name=None, host="*", permission=ALLOW):
+    """Without a name: of all whose names begin with "acc", or of NAMES."""
+    name = name or NAMES.get(kind)
+    return {
+        "resource_type": KINDS[kind],
+        "resource_name": name or "acc",
+        "resource_pattern_type": LITERAL if name else PREFIXED,
+        "host": host,
+        "operation": OPERATIONS[operation],
+        "permission_type": permission,
+    }
+
+
+# For each operation on each kind, a user who has that alone, and one who has all but that.
+EVERYTHING = [right(kind, "all") for kind in KINDS]
+PAIRS = [(kind, operation) for kind in KINDS for operation in OPERATIONS]
 USERS = {"nobody": []}
-for kind, rights in (
-    ("t", TOPIC_RIGHTS),
-    ("g", GROUP_RIGHTS),
-    ("c", CLUSTER_RIGHTS),
-    ("x", ("write", "describe")),
-):
-    USERS.update(("%s_%s" % (kind, right), ["%s-%s" % (kind, right)]) for right in rights)
-USERS["consumer"] = ["t-read", "g-read"]
-USERS["transactions"] = ["x-write", "t-write", "t-read", "g-read"]
-USERS["offsets"] = ["x-write", "g-read"]
-USERS["offsets_seen"] = ["g-delete", "t-read"]
+USERS.update(("%s_%s" % pair, [right(*pair)]) for pair in PAIRS)
+USERS["consumer"] = [right("t", "read"), right("g", "read")]
+USERS["transactions"] = [right("x", "write"), right("t", "write"), *USERS["consumer"]]
+USERS["offsets"] = [right("x", "write"), right("g", "read")]
+USERS["offsets_seen"] = [right("g", "delete"), right("t", "read")]
+USERS["literal"] = [right("t", "read", "acc-a"), right("g", "read", "acc-g")]
+USERS["literal_is_no_prefix"] = [right("t", "read", "acc"), right("g", "read", "acc")]
+USERS["wildcard"] = [right(kind, "describe", "*") for kind in "tgx"]
+USERS["wildcard_but_one"] = [*USERS["wildcard"], right("t", "all", "acc-a", permission=DENY)]
+USERS["from_here"] = [right("t", "read", host="127.0.0.1")]
+USERS["from_elsewhere"] = [right("t", "read", host="127.0.0.9")]
+USERS["not_from_here"] = [right("t", "read"), right("t", "read", host="127.0.0.1", permission=DENY)]
+USERS["deletes_unseen"] = [right("t", "delete"), right("t", "describe", permission=DENY)]
+USERS["everything"] = EVERYTHING
+USERS.update(("not_%s_%s" % pair, [*EVERYTHING, right(*pair, permission=DENY)]) for pair in PAIRS)
 
 TOPICS = ("acc-a", "acc-none", "other-a", "other-none")
 THERE = ("acc-a", "other-a")
@@ -97,7 +127,8 @@ JOIN = {
 MEMBER = {"generation_id": 1, "member_id": "somebody"}
 PRODUCER = {"producer_id": 4000, "producer_epoch": 0}
 JOINS = {"member_id": "one", "rebalance_timeout_ms": 30000, "topic_partitions": []}
-DELETED = new_topics("acc-gone", "other-gone")
+GONE = ("acc-gone", "other-gone")
+DELETED = new_topics(*GONE)
 
 
 def joins(group, topic):
@@ -201,11 +232,15 @@ CASES = [
     (
         *("delete_topics", 5, "by name"),
         {"topic_names": ["acc-gone", "other-gone", "acc-none", "other-none"], "timeout_ms": 10000},
-        ("create_topics", 5, DELETED),
+        ("create_topics", 7, DELETED),
     ),
     (
-        *("delete_topics", 6, "there, by id"),
-        {"topics": [{"name": None, "topic_id": "id of other-a"}], "timeout_ms": 10000},
+        *("delete_topics", 6, "by id"),
+        {
+            "topics": [{"name": None, "topic_id": "id of " + t} for t in (*GONE, "nothing")],
+            "timeout_ms": 10000,
+        },
+        ("create_topics", 7, DELETED),
     ),
     (
         *("delete_records", 2, "by name"),
@@ -366,6 +401,8 @@ CASES = [
     ("describe_transactions", 0, "ids", {"transactional_ids": ["acc-x", "other-x", "acc-none"]}),
     ("list_transactions", 1, "all", {}),
     ("list_config_resources", 1, "groups", {"resource_types": [32]}),
+    ("list_config_resources", 1, "brokers", {"resource_types": [4]}),
+    ("list_config_resources", 0, "metrics of clients", {}),
     (
         *("describe_topic_partitions", 0, "by name"),
         {"topics": [{"name": n} for n in TOPICS], "response_partition_limit": 100},

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What clients without a right are answered: every API, asked by users who each
-have one right or a few, answers as Apache Kafka 4.3.1 with its own authorizer,
+have one right, a few, or all but one, answers as Apache Kafka 4.3.1 with its own authorizer,
 or differs in a way that access_differences.json explains.
 
   access_table.py [--build DIR]             against a broker of ours
@@ -16,6 +16,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import uuid
 
 import messages
 from access_cases import CASES, OWN_CASES, USERS
@@ -36,20 +37,10 @@ listener.name.sasl_plaintext.plain.sasl.jaas.config=\
 org.apache.kafka.common.security.plain.PlainLoginModule required %s;
 """ % " ".join('user_%s="%s"' % (u, u) for u in USERS)
 
-# Kafka's numbers.
-KINDS = {"t": 2, "g": 3, "c": 4, "x": 5}
-OPERATIONS = {
-    name: 2 + i
-    for i, name in enumerate(
-        (
-            *("all", "read", "write", "create", "delete", "alter", "describe", "cluster_action"),
-            *("describe_configs", "alter_configs", "idempotent_write"),
-        )
-    )
-}
+OTHERS = "all others"  # in place of a list of users
 # What an answer is about, and what it is not asked for here.
 LABELS = ("name", "topic", "topic_name", "group_id", "resource_name", "resource_type", "key")
-LABELS += ("transactional_id",)
+LABELS += ("transactional_id", "principal_name")
 SKIPPED = (
     "configs",
     "brokers",
@@ -154,7 +145,7 @@ class Table:
         self.broker = broker
         self.apis = messages.load()
         self.connections = {}
-        self.ids = {}
+        self.ids = {"nothing": uuid.UUID(int=99)}
         self.answers = {}
 
     def connect(self, user):
@@ -179,7 +170,15 @@ class Table:
 
     def done(self, name, version, values):
         """Asks until it is done, or was done before."""
-        wait(lambda: first_code(self.ask(name, version, values)) in (0, 36))
+
+        def is_done():
+            answer = self.ask(name, version, values)
+            if name == "create_topics" and version >= 7:
+                made = (t for t in answer["topics"] if t["error_code"] == 0)
+                self.ids.update((t["name"], t["topic_id"]) for t in made)
+            return first_code(answer) in (0, 36)
+
+        wait(is_done)
 
     def prepare(self):
         names = ("acc-a", "other-a")
@@ -198,21 +197,7 @@ class Table:
         self.grant()
 
     def grant(self):
-        acls = []
-        for user, rights in USERS.items():
-            for right in rights:
-                kind, operation = right.split("-")
-                acls.append(
-                    {
-                        "resource_type": KINDS[kind],
-                        "resource_name": "kafka-cluster" if kind == "c" else "acc",
-                        "resource_pattern_type": 3 if kind == "c" else 4,
-                        "principal": "User:" + user,
-                        "host": "*",
-                        "operation": OPERATIONS[operation],
-                        "permission_type": 3,
-                    }
-                )
+        acls = [dict(one, principal="User:" + u) for u, rights in USERS.items() for one in rights]
         done = self.ask("create_acls", 3, {"creations": acls})
         expect(all(r["error_code"] == 0 for r in done["results"]), repr(done)[:600])
         last = acls[-1]["principal"]
@@ -273,32 +258,56 @@ def load(path):
         return json.load(f)
 
 
-def write(answers):
-    kept = dict(load(EXPECTED), **answers)
+def text_of(cases):
+    """A line for each answer; the one that most users get is that of OTHERS."""
+
+    def lines(answers):
+        most = max(answers, key=lambda text: len(by_answer(answers)[text]))
+        for text, users in answers.items():
+            yield "  %s: %s" % (json.dumps(text), json.dumps(OTHERS if text == most else users))
+
+    return ",\n".join(
+        " %s: {\n%s\n }" % (json.dumps(case), ",\n".join(lines(answers)))
+        for case, answers in cases.items()
+    )
+
+
+def write(answers, only):
+    kept = load(EXPECTED)["cases"] if only else {}
     with open(EXPECTED, "w", encoding="utf-8") as f:
-        f.write("{\n")
-        f.write(
-            ",\n".join("%s: %s" % (json.dumps(k), json.dumps(v, indent=1)) for k, v in kept.items())
-        )
-        f.write("\n}\n")
+        f.write('{"users": %s,\n' % json.dumps(list(USERS)))
+        f.write('"cases": {\n%s\n}}\n' % text_of(kept | answers))
+
+
+def by_answer(answers):
+    named = {user for users in answers.values() if users != OTHERS for user in users}
+    others = [user for user in USERS if user not in named]
+    return {text: others if users == OTHERS else users for text, users in answers.items()}
 
 
 def by_user(answers):
-    return {user: text for text, users in answers.items() for user in users}
+    return {user: text for text, users in by_answer(answers).items() for user in users}
 
 
-def compare_case(case, answers, expected, difference):
-    """`difference`: {"why": ..., "ours": {answer: [users]}} of those who differ."""
-    kafka, ours = by_user(expected), by_user(difference.get("ours", {}))
-    wrong = []
-    for user, text in by_user(answers).items():
-        want = ours.get(user, kafka.get(user))
-        if text != want:
-            wrong.append("%s: %s, expected %s" % (user, text, want))
-        elif user in ours and text == kafka.get(user):
-            wrong.append("%s: differs no more, take it out" % user)
-    expect(not wrong, "\n".join(wrong))
-    return "%d users" % len(by_user(answers))
+def compare_case(answers, expected, difference):
+    """`difference` has "why", and "kafka" and "ours": a part of Kafka's answers and what
+    stands in its place. Of an API that Kafka has not it has "answers"."""
+    wanted = by_user(difference.get("answers", expected))
+    if "kafka" in difference:
+        expect(any(difference["kafka"] in text for text in expected), "Kafka differs no more")
+        wanted = {u: t.replace(difference["kafka"], difference["ours"]) for u, t in wanted.items()}
+    wrong = [
+        "%s: %s, expected %s" % (user, text, wanted.get(user))
+        for user, text in by_user(answers).items()
+        if text != wanted.get(user)
+    ]
+    expect(not wrong, "\n".join(wrong[:10]))
+    return "%d users" % len(wanted)
+
+
+def has_all_users(kept):
+    expect(kept == list(USERS), "Kafka was asked by other users: --peer kafka --write")
+    return "%d users" % len(kept)
 
 
 def is_complete(apis):
@@ -316,15 +325,15 @@ def run(report, broker, options):
     if options.show:
         print(json.dumps(table.answers, indent=1))
     elif options.write:
-        write(table.answers)
+        write(table.answers, options.only)
     else:
         report.check("every API has a case", is_complete, table.apis)
-        expected = load(EXPECTED)
+        kept = load(EXPECTED)
+        report.check("Kafka was asked by the same users", has_all_users, kept["users"])
         differences = {} if options.peer == "kafka" else load(DIFFERENCES)
         for case, answers in table.answers.items():
-            report.check(
-                case, compare_case, case, answers, expected.get(case, {}), differences.get(case, {})
-            )
+            expected = kept["cases"].get(case, {})
+            report.check(case, compare_case, answers, expected, differences.get(case, {}))
 
 
 def arguments(given=None):

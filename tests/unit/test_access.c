@@ -1,5 +1,6 @@
 /* What a whole broker in the simulated world tells those who lack a right. */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,18 +12,19 @@
 #include "schema/consumer_group_heartbeat.h"
 #include "schema/create_acls.h"
 #include "schema/create_topics.h"
+#include "schema/delete_topics.h"
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
 #include "tests/unit/unit_broker.h"
 #include "tests/unit/unit_client.h"
 
 /* Everybody may do what no ACL is about. */
-#define PROPERTIES                                              \
-    "node.id=1\nlisteners=PLAINTEXT://b:9092\n"                 \
-    "peer.listener=b:9093\nlog.dirs=/data\n"                    \
-    "authorizer.class.name="                                    \
+#define GUARDED                                                 \
+    "log.dirs=/data\nauthorizer.class.name="                    \
     "org.apache.kafka.metadata.authorizer.StandardAuthorizer\n" \
     "allow.everyone.if.no.acl.found=true\n"
+#define PROPERTIES \
+    "node.id=1\nlisteners=PLAINTEXT://b:9092\npeer.listener=b:9093\n" GUARDED
 
 static struct sim *sim;
 static struct sim_node *host;
@@ -64,7 +66,7 @@ static void end(void)
     arena_free(&arena);
 }
 
-static void create_topic(const char *name)
+static struct uuid create_topic(const char *name)
 {
     struct create_topics_request q;
     struct create_topics_response a;
@@ -76,6 +78,7 @@ static void create_topic(const char *name)
     q.n_topics = 1;
     ask(API_CREATE_TOPICS, 7, &q, &a);
     ck_assert_int_eq(a.topics[0].error_code, KAFKA_NONE);
+    return a.topics[0].topic_id;
 }
 
 static void await_coordinator(void)
@@ -119,20 +122,27 @@ static void join(const char *topic)
     ck_assert_int_eq(a.assignment->n_topic_partitions, 1);
 }
 
-static void allow_only(const char *principal, const char *topic)
+static void add_acl(enum acl_resource type, const char *name,
+                    const char *principal, enum acl_operation operation,
+                    int8_t permission)
 {
     struct create_acls_request_creation acl = {
-        .resource_type = ACL_TOPIC,
-        .resource_name = wire_str_of(topic),
+        .resource_type = (int8_t)type,
+        .resource_name = wire_str_of(name),
         .resource_pattern_type = ACL_LITERAL,
         .principal = wire_str_of(principal),
         .host = WIRE_STR("*"),
-        .operation = ACL_ALL,
-        .permission_type = ACL_ALLOW};
+        .operation = (int8_t)operation,
+        .permission_type = permission};
     struct create_acls_request q = {.creations = &acl, .n_creations = 1};
     struct create_acls_response a;
     ask(API_CREATE_ACLS, 3, &q, &a);
     ck_assert_int_eq(a.results[0].error_code, KAFKA_NONE);
+}
+
+static void allow_only(const char *principal, const char *topic)
+{
+    add_acl(ACL_TOPIC, topic, principal, ACL_ALL, ACL_ALLOW);
 }
 
 static struct consumer_group_describe_response_group describe(void)
@@ -209,6 +219,69 @@ START_TEST(test_fetch__waits_with_its_rights)
 }
 END_TEST
 
+/* Three brokers; the first client is at the first, the second at the last. */
+static void begin_three(struct unit_broker units[3])
+{
+    static char properties[3][512];
+    sim = sim_new(1);
+    host = sim_node_add(sim, "host", 1);
+    sim_node_start(host, NULL, NULL);
+    for (int i = 0; i < 3; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(
+            properties[i], sizeof properties[i],
+            "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+            "peer.listener=b%d:9093\nseeds=b0:9093,b1:9093,b2:9093\n" GUARDED,
+            i + 1, i, i);
+        units[i] = (struct unit_broker){.properties = properties[i]};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    for (int i = 0; i < 3; i++) {
+        ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[i],
+                                    60 * SIM_S));
+    }
+    arena_init(&arena, 0);
+    client = clients;
+    unit_client_connect(&clients[0], sim, host, "b0:9092", &arena);
+    unit_client_connect(&clients[1], sim, host, "b2:9092", &arena);
+}
+
+/* The broker that is asked has not heard of the topics yet. */
+START_TEST(test_delete__by_id_takes_the_right_where_a_broker_lags)
+{
+    struct unit_broker units[3];
+    begin_three(units);
+    allow_only("User:other", "theirs");
+    add_acl(ACL_CLUSTER, ACL_CLUSTER_NAME, "User:*", ACL_CREATE, ACL_ALLOW);
+    sim_run_for(sim, SIM_S);
+    sim_net_cut(sim, units[0].node, units[2].node);
+    sim_net_cut(sim, units[1].node, units[2].node);
+    sim_run_for(sim, 5 * SIM_S);
+    struct delete_topics_request_topic topics[] = {
+        {.name = WIRE_NULL_STR, .topic_id = create_topic("theirs")},
+        {.name = WIRE_NULL_STR},
+        {.name = WIRE_NULL_STR, .topic_id = {{1}}}};
+    topics[1].topic_id = create_topic("ours");
+    struct delete_topics_request q = {
+        .topics = topics, .n_topics = 3, .timeout_ms = 20000};
+    struct delete_topics_response a;
+    unit_client_say(&clients[1], API_DELETE_TOPICS, 6, &q);
+    sim_run_for(sim, SIM_S / 10);
+    sim_net_heal_all(sim);
+    unit_client_hear(&clients[1], API_DELETE_TOPICS, 6, &a);
+    ck_assert_int_eq(a.responses[0].error_code,
+                     KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    ck_assert_int_lt(a.responses[0].name.n, 0);
+    ck_assert_int_eq(a.responses[1].error_code, KAFKA_NONE);
+    ck_assert_int_eq(a.responses[2].error_code, KAFKA_UNKNOWN_TOPIC_ID);
+    unit_client_close(&clients[0]);
+    unit_client_close(&clients[1]);
+    sim_free(sim);
+    arena_free(&arena);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("access");
@@ -216,6 +289,7 @@ int main(void)
     tcase_set_timeout(tc, 60);
     tcase_add_test(tc, test_group__is_hidden_with_its_topics);
     tcase_add_test(tc, test_fetch__waits_with_its_rights);
+    tcase_add_test(tc, test_delete__by_id_takes_the_right_where_a_broker_lags);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
