@@ -198,14 +198,16 @@ static void answer(struct request *rq, enum sasl_state state,
 
 /* ---- messages that take long --------------------------------------------- */
 /* One after the other on each shard, so that whoever tries many leaves the
- * threads to those who read files. */
+ * threads to those who read files; and addresses take turns, so that he keeps
+ * nobody waiting who comes from elsewhere. */
 struct login {
     struct env_work work;
     struct request *rq;
     const void *message;
     size_t size;
     struct buffer answer;
-    bool gone; /* its client is */
+    bool gone;     /* its client is */
+    uint64_t turn; /* the list is sorted by it; an address has each once */
     struct login *next;
 };
 
@@ -251,9 +253,25 @@ static void abandoned(struct request *rq)
     l->gone = l != rq->shard->clients->logins; /* else a thread has it */
 }
 
+/* Behind all of its address, and behind the first, which a thread has. */
+static void line_up(struct login **at, struct login *l)
+{
+    l->turn = *at == NULL ? 0 : (*at)->turn + 1;
+    for (const struct login *other = *at; other != NULL; other = other->next) {
+        if (strcmp(other->rq->client->host, l->rq->client->host) == 0) {
+            l->turn = other->turn + 1;
+        }
+    }
+    while (*at != NULL && (*at)->turn <= l->turn) {
+        at = &(*at)->next;
+    }
+    l->next = *at;
+    *at = l;
+}
+
 static void work_later(struct request *rq, const void *message, size_t size)
 {
-    struct login **end = &rq->shard->clients->logins;
+    struct login **first = &rq->shard->clients->logins;
     struct login *l = api_alloc(rq, 1, sizeof *l);
     *l = (struct login){.work = {.run = work, .done = worked, .arg = l},
                         .rq = rq,
@@ -262,12 +280,8 @@ static void work_later(struct request *rq, const void *message, size_t size)
     rq->handler_data = l;
     rq->abandoned = abandoned;
     request_in_pieces(rq, true); /* what comes behind it waits */
-    bool idle = *end == NULL;
-    while (*end != NULL) {
-        end = &(*end)->next;
-    }
-    *end = l;
-    if (idle) {
+    line_up(first, l);
+    if (*first == l) {
         begin_next(rq->shard);
     }
 }

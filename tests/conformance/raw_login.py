@@ -25,9 +25,9 @@ class Refused(Exception):
 class RawLogin:
     """One connection, within TLS and not logged in."""
 
-    def __init__(self, port, ca, timeout=20):
+    def __init__(self, port, ca, timeout=20, source=None):
         context = ssl.create_default_context(cafile=ca)
-        plain = socket.create_connection(("localhost", port), timeout)
+        plain = socket.create_connection(("localhost", port), timeout, source)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.s = context.wrap_socket(plain, server_hostname="localhost")
 
@@ -46,9 +46,12 @@ class RawLogin:
             data += piece
         return data
 
-    def ask(self, key, version, body):
+    def send(self, key, version, body):
         frame = struct.pack(">hhi", key, version, 1) + text("raw") + body
         self.s.sendall(struct.pack(">i", len(frame)) + frame)
+
+    def ask(self, key, version, body):
+        self.send(key, version, body)
         return self.read(struct.unpack(">i", self.read(4))[0])[4:]
 
     def choose(self, mechanism, version=1):
@@ -63,6 +66,10 @@ class RawLogin:
         if error != 0:
             raise Refused(words.decode())
         return answer[at + 4 :]
+
+    def say_alone(self, message):
+        """Without waiting for the answer."""
+        self.send(AUTHENTICATE, 0, struct.pack(">i", len(message)) + message)
 
     def say_raw(self, message):
         """Without a header, as clients of before Kafka 1.0 and kafka-python 2.0."""

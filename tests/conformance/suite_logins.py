@@ -3,10 +3,12 @@ Kerberos that are no good; what changes while everybody works; and many who do n
 belong there at once."""
 
 import base64
+import contextlib
 import http.server
 import json
 import os
 import re
+import select
 import socket
 import ssl
 import statistics
@@ -14,6 +16,7 @@ import subprocess
 import threading
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 from fetch import once
 from harness import Failed, Lines, die_with_parent, expect, run, until, venv_python
@@ -32,6 +35,7 @@ CHANGE_S = 1.0  # until what is changed counts on every broker
 NOTICE_S = 3.0  # longest that a record of others may take meanwhile, on a busy machine
 REFUSAL_MS = 100  # that every refusal waits
 CROWD = 1000
+GUESSES = 400  # wrong passwords at once
 CROWD_MIB = 64  # that a broker may grow by them
 ALL = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER,GSSAPI"
 
@@ -83,6 +87,7 @@ class Logins(Security):
             check("names of Kerberos are users by rules", self.names)
             check("a password, a right and certificates change under load", self.changes_under_load)
             check("a thousand who do not belong there", self.crowd)
+            check("who guesses passwords keeps nobody else waiting", self.guesses)
             if full:  # by the clock
                 check("a wrong password takes as long for nobody", self.refusal_times)
         finally:
@@ -462,18 +467,15 @@ class Logins(Security):
     def effective(self, what, is_so):
         """How long from now on any broker still shows what was before."""
         begun = time.monotonic()
-        seen = [0.0] * N
 
         def look(i):
-            asked = 0.0  # an answer may be older than its arrival
-            while not is_so(i) and seen[i] < 10:
-                seen[i], asked = asked, time.monotonic() - begun
+            old = asked = 0.0  # an answer may be older than its arrival
+            while not is_so(i) and old < 10:
+                old, asked = asked, time.monotonic() - begun
+            return old
 
-        looks = [threading.Thread(target=look, args=(i,)) for i in range(N)]
-        for one in looks:
-            one.start()
-        for one in looks:
-            one.join()
+        with ThreadPoolExecutor(N) as pool:
+            seen = list(pool.map(look, range(N)))
         expect(max(seen) <= CHANGE_S, "%s: the old one is seen for %r s" % (what, seen))
         return "%s %.2f s" % (what, max(seen))
 
@@ -524,20 +526,24 @@ class Logins(Security):
 
     def stranger(self, i, number):
         """Says something that lets nobody in."""
+        cut = self.token[: 1 + number * 7 % (len(self.token) - 8)].encode()
         mechanism, message = (
             ("PLAIN", b"\0admin\0wrong"),
             ("PLAIN", b"\0nobody\0wrong"),
-            ("OAUTHBEARER", b"n,,\x01auth=Bearer " + self.token[: 40 + number].encode()),
+            ("OAUTHBEARER", b"n,,\x01auth=Bearer " + cut + b"\x01\x01" * (number % 20 != 2)),
             ("GSSAPI", b"\x60\x82\x02\x00" + os.urandom(number)),
             ("SCRAM-SHA-256", b"n,,n=alice,r="),
         )[number % 5]
         with self.login(i) as c:
             try:
                 c.choose(mechanism)
-                c.say(message)
-            except (Refused, OSError):
+                answer = c.say(message)
+                # a token is refused in two steps
+                expect(b"invalid_token" in answer, "%s goes on with %r" % (mechanism, message))
+                c.say(b"\x01")
+            except Refused:
                 return
-            expect(mechanism == "OAUTHBEARER", "%s goes on with %r" % (mechanism, message))
+            raise Failed("%s lets in %r" % (mechanism, message))
 
     def answers(self, user):
         """Seconds until the server's first answer."""
@@ -567,8 +573,8 @@ class Logins(Security):
             threads = [threading.Thread(target=many, args=(50 * k,)) for k in range(8)]
             for t in threads:
                 t.start()
-            for _ in range(5):  # who belongs there comes in meanwhile
-                self.lists(self.sasl("SCRAM-SHA-512", "alice", "looking-glass"))
+            for mechanism in ("SCRAM-SHA-512", "PLAIN") * 3:  # who belongs there comes in
+                self.lists(self.sasl(mechanism, "alice", "looking-glass"))
             for t in threads:
                 t.join()
             expect(not problems, problems[:1])
@@ -588,6 +594,26 @@ class Logins(Security):
             "exists %.2f ms, to one who does not %.2f ms"
             % (1000 * max(longest for _, longest in ends), grown, known, unknown)
         )
+
+    def guesses(self):
+        """Each takes the work of a right one. Counted, not timed: how many of them are
+        answered before somebody who comes later, from another address."""
+        at = (self.brokers.port("SASL_SSL", 0), self.brokers.authority.file)
+        with contextlib.ExitStack() as held:
+            guessers = [
+                held.enter_context(RawLogin(*at, source=("127.0.0.2", 0))) for _ in range(GUESSES)
+            ]
+            alice = held.enter_context(self.login(0))
+            answered = select.poll()
+            for c in (*guessers, alice):
+                c.choose("PLAIN")
+            for c in guessers:
+                answered.register(c.s, select.POLLIN)
+                c.say_alone(b"\0alice\0wrong")
+            alice.say(b"\0alice\0looking-glass")
+            before = len(answered.poll(0))
+        expect(before < GUESSES / 2, "%d guesses went first" % before)
+        return "%d of %d went first" % (before, GUESSES)
 
     # ---- who exists ----------------------------------------------------------
     def refusal(self, mechanism, user):

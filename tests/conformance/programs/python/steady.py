@@ -1,4 +1,4 @@
-"""Writes a record every few milliseconds until its standard input ends, by
+"""Writes records of 1 KiB, ten every few milliseconds until its standard input ends, by
 confluent-kafka: one JSON object has the configuration. Prints how it went.
     steady.py CONFIG TOPIC"""
 
@@ -26,15 +26,16 @@ def send(number):
         else:
             told["errors"].append(str(error))
 
-    producer.produce(sys.argv[2], b"%d" % number, on_delivery=delivered)
+    producer.produce(sys.argv[2], b"%1024d" % number, on_delivery=delivered)
 
 
 count = 0
 while not ended.is_set():
-    send(count)
-    count += 1
+    for number in range(count, count + 10):
+        send(number)
+    count += 10
     producer.poll(0.01)
-    if count == 1:
+    if count == 10:
         producer.flush(30)
         print("goes", flush=True)
 told["left"] = producer.flush(30)
