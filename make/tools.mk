@@ -7,7 +7,7 @@ PACKAGES := gcc make $(PACKAGES_LIBRARIES) check libsubunit-dev python3
 # more, for conformance by foreign clients and the kill test
 PACKAGES_FOREIGN := kcat openssl python3-venv openjdk-17-jdk-headless maven \
   krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
-  python3-gssapi faketime \
+  python3-gssapi faketime strace \
   g++ rapidjson-dev libcurl4-openssl-dev \
   $(if $(shell command -v npm),,nodejs npm) \
   $(if $(shell command -v go),,golang-go) $(if $(shell command -v cargo),,cargo)

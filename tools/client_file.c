@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/buffer.h"
 #include "base/mem.h"
@@ -14,6 +16,10 @@
 #include "tools/providers.h"
 
 #define FILE_MAX ((size_t)1 << 20)
+
+/* What was read, until the process ends. */
+static struct buffer *texts;
+static int n_texts, n_properties;
 
 struct reading {
     struct cli *cli;
@@ -294,7 +300,25 @@ void client_files_read(struct cli *cli)
             take(&r, "ssl.keystore.location", r.keystore);
         }
         providers_free(r.providers);
-        buffer_free(&text);
+        texts = mem_realloc(texts, (size_t)(n_texts + 1) * sizeof *texts);
+        texts[n_texts++] = text;
     }
+    n_properties = r.n;
     rd_kafka_conf_destroy(r.known);
+}
+
+int client_files_properties(void)
+{
+    return n_properties;
+}
+
+int client_files_copy(int i)
+{
+    int fd = i < n_texts ? memfd_create("command-config", 0) : -1;
+    if (fd >= 0 &&
+        write(fd, texts[i].data, texts[i].size) != (ssize_t)texts[i].size) {
+        close(fd);
+        return -1;
+    }
+    return fd;
 }

@@ -22,6 +22,7 @@
 #include "tools/archive.h"
 #include "tools/capture.h"
 #include "tools/client.h"
+#include "tools/client_file.h"
 #include "tools/config_load.h"
 #include "tools/local_health.h"
 #include "tools/secrets.h"
@@ -31,6 +32,7 @@
 #define LOG_LINES "100000"
 #define EACH_MAX 200 /* topics and groups that are described one by one */
 #define ARGUMENTS_MAX 300
+#define FILES_MAX 16 /* of --command-config */
 
 const struct cli_option debug_bundle_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -64,8 +66,10 @@ struct bundle {
     struct secrets secrets;
     struct buffer summary;
     int n_missing;
-    char data[LIMIT_PATH]; /* of this machine's broker */
-    long pid;              /* 0: none runs */
+    char data[LIMIT_PATH];     /* of this machine's broker */
+    long pid;                  /* 0: none runs */
+    char files[FILES_MAX][32]; /* where children find --command-config */
+    int n_files;
 };
 
 /* ---- what is in it ------------------------------------------------------- */
@@ -286,8 +290,13 @@ static bool ask(struct bundle *b, const char *name, const char *const words[],
     for (size_t i = 0; i < sizeof more / sizeof *more; i++) {
         argv[n++] = more[i];
     }
-    for (int i = 0; (value = cli_value_at(b->cli, "property", i)) != NULL &&
-                    n < ARGUMENTS_MAX;
+    for (int i = 0; i < b->n_files; i++) {
+        argv[n++] = "--command-config";
+        argv[n++] = b->files[i];
+    }
+    for (int i = client_files_properties();
+         (value = cli_value_at(b->cli, "property", i)) != NULL &&
+         n < ARGUMENTS_MAX;
          i++) {
         argv[n++] = "-X";
         argv[n++] = (char *)(uintptr_t)value;
@@ -423,9 +432,20 @@ static void learn_options(struct bundle *b)
     }
 }
 
+static void copy_client_files(struct bundle *b)
+{
+    int fd;
+    while (b->n_files < FILES_MAX &&
+           (fd = client_files_copy(b->n_files)) >= 0) {
+        snprintf(b->files[b->n_files++], sizeof b->files[0], "/proc/self/fd/%d",
+                 fd);
+    }
+}
+
 static void add_all(struct bundle *b)
 {
     learn_options(b);
+    copy_client_files(b);
     add_config(b);
     bool found = local_find(b->cli, b->data);
     add_answers(b, found);

@@ -117,6 +117,7 @@ class Services:
         check("the service manager is told", self.notify)
         check("idle connections at the peer port leave clients room", self.strangers)
         check("debug bundle: all there is, and no secret", self.bundle)
+        check("debug bundle: no password of a file on a command line", self.bundle_login)
         check("debug bundle: of a dead broker, and what is missing", self.bundle_dead)
         check("it is a started service while it waits for its seeds", self.notify_waiting)
 
@@ -258,6 +259,30 @@ class Services:
             ("cluster/config-broker-1.json", '"log.dirs"'),
         ):
             expect(word in files.get(name, ""), "no %s in %s" % (word, name))
+
+    def bundle_login(self):
+        """The file is a pipe, which can be read only once."""
+        jaas = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+        s = Service(self.flotilla, self.port, sasl_enabled_mechanisms="PLAIN")
+        s.config["listeners"] = "SASL_" + s.config["listeners"]
+        s.config["plain.sasl.jaas.config"] = jaas + 'user_admin="hush-hush";'
+        file = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\n"
+        file += 'sasl.jaas.config=%susername="admin" password="hush-hush";\n' % jaas
+        with s:
+            s.until(READY)
+            trace, bundle = (os.path.join(s.data, name) for name in ("trace", "bundle.tar.gz"))
+            run(
+                ["strace", "-f", "-s", "4096", "-e", "trace=execve", "-o", trace]
+                + [self.flotilla, "debug", "bundle", "-b", "127.0.0.1:%d" % s.port, "-o", bundle]
+                + ["--config", s.file, "--log", s.file, "--command-config", "/dev/stdin"]
+                + ["-X", "sasl.mechanism=PLAIN"],
+                stdin=file.encode(),
+            )
+            with open(trace) as f, tarfile.open(bundle) as tar:
+                started = f.read()
+                status = tar.extractfile("flotilla-debug/cluster/status.json").read()
+        expect(b'"controller":1' in status, repr(status))
+        expect('"cluster", "status"' in started and "hush" not in started, started[-600:])
 
     def bundle_dead(self):
         with Service(self.flotilla, self.port) as s:
