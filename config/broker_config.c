@@ -515,7 +515,8 @@ void broker_config_take(struct broker_config *c,
 struct parse {
     struct broker_config *config;
     const struct config_problem_fn *warn;
-    bool any; /* line with a setting */
+    bool any;       /* line with a setting */
+    bool in_secret; /* the last setting was one */
     enum err status;
     char *why;
     size_t why_size;
@@ -532,6 +533,22 @@ static bool parse_refused(struct parse *p)
     return true;
 }
 
+/* It would be named as an unknown key. */
+static bool parse_rest_of_secret(struct parse *p, const char *where)
+{
+    char sentence[512];
+    snprintf(sentence, sizeof sentence,
+             "%.200s is no setting, and not shown since a secret stands before "
+             "it: where a value goes on, end its line with a backslash.",
+             where);
+    if (!p->config->strict) {
+        warn_sentence(p->warn, sentence);
+        return true;
+    }
+    snprintf(p->why, p->why_size, "%s", sentence);
+    return parse_refused(p);
+}
+
 static bool parse_line(void *arg, const struct properties_line *line)
 {
     struct parse *p = arg;
@@ -545,6 +562,11 @@ static bool parse_line(void *arg, const struct properties_line *line)
         snprintf(sentence, sizeof sentence, "%s: %s", line->where, line->doubt);
         warn_sentence(p->warn, sentence);
     }
+    if (p->in_secret && strchr(line->key, '.') == NULL &&
+        config_key_find(CONFIG_BROKER, line->key) == NULL) {
+        return parse_rest_of_secret(p, line->where);
+    }
+    p->in_secret = config_is_secret_key(line->key);
     return broker_config_set(p->config, line->key, line->value, line->where,
                              p->warn, p->why, p->why_size) == ERR_OK ||
            parse_refused(p);

@@ -138,13 +138,18 @@ static bool is_any_address(const char *host)
     return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 }
 
+bool config_controller_name(const struct broker_config *c, int i,
+                            char out[CONFIG_LISTENER_NAME_MAX])
+{
+    const char *names = broker_config_get(c, "controller.listener.names");
+    return names != NULL && list_item(names, i, out, CONFIG_LISTENER_NAME_MAX);
+}
+
 /* Whether `name` is one of the listeners of Kafka's controllers. */
 static bool is_controller(const struct broker_config *c, const char *name)
 {
-    const char *names = broker_config_get(c, "controller.listener.names");
     char item[CONFIG_LISTENER_NAME_MAX];
-    for (int i = 0; names != NULL && list_item(names, i, item, sizeof item);
-         i++) {
+    for (int i = 0; config_controller_name(c, i, item); i++) {
         if (strcasecmp(item, name) == 0) {
             return true;
         }

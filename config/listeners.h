@@ -42,6 +42,10 @@ MUST_USE enum err config_listeners_read(const struct broker_config *c,
 bool config_listener_speaks(const struct broker_config *c, const char *name,
                             const char *protocol);
 
+/* The `i`th of `controller.listener.names`; false when there are fewer. */
+bool config_controller_name(const struct broker_config *c, int i,
+                            char out[CONFIG_LISTENER_NAME_MAX]);
+
 /* Splits "host:port", "[v6]:port" (brackets are taken off); false when it is
  * malformed. An empty host is allowed. */
 bool config_address_split(const char *address, char *host, size_t host_size,

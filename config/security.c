@@ -527,6 +527,46 @@ static enum err peers_check(const struct broker_config *c, char *why,
     return ERR_INVALID;
 }
 
+/* The port of Kafka's controllers is that of peers here, so their protocol asks
+ * for something, too. */
+static enum err controllers_check(const struct broker_config *c, char *why,
+                                  size_t why_size)
+{
+    char name[CONFIG_LISTENER_NAME_MAX];
+    for (int i = 0; config_controller_name(c, i, name); i++) {
+        bool sasl = config_listener_speaks(c, name, "SASL_SSL") ||
+                    config_listener_speaks(c, name, "SASL_PLAINTEXT");
+        if (sasl || (config_listener_speaks(c, name, "SSL") &&
+                     config_peer_tls(c) != PEER_TLS_REQUIRED)) {
+            snprintf(why, why_size,
+                     "Listener %s of controller.listener.names asks for %s "
+                     "between brokers: %sset peer.tls=required (a running "
+                     "cluster gets there by peer.tls=accept)%s.",
+                     name, sasl ? "SASL" : "TLS",
+                     sasl ? "they show certificates instead, so " : "",
+                     sasl ? " and give it SSL in listener.security.protocol.map"
+                          : "");
+            return ERR_INVALID;
+        }
+    }
+    return ERR_OK;
+}
+
+bool config_is_secret_key(const char *name)
+{
+    static const char *const ends[] = {
+        "delegation.token.secret.key", "sasl.jaas.config", "ssl.key.password",
+        "ssl.keystore.key", "ssl.keystore.password"};
+    size_t size = strlen(name);
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        size_t n = strlen(ends[i]);
+        if (size >= n && strcmp(name + size - n, ends[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool config_is_security_key(const char *name)
 {
     return strncmp(name, "ssl.", 4) == 0 ||
@@ -581,6 +621,9 @@ enum err config_security_check(const struct broker_config *c, char *why,
     }
     if (e == ERR_OK) {
         e = peers_check(c, why, why_size);
+    }
+    if (e == ERR_OK) {
+        e = controllers_check(c, why, why_size);
     }
     char unused[512]; /* has a rule of its own */
     if (e != ERR_OK ||

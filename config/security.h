@@ -73,5 +73,8 @@ MUST_USE enum err config_security_check(const struct broker_config *c,
                                         char *why, size_t why_size);
 /* The same of a key that is not in the table. */
 bool config_is_security_key(const char *name);
+/* Its value is a password or a private key, or may have some; also as a key of
+ * one listener. */
+bool config_is_secret_key(const char *name);
 
 #endif

@@ -140,6 +140,7 @@ struct load {
     struct config_problem_fn on_problem;
     struct providers *providers;
     struct config_loaded *out; /* NULL: problems are told, all of them */
+    const char *secret_file;   /* the configuration, if secrets are in it */
     bool all, again;
     int n_problems;
     char why[1024];
@@ -265,6 +266,7 @@ static bool read_file(struct load *load, const char *path)
     int told = load->n_problems;
     if (ok && n <= LIMIT_CONFIG_FILE) {
         properties_read(text, n, path, learn_line, load->providers);
+        load->secret_file = key_files_in_text(text, n) ? path : NULL;
     }
     ok = ok &&
          broker_config_parse(load->config, text, n, path, &load->on_problem,
@@ -555,7 +557,8 @@ static bool check_policies(struct load *load)
 static bool check_key_files(struct load *load)
 {
     char names[LIMIT_LOG_LINE / 2];
-    int n = key_files_open(load->config, names, sizeof names);
+    int n =
+        key_files_open(load->config, load->secret_file, names, sizeof names);
     if (n == 0) {
         return true;
     }

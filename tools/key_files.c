@@ -8,6 +8,7 @@
 #include <sys/statvfs.h>
 
 #include "config/listeners.h"
+#include "config/properties.h"
 #include "config/security.h"
 
 struct found {
@@ -55,13 +56,34 @@ static void look(struct found *f, const char *path)
     f->n++;
 }
 
-int key_files_open(const struct broker_config *c, char *out, size_t size)
+/* Not what only says where one lies (${file:...}), nor JAAS without users. */
+static bool note_secret(void *arg, const struct properties_line *line)
+{
+    bool *any = arg;
+    *any = line->problem == NULL && config_is_secret_key(line->key) &&
+           line->value[0] != '\0' && strstr(line->value, "${") == NULL &&
+           (strstr(line->key, "jaas") == NULL ||
+            strstr(line->value, "user_") != NULL ||
+            strstr(line->value, "password") != NULL);
+    return !*any;
+}
+
+bool key_files_in_text(const char *text, size_t size)
+{
+    bool any = false;
+    properties_read(text, size, "the file", note_secret, &any);
+    return any;
+}
+
+int key_files_open(const struct broker_config *c, const char *own, char *out,
+                   size_t size)
 {
     struct found f = {out, size, 0};
     struct config_listeners l;
     struct config_tls tls;
     char why[512];
     out[0] = '\0';
+    look(&f, own);
     look(&f, broker_config_get(c, "bootstrap.users.file"));
     if (config_peer_tls(c) != PEER_TLS_OFF) {
         config_peer_tls_read(c, &tls);

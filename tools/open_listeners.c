@@ -45,4 +45,14 @@ void open_listeners_tell(const struct broker_config *c,
                  (int)port);
         tell(arg, sentence);
     }
+    if (broker_config_get(c, "authorizer.class.name")[0] != '\0' &&
+        config_address_split(all.admin_listen, host, sizeof host, &port) &&
+        !config_is_loopback(host)) {
+        snprintf(sentence, sizeof sentence,
+                 "admin.listener tells whoever reaches port %d the names of "
+                 "topics and groups, without authentication and whatever ACLs "
+                 "say: keep it in a closed network.",
+                 (int)port);
+        tell(arg, sentence);
+    }
 }

@@ -223,6 +223,7 @@ class Security:
                 return
             check("fetch", self.java.fetch)
             check("what a start warns of", self.warnings)
+            check("secrets that others can read", self.readable_secrets)
             check("a store of an older keytool", self.older_store)
             check("kcat over SSL while a broker is killed", self.kcat_ssl)
             check("kcat: certificates of clients", self.mutual)
@@ -239,6 +240,7 @@ class Security:
             check("a right is taken away under load", self.right_taken)
             check("console consumer without and with its rights", self.acls_consumer)
             check("acl test says why", self.acl_test)
+            check("who may delete in the cluster may delete any topic", self.cluster_deletes)
             check("user create, list and delete", self.user_verbs)
             check("a user's quota slows that user alone", self.user_quota)
             check("our verbs say why somebody is turned away", self.turned_away)
@@ -555,6 +557,26 @@ class Security:
         expect(out == "no: no ACL allows it\n", out)
         out = self.acl("test", "admin", "alter", "cluster")
         expect(out.startswith("yes: a super user"), out)
+
+    def cluster_deletes(self):
+        self.create("acl-gone")
+        self.acl("allow", "bob", "describe", "topic:acl-gone")
+        delete = [self.flotilla, "topic", "delete", "acl-gone", "--yes", *self.as_bob()]
+        out = self.acl("test", "bob", "delete", "topic:acl-gone")
+        expect(out.startswith("yes: no ACL is about the cluster"), out)
+        self.acl("allow", "bob", "describe", "cluster")
+        self.acl("test", "bob", "delete", "topic:acl-gone", status=1)
+        run([*delete, "--dry-run"], status=1)
+        run(delete, status=1)
+        self.acl("allow", "bob", "all", "cluster")
+        for operation in ("create", "delete"):
+            out = self.acl("test", "bob", operation, "topic:acl-gone")
+            expect(out.startswith("yes: allow bob all cluster"), out)
+        run([*delete, "--dry-run"])
+        run(delete)
+        for operation in ("all", "describe"):
+            self.acl("remove", "bob", operation, "cluster")
+        self.acl("remove", "bob", "describe", "topic:acl-gone")
 
     def user(self, *args, stdin=None, status=0):
         how = self.sasl("PLAIN", "admin", "sesame")
@@ -889,12 +911,12 @@ class Security:
 
     def checked(self, *settings):
         """The warnings of a start with these settings, which --strict-config takes."""
-        port, peer = free_each(max(self.brokers.ports) + 1, 2)
+        port, peer, admin = free_each(max(self.brokers.ports) + 1, 3)
         usual = ["log.dirs=" + os.path.join(self.brokers.folder, "checked", "data")]
         usual += ["admin.listener=", "peer.listener=127.0.0.1:{peer}"]
         args = [self.flotilla, "server", "--check", "--strict-config"]
         for key, value in dict(s.split("=", 1) for s in (*usual, *settings)).items():
-            args += ["-D", key + "=" + value.format(port=port, peer=peer)]
+            args += ["-D", key + "=" + value.format(port=port, peer=peer, admin=admin)]
         done = subprocess.run(args, capture_output=True, text=True, timeout=60, check=False)
         expect(done.returncode == 0, done.stderr)
         return done.stderr
@@ -905,6 +927,8 @@ class Security:
         tls += ["ssl.truststore.location=" + authority.file]
         local, peers = "listeners=PLAINTEXT://localhost:{port}", "peer.listener=:{peer}"
         sasl = ["listeners=SASL_PLAINTEXT://:{port}", "sasl.enabled.mechanisms=SCRAM-SHA-256"]
+        acls = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
+        acls += ["super.users=User:admin"]
         for is_open, settings in (
             (False, [local]),
             (True, ["listeners=PLAINTEXT://:{port}"]),
@@ -913,9 +937,33 @@ class Security:
             (False, [*sasl, "delegation.token.secret.key=hush"]),
             (True, [local, peers, "peer.tls=accept", *tls]),
             (False, [local, peers, "peer.tls=required", *tls]),
+            (False, [local, "admin.listener=:{admin}"]),
+            (True, [local, "admin.listener=:{admin}", *acls]),
+            (False, [local, "admin.listener=localhost:{admin}", *acls]),
         ):
             said = self.checked("advertised.peer.listener=localhost:{peer}", *settings)
             expect(("without authentication" in said) == is_open, "%r: %s" % (settings, said))
+
+    def readable_secrets(self):
+        """The configuration is such a file itself when a password is in it."""
+        port, peer = free_each(max(self.brokers.ports) + 1, 2)
+        with tempfile.NamedTemporaryFile("w", dir="/tmp", suffix=".properties") as f:
+            f.write("listeners=SASL_PLAINTEXT://localhost:%d\nadmin.listener=\n" % port)
+            f.write("sasl.enabled.mechanisms=SCRAM-SHA-256\n")
+            f.write("peer.listener=localhost:%d\ndelegation.token.secret.key=hush\n" % peer)
+            f.write("log.dirs=%s/checked/data\n" % self.brokers.folder)
+            f.flush()
+            args = [self.flotilla, "server", "--check", "--config", f.name]
+            for mode, more, refused in (
+                (0o640, ["--strict-config"], False),
+                (0o644, [], False),
+                (0o644, ["--strict-config"], True),
+            ):
+                os.chmod(f.name, mode)
+                done = subprocess.run(args + more, capture_output=True, text=True, timeout=60)
+                told = "Others on this machine can read" in done.stderr and f.name in done.stderr
+                expect(told == (mode == 0o644), "%o: %s" % (mode, done.stderr))
+                expect((done.returncode != 0) == refused, "%o %r: %s" % (mode, more, done.stderr))
 
     def older_store(self):
         """Encrypted by RC2 and 3DES."""

@@ -457,6 +457,25 @@ START_TEST(test_set__unknown_keys_warn_or_refuse)
 }
 END_TEST
 
+/* A key that was pasted, a line of JAAS that was broken. */
+START_TEST(test_parse__the_rest_of_a_secret_is_not_told)
+{
+    static const char text[] =
+        "listener.name.a.ssl.keystore.key=-----BEGIN PRIVATE KEY-----\n"
+        "hushhush\nhushhush==\n-----END PRIVATE KEY-----\n"
+        "plain.sasl.jaas.config=a.B required user_a=\"open\nhushhush\";\n"
+        "seeds=h:1\nsedes=h:1\n";
+    ck_assert_int_eq(parse(text), ERR_OK);
+    ck_assert_ptr_null(strstr(warnings, "hush"));
+    ck_assert_ptr_nonnull(strstr(warnings, "line 2 is no setting"));
+    ck_assert_ptr_nonnull(strstr(warnings, "line 6 is no setting"));
+    ck_assert_ptr_nonnull(strstr(warnings, "Unknown key \"sedes\""));
+    broker_config_strict(config, true);
+    ck_assert_int_eq(parse(text), ERR_INVALID);
+    ck_assert_ptr_nonnull(strstr(why, "line 2 is no setting"));
+}
+END_TEST
+
 /* Whoever relies on a lock is told that there is none. */
 START_TEST(test_set__unknown_keys_of_security_are_refused)
 {
@@ -512,7 +531,10 @@ END_TEST
     "authorizer.class.name=org.apache.kafka.metadata.authorizer." \
     "StandardAuthorizer\n"
 
-enum { N_GUARDS = 54 };
+#define CONTROLLER(protocol)                                             \
+    "listeners=PLAINTEXT://h:1,C://h:2\ncontroller.listener.names=B,C\n" \
+    "listener.security.protocol.map=C:" protocol "\n"
+enum { N_GUARDS = 60 };
 
 START_TEST(test_validate__what_guards_a_broker)
 {
@@ -633,6 +655,12 @@ START_TEST(test_validate__what_guards_a_broker)
         {"security.inter.broker.protocol=PLAINTEXT\n", NULL},
         {"inter.broker.listener.name=SSL\n", "between brokers"},
         {"inter.broker.listener.name=PLAINTEXT\n", NULL},
+        {CONTROLLER("PLAINTEXT"), NULL},
+        {CONTROLLER("SSL"), "Listener C of controller.listener.names"},
+        {CONTROLLER("SSL") PEER_TLS("accept"), "peer.tls=required"},
+        {CONTROLLER("SSL") PEER_TLS("required"), NULL},
+        {CONTROLLER("SASL_PLAINTEXT"), "asks for SASL"},
+        {CONTROLLER("SASL_SSL") PEER_TLS("required"), "give it SSL"},
         {"super.users=admin\n", NULL}, /* nobody asks for it */
         {ACLS "super.users=User:a; User:CN=b,O=c ;;\n", NULL},
         {ACLS "super.users=Group:a;User:b\n", NULL},
@@ -1116,6 +1144,7 @@ int main(void)
     tcase_add_test(t, test_parse__all_that_is_refused);
     tcase_add_test(t, test_parse__bad_text_is_an_error);
     tcase_add_test(t, test_set__unknown_keys_warn_or_refuse);
+    tcase_add_test(t, test_parse__the_rest_of_a_secret_is_not_told);
     tcase_add_test(t, test_set__unknown_keys_of_security_are_refused);
     tcase_add_test(t, test_get__of_one_listener);
     tcase_add_loop_test(t, test_validate__what_guards_a_broker, 0, N_GUARDS);
