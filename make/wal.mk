@@ -8,7 +8,7 @@ DIR ?= $(B)/wal-bench
 wal-bench: $(B)/bench/wal_bench
 	@./$(B)/bench/wal_bench $(DIR)
 
-# What TLS costs beyond its cipher.
+# What TLS costs beyond its cipher, and beside the kernel's.
 .PHONY: tls-bench
 tls-bench: $(B)/bench/tls_bench
 	@./$<

@@ -29,8 +29,9 @@ import systems  # noqa: E402
 
 TICKS = os.sysconf("SC_CLK_TCK")
 WARM_UP = 500000  # records of 1 KiB a run
-WARM_RUNS = 15  # at most
-STEADY = 0.04  # two runs that differ by less
+WARM_RUNS = 20  # at most
+STEADY_RUNS = 4  # in a row, of which none is faster than the best before
+STEADY = 0.04  # by this much
 SETTLED = 4  # seconds after a load until its CPU and bytes are read
 
 
@@ -50,8 +51,9 @@ def usage(pids):
 
 
 def is_steady(rates):
-    return (len(rates) > 1 and
-            abs(rates[-1] - rates[-2]) < STEADY * rates[-2])
+    """Two like runs are not enough: a JVM gets faster by fits and starts."""
+    return (len(rates) > STEADY_RUNS and
+            max(rates[-STEADY_RUNS:]) < (1 + STEADY) * max(rates[:-STEADY_RUNS]))
 
 
 def rows_for(name, rows):
@@ -147,7 +149,7 @@ class Bench:
             figures.update((k, seen[k]) for k in ("p50", "p99", "p99.9"))
             self.note(row, cluster, row.clients[0], figures)
 
-    def warm_up(self, cluster):
+    def warm_up(self, cluster, rows):
         """The same load again and again until its rate is steady, not
         measured: a JVM compiles what it runs often, for millions of records,
         and everybody's first files and memory are dear."""
@@ -155,11 +157,12 @@ class Bench:
                            records=int(WARM_UP * self.options.scale))
         client = "nats" if cluster.wire == "nats" else "java"
         produce = getattr(self.driver, "produce_" + client)
+        reads = any(r.kind in ("consume", "tail") for r in rows)
         rates = []
         while not is_steady(rates) and len(rates) < WARM_RUNS:
             topic = self.driver.make_topic(cluster, load.partitions)
             rates.append(produce(cluster, topic, load)["rate"])
-            if client == "java":
+            if client == "java" and reads:
                 self.driver.consume_java(cluster, topic, load)
             self.driver.delete_topic(cluster, topic)
         print("%-28s %-20s records/s %s%s" % (
@@ -182,7 +185,7 @@ class Bench:
                                      None))
             # loads of coordinators warm them by themselves
             if any(r.kind not in ("start", "commits", "members", "takeover") for r in mine):
-                self.warm_up(cluster)
+                self.warm_up(cluster, mine)
             # the one that kills a broker comes last
             for row in sorted(mine, key=lambda r: r.kind == "kill"):
                 if row.kind != "start":
@@ -208,7 +211,7 @@ class Bench:
                 clusters[name] = systems.ALL[name](self.options)
                 running.callback(clusters[name].stop)
                 self.start(clusters[name], None)
-                self.warm_up(clusters[name])
+                self.warm_up(clusters[name], rows_for(name, rows))
             for name in self.turns(names):
                 os.sync()  # or the one before has its pages written in this turn
                 for row in rows_for(name, rows):

@@ -1,9 +1,17 @@
-/* CPU time of TLS for a GB that is sent and received, without a network, beside
- * that of its cipher alone. The difference is the most that TLS in the kernel
- * could save with a cipher as fast. */
+/* CPU time of TLS for a GB that is sent and received: ours and its cipher
+ * alone, without a network; and over loopback plain text, ours, and the
+ * kernel's (kTLS) where it has one. All take turns in each round. */
+#include <errno.h>
+#include <linux/tls.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/evp.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 #include "base/tls.h"
@@ -11,13 +19,15 @@
 #include "base/tls_session.h"
 
 #define RECORD (16 << 10)
-#define RECORDS 2000 /* of a round */
-#define ROUNDS 10    /* of which the fastest counts */
+#define RECORDS 2000 /* of a turn */
+#define ROUNDS 11
 
-static uint8_t plain[RECORD], other[RECORD];
+static uint8_t plain[RECORD], other[RECORD], came[2 * RECORD];
 static struct tls_session *sender, *receiver;
 static EVP_CIPHER_CTX *cipher;
+static int sockets[2], kernel_sockets[2]; /* who sends, who receives */
 
+/* ---- in memory ----------------------------------------------------------- */
 static void shake(struct tls_session *from, struct tls_session *to)
 {
     struct buffer *out = tls_session_out(from);
@@ -39,7 +49,7 @@ static void sessions_begin(void)
         .trust = {.name = "ca", .data = authority.data, .size = authority.size},
         .client_auth = TLS_CLIENT_MUST,
         .v1_3 = true,
-        .ciphers = "TLS_AES_256_GCM_SHA384"};
+        .ciphers = "TLS_AES_128_GCM_SHA256"};
     ASSERT(tls_context_new(&options, &context, why, sizeof why) == ERR_OK);
     sender = tls_session_call(context, "a", now_ms + 1000);
     receiver = tls_session_new(context, now_ms + 1000);
@@ -52,15 +62,20 @@ static void sessions_begin(void)
     buffer_free(&own);
 }
 
-static void by_sessions(void)
+static void decrypt(const uint8_t *record, size_t size)
 {
-    struct buffer *out = tls_session_out(sender);
     size_t got = 0;
-    ASSERT(tls_session_write(sender, plain, RECORD));
-    tls_session_came(receiver, out->data, out->size);
+    tls_session_came(receiver, record, size);
     ASSERT(tls_session_read(receiver, other, RECORD, &got) == TLS_DONE);
     ASSERT(got == RECORD);
     tls_session_keep(receiver);
+}
+
+static void by_sessions(void)
+{
+    struct buffer *out = tls_session_out(sender);
+    ASSERT(tls_session_write(sender, plain, RECORD));
+    decrypt(out->data, out->size);
     buffer_free(out);
 }
 
@@ -73,30 +88,112 @@ static void by_cipher(void)
     }
 }
 
-static double seconds_per_gb(void (*one_record)(void))
+/* ---- over loopback ------------------------------------------------------- */
+static void connect_pair(int pair[2])
 {
-    clock_t least = 0;
-    for (int round = 0; round < ROUNDS; round++) {
-        clock_t begun = clock();
-        for (int i = 0; i < RECORDS; i++) {
-            one_record();
-        }
-        clock_t took = clock() - begun;
-        least = round == 0 || took < least ? took : least;
+    struct sockaddr_in at = {.sin_family = AF_INET,
+                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof at;
+    int listener = socket(AF_INET, SOCK_STREAM, 0), on = 1;
+    ASSERT(listener >= 0 && bind(listener, (struct sockaddr *)&at, size) == 0);
+    ASSERT(listen(listener, 1) == 0);
+    ASSERT(getsockname(listener, (struct sockaddr *)&at, &size) == 0);
+    pair[0] = socket(AF_INET, SOCK_STREAM, 0);
+    ASSERT(pair[0] >= 0 && connect(pair[0], (struct sockaddr *)&at, size) == 0);
+    ASSERT(setsockopt(pair[0], SOL_TCP, TCP_NODELAY, &on, sizeof on) == 0);
+    pair[1] = accept(listener, NULL, NULL);
+    ASSERT(pair[1] >= 0);
+    close(listener);
+}
+
+/* With a key of zeros, which is as fast as any. False: errno says why. */
+static bool give_to_kernel(int fd, int direction)
+{
+    struct tls12_crypto_info_aes_gcm_128 key = {
+        .info = {TLS_1_3_VERSION, TLS_CIPHER_AES_GCM_128}};
+    return setsockopt(fd, SOL_TCP, TCP_ULP, "tls", sizeof "tls") == 0 &&
+           setsockopt(fd, SOL_TLS, direction, &key, sizeof key) == 0;
+}
+
+static void pass(const int pair[2], const uint8_t *from, uint8_t *to,
+                 size_t size)
+{
+    ASSERT(send(pair[0], from, size, 0) == (ssize_t)size);
+    ASSERT(recv(pair[1], to, size, MSG_WAITALL) == (ssize_t)size);
+}
+
+static void by_sockets(void)
+{
+    pass(sockets, plain, other, RECORD);
+}
+
+static void by_sessions_and_sockets(void)
+{
+    struct buffer *out = tls_session_out(sender);
+    ASSERT(tls_session_write(sender, plain, RECORD));
+    ASSERT(out->size <= sizeof came);
+    pass(sockets, out->data, came, out->size);
+    decrypt(came, out->size);
+    buffer_free(out);
+}
+
+static void by_kernel(void)
+{
+    pass(kernel_sockets, plain, other, RECORD);
+}
+
+/* ---- measuring ----------------------------------------------------------- */
+static struct way {
+    const char *name;
+    void (*one_record)(void);
+    double seconds_per_gb[ROUNDS];
+} ways[] = {
+    {"the cipher alone", by_cipher, {0}},
+    {"our TLS", by_sessions, {0}},
+    {"loopback, plain text", by_sockets, {0}},
+    {"loopback, our TLS", by_sessions_and_sockets, {0}},
+    {"loopback, the kernel's TLS", by_kernel, {0}}, /* the last */
+};
+
+static double turn(const struct way *way)
+{
+    clock_t begun = clock();
+    for (int i = 0; i < RECORDS; i++) {
+        way->one_record();
     }
-    return (double)least / CLOCKS_PER_SEC * 1e9 / RECORD / RECORDS;
+    return (double)(clock() - begun) / CLOCKS_PER_SEC * 1e9 / RECORD / RECORDS;
+}
+
+static int compare(const void *a, const void *b)
+{
+    double x = *(const double *)a, y = *(const double *)b;
+    return (x > y) - (x < y);
 }
 
 int main(void)
 {
+    size_t n = sizeof ways / sizeof ways[0];
     sessions_begin();
     cipher = EVP_CIPHER_CTX_new();
-    ASSERT(EVP_CipherInit_ex(cipher, EVP_aes_256_gcm(), NULL, plain, plain, 1));
-    double whole = seconds_per_gb(by_sessions);
-    double alone = seconds_per_gb(by_cipher);
-    printf(
-        "CPU s/GB: TLS %.2f, of which cipher %.2f, records and copies %.2f\n",
-        whole, alone, whole - alone);
+    ASSERT(EVP_CipherInit_ex(cipher, EVP_aes_128_gcm(), NULL, plain, plain, 1));
+    connect_pair(sockets);
+    connect_pair(kernel_sockets);
+    if (!give_to_kernel(kernel_sockets[0], TLS_TX) ||
+        !give_to_kernel(kernel_sockets[1], TLS_RX)) {
+        printf("This kernel has no TLS (%s); try `modprobe tls`.\n",
+               strerror(errno));
+        n--;
+    }
+    for (int round = 0; round < ROUNDS; round++) {
+        for (size_t i = 0; i < n; i++) {
+            ways[i].seconds_per_gb[round] = turn(&ways[i]);
+        }
+    }
+    printf("CPU s/GB, medians of %d rounds:\n", ROUNDS);
+    for (size_t i = 0; i < n; i++) {
+        qsort(ways[i].seconds_per_gb, ROUNDS, sizeof(double), compare);
+        printf("%7.2f  %s\n", ways[i].seconds_per_gb[ROUNDS / 2], ways[i].name);
+    }
     EVP_CIPHER_CTX_free(cipher);
     tls_session_free(sender);
     tls_session_free(receiver);
