@@ -8,11 +8,16 @@ void *api_alloc(struct request *rq, size_t count, size_t size)
     return arena_array(&rq->arena, count, size);
 }
 
+#define SUBSTITUTE '\x1a' /* ASCII's */
+
 char *api_cstr(struct request *rq, struct wire_str s)
 {
     size_t n = s.n < 0 ? 0 : (size_t)s.n;
     char *out = arena_alloc(&rq->arena, n + 1);
     memcpy(out, n == 0 ? "" : s.p, n);
+    for (char *at = out; (at = memchr(at, '\0', (size_t)(out + n - at)));) {
+        *at = SUBSTITUTE;
+    }
     out[n] = '\0';
     return out;
 }

@@ -98,7 +98,9 @@ enum api_resource {
 
 /* Zeroed memory that lives as long as the request. */
 void *api_alloc(struct request *rq, size_t count, size_t size);
-/* A NUL-terminated copy of a text of the wire, and the other way round. */
+/* A NUL-terminated copy of a text of the wire, and the other way round. A NUL
+ * within it becomes another control character: cut there, it would be the name
+ * of something else than what the client's rights were asked for. */
 char *api_cstr(struct request *rq, struct wire_str s);
 struct wire_str api_copy(struct request *rq, const char *s);
 static inline struct wire_str api_text(struct wire_str s)

@@ -235,6 +235,11 @@ CASES = [
         ("create_topics", 7, DELETED),
     ),
     (
+        *("delete_topics", 5, "with a zero byte"),
+        {"topic_names": ["acc-gone\0x"], "timeout_ms": 10000},
+        ("create_topics", 7, DELETED),
+    ),
+    (
         *("delete_topics", 6, "by id"),
         {
             "topics": [{"name": None, "topic_id": "id of " + t} for t in (*GONE, "nothing")],

@@ -7,14 +7,18 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/acl.h"
+#include "net/api/api.h"
 #include "schema/apis.h"
 #include "schema/consumer_group_describe.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "schema/create_acls.h"
+#include "schema/create_partitions.h"
 #include "schema/create_topics.h"
 #include "schema/delete_topics.h"
+#include "schema/describe_configs.h"
 #include "schema/fetch.h"
 #include "schema/find_coordinator.h"
+#include "schema/incremental_alter_configs.h"
 #include "tests/unit/unit_broker.h"
 #include "tests/unit/unit_client.h"
 
@@ -25,6 +29,8 @@
     "allow.everyone.if.no.acl.found=true\n"
 #define PROPERTIES \
     "node.id=1\nlisteners=PLAINTEXT://b:9092\npeer.listener=b:9093\n" GUARDED
+
+#define GROUP_KEY "consumer.session.timeout.ms"
 
 static struct sim *sim;
 static struct sim_node *host;
@@ -219,6 +225,81 @@ START_TEST(test_fetch__waits_with_its_rights)
 }
 END_TEST
 
+static int16_t set_for_group(struct wire_str group, const char *ms)
+{
+    struct incremental_alter_configs_request_config config = {
+        .name = WIRE_STR(GROUP_KEY), .value = wire_str_of(ms)};
+    struct incremental_alter_configs_request_resource resource = {
+        .resource_type = API_RESOURCE_GROUP,
+        .resource_name = group,
+        .configs = &config,
+        .n_configs = 1};
+    struct incremental_alter_configs_request q = {.resources = &resource,
+                                                  .n_resources = 1};
+    struct incremental_alter_configs_response a;
+    ask(API_INCREMENTAL_ALTER_CONFIGS, 1, &q, &a);
+    return a.responses[0].error_code;
+}
+
+static bool group_has(struct wire_str group, const char *ms)
+{
+    struct wire_str key = WIRE_STR(GROUP_KEY);
+    struct describe_configs_request_resource resource = {
+        .resource_type = API_RESOURCE_GROUP,
+        .resource_name = group,
+        .configuration_keys = &key,
+        .n_configuration_keys = 1};
+    struct describe_configs_request q = {.resources = &resource,
+                                         .n_resources = 1};
+    struct describe_configs_response a;
+    ask(API_DESCRIBE_CONFIGS, 4, &q, &a);
+    return a.results[0].n_configs == 1 &&
+           wire_str_is(a.results[0].configs[0].value, ms);
+}
+
+/* No ACL is about such a name, so it must not stand for the one before it. */
+START_TEST(test_names__do_not_end_at_a_zero_byte)
+{
+    struct wire_str tea = {"tea\0x", 5}, plain = WIRE_STR("tea");
+    begin();
+    create_topic("tea");
+    allow_only("User:other", "tea");
+    allow_only("User:other", "cup");
+    add_acl(ACL_CLUSTER, ACL_CLUSTER_NAME, "User:other", ACL_ALL, ACL_ALLOW);
+
+    struct create_partitions_request_topic more = {
+        .name = tea, .count = 3, .n_assignments = -1};
+    struct create_partitions_request q_more = {
+        .topics = &more, .n_topics = 1, .timeout_ms = 5000};
+    struct create_partitions_response a_more;
+    ask(API_CREATE_PARTITIONS, 3, &q_more, &a_more);
+    ck_assert_int_eq(a_more.results[0].error_code,
+                     KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+
+    struct delete_topics_request q_delete = {
+        .topic_names = &tea, .n_topic_names = 1, .timeout_ms = 5000};
+    struct delete_topics_response a_delete;
+    ask(API_DELETE_TOPICS, 5, &q_delete, &a_delete);
+    ck_assert_int_eq(a_delete.responses[0].error_code,
+                     KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+
+    struct create_topics_request_topic cup = {
+        .name = {"cup\0x", 5}, .num_partitions = 1, .replication_factor = 1};
+    struct create_topics_request q_create = {
+        .topics = &cup, .n_topics = 1, .timeout_ms = 5000};
+    struct create_topics_response a_create;
+    ask(API_CREATE_TOPICS, 7, &q_create, &a_create);
+    ck_assert_int_eq(a_create.topics[0].error_code,
+                     KAFKA_INVALID_TOPIC_EXCEPTION);
+
+    ck_assert_int_eq(set_for_group(plain, "50000"), KAFKA_NONE);
+    ck_assert(!group_has(tea, "50000"));
+    (void)set_for_group(tea, "55000");
+    ck_assert(group_has(plain, "50000"));
+    end();
+}
+END_TEST
+
 /* Three brokers; the first client is at the first, the second at the last. */
 static void begin_three(struct unit_broker units[3])
 {
@@ -290,6 +371,7 @@ int main(void)
     tcase_add_test(tc, test_group__is_hidden_with_its_topics);
     tcase_add_test(tc, test_fetch__waits_with_its_rights);
     tcase_add_test(tc, test_delete__by_id_takes_the_right_where_a_broker_lags);
+    tcase_add_test(tc, test_names__do_not_end_at_a_zero_byte);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
