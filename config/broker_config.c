@@ -218,6 +218,12 @@ bool broker_config_bool(const struct broker_config *c, const char *key)
     return strcasecmp(value, "true") == 0;
 }
 
+void broker_config_unheard(const struct broker_config *c,
+                           void (*each)(void *arg, const char *key), void *arg)
+{
+    listener_settings_unheard(c->of_listeners, c, each, arg);
+}
+
 int broker_config_ignored(const struct broker_config *c, char *names,
                           size_t size)
 {

@@ -153,6 +153,15 @@ const char *config_key_nearest(enum config_scope scope, const char *name)
     return nearest;
 }
 
+bool config_key_is_slip(const char *name)
+{
+    const char *near = config_key_nearest(CONFIG_BROKER, name);
+    const struct config_key *key =
+        near == NULL ? NULL : config_key_find(CONFIG_BROKER, near);
+    return key != NULL && !key->no_op && strcmp(name, near) != 0 &&
+           edit_distance(name, near) <= 2;
+}
+
 /* ---- environment --------------------------------------------------------- */
 
 /* Variables of the image and of the command line, and those that container

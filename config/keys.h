@@ -60,6 +60,8 @@ const char *config_scope_name(enum config_scope scope);
 bool config_key_is_gone(const struct config_key *key);
 /* The nearest known name, for "did you mean"; NULL when nothing is near. */
 const char *config_key_nearest(enum config_scope scope, const char *name);
+/* A broker's key that has an effect, but for a letter or two. */
+bool config_key_is_slip(const char *name);
 /* A value as Kafka tells it back, however it was written: "False" is "false",
  * "compact, delete" is "compact,delete", " +5 " is "5", ".5" is "0.5". One that
  * the key cannot have loses the blanks at its ends only. mem_free is the
@@ -146,6 +148,10 @@ const char *broker_config_source(const struct broker_config *c,
 MUST_USE enum err broker_config_validate(
     const struct broker_config *c, const struct config_problem_fn *problems,
     char *why, size_t why_size);
+/* Tells each key of TLS or SASL that is set for a listener which is not there,
+ * or does not speak that. */
+void broker_config_unheard(const struct broker_config *c,
+                           void (*each)(void *arg, const char *key), void *arg);
 /* Names that were set and mean nothing here, separated by ", ", cut at `size`;
  * returns how many. */
 int broker_config_ignored(const struct broker_config *c, char *names,

@@ -5,6 +5,8 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "config/listeners.h"
+#include "config/security.h"
 
 static const char prefix[] = "listener.name.";
 static const char of_tokens[] = LISTENER_TOKENS ".sasl.oauthbearer.";
@@ -101,6 +103,52 @@ void listener_settings_free(struct listener_setting *list)
         struct listener_setting *next = list->next;
         setting_free(list);
         list = next;
+    }
+}
+
+/* `name` may have a mechanism behind it. */
+static bool is_named(const char *name, const char *listener)
+{
+    size_t n = strcspn(name, ".");
+    return strlen(listener) == n && strncasecmp(name, listener, n) == 0;
+}
+
+static bool is_heard(const struct listener_setting *s,
+                     const struct broker_config *c,
+                     const struct config_listeners *all)
+{
+    char name[CONFIG_LISTENER_NAME_MAX];
+    bool tls = strncmp(s->key->name, "ssl.", 4) == 0;
+    bool sasl = strstr(s->key->name, "sasl.") != NULL;
+    bool heard = !(tls || sasl) || s->key->no_op ||
+                 is_named(s->name, CONFIG_PEER_LISTENER);
+    for (int i = 0; config_controller_name(c, i, name); i++) {
+        heard = heard || is_named(s->name, name); /* has rules of its own */
+    }
+    for (int i = 0; i < all->n; i++) {
+        const struct config_listener *l = &all->listen[i];
+        heard =
+            heard || (is_named(s->name, l->name) && (tls ? l->tls : l->sasl));
+    }
+    return heard;
+}
+
+void listener_settings_unheard(const struct listener_setting *list,
+                               const struct broker_config *c,
+                               void (*each)(void *arg, const char *key),
+                               void *arg)
+{
+    struct config_listeners all;
+    char text[512];
+    if (config_listeners_read(c, &all, text, sizeof text) != ERR_OK) {
+        return; /* is told elsewhere */
+    }
+    for (const struct listener_setting *s = list; s != NULL; s = s->next) {
+        if (!is_heard(s, c, &all)) {
+            snprintf(text, sizeof text, "%s%s.%s", prefix, s->name,
+                     s->key->name);
+            each(arg, text);
+        }
     }
 }
 

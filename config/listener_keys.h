@@ -32,6 +32,11 @@ void listener_setting_put(struct listener_setting **list, const char *name,
 struct listener_setting *listener_settings_copy(
     const struct listener_setting *list);
 void listener_settings_free(struct listener_setting *list);
+/* broker_config_unheard. */
+void listener_settings_unheard(const struct listener_setting *list,
+                               const struct broker_config *c,
+                               void (*each)(void *arg, const char *key),
+                               void *arg);
 /* Tells the whole key of each that differs. */
 void listener_settings_differ(
     const struct listener_setting *a, const struct listener_setting *b,

@@ -501,6 +501,35 @@ static enum err peer_tls_check(const struct broker_config *c, char *why,
     return ERR_INVALID;
 }
 
+/* Whom a listener that Kafka has for brokers trusts: peers must not take those
+ * for brokers whom another store names, which may be that of all clients. */
+static enum err peer_trust_check(const struct broker_config *c,
+                                 const char *listener, char *why,
+                                 size_t why_size)
+{
+    static const char *const keys[] = {"ssl.truststore.location",
+                                       "ssl.truststore.certificates"};
+    const char *lost = NULL;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        const char *own = broker_config_of_listener_alone(c, listener, keys[i]);
+        const char *of_all = broker_config_get(c, keys[i]);
+        if (broker_config_of_listener_alone(c, CONFIG_PEER_LISTENER, keys[i])) {
+            return ERR_OK;
+        }
+        if (own != NULL && (of_all == NULL || strcmp(own, of_all) != 0)) {
+            lost = keys[i];
+        }
+    }
+    if (lost == NULL || !config_listener_speaks(c, listener, "SSL")) {
+        return ERR_OK;
+    }
+    snprintf(why, why_size,
+             "%s of listener %.100s does not say who is a broker here: set "
+             "listener.name.peer.%s to the same.",
+             lost, listener, lost);
+    return ERR_INVALID;
+}
+
 /* Kafka's keys for what peer.tls is here: they may ask for less, or as much. */
 static enum err peers_check(const struct broker_config *c, char *why,
                             size_t why_size)
@@ -516,7 +545,8 @@ static enum err peers_check(const struct broker_config *c, char *why,
     bool tls = named ? config_listener_speaks(c, name, "SSL")
                      : strcasecmp(protocol, "SSL") == 0;
     if (plain || (tls && config_peer_tls(c) == PEER_TLS_REQUIRED)) {
-        return peer_tls_check(c, why, why_size);
+        enum err e = named ? peer_trust_check(c, name, why, why_size) : ERR_OK;
+        return e != ERR_OK ? e : peer_tls_check(c, why, why_size);
     }
     snprintf(why, why_size,
              "%s=%.100s asks for %s between brokers: %sset peer.tls=required "
@@ -548,6 +578,9 @@ static enum err controllers_check(const struct broker_config *c, char *why,
                           : "");
             return ERR_INVALID;
         }
+        if (peer_trust_check(c, name, why, why_size) != ERR_OK) {
+            return ERR_INVALID;
+        }
     }
     return ERR_OK;
 }
@@ -569,7 +602,10 @@ bool config_is_secret_key(const char *name)
 
 bool config_is_security_key(const char *name)
 {
+    /* most of Kafka's keys of SASL are for clients, and mean nothing here */
+    const char *sasl = strstr(name, "sasl.");
     return strncmp(name, "ssl.", 4) == 0 ||
+           (sasl != NULL && config_key_is_slip(sasl)) ||
            strstr(name, "sasl.server.callback.handler.class") != NULL ||
            strstr(name, ".max.reauth.ms") != NULL ||
            (strncmp(name, "listener.name.", 14) == 0 &&

@@ -459,6 +459,13 @@ static void add_asking(char *list, size_t size, const char *key)
     snprintf(list + used, size - used, "%s%s", used > 0 ? ", " : "", key);
 }
 
+#define ASKING_MAX (LIMIT_LOG_LINE / 4)
+
+static void add_unheard(void *asking, const char *key)
+{
+    add_asking(asking, ASKING_MAX, key);
+}
+
 /* Does any listener speak TLS, or SASL, or ask for certificates by the key that
  * is for all? */
 static void look_at_listeners(const struct load *load, bool *tls, bool *sasl,
@@ -500,8 +507,9 @@ static bool check_security(struct load *load)
     bool tls, sasl, asks;
     bool acls =
         broker_config_get(load->config, "authorizer.class.name")[0] != '\0';
-    char asking[LIMIT_LOG_LINE / 4] = "";
+    char asking[ASKING_MAX] = "";
     look_at_listeners(load, &tls, &sasl, &asks);
+    broker_config_unheard(load->config, add_unheard, asking);
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         bool guards = (known[i].of == TLS && tls) ||
                       (known[i].of == SASL && sasl) ||
@@ -533,7 +541,7 @@ static bool check_policies(struct load *load)
     static const char *const keys[] = {
         "alter.config.policy.class.name", "client.quota.callback.class",
         "create.topic.policy.class.name", "security.providers"};
-    char asking[LIMIT_LOG_LINE / 4] = "";
+    char asking[ASKING_MAX] = "";
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         if (broker_config_is_set(load->config, keys[i])) {
             add_asking(asking, sizeof asking, keys[i]);

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include "config/jaas.h"
 #include "config/listeners.h"
 #include "config/properties.h"
 #include "config/security.h"
@@ -18,11 +19,13 @@ struct found {
 };
 
 /* As secrets are mounted into containers, where whoever is there is trusted and
- * the mode is 0444. */
+ * the mode is 0444. A service of systemd may see all of /etc so
+ * (ProtectSystem), though others live there, too. */
 static bool is_mounted_secret(const char *path)
 {
     struct statvfs fs;
-    return statvfs(path, &fs) == 0 && (fs.f_flag & ST_RDONLY) != 0;
+    return getenv("INVOCATION_ID") == NULL && statvfs(path, &fs) == 0 &&
+           (fs.f_flag & ST_RDONLY) != 0;
 }
 
 /* Whether each directory above it lets others pass. */
@@ -56,15 +59,31 @@ static void look(struct found *f, const char *path)
     f->n++;
 }
 
-/* Not what only says where one lies (${file:...}), nor JAAS without users. */
+/* Not what only says where one lies (${file:...}). */
+static bool is_literal(const char *value)
+{
+    return value[0] != '\0' && strstr(value, "${") == NULL;
+}
+
+static void note_password(void *arg, const char *option, const char *value)
+{
+    bool *any = arg;
+    *any = *any || (is_literal(value) && (strncmp(option, "user_", 5) == 0 ||
+                                          strcmp(option, "password") == 0));
+}
+
 static bool note_secret(void *arg, const struct properties_line *line)
 {
     bool *any = arg;
-    *any = line->problem == NULL && config_is_secret_key(line->key) &&
-           line->value[0] != '\0' && strstr(line->value, "${") == NULL &&
-           (strstr(line->key, "jaas") == NULL ||
-            strstr(line->value, "user_") != NULL ||
-            strstr(line->value, "password") != NULL);
+    char module[256];
+    if (line->problem != NULL || !config_is_secret_key(line->key)) {
+        return true;
+    }
+    if (strstr(line->key, "jaas") != NULL) {
+        (void)jaas_read(line->value, module, sizeof module, note_password, any);
+    } else {
+        *any = is_literal(line->value);
+    }
     return !*any;
 }
 

@@ -34,32 +34,23 @@ CLIENT["reconnect.backoff.max.ms"] = 500
 
 
 TOOL = os.path.join(ROOT, "deploy/image/root/opt/kafka/bin/kafka-tool")
-# As Windows saves it: spaces, a line that goes on, none that ends at the end.
-PROPERTIES = (
-    "security.protocol = SASL_SSL\r\nsasl.mechanism=PLAIN\r\n"
-    "sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\\r\n"
-    '  username="\u00e9va" \\\r\n  password="a=b c";\r\nssl.truststore.location=/x/ca.pem'
-)
 
 
 def properties_are_read():
-    """--command-config of the image's tools, beside a `flotilla` that tells its arguments."""
+    """--command-config of the image's tools, beside a `flotilla` that tells its arguments:
+    nothing of the file is among them, where everybody could read it."""
     with tempfile.TemporaryDirectory() as d:
         os.symlink(TOOL, os.path.join(d, "kafka-topics.sh"))
         with open(os.path.join(d, "flotilla"), "w", encoding="utf-8") as f:
             f.write('#!/bin/sh\nprintf "%s\\n" "$@"\n')
         os.chmod(f.name, 0o755)
-        with open(os.path.join(d, "c.properties"), "w", encoding="utf-8", newline="") as f:
-            f.write(PROPERTIES)
+        with open(os.path.join(d, "c.properties"), "w", encoding="utf-8") as f:
+            f.write("sasl.password=hush\n")
         told = run(
             ["env", "PATH=%s:%s" % (d, os.environ["PATH"]), os.path.join(d, "kafka-topics.sh"),
              "--describe", "--topic", "t", "--command-config", f.name],
         )  # fmt: skip
-    expect(
-        told.decode().splitlines()[4::2]
-        == ["security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "sasl.username=\u00e9va",
-            "sasl.password=a=b c", "ssl.ca.location=/x/ca.pem"], repr(told),
-    )  # fmt: skip
+    expect(told.decode().splitlines()[3:] == ["--command-config", f.name], repr(told))
 
 
 def bitnami_compose(n=3):
@@ -352,7 +343,7 @@ class ContainerTest(KillTest):
     def all(self):
         check = self.report.check
         self.report.suite("image")
-        check("a client's properties, as people save them", properties_are_read)
+        check("a client's properties are handed on as a file", properties_are_read)
         try:
             if not (check("an engine", self.engine.start) and check("the image", self.image)):
                 return self.report.finish()

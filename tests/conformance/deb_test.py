@@ -163,6 +163,19 @@ def reload():
     until(lambda: value() == "5000", value)
 
 
+def readable_password():
+    """The service sees /etc as it would see a container's secrets: read-only."""
+    line = "ssl.key.password=hush\n"
+    edit(lambda text: text + line)
+    sh("systemctl restart flotilla")
+    edit(lambda text: text.replace(line, ""))
+
+    def log():
+        return sh("journalctl -u flotilla")
+
+    until(lambda: "(chmod o= FILE): " + CONFIG in log(), log)
+
+
 def upgrade():
     before = asked("show -P MainPID")
     sh("dpkg -i /run/flotilla.deb")
@@ -220,6 +233,7 @@ def inside():
         ("started by systemd it serves", serve),
         ("systemctl reload changes what can be changed", reload),
         ("debug bundle finds all of it", bundle),
+        ("a password that others can read is warned of", readable_password),
         ("an upgrade does not restart the broker", upgrade),
         ("removed: stopped; configuration and data stay", remove),
         ("installed again it has its data", again),

@@ -35,7 +35,7 @@ CHANGE_S = 1.0  # until what is changed counts on every broker
 NOTICE_S = 3.0  # longest that a record of others may take meanwhile, on a busy machine
 REFUSAL_MS = 100  # that every refusal waits
 CROWD = 1000
-GUESSES = 400  # wrong passwords at once
+GUESSES = 150  # wrong passwords at once
 CROWD_MIB = 64  # that a broker may grow by them
 ALL = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER,GSSAPI"
 

@@ -261,13 +261,13 @@ class Services:
             expect(word in files.get(name, ""), "no %s in %s" % (word, name))
 
     def bundle_login(self):
-        """The file is a pipe, which can be read only once."""
+        """The file is as Windows saves it, and a pipe, which can be read only once."""
         jaas = "org.apache.kafka.common.security.plain.PlainLoginModule required "
         s = Service(self.flotilla, self.port, sasl_enabled_mechanisms="PLAIN")
         s.config["listeners"] = "SASL_" + s.config["listeners"]
         s.config["plain.sasl.jaas.config"] = jaas + 'user_admin="hush-hush";'
-        file = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=GSSAPI\n"
-        file += 'sasl.jaas.config=%susername="admin" password="hush-hush";\n' % jaas
+        file = "security.protocol = SASL_PLAINTEXT\r\nsasl.mechanism=GSSAPI\r\n"
+        file += 'sasl.jaas.config=%s\\\r\n  username="admin" password="hush-hush";' % jaas
         with s:
             s.until(READY)
             trace, bundle = (os.path.join(s.data, name) for name in ("trace", "bundle.tar.gz"))

@@ -489,6 +489,38 @@ START_TEST(test_set__unknown_keys_of_security_are_refused)
         set("listener.name.x.plain.connections.max.reauth.ms", "3"),
         ERR_INVALID);
     ck_assert_int_eq(set("ssl.enabled.protocols", "TLSv1.1"), ERR_INVALID);
+    ck_assert_int_eq(set("sasl.oauthbearer.expected.isuer", "a"), ERR_INVALID);
+    ck_assert_int_eq(
+        set("listener.name.x.oauthbearer.sasl.oauthbearer.expected.isuer", "a"),
+        ERR_INVALID);
+    ck_assert_int_eq(set("sasl.oauthbearer.token.endpoint.url", "a"), ERR_OK);
+    ck_assert_int_eq(set("sasl.mechanism.inter.broker.protocol", "a"), ERR_OK);
+}
+END_TEST
+
+static void note_key(void *keys, const char *key)
+{
+    size_t used = strlen(keys);
+    snprintf((char *)keys + used, 512 - used, "%s ", key);
+}
+
+START_TEST(test_set__keys_of_no_listener_are_told)
+{
+    char keys[512] = "";
+    ck_assert_int_eq(
+        parse("listeners=SSL://h:1,SASL_PLAINTEXT://h:2\n"
+              "listener.name.ssl.ssl.client.auth=required\n"
+              "listener.name.sll.ssl.client.auth=required\n"
+              "listener.name.sll.max.connections=1\n"
+              "listener.name.peer.ssl.keystore.location=/a\n"
+              "listener.name.sasl_plaintext.ssl.client.auth=required\n"
+              "listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer."
+              "expected.issuer=a\n"),
+        ERR_OK);
+    broker_config_unheard(config, note_key, keys);
+    ck_assert_str_eq(keys,
+                     "listener.name.sll.ssl.client.auth "
+                     "listener.name.sasl_plaintext.ssl.client.auth ");
 }
 END_TEST
 
@@ -534,7 +566,11 @@ END_TEST
 #define CONTROLLER(protocol)                                             \
     "listeners=PLAINTEXT://h:1,C://h:2\ncontroller.listener.names=B,C\n" \
     "listener.security.protocol.map=C:" protocol "\n"
-enum { N_GUARDS = 60 };
+#define ALL_TRUST(own, listener)                                             \
+    "peer.tls=required\nssl.keystore.location=/a\nssl.truststore.location=/" \
+    "b\n"                                                                    \
+    "listener.name." listener ".ssl.truststore.location=" own "\n"
+enum { N_GUARDS = 64 };
 
 START_TEST(test_validate__what_guards_a_broker)
 {
@@ -659,6 +695,12 @@ START_TEST(test_validate__what_guards_a_broker)
         {CONTROLLER("SSL"), "Listener C of controller.listener.names"},
         {CONTROLLER("SSL") PEER_TLS("accept"), "peer.tls=required"},
         {CONTROLLER("SSL") PEER_TLS("required"), NULL},
+        {CONTROLLER("SSL") ALL_TRUST("/b", "c"), NULL},
+        {CONTROLLER("SSL") ALL_TRUST("/narrow", "c"), "who is a broker"},
+        {CONTROLLER("SSL") ALL_TRUST("/narrow", "c") PEER_TLS("required"),
+         NULL},
+        {"inter.broker.listener.name=SSL\n" ALL_TRUST("/narrow", "ssl"),
+         "who is a broker"},
         {CONTROLLER("SASL_PLAINTEXT"), "asks for SASL"},
         {CONTROLLER("SASL_SSL") PEER_TLS("required"), "give it SSL"},
         {"super.users=admin\n", NULL}, /* nobody asks for it */
@@ -1144,6 +1186,7 @@ int main(void)
     tcase_add_test(t, test_parse__all_that_is_refused);
     tcase_add_test(t, test_parse__bad_text_is_an_error);
     tcase_add_test(t, test_set__unknown_keys_warn_or_refuse);
+    tcase_add_test(t, test_set__keys_of_no_listener_are_told);
     tcase_add_test(t, test_parse__the_rest_of_a_secret_is_not_told);
     tcase_add_test(t, test_set__unknown_keys_of_security_are_refused);
     tcase_add_test(t, test_get__of_one_listener);

@@ -71,6 +71,9 @@ START_TEST(test_key_files__the_configuration_may_be_one)
         {"gssapi.sasl.jaas.config=a.B required keyTab=\"/a\";\n", false},
         {"plain.sasl.jaas.config=a.B required user_a=\"b\";\nnode.id=1\n",
          true},
+        {"sasl.jaas.config=a.B required user_a=\"${env:A}\";\n", false},
+        {"sasl.jaas.config=a.B required user_a=\"${env:A}\" user_b=\"b\";\n",
+         true},
         {"listener.name.a.ssl.keystore.password=a\n", true},
         {"delegation.token.secret.key=a\n", true},
     };
