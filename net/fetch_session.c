@@ -264,6 +264,9 @@ static void incremental(struct fetch_sessions *cache,
         refuse(out, KAFKA_FETCH_SESSION_TOPIC_ID_ERROR);
         return;
     }
+    /* first of all: by it a request that still waits knows that its parts may
+     * be gone */
+    s->epoch = epoch_next(s->epoch);
     if (!parts_set(s, in)) {
         session_close(s); /* too much: it begins anew */
         refuse(out, KAFKA_FETCH_SESSION_ID_NOT_FOUND);
@@ -275,7 +278,6 @@ static void incremental(struct fetch_sessions *cache,
         out->kind = FETCH_PLAIN;
         return;
     }
-    s->epoch = epoch_next(s->epoch);
     s->used_ms = env_now_ms(cache->env);
     HASH_DEL(cache->by_id, s); /* to the end: used last */
     HASH_ADD(hh, cache->by_id, id, sizeof s->id, s);

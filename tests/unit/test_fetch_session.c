@@ -122,8 +122,9 @@ START_TEST(test_session__life)
         ck_assert_int_eq(n_order, 4);
         ck_assert_int_eq(order[0], 1);
         ck_assert_int_eq(order[3], 4);
-        fetch_context_end(&ctx);
-        /* All forgotten: it ends, and nothing is left to be answered. */
+        /* All forgotten: it ends, and nothing is left to be answered, nor to
+         * who still waits. */
+        struct fetch_context waits = ctx;
         in = request(id, 3, 1, 0, 0);
         int32_t all[] = {1, 2, 3, 4};
         forgotten.partitions = all;
@@ -133,6 +134,8 @@ START_TEST(test_session__life)
         fetch_context_begin(cache, &in, version, &ctx);
         ck_assert_int_eq(ctx.kind, FETCH_PLAIN);
         ck_assert_uint_eq(fetch_sessions_count(cache), 0);
+        ck_assert_int_ne(waits.session->epoch, waits.epoch);
+        fetch_context_end(&waits);
         world_end();
     }
 }
