@@ -17,7 +17,7 @@ struct list_call {
     const struct image_topic *topic;
     enum kafka_error error;
     uint8_t *named; /* how often each of its partitions is named, up to twice */
-    int32_t n_named;
+    int32_t n_named; /* room there, which all topics of the request share */
 };
 
 static void respond(struct partition_fan *fan)
@@ -90,8 +90,16 @@ static void part_begin(struct list_call *call, const struct image_topic *topic,
 static void count_named(struct list_call *call,
                         const struct list_offsets_request_topic *in)
 {
-    call->n_named = call->topic == NULL ? 0 : call->topic->n_partitions;
-    call->named = api_alloc(call->fan.rq, (size_t)call->n_named, 1);
+    if (call->topic != NULL && call->topic->n_partitions > call->n_named) {
+        call->n_named = call->topic->n_partitions;
+        call->named = api_alloc(call->fan.rq, (size_t)call->n_named, 1);
+    }
+    for (int i = 0; i < in->n_partitions; i++) {
+        int32_t index = in->partitions[i].partition_index;
+        if (index >= 0 && index < call->n_named) {
+            call->named[index] = 0;
+        }
+    }
     for (int i = 0; i < in->n_partitions; i++) {
         int32_t index = in->partitions[i].partition_index;
         if (index >= 0 && index < call->n_named && call->named[index] < 2) {
@@ -103,7 +111,8 @@ static void count_named(struct list_call *call,
 /* That is refused. */
 static bool is_named_twice(const struct list_call *call, int32_t index)
 {
-    return index >= 0 && index < call->n_named && call->named[index] > 1;
+    return call->topic != NULL && index >= 0 && index < call->n_named &&
+           index < call->topic->n_partitions && call->named[index] > 1;
 }
 
 static int topic_begin(struct partition_fan *fan, int t)
