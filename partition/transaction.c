@@ -150,9 +150,21 @@ static void hold_go(struct hold *d)
     }
 }
 
-/* Those of this epoch; -1: all. What is final is no reason for others to come
- * again. */
-static void hold_refuse(struct hold *d, enum kafka_error error, int16_t epoch)
+/* Whether the coordinator was asked for such a one. */
+static bool is_asked_for(const struct partition_begin *begin,
+                         const struct partition_produce *req)
+{
+    uint32_t size = begin->transactional_id_size;
+    return req->verdict.header.producer_epoch == begin->producer_epoch &&
+           req->transactional_id_size == size &&
+           (size == 0 ||
+            memcmp(req->transactional_id, begin->transactional_id, size) == 0);
+}
+
+/* Those that `begin` stands for; NULL: all. What is final is no reason for
+ * others to come again. */
+static void hold_refuse(struct hold *d, enum kafka_error error,
+                        const struct partition_begin *begin)
 {
     bool passes = error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
                   error == KAFKA_NOT_ENOUGH_REPLICAS;
@@ -161,7 +173,7 @@ static void hold_refuse(struct hold *d, enum kafka_error error, int16_t epoch)
         struct partition_produce *req =
             LINK_OF(struct partition_produce, link, l);
         next = l->next;
-        if (epoch >= 0 && req->verdict.header.producer_epoch != epoch) {
+        if (begin != NULL && !is_asked_for(begin, req)) {
             continue; /* who has taken that one's place asks for itself */
         }
         hold_take(req);
@@ -180,7 +192,7 @@ void partition_began(struct partition_begin *begin, enum kafka_error error)
     ASSERT(d != NULL && d->asking && begin == &d->begin);
     d->asking = false;
     if (!d->stale && error != KAFKA_NONE) {
-        hold_refuse(d, error, d->begin.producer_epoch);
+        hold_refuse(d, error, &d->begin);
     }
     d->allowed = !d->stale && error == KAFKA_NONE;
     hold_go(d);
@@ -280,7 +292,7 @@ void hold_fail(struct partition *p, enum kafka_error error)
          l = next) {
         struct hold *d = LINK_OF(struct hold, link, l);
         next = l->next;
-        hold_refuse(d, error, -1);
+        hold_refuse(d, error, NULL);
         if (!d->asking) {
             hold_free(d);
         }

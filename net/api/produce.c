@@ -289,8 +289,9 @@ static void call_prepare(struct produce_call *call)
     struct produce_response *out = &call->out;
     size_t n = 0;
     call->refused = is_transactional(in) &&
-                    access_transactional_id(rq, ACCESS_WRITE,
-                                            in->transactional_id) != KAFKA_NONE;
+                    (in->transactional_id.n < 0 ||
+                     access_transactional_id(
+                         rq, ACCESS_WRITE, in->transactional_id) != KAFKA_NONE);
     for (int t = 0; t < in->n_topic_data; t++) {
         n += (size_t)in->topic_data[t].n_partition_data;
     }

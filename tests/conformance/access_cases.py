@@ -83,6 +83,7 @@ def fetch(topics, **more):
 
 
 RECORD = {"index": 0, "records": batch(b"x")}
+OF_TRANSACTION = {"index": 0, "records": batch(b"x", attributes=0x10, producer=(4000, 0, 0))}
 FETCHED = {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}
 COMMITTED = {"partition_index": 0, "committed_offset": 0}
 CONFIGURED = [(2, "acc-a"), (2, "acc-none"), (2, "other-a"), (4, "1"), (4, ""), (32, "acc-g")]
@@ -139,6 +140,10 @@ CASES = [
     ("produce", 12, "by name", produce(named("name", "partition_data", **RECORD))),
     ("produce", 13, "by id", produce(by_id("partition_data", **RECORD))),
     ("produce", 12, "transactional", produce(named("name", "partition_data", **RECORD), "acc-x")),
+    (
+        *("produce", 12, "transactional, without an id"),
+        produce(named("name", "partition_data", **OF_TRANSACTION)),
+    ),
     ("produce", 12, "nothing", produce([])),
     ("fetch", 12, "by name", fetch(named("topic", "partitions", **FETCHED))),
     ("fetch", 16, "by id", fetch(by_id("partitions", **FETCHED))),

@@ -270,6 +270,7 @@ END_TEST
 /* ---- batches that wait --------------------------------------------------- */
 static struct partition_begin *asked;
 static int n_asked;
+static const char *asked_id; /* that is expected */
 
 static void on_begins(void *arg, struct partition *p,
                       struct partition_begin *begin)
@@ -277,7 +278,7 @@ static void on_begins(void *arg, struct partition *p,
     (void)arg, (void)p;
     ck_assert_ptr_null(asked);
     ck_assert_uint_eq(begin->transactional_id_size, 4);
-    ck_assert_mem_eq(begin->transactional_id, "pays", 4);
+    ck_assert_mem_eq(begin->transactional_id, asked_id, 4);
     asked = begin;
     n_asked++;
 }
@@ -318,6 +319,7 @@ static void asking_world_begin(uint64_t seed)
 {
     asked = NULL;
     n_asked = 0;
+    asked_id = "pays";
     fake_level = LEVEL_NEWEST;
     world_begin_with(seed, on_begins);
 }
@@ -341,6 +343,26 @@ START_TEST(test_transaction__begins_when_the_coordinator_agrees)
     answered(a, KAFKA_TRANSACTION_ABORTABLE, -1);
     answered(b, KAFKA_TRANSACTION_ABORTABLE, -1);
     ck_assert_int_eq(n_asked, 2);
+    world_end();
+}
+END_TEST
+
+/* Somebody names the producer of another transactional id. */
+START_TEST(test_transaction__a_refusal_is_of_its_id_alone)
+{
+    asking_world_begin(6);
+    struct produced *other = txn_batch(7, 0, 0, 1);
+    other->req.transactional_id = asked_id = "robs";
+    other->req.transactional_id_size = 4;
+    send(other);
+    run();
+    struct produced *own = sent(0, 0);
+    asked_id = "pays";
+    agree(KAFKA_INVALID_PRODUCER_ID_MAPPING);
+    answered(other, KAFKA_INVALID_PRODUCER_ID_MAPPING, -1);
+    ck_assert(!own->done);
+    agree(KAFKA_NONE);
+    answered(own, KAFKA_NONE, 0);
     world_end();
 }
 END_TEST
@@ -1002,6 +1024,7 @@ int main(void)
         seen, test_transaction__abort_that_is_gone_hides_nothing, 0, 2);
     tcase_add_loop_test(seen, test_transaction__random_beside_a_model, 1, 25);
     tcase_add_test(waits, test_transaction__begins_when_the_coordinator_agrees);
+    tcase_add_test(waits, test_transaction__a_refusal_is_of_its_id_alone);
     tcase_add_test(waits,
                    test_transaction__next_one_waits_for_the_marker_kafka_18575);
     tcase_add_test(
