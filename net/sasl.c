@@ -374,6 +374,19 @@ bool sasl_choose(struct sasl *s, const char *name, size_t size)
     return true;
 }
 
+/* False: tokens let nobody in here. */
+static bool look_up(struct sasl *s, enum scram_mechanism m,
+                    const struct sasl_world *world)
+{
+    if (!s->by_token) {
+        world->find(world->arg, m, s->scram->user, &s->scram->credential);
+    } else if (world->find_token != NULL) {
+        world->find_token(world->arg, m, s->scram->user, &s->scram->credential,
+                          s->user, &s->expires_ms);
+    }
+    return !s->by_token || world->find_token != NULL;
+}
+
 static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
                                   const char *message, size_t size,
                                   const struct sasl_world *world,
@@ -383,8 +396,10 @@ static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
         if (!s->by_token) { /* else it has the owner already */
             memcpy(s->user, s->scram->user, sizeof s->user);
         }
-        return scram_final(s->scram, message, size, out) ? SASL_DONE
-                                                         : SASL_REFUSED;
+        /* anew: the credential may have gone since the first message */
+        return look_up(s, m, world) && scram_final(s->scram, message, size, out)
+                   ? SASL_DONE
+                   : SASL_REFUSED;
     }
     ASSERT(s->scram == NULL);
     s->scram = mem_alloc(sizeof *s->scram);
@@ -396,12 +411,7 @@ static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
     s->by_token =
         s->scram->by_token || (world->is_token != NULL &&
                                world->is_token(world->arg, m, s->scram->user));
-    if (!s->by_token) {
-        world->find(world->arg, m, s->scram->user, &s->scram->credential);
-    } else if (world->find_token != NULL) {
-        world->find_token(world->arg, m, s->scram->user, &s->scram->credential,
-                          s->user, &s->expires_ms);
-    } else {
+    if (!look_up(s, m, world)) {
         return SASL_REFUSED;
     }
     digest_random(random, sizeof random);

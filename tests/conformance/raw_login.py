@@ -89,7 +89,9 @@ class RawLogin:
         return self.say(b"n,," + self.bare.encode()).decode()
 
     def scram(self, user, password):
-        first = self.scram_first(user)
+        self.scram_final(self.scram_first(user), password)
+
+    def scram_final(self, first, password):
         parts = dict(p.split("=", 1) for p in first.split(","))
         salt, rounds = base64.b64decode(parts["s"]), int(parts["i"])
         salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, rounds)

@@ -86,6 +86,7 @@ class Logins(Security):
             check("tickets that are no good", self.bad_tickets)
             check("names of Kerberos are users by rules", self.names)
             check("a password, a right and certificates change under load", self.changes_under_load)
+            check("a login that was begun ends with its password", self.begun_before)
             check("a thousand who do not belong there", self.crowd)
             check("who guesses passwords keeps nobody else waiting", self.guesses)
             if full:  # by the clock
@@ -512,6 +513,20 @@ class Logins(Security):
             sum(n for n, _ in ends),
             1000 * max(longest for _, longest in ends),
         )
+
+    def begun_before(self):
+        self.user("create", "late", stdin=b"before\n")
+        until(lambda: self.lets_in(0, "late", "before"), lambda: "the user is not there")
+        with self.login(0) as c:
+            first = c.scram_first("late")
+            self.user("create", "late", stdin=b"after\n")
+            until(lambda: self.lets_in(0, "late", "after"), lambda: "the password stays")
+            try:
+                c.scram_final(first, "before")
+            except Refused as e:
+                expect("invalid credentials" in str(e), str(e))
+                return
+        raise Failed("the password of before lets in")
 
     # ---- a crowd -------------------------------------------------------------
     def memory(self, i):
