@@ -276,7 +276,8 @@ static void look_done(struct env_work *work)
                      "new keys of tokens count from now on listener=%s keys=%d",
                      set->listener, jws_keys_count(set->fresh));
             set_take(set);
-        } else if (set->failed == 2) {
+        } else if (set->looked && set->failed == (set->file != NULL ? 2 : 1)) {
+            /* once; a file may have been half written at the first look */
             log_error("net",
                       "the keys of tokens are not exchanged, and those before "
                       "count: %s listener=%s",
@@ -297,7 +298,6 @@ static void on_got(struct https_get *get, const void *data, size_t size,
     if (all->stopped) {
         close_on(all);
     } else if (data != NULL) {
-        set->failed = 0;
         set->came = mem_alloc(size + 1);
         memcpy(set->came, data, size);
         set->n_came = size;

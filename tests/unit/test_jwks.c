@@ -7,6 +7,7 @@
 
 #include "base/digest.h"
 #include "base/limits.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "net/http_answer.h"
 #include "net/https_get.h"
@@ -283,6 +284,28 @@ START_TEST(test_fetched__in_vain)
 }
 END_TEST
 
+static void count_errors(void *n, enum log_level level, const char *component,
+                         const char *line)
+{
+    (void)component, (void)line;
+    *(int *)n += level == LOG_ERROR;
+}
+
+START_TEST(test_fetched__trouble_is_told_once)
+{
+    static int n;
+    begin("DNS:provider");
+    log_set_sink(count_errors, &n);
+    sim_run_for(sim, 3 * SIM_S);
+    snprintf(answer, sizeof answer, "%s",
+             _i == 0 ? "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+                     : "HTTP/1.1 503 No\r\n\r\n");
+    sim_run_for(sim, 120 * SIM_S);
+    ck_assert_int_eq(n, 1);
+    finish();
+}
+END_TEST
+
 START_TEST(test_fetched__from_somebody_else)
 {
     begin("DNS:other");
@@ -387,6 +410,7 @@ int main(void)
     tcase_set_timeout(t, 60);
     tcase_add_test(t, test_fetched);
     tcase_add_test(t, test_fetched__in_vain);
+    tcase_add_loop_test(t, test_fetched__trouble_is_told_once, 0, 2);
     tcase_add_test(t, test_fetched__from_somebody_else);
     tcase_add_test(t, test_answers);
     tcase_add_test(t, test_urls);
