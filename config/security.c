@@ -545,7 +545,8 @@ static enum err peers_check(const struct broker_config *c, char *why,
     bool tls = named ? config_listener_speaks(c, name, "SSL")
                      : strcasecmp(protocol, "SSL") == 0;
     if (plain || (tls && config_peer_tls(c) == PEER_TLS_REQUIRED)) {
-        enum err e = named ? peer_trust_check(c, name, why, why_size) : ERR_OK;
+        enum err e =
+            peer_trust_check(c, named ? name : protocol, why, why_size);
         return e != ERR_OK ? e : peer_tls_check(c, why, why_size);
     }
     snprintf(why, why_size,
@@ -570,8 +571,9 @@ static enum err controllers_check(const struct broker_config *c, char *why,
                      config_peer_tls(c) != PEER_TLS_REQUIRED)) {
             snprintf(why, why_size,
                      "Listener %s of controller.listener.names asks for %s "
-                     "between brokers: %sset peer.tls=required (a running "
-                     "cluster gets there by peer.tls=accept)%s.",
+                     "between brokers: %sset peer.tls=required%s. A running "
+                     "cluster gets there by peer.tls=accept, with PLAINTEXT "
+                     "for that listener meanwhile.",
                      name, sasl ? "SASL" : "TLS",
                      sasl ? "they show certificates instead, so " : "",
                      sasl ? " and give it SSL in listener.security.protocol.map"

@@ -570,7 +570,7 @@ END_TEST
     "peer.tls=required\nssl.keystore.location=/a\nssl.truststore.location=/" \
     "b\n"                                                                    \
     "listener.name." listener ".ssl.truststore.location=" own "\n"
-enum { N_GUARDS = 64 };
+enum { N_GUARDS = 65 };
 
 START_TEST(test_validate__what_guards_a_broker)
 {
@@ -700,6 +700,8 @@ START_TEST(test_validate__what_guards_a_broker)
         {CONTROLLER("SSL") ALL_TRUST("/narrow", "c") PEER_TLS("required"),
          NULL},
         {"inter.broker.listener.name=SSL\n" ALL_TRUST("/narrow", "ssl"),
+         "who is a broker"},
+        {"security.inter.broker.protocol=SSL\n" ALL_TRUST("/narrow", "ssl"),
          "who is a broker"},
         {CONTROLLER("SASL_PLAINTEXT"), "asks for SASL"},
         {CONTROLLER("SASL_SSL") PEER_TLS("required"), "give it SSL"},
