@@ -54,6 +54,7 @@ void arena_move(struct arena *to, struct arena *from)
         to->chunk->previous = from->chunk;
     }
     to->used += from->used;
+    to->held += from->held;
     arena_init(from, from->limit);
 }
 
@@ -71,6 +72,7 @@ static struct arena_chunk *chunk_add(struct arena *a, size_t size)
     c->size = want;
     c->used = 0;
     a->chunk = c;
+    a->held += want;
     return c;
 }
 

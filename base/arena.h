@@ -11,6 +11,7 @@ struct arena_chunk;
 struct arena {
     struct arena_chunk *chunk; /* newest; NULL: nothing taken yet */
     size_t used;               /* bytes handed out, alignment included */
+    size_t held;               /* bytes of all chunks */
     size_t limit;              /* for arena_try_alloc; 0 is none */
 };
 

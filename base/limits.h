@@ -344,6 +344,9 @@
 /* Structs decoded from one request, beside its frame: a hundred thousand
  * topics in a Metadata request take 4 MiB. */
 #define LIMIT_REQUEST_DECODED ((size_t)64 << 20)
+/* The same with what is gathered for its answer, where a few bytes may ask for
+ * much, and again and again: the settings of ten thousand topics take half. */
+#define LIMIT_REQUEST_GATHERED ((size_t)256 << 20)
 /* Requests of one connection that are worked on at a time; clients keep 5 to
  * 100 in flight. */
 #define LIMIT_REQUESTS_IN_FLIGHT 128

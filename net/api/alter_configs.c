@@ -11,6 +11,7 @@
 #include "schema/alter_configs.h"
 #include "schema/incremental_alter_configs.h"
 
+#define TOO_MUCH "The request changes too much at once; send it in parts."
 #define SYNC_WAIT_MS 5000
 
 enum { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2, OP_SUBTRACT = 3 };
@@ -347,6 +348,8 @@ static void alter_incremental_one(
                    "APPEND and SUBTRACT are for lists only.");
         } else if (op != OP_DELETE && configs[i].value == NULL) {
             refuse(a, KAFKA_INVALID_REQUEST, "A value is needed.");
+        } else if (list_op && api_is_outgrown(rq)) {
+            refuse(a, KAFKA_INVALID_REQUEST, TOO_MUCH);
         } else if (list_op) {
             const char *have = current_value(call, c, configs[i].name);
             configs[i].value = list_change(rq, have == NULL ? "" : have,
@@ -389,6 +392,10 @@ static void alter_whole_one(struct alter_call *call, struct alter_one *a,
     struct request *rq = call->rq;
     struct metadata_config_change *c = change_for(call, a);
     if (c == NULL) {
+        return;
+    }
+    if (api_is_outgrown(rq)) {
+        withdraw(call, a, KAFKA_INVALID_REQUEST, TOO_MUCH);
         return;
     }
     const struct config_key *keys = NULL;

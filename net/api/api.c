@@ -8,6 +8,20 @@ void *api_alloc(struct request *rq, size_t count, size_t size)
     return arena_array(&rq->arena, count, size);
 }
 
+bool api_is_outgrown(const struct request *rq)
+{
+    return rq->arena.held > LIMIT_REQUEST_GATHERED;
+}
+
+bool api_ends_outgrown(struct request *rq)
+{
+    if (!api_is_outgrown(rq)) {
+        return false;
+    }
+    request_close(rq, "a request that asks for too much at once; ask in parts");
+    return true;
+}
+
 #define SUBSTITUTE '\x1a' /* ASCII's */
 
 char *api_cstr(struct request *rq, struct wire_str s)

@@ -98,6 +98,10 @@ enum api_resource {
 
 /* Zeroed memory that lives as long as the request. */
 void *api_alloc(struct request *rq, size_t count, size_t size);
+/* It has gathered more than LIMIT_REQUEST_GATHERED; the second closes its
+ * connection then, and nothing of it may be under way. */
+bool api_is_outgrown(const struct request *rq);
+bool api_ends_outgrown(struct request *rq);
 /* A NUL-terminated copy of a text of the wire, and the other way round. A NUL
  * within it becomes another control character: cut there, it would be the name
  * of something else than what the client's rights were asked for. */

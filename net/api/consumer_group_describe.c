@@ -123,7 +123,8 @@ static void hide(struct consumer_group_describe_response_group *group)
 
 static void next(struct describe_call *call, struct request *rq)
 {
-    for (; call->at < call->in.n_group_ids; call->at++) {
+    for (; call->at < call->in.n_group_ids && !api_is_outgrown(rq);
+         call->at++) {
         struct consumer_group_describe_response_group *out =
             &call->out.groups[call->at];
         struct broker_shard *owner = NULL;
@@ -143,6 +144,9 @@ static void next(struct describe_call *call, struct request *rq)
             return;
         }
         out->error_code = (int16_t)e;
+    }
+    if (api_ends_outgrown(rq)) {
+        return;
     }
     request_respond(rq, &consumer_group_describe_response_message, &call->out);
 }

@@ -327,7 +327,7 @@ static void describe_resource(struct describe *d)
 static int describe_next(struct api_walk *walk)
 {
     struct describe_call *call = walk->rq->handler_data;
-    if (call->next == call->in.n_resources) {
+    if (call->next == call->in.n_resources || api_is_outgrown(walk->rq)) {
         return 0;
     }
     int i = call->next++;
@@ -342,6 +342,9 @@ static int describe_next(struct api_walk *walk)
 static void respond(struct api_walk *walk)
 {
     struct describe_call *call = walk->rq->handler_data;
+    if (api_ends_outgrown(walk->rq)) {
+        return;
+    }
     request_respond(walk->rq, &describe_configs_response_message, &call->out);
 }
 

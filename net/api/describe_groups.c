@@ -87,7 +87,7 @@ static void describe_back(struct group_step *step)
 static void call_go_on(struct describe_call *call)
 {
     struct request *rq = call->rq;
-    while (call->next < call->in.n_groups) {
+    while (call->next < call->in.n_groups && !api_is_outgrown(rq)) {
         struct wire_str group = call->in.groups[call->next];
         struct describe_groups_response_group *out =
             &call->out.groups[call->next++];
@@ -110,6 +110,9 @@ static void call_go_on(struct describe_call *call)
         one->step.start = describe_start;
         one->step.back = describe_back;
         group_api_begin(rq, &one->step, owner);
+        return;
+    }
+    if (api_ends_outgrown(rq)) {
         return;
     }
     request_respond(rq, &describe_groups_response_message, &call->out);

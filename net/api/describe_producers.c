@@ -1,6 +1,7 @@
 /* DescribeProducers: who writes to a partition with a producer id, as the
  * replica here knows it: clients ask the leader, or the broker that they are
  * told to ask. */
+#include "base/hash.h"
 #include "net/api/partition_api.h"
 #include "schema/describe_producers.h"
 
@@ -12,12 +13,15 @@ struct producers_part {
     struct describe_producers_response_active_producer *found;
     int n, room;
     enum kafka_error error;
+    struct partition_id id;
+    UT_hash_handle hh;
 };
 
 struct producers_call {
     struct partition_fan fan;
     struct describe_producers_request in;
     struct describe_producers_response out;
+    struct producers_part *parts; /* by partition: each may have much to tell */
     /* the topic gone through */
     const struct image_topic *topic;
     enum kafka_error error;
@@ -70,6 +74,7 @@ static void part_back(struct partition_step *step)
 static void respond(struct partition_fan *fan)
 {
     struct producers_call *call = (struct producers_call *)fan;
+    HASH_CLEAR(hh, call->parts);
     request_respond(fan->rq, &describe_producers_response_message, &call->out);
 }
 
@@ -86,8 +91,17 @@ static void part_begin(struct producers_call *call,
         out->error_code = (int16_t)error;
         return;
     }
-    struct producers_part *part = api_alloc(call->fan.rq, 1, sizeof *part);
+    struct producers_part *part = NULL;
+    HASH_FIND(hh, call->parts, &id, sizeof id, part);
+    if (part != NULL) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        out->error_message = WIRE_STR("The partition is named more than once.");
+        return;
+    }
+    part = api_alloc(call->fan.rq, 1, sizeof *part);
     part->out = out;
+    part->id = id;
+    HASH_ADD(hh, call->parts, id, sizeof id, part);
     partition_step_begin(&call->fan, &part->step, &id, part_start, part_back);
 }
 

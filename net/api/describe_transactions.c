@@ -3,12 +3,18 @@
 #include "net/api/transaction_api.h"
 #include "schema/describe_transactions.h"
 
+/* Ids in a turn of the loop. One of this shard comes back within the call that
+ * sends it, so that is also how deep the stack gets. */
+#define TURN_IDS 64
+
 struct describe_call {
     struct group_step step;
     struct describe_transactions_request in;
     struct describe_transactions_response out;
     int32_t index;
     int at;
+    int n_back; /* of those that were sent */
+    struct env_timer next_turn;
 };
 
 /* Runs on the coordinator's shard. */
@@ -56,7 +62,8 @@ static void start(struct group_step *step, struct coordinator *c)
 
 static void next(struct describe_call *call, struct request *rq)
 {
-    for (; call->at < call->in.n_transactional_ids; call->at++) {
+    for (; call->at < call->in.n_transactional_ids && !api_is_outgrown(rq);
+         call->at++) {
         struct describe_transactions_response_transaction_state *out =
             &call->out.transaction_states[call->at];
         struct broker_shard *owner = NULL;
@@ -73,6 +80,9 @@ static void next(struct describe_call *call, struct request *rq)
             return;
         }
         out->error_code = (int16_t)e;
+    }
+    if (api_ends_outgrown(rq)) {
+        return;
     }
     request_respond(rq, &describe_transactions_response_message, &call->out);
 }
@@ -97,7 +107,17 @@ static void back(struct group_step *step)
     struct describe_call *call = (struct describe_call *)step;
     conceal(step->rq, &call->out.transaction_states[call->at]);
     call->at++;
-    next(call, step->rq);
+    if (++call->n_back % TURN_IDS == 0) {
+        env_timer_start(&call->next_turn, 0);
+    } else {
+        next(call, step->rq);
+    }
+}
+
+static void next_turn(struct env_timer *timer)
+{
+    struct describe_call *call = timer->arg;
+    next(call, call->step.rq);
 }
 
 void api_describe_transactions(struct request *rq)
@@ -114,5 +134,6 @@ void api_describe_transactions(struct request *rq)
                   sizeof *call->out.transaction_states);
     call->step.start = start;
     call->step.back = back;
+    env_timer_init(rq->shard->env, &call->next_turn, next_turn, call);
     next(call, rq);
 }

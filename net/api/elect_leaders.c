@@ -161,6 +161,9 @@ static void abandoned(struct request *rq)
     env_timer_start(&call->timer, 0);
 }
 
+/* Of a request that has taken more, refusals have no words of their own. */
+#define MESSAGES_BYTES ((size_t)8 << 20)
+
 static void want_partition(
     struct elect_call *call, struct wire_str name,
     const struct image_topic *topic, int32_t index,
@@ -174,11 +177,14 @@ static void want_partition(
     out->partition_id = index;
     out->error_message = WIRE_NULL_STR;
     int shown = name.n > TOPIC_NAME_MAX ? TOPIC_NAME_MAX : name.n;
-    if (topic == NULL) {
+    bool unknown = topic == NULL || index < 0 || index >= topic->n_partitions;
+    if (unknown && rq->arena.used > MESSAGES_BYTES) {
+        result_is(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, NULL);
+    } else if (topic == NULL) {
         snprintf(why, sizeof why, "No such topic as %.*s", shown, name.p);
         result_is(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                   arena_strdup(&rq->arena, why));
-    } else if (index < 0 || index >= topic->n_partitions) {
+    } else if (unknown) {
         snprintf(why, sizeof why, "No such partition as %.*s-%d", shown, name.p,
                  index);
         result_is(out, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,

@@ -115,6 +115,9 @@ static void respond(struct api_walk *walk)
     struct request *rq = walk->rq;
     struct metadata_response *out = &call->out;
     char id[UUID_TEXT_SIZE];
+    if (api_ends_outgrown(rq)) {
+        return;
+    }
     answer_brokers(rq, out);
     uuid_format(image_cluster_id(rq->shard->image), id);
     out->cluster_id = api_copy(rq, id);
@@ -213,7 +216,7 @@ static bool find_topic(struct topics_call *call)
 static int answer_step(struct api_walk *walk)
 {
     struct topics_call *call = walk->rq->handler_data;
-    if (call->next == call->n_asked) {
+    if (call->next == call->n_asked || api_is_outgrown(walk->rq)) {
         return 0;
     }
     bool has = true;

@@ -213,7 +213,10 @@ static void fetched(struct coordinator_fetch *fetch)
             g->kept[i].metadata = keep(step, fetch->offsets[i].metadata);
         }
     } else if (fetch->error == KAFKA_NONE) {
-        for (int i = 0; i < fetch->n_offsets; i++) {
+        /* beyond that it is not answered (call_go_on) */
+        for (int i = 0;
+             i < fetch->n_offsets && step->arena.held <= LIMIT_REQUEST_GATHERED;
+             i++) {
             fetch->offsets[i].metadata = keep(step, fetch->offsets[i].metadata);
         }
     }
@@ -355,13 +358,16 @@ static bool begin_group(struct fetch_call *call, int i)
 /* One group after the other. */
 static void call_go_on(struct fetch_call *call)
 {
-    while (call->next < call->n_groups) {
+    while (call->next < call->n_groups && !api_is_outgrown(call->rq)) {
         int i = call->next++;
         bool asked =
             call->rq->api_version < 8 ? begin_old(call) : begin_group(call, i);
         if (asked) {
             return;
         }
+    }
+    if (api_ends_outgrown(call->rq)) {
+        return;
     }
     respond(call);
 }

@@ -45,6 +45,8 @@ static void take_topic(
     enum kafka_error refused = (enum kafka_error)call->out.error_code;
     enum kafka_error error =
         access_topic(rq, ACCESS_GRANTED, in->name, NULL, &topic);
+    /* not the image's: the topic may be deleted before it is used */
+    const char *name = api_cstr(rq, in->name);
     out->name = in->name;
     out->partitions = api_alloc(rq, n, sizeof *out->partitions);
     out->n_partitions = in->n_partitions;
@@ -64,7 +66,7 @@ static void take_topic(
         }
         call->results[call->n] = p;
         call->moves[call->n++] = (struct metadata_move){
-            .topic = topic->name,
+            .topic = name,
             .partition = in->partitions[i].partition_index,
             .n_nodes = in->partitions[i].n_replicas,
             .nodes = in->partitions[i].replicas,

@@ -45,6 +45,7 @@ from suite_reasons import Reasons
 from suite_recover import Recover, RecoverFrom
 from suite_rounds import Rounds
 from suite_security import Security
+from suite_repeats import Repeats
 from suite_service import Services
 from suite_state import State
 from suite_transactions import Transactions
@@ -199,6 +200,7 @@ def foreign(args, report):
         State(report, args.build, args.port + 70).all()
     if "service" in args.only:
         Services(report, args.build, args.port + 600).all()
+        Repeats(report, args.build, args.port + 600).all()
     if "security" in args.only:
         Security(report, args.build, args.port + 700).all()
         PeerTls(report, args.build, args.port + 780).all()

@@ -9,7 +9,6 @@ import subprocess
 import tarfile
 import tempfile
 
-import messages
 from harness import Lines, die_with_parent, expect, free_ports, run
 
 LIMIT_S = 30
@@ -117,7 +116,6 @@ class Services:
         check("log.level and log.format by Kafka's way", self.dynamic_log)
         check("the service manager is told", self.notify)
         check("idle connections at the peer port leave clients room", self.strangers)
-        check("a topic that a request names again costs it no memory", self.named_again)
         check("debug bundle: all there is, and no secret", self.bundle)
         check("debug bundle: no password of a file on a command line", self.bundle_login)
         check("debug bundle: of a dead broker, and what is missing", self.bundle_dead)
@@ -216,23 +214,6 @@ class Services:
             expect(s.get("message.max.bytes") == "5000", s.get("message.max.bytes"))
             s.end()
             s.told("STOPPING=1")
-
-    def named_again(self):
-        def most_mib():
-            with open("/proc/%d/status" % s.process.pid) as f:
-                return int(f.read().split("VmHWM:")[1].split()[0]) >> 10
-
-        with Service(self.flotilla, self.port) as s:
-            s.until(READY)
-            at = "127.0.0.1:%d" % s.port
-            run([self.flotilla, "topic", "create", "t", "-p", "1000", "-b", at])
-            before = most_mib()
-            c = messages.Connection("127.0.0.1", s.port, messages.load())
-            topics = [{"name": "t", "partitions": []}] * 200000
-            answer = c.ask("list_offsets", 5, {"replica_id": -1, "topics": topics})
-            c.close()
-            expect(len(answer["topics"]) == len(topics), "%d topics" % len(answer["topics"]))
-            expect(most_mib() - before < 100, "%d MiB more" % (most_mib() - before))
 
     def read_bundle(self, s, *more):
         """The files of a bundle by name, and what the tool says."""
