@@ -17,11 +17,19 @@ struct producers_part {
     UT_hash_handle hh;
 };
 
+/* A partition that was named before is not asked again. */
+struct repeat {
+    struct describe_producers_response_partition *out;
+    const struct producers_part *first;
+    struct repeat *next;
+};
+
 struct producers_call {
     struct partition_fan fan;
     struct describe_producers_request in;
     struct describe_producers_response out;
     struct producers_part *parts; /* by partition: each may have much to tell */
+    struct repeat *repeats;
     /* the topic gone through */
     const struct image_topic *topic;
     enum kafka_error error;
@@ -75,6 +83,17 @@ static void respond(struct partition_fan *fan)
 {
     struct producers_call *call = (struct producers_call *)fan;
     HASH_CLEAR(hh, call->parts);
+    for (const struct repeat *r = call->repeats; r != NULL; r = r->next) {
+        const struct producers_part *first = r->first;
+        *r->out = *first->out;
+        /* a copy, so that it counts as it does in the answer */
+        r->out->active_producers =
+            arena_copy(&fan->rq->arena, first->found,
+                       (size_t)first->n * sizeof *first->found);
+        if (api_ends_outgrown(fan->rq)) {
+            return;
+        }
+    }
     request_respond(fan->rq, &describe_producers_response_message, &call->out);
 }
 
@@ -94,8 +113,9 @@ static void part_begin(struct producers_call *call,
     struct producers_part *part = NULL;
     HASH_FIND(hh, call->parts, &id, sizeof id, part);
     if (part != NULL) {
-        out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message = WIRE_STR("The partition is named more than once.");
+        struct repeat *r = api_alloc(call->fan.rq, 1, sizeof *r);
+        *r = (struct repeat){.out = out, .first = part, .next = call->repeats};
+        call->repeats = r;
         return;
     }
     part = api_alloc(call->fan.rq, 1, sizeof *part);
