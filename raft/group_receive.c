@@ -266,8 +266,11 @@ static void note_match(struct group *g, const struct message *m)
         peer->caught_up_ms = group_now(g);
         peer->target = group_last(g);
     }
-    if (m->type == MESSAGE_APPEND_RESULT && m->term == r->current_term &&
-        m->rejected == 0)
+    if (m->type != MESSAGE_APPEND_RESULT || m->term != r->current_term)
+        return;
+    if ((m->flags & MESSAGE_UNPROVEN) != 0)
+        in_sync_lost(g, peer);
+    else if (m->rejected == 0)
         in_sync_acked(g, peer, m->last_index);
 }
 

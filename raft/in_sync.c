@@ -90,15 +90,20 @@ void in_sync_look(struct group *g)
     }
 }
 
+void in_sync_lost(struct group *g, struct group_peer *peer)
+{
+    ASSERT(g->raft.state == RAFT_LEADER);
+    peer->in_sync = false;
+    in_sync_look(g);
+}
+
 void in_sync_peer_down(struct group *g, node_id node)
 {
     if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
         return;
     for (int i = 0; i < g->n_peers; i++)
-        if (g->peers[i].node == node) {
-            g->peers[i].in_sync = false;
-            in_sync_look(g);
-        }
+        if (g->peers[i].node == node)
+            in_sync_lost(g, &g->peers[i]);
 }
 
 uint64_t raft_host_lagging_version(const struct raft_host *host)

@@ -333,10 +333,18 @@ static void core_append(struct group *g, const struct raft_message *in)
     send_append(g, peer, &m);
 }
 
+static struct message result_to(const struct group *g, replica_id to)
+{
+    struct message m = message_to(g, MESSAGE_APPEND_RESULT, to);
+
+    m.flags = g->proof.state != PROOF_HELD ? MESSAGE_UNPROVEN : 0;
+    return m;
+}
+
 static void core_append_result(struct group *g, const struct raft_message *in)
 {
     const struct raft_append_entries_result *a = &in->append_entries_result;
-    struct message m = message_to(g, MESSAGE_APPEND_RESULT, in->server_id);
+    struct message m = result_to(g, in->server_id);
 
     m.term = a->term;
     m.rejected = a->rejected;
@@ -345,7 +353,7 @@ static void core_append_result(struct group *g, const struct raft_message *in)
     if (!guard_send(g, &m))
         return;
     if (g->delivery == DELIVERS_REST && a->rejected == 0)
-        m.flags = MESSAGE_REST;
+        m.flags |= MESSAGE_REST;
     if (g->delivery == DELIVERS_QUIET && a->rejected == 0)
         return;
     send_small(g, &m, group_node_of(g, in->server_id));
@@ -469,7 +477,7 @@ void io_send_offer(struct group *g, struct group_peer *peer, uint64_t index,
 
 void io_send_matched(struct group *g, replica_id to, uint64_t index)
 {
-    struct message m = message_to(g, MESSAGE_APPEND_RESULT, to);
+    struct message m = result_to(g, to);
 
     ASSERT(index <= g->durable);
     m.last_index = index;

@@ -34,7 +34,8 @@ enum message_flag {
     MESSAGE_DISRUPT = 2,  /* vote: told to by the leader itself */
     MESSAGE_GRANTED = 4,  /* vote result */
     MESSAGE_QUIET = 8,    /* append: success needs no result */
-    MESSAGE_REST = 16     /* append: rest; its result: it does (rest.h) */
+    MESSAGE_REST = 16,    /* append: rest; its result: it does (rest.h) */
+    MESSAGE_UNPROVEN = 32 /* append result: it could not vote (proof.h) */
 };
 
 /* One entry of an append; the payload lies in the received body. */

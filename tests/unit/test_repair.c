@@ -236,6 +236,44 @@ static bool elects_without_proof(bool guarded)
     return elected;
 }
 
+static bool is_called_in_sync(void *arg)
+{
+    struct node *n = arg, *first = leader();
+    struct group_replica_state states[GROUP_MEMBERS_MAX];
+    int count =
+        first != NULL ? group_replicas(partition_group(first->p), states) : 0;
+    for (int i = 0; i < count; i++) {
+        if (states[i].node == n->id) {
+            return states[i].caught_up;
+        }
+    }
+    return false;
+}
+
+static bool is_missed(void *arg)
+{
+    return !is_called_in_sync(arg);
+}
+
+/* Who restarts brokers in turn stops the next when all are in sync. */
+START_TEST(test_repair__in_sync_only_with_proof)
+{
+    world_begin((uint64_t)_i);
+    struct node *victim = begin_with_damage("checkpoint", 300, 1000);
+    ck_assert(produce_until(producer.n + 20, 60));
+    ck_assert(sim_run_while_not(sim, is_missed, victim, 30 * SIM_S));
+    sim_node_restart(victim->sim_node);
+    sim_run_for(sim, SIM_MS);
+    ck_assert(!proven(victim));
+    ck_assert(sim_run_while_not(sim, is_called_in_sync, victim, 30 * SIM_S));
+    ck_assert(proven(victim));
+    crash(leader(), SIM_DROP_ALL);
+    ck_assert(produce_until(producer.n + 20, 60));
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
 START_TEST(test_repair__no_vote_without_proof)
 {
     ck_assert(!elects_without_proof(true));
@@ -957,13 +995,17 @@ int main(void)
     tcase_add_loop_test(tc, test_repair__log_files, 0, 4);
     tcase_add_loop_test(tc, test_repair__list_of_log_files, 0, 4);
     tcase_add_loop_test(tc, test_repair__ends_before_it_has_all, 0, 12);
-    tcase_add_test(tc, test_repair__no_vote_without_proof);
     tcase_add_loop_test(tc, test_repair__creation, 0, 4);
     tcase_add_test(tc, test_repair__scrub_alone_finds_what_nobody_reads);
     tcase_add_loop_test(tc, test_repair__compacted_batches, 0, 3);
     tcase_add_test(tc, test_repair__majority_damaged_at_one_place);
     tcase_add_loop_test(tc, test_repair__last_flush_not_attested, 0, 4);
     suite_add_tcase(suite, tc);
+    TCase *proof = tcase_create("proof");
+    tcase_set_timeout(proof, 300);
+    tcase_add_test(proof, test_repair__no_vote_without_proof);
+    tcase_add_loop_test(proof, test_repair__in_sync_only_with_proof, 1, 5);
+    suite_add_tcase(suite, proof);
     TCase *compacted = tcase_create("compacted");
     tcase_set_timeout(compacted, 300);
     tcase_add_loop_test(compacted, test_repair__compacted_apart, 0, 25);
