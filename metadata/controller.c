@@ -192,16 +192,27 @@ static bool leader_can_be(struct metadata *m, const struct image_partition *p)
     return n > p->n_replicas / 2;
 }
 
+/* What an item made; or found there, since somebody else may just have made it.
+ */
+static const struct image_topic *topic_of(const struct work *w, int item)
+{
+    const struct metadata_topic_result *r = &w->answer.results[item];
+    if (r->error == KAFKA_TOPIC_ALREADY_EXISTS &&
+        w->change.kind == CHANGE_CREATE_TOPICS && item < w->change.n) {
+        const char *name = w->change.u.create[item].name;
+        return image_topic(w->m->image, name, strlen(name));
+    }
+    return r->error == KAFKA_NONE ? image_topic_by_id(w->m->image, &r->id)
+                                  : NULL;
+}
+
 /* Have all partitions made by this change leaders? Goes on from where it was
  * left, for a partition never loses its recorded leader. */
 static bool leaders_known(struct work *w)
 {
     struct metadata *m = w->m;
     for (; w->at_result < w->answer.n_results; w->at_result++) {
-        const struct metadata_topic_result *r =
-            &w->answer.results[w->at_result];
-        const struct image_topic *topic =
-            r->error == KAFKA_NONE ? image_topic_by_id(m->image, &r->id) : NULL;
+        const struct image_topic *topic = topic_of(w, w->at_result);
         while (topic != NULL && w->at_partition < topic->n_partitions) {
             const struct image_partition *p =
                 &topic->partitions[w->at_partition];
@@ -313,12 +324,33 @@ static void fill_quorum(struct metadata *m, bool observers,
 }
 
 /* ---- deciding ------------------------------------------------------------ */
+static void work_wait(struct work *w)
+{
+    ASSERT(w->index.v != 0 && w->index.v <= w->m->applied.v);
+    w->state = WORK_WAITING;
+    w->answer.index = w->index;
+    metadata_turn_later(w->m);
+    w->m->check_wanted = true;
+}
+
+/* Of two who make the same topic at once, the second is answered no sooner. */
+static bool lacks_leaders(struct work *w)
+{
+    return w->request != NULL && w->change.kind == CHANGE_CREATE_TOPICS &&
+           !w->change.validate_only && !leaders_known(w);
+}
+
 static void confirmed(struct group_read *read, enum err status)
 {
     struct work *w = read->arg;
     struct metadata *m = w->m;
     ASSERT(w->state == WORK_CONFIRMING);
     w->state = WORK_WAITING; /* nothing points to it any more */
+    if (status == ERR_OK && lacks_leaders(w)) {
+        w->index = m->applied;
+        work_wait(w);
+        return;
+    }
     if (status == ERR_OK) {
         w->answer.index = m->applied;
         if (w->change.kind == CHANGE_SYNC) {
@@ -335,15 +367,6 @@ static void work_confirm(struct work *w)
     w->read.cb = confirmed;
     w->read.arg = w;
     group_read_barrier(w->m->group, &w->read);
-}
-
-static void work_wait(struct work *w)
-{
-    ASSERT(w->index.v != 0 && w->index.v <= w->m->applied.v);
-    w->state = WORK_WAITING;
-    w->answer.index = w->index;
-    metadata_turn_later(w->m);
-    w->m->check_wanted = true;
 }
 
 static enum err propose(struct metadata *m, const struct buffer *b,

@@ -181,7 +181,8 @@ struct metadata_call {
     void *impl;
 };
 /* Creates topics; answered when each is usable on every live broker (its
- * leaders elected and known there), or the time-out passed. */
+ * leaders elected and known there), or the time-out passed. So is one that is
+ * there already, but still without leaders. */
 void metadata_create_topics(struct metadata *m,
                             const struct metadata_new_topic *topics, int n,
                             bool validate_only, uint32_t timeout_ms,

@@ -538,6 +538,16 @@ bool client_meet(const struct cli *cli, int *status)
 static int16_t topic_error(const struct cli *cli, const char *name,
                            int timeout_ms);
 
+static bool lacks_leaders(const struct rd_kafka_metadata_topic *topic)
+{
+    for (int i = 0; i < topic->partition_cnt; i++) {
+        if (topic->partitions[i].leader < 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool reach_topic(const struct cli *cli, rd_kafka_t *rk,
                         rd_kafka_topic_t *topic, bool *made, int *status)
 {
@@ -551,9 +561,14 @@ static bool reach_topic(const struct cli *cli, rd_kafka_t *rk,
         err = rd_kafka_metadata(rk, 0, topic, &m, client_timeout_ms(cli));
         if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
             err = m->topic_cnt == 1 ? m->topics[0].err : err;
+            if (*made && m->topic_cnt == 1 && lacks_leaders(&m->topics[0])) {
+                err = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+            }
             rd_kafka_metadata_destroy(m);
         }
-    } while (err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART &&
+        /* by itself the library asks for leaders again only in a second */
+    } while ((err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART ||
+              (*made && err == RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE)) &&
              cli_now_ms() < end);
     if (err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART) {
         *status = client_no_topic(cli, rd_kafka_topic_name(topic));

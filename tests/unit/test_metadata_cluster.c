@@ -1491,6 +1491,21 @@ START_TEST(test_create__refused_and_without_any_time)
 }
 END_TEST
 
+/* A client that finds no leader in an answer asks again only a second later. */
+START_TEST(test_create__who_comes_second_waits_for_leaders_too)
+{
+    struct asked a[2] = {0};
+    three();
+    begin_create(&a[0], &brokers[_i], "t", 8, 3);
+    begin_create(&a[1], &brokers[_i], "t", 8, 3);
+    finish(&a[1]);
+    ck_assert_int_eq(a[1].result.error, KAFKA_TOPIC_ALREADY_EXISTS);
+    assert_usable("t", 8);
+    finish(&a[0]);
+    ck_assert_int_eq(a[0].result.error, KAFKA_NONE);
+}
+END_TEST
+
 static void ask_unregister(struct env *env, void *arg)
 {
     struct asked *a = arg;
@@ -1822,6 +1837,8 @@ int main(void)
     tcase_add_test(c, test_replace__is_over_when_it_is_heard_again);
     tcase_add_test(c, test_restart__of_all);
     tcase_add_test(c, test_create__refused_and_without_any_time);
+    tcase_add_loop_test(c, test_create__who_comes_second_waits_for_leaders_too,
+                        0, 3);
     tcase_add_test(c, test_producer_ids__unique);
     tcase_add_test(c, test_sync__sees_what_was_committed);
     tcase_add_test(c, test_away_for_long__gets_the_snapshot);
