@@ -50,6 +50,16 @@ def run(args, timeout=60, status=0, stdin=None, env=None):
     return done.stdout
 
 
+def kcat_is_refused(args, env=None):
+    """kcat -L gets no answer. Its status tells little: it calls exit() while
+    threads of its library are in OpenSSL, and now and then dies of that."""
+    done = subprocess.run(["kcat", "-L", "-m", "5", *args], env=env, timeout=60,
+                          capture_output=True)
+    expect(done.returncode != 0 and b"Failed to acquire metadata" in done.stderr,
+           "%s: status %d; stderr: %s" % (
+               command_name(done.args), done.returncode, tail(done.stderr)))
+
+
 def until(condition, text, seconds=60, pause=0.1):
     """Waits until the condition holds; its last value. `text()` says what was
     there instead when the time is over."""

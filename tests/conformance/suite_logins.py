@@ -19,7 +19,16 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 from fetch import once
-from harness import Failed, Lines, die_with_parent, expect, run, until, venv_python
+from harness import (
+    Failed,
+    Lines,
+    die_with_parent,
+    expect,
+    kcat_is_refused,
+    run,
+    until,
+    venv_python,
+)
 from kafka_path import jars
 from raw_login import RawLogin, Refused
 from realm import REALM, Realm
@@ -108,7 +117,7 @@ class Logins(Security):
         for user, password in (("alice", "looking-glass"), ("bob", "builder")):
             self.user("create", user, stdin=password.encode())
             self.lists(self.sasl("PLAIN", user, password))
-            self.lists(self.sasl("PLAIN", user, "other"), 1)
+            kcat_is_refused(self.sasl("PLAIN", user, "other"))
         self.create("logins")
         self.brokers.realm.keytab("kerry")
         self.token = self.brokers.issuer.token("tom", 3600, aud="kafka")
@@ -355,6 +364,9 @@ class Logins(Security):
             program = os.path.join(os.path.dirname(PROGRAMS), "raw_login.py")
             command = ["/usr/bin/python3", program, str(self.brokers.port("SASL_SSL", 0))]
             command.append(self.brokers.authority.file)
+        elif status != 0:
+            kcat_is_refused(how, env)
+            return
         done = subprocess.run(command, env=env, capture_output=True, timeout=60)
         expect(done.returncode == status, done.stderr.decode()[-600:])
 

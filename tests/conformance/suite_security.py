@@ -23,6 +23,7 @@ from harness import (
     die_with_parent,
     expect,
     free_ports,
+    kcat_is_refused,
     run,
     text_lines,
     until,
@@ -320,7 +321,7 @@ class Security:
     def mutual(self):
         at = ["-b", self.brokers.bootstrap("MUTUAL"), "-X", "security.protocol=ssl", *self.trust()]
         own = self.brokers.authority.sign("alice")
-        run(["kcat", "-L", "-m", "5", *at], status=1)
+        kcat_is_refused(at)
         out = run(
             ["kcat", "-L", *at, "-X", "ssl.certificate.location=" + own]
             + ["-X", "ssl.key.location=" + own]
@@ -329,7 +330,7 @@ class Security:
         for name, subject in (("eve", None), ("nobody", "/")):
             other = self.brokers.authority.sign(name, subject=subject)
             shows = ["-X", "ssl.certificate.location=" + other, "-X", "ssl.key.location=" + other]
-            run(["kcat", "-L", "-m", "5", *at, *shows], status=1)
+            kcat_is_refused([*at, *shows])
         for why in ("shows no certificate", "no rule of ssl.principal", "neither a subject"):
             until(
                 lambda why=why: any(why in self.brokers.log(i) for i in range(N)),
@@ -409,15 +410,15 @@ class Security:
         self.console("SASL_SSL", self.alice(), killed=1)
 
     # ---- who is let in -------------------------------------------------------
-    def lists(self, how, status=0):
-        return run(["kcat", "-L", "-m", "5", *how], status=status)
+    def lists(self, how):
+        return run(["kcat", "-L", "-m", "5", *how])
 
     def refused(self):
-        self.lists(self.sasl("PLAIN", "admin", "other"), 1)
-        self.lists(self.sasl("SCRAM-SHA-256", "alice", "other"), 1)
-        self.lists(self.sasl("SCRAM-SHA-256", "nobody", "other"), 1)
-        self.lists(["-b", self.brokers.bootstrap("SASL_SSL")], 1)
-        self.lists(["-b", self.brokers.bootstrap("SSL"), "-X", "security.protocol=ssl"], 1)
+        kcat_is_refused(self.sasl("PLAIN", "admin", "other"))
+        kcat_is_refused(self.sasl("SCRAM-SHA-256", "alice", "other"))
+        kcat_is_refused(self.sasl("SCRAM-SHA-256", "nobody", "other"))
+        kcat_is_refused(["-b", self.brokers.bootstrap("SASL_SSL")])
+        kcat_is_refused(["-b", self.brokers.bootstrap("SSL"), "-X", "security.protocol=ssl"])
 
     def verbs(self):
         how = self.sasl("SCRAM-SHA-512", "alice", "wonder=land,")
@@ -441,7 +442,7 @@ class Security:
         self.lists(before)
         self.set_password("alice", "looking-glass")
         self.lists(after)
-        self.lists(before, 1)
+        kcat_is_refused(before)
 
     # ---- ACLs ----------------------------------------------------------------
     # Who may do what with topics that begin with "acl-": alice writes, bob not.
@@ -615,7 +616,7 @@ class Security:
         self.lists(self.sasl("SCRAM-SHA-256", "carol", "first, word"))
         self.user("create", "carol", stdin=b"second\n")
         self.lists(self.sasl("SCRAM-SHA-512", "carol", "second"))
-        self.lists(self.sasl("SCRAM-SHA-512", "carol", "first, word"), 1)
+        kcat_is_refused(self.sasl("SCRAM-SHA-512", "carol", "first, word"))
         for saved in (b"\xef\xbb\xbfthird\r\n", "third\r\nx".encode("utf-16"), b"third\r"):
             self.user("create", "carol", stdin=saved)
             self.lists(self.sasl("SCRAM-SHA-512", "carol", "third"))
@@ -625,7 +626,7 @@ class Security:
         self.user("delete", "carol", stdin=b"", status=4)
         self.user("delete", "carol", "--yes")
         self.user("delete", "carol", "--yes", status=3)
-        self.lists(self.sasl("SCRAM-SHA-512", "carol", "second"), 1)
+        kcat_is_refused(self.sasl("SCRAM-SHA-512", "carol", "second"))
 
     def turned_away(self):
         """Soon, and by its cause, which a client library hides."""
