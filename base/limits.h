@@ -243,6 +243,8 @@
  * What a rebalance says about all of them must fit into one batch, compressed
  * if it must be: at Kafka's default of 1 MiB some 100 bytes for each. */
 #define LIMIT_GROUP_MEMBERS 10000
+/* Protocols that one of them may offer; clients have one to four. */
+#define LIMIT_GROUP_PROTOCOLS 32
 /* Heartbeats a second of consumer groups' members in one shard, up to which
  * they are told to beat more often than the configuration says. */
 #define LIMIT_BEATS_PER_SECOND 500
@@ -347,6 +349,9 @@
 /* The same with what is gathered for its answer, where a few bytes may ask for
  * much, and again and again: the settings of ten thousand topics take half. */
 #define LIMIT_REQUEST_GATHERED ((size_t)256 << 20)
+/* What JoinGroup and SyncGroup may hold while they wait, however little memory
+ * there is for requests: all that a group says fits into one batch. */
+#define LIMIT_PARKED_LEAST ((size_t)2 << 20)
 /* Requests of one connection that are worked on at a time; clients keep 5 to
  * 100 in flight. */
 #define LIMIT_REQUESTS_IN_FLIGHT 128

@@ -156,7 +156,7 @@ static enum kafka_error whom(const struct call *c, struct partition_id *id,
                         ? c->marker->partition
                         : coordinator_partition_of(c->ask->transactional_id,
                                                    topic->n_partitions);
-    if (id->partition >= topic->n_partitions) {
+    if (id->partition < 0 || id->partition >= topic->n_partitions) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     shard_leader_of(s, topic, id->partition, leader, &epoch);

@@ -171,7 +171,8 @@ static enum kafka_error join_check(struct coordinator *c,
         req->session_timeout_ms > (int64_t)c->options.session_timeout_max_ms) {
         return KAFKA_INVALID_SESSION_TIMEOUT;
     }
-    if (req->protocol_type.n <= 0 || req->n_protocols <= 0) {
+    if (req->protocol_type.n <= 0 || req->n_protocols <= 0 ||
+        req->n_protocols > LIMIT_GROUP_PROTOCOLS) {
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
     }
     return KAFKA_NONE;

@@ -260,32 +260,44 @@ static bool all_know(struct classic_group *g, struct wire_str name,
     return true;
 }
 
+/* A protocol that all members know. */
+struct candidate {
+    const struct bytes *name;
+    int votes;
+};
+
+/* For the first of its own that is a candidate. */
+static void vote(const struct group_member *m, struct candidate *all, int n)
+{
+    for (int k = 0; k < m->n_protocols; k++) {
+        for (int i = 0; i < n; i++) {
+            if (bytes_is(all[i].name, bytes_text(&m->protocols[k].name))) {
+                all[i].votes++;
+                return;
+            }
+        }
+    }
+}
+
 const struct bytes *classic_group_vote(struct classic_group *g)
 {
     const struct group_member *first = g->members;
     ASSERT(first != NULL);
-    const struct bytes *best = NULL;
-    int best_votes = -1;
-    for (int i = 0; i < first->n_protocols; i++) {
-        struct wire_str name = bytes_text(&first->protocols[i].name);
-        if (!all_know(g, name, NULL)) {
-            continue;
-        }
-        int votes = 0;
-        for (struct group_member *m = g->members; m != NULL; m = m->hh.next) {
-            int k = 0;
-            while (!all_know(g, bytes_text(&m->protocols[k].name), NULL)) {
-                ASSERT(k + 1 < m->n_protocols); /* `name` is common */
-                k++;                            /* ends: `name` is common */
-            }
-            votes += bytes_is(&m->protocols[k].name, name);
-        }
-        if (votes > best_votes) {
-            best_votes = votes;
-            best = &first->protocols[i].name;
+    struct candidate all[LIMIT_GROUP_PROTOCOLS];
+    int n = 0, best = 0;
+    for (int i = 0; i < first->n_protocols && n < LIMIT_GROUP_PROTOCOLS; i++) {
+        const struct bytes *name = &first->protocols[i].name;
+        if (all_know(g, bytes_text(name), NULL)) {
+            all[n++] = (struct candidate){.name = name};
         }
     }
-    return best;
+    for (const struct group_member *m = first; m != NULL; m = m->hh.next) {
+        vote(m, all, n);
+    }
+    for (int i = 1; i < n; i++) {
+        best = all[i].votes > all[best].votes ? i : best;
+    }
+    return n > 0 ? all[best].name : NULL;
 }
 
 bool classic_group_supports(struct classic_group *g,

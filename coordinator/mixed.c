@@ -268,9 +268,39 @@ struct leaving {
     struct coordinator_leave *req;
 };
 
+/* A request may name a member again and again. */
+struct left {
+    const struct consumer_member *member; /* key */
+    UT_hash_handle hh;
+};
+
+static bool leaves_first(struct left **all, const struct consumer_member *m)
+{
+    struct left *one = NULL;
+    HASH_FIND_PTR(*all, &m, one);
+    if (one != NULL) {
+        return false;
+    }
+    one = mem_zalloc(sizeof *one);
+    one->member = m;
+    HASH_ADD_PTR(*all, member, one);
+    return true;
+}
+
+static void left_free(struct left *all)
+{
+    struct left *one = all, *next;
+    HASH_CLEAR(hh, all);
+    for (; one != NULL; one = next) {
+        next = one->hh.next;
+        mem_free(one);
+    }
+}
+
 static enum kafka_error leave_one(struct replicated_write *w,
                                   const struct classic_group *g,
-                                  const struct coordinator_leaving *who)
+                                  const struct coordinator_leaving *who,
+                                  struct left **left)
 {
     const struct consumer_member *m = NULL;
     struct consumer_member *own = NULL;
@@ -282,7 +312,7 @@ static enum kafka_error leave_one(struct replicated_write *w,
         m = consumer_by_instance(g->consumer, who->instance_id, NULL);
         e = m == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
     }
-    if (e == KAFKA_NONE) {
+    if (e == KAFKA_NONE && leaves_first(left, m)) {
         consumer_forget_member(replicated_records(w),
                                env_wall_ms(classic_group_env(g)),
                                bytes_text(&g->id), bytes_text(&m->id));
@@ -296,17 +326,18 @@ static enum kafka_error leave_decide(struct replicated_write *w,
     const struct group_partition *gp = state;
     struct coordinator_leave *req = ((struct leaving *)w->arg)->req;
     const struct classic_group *g = classic_group_find(gp, req->group_id);
-    bool any = false;
+    struct left *left = NULL;
     for (int i = 0; i < req->n_members; i++) {
-        req->member_errors[i] = mixed_is(g) ? leave_one(w, g, &req->members[i])
-                                            : KAFKA_UNKNOWN_MEMBER_ID;
-        any = any || req->member_errors[i] == KAFKA_NONE;
+        req->member_errors[i] = mixed_is(g)
+                                    ? leave_one(w, g, &req->members[i], &left)
+                                    : KAFKA_UNKNOWN_MEMBER_ID;
     }
-    if (any) {
+    if (left != NULL) {
         consumer_put_group(replicated_records(w),
                            env_wall_ms(gp->c->options.env), req->group_id,
                            g->consumer->epoch + 1, g->consumer->topics_hash);
     }
+    left_free(left);
     return KAFKA_NONE;
 }
 

@@ -235,6 +235,13 @@ static void alikes_free(struct alike *all)
     }
 }
 
+/* Also where somebody makes them before the cluster does. */
+static bool is_of_coordinators(const char *name)
+{
+    return strcmp(name, "__consumer_offsets") == 0 ||
+           strcmp(name, "__transaction_state") == 0;
+}
+
 /* `alike`: what its name is like; may be NULL. */
 static enum err check_name(const struct decide *d, const char *name,
                            const struct alike *alike,
@@ -365,13 +372,14 @@ static void put_topic(struct decide *d, const struct metadata_new_topic *t,
         configs[at] = t->configs[i];
         n += at == n;
     }
-    struct image_topic topic = {.id = *id,
-                                .name = name_copy(t->name),
-                                .internal = t->internal,
-                                .n_partitions = n_partitions,
-                                .partitions = partitions,
-                                .n_configs = n,
-                                .configs = configs};
+    struct image_topic topic = {
+        .id = *id,
+        .name = name_copy(t->name),
+        .internal = t->internal || is_of_coordinators(t->name),
+        .n_partitions = n_partitions,
+        .partitions = partitions,
+        .n_configs = n,
+        .configs = configs};
     record_put_topic(decide_records(d), &topic);
     mem_free(topic.name);
     mem_free(configs);
@@ -510,13 +518,6 @@ void decide_delete_topics(struct decide *d, const struct change *change)
 }
 
 /* ---- more partitions ----------------------------------------------------- */
-/* Also where somebody made them before the cluster did. */
-static bool is_of_coordinators(const struct image_topic *topic)
-{
-    return strcmp(topic->name, "__consumer_offsets") == 0 ||
-           strcmp(topic->name, "__transaction_state") == 0;
-}
-
 static enum err check_more(const struct image_topic *topic,
                            const struct metadata_more_partitions *m,
                            struct metadata_topic_result *result)
@@ -528,7 +529,7 @@ static enum err check_more(const struct image_topic *topic,
                       topic->name, topic->n_partitions, m->count);
         return ERR_INVALID;
     }
-    if (is_of_coordinators(topic)) {
+    if (is_of_coordinators(topic->name)) {
         decide_refuse(result, KAFKA_INVALID_PARTITIONS,
                       "%s keeps its number of partitions: groups and "
                       "transactions are found by it, and would lose their "

@@ -701,6 +701,50 @@ static bool is_not_taking(struct connection *c, uint64_t now, bool wanted)
     return wanted && now - c->output_ms >= LIMIT_FRAME_STALL_MS;
 }
 
+/* Nor must requests that wait as long as their client likes, or what stands
+ * behind them: so much does this connection hold that way. */
+static size_t held_by_waiting(const struct connection *c)
+{
+    const struct slot *first = c->slots;
+    size_t bytes = 0;
+    if (c->ended || first == NULL || first->state != SLOT_BEGUN ||
+        (first->rq.api_key != API_FETCH && first->parked == 0) ||
+        (env_now_ns(c->all->env) - first->read_ns) / 1000000 <
+            LIMIT_FRAME_STALL_MS) {
+        return 0;
+    }
+    for (const struct slot *s = first; s != NULL; s = s->next) {
+        bytes += s->charged - s->parked; /* that would not be given back */
+    }
+    return bytes;
+}
+
+/* Where they hold an eighth of the memory while others wait for it, those go
+ * that hold their mean or more. */
+static void end_who_waits_with_much(struct connections *all)
+{
+    struct connection *c, *tmp;
+    size_t sum = 0, n = 0;
+    DL_FOREACH(all->list, c)
+    {
+        size_t bytes = held_by_waiting(c);
+        sum += bytes;
+        n += bytes > 0;
+    }
+    if (n == 0 || sum < all->options.memory_max / 8) {
+        return;
+    }
+    DL_FOREACH_SAFE(all->list, c, tmp)
+    {
+        if (held_by_waiting(c) >= sum / n) {
+            connection_complain(c, NULL,
+                                "large requests that wait, and others wait for "
+                                "their memory");
+            connection_end(c);
+        }
+    }
+}
+
 static bool is_outside(const struct connection *c)
 {
     return c->client.sasl != NULL && !sasl_is_inside(c->client.sasl);
@@ -748,6 +792,9 @@ static void tick(struct env_timer *timer)
                     now - c->client.opened_ms >= LIMIT_LOGIN_MS)) {
             connection_end(c);
         }
+    }
+    if (all->n_short > 0) {
+        end_who_waits_with_much(all);
     }
     uint32_t quarter = all->options.idle_max_ms / 4;
     env_timer_start(timer,

@@ -31,6 +31,7 @@ struct slot {
     uint8_t *frame;
     size_t charged;   /* bytes counted for it, */
     size_t decoded;   /* of them, what its handler took until now */
+    size_t parked;    /* and what counts among connections.parked */
     uint64_t read_ns; /* when it was there */
     struct wire_writer out;
     struct iovec *iov; /* pieces of `out`, when they need several writes */
@@ -96,6 +97,7 @@ struct connections {
     uint64_t n_adopted; /* ever */
     size_t memory;
     size_t answers;             /* of it, answers not yet written */
+    size_t parked;              /* and requests that wait for their group */
     struct connection *starved; /* in order of waiting */
     unsigned n_short;           /* of them, for memory */
     uint64_t tickets;           /* given out */

@@ -93,6 +93,25 @@ static bool may_answer_with_much(const struct request *rq)
     return rq->api_key == API_FETCH || rq->api_key == API_SHARE_FETCH;
 }
 
+/* JoinGroup and SyncGroup wait for other clients as long as those like, also
+ * when their connection is gone: together they may hold a quarter of the
+ * memory. One of ordinary size gets in until they hold half. */
+static void slot_park(struct slot *s)
+{
+    struct connections *all = s->c->all;
+    size_t most =
+        all->options.memory_max / (s->charged <= LIMIT_FRAME_SCARCE ? 2 : 4);
+    if (s->rq.api_key != API_JOIN_GROUP && s->rq.api_key != API_SYNC_GROUP) {
+        return;
+    }
+    most = most > LIMIT_PARKED_LEAST ? most : LIMIT_PARKED_LEAST;
+    s->rq.must_not_wait = all->parked + s->charged > most;
+    if (!s->rq.must_not_wait) {
+        s->parked = s->charged;
+        all->parked += s->parked;
+    }
+}
+
 /* What a handler took counts as the request's memory. */
 static void slot_charge(struct slot *s)
 {
@@ -100,6 +119,10 @@ static void slot_charge(struct slot *s)
     s->decoded += more;
     s->charged += more;
     s->c->all->memory += more;
+    if (s->parked > 0) {
+        s->parked += more;
+        s->c->all->parked += more;
+    }
 }
 
 /* The requests behind one that was begun in pieces can be begun. */
@@ -172,6 +195,7 @@ void connection_begin_requests(struct connection *c)
         s->state = SLOT_BEGUN;
         c->n_begun++;
         if (may_dispatch(c, &s->rq)) {
+            slot_park(s);
             all->options.dispatch(&s->rq);
         }
         /* answered or not, it is freed at the end of the turn at the
@@ -199,6 +223,8 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
     struct connection *c = s->c;
     ASSERT(s->state == SLOT_BEGUN && !rq->in_pieces);
     c->n_begun--;
+    c->all->parked -= s->parked;
+    s->parked = 0;
     count(s);
     if (rq->throttle_ms > 0) {
         connection_mute(c, rq->throttle_ms);

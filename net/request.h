@@ -35,6 +35,9 @@ struct request {
     size_t body_size;
 
     bool raw; /* a message of SASL without header; so is its answer */
+    /* It would wait for other clients, and such requests hold too much memory:
+     * its handler refuses it. */
+    bool must_not_wait;
     /* Set before it answers: the connection is closed once that is taken,
      * because of this (static). */
     const char *closes;

@@ -93,6 +93,9 @@ void api_join_group(struct request *rq)
     struct broker_shard *owner = NULL;
     enum kafka_error e = group_api_locate(rq, ACCESS_READ, in->group_id,
                                           &call->join.index, &owner);
+    if (e == KAFKA_NONE && rq->must_not_wait) {
+        e = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
     if (e != KAFKA_NONE) {
         call->out.error_code = (int16_t)e;
         call->out.member_id = in->member_id;

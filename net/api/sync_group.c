@@ -67,6 +67,9 @@ void api_sync_group(struct request *rq)
     struct broker_shard *owner = NULL;
     enum kafka_error e = group_api_locate(rq, ACCESS_READ, in->group_id,
                                           &call->sync.index, &owner);
+    if (e == KAFKA_NONE && rq->must_not_wait) {
+        e = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
     if (rq->api_version >= 5 &&
         (in->protocol_type.n < 0 || in->protocol_name.n < 0)) {
         e = KAFKA_INCONSISTENT_GROUP_PROTOCOL;

@@ -1,7 +1,10 @@
 """Small requests that name one large thing again and again: each is answered or has its
-connection closed, within bounded memory, and the broker goes on."""
+connection closed, within bounded memory, and the broker goes on. So it does beside large
+requests that wait."""
 
+import contextlib
 import os
+import threading
 
 import messages
 from bad_requests import first_code, wait
@@ -10,6 +13,8 @@ from suite_service import READY, Service
 
 PARTITIONS = 1000
 GATHERED_MIB = 256  # LIMIT_REQUEST_GATHERED
+MEMORY = 4 << 20  # for requests, where they are to use it up
+COORDINATOR_NOT_AVAILABLE, INVALID_TOPIC, INCONSISTENT_GROUP_PROTOCOL = 15, 17, 23
 ONE = {"name": "t", "partition_indexes": [0]}
 
 # API, version, values, and whether it is answered
@@ -36,10 +41,16 @@ CASES = (
 )
 
 
+def joining(protocols):
+    values = {"group_id": "waits", "protocol_type": "other", "protocols": protocols}
+    return dict(values, session_timeout_ms=600000, rebalance_timeout_ms=600000)
+
+
 class Repeats:
     def __init__(self, report, build, port):
         self.report = report
-        self.service = Service(os.path.abspath(os.path.join(build, "flotilla")), port)
+        self.flotilla, self.port = os.path.abspath(os.path.join(build, "flotilla")), port
+        self.service = Service(self.flotilla, port)
         self.apis = messages.load()
 
     def all(self):
@@ -48,13 +59,21 @@ class Repeats:
             if self.report.check("a topic, offsets and a transactional id", self.prepare):
                 for case in CASES:
                     self.report.check("%s %d" % case[:2], self.case, *case)
+                self.report.check("a member leaves again and again", self.leaves)
+                self.report.check("a member with thousands of protocols", self.protocols)
+        more = {"request_memory_bytes": MEMORY, "group_initial_rebalance_delay_ms": 0}
+        self.service = Service(self.flotilla, self.port, **more)
+        with self.service:
+            if self.report.check("the offsets' topic is internal, whoever makes it", self.internal):
+                self.report.check("large fetches that wait", self.fetches_wait)
+                self.report.check("large joins that wait", self.joins_wait)
+
+    def connect(self):
+        return contextlib.closing(messages.Connection("127.0.0.1", self.service.port, self.apis))
 
     def ask(self, name, version, values):
-        c = messages.Connection("127.0.0.1", self.service.port, self.apis)
-        try:
+        with self.connect() as c:
             return c.ask(name, version, values)
-        finally:
-            c.close()
 
     def done(self, name, version, values):
         wait(lambda: first_code(self.ask(name, version, values)) == 0)
@@ -91,3 +110,56 @@ class Repeats:
         more = self.mib("VmHWM") - before
         expect(more < (100 if is_answered else GATHERED_MIB + 100), "%d MiB more" % more)
         return "%d MiB more" % more
+
+    def leaves(self):
+        member = {"group_id": "m", "member_id": "x" * 30000, "instance_id": "a"}
+        beat = dict(member, rebalance_timeout_ms=60000, subscribed_topic_names=["t"])
+        self.done("consumer_group_heartbeat", 1, dict(beat, topic_partitions=[]))
+        members = [{"member_id": "", "group_instance_id": "a"}] * 10000
+        return self.case("leave_group", 4, {"group_id": "m", "members": members}, True)
+
+    def protocols(self):
+        many = [{"name": "p%d" % i, "metadata": b""} for i in range(10000)]
+        code = self.ask("join_group", 3, joining(many))["error_code"]
+        expect(code == INCONSISTENT_GROUP_PROTOCOL, "error %d" % code)
+
+    def internal(self):
+        s = self.service
+        s.until(READY)
+        for name in ("__consumer_offsets", "t"):
+            topic = {"name": name, "num_partitions": 1, "replication_factor": 1}
+            self.done("create_topics", 5, {"topics": [topic], "timeout_ms": 30000})
+        trim = {"name": "__consumer_offsets", "partitions": [{"partition_index": 0, "offset": -1}]}
+        code = first_code(self.ask("delete_records", 1, {"topics": [trim], "timeout_ms": 30000}))
+        expect(code == INVALID_TOPIC, "error %d" % code)
+
+    def beside(self, name, version, values, n):
+        """While n such requests wait, a small and a large one are answered; their answers."""
+        codes = []
+
+        def asks(c):
+            with contextlib.suppress(messages.Closed, OSError):
+                codes.append(c.ask(name, version, values)["error_code"])
+            ended.set()
+
+        ended = threading.Event()
+        with contextlib.ExitStack() as opened:
+            for _ in range(n):
+                c = opened.enter_context(self.connect())
+                threading.Thread(target=asks, args=(c,), daemon=True).start()
+            expect(ended.wait(30), "all of them wait")
+            self.done("api_versions", 0, {})
+            self.ask("describe_groups", 0, {"groups": ["g" * 30000] * 20})
+        return set(codes)
+
+    def fetches_wait(self):
+        fetch = {"replica_id": -1, "max_wait_ms": 600000, "min_bytes": 1, "max_bytes": 1000}
+        fetch["topics"] = [{"topic": "t", "partitions": [{"partition_max_bytes": 1000}]}]
+        fetch["forgotten_topics_data"] = [{"topic": "f" * 30000, "partitions": []}] * 20
+        self.beside("fetch", 11, dict(fetch, session_epoch=-1), 10)
+
+    def joins_wait(self):
+        self.done("join_group", 3, joining([{"name": "p", "metadata": b""}]))
+        large = joining([{"name": "p", "metadata": bytes(600000)}])
+        codes = self.beside("join_group", 3, large, 10)
+        expect(codes == {COORDINATOR_NOT_AVAILABLE}, repr(codes))
