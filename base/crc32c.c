@@ -72,13 +72,31 @@ static uint32_t multiply(uint32_t a, uint32_t b)
     return crc32_iscsi(upper, sizeof upper, 0) ^ (uint32_t)(product >> 32);
 }
 
-uint32_t crc32c_join(uint32_t first, uint32_t second, size_t size)
+#define ONE 0x80000000u
+
+static uint32_t power_of(size_t size)
 {
-    ASSERT(size <= UINT32_MAX);
+    uint32_t power = ONE;
     for (int digit = 0; size > 0; size >>= 4, digit++) {
         if ((size & 15) != 0) {
-            first = multiply(powers[digit][(size & 15) - 1], first);
+            uint32_t factor = powers[digit][(size & 15) - 1];
+            power = power == ONE ? factor : multiply(factor, power);
         }
     }
-    return first ^ second;
+    return power;
+}
+
+uint32_t crc32c_join(uint32_t first, uint32_t second, size_t size)
+{
+    /* An entry is joined for the log and for each peer, one after the other. */
+    static _Thread_local struct {
+        size_t size;
+        uint32_t power;
+    } last = {0, ONE};
+    ASSERT(size <= UINT32_MAX);
+    if (size != last.size) {
+        last.size = size;
+        last.power = power_of(size);
+    }
+    return multiply(last.power, first) ^ second;
 }

@@ -13,6 +13,9 @@
 #define RECORD_BYTES ((size_t)16 << 10)
 #define RECORD_EXTRA ((size_t)256)
 
+/* Buffers that are kept for the next writes: a turn has one for each peer. */
+#define SPARES 4
+
 /* A write of the owner: what of it is not encrypted yet. */
 struct plain_write {
     struct env_write *user;
@@ -60,6 +63,8 @@ struct env_tls {
     void *closed_arg;
     struct env_deferred finish;
     bool stopping;
+    struct buffer spare[SPARES]; /* that were sent; the last is warmest */
+    unsigned n_spare;
     uint8_t record[RECORD_BYTES]; /* small pieces of answers, gathered */
     uint8_t piece[LIMIT_TLS_PEER_PIECE];
 };
@@ -69,11 +74,14 @@ static struct tls_stream *tls_of(struct env_stream *stream)
     return (struct tls_stream *)stream;
 }
 
+static bool is_to_broker(const struct tls_stream *s)
+{
+    return !s->shaking && tls_session_is_broker(s->session);
+}
+
 static size_t piece_bytes(const struct tls_stream *s)
 {
-    return !s->shaking && tls_session_is_broker(s->session)
-               ? LIMIT_TLS_PEER_PIECE
-               : LIMIT_TLS_PIECE;
+    return is_to_broker(s) ? LIMIT_TLS_PEER_PIECE : LIMIT_TLS_PIECE;
 }
 
 /* ---- writing ------------------------------------------------------------- */
@@ -170,8 +178,11 @@ static void flush(struct tls_stream *s)
     size_t piece = piece_bytes(s), records = piece / RECORD_BYTES;
     if (s->writes != NULL && !s->failed) {
         size_t n = s->plain_bytes < piece ? s->plain_bytes : piece;
-        (void)buffer_reserve(tls_session_out(s->session),
-                             n + records * RECORD_EXTRA);
+        struct buffer *out = tls_session_out(s->session);
+        if (is_to_broker(s) && out->data == NULL && s->all->n_spare > 0) {
+            *out = s->all->spare[--s->all->n_spare];
+        }
+        (void)buffer_reserve(out, n + (n / RECORD_BYTES + 1) * RECORD_EXTRA);
     }
     for (size_t i = 0; i < records && s->writes != NULL && !s->failed; i++) {
         const void *from;
@@ -199,6 +210,11 @@ static void on_written(struct env_write *req, enum err status)
     struct env_write *sent = s->sent;
     s->writing = false;
     s->sent = NULL;
+    if (!s->closing && is_to_broker(s) && s->all->n_spare < SPARES) {
+        buffer_clear(&s->sending);
+        s->all->spare[s->all->n_spare++] = s->sending;
+        buffer_init(&s->sending);
+    }
     buffer_free(&s->sending);
     call_back(&sent, status);
     if (s->closing) {
@@ -726,6 +742,9 @@ void env_tls_free(struct env_tls *all)
 {
     ASSERT(all->n_streams == 0);
     env_timer_stop(&all->next_turn);
+    while (all->n_spare > 0) {
+        buffer_free(&all->spare[--all->n_spare]);
+    }
     mem_free(all);
 }
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #include "base/assert.h"
 
@@ -211,6 +212,34 @@ void mem_free_aligned(void *p)
         memset(p, MEM_FREED, head->size);
     }
     free(links_of(head)->memory);
+}
+
+void *mem_alloc_huge(void)
+{
+    if (arena_now != NULL) {
+        return NULL;
+    }
+    char *twice = mmap(NULL, 2 * MEM_HUGE_PAGE, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (twice == MAP_FAILED) {
+        return NULL;
+    }
+    size_t before = -(uintptr_t)twice % MEM_HUGE_PAGE;
+    char *page = twice + before;
+    if (before > 0) {
+        mem_free_huge(twice, before);
+    }
+    mem_free_huge(page + MEM_HUGE_PAGE, MEM_HUGE_PAGE - before);
+    (void)madvise(page, MEM_HUGE_PAGE, MADV_HUGEPAGE); /* else small ones */
+    return page;
+}
+
+void mem_free_huge(void *p, size_t size)
+{
+    /* It fails where the process has too many mappings to split one. */
+    if (munmap(p, size) != 0) {
+        (void)madvise(p, size, MADV_DONTNEED);
+    }
 }
 
 struct mem_arena *mem_arena_new(void)

@@ -20,6 +20,13 @@ char *mem_strdup(const char *s);
 void *mem_alloc_aligned(size_t align, size_t size);
 void mem_free_aligned(void *p);
 
+/* One huge page, where the kernel has one: direct I/O pins and describes it in
+ * one piece, not in 512. NULL: take ordinary memory (as always in an arena). It
+ * may be freed in parts of whole pages. */
+#define MEM_HUGE_PAGE ((size_t)2 << 20)
+void *mem_alloc_huge(void);
+void mem_free_huge(void *p, size_t size);
+
 /* Gives back to the machine what was freed in small pieces: the allocator keeps
  * it, as other memory lies in between. Takes 0.4 ms for each MiB, in which
  * other threads may wait for memory: for workers, now and then while much is

@@ -848,7 +848,7 @@ const struct config_key config_broker_table[] = {
         "its first start, this one among them, or of some of a cluster that "
         "this one is to join; else those of controller.quorum.voters; none: a "
         "cluster of one."),
-    STATIC("settle.bytes", INT, "1048576", 4096, INT32_MAX, NULL,
+    STATIC("settle.bytes", INT, "4194304", 4096, INT32_MAX, NULL,
         "Bytes of a partition that wait in the write-ahead log before they "
         "move to its segment; fewer where many partitions are written to."),
     STATIC("settle.interval.ms", INT, "2000", 10, 600000, NULL,

@@ -95,7 +95,7 @@ struct group_role {
  * with `blob`, and calls ops->settled on the shard. */
 #define SETTLE_FILES_MAX 8
 #define SETTLE_BLOB_MAX 4096
-#define SETTLE_SCRATCH ((size_t)256 << 10)
+#define SETTLE_SCRATCH ((size_t)512 << 10)
 struct settle_job {
     log_index upto; /* = applied when begun */
     /* By settle_begin, for when the disk is full: about what `run` writes, and
@@ -211,7 +211,7 @@ struct raft_host_options {
     uint64_t wal_bytes_max;    /* of all of them */
     uint32_t apart_bytes;      /* entries from here on may lie apart; 0: none */
     uint32_t settle_ms;        /* oldest unsettled entry, 2000 */
-    uint32_t settle_bytes;     /* at most; 1 MiB */
+    uint32_t settle_bytes;     /* at most; 4 MiB */
     struct disk_space *space;  /* NULL: without end */
 };
 

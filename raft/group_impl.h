@@ -357,6 +357,7 @@ struct settle_lane {
     uint64_t next_ms;           /* no other begins before */
     enum err lacks;             /* what the last one was short of */
     uint8_t *scratch; /* SETTLE_RUNNING_MAX pieces of SETTLE_SCRATCH */
+    bool scratch_huge;
     bool scratch_used[SETTLE_RUNNING_MAX];
 };
 

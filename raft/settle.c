@@ -39,7 +39,7 @@
  * run one job after the other if nobody waits for them: several at once gain
  * little time, and the log's writes, which clients do wait for, queue behind
  * them. */
-#define ROUND_GENTLE_BYTES ((uint64_t)16 << 20)
+#define ROUND_GENTLE_BYTES ((uint64_t)48 << 20)
 
 struct settle_item {
     struct settle_round *round;
@@ -67,6 +67,7 @@ struct settle_round {
     struct raft_disk *disk; /* NULL: that of the log */
     struct settle_item *items;
     uint32_t n, next, running;
+    uint64_t bytes; /* of its groups' entries */
     uint32_t width; /* jobs that run side by side */
     enum round_stage stage;
     bool whole_fs;
@@ -124,11 +125,38 @@ void settle_lane_add(struct raft_disk *disk)
     disk->lane = mem_zalloc(sizeof *disk->lane);
 }
 
+_Static_assert(SETTLE_RUNNING_MAX *SETTLE_SCRATCH == MEM_HUGE_PAGE,
+               "a lane's scratch is one huge page");
+
+static void scratch_free(struct settle_lane *lane)
+{
+    if (lane->scratch_huge)
+        mem_free_huge(lane->scratch, MEM_HUGE_PAGE);
+    else
+        mem_free_aligned(lane->scratch);
+}
+
+/* Before a round of so many bytes. A huge page is resident as a whole, so it is
+ * taken by the first round that would fill it. */
+static void scratch_prepare(struct settle_lane *lane, uint64_t bytes)
+{
+    uint8_t *page =
+        !lane->scratch_huge && bytes >= MEM_HUGE_PAGE ? mem_alloc_huge() : NULL;
+
+    if (page != NULL) {
+        scratch_free(lane);
+        lane->scratch = page;
+        lane->scratch_huge = true;
+    } else if (lane->scratch == NULL) {
+        lane->scratch = mem_alloc_aligned(ENV_BLOCK_SIZE, MEM_HUGE_PAGE);
+    }
+}
+
 void settle_free(struct raft_host *host)
 {
-    mem_free_aligned(host->settle.lane.scratch);
+    scratch_free(&host->settle.lane);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next) {
-        mem_free_aligned(d->lane->scratch);
+        scratch_free(d->lane);
         mem_free(d->lane);
         d->lane = NULL;
     }
@@ -193,6 +221,10 @@ static void look_at_disks(struct raft_host *host)
  * in the log buffer. */
 #define UNSETTLED_BYTES ((uint64_t)32 << 20)
 #define UNSETTLED_LEAST ((uint64_t)64 << 10)
+/* Beyond so much for each, all together wait for this part of the buffer at
+ * most: producers go on while a round is written. */
+#define UNSETTLED_PLAIN ((uint64_t)1 << 20)
+#define UNSETTLED_PART 8
 /* With this many more the time is doubled, tripled, up to the most. */
 #define MANY_DIRTY 512
 #define SETTLE_MS_MANY 30000
@@ -201,8 +233,14 @@ static void look_at_disks(struct raft_host *host)
 static uint64_t due_bytes(const struct raft_host *host)
 {
     uint64_t most = host->options.settle_bytes;
-    uint64_t share = UNSETTLED_BYTES / (host->lists[LIST_DIRTY].n + 1u);
+    uint64_t n = host->lists[LIST_DIRTY].n + 1u, share = UNSETTLED_BYTES / n;
 
+    if (share > UNSETTLED_PLAIN && host->wal != NULL) {
+        uint64_t part = wal_buffer_bytes_max(host->wal) / UNSETTLED_PART / n;
+
+        part = part > UNSETTLED_PLAIN ? part : UNSETTLED_PLAIN;
+        share = part < share ? part : share;
+    }
     share = share < UNSETTLED_LEAST ? UNSETTLED_LEAST : share;
     return share < most ? share : most;
 }
@@ -852,6 +890,7 @@ static void round_take(struct settle_round *round, uint32_t max)
         round->n++;
     }
     due->n = left;
+    round->bytes = bytes;
     round->whole_fs = round->n > SYNC_EACH_MAX;
     round->width = waited_for || round->whole_fs || bytes > ROUND_GENTLE_BYTES
                        ? SETTLE_RUNNING_MAX
@@ -895,9 +934,7 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
         mem_free(round);
         return;
     }
-    if (lane->scratch == NULL)
-        lane->scratch = mem_alloc_aligned(ENV_BLOCK_SIZE,
-                                          SETTLE_RUNNING_MAX * SETTLE_SCRATCH);
+    scratch_prepare(lane, round->bytes);
     lane->round = round;
     round_next(round);
 }

@@ -22,7 +22,11 @@ static void chunk_free(struct log_chunk *chunk)
 {
     mem_free(chunk->pins.v);
     mem_free(chunk->runs);
-    mem_free_aligned(chunk->data);
+    if (chunk->huge) {
+        mem_free_huge(chunk->data, chunk->size);
+    } else {
+        mem_free_aligned(chunk->data);
+    }
     mem_free(chunk);
 }
 
@@ -33,6 +37,14 @@ static void buffer_free_if_done(struct log_buffer *buffer)
                buffer->bytes_count == 0);
         mem_free(buffer);
     }
+}
+
+static void chunk_keep(struct log_chunk *chunk)
+{
+    struct log_buffer *buffer = chunk->buffer;
+    chunk->next = buffer->free;
+    buffer->free = chunk;
+    buffer->n_free++;
 }
 
 /* The last reference is gone. */
@@ -46,9 +58,7 @@ static void chunk_release(struct log_chunk *chunk)
     if (buffer->closed || chunk->size != buffer->chunk_bytes) {
         chunk_free(chunk);
     } else {
-        chunk->next = buffer->free;
-        buffer->free = chunk;
-        buffer->n_free++;
+        chunk_keep(chunk);
     }
     if (buffer->closed) {
         buffer_free_if_done(buffer);
@@ -116,6 +126,24 @@ void log_buffer_close(struct log_buffer *buffer)
     buffer_free_if_done(buffer);
 }
 
+/* A buffer that is in use grows by huge pages, of two chunks each; that of a
+ * quiet broker stays small. */
+static void grow_by_huge_page(struct log_buffer *buffer)
+{
+    uint8_t *page =
+        buffer->chunk_bytes == MEM_HUGE_PAGE / 2 && buffer->n_live >= 2
+            ? mem_alloc_huge()
+            : NULL;
+    for (size_t i = 0; page != NULL && i < 2; i++) {
+        struct log_chunk *chunk = mem_zalloc(sizeof *chunk);
+        chunk->size = buffer->chunk_bytes;
+        chunk->data = page + i * chunk->size;
+        chunk->huge = true;
+        chunk->buffer = buffer;
+        chunk_keep(chunk);
+    }
+}
+
 struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes)
 {
     ASSERT(!buffer->closed);
@@ -124,6 +152,9 @@ struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes)
     struct log_chunk *chunk = NULL;
     if (bytes <= buffer->chunk_bytes) {
         bytes = buffer->chunk_bytes;
+        if (buffer->free == NULL) {
+            grow_by_huge_page(buffer);
+        }
         chunk = buffer->free;
     }
     if (chunk != NULL) {

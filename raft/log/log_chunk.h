@@ -31,6 +31,7 @@ struct log_chunk {
     uint32_t size;   /* bytes, whole blocks */
     uint32_t counts; /* ... of them against the bound */
     uint32_t fill;   /* bytes in use */
+    bool huge;       /* it is half of a huge page */
     uint32_t refs;
     uint32_t lent;        /* of these, lent */
     uint64_t id;          /* only grows; 0 is never used */

@@ -332,8 +332,9 @@ static struct iovec conn_alloc(struct env_stream *stream)
         conn->in_want > conn->in_next_size ? conn->in_want : conn->in_next_size;
     if (conn->in_size < want)
         in_resize(conn, want);
+    /* also where little is moved: the front is in the processor's cache */
     if (conn->in_begin + conn->in_want > conn->in_size ||
-        conn->in_end == conn->in_size) {
+        conn->in_end == conn->in_size || held < conn->in_begin / 4) {
         memmove(conn->in, conn->in + conn->in_begin, held);
         conn->in_begin = 0;
         conn->in_end = held;
