@@ -243,6 +243,7 @@ struct group {
 
     /* around the delivery of a message */
     enum delivery delivery;
+    bool result_follows; /* of a later append, in the same flush */
     uint64_t append_end; /* prev_index + n_entries */
     int flipped_role;    /* own role while a vote is asked; -1 */
 

@@ -354,7 +354,7 @@ static void core_append_result(struct group *g, const struct raft_message *in)
         return;
     if (g->delivery == DELIVERS_REST && a->rejected == 0)
         m.flags |= MESSAGE_REST;
-    if (g->delivery == DELIVERS_QUIET && a->rejected == 0)
+    if ((g->delivery == DELIVERS_QUIET || g->result_follows) && a->rejected == 0)
         return;
     send_small(g, &m, group_node_of(g, in->server_id));
 }
@@ -641,9 +641,11 @@ void io_complete_append(struct group *g)
 {
     struct append_wait wait = append_queue_pop(&g->appends);
 
+    g->result_follows = io_append_ready(g);
     g->in_core++;
     wait.cb(wait.req, 0);
     g->in_core--;
+    g->result_follows = false;
 }
 
 /* ---- the rest of the contract -------------------------------------------- */
