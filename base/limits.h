@@ -350,7 +350,7 @@
  * much, and again and again: the settings of ten thousand topics take half. */
 #define LIMIT_REQUEST_GATHERED ((size_t)256 << 20)
 /* What JoinGroup and SyncGroup may hold while they wait, however little memory
- * there is for requests: all that a group says fits into one batch. */
+ * there is for requests. */
 #define LIMIT_PARKED_LEAST ((size_t)2 << 20)
 /* Requests of one connection that are worked on at a time; clients keep 5 to
  * 100 in flight. */
@@ -376,6 +376,9 @@
 /* Offsets of one request that a coordinator commits or deletes in one turn,
  * some 5 ms. */
 #define LIMIT_TURN_OFFSETS 2000
+/* The key of each offset has the name of its group, of up to 32 KiB: bytes of
+ * the keys that one request may make of it. */
+#define LIMIT_OFFSET_KEYS ((int64_t)64 << 20)
 /* Bytes answered in one turn of the loop, beyond which requests that may be
  * answered with much wait for the next: some 10 ms of work. */
 #define LIMIT_TURN_ANSWERS ((size_t)1 << 20)

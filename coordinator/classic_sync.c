@@ -164,6 +164,9 @@ void coordinator_leave(struct coordinator *c, struct coordinator_leave *req)
     struct group_partition *gp = NULL;
     req->error = req->group_id.n <= 0 ? KAFKA_INVALID_GROUP_ID
                                       : partition_live(c, req->index, &gp);
+    if (req->error == KAFKA_NONE && req->n_members > LIMIT_GROUP_MEMBERS) {
+        req->error = KAFKA_INVALID_REQUEST;
+    }
     struct classic_group *g =
         req->error == KAFKA_NONE ? classic_group_find(gp, req->group_id) : NULL;
     if (mixed_is(g)) {

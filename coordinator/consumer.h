@@ -19,6 +19,7 @@
 
 #include "coordinator/assign.h"
 #include "coordinator/impl.h"
+#include "coordinator/topic_marks.h"
 
 enum consumer_phase { /* Kafka's numbers */
                       CONSUMER_STABLE = 0,
@@ -99,10 +100,10 @@ void consumer_touch(struct consumer_member *m);
 int32_t consumer_heartbeat_ms(const struct consumer_member *m);
 bool shares_have(struct shares s, const struct share *one);
 const char *consumer_state(const struct consumer_group *cg);
-/* Does any member subscribe to them? `out` has true for each topic of which
- * that is so. Each expression is compiled once, and one at a time. */
-void consumer_subscribes(const struct consumer_group *cg,
-                         const struct wire_str *topics, int n, bool *out);
+/* Marks those that any member subscribes to. Each expression is compiled once,
+ * and one at a time. False: they take too long, and may mean any topic. */
+bool consumer_mark_subscribed(const struct consumer_group *cg,
+                              struct topic_marks *marks);
 /* May these offsets be committed? */
 enum kafka_error consumer_check_commit(const struct consumer_group *cg,
                                        const struct coordinator_commit *req);

@@ -354,54 +354,46 @@ const char *consumer_state(const struct consumer_group *cg)
     return "Stable";
 }
 
-static bool is_named(const struct consumer_group *cg, struct wire_str topic)
-{
-    for (const struct consumer_member *m = cg->members; m != NULL;
-         m = m->hh.next) {
-        for (int i = 0; i < m->subscription.n_topics; i++) {
-            if (text_equal(m->subscription.topics[i], topic)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
+/* Steps that the expressions of all members may take together. */
+#define MARKING_WORK (10 * (uint64_t)LIMIT_PATTERN_WORK)
 
-static void match_all(struct wire_str regex, const struct wire_str *topics,
-                      int n, bool *out)
+static void mark_matching(struct wire_str regex, struct topic_marks *marks,
+                          uint64_t *work)
 {
     struct topic_pattern *p = topic_pattern_new(regex);
-    uint64_t work = 0;
-    for (int i = 0; i < n && p != NULL; i++) {
-        out[i] = out[i] || topic_pattern_matches(p, topics[i].p,
-                                                 (size_t)topics[i].n, &work);
+    for (size_t i = 0; i < marks->n && p != NULL && *work <= MARKING_WORK;
+         i++) {
+        struct wire_str name = marks->names[i];
+        marks->set[i] = marks->set[i] ||
+                        topic_pattern_matches(p, name.p, (size_t)name.n, work);
     }
     topic_pattern_free(p);
 }
 
-void consumer_subscribes(const struct consumer_group *cg,
-                         const struct wire_str *topics, int n, bool *out)
+bool consumer_mark_subscribed(const struct consumer_group *cg,
+                              struct topic_marks *marks)
 {
     struct wire_str *said =
         mem_alloc((HASH_COUNT(cg->members) + 1) * sizeof *said);
     size_t n_said = 0;
-    for (int i = 0; i < n; i++) {
-        bool again = i > 0 && text_equal(topics[i], topics[i - 1]);
-        out[i] = again ? out[i - 1] : is_named(cg, topics[i]);
-    }
+    uint64_t work = 0;
     for (const struct consumer_member *m = cg->members; m != NULL;
          m = m->hh.next) {
+        for (int i = 0; i < m->subscription.n_topics; i++) {
+            topic_marks_set(marks, m->subscription.topics[i]);
+        }
         if (m->subscription.regex.n > 0) {
             said[n_said++] = m->subscription.regex;
         }
     }
     qsort(said, n_said, sizeof *said, text_compare);
-    for (size_t i = 0; i < n_said && n > 0; i++) {
+    for (size_t i = 0; i < n_said && work <= MARKING_WORK; i++) {
         if (i == 0 || !text_equal(said[i], said[i - 1])) {
-            match_all(said[i], topics, n, out);
+            mark_matching(said[i], marks, &work);
         }
     }
     mem_free(said);
+    return work <= MARKING_WORK;
 }
 
 /* The partition is this member's since that epoch at the latest. */

@@ -166,6 +166,11 @@ static enum kafka_error commit_in_transaction(
                : e;
 }
 
+static bool has_too_many_keys(struct wire_str group_id, int n_offsets)
+{
+    return (int64_t)n_offsets * group_id.n > LIMIT_OFFSET_KEYS;
+}
+
 static enum kafka_error commit_decide(struct replicated_write *w,
                                       const void *state)
 {
@@ -177,6 +182,9 @@ static enum kafka_error commit_decide(struct replicated_write *w,
     enum kafka_error e = g != NULL && g->consumer != NULL
                              ? consumer_check_commit(g->consumer, req)
                              : classic_group_check_commit(g, req, &who);
+    if (e == KAFKA_NONE && has_too_many_keys(req->group_id, req->n_offsets)) {
+        e = KAFKA_INVALID_COMMIT_OFFSET_SIZE;
+    }
     for (int i = 0; i < req->n_offsets && e == KAFKA_NONE; i++) {
         commit_add(gp->c, w, req, &req->offsets[i], now);
     }
@@ -433,6 +441,10 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
     if (g != NULL && g->consumer != NULL) {
         req->error = consumer_check_fetch(g->consumer, req);
     }
+    if (req->error == KAFKA_NONE && !req->all &&
+        has_too_many_keys(req->group_id, req->n_offsets)) {
+        req->error = KAFKA_INVALID_REQUEST;
+    }
     if (req->error != KAFKA_NONE) {
         req->cb(req);
         return;
@@ -606,15 +618,15 @@ void coordinator_delete(struct coordinator *c, struct coordinator_delete *req)
 }
 
 /* ---- deletion of single offsets ------------------------------------------ */
-/* Does the subscription (version, then names of topics) name the topic? What
- * cannot be read may name anything. */
-static bool subscription_names(struct wire_str subscription,
-                               struct wire_str topic)
+/* Marks the topics that the subscription (version, then names of topics) names.
+ * False: it cannot be read, and may name anything. */
+static bool mark_subscription(struct wire_str subscription,
+                              struct topic_marks *marks)
 {
     const uint8_t *at = (const uint8_t *)subscription.p;
     size_t left = subscription.n < 0 ? 0 : (size_t)subscription.n;
     if (left < 6) {
-        return true;
+        return false;
     }
     uint32_t n = (uint32_t)at[2] << 24 | (uint32_t)at[3] << 16 |
                  (uint32_t)at[4] << 8 | (uint32_t)at[5];
@@ -623,43 +635,45 @@ static bool subscription_names(struct wire_str subscription,
     for (uint32_t i = 0; i < n; i++) {
         size_t size = left < 2 ? 0 : (size_t)at[0] << 8 | at[1];
         if (left < 2 + size) {
-            return true;
+            return false;
         }
-        if (text_equal((struct wire_str){.p = (const char *)at + 2,
-                                         .n = (int32_t)size},
-                       topic)) {
-            return true;
-        }
+        topic_marks_set(marks, (struct wire_str){.p = (const char *)at + 2,
+                                                 .n = (int32_t)size});
         at += 2 + size;
         left -= 2 + size;
     }
-    return false;
+    return true;
 }
 
-static bool classic_subscribes(const struct classic_group *g,
-                               struct wire_str topic)
+static bool classic_mark_subscribed(const struct classic_group *g,
+                                    struct topic_marks *marks)
 {
     for (struct group_member *m = g->members; m != NULL; m = m->hh.next) {
         if (g->protocol.p == NULL ||
-            subscription_names(group_member_subscription(m, &g->protocol),
-                               topic)) {
-            return true;
+            !mark_subscription(group_member_subscription(m, &g->protocol),
+                               marks)) {
+            return false;
         }
     }
-    return false;
+    return true;
 }
 
-/* As consumer_subscribes, for groups of either protocol. */
+/* Which of the topics some member subscribes to, or might. */
 static void group_subscribes(const struct classic_group *g,
                              const struct wire_str *topics, int n, bool *out)
 {
-    if (g->consumer != NULL) {
-        consumer_subscribes(g->consumer, topics, n, out);
+    struct topic_marks marks;
+    if (n == 0) {
         return;
     }
+    topic_marks_init(&marks, topics, (size_t)n);
+    bool known = g->consumer != NULL
+                     ? consumer_mark_subscribed(g->consumer, &marks)
+                     : classic_mark_subscribed(g, &marks);
     for (int i = 0; i < n; i++) {
-        out[i] = classic_subscribes(g, topics[i]);
+        out[i] = !known || topic_marks_has(&marks, topics[i]);
     }
+    topic_marks_free(&marks);
 }
 
 static void offset_delete_fire(struct answer *a)
@@ -694,7 +708,8 @@ static enum kafka_error offset_delete_decide(struct replicated_write *w,
     struct wire_str *topics = mem_alloc((n + 1) * sizeof *topics);
     bool *subscribed = mem_zalloc(n + 1);
     for (size_t i = 0; i < n; i++) {
-        topics[i] = req->offsets[i].topic;
+        bool is_there = req->offsets[i].error == KAFKA_NONE;
+        topics[i] = is_there ? req->offsets[i].topic : TEXT("");
     }
     group_subscribes(g, topics, req->n_offsets, subscribed);
     for (int i = 0; i < req->n_offsets; i++) {

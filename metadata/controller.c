@@ -43,6 +43,7 @@ struct work {
     log_index need;  /* WAITING: applied by all; 0: leaders missing */
     int at_result;   /* up to here all partitions have leaders */
     int32_t at_partition;
+    bool made_nothing;
     struct group_read read;
 };
 
@@ -192,12 +193,12 @@ static bool leader_can_be(struct metadata *m, const struct image_partition *p)
     return n > p->n_replicas / 2;
 }
 
-/* What an item made; or found there, since somebody else may just have made it.
- */
+/* What an item made. Of a change that made nothing: what it found there, since
+ * somebody else may just have made that. */
 static const struct image_topic *topic_of(const struct work *w, int item)
 {
     const struct metadata_topic_result *r = &w->answer.results[item];
-    if (r->error == KAFKA_TOPIC_ALREADY_EXISTS &&
+    if (r->error == KAFKA_TOPIC_ALREADY_EXISTS && w->made_nothing &&
         w->change.kind == CHANGE_CREATE_TOPICS && item < w->change.n) {
         const char *name = w->change.u.create[item].name;
         return image_topic(w->m->image, name, strlen(name));
@@ -346,6 +347,7 @@ static void confirmed(struct group_read *read, enum err status)
     struct metadata *m = w->m;
     ASSERT(w->state == WORK_CONFIRMING);
     w->state = WORK_WAITING; /* nothing points to it any more */
+    w->made_nothing = true;
     if (status == ERR_OK && lacks_leaders(w)) {
         w->index = m->applied;
         work_wait(w);

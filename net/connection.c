@@ -709,8 +709,7 @@ static size_t held_by_waiting(const struct connection *c)
     size_t bytes = 0;
     if (c->ended || first == NULL || first->state != SLOT_BEGUN ||
         (first->rq.api_key != API_FETCH && first->parked == 0) ||
-        (env_now_ns(c->all->env) - first->read_ns) / 1000000 <
-            LIMIT_FRAME_STALL_MS) {
+        env_now_ms(c->all->env) - first->begun_ms < LIMIT_FRAME_STALL_MS) {
         return 0;
     }
     for (const struct slot *s = first; s != NULL; s = s->next) {

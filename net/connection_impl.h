@@ -33,6 +33,7 @@ struct slot {
     size_t decoded;   /* of them, what its handler took until now */
     size_t parked;    /* and what counts among connections.parked */
     uint64_t read_ns; /* when it was there */
+    uint64_t begun_ms;
     struct wire_writer out;
     struct iovec *iov; /* pieces of `out`, when they need several writes */
     int n_iov, n_sent;
@@ -98,6 +99,7 @@ struct connections {
     size_t memory;
     size_t answers;             /* of it, answers not yet written */
     size_t parked;              /* and requests that wait for their group */
+    uint64_t parked_tell_ms;    /* not before: that there are too many */
     struct connection *starved; /* in order of waiting */
     unsigned n_short;           /* of them, for memory */
     uint64_t tickets;           /* given out */

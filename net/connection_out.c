@@ -2,6 +2,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "net/connection_impl.h"
 #include "net/frame.h"
@@ -93,23 +94,39 @@ static bool may_answer_with_much(const struct request *rq)
     return rq->api_key == API_FETCH || rq->api_key == API_SHARE_FETCH;
 }
 
+#define PARKED_TOLD_MS 10000
+
+static void tell_parked(struct connections *all)
+{
+    uint64_t now = env_now_ms(all->env);
+    if (now >= all->parked_tell_ms) {
+        all->parked_tell_ms = now + PARKED_TOLD_MS;
+        log_warn("net",
+                 "members of groups are turned away: those that wait for a "
+                 "rebalance hold too much of request.memory.bytes bytes=%zu",
+                 all->parked);
+    }
+}
+
 /* JoinGroup and SyncGroup wait for other clients as long as those like, also
- * when their connection is gone: together they may hold a quarter of the
- * memory. One of ordinary size gets in until they hold half. */
+ * when their connection is gone. Joins may hold five eighths of the memory; one
+ * more is for SyncGroup, whose leader's ends the waiting. */
 static void slot_park(struct slot *s)
 {
     struct connections *all = s->c->all;
-    size_t most =
-        all->options.memory_max / (s->charged <= LIMIT_FRAME_SCARCE ? 2 : 4);
-    if (s->rq.api_key != API_JOIN_GROUP && s->rq.api_key != API_SYNC_GROUP) {
+    bool joins = s->rq.api_key == API_JOIN_GROUP;
+    if (!joins && s->rq.api_key != API_SYNC_GROUP) {
         return;
     }
+    size_t most = all->options.memory_max / 8 * (joins ? 5 : 6);
     most = most > LIMIT_PARKED_LEAST ? most : LIMIT_PARKED_LEAST;
     s->rq.must_not_wait = all->parked + s->charged > most;
-    if (!s->rq.must_not_wait) {
-        s->parked = s->charged;
-        all->parked += s->parked;
+    if (s->rq.must_not_wait) {
+        tell_parked(all);
+        return;
     }
+    s->parked = s->charged;
+    all->parked += s->parked;
 }
 
 /* What a handler took counts as the request's memory. */
@@ -193,6 +210,7 @@ void connection_begin_requests(struct connection *c)
         c->waiting =
             s->next != NULL && s->next->state == SLOT_WAITING ? s->next : NULL;
         s->state = SLOT_BEGUN;
+        s->begun_ms = env_now_ms(all->env);
         c->n_begun++;
         if (may_dispatch(c, &s->rq)) {
             slot_park(s);

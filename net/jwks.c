@@ -37,6 +37,7 @@ struct set {
     struct jws_slot *slot;
     uint32_t crc;    /* of what the keys were made from */
     uint32_t failed; /* looks in a row without a set */
+    bool unreached;  /* the last of them: its provider did not answer */
     /* of a look that is under way */
     void *data; /* as `came` */
     size_t size;
@@ -301,7 +302,13 @@ static void on_got(struct https_get *get, const void *data, size_t size,
         set->came = mem_alloc(size + 1);
         memcpy(set->came, data, size);
         set->n_came = size;
-    } else if (set->failed++ == 0) { /* once, until it is there again */
+        if (set->unreached) { /* what is wrong from now on is news */
+            set->failed = 0;
+            set->unreached = false;
+        }
+    } else if (!set->unreached) { /* told once, until it answers again */
+        set->failed++;
+        set->unreached = true;
         log_error("net",
                   "the keys of tokens cannot be fetched, and those before "
                   "count: %s url=%s listener=%s",

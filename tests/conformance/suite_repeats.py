@@ -15,6 +15,7 @@ PARTITIONS = 1000
 GATHERED_MIB = 256  # LIMIT_REQUEST_GATHERED
 MEMORY = 4 << 20  # for requests, where they are to use it up
 COORDINATOR_NOT_AVAILABLE, INVALID_TOPIC, INCONSISTENT_GROUP_PROTOCOL = 15, 17, 23
+INVALID_REQUEST = 42
 ONE = {"name": "t", "partition_indexes": [0]}
 
 # API, version, values, and whether it is answered
@@ -60,6 +61,7 @@ class Repeats:
                 for case in CASES:
                     self.report.check("%s %d" % case[:2], self.case, *case)
                 self.report.check("a member leaves again and again", self.leaves)
+                self.report.check("offsets of a group with a long name", self.long_name)
                 self.report.check("a member with thousands of protocols", self.protocols)
         more = {"request_memory_bytes": MEMORY, "group_initial_rebalance_delay_ms": 0}
         self.service = Service(self.flotilla, self.port, **more)
@@ -117,6 +119,20 @@ class Repeats:
         self.done("consumer_group_heartbeat", 1, dict(beat, topic_partitions=[]))
         members = [{"member_id": "", "group_instance_id": "a"}] * 10000
         return self.case("leave_group", 4, {"group_id": "m", "members": members}, True)
+
+    def long_name(self):
+        group, many = "n" * 32000, [{"partition_index": 0}] * 20000
+        ask = {"group_id": group, "topics": [{"name": "t", "partition_indexes": [0] * 20000}]}
+        code = self.ask("offset_fetch", 7, ask)["error_code"]
+        expect(code == INVALID_REQUEST, "error %d" % code)
+        who = {"transactional_id": "y", "transaction_timeout_ms": 60000}
+        self.done("init_producer_id", 2, who)
+        given = self.ask("init_producer_id", 2, who)
+        who = {key: given[key] for key in ("producer_id", "producer_epoch")}
+        who.update(transactional_id="y", group_id=group)
+        self.done("add_offsets_to_txn", 2, who)
+        commit = dict(who, topics=[{"name": "t", "partitions": many}])
+        return self.case("txn_offset_commit", 2, commit, True)
 
     def protocols(self):
         many = [{"name": "p%d" % i, "metadata": b""} for i in range(10000)]

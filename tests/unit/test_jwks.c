@@ -297,11 +297,13 @@ START_TEST(test_fetched__trouble_is_told_once)
     begin("DNS:provider");
     log_set_sink(count_errors, &n);
     sim_run_for(sim, 3 * SIM_S);
-    snprintf(answer, sizeof answer, "%s",
-             _i == 0 ? "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
-                     : "HTTP/1.1 503 No\r\n\r\n");
-    sim_run_for(sim, 120 * SIM_S);
-    ck_assert_int_eq(n, 1);
+    for (int k = 0; k < 2; k++) { /* one kind of it, then the other */
+        snprintf(answer, sizeof answer, "%s",
+                 _i == k ? "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
+                         : "HTTP/1.1 503 No\r\n\r\n");
+        sim_run_for(sim, 120 * SIM_S);
+        ck_assert_int_eq(n, k + 1);
+    }
     finish();
 }
 END_TEST
