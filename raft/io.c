@@ -354,7 +354,8 @@ static void core_append_result(struct group *g, const struct raft_message *in)
         return;
     if (g->delivery == DELIVERS_REST && a->rejected == 0)
         m.flags |= MESSAGE_REST;
-    if ((g->delivery == DELIVERS_QUIET || g->result_follows) && a->rejected == 0)
+    if ((g->delivery == DELIVERS_QUIET || g->result_follows) &&
+        a->rejected == 0)
         return;
     send_small(g, &m, group_node_of(g, in->server_id));
 }
