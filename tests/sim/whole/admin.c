@@ -572,8 +572,9 @@ static void trim(struct admin *a, struct slot *s)
     ask(a, s->leader, API_DELETE_RECORDS, &q, trim_done);
 }
 
-static void read_record(struct admin *a, struct slot *s, int64_t offset,
-                        const struct batch_record *record)
+/* `low`: where the log begins, as far as who answered must know. */
+static void read_record(struct admin *a, struct slot *s, int64_t low,
+                        int64_t offset, const struct batch_record *record)
 {
     int64_t value[3] = {-1, -1, -1};
     if (record->value_size == sizeof value) {
@@ -587,9 +588,9 @@ static void read_record(struct admin *a, struct slot *s, int64_t offset,
              (long long)s->incarnation, (long long)offset, (long long)value[2],
              (long long)value[1], (long long)value[0]);
     }
-    if (offset != s->read_at || offset < s->low || offset >= RECORDS_MAX) {
+    if (offset != s->read_at || offset < low || offset >= RECORDS_MAX) {
         FAIL(a, s, "offset %lld is read at %lld, the log begins at %lld",
-             (long long)offset, (long long)s->read_at, (long long)s->low);
+             (long long)offset, (long long)s->read_at, (long long)low);
     }
     if ((s->acked[offset] != 0 && s->acked[offset] != value[2] + 1) ||
         (s->offsets[value[2]] != 0 && s->offsets[value[2]] != offset + 1)) {
@@ -634,7 +635,8 @@ static void read_batches(struct admin *a, struct slot *s,
         while (batch_records_next(&records, &record)) {
             int64_t offset = h.base_offset.v + record.offset_delta;
             if (offset >= s->read_at) {
-                read_record(a, s, offset, &record);
+                read_record(a, s, newest ? s->low : in->log_start_offset,
+                            offset, &record);
             }
         }
         batch_records_close(&records);
