@@ -6,7 +6,7 @@
 # corpus from samples and from what was found, as small as it goes.
 FUZZ_TARGETS := $(patsubst tests/fuzz/fuzz_%.c,%,$(filter-out \
   tests/fuzz/fuzz_repair.c,$(wildcard tests/fuzz/fuzz_*.c)))
-FUZZ_PACKAGES := clang libclang-rt-14-dev
+FUZZ_PACKAGES := clang libclang-rt-dev
 FUZZ_B := build/fuzz
 TIME ?= 60
 FUZZ_SEED ?= 0

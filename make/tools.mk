@@ -1,22 +1,6 @@
-# What there is to run and to test besides unit tests: make deps installs what
-# the build needs; make run and make test do everything by themselves.
-PACKAGES_LIBRARIES := libc6-dev libuv1-dev libraft-dev libisal-dev zlib1g-dev \
-  libsnappy-dev liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev \
-  librdkafka-dev libpcre2-dev libssl-dev uthash-dev
-PACKAGES := gcc make $(PACKAGES_LIBRARIES) check libsubunit-dev python3
-# more, for conformance by foreign clients and the kill test
-PACKAGES_FOREIGN := kcat openssl python3-venv openjdk-17-jdk-headless maven \
-  krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
-  python3-gssapi faketime strace \
-  g++ rapidjson-dev libcurl4-openssl-dev \
-  $(if $(shell command -v npm),,nodejs npm) \
-  $(if $(shell command -v go),,golang-go) $(if $(shell command -v cargo),,cargo)
-
-.PHONY: deps deps-foreign run test
-deps:
-	@./make/deps.sh $(PACKAGES)
-deps-foreign: deps
-	@./make/deps.sh $(PACKAGES_FOREIGN)
+# What there is to run and to test besides unit tests. make run and make test
+# install what they need (deps.mk).
+.PHONY: run test
 
 # A local cluster of three brokers: make run ARGS='-n 1 --port 9192'
 ARGS ?=

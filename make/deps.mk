@@ -1,0 +1,26 @@
+# `make deps` installs the packages that the build and the unit tests need, and
+# `make deps-foreign` those for the tests with foreign clients. The names are
+# Debian's (12 and 13); deps.sh translates them for dnf.
+PACKAGES_LIBRARIES := libc6-dev libuv1-dev libisal-dev zlib1g-dev \
+  libsnappy-dev liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev \
+  librdkafka-dev libpcre2-dev libssl-dev uthash-dev
+# Only Debian 12 packages libraft 0.15.0.
+ifneq ($(shell grep -sx VERSION_CODENAME=bookworm /etc/os-release),)
+PACKAGES_LIBRARIES += libraft-dev
+endif
+PACKAGES := gcc make pkgconf ca-certificates xz-utils $(PACKAGES_LIBRARIES) \
+  check libsubunit-dev python3 python3-venv
+# $(call unless_installed,PROGRAM,PACKAGES): toolchains often come from elsewhere.
+unless_installed = $(if $(shell command -v $(1)),,$(2))
+PACKAGES_FOREIGN = kcat openssl maven krb5-kdc krb5-admin-server krb5-user \
+  libsasl2-modules-gssapi-mit python3-gssapi faketime strace \
+  g++ rapidjson-dev libcurl4-openssl-dev \
+  $(call unless_installed,javac,default-jdk-headless) \
+  $(call unless_installed,npm,nodejs npm) \
+  $(call unless_installed,go,golang-go) $(call unless_installed,cargo,cargo)
+
+.PHONY: deps deps-foreign
+deps:
+	@./make/deps.sh $(PACKAGES)
+deps-foreign: deps
+	@./make/deps.sh $(PACKAGES_FOREIGN)
