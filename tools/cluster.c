@@ -9,6 +9,7 @@
 #include "tools/address.h"
 #include "tools/client.h"
 #include "tools/cluster_level.h"
+#include "tools/health_warnings.h"
 #include "tools/local_health.h"
 #include "tools/min_isr.h"
 #include "tools/move_state.h"
@@ -464,6 +465,7 @@ static void print_health(const struct cli *cli, json_t *all)
     if (json_array_size(reasons) == 0) {
         client_tell_hidden(cli, probe_ms(cli));
     }
+    health_warnings_print(cli, json_object_get(all, "warnings"));
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(all);
         return;
@@ -498,6 +500,14 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
     bool healthy = json_array_size(reasons) == 0;
     json_object_set_new(all, "healthy", json_boolean(healthy));
     json_object_set_new(all, "reasons", reasons);
+    const struct health_check check = {.cli = cli,
+                                       .metadata = m,
+                                       .timeout_ms = probe_ms(cli),
+                                       .warnings = json_array()};
+    if (healthy || !cli_has(cli, "until-healthy")) {
+        health_warnings_find(&check);
+    }
+    json_object_set_new(all, "warnings", check.warnings);
     *status = healthy ? EXIT_DONE : EXIT_FAILED;
     rd_kafka_metadata_destroy(m);
     return all;

@@ -20,6 +20,7 @@
 #include "tools/key_files.h"
 #include "tools/open_listeners.h"
 #include "tools/providers.h"
+#include "tools/two_replicas.h"
 
 extern char **environ;
 
@@ -609,6 +610,7 @@ static bool report_ignored(struct load *load)
     }
     check_super_users(load);
     open_listeners_tell(load->config, warn, load);
+    two_replicas_check_config(load->config, warn, load);
     return check_key_files(load) && check_security(load) &&
            check_policies(load);
 }

@@ -17,6 +17,7 @@
 #include "tools/partition_verbs.h"
 #include "tools/time_text.h"
 #include "tools/rights.h"
+#include "tools/two_replicas.h"
 
 #define RIGHTS_MS 2000
 
@@ -359,6 +360,7 @@ int node_drain_run(struct cli *cli)
         status = check_plan(cli, id, rows);
     } else {
         tell_kept(cli, id, rows);
+        two_replicas_warn_drain(cli, &nodes, id);
     }
     if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
         status = want(cli, id, drain, for_ms);

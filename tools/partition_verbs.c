@@ -20,6 +20,7 @@
 #include "tools/move_watch.h"
 #include "tools/output.h"
 #include "tools/partition_target.h"
+#include "tools/two_replicas.h"
 #include "tools/watch_line.h"
 #include "tools/node_verbs.h"
 #include "tools/wire_call.h"
@@ -594,6 +595,7 @@ int partition_move_run(struct cli *cli)
         status = partition_target_place(cli, rows, off, factor);
     }
     if (status == EXIT_DONE) {
+        two_replicas_warn_moves(cli, rows);
         status = carry_out(cli, rows, back, look_at_moves);
     }
     json_decref(rows);

@@ -10,6 +10,7 @@
 #include "tools/output.h"
 #include "tools/silent.h"
 #include "tools/topic_match.h"
+#include "tools/two_replicas.h"
 #include "tools/where.h"
 #include "tools/rights.h"
 #include "tools/nodes.h"
@@ -55,11 +56,8 @@ static int print_created(const struct cli *cli, bool existed)
     for (int i = 0; (text = cli_value_at(cli, "config", i)) != NULL; i++) {
         config_tell_idle(cli, CONFIG_TOPIC, text, strcspn(text, "="));
     }
-    if (!existed && cli_number(cli, "replicas", -1, 1, 9) == 2) {
-        fprintf(stderr,
-                "Two replicas need each other: unlike in Kafka, %s is not "
-                "served while one of them is down. Three bear that.\n",
-                name);
+    if (!existed) {
+        two_replicas_warn_created(cli, name);
     }
     if (cli_output(cli) == OUTPUT_JSON) {
         json_t *row =

@@ -1,0 +1,25 @@
+/* Warnings about replication factor 2. A partition needs a majority of its
+ * replicas, so two replicas tolerate no failure, unlike in Kafka. */
+#ifndef TOOLS_TWO_REPLICAS_H
+#define TOOLS_TWO_REPLICAS_H
+
+#include "config/keys.h"
+#include "tools/health_warnings.h"
+#include "tools/nodes.h"
+
+/* Calls `warn` for each default replication factor that is 2. */
+void two_replicas_check_config(const struct broker_config *config,
+                               void (*warn)(void *arg, const char *sentence),
+                               void *arg);
+void two_replicas_check_health(const struct health_check *check);
+/* After `topic create`: warns if the topic has two replicas, by --replicas or
+ * by the broker's default. */
+void two_replicas_warn_created(const struct cli *cli, const char *topic);
+/* `moves`: rows with "topic", "partition" and the target brokers in "to". */
+void two_replicas_warn_moves(const struct cli *cli, const json_t *moves);
+/* Warns of replicated partitions that have no majority in sync without
+ * `broker`: those with two replicas, and those that have lost one already. */
+void two_replicas_warn_drain(const struct cli *cli, const struct nodes *nodes,
+                             int32_t broker);
+
+#endif
