@@ -9,6 +9,7 @@ OPTIONS := ARGS B CHAOS CUT DIR FROM FUZZ_SEED GROWTH_MB HALF HASH_SEEDS \
   PARTITIONS PARTS PATIENCE PEER RATE RECORDS REPLAY ROUNDS ROUNDS_BENCH ROWS \
   SAN SANITIZED_SEEDS SCALE SEED SET SHARDS SHORT STOPS SYSTEMS TARGET TESTS \
   TIME TOGETHER V WORKLOAD WRITE
+OPTIONS += LIBRAFT_ASSERTS WERROR
 $(foreach o,$(OPTIONS),$(if $(filter environment,$(origin $(o))),$(eval undefine $(o))))
 CC ?= gcc
 ifeq ($(origin CC),default)
@@ -20,19 +21,28 @@ Q := $(if $(V),,@)
 OPT ?= -O2 -g
 WARN := -std=c11 -D_GNU_SOURCE -Wall -Wextra -Wpedantic -Wconversion \
   -Wsign-conversion -Wshadow -Wundef -Wmissing-prototypes -Wcast-qual -Wvla \
-  -Wformat=2 -Wswitch-enum -Werror
+  -Wformat=2 -Wswitch-enum
+# Warnings are errors for developers and in CI, but not for the goals of a user,
+# whose compiler may be newer than ours. WERROR=1 or WERROR=0 overrides this.
+USER_GOALS := all run install deps deb portable image image-archive clean
+WERROR ?= $(if $(filter-out $(USER_GOALS),$(MAKECMDGOALS)),1,0)
+ifeq ($(WERROR),1)
+WARN += -Werror
+endif
 # librdkafka's macros use what clang calls an extension.
 ifneq ($(findstring clang,$(CC)),)
 WARN += -Wno-gnu-statement-expression
 endif
-CFLAGS_ALL := $(WARN) $(OPT) -fno-omit-frame-pointer $(SAN) -iquote . -iquote $(B)/gen
+CFLAGS_ALL = $(WARN) $(OPT) -fno-omit-frame-pointer $(SAN) -iquote . \
+  -iquote $(B)/gen $(LIBRARY_CFLAGS) $(CPPFLAGS) $(CFLAGS)
+# An object that was compiled with warnings has them in a file beside it. A
+# build with -Werror compiles those objects again, and only those.
+COMPILE = $(CC) $(CFLAGS_ALL) -MMD -MP -c -o $@ $< 2>$@.warnings; status=$$?; \
+  if [ -s $@.warnings ]; then cat $@.warnings >&2; else rm $@.warnings; fi; \
+  exit $$status
 # Where the libraries are, if not in this system (make image ARCH=...). What the
 # environment says by this name is of other programs.
 SYSROOT :=
-RAFT_A := $(firstword $(wildcard $(SYSROOT)/usr/lib/*/libraft.a))
-LIBS := $(RAFT_A) -luv -lisal -lz -lsnappy -llz4 -lzstd -lsmartcols \
-  -ljansson -lrdkafka -lpcre2-8 -lssl -lcrypto -lpthread -lm
-TEST_LIBS := -lcheck -lsubunit -lrt -lpthread -lm
 
 LIB_DIRS := base config raft raft/log raft/peer partition metadata coordinator \
   broker net net/api admin
@@ -46,14 +56,16 @@ UNIT_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tests/unit/*.c))
 .PHONY: all
 all: $(B)/flotilla $(B)/libflotilla.a
 
-include $(wildcard make/*.mk)
+# The other parts use the variables of these two in their prerequisites.
+FIRST_PARTS := make/libraries.mk make/gen.mk
+include $(FIRST_PARTS) $(filter-out $(FIRST_PARTS),$(sort $(wildcard make/*.mk)))
 
 $(B)/libflotilla.a: $(LIB_OBJ) $(GEN_OBJ)
 	@rm -f $@
 	@echo "  AR   $@"
 	$(Q)ar rcs $@ $^
 
-$(B)/flotilla: $(TOOL_OBJ) $(B)/libflotilla.a
+$(B)/flotilla: $(TOOL_OBJ) $(B)/libflotilla.a $(RAFT_A)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $(TOOL_OBJ) $(B)/libflotilla.a $(LIBS)
 
@@ -72,15 +84,16 @@ $(B)/libtools.a: $(filter-out $(B)/tools/main.o,$(TOOL_OBJ))
 	@rm -f $@
 	$(Q)ar rcs $@ $^
 $(B)/unit/%: $(B)/tests/unit/%.o $(B)/libunit.a $(SIM_LIB_OBJ) \
-    $(CHECKER_OBJ) $(B)/libtools.a $(B)/libflotilla.a
+    $(CHECKER_OBJ) $(B)/libtools.a $(B)/libflotilla.a $(RAFT_TEST_A)
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
-	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(LIBS) $(TEST_LIBS)
+	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS) $(TEST_LIBS)
 UNIT_BIN := $(patsubst tests/unit/%.c,$(B)/unit/%,$(wildcard tests/unit/test_*.c))
 
-$(B)/sim_main: $(SIM_OBJ) $(WHOLE_OBJ) $(CHECKER_OBJ) $(B)/libflotilla.a
+$(B)/sim_main: $(SIM_OBJ) $(WHOLE_OBJ) $(CHECKER_OBJ) $(B)/libflotilla.a \
+    $(RAFT_TEST_A)
 	@echo "  LINK $@"
-	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(LIBS)
+	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS)
 
 # Which commit the binary is of; the file changes only when that does.
 COMMIT := $(or $(firstword $(shell ./make/released.sh 2>/dev/null)),unknown)
@@ -116,9 +129,12 @@ uninstall:
 $(B)/%.o: %.c | $(GEN_HEADERS)
 	@mkdir -p $(@D)
 	@echo "  CC   $<"
-	$(Q)$(CC) $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
+	$(Q)$(COMPILE)
 
 -include $(shell find $(B) -name '*.d' -type f 2>/dev/null)
+ifeq ($(WERROR),1)
+$(basename $(shell find $(B) -name '*.o.warnings' 2>/dev/null)): FORCE
+endif
 
 .SECONDARY: $(UNIT_OBJ) $(CHECKER_OBJ)
 # that which takes longest begins first

@@ -21,9 +21,9 @@ fuzz-build: $(FUZZ_TARGETS:%=$(B)/fuzz_%)
 $(B)/fuzz_%: $(B)/tests/fuzz/fuzz_%.o $(B)/tests/fuzz/fuzz.o \
     $(B)/tests/fuzz/fuzz_repair.o $(B)/libunit.a \
     $(filter-out $(B)/tests/sim/main%.o,$(SIM_OBJ)) \
-    $(B)/libflotilla.a
+    $(B)/libflotilla.a $(RAFT_TEST_A)
 	@echo "  LINK $@"
-	$(Q)$(CC) $(CFLAGS_ALL) -fsanitize=fuzzer -o $@ $^ $(LIBS) $(TEST_LIBS)
+	$(Q)$(CC) $(CFLAGS_ALL) -fsanitize=fuzzer -o $@ $^ $(SYSTEM_LIBS) $(TEST_LIBS)
 fuzz: deps
 	@./make/deps.sh $(FUZZ_PACKAGES)
 	@$(FUZZ_MAKE)

@@ -9,7 +9,7 @@ GEN_OBJ := $(GEN_C:%.c=%.o)
 # alone that stay the same, so the stamp carries the time.
 GEN_HEADERS := $(GEN_DIR)/.stamp
 
-$(GEN_DIR)/.stamp: net/schema/generate.py $(SCHEMA)
+$(GEN_DIR)/.stamp: net/schema/generate.py $(SCHEMA) | $(RAFT_A)
 	@mkdir -p $(@D)
 	@echo python3 net/schema/generate.py
 	@python3 net/schema/generate.py $(GEN_DIR) $(SCHEMA)
@@ -18,4 +18,4 @@ $(GEN_H) $(GEN_C): $(GEN_DIR)/.stamp
 	@:
 $(GEN_OBJ): $(GEN_DIR)/%.o: $(GEN_DIR)/%.c
 	@echo "  CC   $<"
-	$(Q)$(CC) $(CFLAGS_ALL) -MMD -MP -c -o $@ $<
+	$(Q)$(COMPILE)

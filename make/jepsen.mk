@@ -36,4 +36,4 @@ jepsen-control: jepsen-build
 	@python3 jepsen/run.py --control $(JEPSEN_ARGS)
 $(B)/jepsen-nosync.so: jepsen/nosync.c
 	@echo "  LINK $@"
-	$(Q)$(CC) $(CFLAGS_ALL) -shared -fPIC -o $@ $<
+	$(Q)$(CC) $(CFLAGS_ALL) -shared -fPIC -o $@ $< $(LDFLAGS)

@@ -30,7 +30,7 @@ lint-layers:
 lint-headers: $(GEN_HEADERS)
 	@echo $@
 	@tests/lint/headers.sh . $(CC) $(WARN) -Wno-unused-macros -iquote . \
-	  -iquote $(B)/gen
+	  -iquote $(B)/gen $(LIBRARY_CFLAGS)
 # Clock, randomness, files, sockets and threads come through base/env only.
 lint-symbols: $(LIB_OBJ) $(GEN_OBJ)
 	@echo $@
@@ -40,7 +40,8 @@ lint-clang: $(GEN_HEADERS) $(B)/gen/tools/commit.h
 	@./make/deps.sh clang
 	@echo $@
 	@printf '%s\n' $(LINT_C) | xargs -P 2 -n 16 $(CLANG) $(WARN) \
-	  -Wno-gnu-statement-expression -fsyntax-only -iquote . -iquote $(B)/gen
+	  -Wno-gnu-statement-expression -fsyntax-only -iquote . -iquote $(B)/gen \
+	  $(LIBRARY_CFLAGS)
 # Each of the gates above catches the faults planted for it.
 lint-selftest:
 	@echo $@

@@ -7,19 +7,19 @@ PORTABLE := $(B)/portable/flotilla
 PACKAGES_PORTABLE := nasm
 PACKAGES_DEB := debhelper
 # shared ones are left to what every system has
-LIBS_PORTABLE := $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartcols.a \
+LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartcols.a \
   -Wl,-Bstatic -luv_a -lrdkafka -lsnappy -ljansson -lpcre2-8 -lssl -lcrypto -llz4 -lzstd \
   -lz -lstdc++ -Wl,-Bdynamic -static-libgcc -lpthread -ldl -lm
 .PHONY: portable
 portable: deps
 	@./make/deps.sh $(PACKAGES_PORTABLE)
-	@$(MAKE) --no-print-directory $(PORTABLE)
+	@$(MAKE) --no-print-directory -j$$(nproc) WERROR=$(WERROR) all $(PORTABLE)
 $(B)/static/libisal.a:
 	@echo "  LIBS $(@D)"
 	$(Q)CC="$(CC)" ./make/static.sh $(@D)
 # Without symbols: those have paths of this machine.
 $(PORTABLE): $(TOOL_OBJ) $(B)/tools/portable/sasl.o $(B)/libflotilla.a \
-    $(B)/static/libisal.a
+    $(B)/static/libisal.a $(RAFT_A)
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -s -pie -Wl,-z,relro,-z,now -o $@ $(TOOL_OBJ) \
@@ -35,7 +35,7 @@ dist:
 	  --add-virtual-file="$(DIST)/.released:$$(./make/released.sh)" HEAD | \
 	  gzip -9n >$(B)/$(DIST).tar.gz
 	@echo $(B)/$(DIST).tar.gz
-deb: portable all
+deb: portable
 	@./make/deps.sh $(PACKAGES_DEB)
 	@./deploy/debian/build.sh $(PORTABLE) $(B)
 # The second one is linked and packed anew.

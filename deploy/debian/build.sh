@@ -23,12 +23,13 @@ install -D -m 644 NOTICE "$installed/usr/share/doc/flotilla/NOTICE"
 cd "$build/deb/flotilla/debian"
 rm build.sh server.properties
 sed -i "s|@MAINTAINER@|$maintainer|" control
-for library in libuv1-dev libraft-dev libisal-dev zlib1g-dev libsnappy-dev \
+for library in libuv1-dev libisal-dev zlib1g-dev libsnappy-dev \
     liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev librdkafka-dev \
-    libpcre2-dev libssl-dev libstdc++-12-dev uthash-dev; do
+    libpcre2-dev libssl-dev "libstdc++-$(gcc -dumpversion)-dev" uthash-dev; do
     printf '\n\n==== %s ====\n\n' "$library"
     cat "/usr/share/doc/$library/copyright"
 done >>copyright
+printf '\n\n==== libraft ====\n\n' | cat - "$build/libraft/copyright" >>copyright
 cat >changelog <<EOF
 flotilla ($version) unstable; urgency=medium
 

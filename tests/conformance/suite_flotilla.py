@@ -730,7 +730,8 @@ class Verbs:
             with open(path) as f:
                 names.update(re.findall(r"\$\(([A-Z_]+)[):]", f.read()))
         names -= {"CC", "PREFIX", "DESTDIR", "SIM_SEEDS", "CLANG", "CLANG_FORMAT",
-                  "CLANG_TIDY", "CPPCHECK", "MAKE", "CURDIR"}
+                  "CLANG_TIDY", "CPPCHECK", "MAKE", "CURDIR", "MAKECMDGOALS", "CFLAGS",
+                  "CPPFLAGS", "LDFLAGS", "PKG_CONFIG", "LIBRAFT_SOURCE"}
         env = dict.fromkeys(names, "of-others") | {"PATH": os.environ["PATH"]}
         told = run(["make", "-C", ROOT, "-pn", "clean", "SEED=77"], env=env).decode()
         taken = [line[:60] for line in told.splitlines() if "of-others" in line]
