@@ -54,6 +54,21 @@ static enum kafka_error check_producer(const struct transaction_state *s,
 }
 
 /* ---- begin --------------------------------------------------------------- */
+struct producer_identity transaction_claimed(struct producer_identity sent)
+{
+    return sent.id == 0 && sent.epoch == 0 ? transaction_new.producer : sent;
+}
+
+/* Was `older` issued for this transactional id before `newer`? The id changes
+ * only after the last epoch, or after the one before it if that was fenced. */
+static bool precedes(struct producer_identity older,
+                     struct producer_identity newer)
+{
+    return older.id == newer.id
+               ? older.epoch < newer.epoch
+               : older.id >= 0 && older.epoch >= TRANSACTION_EPOCH_LAST - 1;
+}
+
 static bool may_begin(const struct transaction_state *s,
                       struct producer_identity expected)
 {
@@ -81,8 +96,10 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
         }
         return KAFKA_CONCURRENT_TRANSACTIONS;
     }
-    if (s->phase == TRANSACTION_EMPTY && expected.id >= 0 &&
-        s->producer.id >= 0 && !same(expected, s->producer)) {
+    /* An identity from elsewhere does not prove that this is a retry: two
+     * producers may both send it, so each gets an epoch of its own. */
+    if (s->phase == TRANSACTION_EMPTY && s->producer.id >= 0 &&
+        precedes(expected, s->producer)) {
         return KAFKA_NONE; /* the answer was lost: the same one again */
     }
     ASSERT(transaction_is_over(s));

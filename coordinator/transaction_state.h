@@ -73,6 +73,9 @@ extern const struct transaction_state transaction_new;
  * TRANSACTION_NEEDS_ID. */
 #define TRANSACTION_NEEDS_ID KAFKA_COORDINATOR_NOT_AVAILABLE
 
+/* The identity that an InitProducerId request claims. Some clients send 0/0
+ * instead of -1/-1 for none; producer id 0 is never issued. */
+struct producer_identity transaction_claimed(struct producer_identity sent);
 /* InitProducerId; `expected` as the client gave it. Ongoing: *out is the abort
  * that has to come first, and the answer CONCURRENT_TRANSACTIONS. */
 enum kafka_error transaction_begin(const struct transaction_state *s,

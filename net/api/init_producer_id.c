@@ -65,7 +65,8 @@ static void block_back(struct shard_task *task)
     struct broker_shard *s = task->home;
     enum kafka_error error = b->error;
     if (error == KAFKA_NONE) {
-        s->clients->producer_id_next = b->first;
+        /* Id 0 is never issued: see transaction_claimed. */
+        s->clients->producer_id_next = b->first == 0 ? 1 : b->first;
         s->clients->producer_id_end = b->first + b->size;
     }
     mem_free(b);
@@ -77,9 +78,10 @@ static void block_granted(struct metadata_call *call)
     struct block_call *b = call->arg;
     b->first = call->first_id;
     b->size = 1000;
-    /* retriable for clients whatever it was: the next try may do */
+    /* Clients retry this. After COORDINATOR_NOT_AVAILABLE, a Java producer
+     * without a transactional id would look for a coordinator. */
     b->error = call->error == KAFKA_NONE ? KAFKA_NONE
-                                         : KAFKA_COORDINATOR_NOT_AVAILABLE;
+                                         : KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
     shard_task_end(&b->task);
 }
 
@@ -164,7 +166,8 @@ static void begin_transactions(struct request *rq,
     step->req = (struct transaction_request){
         .kind = TRANSACTION_BEGIN,
         .transactional_id = in->transactional_id,
-        .producer = {in->producer_id, in->producer_epoch},
+        .producer = transaction_claimed(
+            (struct producer_identity){in->producer_id, in->producer_epoch}),
         .timeout_ms = in->transaction_timeout_ms,
     };
     step->back = begun;

@@ -244,6 +244,21 @@ START_TEST(test_transaction_state__same_producer_begins_again)
 }
 END_TEST
 
+/* Two producers claim the same identity, which this id never had. */
+START_TEST(test_transaction_state__foreign_identity_is_no_retry)
+{
+    const struct producer_identity foreign = {3, 4};
+    struct transaction_state first, second;
+    ck_assert_int_eq(
+        transaction_begin(&transaction_new, foreign, 60000, 7, 40, &first),
+        KAFKA_NONE);
+    ck_assert_int_eq(transaction_begin(&first, foreign, 60000, 8, 50, &second),
+                     KAFKA_NONE);
+    ck_assert_int_eq(second.producer.id, first.producer.id);
+    ck_assert_int_gt(second.producer.epoch, first.producer.epoch);
+}
+END_TEST
+
 START_TEST(test_transaction_state__time_out)
 {
     struct transaction_state s = in_phase(TRANSACTION_ONGOING, false);
@@ -320,6 +335,7 @@ int main(void)
     tcase_add_test(tc, test_transaction_state__epochs_end_kafka_19367);
     tcase_add_test(tc, test_transaction_state__fenced_in_the_last_epoch);
     tcase_add_test(tc, test_transaction_state__same_producer_begins_again);
+    tcase_add_test(tc, test_transaction_state__foreign_identity_is_no_retry);
     tcase_add_test(tc, test_transaction_state__time_out);
     tcase_add_test(tc, test_transaction_record__there_and_back);
     suite_add_tcase(s, tc);
