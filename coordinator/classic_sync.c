@@ -59,6 +59,9 @@ void coordinator_sync(struct coordinator *c, struct coordinator_sync *req)
     }
     if (e == KAFKA_NONE) {
         e = sync_check(g, req, &m);
+    } else if (e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS) {
+        /* Java throws that from poll(). The member has to rejoin anyway. */
+        e = KAFKA_REBALANCE_IN_PROGRESS;
     }
     if (e != KAFKA_NONE) {
         sync_error(c, req, e);

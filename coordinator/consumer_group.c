@@ -430,8 +430,12 @@ enum kafka_error consumer_check_commit(const struct consumer_group *cg,
     if (m == NULL) {
         return KAFKA_UNKNOWN_MEMBER_ID;
     }
-    enum kafka_error stale = consumer_is_classic(m) ? KAFKA_ILLEGAL_GENERATION
-                                                    : KAFKA_STALE_MEMBER_EPOCH;
+    /* Only OffsetCommit 9 and later has STALE_MEMBER_EPOCH. It is fatal to a
+     * producer, which could otherwise abort its transaction and continue. */
+    enum kafka_error stale =
+        consumer_is_classic(m) || req->transactional || req->api_version < 9
+            ? KAFKA_ILLEGAL_GENERATION
+            : KAFKA_STALE_MEMBER_EPOCH;
     if (epoch > m->current.epoch || epoch < 0) {
         return stale;
     }

@@ -665,7 +665,10 @@ static void decided(struct replicated_write *w, void *state)
     struct transaction *t =
         state == NULL ? NULL : id_find(state, req->transactional_id);
     bool ending = t != NULL && transaction_is_ending(&t->state);
-    enum kafka_error error = w->error;
+    /* MESSAGE_TOO_LARGE would make a producer split its batch and retry. */
+    enum kafka_error error = w->error == KAFKA_MESSAGE_TOO_LARGE
+                                 ? KAFKA_UNKNOWN_SERVER_ERROR
+                                 : w->error;
     if (ending && error == KAFKA_NONE && req->ends) {
         end_begin(t);
     }

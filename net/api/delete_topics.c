@@ -1,4 +1,5 @@
 #include "net/api/api.h"
+#include "net/api/compatible_error.h"
 #include "net/api/walk.h"
 #include "net/throttle.h"
 #include "schema/delete_topics.h"
@@ -39,7 +40,9 @@ static int answer_next(struct api_walk *walk)
     int k = one->item.sent;
     to->name = one->name;
     to->topic_id = one->id;
-    to->error_code = api_item_result(step, &one->item, &to->error_message);
+    to->error_code = api_compatible_error(
+        call->rq, (enum kafka_error)api_item_result(step, &one->item,
+                                                    &to->error_message));
     if (k >= 0 && k < step->n_results && !uuid_is_zero(&step->results[k].id)) {
         to->topic_id = step->results[k].id;
     }

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "net/api/api.h"
+#include "net/api/compatible_error.h"
 #include "net/api/walk.h"
 #include "net/fetch_session.h"
 #include "net/front.h"
@@ -174,7 +175,7 @@ static void part_answer(struct fetch_call *call, struct fetch_part *part)
     const struct partition_fetch *f = &part->fetch;
     enum kafka_error error =
         part->preset != KAFKA_NONE ? part->preset : f->error;
-    out->error_code = (int16_t)error;
+    out->error_code = api_compatible_error(call->rq, error);
     out->high_watermark = -1;
     out->last_stable_offset = -1;
     out->log_start_offset = -1;

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "net/api/api.h"
+#include "net/api/compatible_error.h"
 #include "net/api/walk.h"
 #include "partition/batch.h"
 #include "schema/produce.h"
@@ -46,10 +47,11 @@ static struct wire_str produce_text(const char *s)
     return wire_str_of(s);
 }
 
-static void part_error(struct produce_response_partition *out,
+static void part_error(const struct request *rq,
+                       struct produce_response_partition *out,
                        enum kafka_error error, const char *message)
 {
-    out->error_code = (int16_t)error;
+    out->error_code = api_compatible_error(rq, error);
     out->base_offset = -1;
     out->log_append_time_ms = -1;
     out->log_start_offset = -1;
@@ -110,7 +112,7 @@ static void part_answer(struct produce_part *part)
     struct partition_produce *p = &part->produce;
     struct produce_response_partition *out = part->out;
     if (p->error != KAFKA_NONE) {
-        part_error(out, p->error, p->message);
+        part_error(part->call->rq, out, p->error, p->message);
         if (p->error == p->verdict.error) {
             name_bad_records(part);
         }
@@ -236,7 +238,7 @@ static void part_begin(struct produce_call *call,
         message = "no record batch";
     }
     if (error != KAFKA_NONE) {
-        part_error(out, error, message);
+        part_error(call->rq, out, error, message);
         return;
     }
     struct produce_part *part = &call->parts[call->n_parts++];

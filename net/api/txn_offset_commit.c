@@ -2,6 +2,7 @@
  * Its coordinator is asked first whether the group's partition is part of that;
  * newer clients leave it to us to make it so. */
 #include "broker/transaction_calls.h"
+#include "net/api/compatible_error.h"
 #include "net/api/group_api.h"
 #include "schema/txn_offset_commit.h"
 
@@ -39,11 +40,11 @@ static void respond(struct group_step *step)
             to->partitions[p].partition_index =
                 ti->partitions[p].partition_index;
             enum kafka_error own = commit->offsets[k].error;
-            to->partitions[p].error_code =
-                (int16_t)(commit->error != KAFKA_NONE &&
-                                  (call->refused || own == KAFKA_NONE)
-                              ? commit->error
-                              : own);
+            to->partitions[p].error_code = api_compatible_error(
+                rq, commit->error != KAFKA_NONE &&
+                            (call->refused || own == KAFKA_NONE)
+                        ? commit->error
+                        : own);
         }
     }
     request_respond(rq, &txn_offset_commit_response_message, &out);

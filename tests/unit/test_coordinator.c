@@ -1019,6 +1019,7 @@ START_TEST(test_coordinator__loading)
                      KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     struct ask nobody = {.group = "g", .out_member = "m"};
     ck_assert_int_eq(heartbeat(&nobody), OK); /* they shall stay calm */
+    ck_assert_int_eq(outcome(sync_as(&nobody)), KAFKA_REBALANCE_IN_PROGRESS);
     /* lost and won again while the read is under way */
     lose_leadership();
     gain_leadership();
