@@ -10,6 +10,7 @@
 #include "broker/standing.h"
 #include "broker/traffic.h"
 #include "broker/transaction_calls.h"
+#include "config/assignors.h"
 #include "config/security.h"
 
 #define HEARTBEAT_LEAST_MS 1000
@@ -166,6 +167,7 @@ enum err shard_open(struct broker_shard *s)
             (uint32_t)broker_config_int(c, "group.consumer.session.timeout.ms"),
         .consumer_heartbeat_ms = (uint32_t)broker_config_int(
             c, "group.consumer.heartbeat.interval.ms"),
+        .consumer_assigns_ranges = config_assignor_is_range(c),
         .consumer_heartbeat_least_ms = heartbeat_least_ms(c),
         .offsets_retention_ms =
             broker_config_int(c, "offsets.retention.minutes") * 60000,

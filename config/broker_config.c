@@ -10,6 +10,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "config/keys.h"
+#include "config/assignors.h"
 #include "config/listener_keys.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
@@ -727,6 +728,7 @@ enum err broker_config_validate(const struct broker_config *c,
 {
     enum err all = ERR_OK, e;
     warn_of_large_batches(c, problems);
+    config_assignors_warn(c, problems);
     for (size_t i = 0; rule_check(c, i, &e, why, why_size); i++) {
         if (e != ERR_OK && (problems == NULL || problems->refused == NULL)) {
             return e;

@@ -1,6 +1,7 @@
 /* The table of configuration keys. Names, types and defaults of Kafka's keys
  * are facts of its protocol (level 4.3); a key marked no_op is accepted and
- * means nothing here. Rows are sorted by name. */
+ * ignored, and its description gives the reason after "No effect: ". Rows are
+ * sorted by name. */
 #include "config/table.h"
 
 #include <stddef.h>
@@ -10,9 +11,6 @@
 
 /* Kafka's usual "without limit": the largest long. */
 #define LONG_MAX_TEXT "9223372036854775807"
-
-/* Ends what a key is for that does nothing of it. */
-#define IDLE " Means nothing here."
 
 /* min, max: INT64_MIN, INT64_MAX where the type alone says what is allowed. */
 #define TOPIC(name, type, value, synonym, ignored, min, max, values, doc)  \
@@ -24,7 +22,7 @@
 #define GROUP(name, type, value, synonym, min, max, values, doc)             \
     {                                                                        \
         name, CONFIG_GROUP, CONFIG_##type, value, synonym, true, false, min, \
-            max, values, doc IDLE                                            \
+            max, values, doc                                                 \
     }
 #define GROUP_READ(name, type, value, synonym, min, max, doc)                 \
     {                                                                         \
@@ -60,11 +58,8 @@
         name, CONFIG_BROKER, CONFIG_##type, value, NULL, true, read_only, min, \
             max, values, doc                                                   \
     }
-#define NOTHING "Accepted for the sake of Kafka's files; means nothing here."
-#define NOT_ENFORCED \
-    "A class of Java, which is not run: what it would enforce is not." IDLE
-#define NO_PROTOCOL \
-    "Accepted; groups are of the classic and the consumer protocol here."
+#define NO_SHARE_GROUPS " No effect: share groups are not supported."
+#define NO_STREAMS_GROUPS " No effect: streams groups are not supported."
 
 /* clang-format off */
 const struct config_key config_topic_table[] = {
@@ -86,30 +81,34 @@ const struct config_key config_topic_table[] = {
         "How long a delete marker stays readable in a compacted topic."),
     TOPIC("file.delete.delay.ms", LONG, "60000", "log.segment.delete.delay.ms",
         true, 0, INT64_MAX, NULL,
-        "Wait before a deleted segment leaves the file system." IDLE),
+        "No effect: a deleted segment is removed without a fixed delay."),
     TOPIC("flush.messages", LONG, LONG_MAX_TEXT, "log.flush.interval.messages",
         true, 1, INT64_MAX, NULL,
-        "Records between syncs. Every acknowledged record is synced here."),
+        "No effect: a majority of the replicas always fsyncs a record "
+        "before it is acknowledged with acks=all."),
     TOPIC("flush.ms", LONG, LONG_MAX_TEXT, "log.flush.interval.ms", true, 0,
         INT64_MAX, NULL,
-        "Time between syncs. Every acknowledged record is synced here."),
+        "No effect: a majority of the replicas always fsyncs a record "
+        "before it is acknowledged with acks=all."),
     TOPIC("follower.replication.throttled.replicas", LIST, "", NULL, false,
         INT64_MIN, INT64_MAX, NULL,
         "While it names any, all new replicas of the topic keep to the brokers' "
         "throttled rates."),
     TOPIC("index.interval.bytes", INT, "4096", "log.index.interval.bytes",
         true, 0, INT32_MAX, NULL,
-        "Bytes of log between two entries of the offset index. Every batch is "
-        "in it here."),
+        "No effect: the segment index has an entry for every batch."),
     TOPIC("leader.replication.throttled.replicas", LIST, "", NULL, false,
         INT64_MIN, INT64_MAX, NULL,
         "While it names any, all new replicas of the topic keep to the brokers' "
         "throttled rates."),
     TOPIC("local.retention.bytes", LONG, "-2", "log.local.retention.bytes",
         true, -2, INT64_MAX, NULL,
-        "Size kept on local disks when tiered storage is on." IDLE),
+        "No effect: there is no tiered storage, so the ordinary retention "
+        "settings apply to all data."),
     TOPIC("local.retention.ms", LONG, "-2", "log.local.retention.ms", true, -2,
-        INT64_MAX, NULL, "Age kept on local disks when tiered storage is on." IDLE),
+        INT64_MAX, NULL,
+        "No effect: there is no tiered storage, so the ordinary retention "
+        "settings apply to all data."),
     TOPIC("max.compaction.lag.ms", LONG, LONG_MAX_TEXT,
         "log.cleaner.max.compaction.lag.ms", false, 1, INT64_MAX, NULL,
         "Longest time a record may stay uncompacted."),
@@ -119,10 +118,12 @@ const struct config_key config_topic_table[] = {
         "most 32 MiB."),
     TOPIC("message.downconversion.enable", BOOLEAN, "true",
         "log.message.downconversion.enable", true, INT64_MIN, INT64_MAX, NULL,
-        "Gone in Kafka 4; accepted from older tools."),
+        "No effect: Kafka 4 removed this key. Records are always stored and "
+        "served in format v2."),
     TOPIC("message.format.version", STRING, "3.0-IV1",
         "log.message.format.version", true, INT64_MIN, INT64_MAX, NULL,
-        "Gone in Kafka 4; accepted from older tools."),
+        "No effect: Kafka 4 removed this key. Records are always stored and "
+        "served in format v2."),
     TOPIC("message.timestamp.after.max.ms", LONG, "3600000",
         "log.message.timestamp.after.max.ms", false, 0, INT64_MAX, NULL,
         "How far in the future a record's timestamp may lie."),
@@ -131,7 +132,9 @@ const struct config_key config_topic_table[] = {
         "How far in the past a record's timestamp may lie."),
     TOPIC("message.timestamp.difference.max.ms", LONG, LONG_MAX_TEXT,
         "log.message.timestamp.difference.max.ms", true, 0, INT64_MAX, NULL,
-        "Gone in Kafka 4; accepted from older tools."),
+        "No effect: Kafka 4 removed this key. Use "
+        "message.timestamp.before.max.ms and "
+        "message.timestamp.after.max.ms."),
     TOPIC("message.timestamp.type", STRING, "CreateTime",
         "log.message.timestamp.type", false, INT64_MIN, INT64_MAX,
         "CreateTime|LogAppendTime",
@@ -147,15 +150,17 @@ const struct config_key config_topic_table[] = {
         "With acks=all a write is refused when fewer replicas are in sync; "
         "more than there are means all. A majority is always needed."),
     TOPIC("preallocate", BOOLEAN, "false", "log.preallocate", true, INT64_MIN,
-        INT64_MAX, NULL, "Create segment files at their full size." IDLE),
+        INT64_MAX, NULL,
+        "No effect: segment files grow as records are written."),
     TOPIC("remote.log.copy.disable", BOOLEAN, "false", NULL, true, INT64_MIN,
-        INT64_MAX, NULL, "Stop copying to tiered storage." IDLE),
+        INT64_MAX, NULL,
+        "No effect: there is no tiered storage."),
     TOPIC("remote.log.delete.on.disable", BOOLEAN, "false", NULL, true,
         INT64_MIN, INT64_MAX, NULL,
-        "Delete tiered data when tiered storage is switched off." IDLE),
+        "No effect: there is no tiered storage."),
     TOPIC("remote.storage.enable", BOOLEAN, "false", NULL, true, INT64_MIN,
         INT64_MAX, "false",
-        "There is no tiered storage here: only false is possible."),
+        "No effect: there is no tiered storage, so only false is accepted."),
     TOPIC("retention.bytes", LONG, "-1", "log.retention.bytes", false, -1,
         INT64_MAX, NULL,
         "Size to which each partition is trimmed; -1 is without limit."),
@@ -164,15 +169,16 @@ const struct config_key config_topic_table[] = {
     TOPIC("segment.bytes", INT, "1073741824", "log.segment.bytes", false, 14,
         INT32_MAX, NULL, "Size at which a new segment begins."),
     TOPIC("segment.index.bytes", INT, "10485760", "log.index.size.max.bytes",
-        true, 4, INT32_MAX, NULL, "Largest size of an index file." IDLE),
+        true, 4, INT32_MAX, NULL,
+        "No effect: the segment index grows with its segment."),
     TOPIC("segment.jitter.ms", LONG, "0", "log.roll.jitter.ms", false, 0,
         INT64_MAX, NULL, "Spread of the time at which segments roll."),
     TOPIC("segment.ms", LONG, "604800000", "log.roll.ms", false, 1, INT64_MAX,
         NULL, "Age at which a new segment begins."),
     TOPIC("unclean.leader.election.enable", BOOLEAN, "false",
         "unclean.leader.election.enable", true, INT64_MIN, INT64_MAX, NULL,
-        "A replica that lacks acknowledged records never leads here, "
-        "whatever this says."),
+        "No effect: a replica that lacks acknowledged records is never "
+        "elected automatically."),
 };
 const int config_topic_table_size =
     (int)(sizeof config_topic_table / sizeof config_topic_table[0]);
@@ -182,55 +188,74 @@ const int config_topic_table_size =
 const struct config_key config_group_table[] = {
     GROUP("consumer.assignment.interval.ms", INT, "1000",
         "group.consumer.assignment.interval.ms", 0, 15000, NULL,
-        "Least time between two assignments of a consumer group."),
+        "No effect: the assignment is computed on the first heartbeat after "
+        "a change."),
     GROUP_READ("consumer.heartbeat.interval.ms", INT, "5000",
-        "group.consumer.heartbeat.interval.ms", 5000, 15000,
-        "Heartbeat interval of a consumer group's members."),
+        "group.consumer.heartbeat.interval.ms", 1, INT32_MAX,
+        "Heartbeat interval of a consumer group's members. It must be between "
+        "the brokers' group.consumer.min.heartbeat.interval.ms and "
+        "group.consumer.max.heartbeat.interval.ms."),
     GROUP_READ("consumer.session.timeout.ms", INT, "45000",
-        "group.consumer.session.timeout.ms", 45000, 60000,
-        "Silence after which a consumer group's member is removed."),
+        "group.consumer.session.timeout.ms", 1, INT32_MAX,
+        "Silence after which a consumer group's member is removed. It must be "
+        "between the brokers' group.consumer.min.session.timeout.ms and "
+        "group.consumer.max.session.timeout.ms."),
     GROUP("share.assignment.interval.ms", INT, "1000",
         "group.share.assignment.interval.ms", 0, 15000, NULL,
-        "Least time between two assignments of a share group."),
+        "Least time between two assignments of a share group."
+        NO_SHARE_GROUPS),
     GROUP("share.auto.offset.reset", STRING, "latest", NULL, INT64_MIN,
         INT64_MAX, "latest|earliest|by_duration:*",
-        "Where a share group begins to read."),
+        "Where a share group begins to read."
+        NO_SHARE_GROUPS),
     GROUP("share.delivery.count.limit", INT, "5",
         "group.share.delivery.count.limit", 2, 10, NULL,
-        "How often a share group is given a record before it is given up."),
+        "How often a share group is given a record before it is given up."
+        NO_SHARE_GROUPS),
     GROUP("share.heartbeat.interval.ms", INT, "5000",
         "group.share.heartbeat.interval.ms", 5000, 15000, NULL,
-        "Heartbeat interval of a share group's members."),
+        "Heartbeat interval of a share group's members."
+        NO_SHARE_GROUPS),
     GROUP("share.isolation.level", STRING, "read_uncommitted", NULL, INT64_MIN,
         INT64_MAX, "read_committed|read_uncommitted",
-        "Which transactional records a share group reads."),
+        "Which transactional records a share group reads."
+        NO_SHARE_GROUPS),
     GROUP("share.partition.max.record.locks", INT, "2000",
         "group.share.partition.max.record.locks", 100, 10000, NULL,
-        "Most records of a partition that a share group has under way."),
+        "Most records of a partition that a share group has under way."
+        NO_SHARE_GROUPS),
     GROUP("share.record.lock.duration.ms", INT, "30000",
         "group.share.record.lock.duration.ms", 15000, 60000, NULL,
-        "How long a record is given to one member of a share group."),
+        "How long a record is given to one member of a share group."
+        NO_SHARE_GROUPS),
     GROUP("share.renew.acknowledge.enable", BOOLEAN, "true", NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Whether members of a share group may keep a record longer."),
+        "Whether members of a share group may keep a record longer."
+        NO_SHARE_GROUPS),
     GROUP("share.session.timeout.ms", INT, "45000",
         "group.share.session.timeout.ms", 45000, 60000, NULL,
-        "Silence after which a share group's member is removed."),
+        "Silence after which a share group's member is removed."
+        NO_SHARE_GROUPS),
     GROUP("streams.assignment.interval.ms", INT, "1000",
         "group.streams.assignment.interval.ms", 0, 15000, NULL,
-        "Least time between two assignments of a streams group."),
+        "Least time between two assignments of a streams group."
+        NO_STREAMS_GROUPS),
     GROUP("streams.heartbeat.interval.ms", INT, "5000",
         "group.streams.heartbeat.interval.ms", 5000, 15000, NULL,
-        "Heartbeat interval of a streams group's members."),
+        "Heartbeat interval of a streams group's members."
+        NO_STREAMS_GROUPS),
     GROUP("streams.initial.rebalance.delay.ms", INT, "3000",
         "group.streams.initial.rebalance.delay.ms", 0, INT32_MAX, NULL,
-        "How long a new streams group waits for more members."),
+        "How long a new streams group waits for more members."
+        NO_STREAMS_GROUPS),
     GROUP("streams.num.standby.replicas", INT, "0",
         "group.streams.num.standby.replicas", 0, 2, NULL,
-        "Standby replicas of a streams group's tasks."),
+        "Standby replicas of a streams group's tasks."
+        NO_STREAMS_GROUPS),
     GROUP("streams.session.timeout.ms", INT, "45000",
         "group.streams.session.timeout.ms", 45000, 60000, NULL,
-        "Silence after which a streams group's member is removed."),
+        "Silence after which a streams group's member is removed."
+        NO_STREAMS_GROUPS),
 };
 const int config_group_table_size =
     (int)(sizeof config_group_table / sizeof config_group_table[0]);
@@ -276,23 +301,33 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "With an authorizer: what no ACL is about is open to everybody."),
     NO_OP("alter.config.policy.class.name", CLASS, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOT_ENFORCED),
+        INT64_MAX, NULL,
+        "No effect: Java classes cannot be loaded, so this policy is not "
+        "enforced. Use ACLs."),
     NO_OP("alter.log.dirs.replication.quota.window.num", INT, "11", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: copies between data directories are paced by "
+        "replica.alter.log.dirs.io.max.bytes.per.second alone."),
     NO_OP("alter.log.dirs.replication.quota.window.size.seconds", INT, "1",
-        true, INT64_MIN, INT32_MAX, NULL, NOTHING),
+        true, INT64_MIN, INT32_MAX, NULL,
+        "No effect: copies between data directories are paced by "
+        "replica.alter.log.dirs.io.max.bytes.per.second alone."),
     STATIC("authorizer.class.name", STRING, "", INT64_MIN, INT64_MAX, NULL,
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer: clients may "
         "do what ACLs allow. Empty: everything."),
     STATIC("auto.create.topics.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX,
         NULL, "Create a topic when a client asks for one that does not exist."),
     NO_OP("auto.include.jmx.reporter", BOOLEAN, "true", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: there is no JMX or Java metric reporter. Prometheus "
+        "metrics are served on admin.listener."),
     NO_OP("auto.leader.rebalance.enable", BOOLEAN, "true", true, INT64_MIN,
         INT64_MAX, NULL,
-        "Leaderships always return to their preferred replica here."),
+        "No effect: leadership always returns to the preferred replica once "
+        "it has caught up. Use `flotilla node drain` to keep leaders off a "
+        "broker."),
     NO_OP("background.threads", INT, "10", false, INT64_MIN, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: the key shards sets the number of threads."),
     STATIC("bootstrap.users.file", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
         "File of the users that a new cluster begins with, a line "
         "NAME=PASSWORD for each; the same on all seeds. It counts only when "
@@ -315,16 +350,23 @@ const struct config_key config_broker_table[] = {
         "When the drain of one broker is taken back, in milliseconds since "
         "1970; 0: never. It goes when broker.drain is changed without it."),
     NO_OP("broker.heartbeat.interval.ms", INT, "2000", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: peer.ping.interval.ms and peer.silence.ms control how a "
+        "failed broker is detected."),
     STATIC("broker.id", INT, NULL, 0, INT32_MAX, NULL, "Old name of node.id."),
     NO_OP("broker.id.generation.enable", BOOLEAN, "true", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: broker ids are never generated. Set node.id."),
     STATIC("broker.rack", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
         "Rack or zone of this broker; replicas are spread over racks."),
     NO_OP("broker.session.timeout.ms", INT, "9000", true, INT64_MIN, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: peer.ping.interval.ms and peer.silence.ms control how a "
+        "failed broker is detected."),
     NO_OP("client.quota.callback.class", CLASS, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOT_ENFORCED),
+        INT64_MAX, NULL,
+        "No effect: Java classes cannot be loaded. Only the quotas by user, "
+        "client id and IP address are enforced."),
     DYNAMIC("cluster.balance", STRING, "none", INT64_MIN, INT64_MAX,
         "none|once",
         "once: replicas and leaderships are made even over all brokers, until "
@@ -350,37 +392,59 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("compression.zstd.level", INT, "3", -131072, 22, NULL,
         "Default of the topics' compression.zstd.level."),
     NO_OP("confluent.support.metrics.enable", BOOLEAN, "false", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: no usage data is ever sent."),
     NO_OP("connection.failed.authentication.delay.ms", INT, "100", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: a failed login is answered without an added delay. "
+        "max.connection.creation.rate and the connection_creation_rate "
+        "quota limit attempts."),
     STATIC("connections.max.idle.ms", LONG, "600000", -1, INT64_MAX, NULL,
         "A client connection without requests for this long is closed."),
     STATIC("connections.max.reauth.ms", LONG, "0", 0, INT64_MAX, NULL,
         "Who has logged in by SASL must do so again within this time, or loses "
         "the connection; 0: only who came with a token, when that expires."),
     NO_OP("controlled.shutdown.enable", BOOLEAN, "true", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: a broker always hands over its leaderships when it is "
+        "stopped."),
     NO_OP("controlled.shutdown.max.retries", INT, "3", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: a broker always hands over its leaderships when it is "
+        "stopped."),
     NO_OP("controlled.shutdown.retry.backoff.ms", LONG, "5000", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: a broker always hands over its leaderships when it is "
+        "stopped."),
     STATIC("controller.listener.names", LIST, NULL, INT64_MIN, INT64_MAX, NULL,
         "Listeners of Kafka's controllers: not opened for clients; the "
         "first gives peer.listener its default."),
     NO_OP("controller.quorum.append.linger.ms", INT, "25", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: writes are batched while the previous fsync runs, "
+        "without a timer."),
     STATIC("controller.quorum.bootstrap.servers", LIST, "", INT64_MIN,
         INT64_MAX, NULL, "What seeds falls back to."),
     NO_OP("controller.quorum.election.backoff.max.ms", INT, "1000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: the metadata quorum uses the raft.* and peer.* "
+        "timeouts, like every Raft group."),
     NO_OP("controller.quorum.election.timeout.ms", INT, "1000", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: the metadata quorum uses the raft.* and peer.* "
+        "timeouts, like every Raft group."),
     NO_OP("controller.quorum.fetch.timeout.ms", INT, "2000", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: the metadata quorum uses the raft.* and peer.* "
+        "timeouts, like every Raft group."),
     NO_OP("controller.quorum.request.timeout.ms", INT, "2000", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: the metadata quorum uses the raft.* and peer.* "
+        "timeouts, like every Raft group."),
     NO_OP("controller.quorum.retry.backoff.ms", INT, "20", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: the metadata quorum uses the raft.* and peer.* "
+        "timeouts, like every Raft group."),
     STATIC("controller.quorum.voters", LIST, "", INT64_MIN, INT64_MAX, NULL,
         "ID@HOST:PORT, ...: what seeds falls back to, and where other brokers "
         "find this one."),
@@ -390,12 +454,16 @@ const struct config_key config_broker_table[] = {
     STATIC("controller.quota.window.size.seconds", INT, "1", 1, 3600, NULL,
         "Length of such a window."),
     NO_OP("controller.socket.timeout.ms", INT, "30000", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: brokers use their own protocol with each other, with "
+        "the peer.* and raft.* timeouts."),
     DYNAMIC("cordoned.log.dirs", LIST, "", INT64_MIN, INT64_MAX, NULL,
         "Data directories that get no new replicas, or * for all; of one "
         "broker, set while the cluster runs."),
     NO_OP("create.topic.policy.class.name", CLASS, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOT_ENFORCED),
+        INT64_MAX, NULL,
+        "No effect: Java classes cannot be loaded, so this policy is not "
+        "enforced. Use ACLs."),
     STATIC("default.replication.factor", INT, "1", 1, 9, NULL,
         "Replicas of a topic created without a number of its own."),
     STATIC("delegation.token.expiry.time.ms", LONG, "86400000", 1, INT64_MAX,
@@ -407,48 +475,71 @@ const struct config_key config_broker_table[] = {
         "What the secrets of delegation tokens are made with, the same on all "
         "brokers; unset: there are none."),
     NO_OP("delete.records.purgatory.purge.interval.requests", INT, "1", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: a waiting request is freed when it completes; there is "
+        "no purgatory to purge."),
     STATIC("delete.topic.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
         "Allow topics to be deleted."),
     NO_OP("early.start.listeners", LIST, NULL, true, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: brokers reach each other on peer.listener, so no client "
+        "listener has to start early."),
     STATIC("fetch.max.bytes", INT, "57671680", 1024, INT32_MAX, NULL,
         "Most bytes in the answer to one fetch."),
     NO_OP("fetch.purgatory.purge.interval.requests", INT, "1000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: a waiting request is freed when it completes; there is "
+        "no purgatory to purge."),
     DYNAMIC("follower.replication.throttled.rate", LONG, LONG_MAX_TEXT, 0,
         INT64_MAX, NULL,
         "Bytes a second that replicas which are new on this broker may copy "
         "from others, in topics that name throttled replicas."),
-    NO_OP("group.consumer.assignors", LIST, "uniform,range", true, INT64_MIN,
-        INT64_MAX, NULL, NO_PROTOCOL),
+    STATIC("group.consumer.assignors", LIST, "uniform,range", INT64_MIN,
+        INT64_MAX, NULL,
+        "The first entry, uniform or range, assigns the partitions of a "
+        "consumer group whose members set no group.remote.assignor. Use "
+        "range to join co-partitioned topics. Members may always choose "
+        "either."),
     STATIC("group.consumer.heartbeat.interval.ms", INT, "5000", 1, INT32_MAX,
         NULL, "Heartbeat interval of a consumer group's members."),
-    NO_OP("group.consumer.max.heartbeat.interval.ms", INT, "15000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
-    NO_OP("group.consumer.max.session.timeout.ms", INT, "60000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+    STATIC("group.consumer.max.heartbeat.interval.ms", INT, "15000",
+        INT64_MIN, INT32_MAX, NULL,
+        "Largest consumer.heartbeat.interval.ms that can be set for a "
+        "group."),
+    STATIC("group.consumer.max.session.timeout.ms", INT, "60000",
+        INT64_MIN, INT32_MAX, NULL,
+        "Largest consumer.session.timeout.ms that can be set for a group."),
     STATIC("group.consumer.max.size", INT, "2147483647", INT64_MIN, INT32_MAX,
         NULL, "Members of a consumer group, at most; below 1: no limit."),
     STATIC("group.consumer.migration.policy", STRING, "bidirectional",
         INT64_MIN, INT64_MAX, "disabled|upgrade|downgrade|bidirectional",
         "Whether a group with members goes from the classic to the consumer "
         "protocol (upgrade), back, or both."),
-    NO_OP("group.consumer.min.heartbeat.interval.ms", INT, "5000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
-    NO_OP("group.consumer.min.session.timeout.ms", INT, "45000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+    STATIC("group.consumer.min.heartbeat.interval.ms", INT, "5000",
+        INT64_MIN, INT32_MAX, NULL,
+        "Smallest consumer.heartbeat.interval.ms that can be set for a "
+        "group."),
+    STATIC("group.consumer.min.session.timeout.ms", INT, "45000",
+        INT64_MIN, INT32_MAX, NULL,
+        "Smallest consumer.session.timeout.ms that can be set for a group."),
     STATIC("group.consumer.session.timeout.ms", INT, "45000", 1, INT32_MAX, NULL,
         "Silence after which a consumer group's member is removed."),
     NO_OP("group.coordinator.append.linger.ms", INT, "-1", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: writes are batched while the previous fsync runs, "
+        "without a timer."),
     NO_OP("group.coordinator.new.enable", BOOLEAN, "true", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: there is only one group coordinator implementation."),
     NO_OP("group.coordinator.rebalance.protocols", LIST, "classic,consumer",
         true,
-        INT64_MIN, INT64_MAX, "classic|consumer|share|streams", NO_PROTOCOL),
+        INT64_MIN, INT64_MAX, "classic|consumer|share|streams",
+        "No effect: the classic and consumer protocols are always enabled, "
+        "and each client chooses with group.protocol. Share and streams "
+        "groups are not supported."),
     NO_OP("group.coordinator.threads", INT, "4", true, INT64_MIN, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: the key shards sets the number of threads."),
     STATIC("group.initial.rebalance.delay.ms", INT, "3000", 0, INT32_MAX, NULL,
         "How long a new group waits for more members before its first "
         "rebalance."),
@@ -468,17 +559,27 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "Classes of Java mean nothing here: one refuses the start."),
     NO_OP("initial.broker.registration.timeout.ms", INT, "60000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: a starting broker waits for the metadata quorum without "
+        "a time limit."),
     STATIC("inter.broker.listener.name", STRING, NULL, INT64_MIN, INT64_MAX,
         NULL,
         "Brokers talk over peer.listener: a name whose protocol is SSL needs "
         "peer.tls=required, and one of SASL refuses the start."),
     NO_OP("inter.broker.protocol.version", STRING, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, "Gone in Kafka 4; accepted from older files."),
+        INT64_MAX, NULL,
+        "No effect: Kafka 4 removed this key. The feature level decides "
+        "what brokers send each other (`flotilla cluster finalize`)."),
     NO_OP("leader.imbalance.check.interval.seconds", LONG, "300", true,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: leadership always returns to the preferred replica once "
+        "it has caught up. Use `flotilla node drain` to keep leaders off a "
+        "broker."),
     NO_OP("leader.imbalance.per.broker.percentage", INT, "10", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: leadership always returns to the preferred replica once "
+        "it has caught up. Use `flotilla node drain` to keep leaders off a "
+        "broker."),
     DYNAMIC("leader.replication.throttled.rate", LONG, LONG_MAX_TEXT, 0,
         INT64_MAX, NULL,
         "Bytes a second that replicas which are new on other brokers may copy, "
@@ -495,19 +596,29 @@ const struct config_key config_broker_table[] = {
         "Bound of the log buffer in memory, per shard; one record batch counts "
         "for a quarter of it at most."),
     NO_OP("log.cleaner.backoff.ms", LONG, "15000", false, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: each shard compacts one partition at a time in the "
+        "background, with a fixed amount of memory."),
     NO_OP("log.cleaner.dedupe.buffer.size", LONG, "134217728", false, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: each shard compacts one partition at a time in the "
+        "background, with a fixed amount of memory."),
     DYNAMIC("log.cleaner.delete.retention.ms", LONG, "86400000", 0, INT64_MAX,
         NULL, "Default of the topics' delete.retention.ms."),
     STATIC("log.cleaner.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
         "Compact topics whose cleanup.policy says so."),
     NO_OP("log.cleaner.io.buffer.load.factor", DOUBLE, "0.9", false, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: each shard compacts one partition at a time in the "
+        "background, with a fixed amount of memory."),
     NO_OP("log.cleaner.io.buffer.size", INT, "524288", false, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: each shard compacts one partition at a time in the "
+        "background, with a fixed amount of memory."),
     NO_OP("log.cleaner.io.max.bytes.per.second", DOUBLE,
-        "1.7976931348623157E308", false, INT64_MIN, INT64_MAX, NULL, NOTHING),
+        "1.7976931348623157E308", false, INT64_MIN, INT64_MAX, NULL,
+        "No effect: each shard compacts one partition at a time in the "
+        "background, with a fixed amount of memory."),
     DYNAMIC("log.cleaner.max.compaction.lag.ms", LONG, LONG_MAX_TEXT, 1,
         INT64_MAX, NULL, "Default of the topics' max.compaction.lag.ms."),
     DYNAMIC("log.cleaner.min.cleanable.ratio", DOUBLE, "0.5", 0, 1, NULL,
@@ -515,57 +626,80 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("log.cleaner.min.compaction.lag.ms", LONG, "0", 0, INT64_MAX, NULL,
         "Default of the topics' min.compaction.lag.ms."),
     NO_OP("log.cleaner.threads", INT, "1", false, INT64_MIN, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: each shard compacts one partition at a time in the "
+        "background, with a fixed amount of memory."),
     DYNAMIC("log.cleanup.policy", LIST, "delete", INT64_MIN, INT64_MAX,
         "compact|delete", "Default of the topics' cleanup.policy."),
     STATIC("log.dir", LIST, "flotilla-data/broker/data", INT64_MIN, INT64_MAX,
         NULL,
         "Directory of this broker's data; used when log.dirs is not set."),
     NO_OP("log.dir.failure.timeout.ms", LONG, "30000", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: Raft elects new leaders for the partitions of a failed "
+        "data directory without the controller."),
     STATIC("log.dirs", LIST, NULL, INT64_MIN, INT64_MAX, NULL,
         "Directories of this broker's data, one for each disk. The first has the "
         "write-ahead log and the metadata; replicas are spread over all."),
     NO_OP("log.flush.interval.messages", LONG, LONG_MAX_TEXT, false, 1,
-        INT64_MAX, NULL, "Every acknowledged record is synced here."),
+        INT64_MAX, NULL,
+        "No effect: a majority of the replicas always fsyncs a record "
+        "before it is acknowledged with acks=all."),
     NO_OP("log.flush.interval.ms", LONG, NULL, false, 0, INT64_MAX, NULL,
-        "Every acknowledged record is synced here."),
+        "No effect: a majority of the replicas always fsyncs a record "
+        "before it is acknowledged with acks=all."),
     NO_OP("log.flush.offset.checkpoint.interval.ms", INT, "60000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: offsets are recovered from the Raft log, not from "
+        "Kafka's checkpoint files."),
     NO_OP("log.flush.scheduler.interval.ms", LONG, LONG_MAX_TEXT, true,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: a majority of the replicas always fsyncs a record "
+        "before it is acknowledged with acks=all."),
     NO_OP("log.flush.start.offset.checkpoint.interval.ms", INT, "60000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: offsets are recovered from the Raft log, not from "
+        "Kafka's checkpoint files."),
     DYNAMIC("log.format", STRING, "text", INT64_MIN, INT64_MAX, "text|json",
         "What the broker's own log is written as: key=value words, or a JSON "
         "object a line."),
     NO_OP("log.index.interval.bytes", INT, "4096", false, 0, INT32_MAX, NULL,
-        "Every batch is in the index here."),
+        "No effect: the segment index has an entry for every batch."),
     NO_OP("log.index.size.max.bytes", INT, "10485760", false, 4, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: the segment index grows with its segment."),
     DYNAMIC("log.level", STRING, "info", INT64_MIN, INT64_MAX,
         "debug|info|warn|error",
         "Least severe lines that the broker's own log has."),
     NO_OP("log.local.retention.bytes", LONG, "-2", false, -2, INT64_MAX, NULL,
-        NOTHING),
+        "No effect: there is no tiered storage, so the ordinary retention "
+        "settings apply to all data."),
     NO_OP("log.local.retention.ms", LONG, "-2", false, -2, INT64_MAX, NULL,
-        NOTHING),
+        "No effect: there is no tiered storage, so the ordinary retention "
+        "settings apply to all data."),
     NO_OP("log.message.downconversion.enable", BOOLEAN, "true", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: Kafka 4 removed this key. Records are always stored and "
+        "served in format v2."),
     NO_OP("log.message.format.version", STRING, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: Kafka 4 removed this key. Records are always stored and "
+        "served in format v2."),
     DYNAMIC("log.message.timestamp.after.max.ms", LONG, "3600000", 0, INT64_MAX,
         NULL, "Default of the topics' message.timestamp.after.max.ms."),
     DYNAMIC("log.message.timestamp.before.max.ms", LONG, LONG_MAX_TEXT, 0,
         INT64_MAX, NULL,
         "Default of the topics' message.timestamp.before.max.ms."),
     NO_OP("log.message.timestamp.difference.max.ms", LONG, NULL, true,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: Kafka 4 removed this key. Use "
+        "log.message.timestamp.before.max.ms and "
+        "log.message.timestamp.after.max.ms."),
     DYNAMIC("log.message.timestamp.type", STRING, "CreateTime", INT64_MIN,
         INT64_MAX, "CreateTime|LogAppendTime",
         "Default of the topics' message.timestamp.type."),
     NO_OP("log.preallocate", BOOLEAN, "false", false, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: segment files grow as records are written."),
     DYNAMIC("log.retention.bytes", LONG, "-1", -1, INT64_MAX, NULL,
         "Default of the topics' retention.bytes."),
     STATIC("log.retention.check.interval.ms", LONG, "300000", 1, INT64_MAX,
@@ -598,7 +732,8 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("log.segment.bytes", INT, "1073741824", 14, INT32_MAX, NULL,
         "Default of the topics' segment.bytes."),
     NO_OP("log.segment.delete.delay.ms", LONG, "60000", false, 0, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: a deleted segment is removed without a fixed delay."),
     DYNAMIC("max.connection.creation.rate", INT, "2147483647", INT64_MIN,
         INT32_MAX, NULL,
         "Most new client connections a second of this broker; others wait "
@@ -617,33 +752,53 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("message.max.bytes", INT, "1048588", 0, LIMIT_ENTRY_BYTES, NULL,
         "Default of the topics' max.message.bytes; at most 32 MiB."),
     NO_OP("metadata.log.dir", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
-        NOTHING),
+        "No effect: the metadata is always stored in the first directory of "
+        "log.dirs."),
     NO_OP("metadata.log.max.record.bytes.between.snapshots", LONG, "20971520",
-        true, INT64_MIN, INT64_MAX, NULL, NOTHING),
+        true, INT64_MIN, INT64_MAX, NULL,
+        "No effect: the metadata log is snapshotted and trimmed "
+        "automatically."),
     NO_OP("metadata.log.max.snapshot.interval.ms", LONG, "3600000", true,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: the metadata log is snapshotted and trimmed "
+        "automatically."),
     NO_OP("metadata.log.segment.bytes", INT, "1073741824", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: the metadata log is snapshotted and trimmed "
+        "automatically."),
     NO_OP("metadata.log.segment.ms", LONG, "604800000", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: the metadata log is snapshotted and trimmed "
+        "automatically."),
     NO_OP("metadata.max.idle.interval.ms", INT, "500", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: an idle metadata log needs no filler records."),
     NO_OP("metadata.max.retention.bytes", LONG, "104857600", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: the metadata log is snapshotted and trimmed "
+        "automatically."),
     NO_OP("metadata.max.retention.ms", LONG, "604800000", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: the metadata log is snapshotted and trimmed "
+        "automatically."),
     DYNAMIC("metadata.voter", STRING, "auto", INT64_MIN, INT64_MAX,
         "auto|always|never",
         "Whether one broker votes on the metadata, set while the cluster runs: "
         "auto: the cluster chooses; always: unless it is drained or dead."),
     NO_OP("metric.reporters", LIST, "", false, INT64_MIN, INT64_MAX, NULL,
-        NOTHING),
+        "No effect: there is no JMX or Java metric reporter. Prometheus "
+        "metrics are served on admin.listener."),
     NO_OP("metrics.num.samples", INT, "2", true, INT64_MIN, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: there is no JMX or Java metric reporter. Prometheus "
+        "metrics are served on admin.listener."),
     NO_OP("metrics.recording.level", STRING, "INFO", true, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: there is no JMX or Java metric reporter. Prometheus "
+        "metrics are served on admin.listener."),
     NO_OP("metrics.sample.window.ms", LONG, "30000", true, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: there is no JMX or Java metric reporter. Prometheus "
+        "metrics are served on admin.listener."),
     DYNAMIC("min.insync.replicas", INT, "1", 1, INT32_MAX, NULL,
         "Default of the topics' min.insync.replicas."),
     DYNAMIC("moves.bytes.per.second", LONG, "0", 0, INT64_MAX, NULL,
@@ -655,17 +810,21 @@ const struct config_key config_broker_table[] = {
     STATIC("node.id", INT, "1", 0, INT32_MAX, NULL,
         "Number of this broker, its own within the cluster."),
     NO_OP("num.io.threads", INT, "8", false, 1, INT32_MAX, NULL,
-        "Accepted; shards says how many threads serve."),
+        "No effect: the key shards sets the number of threads."),
     NO_OP("num.network.threads", INT, "3", false, 1, INT32_MAX, NULL,
-        "Accepted; shards says how many threads serve."),
+        "No effect: the key shards sets the number of threads."),
     STATIC("num.partitions", INT, "1", 1, 100000, NULL,
         "Partitions of a topic created without a number of its own."),
     NO_OP("num.recovery.threads.per.data.dir", INT, "2", false, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: the key shards sets the number of threads."),
     NO_OP("num.replica.alter.log.dirs.threads", INT, NULL, true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: copies between data directories are paced by "
+        "replica.alter.log.dirs.io.max.bytes.per.second alone."),
     NO_OP("num.replica.fetchers", INT, "1", false, INT64_MIN, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: followers do not fetch; the Raft leader sends them "
+        "records."),
     STATIC("oauthbearer.sasl.jaas.config", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
         "May say by ssl.truststore.location=\"FILE\" whom to believe that the "
@@ -678,15 +837,17 @@ const struct config_key config_broker_table[] = {
         "Longest note a client may store beside a committed offset, in "
         "characters."),
     NO_OP("offsets.commit.timeout.ms", INT, "5000", true, 1, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: an offset commit waits until a majority has stored it "
+        "or the coordinator loses its leadership."),
     NO_OP("offsets.load.buffer.size", INT, "5242880", true, 1, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: a new coordinator reads its log in steps of 1 MiB."),
     STATIC("offsets.retention.check.interval.ms", LONG, "600000", 1, INT64_MAX,
         NULL, "How often offsets that are too old are looked for."),
     STATIC("offsets.retention.minutes", INT, "10080", 1, INT32_MAX, NULL,
         "How long offsets of an empty group are kept."),
     NO_OP("offsets.topic.compression.codec", INT, "0", true, 0, 4, NULL,
-        NOTHING),
+        "No effect: a batch of __consumer_offsets is compressed only if it "
+        "would otherwise exceed max.message.bytes."),
     STATIC("offsets.topic.num.partitions", INT, "50", 1, 100000, NULL,
         "Partitions of __consumer_offsets."),
     STATIC("offsets.topic.replication.factor", SHORT, "3", 1, 9, NULL,
@@ -696,7 +857,9 @@ const struct config_key config_broker_table[] = {
     STATIC("open.files.max", INT, "1024", 16, 1000000, NULL,
         "Most segment files kept open, per shard."),
     NO_OP("password.encoder.secret", PASSWORD, NULL, true, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: Kafka used it for secrets in ZooKeeper, and Kafka 4 "
+        "removed it."),
     STATIC("peer.listener", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
         "HOST:PORT to listen on for other brokers; by default the host of "
         "the first listener, port 9093."),
@@ -724,15 +887,21 @@ const struct config_key config_broker_table[] = {
         "Classes of Java mean nothing here: any but Kafka's own refuses the "
         "start."),
     NO_OP("process.roles", LIST, "broker,controller", true, INT64_MIN,
-        INT64_MAX, "broker|controller", "Every broker here is both."),
+        INT64_MAX, "broker|controller",
+        "No effect: every node is both a broker and a controller."),
     NO_OP("producer.id.expiration.check.interval.ms", INT, "600000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: the broker decides when to check; "
+        "producer.id.expiration.ms sets when a producer expires."),
     DYNAMIC("producer.id.expiration.ms", INT, "86400000", 1, INT32_MAX, NULL,
         "How long an idle producer's sequence numbers are remembered."),
     NO_OP("producer.purgatory.purge.interval.requests", INT, "1000", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: a waiting request is freed when it completes; there is "
+        "no purgatory to purge."),
     NO_OP("queued.max.requests", INT, "500", true, 1, INT32_MAX, NULL,
-        "Accepted; memory of requests is bounded in bytes."),
+        "No effect: request.memory.bytes limits queued requests, by size "
+        "instead of by count."),
     STATIC("quota.window.num", INT, "11", 1, 1000, NULL,
         "Windows of quota.window.size.seconds over which the rates of clients "
         "with quotas are measured."),
@@ -753,45 +922,70 @@ const struct config_key config_broker_table[] = {
         "What replicas that go to another data directory may copy in a "
         "second, on each broker."),
     NO_OP("replica.fetch.backoff.ms", INT, "1000", true, INT64_MIN, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: followers do not fetch; the Raft leader sends them "
+        "records."),
     NO_OP("replica.fetch.max.bytes", INT, "1048576", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: followers do not fetch; the Raft leader sends them "
+        "records."),
     NO_OP("replica.fetch.min.bytes", INT, "1", true, INT64_MIN, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: followers do not fetch; the Raft leader sends them "
+        "records."),
     NO_OP("replica.fetch.response.max.bytes", INT, "10485760", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: followers do not fetch; the Raft leader sends them "
+        "records."),
     NO_OP("replica.fetch.wait.max.ms", INT, "500", true, INT64_MIN, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: followers do not fetch; the Raft leader sends them "
+        "records."),
     NO_OP("replica.high.watermark.checkpoint.interval.ms", LONG, "5000", true,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: offsets are recovered from the Raft log, not from "
+        "Kafka's checkpoint files."),
     STATIC("replica.lag.time.max.ms", LONG, "30000", INT64_MIN, INT64_MAX, NULL,
         "A replica that has not been at the end of its leader's log for so "
         "long is not in sync."),
     STATIC("replica.selector.class", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
         "Which replica a consumer with a rack reads from."),
     NO_OP("replica.socket.receive.buffer.bytes", INT, "65536", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: the operating system sizes socket buffers."),
     NO_OP("replica.socket.timeout.ms", INT, "30000", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: brokers use their own protocol with each other, with "
+        "the peer.* and raft.* timeouts."),
     NO_OP("replication.quota.window.num", INT, "11", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: replica moves are paced by the throttled rates and "
+        "moves.bytes.per.second alone."),
     NO_OP("replication.quota.window.size.seconds", INT, "1", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: replica moves are paced by the throttled rates and "
+        "moves.bytes.per.second alone."),
     STATIC("request.memory.bytes", LONG, "134217728", 1048576, INT64_MAX, NULL,
         "Memory for requests being read and served, per shard; beyond it "
         "connections are not read."),
     NO_OP("request.timeout.ms", INT, "30000", true, INT64_MIN, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: brokers use their own protocol with each other, with "
+        "the peer.* and raft.* timeouts."),
     NO_OP("reserved.broker.max.id", INT, "1000", true, INT64_MIN, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: broker ids are never generated. Set node.id."),
     STATIC("sasl.enabled.mechanisms", LIST, "GSSAPI", INT64_MIN, INT64_MAX,
         NULL,
         "How clients of SASL listeners say who they are: PLAIN, SCRAM-SHA-256, "
         "SCRAM-SHA-512, OAUTHBEARER, GSSAPI (Kerberos)."),
     NO_OP("sasl.kerberos.kinit.cmd", STRING, "/usr/bin/kinit", false, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: the broker only accepts Kerberos tickets, using its "
+        "keytab, and has none to renew."),
     NO_OP("sasl.kerberos.min.time.before.relogin", LONG, "60000", false, 0,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: the broker only accepts Kerberos tickets, using its "
+        "keytab, and has none to renew."),
     STATIC("sasl.kerberos.principal.to.local.rules", LIST, "DEFAULT", INT64_MIN,
         INT64_MAX, NULL,
         "How names of Kerberos become users: DEFAULT takes the first part of "
@@ -802,9 +996,13 @@ const struct config_key config_broker_table[] = {
         "What brokers are called in Kerberos where gssapi.sasl.jaas.config has "
         "no principal; unset: kafka."),
     NO_OP("sasl.kerberos.ticket.renew.jitter", DOUBLE, "0.05", false, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: the broker only accepts Kerberos tickets, using its "
+        "keytab, and has none to renew."),
     NO_OP("sasl.kerberos.ticket.renew.window.factor", DOUBLE, "0.8", false,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: the broker only accepts Kerberos tickets, using its "
+        "keytab, and has none to renew."),
     STATIC("sasl.oauthbearer.clock.skew.seconds", INT, "30", 0, INT32_MAX, NULL,
         "How much clocks of brokers and of who issues tokens may differ."),
     STATIC("sasl.oauthbearer.expected.audience", LIST, NULL, INT64_MIN,
@@ -818,9 +1016,13 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "How often the keys are fetched again; a file is read every second."),
     NO_OP("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", LONG, "10000",
-        true, 0, INT64_MAX, NULL, NOTHING),
+        true, 0, INT64_MAX, NULL,
+        "No effect: the broker retries a failed JWKS request on its own "
+        "schedule, and keeps the keys that it has."),
     NO_OP("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", LONG, "100", true,
-        0, INT64_MAX, NULL, NOTHING),
+        0, INT64_MAX, NULL,
+        "No effect: the broker retries a failed JWKS request on its own "
+        "schedule, and keeps the keys that it has."),
     STATIC("sasl.oauthbearer.jwks.endpoint.url", STRING, NULL, INT64_MIN,
         INT64_MAX, NULL,
         "Where the keys are by which tokens are signed (JWKS): https://..., or "
@@ -842,7 +1044,7 @@ const struct config_key config_broker_table[] = {
         "Brokers talk over peer.listener: SSL needs peer.tls=required, and "
         "SASL refuses the start."),
     NO_OP("security.providers", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
-        NOT_ENFORCED),
+        "No effect: Java security providers cannot be loaded."),
     STATIC("seeds", LIST, "", INT64_MIN, INT64_MAX, NULL,
         "Peer addresses HOST:PORT of the brokers that form the cluster at "
         "its first start, this one among them, or of some of a cluster that "
@@ -860,17 +1062,21 @@ const struct config_key config_broker_table[] = {
         "written with, half of the cores for a new one. Another number takes "
         "effect at the next start, which moves the logs."),
     NO_OP("socket.listen.backlog.size", INT, "50", true, 1, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: the broker uses a fixed, large backlog, which "
+        "net.core.somaxconn caps."),
     NO_OP("socket.receive.buffer.bytes", INT, "102400", true, -1, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: the operating system sizes socket buffers."),
     STATIC("socket.request.max.bytes", INT, "104857600", 1, INT32_MAX, NULL,
         "Largest request that is read."),
     NO_OP("socket.send.buffer.bytes", INT, "102400", true, -1, INT32_MAX, NULL,
-        NOTHING),
+        "No effect: the operating system sizes socket buffers."),
     NO_OP("ssl.allow.dn.changes", BOOLEAN, "false", true, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: a renewed certificate may always have different names."),
     NO_OP("ssl.allow.san.changes", BOOLEAN, "false", true, INT64_MIN, INT64_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: a renewed certificate may always have different names."),
     STATIC("ssl.cipher.suites", LIST, "", INT64_MIN, INT64_MAX, NULL,
         "Ciphers by their names at IANA; empty: those that are safe."),
     STATIC("ssl.client.auth", STRING, "none", INT64_MIN, INT64_MAX,
@@ -881,13 +1087,16 @@ const struct config_key config_broker_table[] = {
     STATIC("ssl.enabled.protocols", LIST, "TLSv1.2,TLSv1.3", INT64_MIN,
         INT64_MAX, "TLSv1.2|TLSv1.3", "Versions of TLS that clients may use."),
     NO_OP("ssl.endpoint.identification.algorithm", STRING, "https", true,
-        INT64_MIN, INT64_MAX, NULL, "For clients alone; means nothing here."),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: with peer.tls, brokers always verify each other's host "
+        "names."),
     STATIC("ssl.engine.factory.class", CLASS, NULL, INT64_MIN, INT64_MAX, NULL,
         "Classes of Java mean nothing here: one refuses the start."),
     STATIC("ssl.key.password", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
         "Opens the private key."),
     NO_OP("ssl.keymanager.algorithm", STRING, "SunX509", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: Java security providers cannot be loaded."),
     STATIC("ssl.keystore.certificate.chain", PASSWORD, NULL, INT64_MIN,
         INT64_MAX, NULL,
         "The certificate and who signed it, as PEM, in place of a file."),
@@ -906,11 +1115,12 @@ const struct config_key config_broker_table[] = {
         "RULE:PATTERN/REPLACEMENT/ with L or U behind it, or DEFAULT, as they "
         "are; the first of them that fits."),
     NO_OP("ssl.protocol", STRING, "TLSv1.3", true, INT64_MIN, INT64_MAX, NULL,
-        "Means nothing here: ssl.enabled.protocols has the versions."),
+        "No effect: ssl.enabled.protocols selects the TLS versions."),
     NO_OP("ssl.provider", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
-        NOTHING),
+        "No effect: Java security providers cannot be loaded."),
     NO_OP("ssl.secure.random.implementation", STRING, NULL, true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: Java security providers cannot be loaded."),
     STATIC("ssl.trustmanager.algorithm", STRING, "PKIX", INT64_MIN, INT64_MAX,
         NULL,
         "Certificates are checked by the truststore alone: any but Java's own "
@@ -928,19 +1138,27 @@ const struct config_key config_broker_table[] = {
     STATIC("super.users", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
         "Who may do everything: User:admin;User:other."),
     NO_OP("telemetry.max.bytes", INT, "1048576", true, INT64_MIN, INT32_MAX,
-        NULL, NOTHING),
+        NULL,
+        "No effect: client telemetry (KIP-714) is not supported."),
     NO_OP("transaction.abort.timed.out.transaction.cleanup.interval.ms", INT,
-        "10000", true, INT64_MIN, INT32_MAX, NULL, NOTHING),
+        "10000", true, INT64_MIN, INT32_MAX, NULL,
+        "No effect: a transaction is always aborted within a second of its "
+        "timeout."),
     STATIC("transaction.max.timeout.ms", INT, "900000", 1, INT32_MAX, NULL,
         "Longest time-out of a transaction that a client may ask for."),
     NO_OP("transaction.partition.verification.enable", BOOLEAN, "true", false,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: the broker always verifies that a partition belongs to "
+        "the transaction that writes to it."),
     NO_OP("transaction.remove.expired.transaction.cleanup.interval.ms", INT,
-        "3600000", true, INT64_MIN, INT32_MAX, NULL, NOTHING),
+        "3600000", true, INT64_MIN, INT32_MAX, NULL,
+        "No effect: expired transactional ids are removed every 10 minutes."),
     NO_OP("transaction.state.log.load.buffer.size", INT, "5242880", true,
-        INT64_MIN, INT32_MAX, NULL, NOTHING),
+        INT64_MIN, INT32_MAX, NULL,
+        "No effect: a new coordinator reads its log in steps of 1 MiB."),
     NO_OP("transaction.state.log.min.isr", INT, "2", true, 1, INT32_MAX, NULL,
-        "A majority of the replicas has every state of a transaction here."),
+        "No effect: a majority of the replicas always stores each "
+        "transaction state."),
     STATIC("transaction.state.log.num.partitions", INT, "50", 1, 100000, NULL,
         "Partitions of __transaction_state."),
     STATIC("transaction.state.log.replication.factor", SHORT, "3", 1, 9, NULL,
@@ -948,17 +1166,23 @@ const struct config_key config_broker_table[] = {
     STATIC("transaction.state.log.segment.bytes", INT, "104857600", 1,
         INT32_MAX, NULL, "Size of the segments of __transaction_state."),
     NO_OP("transaction.two.phase.commit.enable", BOOLEAN, "false", true,
-        INT64_MIN, INT64_MAX, NULL, NOTHING),
+        INT64_MIN, INT64_MAX, NULL,
+        "No effect: two-phase commit (KIP-939) is not supported."),
     STATIC("transactional.id.expiration.ms", INT, "604800000", 1, INT32_MAX,
         NULL, "Transactional ids are forgotten when nobody used them for so "
         "long."),
     NO_OP("unclean.leader.election.enable", BOOLEAN, "false", false, INT64_MIN,
         INT64_MAX, NULL,
-        "A replica that lacks acknowledged records never leads here."),
+        "No effect: a replica that lacks acknowledged records is never "
+        "elected automatically."),
     NO_OP("unstable.api.versions.enable", BOOLEAN, "false", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: there are no unstable API or feature versions to "
+        "enable."),
     NO_OP("unstable.feature.versions.enable", BOOLEAN, "false", true, INT64_MIN,
-        INT64_MAX, NULL, NOTHING),
+        INT64_MAX, NULL,
+        "No effect: there are no unstable API or feature versions to "
+        "enable."),
     STATIC("wal.apart.bytes", INT, "131072", 8192, INT32_MAX, NULL,
         "Batches from this size on are written once, to their segments, and "
         "not to the write-ahead log as well."),
@@ -967,11 +1191,16 @@ const struct config_key config_broker_table[] = {
     STATIC("wal.file.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
         "Size of one file of the write-ahead log."),
     NO_OP("zookeeper.connect", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
-        NOTHING),
+        "No effect: ZooKeeper is not used. Brokers find each other through "
+        "seeds."),
     NO_OP("zookeeper.connection.timeout.ms", INT, NULL, true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: ZooKeeper is not used. Brokers find each other through "
+        "seeds."),
     NO_OP("zookeeper.session.timeout.ms", INT, "18000", true, INT64_MIN,
-        INT32_MAX, NULL, NOTHING),
+        INT32_MAX, NULL,
+        "No effect: ZooKeeper is not used. Brokers find each other through "
+        "seeds."),
 };
 /* clang-format on */
 const int config_broker_table_size =

@@ -535,23 +535,34 @@ static void plan_begin(struct draft *d, struct plan *plan)
     plan_topics(d, plan);
 }
 
-static int64_t hash_of(const struct plan *plan)
+/* Includes the default assignor, so that changing it reassigns every group. */
+static int64_t hash_of(const struct draft *d, const struct plan *plan)
 {
     uint64_t h = hash_more(UINT64_C(14695981039346656037), plan->topics,
                            (size_t)plan->n_topics * sizeof *plan->topics);
-    return (int64_t)(h + plan->hidden);
+    return (int64_t)(h + plan->hidden +
+                     d->gp->c->options.consumer_assigns_ranges);
 }
 
 /* ---- the plan ------------------------------------------------------------ */
-static const char *assignor_of(const struct plan *plan)
+/* +1 for the range assignor, -1 for the uniform one, 0 for no preference. */
+static int assignor_vote(const struct consumer_subscription *s)
 {
-    int range = 0;
+    return s->assignor.n < 0 ? 0 : wire_str_is(s->assignor, "range") ? 1 : -1;
+}
+
+static bool range_wins(const struct coordinator *c, int votes)
+{
+    return votes == 0 ? c->options.consumer_assigns_ranges : votes > 0;
+}
+
+static assign_fn *assignor_of(const struct draft *d, const struct plan *plan)
+{
+    int votes = 0;
     for (int i = 0; i < plan->n; i++) {
-        struct wire_str a = plan->members[i].subscription->assignor;
-        range +=
-            wire_str_is(a, "range") - (a.n >= 0 && !wire_str_is(a, "range"));
+        votes += assignor_vote(plan->members[i].subscription);
     }
-    return range > 0 ? "range" : "uniform";
+    return range_wins(d->gp->c, votes) ? assign_range : assign_uniform;
 }
 
 static int by_place(const void *a, const void *b)
@@ -601,8 +612,7 @@ static void assign(struct draft *d, const struct plan *plan)
                                             .n_shares = old.n,
                                             .shares = old.list};
     }
-    assign_fn *fn =
-        strcmp(assignor_of(plan), "range") == 0 ? assign_range : assign_uniform;
+    assign_fn *fn = assignor_of(d, plan);
     fn(d->arena, plan->topics, plan->n_topics, members, plan->n);
     for (int i = 0; i < plan->n; i++) {
         const struct planned *m = &plan->members[i];
@@ -734,7 +744,7 @@ static void go_on(struct draft *d, const struct classic_group *g)
     if (changed || replaces || d->cg == NULL || is_another_user(d) ||
         d->cg->image_seen != req->image_seen || d->epoch > d->target_epoch) {
         plan_begin(d, &plan);
-        int64_t hash = hash_of(&plan);
+        int64_t hash = hash_of(d, &plan);
         if (changed || hash != d->topics_hash) {
             d->topics_hash = hash;
             d->epoch++;
@@ -1012,7 +1022,7 @@ static void describe(const struct consumer_group *cg,
     size_t n = HASH_COUNT(cg->members);
     struct coordinator_consumer_member *members =
         mem_zalloc((n + 1) * sizeof *members);
-    int i = 0, range = 0;
+    int i = 0, votes = 0;
     for (const struct consumer_member *m = cg->members; m != NULL;
          m = m->hh.next) {
         const struct consumer_subscription *s = &m->subscription;
@@ -1032,14 +1042,15 @@ static void describe(const struct consumer_group *cg,
             .target = m->target.list,
             .classic = consumer_is_classic(m),
         };
-        range += wire_str_is(s->assignor, "range") -
-                 (s->assignor.n >= 0 && !wire_str_is(s->assignor, "range"));
+        votes += assignor_vote(s);
     }
     req->view = (struct coordinator_consumer_view){
         .state = wire_str_of(consumer_state(cg)),
         .epoch = cg->epoch,
         .target_epoch = cg->target_epoch,
-        .assignor = range > 0 ? WIRE_STR("range") : WIRE_STR("uniform"),
+        .assignor = range_wins(cg->group->owner->c, votes)
+                        ? WIRE_STR("range")
+                        : WIRE_STR("uniform"),
         .n_members = i,
         .members = members,
     };

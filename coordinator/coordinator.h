@@ -31,6 +31,7 @@ struct coordinator_options {
     uint32_t consumer_session_ms, consumer_heartbeat_ms;
     /* Told where few members beat; 0: consumer_heartbeat_ms it is, always. */
     uint32_t consumer_heartbeat_least_ms;
+    bool consumer_assigns_ranges; /* the default assignor is not uniform */
     /* Groups with members go from the classic protocol to the newer one when
      * the first member of that comes, and back when its last one is gone. */
     bool groups_upgrade, groups_downgrade;

@@ -10,6 +10,7 @@
 #include "metadata/balance.h"
 #include "metadata/decide.h"
 #include "metadata/drain.h"
+#include "metadata/group_timeouts.h"
 #include "metadata/record.h"
 #include "metadata/replace.h"
 #include "metadata/voters.h"
@@ -368,6 +369,9 @@ static enum err check_all(const struct decide *d,
              check_cordon(d, c->node, config, result) != ERR_OK)) {
             return ERR_INVALID;
         }
+    }
+    if (scope == CONFIG_GROUP) {
+        return group_timeouts_check(d, c, result);
     }
     return scope == CONFIG_TOPIC || scope == CONFIG_BROKER
                ? check_lags(&all, result)

@@ -470,6 +470,7 @@ static bool work_decide(struct work *w)
                                                 w->change.u.broker.node)
                          : LEVEL_NEWEST;
     d.replaces_disks = replaces_disks(m);
+    d.config = m->ops->config != NULL ? m->ops->config(m->arg) : NULL;
     d.rises_ms = levels_rise_ms(m);
     d.wall_ms = env_wall_ms(m->env);
     decide_change(&d, &w->change);

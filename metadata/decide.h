@@ -13,8 +13,9 @@
 struct decide {
     /* in */
     const struct image *image;
-    struct prng *random;    /* ids of new topics */
-    int32_t num_partitions; /* where a topic says -1 */
+    const struct broker_config *config; /* the controller's; NULL: defaults */
+    struct prng *random;                /* ids of new topics */
+    int32_t num_partitions;             /* where a topic says -1 */
     int16_t replication_factor;
     /* Registered brokers, sorted by node, with what they hold (placement);
      * NULL when no change so far needed them. Owned, decide_free. */

@@ -723,10 +723,10 @@ START_TEST(test_keys__every_one_is_read_or_means_nothing)
             ck_assert_msg(used == !keys[i].no_op, "%s %s", keys[i].name,
                           used ? "is no_op, and read" : "is read nowhere");
             /* as `config set` and `config get -o wide` tell people */
-            ck_assert_msg(!keys[i].no_op ||
-                              strstr(keys[i].doc, "here") != NULL ||
-                              strstr(keys[i].doc, "ccepted") != NULL,
-                          "%s does not say that it is no_op", keys[i].name);
+            ck_assert_msg(
+                keys[i].no_op == (strstr(keys[i].doc, "No effect: ") != NULL),
+                "%s must say \"No effect: REASON\" if and only if it is no_op",
+                keys[i].name);
         }
     }
     buffer_free(&sources);

@@ -1,0 +1,134 @@
+"""Responses that clients depend on: producer identities, error codes and KIP-848 groups."""
+
+import subprocess
+
+import pytest
+from harness import comes_to, free_ports
+from members import Members
+from wire_client import LOAD_IN_PROGRESS, RETRIABLE, WireClient
+
+ILLEGAL_GENERATION, INVALID_REQUEST, TOPIC_DELETION_DISABLED, STALE_MEMBER_EPOCH = 22, 42, 73, 113
+SMALL_INTERNAL_TOPICS = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
+
+
+@pytest.fixture(scope="module")
+def cluster(build):
+    cluster = Members(build, 1, free_ports(21100, 4), [
+        *SMALL_INTERNAL_TOPICS,
+        "offsets.topic.replication.factor=1",
+        "delete.topic.enable=false",
+        "group.consumer.assignors=com.example.Custom,range,uniform",
+        "group.consumer.min.session.timeout.ms=2000",
+        "group.consumer.max.session.timeout.ms=300000",
+        "group.consumer.min.heartbeat.interval.ms=500",
+    ])
+    try:
+        cluster.start()
+        cluster.call("topic create left -p 3")
+        cluster.call("topic create right -p 3")
+        yield cluster
+    finally:
+        cluster.close(failed=True)
+
+
+@pytest.fixture
+def client(cluster):
+    return WireClient(cluster)
+
+
+def test_producers_that_send_zeros_never_share_an_identity(client):
+    responses = [client.init_producer("twins", producer_id=0, producer_epoch=0) for _ in range(4)]
+    assert [r["error_code"] for r in responses] == [0] * 4
+    assert [r["producer_epoch"] for r in responses] == [0, 1, 2, 3]
+    assert responses[0]["producer_id"] != 0  # 0/0 could not be told from "none"
+
+
+def test_producer_that_sends_zeros_replaces_any_other(client):
+    client.init_producer("mixed")
+    response = client.init_producer("mixed", producer_id=0, producer_epoch=0)
+    assert (response["error_code"], response["producer_epoch"]) == (0, 1)
+
+
+def commit_error(client, api, version, **fields):
+    def send():
+        topics = [{"name": "left", "partitions": [{"partition_index": 0, "committed_offset": 1}]}]
+        response = client.request(api, version, topics=topics, **fields)
+        return response["topics"][0]["partitions"][0]["error_code"]
+    return comes_to(send, lambda error: error not in RETRIABLE)
+
+
+def test_stale_member_gets_an_error_that_its_request_version_defines(client):
+    epoch = client.join("stale", "m", subscribed_topic_names=["left"])["member_epoch"]
+    member = {"group_id": "stale", "member_id": "m", "generation_id_or_member_epoch": epoch + 1}
+    producer = client.init_producer("stale")
+
+    assert commit_error(client, "txn_offset_commit", 5, transactional_id="stale",
+                        producer_id=producer["producer_id"],
+                        producer_epoch=producer["producer_epoch"], **member) == ILLEGAL_GENERATION
+    assert commit_error(client, "offset_commit", 8, **member) == ILLEGAL_GENERATION
+    assert commit_error(client, "offset_commit", 9, **member) == STALE_MEMBER_EPOCH
+
+
+@pytest.mark.parametrize(("version", "error"), [(2, INVALID_REQUEST), (3, TOPIC_DELETION_DISABLED)])
+def test_disabled_topic_deletion(client, version, error):
+    response = client.request("delete_topics", version, topic_names=["left"], timeout_ms=10000)
+    assert response["responses"][0]["error_code"] == error
+
+
+@pytest.mark.slow
+def test_idempotent_producer_is_not_sent_to_a_coordinator_without_a_quorum(start_cluster):
+    cluster = start_cluster(3)
+    cluster.end(2)
+    cluster.end(3)
+    response = WireClient(cluster).request("init_producer_id", 4, transactional_id=None)
+    assert response["error_code"] == LOAD_IN_PROGRESS
+
+
+def test_first_supported_assignor_is_the_default(client):
+    for member in ("a", "b"):
+        client.join("joins", member, subscribed_topic_names=["left", "right"])
+    group = client.describe("joins")
+    assert group["assignor_name"] == "range"
+    for member in group["members"]:
+        left, right = member["target_assignment"]["topic_partitions"]
+        assert left["partitions"] == right["partitions"]
+
+
+def test_members_can_choose_another_assignor(client):
+    client.join("chooses", "a", subscribed_topic_names=["left"], server_assignor="uniform")
+    assert client.describe("chooses")["assignor_name"] == "uniform"
+
+
+def test_unsupported_assignor_is_a_warning(cluster, flotilla):
+    checked = subprocess.run(
+        [flotilla, "server", "--check", "--config", cluster.path(1, "server.properties")],
+        capture_output=True, text=True, check=False)
+    assert "com.example.Custom, which is ignored" in checked.stdout + checked.stderr
+
+
+def set_timeouts(client, group, **values):
+    configs = [{"name": f"consumer.{name.replace('_', '.')}.ms", "value": str(ms),
+                "config_operation": 0} for name, ms in values.items()]
+    response = client.request("incremental_alter_configs", 1, resources=[
+        {"resource_type": 32, "resource_name": group, "configs": configs}])
+    result = response["responses"][0]
+    return result["error_message"] if result["error_code"] else ""
+
+
+@pytest.mark.parametrize(("values", "problem"), [
+    ({"session_timeout": 300001}, "group.consumer.max.session.timeout.ms"),
+    ({"session_timeout": 1999, "heartbeat_interval": 500}, "group.consumer.min.session.timeout.ms"),
+    ({"heartbeat_interval": 499}, "group.consumer.min.heartbeat.interval.ms"),
+    ({"heartbeat_interval": 15001}, "group.consumer.max.heartbeat.interval.ms"),
+    ({"session_timeout": 5000}, "must be less than"),
+])
+def test_group_timeouts_outside_the_brokers_limits_are_rejected(client, values, problem):
+    assert problem in set_timeouts(client, "rejected", **values)
+
+
+def test_group_timeouts_within_the_brokers_limits_take_effect(client):
+    assert set_timeouts(client, "patient", session_timeout=300000) == ""
+    assert set_timeouts(client, "hasty", session_timeout=2000, heartbeat_interval=500) == ""
+    joined = client.join("hasty", "m", subscribed_topic_names=["left"])
+    assert joined["heartbeat_interval_ms"] == 500
+    comes_to(lambda: client.describe("hasty"), lambda group: group["members"] == [], seconds=30)
