@@ -3,10 +3,11 @@
 MAKEFLAGS += -rR
 # These count on make's command line alone: what the environment has by such
 # names is of other programs.
-OPTIONS := ARGS B CHAOS CUT DIR FROM FUZZ_SEED GROWTH_MB HALF HASH_SEEDS \
+OPTIONS := ARGS B CASE CHAOS CUT DIR FROM FUZZ_SEED GROWTH_MB HALF HASH_SEEDS \
   IMAGE_FROM IMAGE_MAKE IMAGE_ROOT KAFKA_VERSION KINDS LOAD MATRIX MEMORY_TIME \
   MODE MOVES_MB MOVES_SECONDS MUTANT_ARGS N NEMESIS NODES ONLY OPT PACE \
-  PARTITIONS PARTS PATIENCE PEER RATE RECORDS REPLAY ROUNDS ROUNDS_BENCH ROWS \
+  PART PARTITIONS PARTS PATIENCE PEER RATE RECORDS REPLAY ROUNDS \
+  ROUNDS_BENCH ROWS \
   SAN SANITIZED_SEEDS SCALE SEED SET SHARDS SHORT STOPS SYSTEMS TARGET TESTS \
   TIME TOGETHER V WORKLOAD WRITE
 OPTIONS += LIBRAFT_ASSERTS WERROR
@@ -88,7 +89,6 @@ $(B)/unit/%: $(B)/tests/unit/%.o $(B)/libunit.a $(SIM_LIB_OBJ) \
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS) $(TEST_LIBS)
-UNIT_BIN := $(patsubst tests/unit/%.c,$(B)/unit/%,$(wildcard tests/unit/test_*.c))
 
 $(B)/sim_main: $(SIM_OBJ) $(WHOLE_OBJ) $(CHECKER_OBJ) $(B)/libflotilla.a \
     $(RAFT_TEST_A)
@@ -137,10 +137,6 @@ $(basename $(shell find $(B) -name '*.o.warnings' 2>/dev/null)): FORCE
 endif
 
 .SECONDARY: $(UNIT_OBJ) $(CHECKER_OBJ)
-# that which takes longest begins first
-UNIT_LONG := $(B)/unit/test_repair
-.PHONY: unit clean
-unit: $(UNIT_BIN)
-	@./tests/unit/run.sh $(UNIT_LONG) $(filter-out $(UNIT_LONG),$(UNIT_BIN))
+.PHONY: clean
 clean:
 	rm -rf $(B)

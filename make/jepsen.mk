@@ -16,6 +16,7 @@ $(B)/jepsen-worker: $(WORKER_OBJ) $(B)/libflotilla.a
 
 # make jepsen TIME=60 NEMESIS=kill,pause SEED=7 NODES=5; jepsen/README.md
 PACKAGES_JEPSEN := iproute2 nftables e2fsprogs util-linux strace faketime
+JEPSEN_PROGRAMS := $(B)/jepsen-worker $(B)/jepsen-check $(B)/jepsen-nosync.so
 .PHONY: jepsen jepsen-build jepsen-control
 TIME ?= 60
 NEMESIS ?= all
@@ -26,8 +27,7 @@ WORKLOAD ?= plain
 JEPSEN_ARGS = --build $(B) $(if $(SEED),--seed $(SEED)) --nodes $(NODES) $(ARGS)
 jepsen-build: deps
 	@./make/deps.sh $(PACKAGES_JEPSEN)
-	@$(MAKE) --no-print-directory all $(B)/jepsen-worker $(B)/jepsen-check \
-	  $(B)/jepsen-nosync.so
+	@$(MAKE) --no-print-directory all $(JEPSEN_PROGRAMS)
 jepsen: jepsen-build
 	@python3 jepsen/run.py --time $(TIME) --nemesis $(NEMESIS) --pace $(PACE) \
 	  --rate $(RATE) --workload $(WORKLOAD) $(JEPSEN_ARGS)

@@ -1,6 +1,5 @@
-# What there is to run and to test besides unit tests. make run and make test
-# install what they need (deps.mk).
-.PHONY: run test
+# `make run`, and the suites that run real brokers. Each installs what it needs.
+.PHONY: run
 
 # A local cluster of three brokers: make run ARGS='-n 1 --port 9192'
 ARGS ?=
@@ -8,15 +7,11 @@ run: deps
 	@$(MAKE) --no-print-directory -j$$(nproc) all
 	@exec ./$(B)/flotilla dev $(ARGS)
 
-# Everything that belongs to every change; ends with one line of totals.
-test: deps
-	@$(MAKE) --no-print-directory -j$$(nproc) all $(B)/sim_main
-	@./tests/all.sh
-
 # Foreign clients and their own suites against three brokers; SET=short takes
 # 20 minutes, SET=librdkafka,kafkajs only these; CHAOS=1 kills a broker every
 # 60 s under librdkafka's; TESTS=0012,0045 are numbers of librdkafka's tests;
 # RECORDS=20000 is the copier's input (SET=copier).
+# SHORT=1 runs the named suites at the sizes of the short set.
 # HALF=1 and HALF=2 are the short set in two runs that may go side by side,
 # without SET=first-record, which is timed.
 .PHONY: conformance kill-test
@@ -24,7 +19,7 @@ SET ?= full
 conformance: deps-foreign
 	@$(MAKE) --no-print-directory all
 	@python3 tests/conformance/run.py --set $(SET) --build $(B) \
-	  $(if $(HALF),--half $(HALF)) $(if $(CHAOS),--chaos) \
+	  $(if $(HALF),--half $(HALF)) $(if $(SHORT),--short) $(if $(CHAOS),--chaos) \
 	  $(if $(TESTS),--tests $(TESTS)) $(if $(RECORDS),--records $(RECORDS))
 
 # Each panel of the dashboard, drawn: build/dashboard/*.png.
@@ -50,8 +45,8 @@ kill-test: deps-foreign
 	@python3 tests/conformance/kill_test.py --rounds $(ROUNDS) \
 	  --patience $(PATIENCE) --build $(B)
 
-# A rolling upgrade from an earlier release (FROM=commit, built from git's
-# history) under load, and back; SHORT=1 there and back once.
+# A rolling upgrade under load from each release, or from FROM=commit, and the
+# rollback. The old binary is built from git's history. SHORT=1 rolls back once.
 .PHONY: upgrade-test
 upgrade-test: deps-foreign
 	@$(MAKE) --no-print-directory all

@@ -26,7 +26,7 @@ def flotilla(build):
 @pytest.fixture
 def port():
     """The first of 40 consecutive free ports on 127.0.0.1."""
-    return free_ports(21000, 40)
+    return free_ports(int(os.environ.get("FLOTILLA_TEST_PORT", 21000)), 40)
 
 
 @pytest.fixture

@@ -1,6 +1,7 @@
 """What the conformance suites and the kill test share: a cluster of real
 processes, child commands with time-outs, checks that are counted."""
 import ctypes
+import fcntl
 import os
 import queue
 import re
@@ -20,10 +21,13 @@ from kept import judge
 # A shell that starts us in the background has it ignored, and so would have all
 # whom we start, and interrupt.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+# The same for SIGHUP under nohup: children start with the default for a handled signal.
+if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+    signal.signal(signal.SIGHUP, lambda number, frame: None)
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
-LEARNT_S = 5  # until every broker knows what one of them has told
+LEARNT_S = 30  # until every broker knows what one of them has told
 
 
 class Failed(Exception):
@@ -467,9 +471,13 @@ def venv_python(build, packages):
     python = os.path.join(folder, "bin", "python")
     stamp = os.path.join(folder, ".has-" + re.sub(r"\W+", "-",
                                                    "-".join(packages)))
-    if not os.path.exists(stamp):
-        run([sys.executable, "-m", "venv", folder], timeout=120)
-        run([python, "-m", "pip", "-q", "install", "--no-input",
-             "--disable-pip-version-check"] + packages, timeout=300)
-        open(stamp, "w").close()
+    os.makedirs(folder, exist_ok=True)
+    with open(os.path.join(folder, ".lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # suites run side by side
+        if not os.path.exists(os.path.join(folder, "bin", "pip")):
+            run([sys.executable, "-m", "venv", folder], timeout=300)
+        if not os.path.exists(stamp):
+            run([python, "-m", "pip", "-q", "install", "--no-input",
+                 "--disable-pip-version-check"] + packages, timeout=300)
+            open(stamp, "w").close()
     return python

@@ -6,7 +6,8 @@ import tempfile
 
 from harness import ROOT, Failed, expect, tail
 
-# The last release that knows no levels: what upgrades begin with.
+# The commit of each release, and the feature level of a cluster that it creates.
+RELEASES = {"35df6507d777": 0, "5678aecd67c7": 11}
 OLD = "35df6507d777"
 
 
@@ -20,13 +21,14 @@ def _git(*args):
 
 
 def _make(source, commit):
-    """Its own packages and make, free of what ours was told."""
+    """With its own packages and Makefile and none of our make's options. Optimizing
+    would take longer than the test."""
     env = {k: v for k, v in os.environ.items()
            if not k.startswith("MAKE") and k not in ("B", "OPT", "SAN")}
     for target in ("deps", "build/flotilla"):
         done = subprocess.run(
             ["make", "-C", source, "-j%d" % (os.cpu_count() or 1),
-             "COMMIT=" + commit, target],
+             "COMMIT=" + commit, "OPT=-O0", target],
             env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         expect(done.returncode == 0, "%s cannot be built: %s" % (
             commit, tail(done.stdout, 2000)))

@@ -84,6 +84,8 @@ HALF_PORTS = 1500
 def arguments():
     p = argparse.ArgumentParser(description=__doc__)
     p.add_argument("--set", default="full")
+    p.add_argument("--short", action="store_true",
+                   help="the named suites at the sizes of the short set")
     p.add_argument("--half", type=int, choices=(1, 2),
                    help="of the short set, for two runs side by side")
     p.add_argument("--chaos", action="store_true",
@@ -107,6 +109,7 @@ def arguments():
                     name, " ".join(ON_ONE + FOREIGN)))
     if args.half and args.full:
         p.error("--half is of --set short")
+    args.full = args.full and not args.short
     if args.half == 2:
         args.port += HALF_PORTS
     if args.half:
@@ -193,7 +196,7 @@ def foreign(args, report):
         Recover(report, args.build, args.port + 140).all()
         RecoverFrom(report, args.build, args.port + 160).all()
     if "bad-requests" in args.only:
-        bad_requests.ours(report, args.build)
+        bad_requests.ours(report, args.build, args.port + 1000)
     if "elections" in args.only:
         Elections(report, args.build, args.port + 60).all()
     if "state" in args.only:

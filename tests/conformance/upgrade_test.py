@@ -10,28 +10,39 @@ was acknowledged, and what the old release wrote of every other kind. Then the
 cluster is finalized: the old release must refuse the data in words that say why.
 
     tests/conformance/upgrade_test.py [--short] [--from COMMIT]
+Without --from, the test runs once for each release.
 The last line is "N passed, M failed"."""
 import argparse
 import json
 import os
+import re
 import signal
 import struct
 import sys
 
 from confluent import need_confluent
-from harness import LEARNT_S, ROOT, comes_to, expect, run, until
+from harness import LEARNT_S, ROOT, Report, comes_to, expect, run, until
 from kill_test import CLIENT, KillTest, now
-from release import OLD, release
+from release import OLD, RELEASES, release
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 KEPT_LINES = 2000
 HEALTHY_S = 60
-NEWEST_LEVEL = 11  # of today's release (base/level.h)
 REFUSED = 4  # exit status of what is unsafe
 # In lz4's frame: its blocks stand alone. Kafka's client reads no others.
 LZ4, INDEPENDENT = 3, 0x20
 # Brokers go in quick succession here.
 CLIENT["reconnect.backoff.max.ms"] = 500
+
+
+def newest_level():
+    """The highest feature level of this tree."""
+    with open(os.path.join(ROOT, "base", "level.h")) as f:
+        levels = re.search(r"enum level \{(.*)LEVEL_END\n", f.read(), re.S)[1]
+    return len(re.findall(r"^    LEVEL_\w+,", levels, re.M)) - 1
+
+
+NEWEST_LEVEL = newest_level()
 
 
 def linked_frames(folder):
@@ -67,9 +78,8 @@ def as_told(now, was):
 
 
 class UpgradeTest(KillTest):
-    NAME = "upgrade test"
-
-    def __init__(self, args):
+    def __init__(self, args, report):
+        self.NAME = "upgrade from " + args.commit
         self.new = os.path.join(ROOT, args.build, "flotilla")
         today, args.build = args.build, release(args.build, args.commit)
         super().__init__(args)
@@ -77,6 +87,8 @@ class UpgradeTest(KillTest):
         self.old = self.cluster.binary
         self.cluster.tool = self.new
         self.kept = {}
+        self.report = report
+        self.old_level = RELEASES.get(args.commit)
 
     def tool(self, *args, binary=None, stdin=None):
         return run([binary or self.new] + list(args) +
@@ -195,13 +207,16 @@ class UpgradeTest(KillTest):
 
     def forward(self):
         note = self.roll(self.new)
-        self.level_is(0, "rise to level %d: by itself in 2" % NEWEST_LEVEL,
-                      "`flotilla cluster finalize`")
+        if self.old_level == NEWEST_LEVEL:
+            self.level_is(NEWEST_LEVEL)
+        else:
+            self.level_is(self.old_level, "rise to level %d: by itself in 2" % NEWEST_LEVEL,
+                          "`flotilla cluster finalize`")
         return note
 
     def back(self):
         note = self.roll(self.old)
-        self.level_is(0)
+        self.level_is(self.old_level)
         return note
 
     # ---- the cluster's level -----------------------------------------------
@@ -220,12 +235,12 @@ class UpgradeTest(KillTest):
         """Not while one of the old release is there; then under load."""
         self.swap(3, self.old)
         self.healthy()
-        self.level_is(0, "older release")
+        self.level_is(self.old_level, "older release")
         run([self.new, "cluster", "finalize", "--yes", "-b",
              self.cluster.bootstrap], status=REFUSED)
         self.swap(3, self.new)
         self.healthy()
-        self.level_is(0, "rise to level %d" % NEWEST_LEVEL)
+        self.level_is(self.old_level, "rise to level %d" % NEWEST_LEVEL)
         self.tool("cluster", "finalize", "--yes")
         self.level_is(NEWEST_LEVEL)
         self.administer(self.new)
@@ -271,22 +286,29 @@ class UpgradeTest(KillTest):
                 return
         check("killed at once, and opened by today's", self.killed_and_opened)
         check("what else the old release wrote is whole", self.kept_is_there)
-        check("lz4 frames that it compacted are read by every client",
-              self.frames_are_good)
-        if check("finalized once all are of today's release", self.finalize):
+        if self.args.commit == OLD:
+            check("lz4 frames that it compacted are read by every client",
+                  self.frames_are_good)
+        if self.old_level < NEWEST_LEVEL:
+            if not check("finalized once all are of today's release", self.finalize):
+                return
             check("the old release refuses the data", self.old_is_refused)
-            check("replicas move, kill -9 of a leader meanwhile", self.moving)
+        check("replicas move, kill -9 of a leader meanwhile", self.moving)
 
     def begin(self):
         self.cluster.start()
+        if self.old_level is None:  # a commit that is not a release
+            status = json.loads(self.tool("cluster", "status", "-o", "json"))
+            self.old_level = status["level"]
         self.write_kept()
-        self.compact_lz4()
+        if self.args.commit == OLD:  # only release 1 writes such frames
+            self.compact_lz4()
         self.load()
 
 
 def main():
     p = argparse.ArgumentParser(description=__doc__)
-    p.add_argument("--from", dest="commit", default=OLD)
+    p.add_argument("--from", dest="commit")
     p.add_argument("--short", action="store_true",
                    help="there and back once")
     p.add_argument("--build", default="build")
@@ -297,7 +319,11 @@ def main():
     args = p.parse_args()
     args.no_rolling = True
     need_confluent(args.build)
-    return UpgradeTest(args).all()
+    report = Report()  # each run prints the totals so far
+    for commit in [args.commit] if args.commit else RELEASES:
+        args.commit = commit
+        status = UpgradeTest(args, report).all()
+    return status
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""seeds.py PROGRAM FIRST COUNT [brief] [AIM=NUMBER ...]: runs seeds of whole brokers,
-those that once failed (seeds.txt) first, two at a time, and prints the totals.
+"""seeds.py PROGRAM FIRST COUNT [brief] [no-regressions] [AIM=NUMBER ...]: runs seeds of
+whole brokers, one for each core at a time, and prints the totals. Those that once
+failed (seeds.txt) come first, unless no-regressions leaves them out.
 Every twentieth runs a second time and must have the same event hash. A seed
 that fails is shrunk (fewer kinds of faults, one client of a kind, no longer
 than until it fails) and printed with the violation and the command that runs it
@@ -155,12 +156,13 @@ class Runs:
 
 def main():
     program, first, count = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-    aims = dict(a.split("=") for a in sys.argv[4:] if a != "brief")
+    aims = dict(a.split("=") for a in sys.argv[4:] if "=" in a)
     form = ["brief"] if "brief" in sys.argv[4:] else []
-    seeds = listed(form)
+    seeds = [] if "no-regressions" in sys.argv[4:] else listed(form)
     seeds += [s for s in range(first, first + count) if s not in seeds]
     runs = Runs(program, form)
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+    cores = len(os.sched_getaffinity(0))
+    with concurrent.futures.ThreadPoolExecutor(cores) as pool:
         list(pool.map(runs.run, seeds))
     sums = runs.sums
     reached = {**sums, "seeds": runs.seeds, "days": sums["hours"] / 24}

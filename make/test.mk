@@ -1,0 +1,56 @@
+# The three tiers of tests (docs/testing.md). Each installs and builds what it needs.
+#   make check       before each commit
+#   make test        what CI runs
+#   make test-all    everything, at full size
+#   make test-list   the parts; PART=name,name runs only those
+#   make unit [ONLY=wal] [CASE=name]      one unit test program, or one of its cases
+#   make integration [ONLY=expression]    pytest's -k
+.PHONY: check test test-all test-list check-programs test-programs test-packages \
+  unit unit-quick integration
+SUBMAKE := $(MAKE) --no-print-directory -s -j$$(nproc)
+TEST_PYTHON := $(B)/venv/bin/python
+RUN_TIER = exec $(TEST_PYTHON) tests/tiers/run_tier.py $@ --build $(B) --parts "$(PART)"
+
+check: deps
+	+@$(SUBMAKE) check-programs
+	@$(RUN_TIER)
+test test-all: deps
+	+@$(SUBMAKE) test-packages test-programs
+	@$(RUN_TIER)
+test-list:
+	@python3 tests/tiers/run_tier.py list
+
+UNIT_BIN := $(patsubst tests/unit/%.c,$(B)/unit/%,$(wildcard tests/unit/test_*.c))
+# The programs that take more than three seconds, the slowest first.
+UNIT_SLOW := $(addprefix $(B)/unit/test_,repair partition_cluster transaction catchup \
+  compaction transport_tls wal reconfigure crash_points wal_crash env_tls checker \
+  fault_loops first_users migration data_dirs)
+UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
+
+# Parts run side by side, so everything that they share is built before.
+check-programs: $(B)/venv/.requirements all $(B)/sim_main $(UNIT_QUICK)
+test-programs: check-programs $(UNIT_SLOW) $(JEPSEN_PROGRAMS)
+test-packages: deps-foreign
+	@./make/deps.sh $(PACKAGES_JEPSEN)
+$(B)/venv/.requirements: tests/requirements.txt
+	@echo "  PIP  $<"
+	$(Q)python3 -m venv $(@D)
+	$(Q)$(TEST_PYTHON) -m pip -q --disable-pip-version-check install -r $<
+	@touch $@
+
+UNIT_CHOSEN := $(if $(filter unit,$(MAKECMDGOALS)),$(ONLY:test_%=%))
+ifneq ($(filter-out $(UNIT_BIN),$(UNIT_CHOSEN:%=$(B)/unit/test_%)),)
+$(error there is no tests/unit/test_$(UNIT_CHOSEN).c)
+endif
+unit: $(or $(UNIT_CHOSEN:%=$(B)/unit/test_%),$(UNIT_SLOW) $(UNIT_QUICK))
+unit-quick: $(UNIT_QUICK)
+unit unit-quick:
+	@$(if $(CASE),CK_RUN_CASE=$(CASE)) ./tests/unit/run.sh $^
+
+integration: deps
+	+@$(SUBMAKE) $(B)/venv/.requirements all
+	@$(TEST_PYTHON) -m pytest --build $(B) $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
+
+# Over a hundred test programs are linked, and mold does that five times as fast.
+HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo yes)
+$(B)/unit/%: private TEST_LIBS += $(if $(HAVE_MOLD),-fuse-ld=mold)

@@ -1,0 +1,74 @@
+"""The runner of the test tiers reports every failure and leaves no suite out."""
+
+import re
+import signal
+
+import pytest
+import run as conformance
+import run_tier
+from parts import PARTS, Kind, Part, Tier
+from release import RELEASES
+
+
+@pytest.mark.parametrize(
+    "output, status, expected",
+    [
+        ("3 passed, 0 failed\n7 passed, 2 failed\n", 1, (7, 2)),
+        ("7 passed, 0 failed\n", 1, (7, 1)),
+        ("0 passed, 0 failed\n", 0, (0, 1)),
+        ("2 failed, 5 passed, 3 deselected, 1 error in 4.20s\n", 1, (5, 3)),
+        ("5 passed in 64.20s (0:01:04)\n", 0, (5, 0)),
+        ("120 seeds, 0.08 simulated days\n", 0, (120, 0)),
+        ("", 0, (1, 0)),
+        ("Segmentation fault\n", -11, (0, 1)),
+    ],
+)
+def test_totals_of_a_part(output, status, expected):
+    assert run_tier.count(output, status) == expected
+
+
+def run_parts(folder, *parts):
+    run = run_tier.Run(Tier.TEST, str(folder))
+    run.run([Part(name, Tier.TEST, kind, "", command) for name, kind, command in parts])
+    return run.report()
+
+
+def test_one_failing_part_fails_the_run_and_shows_its_output(tmp_path, capsys):
+    status = run_parts(
+        tmp_path, ("bad", Kind.CLUSTER, "echo the reason; exit 3"), ("good", Kind.COMPUTE, "true")
+    )
+    output = capsys.readouterr().out
+    assert status == 1
+    assert "the reason" in output
+    assert output.endswith("1 passed, 1 failed\n")
+
+
+def test_a_part_that_hangs_is_stopped_and_fails(tmp_path, monkeypatch):
+    monkeypatch.setitem(run_tier.HANG_SECONDS, Tier.TEST, 0.2)
+    assert run_parts(tmp_path, ("hangs", Kind.CLUSTER, "exec sleep 600")) == 1
+
+
+def test_parts_do_not_inherit_the_ignored_sighup_of_nohup(tmp_path):
+    before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
+    try:
+        run_parts(tmp_path, ("signals", Kind.CLUSTER, "grep SigIgn /proc/self/status"))
+    finally:
+        signal.signal(signal.SIGHUP, before)
+    ignored = int((tmp_path / "test-logs/signals.log").read_text().split()[1], 16)
+    assert not ignored & 1 << (signal.SIGHUP - 1)
+
+
+def test_a_benchmark_runs_alone():
+    benchmark = next(part for part in PARTS if part.kind is Kind.BENCHMARK)
+    cluster = next(part for part in PARTS if part.kind is Kind.CLUSTER)
+    assert run_tier.can_start(benchmark, [])
+    assert not run_tier.can_start(benchmark, [cluster])
+    assert not run_tier.can_start(cluster, [benchmark])
+
+
+def test_every_conformance_suite_and_release_is_in_a_part():
+    commands = " ".join(part.command for part in PARTS)
+    named = set(",".join(re.findall(r"--set (\S+)", commands)).split(","))
+    within_security = {"logins", "operators", "first-users", "deeds"}
+    assert named | within_security == set(conformance.ON_ONE + conformance.FOREIGN)
+    assert re.findall(r"--from (\w+)", commands) == list(RELEASES)

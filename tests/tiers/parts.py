@@ -1,0 +1,168 @@
+"""Every part of the test suite, and the first tier that runs it.
+
+`make check` runs the parts of CHECK. `make test` runs those of TEST. `make test-all` runs
+those of TEST and ALL, each at its full size. Within one kind, parts start in the order of
+this table, so the long ones come first.
+
+In a command, {make} and {python} are the programs to call, {build} is the build folder and
+{port} is the first of 1,500 ports that no other running part uses.
+"""
+
+import os
+from dataclasses import dataclass
+from enum import Enum
+
+
+class Tier(Enum):
+    CHECK = "check"
+    TEST = "test"
+    ALL = "test-all"
+
+
+class Kind(Enum):
+    COMPUTE = "compute"  # keeps every core busy; one at a time, at low priority
+    CLUSTER = "cluster"  # real brokers that mostly wait; several at a time
+    ALONE = "alone"  # needs fixed ports or the whole machine
+    BENCHMARK = "benchmark"  # compares a time with a limit, so it needs an idle machine
+
+
+@dataclass(frozen=True)
+class Part:
+    name: str
+    tier: Tier
+    kind: Kind
+    what: str
+    command: str
+    full: str = ""  # the command in `make test-all`, if that does more
+    root: bool = False  # needs namespaces, mounts or Docker
+
+
+CHECK, TEST, ALL = Tier
+COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
+
+SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
+PYTEST = "{python} -m pytest -q --build {build} tests/integration"
+SUITE = "{python} tests/conformance/run.py --build {build} --port {port} --set "
+UPGRADE = "{python} tests/conformance/upgrade_test.py --build {build} --port {port} --patience 6"
+CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
+FUZZ_SECONDS = os.environ.get("FUZZ_TIME")
+
+
+def suite(name: str, tier: Tier, what: str, kind: Kind = CLUSTER, sets: str = "") -> Part:
+    """Suites of tests/conformance/run.py; `sets` names them if the part's name does not."""
+    command = SUITE + (sets or name)
+    return Part(name, tier, kind, what, command + " --short", command)
+
+
+def upgrade(number: int, commit: str) -> Part:
+    command = f"{UPGRADE} --from {commit}"
+    what = f"rolling upgrade from release {number} under load, rollback, finalization"
+    return Part(f"upgrade-{number}", TEST, CLUSTER, what, command + " --short", command)
+
+
+def target(name: str, kind: Kind, what: str, more: str = "", root: bool = False) -> Part:
+    """A make target of the same name that only `make test-all` runs."""
+    return Part(name, ALL, kind, what, f"{{make}} {name} {more}".strip(), root=root)
+
+
+# fmt: off
+PARTS = [
+    Part("unit-quick", CHECK, COMPUTE, "the unit tests that take under three seconds each",
+         "{make} unit-quick"),
+    Part("sim-quick", CHECK, COMPUTE, "six one-minute seeds of whole brokers",
+         SEEDS + "6 brief no-regressions"),
+    Part("lint-quick", CHECK, CLUSTER, "linters on the changed files", "{make} lint-quick"),
+    Part("quick-start", CHECK, CLUSTER, "three real brokers, of which one is killed",
+         PYTEST + "/test_quick_start.py"),
+
+    Part("unit", TEST, COMPUTE, "all unit tests", "{make} unit"),
+    Part("lint", TEST, COMPUTE, "layers, headers, symbols, clang-format, clang-tidy, ruff, mypy",
+         "{make} lint-fast"),
+    Part("sim-brief", TEST, COMPUTE, "one-minute seeds of whole brokers under constant faults",
+         "{make} sim-brief N=100", "{make} sim-brief N=320"),
+    Part("sim-long", TEST, COMPUTE, "long seeds of whole brokers",
+         SEEDS + "6 no-regressions", "{make} sim-ci"),
+    Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",
+         "{make} sim-seeds"),
+    Part("crash-points", TEST, COMPUTE, "the store recovered after a crash at a file operation",
+         "{make} crash-points N=5000", "{make} crash-points"),
+    Part("defect-lists", TEST, COMPUTE, "every planted defect still applies to the code",
+         "{python} tests/fault/defects.py"),
+    Part("self-test", TEST, COMPUTE, "the checks of the suites reject wrong results",
+         "{python} tests/conformance/selftest.py"),
+
+    Part("chaos", TEST, CLUSTER, "faults on real processes, judged by the history checker",
+         f"{{make}} jepsen TIME={CHAOS_SECONDS or 90}",
+         f"{{make}} jepsen TIME={CHAOS_SECONDS or 180}", root=True),
+    upgrade(1, "35df6507d777"),
+    upgrade(2, "5678aecd67c7"),
+    Part("integration", TEST, CLUSTER, "the pytest tests of tests/integration",
+         PYTEST + " -m 'not slow'", PYTEST),
+    suite("java", TEST, "Kafka's Java clients and tools"),
+    suite("clients", TEST, "kcat, confluent-kafka, malformed frames, topic life cycles",
+          sets="kcat,confluent,wire,rounds"),
+    suite("sarama", TEST, "the Go client sarama while a broker is killed"),
+    suite("bad-requests", TEST, "invalid requests of every API get Kafka's error codes"),
+    Part("chaos-txn", TEST, CLUSTER, "faults under a transactional workload",
+         "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
+         " NEMESIS=kill,pause,reset,rolling ARGS='--clients 2'", root=True),
+    Part("chaos-control", TEST, CLUSTER, "the checker detects the loss when fsync does nothing",
+         "{make} jepsen-control", root=True),
+
+    suite("librdkafka", ALL, "librdkafka's own tests"),
+    suite("security", ALL, "TLS, SASL, ACLs, audit, first users"),
+    suite("commands", ALL, "our subcommands, invalid configurations, `flotilla dev`",
+          sets="verbs,starts,dev"),
+    suite("librdkafka-consumer", ALL, "librdkafka's group tests with KIP-848"),
+    suite("librdkafka-secure", ALL, "librdkafka's security tests"),
+    suite("kafka-python", ALL, "kafka-python's own tests"),
+    suite("node-rdkafka", ALL, "node-rdkafka's own tests"),
+    suite("kafkajs", ALL, "the Node client kafkajs while a broker is killed"),
+    suite("platformatic", ALL, "the Node client @platformatic/kafka"),
+    suite("codecs", ALL, "compressed batches read by clients in five languages"),
+    suite("transactions", ALL, "exactly-once workers in Python and Java"),
+    suite("copier", ALL, "Kafka's TransactionalMessageCopier under kills"),
+    suite("groups", ALL, "KIP-848 consumer groups and migration"),
+    suite("connect", ALL, "Kafka Connect"),
+    suite("streams", ALL, "Kafka Streams"),
+    suite("mirror", ALL, "MirrorMaker 2"),
+    suite("flink", ALL, "Flink's exactly-once sink"),
+    suite("database", ALL, "Debezium and the JDBC sink with PostgreSQL"),
+    suite("monitoring", ALL, "metrics, lag and readiness", sets="monitoring,metrics"),
+    suite("service", ALL, "logs, SIGHUP, debug bundles, memory of repeated names"),
+    suite("outages", ALL, "subcommands during outages", sets="waits,outages,moves"),
+    suite("state", ALL, "health, status and leader elections", sets="state,elections"),
+    suite("disks", ALL, "several data directories"),
+    suite("membership", ALL, "drains, plans and metadata voters",
+          sets="drain,plans,reasons,voters"),
+    suite("reassignment", ALL, "partition moves", sets="partitions,reassign"),
+    suite("recover", ALL, "forced recovery after the loss of a majority"),
+    target("damage-test", CLUSTER, "corrupt files of a real broker are repaired", "ROUNDS=2"),
+
+    target("mutants", COMPUTE, "the tests detect builds with one defect each"),
+    target("planted", COMPUTE, "the simulator alone detects planted defects"),
+    target("asan", COMPUTE, "unit tests under ASan and UBSan, with leak detection"),
+    target("tsan", COMPUTE, "unit tests under ThreadSanitizer"),
+    target("sim-hashes", COMPUTE, "gcc, clang and ASan builds simulate the same events"),
+    Part("fuzz", ALL, COMPUTE, "the saved corpus, then libFuzzer on every decoder",
+         f"{{make}} -j1 fuzz-corpus fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 10}"),
+    target("flips", COMPUTE, "every byte of every kind of file flipped"),
+    target("lint-cppcheck", COMPUTE, "cppcheck"),
+    target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.3.1"),
+
+    target("deb-test", ALONE, "the Debian package under systemd", root=True),
+    target("image-test", ALONE, "containers killed and recreated", "PATIENCE=3", root=True),
+    target("kubernetes-test", ALONE, "the Kubernetes manifest", root=True),
+    target("testcontainers", ALONE, "Testcontainers' Kafka modules", root=True),
+
+    suite("first-record", ALL, "time from start to the first record", BENCHMARK),
+    suite("quotas", ALL, "rates under client quotas", BENCHMARK),
+    suite("laden", ALL, "replica moves under full load", BENCHMARK),
+    Part("kill-test", ALL, BENCHMARK, "kill -9 under load: no loss, and the failover time",
+         "{make} kill-test ROUNDS=2 PATIENCE=3", "{make} kill-test"),
+    target("stop-test", BENCHMARK, "brokers stop within three seconds under load"),
+    target("hang-test", BENCHMARK, "a hanging disk delays only its partitions", root=True),
+    target("turn-test", BENCHMARK, "no request holds the event loop for long"),
+    target("memory-test", BENCHMARK, "resident memory stays within the stated bound"),
+]
+# fmt: on

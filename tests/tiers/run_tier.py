@@ -1,0 +1,236 @@
+#!/usr/bin/env python3
+"""Runs one tier of the test suite (parts.py), or some of its parts.
+
+Parts that compute run beside parts that wait for real brokers. The output of each part goes
+to BUILD/test-logs/NAME.log, and is printed if the part fails. The last line is
+"N passed, N failed".
+"""
+
+import argparse
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from parts import PARTS, Kind, Part, Tier
+
+ROOT = Path(__file__).resolve().parents[2]
+CORES = len(os.sched_getaffinity(0))
+CLUSTER_LANES = min(CORES + 1, 8)
+FIRST_PORT = 10000
+PORTS_PER_LANE = 1500
+# These limits only end a part that hangs.
+HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 1800, Tier.ALL: 4 * 3600}
+STOP_SECONDS = 20
+LOG_LINES = 150
+
+
+@dataclass
+class Result:
+    part: Part
+    passed: int = 0
+    failed: int = 0
+    skipped: int = 0
+    seconds: float = 0.0
+    cpu_seconds: float = 0.0
+
+
+def count(output: str, status: int) -> tuple[int, int]:
+    """The passed and failed checks in a part's output. A part without totals is one check."""
+    ours = re.findall(r"^(\d+) passed, (\d+) failed$", output, re.M)
+    pytest = re.findall(r"^((?:\d+ \w+,? )+)in [\d.]+s", output, re.M)
+    seeds = re.findall(r"^(\d+) seeds, ", output, re.M)
+    if ours:
+        passed, failed = map(int, ours[-1])
+    elif pytest:
+        numbers = {word: int(n) for n, word in re.findall(r"(\d+) (\w+)", pytest[-1])}
+        passed = numbers.get("passed", 0)
+        failed = sum(numbers.get(word, 0) for word in ("failed", "error", "errors"))
+    else:
+        passed, failed = int(seeds[-1]) if seeds else int(status == 0), 0
+    return passed, max(failed, int(status != 0 or passed == 0))
+
+
+def prepare_child(kind: Kind) -> None:
+    # nohup and background jobs ignore these signals, and children would inherit that.
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
+        signal.signal(number, signal.SIG_DFL)
+    if kind is Kind.COMPUTE:
+        os.nice(10)
+
+
+class Job:
+    """A running part, in a session of its own so that all of it can be stopped."""
+
+    def __init__(self, part: Part, command: str, lane: int, log: Path) -> None:
+        self.part, self.lane, self.log = part, lane, log
+        self.started = time.monotonic()
+        # Variables from make's command line stay; its job server is not inherited.
+        flags = re.sub(r" (-j\d*|--jobserver-\S+)", "", os.environ.get("MAKEFLAGS", ""))
+        port = str(FIRST_PORT + lane * PORTS_PER_LANE)
+        with log.open("wb") as output:
+            self.process = subprocess.Popen(
+                command.replace("{port}", port),
+                shell=True,
+                cwd=ROOT,
+                env={**os.environ, "MAKEFLAGS": flags, "FLOTILLA_TEST_PORT": port},
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=subprocess.STDOUT,
+                start_new_session=True,
+                preexec_fn=lambda: prepare_child(part.kind),
+            )
+
+    def result(self, hang_seconds: float) -> Result | None:
+        """None while the part runs."""
+        seconds = time.monotonic() - self.started
+        pid, status, usage = os.wait4(self.process.pid, os.WNOHANG)
+        if pid != 0:
+            self.process.returncode = os.waitstatus_to_exitcode(status)
+        elif seconds > hang_seconds:
+            self.stop()
+            with self.log.open("a") as output:
+                print(f"\nFAIL: stopped after {seconds:.0f} s", file=output)
+            return Result(self.part, failed=1, seconds=seconds)
+        else:
+            return None
+        passed, failed = count(self.log.read_text(errors="replace"), self.process.returncode)
+        return Result(self.part, passed, failed, 0, seconds, usage.ru_utime + usage.ru_stime)
+
+    def stop(self) -> None:
+        try:
+            os.killpg(self.process.pid, signal.SIGINT)
+            self.process.wait(STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+        except ProcessLookupError:
+            pass
+
+
+def can_start(part: Part, running: list[Part]) -> bool:
+    exclusive = (Kind.ALONE, Kind.BENCHMARK)
+    if part.kind in exclusive or any(p.kind in exclusive for p in running):
+        return not running
+    lanes = 1 if part.kind is Kind.COMPUTE else CLUSTER_LANES
+    return sum(p.kind is part.kind for p in running) < lanes
+
+
+class Run:
+    def __init__(self, tier: Tier, build: str) -> None:
+        self.tier, self.build = tier, build
+        self.logs = ROOT / build / "test-logs"
+        self.jobs: list[Job] = []
+        self.results: list[Result] = []
+
+    def log(self, part: Part) -> Path:
+        return self.logs / f"{part.name}.log"
+
+    def start(self, part: Part) -> None:
+        if part.root and os.geteuid() != 0:
+            # CI must not pass without these parts.
+            in_ci = bool(os.environ.get("CI"))
+            self.log(part).write_text("This part needs root.\n")
+            self.finish(Result(part, failed=int(in_ci), skipped=int(not in_ci)))
+            return
+        command = part.full if part.full and self.tier is Tier.ALL else part.command
+        jobs = CORES if part.kind is Kind.COMPUTE else 1
+        command = command.format(
+            make=f"make --no-print-directory -s -j{jobs} B={self.build}",
+            python=sys.executable,
+            build=self.build,
+            port="{port}",
+        )
+        lane = min(set(range(len(self.jobs) + 1)) - {job.lane for job in self.jobs})
+        self.jobs.append(Job(part, command, lane, self.log(part)))
+
+    def finish(self, result: Result) -> None:
+        self.results.append(result)
+        word = "FAIL" if result.failed else "skip" if result.skipped else "ok  "
+        note = "needs root" if result.skipped else f"{result.seconds:.0f} s"
+        print(f"{word} {result.part.name}: {result.part.what} ({note})", flush=True)
+
+    def run(self, parts: list[Part]) -> None:
+        self.logs.mkdir(parents=True, exist_ok=True)
+        waiting = list(parts)
+        try:
+            while waiting or self.jobs:
+                for part in list(waiting):
+                    if can_start(part, [job.part for job in self.jobs]):
+                        waiting.remove(part)
+                        self.start(part)
+                time.sleep(0.1)
+                for job in list(self.jobs):
+                    if result := job.result(HANG_SECONDS[self.tier]):
+                        self.jobs.remove(job)
+                        self.finish(result)
+        finally:
+            for job in self.jobs:
+                job.stop()
+
+    def show_failure(self, part: Part) -> None:
+        """The lines that report failures, then the end of the log."""
+        lines = self.log(part).read_text(errors="replace").splitlines()
+        start = max(0, len(lines) - LOG_LINES)
+        early = [
+            i + k
+            for i, line in enumerate(lines[:start])
+            if re.match(r"FAIL|PROBLEM|seed \d+: |missed: |E  ", line)
+            for k in range(4)
+        ]
+        print(f"\n== {part.name} failed; all of its output is in {self.log(part)}")
+        for i in sorted({*early[:LOG_LINES], *range(start, len(lines))}):
+            print(lines[i][:400])
+
+    def report(self) -> int:
+        for result in self.results:
+            if result.failed:
+                self.show_failure(result.part)
+        row = "{:<22} {:>7} {:>7} {:>8} {:>6}"
+        print("\n" + row.format("PART", "PASSED", "FAILED", "SECONDS", "CPU"))
+        for r in self.results:
+            print(row.format(r.part.name, r.passed, r.failed, int(r.seconds), int(r.cpu_seconds)))
+        passed = sum(r.passed for r in self.results)
+        failed = sum(r.failed for r in self.results)
+        skipped = sum(r.skipped for r in self.results)
+        print(f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else ""))
+        return int(failed > 0 or passed == 0)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tier", choices=[tier.value for tier in Tier] + ["list"])
+    parser.add_argument("--parts", default="", help="names of parts, separated by commas")
+    parser.add_argument("--build", default="build")
+    args = parser.parse_args()
+    if args.tier == "list":
+        for part in PARTS:
+            print(f"{part.name:<20} {part.tier.value:<9} {part.kind.value:<10} {part.what}")
+        return 0
+    tier = Tier(args.tier)
+    by_name = {part.name: part for part in PARTS}
+    names = dict.fromkeys(args.parts.replace(",", " ").split())
+    for name in names:
+        if name not in by_name:
+            parser.error(f"there is no part '{name}'; `make test-list` shows them")
+    tiers = (Tier.TEST, Tier.ALL) if tier is Tier.ALL else (tier,)
+    parts = [by_name[name] for name in names] or [p for p in PARTS if p.tier in tiers]
+
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) is not signal.SIG_IGN:
+            signal.signal(number, signal.default_int_handler)
+    run = Run(tier, args.build)
+    try:
+        run.run(parts)
+    except KeyboardInterrupt:
+        print("interrupted", file=sys.stderr)
+        return 130
+    return run.report()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
