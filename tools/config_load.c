@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
+#include "config/lone_broker.h"
 #include "config/path.h"
 #include "config/properties.h"
 #include "config/security.h"
@@ -596,6 +597,17 @@ static void check_super_users(struct load *load)
     }
 }
 
+static void check_lone_broker(struct load *load)
+{
+    const struct broker_config *c = load->config;
+    const char *warning = lone_broker_warning(
+        broker_config_is_set(c, "zookeeper.connect"),
+        strcmp(broker_config_get(c, "process.roles"), "broker") == 0);
+    if (warning != NULL && broker_config_get(c, "seeds")[0] == '\0') {
+        warn(load, warning);
+    }
+}
+
 static bool report_ignored(struct load *load)
 {
     char names[LIMIT_LOG_LINE / 2] = "", sentence[LIMIT_LOG_LINE];
@@ -609,6 +621,7 @@ static bool report_ignored(struct load *load)
         }
     }
     check_super_users(load);
+    check_lone_broker(load);
     open_listeners_tell(load->config, warn, load);
     two_replicas_check_config(load->config, warn, load);
     return check_key_files(load) && check_security(load) &&

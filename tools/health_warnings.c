@@ -3,10 +3,12 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "tools/health_seeds.h"
 #include "tools/output.h"
 #include "tools/two_replicas.h"
 
 static const health_check_fn checks[] = {
+    seeds_check_health,
     two_replicas_check_health,
 };
 

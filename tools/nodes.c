@@ -224,6 +224,22 @@ bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
                        1, read_flag, &flag) == ANSWER_TOLD;
 }
 
+static void read_is_set(void *arg, struct wire_str key, struct wire_str value)
+{
+    (void)key;
+    *(bool *)arg = value.n > 0;
+}
+
+bool nodes_has_own_setting(const struct cli *cli, const char *address,
+                           int32_t id, const char *key)
+{
+    struct wire_str keys[] = {wire_str_of(key)};
+    bool set = false;
+    (void)ask_configs(cli, address, id, for_one(client_timeout_ms(cli)), keys,
+                      1, read_is_set, &set);
+    return set;
+}
+
 int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
                          int timeout_ms, const char *key)
 {

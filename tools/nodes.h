@@ -99,6 +99,9 @@ bool nodes_ask_flag(const struct cli *cli, const char *addresses,
 /* The same as broker `id` at `address` has it, also from its file. */
 bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
                         const char *key, const char *value, bool *out);
+/* Whether broker `id` at `address` reports a non-empty value for the key. */
+bool nodes_has_own_setting(const struct cli *cli, const char *address,
+                           int32_t id, const char *key);
 /* The number that a key has for all brokers; 0: none, or nobody says. */
 int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
                          int timeout_ms, const char *key);
