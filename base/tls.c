@@ -118,7 +118,9 @@ static enum err use_trust(const struct tls_context *c,
         return ERR_INVALID;
     }
     struct tls_found found = {0};
-    enum err e = tls_store_read(&o->trust, &found, why, why_size);
+    struct tls_store trust = o->trust;
+    trust.truststore = true;
+    enum err e = tls_store_read(&trust, &found, why, why_size);
     int n = found.certificates == NULL ? 0 : sk_X509_num(found.certificates);
     if (e == ERR_OK && n == 0) {
         snprintf(why, why_size, "There is no certificate in %.300s.",

@@ -23,7 +23,12 @@ struct tls_store {
     const void *data;
     size_t size;
     const char *password; /* NULL: none */
+    const char *key_password; /* of a JKS store's key; NULL: `password` */
+    bool truststore;          /* only its certificates are needed */
 };
+/* By the first bytes. */
+bool tls_store_is_jks(const struct tls_store *store);
+bool tls_store_is_pkcs12(const struct tls_store *store);
 
 enum tls_client_auth { TLS_CLIENT_NONE, TLS_CLIENT_REQUESTED, TLS_CLIENT_MUST };
 

@@ -12,6 +12,7 @@
 
 #include "base/buffer.h"
 #include "base/tls_impl.h"
+#include "base/tls_jks.h"
 
 #define BEGIN "-----BEGIN "
 #define END "-----END "
@@ -25,7 +26,7 @@ void tls_found_free(struct tls_found *found)
     *found = (struct tls_found){0};
 }
 
-static void add(struct tls_found *found, X509 *certificate)
+void tls_found_add(struct tls_found *found, X509 *certificate)
 {
     if (found->certificates == NULL) {
         found->certificates = sk_X509_new_null();
@@ -118,7 +119,7 @@ static bool pem_certificates(const struct buffer *text, struct tls_found *found)
     struct asked asked = {0};
     while ((certificate = PEM_read_bio_X509(in, NULL, give_password, &asked)) !=
            NULL) {
-        add(found, certificate);
+        tls_found_add(found, certificate);
     }
     BIO_free(in);
     bool whole = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
@@ -257,10 +258,10 @@ static enum err pkcs12_read(const struct tls_store *store,
         found->key = key;
     }
     if (own != NULL) {
-        add(found, own);
+        tls_found_add(found, own);
     }
     while (others != NULL && sk_X509_num(others) > 0) {
-        add(found, sk_X509_shift(others));
+        tls_found_add(found, sk_X509_shift(others));
     }
     sk_X509_free(others);
     return ERR_OK;
@@ -272,18 +273,31 @@ static bool begins(const struct tls_store *store, const char *bytes, size_t n)
     return store->size >= n && memcmp(store->data, bytes, n) == 0;
 }
 
+bool tls_store_is_jks(const struct tls_store *store)
+{
+    return begins(store, "\xfe\xed\xfe\xed", 4);
+}
+
+bool tls_store_is_pkcs12(const struct tls_store *store)
+{
+    return begins(store, "\x30", 1);
+}
+
 enum err tls_store_read(const struct tls_store *store, struct tls_found *found,
                         char *why, size_t why_size)
 {
-    if (begins(store, "\xfe\xed\xfe\xed", 4)) {
+    if (begins(store, "\xce\xce\xce\xce", 4)) {
         snprintf(why, why_size,
-                 "%.300s is a JKS store, which only Java reads. Convert it: "
+                 "%.300s is a JCEKS store, which only Java reads. Convert it: "
                  "keytool -importkeystore -srckeystore OLD -destkeystore NEW "
                  "-deststoretype PKCS12.",
                  store->name);
         return ERR_INVALID;
     }
-    bool is_der = begins(store, "\x30", 1);
+    if (tls_store_is_jks(store)) { /* as in Java, whatever its type says */
+        return tls_jks_read(store, found, why, why_size);
+    }
+    bool is_der = tls_store_is_pkcs12(store);
     if (store->format == (is_der ? TLS_PEM : TLS_PKCS12)) {
         snprintf(why, why_size, "%.300s is no %s store, as its type says.",
                  store->name, is_der ? "PEM" : "PKCS12");

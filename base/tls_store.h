@@ -13,6 +13,8 @@ struct tls_found {
         certificates; /* that of the key first, where it is known */
 };
 void tls_found_free(struct tls_found *found);
+/* Takes the certificate; NULL is ignored. */
+void tls_found_add(struct tls_found *found, X509 *certificate);
 
 /* Adds what is in the store. ERR_INVALID with a sentence. */
 MUST_USE enum err tls_store_read(const struct tls_store *store,

@@ -68,7 +68,7 @@ static enum err store_check(const struct config_store *s, const char *listener,
         strcasecmp(s->type, "JKS") != 0) {
         snprintf(why, why_size,
                  "Invalid value \"%.100s\" for %s.type of listener %s: it must "
-                 "be PEM or PKCS12.",
+                 "be JKS, PKCS12 or PEM.",
                  s->type, key, listener);
         return ERR_INVALID;
     }
@@ -114,7 +114,7 @@ static enum err listener_check(const struct broker_config *c,
         (tls.keys.text == NULL || tls.keys.key == NULL)) {
         snprintf(why, why_size,
                  "Listener %s is SSL and has no certificate: set "
-                 "ssl.keystore.location to a PEM or PKCS12 file, or both "
+                 "ssl.keystore.location to a JKS, PKCS12 or PEM file, or both "
                  "ssl.keystore.certificate.chain and ssl.keystore.key.",
                  listener);
         e = ERR_INVALID;
@@ -493,7 +493,7 @@ static enum err peer_tls_check(const struct broker_config *c, char *why,
     }
     snprintf(why, why_size,
              "peer.tls=%s, and nothing says %s: set "
-             "listener.name.peer.ssl.%s.location to a PEM or PKCS12 file.",
+             "listener.name.peer.ssl.%s.location to a JKS, PKCS12 or PEM file.",
              broker_config_get(c, "peer.tls"),
              keys ? "who signs the certificates of brokers"
                   : "which certificate this broker shows to others",

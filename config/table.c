@@ -828,7 +828,8 @@ const struct config_key config_broker_table[] = {
     STATIC("oauthbearer.sasl.jaas.config", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
         "May say by ssl.truststore.location=\"FILE\" whom to believe that the "
-        "keys of tokens are fetched from (PEM); else the system's authorities."),
+        "keys of tokens are fetched from (JKS, PKCS12 or PEM, with "
+        "ssl.truststore.password); else the system's authorities."),
     STATIC("oauthbearer.sasl.server.callback.handler.class", CLASS, NULL,
         INT64_MIN, INT64_MAX, NULL,
         "Classes of Java mean nothing here: any but Kafka's own "
@@ -1106,9 +1107,9 @@ const struct config_key config_broker_table[] = {
         "File with the broker's certificate and private key, read again when "
         "it changes."),
     STATIC("ssl.keystore.password", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Opens a PKCS12 file."),
+        "Opens a JKS or PKCS12 file."),
     STATIC("ssl.keystore.type", STRING, "JKS", INT64_MIN, INT64_MAX, NULL,
-        "PEM or PKCS12; JKS: as the file is, but for that format itself."),
+        "PEM, PKCS12 or JKS. With JKS, the format is detected from the file."),
     STATIC("ssl.principal.mapping.rules", STRING, "DEFAULT", INT64_MIN,
         INT64_MAX, NULL,
         "How the names in a client's certificate become its user: "
@@ -1132,7 +1133,7 @@ const struct config_key config_broker_table[] = {
         "File with those who sign the certificates of clients, read again when "
         "it changes."),
     STATIC("ssl.truststore.password", PASSWORD, NULL, INT64_MIN, INT64_MAX,
-        NULL, "Opens a PKCS12 file."),
+        NULL, "Opens a JKS or PKCS12 file."),
     STATIC("ssl.truststore.type", STRING, "JKS", INT64_MIN, INT64_MAX, NULL,
         "As ssl.keystore.type."),
     STATIC("super.users", STRING, NULL, INT64_MIN, INT64_MAX, NULL,

@@ -155,11 +155,17 @@ static void set_read(struct env *env, struct set *set)
 }
 
 /* ---- whom a set is fetched from ------------------------------------------ */
+struct truststore {
+    char path[LIMIT_PATH], password[1024]; /* "": not set */
+};
+
 static void take_option(void *arg, const char *name, const char *value)
 {
-    char *path = arg;
+    struct truststore *store = arg;
     if (strcmp(name, "ssl.truststore.location") == 0) {
-        snprintf(path, LIMIT_PATH, "%s", value);
+        snprintf(store->path, sizeof store->path, "%s", value);
+    } else if (strcmp(name, "ssl.truststore.password") == 0) {
+        snprintf(store->password, sizeof store->password, "%s", value);
     }
 }
 
@@ -170,11 +176,13 @@ static enum err trust_read(struct env *env, struct set *set, char *why,
     static const char *const systems[] = {"/etc/ssl/certs/ca-certificates.crt",
                                           "/etc/pki/tls/certs/ca-bundle.crt",
                                           "/etc/ssl/cert.pem"};
-    char path[LIMIT_PATH] = "", module[256];
+    struct truststore store = {0};
+    const char *path = store.path;
+    char module[256];
     void *data = NULL;
     size_t size = 0;
     if (set->jaas != NULL) {
-        (void)jaas_read(set->jaas, module, sizeof module, take_option, path);
+        (void)jaas_read(set->jaas, module, sizeof module, take_option, &store);
     }
     enum err e =
         path[0] == '\0'
@@ -195,7 +203,7 @@ static enum err trust_read(struct env *env, struct set *set, char *why,
     }
     struct tls_options o = {
         .trust = {.name = path[0] == '\0' ? systems[0] : path,
-                  .format = TLS_PEM,
+                  .password = store.password[0] == '\0' ? NULL : store.password,
                   .data = data,
                   .size = size},
         .client_auth = TLS_CLIENT_MUST,

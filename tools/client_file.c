@@ -13,6 +13,9 @@
 #include "base/mem.h"
 #include "config/jaas.h"
 #include "config/properties.h"
+#include "tools/bearer.h"
+#include "tools/channel.h"
+#include "tools/client_stores.h"
 #include "tools/providers.h"
 
 #define FILE_MAX ((size_t)1 << 20)
@@ -27,6 +30,7 @@ struct reading {
     int n;                  /* properties that were taken */
     bool pem;               /* ssl.keystore is PEM: certificate and key */
     const char *keystore;
+    char *truststore_password, *provider_password; /* NULL: not set */
     struct providers *providers;
 };
 
@@ -69,19 +73,30 @@ static bool take_named(struct reading *r, const char *java, const char *value)
     return i < n;
 }
 
+static void keep_password(char **place, const char *value)
+{
+    mem_free(*place);
+    *place = value[0] == '\0' ? NULL : mem_strdup(value);
+}
+
 static void take_login(void *arg, const char *option, const char *value)
 {
-    (void)take_named(arg, option, value);
+    struct reading *r = arg;
+    if (strcmp(option, "ssl.truststore.password") == 0) {
+        keep_password(&r->provider_password, value);
+    }
+    (void)take_named(r, option, value);
 }
 
 static void check_type(const struct reading *r, const char *key,
-                       const char *value, bool pkcs12)
+                       const char *value)
 {
-    if (strcasecmp(value, "PEM") != 0 &&
-        !(pkcs12 && strcasecmp(value, "PKCS12") == 0)) {
-        cli_usage(r->cli, "--command-config: %s=%s cannot be read here: %s.",
-                  key, value,
-                  pkcs12 ? "convert it to PEM or PKCS12" : "convert it to PEM");
+    if (strcasecmp(value, "PEM") != 0 && strcasecmp(value, "PKCS12") != 0 &&
+        strcasecmp(value, "JKS") != 0) {
+        cli_usage(r->cli,
+                  "--command-config: %s=%s cannot be read here: convert it to "
+                  "PEM, PKCS12 or JKS.",
+                  key, value);
     }
 }
 
@@ -175,9 +190,11 @@ static bool take_java(struct reading *r, const char *key, const char *value)
     } else if (strcmp(key, "ssl.keystore.key") == 0) {
         take_pem(r, "ssl.key.pem", value);
     } else if (strcmp(key, "ssl.truststore.type") == 0) {
-        check_type(r, key, value, false);
+        check_type(r, key, value);
+    } else if (strcmp(key, "ssl.truststore.password") == 0) {
+        keep_password(&r->truststore_password, value);
     } else if (strcmp(key, "ssl.keystore.type") == 0) {
-        check_type(r, key, value, true);
+        check_type(r, key, value);
         r->pem = strcasecmp(value, "PEM") == 0;
     } else if (strcmp(key, "ssl.keystore.location") == 0) {
         r->keystore = mem_strdup(value);
@@ -278,6 +295,67 @@ static void read_file(const struct cli *cli, const char *path,
     fclose(f);
 }
 
+static bool uses_tls(const struct cli *cli)
+{
+    const char *protocol = channel_property(cli, "security.protocol", "");
+    return strcasestr(protocol, "ssl") != NULL;
+}
+
+static void take_keystore(struct reading *r)
+{
+    const struct cli *cli = r->cli;
+    const char *pem = r->pem ? r->keystore : NULL;
+    if (pem == NULL && uses_tls(cli) &&
+        channel_property(cli, "ssl.keystore.location", NULL) == NULL) {
+        pem = client_store_as_pem(
+            cli, (struct tls_store){.name = r->keystore,
+                                    .password = channel_property(
+                                        cli, "ssl.keystore.password", NULL),
+                                    .key_password = channel_property(
+                                        cli, "ssl.key.password", NULL)});
+    }
+    if (pem != NULL) {
+        take(r, "ssl.certificate.location", pem);
+        take(r, "ssl.key.location", pem);
+    } else {
+        take(r, "ssl.keystore.location", r->keystore);
+    }
+}
+
+/* Points `property` to a PEM copy, unless -X overrides the files. */
+static void convert_truststore(struct reading *r, const char *property,
+                               const char *password)
+{
+    const char *path = channel_property(r->cli, property, NULL), *text;
+    for (int i = r->n; (text = cli_value_at(r->cli, "property", i)) != NULL;
+         i++) {
+        if (strncmp(text, property, strlen(property)) == 0) {
+            return;
+        }
+    }
+    const char *pem = path == NULL
+                          ? NULL
+                          : client_store_as_pem(
+                                r->cli, (struct tls_store){.name = path,
+                                                           .password = password,
+                                                           .truststore = true});
+    if (pem != NULL) {
+        take(r, property, pem);
+    }
+}
+
+static void convert_truststores(struct reading *r)
+{
+    if (uses_tls(r->cli)) {
+        convert_truststore(r, "ssl.ca.location", r->truststore_password);
+    }
+    if (bearer_is_asked_for(r->cli)) {
+        convert_truststore(r, "https.ca.location", r->provider_password);
+    }
+    mem_free(r->truststore_password);
+    mem_free(r->provider_password);
+}
+
 void client_files_read(struct cli *cli)
 {
     struct reading r = {.cli = cli, .known = rd_kafka_conf_new()};
@@ -293,16 +371,14 @@ void client_files_read(struct cli *cli)
                         &r);
         properties_read((const char *)text.data, text.size, path, take_line,
                         &r);
-        if (r.keystore != NULL && r.pem) {
-            take(&r, "ssl.certificate.location", r.keystore);
-            take(&r, "ssl.key.location", r.keystore);
-        } else if (r.keystore != NULL) {
-            take(&r, "ssl.keystore.location", r.keystore);
+        if (r.keystore != NULL) {
+            take_keystore(&r);
         }
         providers_free(r.providers);
         texts = mem_realloc(texts, (size_t)(n_texts + 1) * sizeof *texts);
         texts[n_texts++] = text;
     }
+    convert_truststores(&r);
     n_properties = r.n;
     rd_kafka_conf_destroy(r.known);
 }

@@ -13,6 +13,7 @@
 #include "net/jwt.h"
 #include "net/sasl.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/unit/jks_maker.h"
 #include "tests/unit/jwt_maker.h"
 #include "tests/unit/tls_keys.h"
 
@@ -209,7 +210,8 @@ static void read_store(const struct fuzz_in *in, uint64_t kind)
                                       .format = (enum tls_format)(kind % 3),
                                       .data = exact,
                                       .size = in->left,
-                                      .password = kind & 4 ? "sesame" : NULL},
+                                      .password = kind & 4 ? "sesame" : NULL,
+                                      .key_password = "sesame"},
                             .v1_3 = true,
                             .ciphers = ""};
     if (tls_context_new(&o, &made, why, sizeof why) == ERR_OK) {
@@ -344,6 +346,9 @@ void fuzz_seeds(void)
     tls_put_pkcs12(&store, &own, &own, "sesame");
     buffer_append(&b, store.data, store.size);
     fuzz_seed("pkcs12", b.data, b.size);
+    begin(&b, 2, 0); /* without the store's password, mutations reach the key */
+    jks_put(&b, &own, &own, "sesame", "sesame");
+    fuzz_seed("jks", b.data, b.size);
     begin(&b, 3, 0);
     buffer_append(&b, jaas, sizeof jaas - 1);
     fuzz_seed("jaas", b.data, b.size);

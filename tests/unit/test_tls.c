@@ -10,6 +10,7 @@
 #include "base/tls.h"
 #include "base/tls_make.h"
 #include "base/tls_session.h"
+#include "tests/unit/jks_maker.h"
 #include "tests/unit/tls_keys.h"
 
 #define NOW_MS INT64_C(1900000000000)
@@ -219,10 +220,46 @@ START_TEST(test_pkcs12__without_a_seal)
 }
 END_TEST
 
-START_TEST(test_jks__is_to_be_converted)
+START_TEST(test_jks__passwords)
 {
-    static const uint8_t jks[] = {0xfe, 0xed, 0xfe, 0xed, 0, 0, 0, 2};
-    buffer_append(&chain, jks, sizeof jks);
+    jks_put(&chain, &authority, &own, "open sesame", "key sesame");
+    options.chain.password = "wrong sesame";
+    expect("check ssl.keystore.password");
+    options.chain.password = "open sesame";
+    expect("check ssl.key.password");
+    options.chain.key_password = "key sesame";
+    /* a truststore needs neither its key nor a password */
+    options.client_auth = TLS_CLIENT_MUST;
+    options.trust = (struct tls_store){
+        .name = "TRUST", .data = chain.data, .size = chain.size};
+    expect(NULL);
+    ck_assert_int_eq(tls_context_expires_ms(context), NOW_MS + 20 * TLS_DAY_MS);
+    tls_context_free(context);
+}
+END_TEST
+
+START_TEST(test_jks__rejects_truncation_and_corruption)
+{
+    jks_put(&chain, &authority, &own, "sesame", "sesame");
+    options.chain.password = "sesame";
+    size_t size = chain.size;
+    for (size_t at = 4; at < size; at += 7) {
+        chain.size = at;
+        expect("truncated");
+        chain.size = size;
+        chain.data[at] ^= 0x40;
+        expect("corrupt");
+        chain.data[at] ^= 0x40;
+    }
+    expect(NULL);
+    tls_context_free(context);
+}
+END_TEST
+
+START_TEST(test_jceks__is_to_be_converted)
+{
+    static const uint8_t jceks[] = {0xce, 0xce, 0xce, 0xce, 0, 0, 0, 2};
+    buffer_append(&chain, jceks, sizeof jceks);
     expect("-deststoretype PKCS12");
 }
 END_TEST
@@ -383,7 +420,9 @@ int main(void)
     tcase_add_test(t, test_pem__of_which_some_is_damaged);
     tcase_add_test(t, test_pkcs12__with_a_password);
     tcase_add_test(t, test_pkcs12__without_a_seal);
-    tcase_add_test(t, test_jks__is_to_be_converted);
+    tcase_add_test(t, test_jks__passwords);
+    tcase_add_test(t, test_jks__rejects_truncation_and_corruption);
+    tcase_add_test(t, test_jceks__is_to_be_converted);
     tcase_add_test(t, test_trust__of_clients);
     tcase_add_loop_test(t, test_ciphers__by_their_names_at_iana, 0, 6);
     tcase_add_test(t, test_name__as_java_writes_it);
