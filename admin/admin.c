@@ -38,6 +38,12 @@ static void answer_unknown(struct http_exchange *exchange)
 static void handle(void *arg, struct http_exchange *exchange,
                    const struct http_request *request)
 {
+    /* HAProxy's default check is "OPTIONS /"; it must fail while not ready */
+    if (request->options && (http_text_is(request->path, "/") ||
+                             http_text_is(request->path, "*"))) {
+        answer_readyz(arg, exchange, request);
+        return;
+    }
     for (size_t i = 0; i < N_ROUTES; i++) {
         if (http_text_is(request->path, routes[i].path)) {
             routes[i].answer(arg, exchange, request);

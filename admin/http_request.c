@@ -109,29 +109,43 @@ static void read_first_line(struct http_text line, struct http_request *out)
     struct http_text version = trim(line);
     bool v0 = http_text_is(version, "HTTP/1.0");
     out->keep = !v0;
+    out->options = http_text_is(method, "OPTIONS");
     out->path = take(&target, '?');
     out->query = target;
     if (version.n < 5 || memcmp(version.p, "HTTP/", 5) != 0 ||
-        out->path.n == 0 || out->path.p[0] != '/') {
+        out->path.n == 0 ||
+        (out->path.p[0] != '/' &&
+         !(out->options && http_text_is(out->path, "*")))) {
         out->status = HTTP_BAD_REQUEST;
     } else if (!v0 && !http_text_is(version, "HTTP/1.1")) {
         out->status = HTTP_VERSION_NOT_SUPPORTED;
     } else if (http_text_is(method, "HEAD")) {
         out->head = true;
-    } else if (!http_text_is(method, "GET")) {
+    } else if (!out->options && !http_text_is(method, "GET")) {
         out->status = HTTP_METHOD_NOT_ALLOWED;
     }
 }
 
+static bool list_has(struct http_text list, const char *word)
+{
+    while (list.n > 0) {
+        if (is_word(trim(take(&list, ',')), word)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A request with a body is refused: where the next one begins is then not
  * looked for. */
-static void read_field(struct http_text line, struct http_request *out)
+static void read_field(struct http_text line, struct http_request *out,
+                       bool *closes)
 {
     struct http_text name = take(&line, ':');
     struct http_text value = trim(line);
     if (is_word(name, "connection")) {
-        out->keep = is_word(value, "keep-alive") ||
-                    (out->keep && !is_word(value, "close"));
+        out->keep = out->keep || list_has(value, "keep-alive");
+        *closes = *closes || list_has(value, "close");
     } else if (is_word(name, "transfer-encoding") ||
                (is_word(name, "content-length") && !http_text_is(value, "0"))) {
         out->status = out->status == HTTP_OK ? HTTP_BAD_REQUEST : out->status;
@@ -141,18 +155,23 @@ static void read_field(struct http_text line, struct http_request *out)
 size_t http_request_read(const char *bytes, size_t size,
                          struct http_request *out)
 {
-    size_t n = head_size(bytes, size);
+    size_t blank = 0; /* empty lines before a request are ignored (RFC 9112) */
+    while (blank < size && (bytes[blank] == '\r' || bytes[blank] == '\n')) {
+        blank++;
+    }
+    size_t n = head_size(bytes + blank, size - blank);
     if (n == 0) {
         return 0;
     }
-    struct http_text rest = {bytes, n};
+    struct http_text rest = {bytes + blank, n};
+    bool closes = false;
     *out = (struct http_request){.status = HTTP_OK};
     read_first_line(take(&rest, '\n'), out);
     while (rest.n > 0) {
-        read_field(take(&rest, '\n'), out);
+        read_field(take(&rest, '\n'), out, &closes);
     }
-    out->keep = out->keep && out->status == HTTP_OK;
-    return n;
+    out->keep = out->keep && !closes && out->status == HTTP_OK;
+    return blank + n;
 }
 
 bool http_request_asks(const struct http_request *request, const char *name)

@@ -1,6 +1,6 @@
 /* The head of an HTTP request, read from bytes that are there: a function of
- * them alone. Only what a read-only port needs of RFC 9112: GET and HEAD
- * without a body. */
+ * them alone. Only what a read-only port needs of RFC 9112: GET, HEAD
+ * and OPTIONS without a body. */
 #ifndef ADMIN_HTTP_REQUEST_H
 #define ADMIN_HTTP_REQUEST_H
 
@@ -27,6 +27,7 @@ bool http_text_is(struct http_text text, const char *other);
 struct http_request {
     enum http_status status; /* HTTP_OK, or what it is refused with */
     bool head;               /* HEAD: the answer has no body */
+    bool options;            /* OPTIONS: the path may also be "*" */
     bool keep;               /* the connection may carry another one */
     struct http_text path;   /* "/metrics", as it was sent */
     struct http_text query;  /* behind the "?" */

@@ -36,7 +36,7 @@ struct http_exchange {
     enum state state;
     uint64_t since_ms; /* it is in this state, or idle */
     bool head, keep;   /* of the request */
-    bool refused;
+    bool refused, options;
     size_t unsent; /* of the answer, when it last got on */
     bool closed;   /* the stream is being closed */
     bool stream_gone;
@@ -96,7 +96,7 @@ static void enter(struct http_exchange *c, enum state state)
 static void refuse(struct http_exchange *c, enum http_status status)
 {
     c->refused = true;
-    static const char hint[] = "This port answers GET and HEAD.\n";
+    static const char hint[] = "This port answers GET, HEAD and OPTIONS.\n";
     struct buffer body = {0};
     buffer_append(&body, hint, sizeof hint - 1);
     http_answer(c, status, NULL, &body);
@@ -115,6 +115,7 @@ static void begin_request(struct http_exchange *c)
     enter(c, ASKED);
     c->head = rq.head;
     c->keep = rq.keep;
+    c->options = rq.options;
     if (rq.status == HTTP_OK) {
         /* the head stays where it is while the handler reads it */
         c->server->handler(c->server->arg, c, &rq);
@@ -193,17 +194,19 @@ void http_answer(struct http_exchange *c, enum http_status status,
         maybe_free(c); /* nobody waits for it */
         return;
     }
-    int n = snprintf(
-        c->fields, sizeof c->fields,
-        "HTTP/1.1 %d %s\r\n"
-        "Content-Type: %s\r\n"
-        "Content-Length: %zu\r\n"
-        "Cache-Control: no-store\r\n"
-        "%s%s\r\n",
-        (int)status, http_reason(status),
-        type != NULL ? type : "text/plain; charset=utf-8", c->body.size,
-        status == HTTP_METHOD_NOT_ALLOWED ? "Allow: GET, HEAD\r\n" : "",
-        c->keep ? "" : "Connection: close\r\n");
+    int n = snprintf(c->fields, sizeof c->fields,
+                     "HTTP/1.1 %d %s\r\n"
+                     "Content-Type: %s\r\n"
+                     "Content-Length: %zu\r\n"
+                     "Cache-Control: no-store\r\n"
+                     "%s%s\r\n",
+                     (int)status, http_reason(status),
+                     type != NULL ? type : "text/plain; charset=utf-8",
+                     c->body.size,
+                     status == HTTP_METHOD_NOT_ALLOWED || c->options
+                         ? "Allow: GET, HEAD, OPTIONS\r\n"
+                         : "",
+                     c->keep ? "" : "Connection: close\r\n");
     ASSERT(n > 0 && (size_t)n < sizeof c->fields);
     struct iovec iov[] = {{c->fields, (size_t)n}, {c->body.data, c->body.size}};
     c->write = (struct env_write){.cb = on_written, .arg = c};

@@ -52,7 +52,7 @@ START_TEST(test_http_request__refuses_what_it_cannot_serve)
         const char *text;
         enum http_status status;
     } wrong[] = {
-        {"\r\n\r\n", HTTP_BAD_REQUEST},
+        {"GET * HTTP/1.1\r\n\r\n", HTTP_BAD_REQUEST},
         {"GET\r\n\r\n", HTTP_BAD_REQUEST},
         {"GET / \r\n\r\n", HTTP_BAD_REQUEST},
         {"GET metrics HTTP/1.1\r\n\r\n", HTTP_BAD_REQUEST},
