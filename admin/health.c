@@ -12,6 +12,7 @@ enum kind { READY, HEALTHY };
 static bool decides(int kind, enum health_check_id id)
 {
     return id == HEALTH_STARTED ||
+           (kind == READY && id == HEALTH_CREDENTIALS) ||
            id == (kind == READY ? HEALTH_IN_SYNC : HEALTH_REGISTERED);
 }
 
@@ -30,6 +31,9 @@ static void answer_health(struct waiter *w, bool in_time)
         const struct health_check *c = &h->checks[i];
         bool counts = decides(w->kind, (enum health_check_id)i);
         ok = ok && (c->ok || !counts);
+        if (c->ok && i == HEALTH_CREDENTIALS) {
+            continue; /* most brokers need none */
+        }
         if (c->ok) {
             text_add(&body, "[+]%s ok\n", c->name);
         } else {

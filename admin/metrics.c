@@ -16,6 +16,7 @@ static void build_info(struct page *p, const struct numbers *n)
 static void ready(struct page *p, const struct numbers *n)
 {
     tell_count(p, n->health.checks[HEALTH_STARTED].ok &&
+                      n->health.checks[HEALTH_CREDENTIALS].ok &&
                       n->health.checks[HEALTH_IN_SYNC].ok);
 }
 

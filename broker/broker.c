@@ -75,6 +75,9 @@ bool broker_is_open(const struct broker *b)
 
 const char *broker_waiting_for(const struct broker *b)
 {
+    if (b->awaits_credentials) {
+        return "loading OAuth keys or certificates";
+    }
     return b->metadata == NULL ? b->waiting : metadata_waiting_for(b->metadata);
 }
 
@@ -149,6 +152,15 @@ static void client_listen(struct broker *b)
     b->options.ready(b->options.arg, b);
 }
 
+static void credentials_loaded(void *arg)
+{
+    struct broker *b = arg;
+    b->awaits_credentials = false;
+    if (!b->failed && !b->stopping) {
+        client_listen(b);
+    }
+}
+
 static void metadata_ready(void *arg)
 {
     struct broker *b = arg;
@@ -157,7 +169,9 @@ static void metadata_ready(void *arg)
         shard_partitions_caught_up(b);
         orphans_sweep(b->shards[0]);
         standing_meet(b); /* clients may ask at once who is in sync */
-        client_listen(b);
+        b->awaits_credentials = true;
+        b->options.front->await_credentials(b->front_shared, credentials_loaded,
+                                            b);
     }
 }
 

@@ -39,6 +39,7 @@ struct broker {
     _Atomic bool hurry;
     bool failed, ready, stopping;
     bool metadata_handed_over;
+    bool awaits_credentials;    /* registered; the listeners are not open yet */
     bool was_in_sync;           /* all replicas here, since the start */
     struct partition_id behind; /* one that was not when last looked */
     char dir[BROKER_PATH_SIZE - 256];

@@ -3,6 +3,7 @@
 #ifndef BROKER_FRONT_H
 #define BROKER_FRONT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"
@@ -32,6 +33,12 @@ struct broker_front {
     /* What brokers show each other, after `prepare`, and as long as `shared`;
      * NULL: they talk in plain text. */
     struct tls_slot *(*peers_show)(void *shared);
+    /* Calls back once, perhaps at once, when the listeners may open: what
+     * logins need was loaded, or the first attempt has failed. */
+    void (*await_credentials)(void *shared, void (*loaded)(void *arg),
+                              void *arg);
+    /* Whether a listener cannot check logins yet, and why. */
+    bool (*lacks_credentials)(void *shared, char *why, size_t why_size);
     /* The configuration was read again (SIGHUP). */
     void (*reconfigured)(void *shared);
     /* A shard's own part, on its thread: s->clients. */

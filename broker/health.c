@@ -97,6 +97,7 @@ void broker_health(struct broker *b, struct health *out)
         [HEALTH_STARTED] = "started",
         [HEALTH_REGISTERED] = "registered",
         [HEALTH_IN_SYNC] = "replicas-were-in-sync",
+        [HEALTH_CREDENTIALS] = "oauth-keys",
     };
     struct health_check *c = out->checks;
     memset(out, 0, sizeof *out);
@@ -108,6 +109,8 @@ void broker_health(struct broker *b, struct health *out)
     c[HEALTH_REGISTERED].ok =
         b->metadata != NULL && metadata_is_heard(b->metadata);
     c[HEALTH_IN_SYNC].ok = b->was_in_sync;
+    c[HEALTH_CREDENTIALS].ok = !b->options.front->lacks_credentials(
+        b->front_shared, c[HEALTH_CREDENTIALS].why, sizeof c->why);
     if (!c[HEALTH_STARTED].ok) {
         const char *what = b->stopping ? "" : broker_waiting_for(b);
         snprintf(c[HEALTH_STARTED].why, sizeof c->why, "%s",

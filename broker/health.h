@@ -8,10 +8,11 @@
 struct broker;
 
 enum health_check_id {
-    HEALTH_STARTED,    /* clients are let in */
-    HEALTH_REGISTERED, /* the cluster's controller hears it */
-    HEALTH_IN_SYNC,    /* all replicas here were in sync at some moment since
-                        * the start: stays so, whoever fails later */
+    HEALTH_STARTED,     /* clients are let in */
+    HEALTH_REGISTERED,  /* the cluster's controller hears it */
+    HEALTH_IN_SYNC,     /* all replicas here were in sync at some moment since
+                         * the start: stays so, whoever fails later */
+    HEALTH_CREDENTIALS, /* every listener can check logins */
     HEALTH_CHECKS
 };
 struct health {

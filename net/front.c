@@ -185,6 +185,17 @@ static struct tls_slot *front_peers_show(void *arg)
     return certificates_of_peers(((struct shared *)arg)->certificates);
 }
 
+static void front_await_credentials(void *shared, void (*loaded)(void *arg),
+                                    void *arg)
+{
+    jwks_await(((struct shared *)shared)->jwks, loaded, arg);
+}
+
+static bool front_lacks_credentials(void *shared, char *why, size_t why_size)
+{
+    return jwks_is_missing(((struct shared *)shared)->jwks, why, why_size);
+}
+
 static void front_reconfigured(void *arg)
 {
     certificates_again(((struct shared *)arg)->certificates);
@@ -275,6 +286,8 @@ const struct broker_front net_front = {
     .prepare = front_prepare,
     .first_users = first_users_read,
     .peers_show = front_peers_show,
+    .await_credentials = front_await_credentials,
+    .lacks_credentials = front_lacks_credentials,
     .reconfigured = front_reconfigured,
     .shard_open = front_shard_open,
     .shard_free = front_shard_free,

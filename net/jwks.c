@@ -4,7 +4,7 @@
  * so, and when a token names a key that is not in it. Failure modes: a file is
  * gone, or makes no sense, perhaps since it is just being written: told when it
  * is still so at the next look, and the keys stay. A provider is not there: the
- * broker runs, tokens are refused until there are keys, and it is told. */
+ * broker runs but is not ready, tries again every second, and logs it. */
 #include "net/jwks.h"
 
 #include <stdio.h>
@@ -31,6 +31,8 @@ struct set {
     struct tls_context *context; /* by which who has it is believed */
     const char *jaas;
     bool getting;
+    bool tried; /* the first fetch has ended, with or without keys */
+    bool has_keys;
     uint64_t refresh_ms, asked_ms; /* 0: not yet */
     void *came; /* that was fetched and is to be looked at, or NULL */
     size_t n_came;
@@ -59,6 +61,8 @@ struct jwks {
     void (*closed)(void *arg);
     void *closed_arg;
     struct env_deferred finish;
+    void (*tried)(void *arg); /* of jwks_await; NULL: no caller waits */
+    void *tried_arg;
     int n;
     struct set list[CONFIG_LISTENERS_MAX];
 };
@@ -222,6 +226,7 @@ static void set_take(struct set *set)
     jws_keys_free(set->fresh);
     set->fresh = NULL;
     set->crc = set->fresh_crc;
+    set->tried = set->has_keys = true;
 }
 
 enum err jwks_load(struct jwks *all, struct env *env, char *why,
@@ -255,6 +260,42 @@ enum err jwks_load(struct jwks *all, struct env *env, char *why,
     return ERR_OK;
 }
 
+/* ---- the first keys ------------------------------------------------------ */
+static void notify_if_all_tried(struct jwks *all)
+{
+    for (int i = 0; i < all->n; i++) {
+        if (!all->list[i].tried) {
+            return;
+        }
+    }
+    void (*tried)(void *arg) = all->tried;
+    all->tried = NULL;
+    if (tried != NULL) {
+        tried(all->tried_arg);
+    }
+}
+
+void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg)
+{
+    all->tried = tried;
+    all->tried_arg = arg;
+    notify_if_all_tried(all);
+}
+
+bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size)
+{
+    for (int i = 0; i < all->n; i++) {
+        if (!all->list[i].has_keys) {
+            snprintf(why, why_size,
+                     "listener %s has no OAuth keys yet from "
+                     "sasl.oauthbearer.jwks.endpoint.url",
+                     all->list[i].listener);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- looking after them -------------------------------------------------- */
 static void look_run(struct env_work *work)
 {
@@ -275,9 +316,12 @@ static void look_done(struct env_work *work)
         close_on(all);
         return;
     }
+    bool came = false; /* during this look */
     for (int i = 0; i < all->n; i++) {
         struct set *set = &all->list[i];
+        came = came || set->came != NULL;
         if (set->looked) {
+            set->tried = true;
             set->failed = set->status == ERR_OK ? 0 : set->failed + 1;
         }
         if (set->fresh != NULL) {
@@ -293,7 +337,8 @@ static void look_done(struct env_work *work)
                       set->why, set->listener);
         }
     }
-    env_timer_start(&all->timer, LOOK_MS);
+    env_timer_start(&all->timer, came ? 0 : LOOK_MS);
+    notify_if_all_tried(all);
 }
 
 /* ---- fetching ------------------------------------------------------------ */
@@ -314,6 +359,9 @@ static void on_got(struct https_get *get, const void *data, size_t size,
             set->failed = 0;
             set->unreached = false;
         }
+        if (!all->under_way) {
+            env_timer_start(&all->timer, 0);
+        }
     } else if (!set->unreached) { /* told once, until it answers again */
         set->failed++;
         set->unreached = true;
@@ -321,6 +369,8 @@ static void on_got(struct https_get *get, const void *data, size_t size,
                   "the keys of tokens cannot be fetched, and those before "
                   "count: %s url=%s listener=%s",
                   why, set->url, set->listener);
+        set->tried = true;
+        notify_if_all_tried(all);
     }
 }
 
@@ -331,6 +381,7 @@ static bool is_due(struct set *set, uint64_t now)
         return false;
     }
     return set->asked_ms == 0 || ago >= set->refresh_ms ||
+           (!set->has_keys && ago >= LOOK_MS) ||
            (ago >= LIMIT_HTTPS_AGAIN_MS &&
             (set->failed > 0 || jws_slot_missed(set->slot)));
 }

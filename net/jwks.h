@@ -23,6 +23,12 @@ MUST_USE enum err jwks_load(struct jwks *all, struct env *env, char *why,
 void jwks_begin(struct jwks *all, struct env *env);
 void jwks_close(struct jwks *all, void (*closed)(void *arg), void *arg);
 
+/* Calls back once, at once if possible, when every listener has keys or its
+ * first fetch has failed. Never calls back after `close`. */
+void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg);
+/* Whether a listener has no keys yet; `why` names it. */
+bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size);
+
 /* Where logins at this listener find the newest, for all threads; lives as
  * long. NULL: it takes no tokens. */
 struct jws_slot *jwks_of(const struct jwks *all, const char *listener);

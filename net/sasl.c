@@ -233,6 +233,17 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
     return s->refusal == NULL ? SASL_DONE : SASL_REFUSED;
 }
 
+bool sasl_lacks_keys(const struct sasl *s)
+{
+    if (s->mechanism != mechanisms[OAUTHBEARER].name) {
+        return false;
+    }
+    struct jws_keys *keys = jws_slot_take(s->rules->keys);
+    bool lacks = keys == NULL;
+    jws_keys_free(keys);
+    return lacks;
+}
+
 /* ---- GSSAPI (RFC 4752) --------------------------------------------------- */
 struct sasl_kerberos {
     struct gssapi exchange;

@@ -70,6 +70,9 @@ bool sasl_begin_again(struct sasl *s, uint64_t now_ms);
 /* False: the listener does not take it, or it is too late. */
 bool sasl_choose(struct sasl *s, const char *name, size_t size);
 
+/* The client chose OAUTHBEARER, and the listener has no keys yet. */
+bool sasl_lacks_keys(const struct sasl *s);
+
 /* The next message comes without header. */
 static inline bool sasl_is_raw(const struct sasl *s)
 {

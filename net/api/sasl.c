@@ -307,6 +307,11 @@ void api_sasl_authenticate(struct request *rq)
         request_respond(rq, &sasl_authenticate_response_message, &out);
         return;
     }
+    if (sasl_lacks_keys(sasl)) {
+        /* Java retries after a disconnect, but not after a failed login */
+        request_close(rq, "the listener has no OAuth keys yet");
+        return;
+    }
     const void *message = in.auth_bytes.p;
     size_t size = (size_t)in.auth_bytes.n;
     struct sasl_world world = world_of(rq);

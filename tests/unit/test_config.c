@@ -597,7 +597,7 @@ START_TEST(test_validate__what_guards_a_broker)
          "set one of them"},
         {"listeners=SSL://h:1\nssl.keystore.location=/a\n"
          "ssl.keystore.type=BCFKS\n",
-         "PEM or PKCS12"},
+         "JKS, PKCS12 or PEM"},
         {"listeners=SSL://h:1\nssl.keystore.location=/a\n"
          "ssl.client.auth=required\n",
          "ssl.truststore.location"},
@@ -687,7 +687,7 @@ START_TEST(test_validate__what_guards_a_broker)
         {"peer.tls=required\nlistener.name.peer.ssl.keystore.location=/a\n",
          "who signs"},
         {PEER_TLS("accept") "listener.name.peer.ssl.truststore.type=X\n",
-         "PEM or PKCS12"},
+         "JKS, PKCS12 or PEM"},
         {"security.inter.broker.protocol=PLAINTEXT\n", NULL},
         {"inter.broker.listener.name=SSL\n", "between brokers"},
         {"inter.broker.listener.name=PLAINTEXT\n", NULL},

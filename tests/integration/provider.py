@@ -1,0 +1,85 @@
+"""An OAuth identity provider on loopback, and a Kafka login with one of its tokens."""
+
+import json
+import socket
+import ssl
+import struct
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+from stores import Authority
+from tokens import Issuer
+
+
+class Handler(BaseHTTPRequestHandler):
+    server: "Provider"
+
+    def send(self, status: int, body: object = None, location: str = "") -> None:
+        data = json.dumps(body).encode()
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(data)))
+        if location:
+            self.send_header("Location", location)
+        self.end_headers()
+        self.wfile.write(data)
+
+    def do_GET(self) -> None:
+        provider = self.server
+        provider.requested.set()
+        provider.may_respond.wait()
+        if self.path in provider.redirects:
+            self.send(302, location=provider.redirects[self.path])
+        elif self.path != "/realm/keys" or not provider.available:
+            self.send(503)
+        elif provider.media_type not in self.headers["Accept"]:
+            self.send(406)
+        else:
+            self.send(200, provider.keys)
+
+    def do_POST(self) -> None:
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send(200, {"access_token": self.server.issuer.token("alice")})
+
+
+class Provider(ThreadingHTTPServer):
+    """Serves keys at /realm/keys and tokens for any POST; by HTTPS if it has an authority."""
+
+    def __init__(self, folder: Path, authority: Authority | None) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.issuer = Issuer(str(folder))
+        self.issuer.publish(str(folder / "keys.json"))
+        self.keys = json.loads((folder / "keys.json").read_text())
+        self.available, self.media_type = True, "application/json"
+        self.redirects: dict[str, str] = {}
+        self.requested, self.may_respond = threading.Event(), threading.Event()
+        self.may_respond.set()
+        if authority:
+            authority.issue("provider")
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(folder / "provider.crt", folder / "provider.key")
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.url = f"{'https' if authority else 'http'}://127.0.0.1:{self.server_address[1]}"
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+
+def login(address: str, token: str) -> str:
+    """One attempt: "accepted", "rejected", "disconnected" or "not listening"."""
+
+    def call(api: int, version: int, body: bytes) -> bytes:
+        request = struct.pack(">hhih", api, version, 1, -1) + body
+        connection.sendall(struct.pack(">i", len(request)) + request)
+        return stream.read(int.from_bytes(stream.read(4), "big"))[4:]
+
+    host, port = address.split(":")
+    message = f"n,,\x01auth=Bearer {token}\x01\x01".encode()
+    try:
+        with socket.create_connection((host, int(port)), timeout=60) as connection:
+            stream = connection.makefile("rb")
+            call(17, 1, struct.pack(">h", 11) + b"OAUTHBEARER")
+            response = call(36, 0, struct.pack(">i", len(message)) + message)
+    except ConnectionRefusedError:
+        return "not listening"
+    if not response:
+        return "disconnected"
+    return "accepted" if response == struct.pack(">hhi", 0, -1, 0) or response == bytes(8) else "rejected"
