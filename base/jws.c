@@ -68,15 +68,42 @@ static const char *text_of(const json_t *jwk, const char *name)
     return json_string_value(json_object_get(jwk, name));
 }
 
-/* The bytes of a member; 0: it is not there, or none. */
+/* The bytes of a member; 0: it is not there, or none. Some providers write
+ * standard base64, or padding; Kafka accepts both. */
 static size_t bytes_of(const json_t *jwk, const char *name, uint8_t *out,
                        size_t room)
 {
     const char *text = text_of(jwk, name);
-    size_t n = 0;
-    return text != NULL && base64url_read(text, strlen(text), out, room, &n)
-               ? n
-               : 0;
+    if (text == NULL) {
+        return 0;
+    }
+    char *digits = mem_strdup(text);
+    size_t size = strlen(digits), n = 0;
+    while (size > 0 && digits[size - 1] == '=') {
+        size--;
+    }
+    for (char *c = digits; (c = strpbrk(c, "+/")) != NULL; c++) {
+        *c = *c == '+' ? '-' : '_';
+    }
+    bool read = base64url_read(digits, size, out, room, &n);
+    mem_free(digits);
+    return read ? n : 0;
+}
+
+/* A number of exactly `size` bytes, whether it was written with a leading zero
+ * too many or without its leading zeros. */
+static bool coordinate_of(const json_t *jwk, const char *name, uint8_t *out,
+                          size_t size)
+{
+    uint8_t bytes[1 + 66];
+    size_t n = bytes_of(jwk, name, bytes, size + 1);
+    size_t extra = n > size ? 1 : 0;
+    if (n == 0 || (extra == 1 && bytes[0] != 0)) {
+        return false;
+    }
+    memset(out, 0, size);
+    memcpy(out + size - (n - extra), bytes + extra, n - extra);
+    return true;
 }
 
 static EVP_PKEY *key_make(const char *type, OSSL_PARAM_BLD *build)
@@ -121,8 +148,8 @@ static EVP_PKEY *rsa_read(const json_t *jwk)
 static EVP_PKEY *curve_read(const json_t *jwk, const char *curve, size_t half)
 {
     uint8_t point[1 + 2 * 66] = {4}; /* both numbers follow, whole */
-    if (bytes_of(jwk, "x", point + 1, half) != half ||
-        bytes_of(jwk, "y", point + 1 + half, half) != half) {
+    if (!coordinate_of(jwk, "x", point + 1, half) ||
+        !coordinate_of(jwk, "y", point + 1 + half, half)) {
         return NULL;
     }
     OSSL_PARAM_BLD *build = OSSL_PARAM_BLD_new();

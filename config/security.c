@@ -315,7 +315,8 @@ static enum err tokens_check(const struct broker_config *c,
     }
     if (tokens.keys_url != NULL &&
         (config_url_file(tokens.keys_url) != NULL ||
-         strncmp(tokens.keys_url, "https://", 8) == 0)) {
+         strncmp(tokens.keys_url, "https://", 8) == 0 ||
+         strncmp(tokens.keys_url, "http://", 7) == 0)) {
         return validator_check(c, listener, why, why_size);
     }
     snprintf(why, why_size,

@@ -1026,8 +1026,8 @@ const struct config_key config_broker_table[] = {
         "schedule, and keeps the keys that it has."),
     STATIC("sasl.oauthbearer.jwks.endpoint.url", STRING, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Where the keys are by which tokens are signed (JWKS): https://..., or "
-        "file:///etc/flotilla/keys.json."),
+        "Where the keys are by which tokens are signed (JWKS): https://..., "
+        "http://... (not secure), or file:///etc/flotilla/keys.json."),
     STATIC("sasl.oauthbearer.jwt.validator.class", CLASS,
         "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
         INT64_MIN, INT64_MAX, NULL,

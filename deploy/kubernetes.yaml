@@ -78,6 +78,11 @@ spec:
             # A pod's node id is its number plus one, its address its own name.
             - name: FLOTILLA_SEEDS
               value: flotilla-0.flotilla:9093,flotilla-1.flotilla:9093,flotilla-2.flotilla:9093
+            # The same name as in the seeds, so that a certificate for peer.tls
+            # needs only this one.
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: FLOTILLA_ADVERTISED_PEER_LISTENER, value: "$(POD_NAME).flotilla:9093"}
             - {name: FLOTILLA_DEFAULT_REPLICATION_FACTOR, value: "3"}
             - {name: FLOTILLA_MIN_INSYNC_REPLICAS, value: "2"}
             - {name: FLOTILLA_ADMIN_LISTENER, value: "0.0.0.0:9644"}

@@ -23,7 +23,7 @@ else
 $(error ARCH is arm64 or this machine's own, not $(ARCH))
 endif
 IMAGE := $(IMAGE_B)/flotilla-image.tar.gz
-PACKAGES_IMAGE := bash busybox binutils
+PACKAGES_IMAGE := bash busybox binutils ca-certificates
 .PHONY: engine image image-archive image-test kubernetes-test testcontainers image-table
 image-archive: deps
 	@./make/deps.sh $(PACKAGES_IMAGE) $(if $(IMAGE_ROOT),gcc-aarch64-linux-gnu)

@@ -94,6 +94,7 @@ static enum http_progress chunks_read(struct at at, struct buffer *body)
 struct head {
     bool chunked, has_length;
     size_t length;
+    struct at location;
 };
 
 /* "HTTP/1.1 200 OK" */
@@ -117,6 +118,10 @@ static enum http_progress head_read(struct at *at, struct head *head)
         }
         struct at length = value_of(line, "Content-Length");
         struct at coding = value_of(line, "Transfer-Encoding");
+        struct at location = value_of(line, "Location");
+        if (location.p != NULL) {
+            head->location = location;
+        }
         if (length.p != NULL) {
             head->has_length = true;
             if (!length_read(length, 10, &head->length)) {
@@ -165,6 +170,11 @@ enum http_progress http_answer_read(const char *bytes, size_t size, bool ended,
         }
         if (p == HTTP_WHOLE && out->status >= 200) {
             p = body_read(at, &head, ended, &out->body);
+            out->location = head.location.p;
+            out->location_size =
+                head.location.p == NULL
+                    ? 0
+                    : (size_t)(head.location.end - head.location.p);
         }
         if (p == HTTP_MORE && out->body.size == 0 &&
             (size_t)(at.p - bytes) > HEAD_MAX) {

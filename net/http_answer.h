@@ -12,6 +12,8 @@ enum http_progress {
 };
 struct http_answer {
     int status;         /* 200, ... */
+    const char *location; /* within the bytes, not terminated; NULL: none */
+    size_t location_size;
     struct buffer body; /* buffer_free is the caller's when it is whole */
 };
 /* `ended`: nothing comes any more. */

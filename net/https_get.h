@@ -1,4 +1,5 @@
-/* One document by HTTPS: who has it shows a certificate that is believed. */
+/* One document by HTTPS or HTTP. Redirects are followed, but never from HTTPS
+ * to HTTP. */
 #ifndef NET_HTTPS_GET_H
 #define NET_HTTPS_GET_H
 
@@ -15,6 +16,12 @@ struct https_get {
     struct env_stream *stream;
     struct env_timer deadline;
     struct env_write write;
+    struct env_tls *tls;
+    struct tls_context *context;
+    char *url;
+    char *next_url; /* of a redirect; NULL: none */
+    int n_redirects;
+    uint64_t ends_ms;
     char *request;
     char *bytes;
     size_t size, room, limit;
@@ -23,11 +30,13 @@ struct https_get {
     size_t data_size;
     char why[300];
 };
-/* False: it is no URL of HTTPS. Into `address` "host:port", into *path what is
- * behind it. */
+/* False: it is no URL of HTTP(S). Into `address` "host:port", into *path what
+ * is behind it. */
 bool https_url_read(const char *url, char *address, size_t address_size,
                     const char **path);
-/* Of at most `limit` bytes, within LIMIT_HTTPS_MS. `url` was read before. */
+bool https_url_is_plain(const char *url);
+/* Of at most `limit` bytes, within LIMIT_HTTPS_MS. `url` was read before.
+ * `context` may be NULL for an http:// URL. */
 void https_get_begin(struct https_get *get, struct env_tls *tls,
                      struct tls_context *context, const char *url,
                      size_t limit);

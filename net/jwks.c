@@ -243,7 +243,9 @@ enum err jwks_load(struct jwks *all, struct env *env, char *why,
             return ERR_INVALID;
         }
         if (set->file == NULL) {
-            if (trust_read(env, set, problem, sizeof problem) != ERR_OK) {
+            /* http:// needs a truststore only if it redirects to HTTPS */
+            if (trust_read(env, set, problem, sizeof problem) != ERR_OK &&
+                !https_url_is_plain(set->url)) {
                 snprintf(why, why_size, "Listener %s: %s", set->listener,
                          problem);
                 return ERR_INVALID;

@@ -169,13 +169,22 @@ static bool ask_provider(const struct cli *cli, const char *url,
     struct http_answer answer = {0};
     if (!https_url_read(url, text, sizeof text, &path) ||
         !address_next(&list, &address)) {
-        snprintf(why, why_size, URL " is neither https://... nor file:///...");
+        snprintf(why, why_size,
+                 URL " must begin with https://, http:// or file:///");
         return false;
     }
     int fd = wire_connect(&address, cli_now_ms() + client_timeout_ms(cli), why,
                           why_size);
+    bool plain = https_url_is_plain(url);
+    if (plain) {
+        fprintf(stderr,
+                "warning: " URL
+                " uses http://, so the client secret is sent unencrypted.\n");
+    }
     struct channel *channel =
-        fd < 0 ? NULL : channel_https_new(cli, fd, address.host, why, why_size);
+        fd < 0  ? NULL
+        : plain ? channel_new(NULL, fd, address.host, why, why_size)
+                : channel_https_new(cli, fd, address.host, why, why_size);
     if (channel == NULL) {
         return false;
     }

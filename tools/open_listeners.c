@@ -5,6 +5,7 @@
 
 #include "config/listeners.h"
 #include "config/security.h"
+#include "net/https_get.h"
 
 static bool asks_who(const struct broker_config *c,
                      const struct config_listener *l)
@@ -12,6 +13,17 @@ static bool asks_who(const struct broker_config *c,
     struct config_tls tls;
     config_tls_read(c, l, &tls);
     return l->sasl || (l->tls && strcmp(tls.client_auth, "required") == 0);
+}
+
+static bool fetches_keys_by_http(const struct broker_config *c,
+                                 const struct config_listener *l)
+{
+    struct config_sasl sasl;
+    struct config_tokens tokens;
+    config_sasl_read(c, l->name, &sasl);
+    config_tokens_read(c, l->name, &tokens);
+    return l->sasl && config_sasl_takes(&sasl, "OAUTHBEARER") &&
+           tokens.keys_url != NULL && https_url_is_plain(tokens.keys_url);
 }
 
 void open_listeners_tell(const struct broker_config *c,
@@ -26,6 +38,15 @@ void open_listeners_tell(const struct broker_config *c,
     }
     for (int i = 0; i < all.n; i++) {
         const struct config_listener *l = &all.listen[i];
+        if (fetches_keys_by_http(c, l)) {
+            snprintf(sentence, sizeof sentence,
+                     "Listener %s fetches its OAuth keys without TLS, so an "
+                     "attacker on "
+                     "the network can forge tokens: use https:// in "
+                     "sasl.oauthbearer.jwks.endpoint.url.",
+                     l->name);
+            tell(arg, sentence);
+        }
         if (!config_is_loopback(l->host) && !asks_who(c, l)) {
             snprintf(sentence, sizeof sentence,
                      "Listener %s lets in whoever reaches port %d, without "

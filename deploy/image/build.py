@@ -34,6 +34,8 @@ FILES = {
     "/etc/group": "root:x:0:flotilla\n",
     "/etc/nsswitch.conf": "passwd: files\ngroup: files\nhosts: files dns\n",
 }
+AUTHORITIES = "/usr/share/ca-certificates/mozilla"
+BUNDLE = "/etc/ssl/certs/ca-certificates.crt"
 # the broker's own, whatever uid it is given in group 0
 OWN = ["/var/lib/kafka", "/var/lib/kafka/data", "/etc/kafka/secrets", "/mnt/shared/config"]
 # where a volume of Bitnami's image is mounted, with its data below kafka/data
@@ -138,6 +140,18 @@ class System:
             return Path(out.name).read_bytes()
 
 
+def add_authorities(tree: Tree, system: System) -> None:
+    """Debian's public CAs, for OAuth providers. The build machine's own bundle is not
+    used, because it may have private CAs in it."""
+    files = sorted(Path(system.path(AUTHORITIES)).glob("*.crt"))
+    if not files:
+        raise SystemExit(f"{AUTHORITIES} is empty: install ca-certificates.")
+    tree.file(BUNDLE, b"".join(path.read_bytes().rstrip() + b"\n" for path in files))
+    tree.link("/usr/lib/ssl/cert.pem", BUNDLE)  # where OpenSSL looks
+    licence = "/usr/share/doc/ca-certificates/copyright"
+    tree.file(licence, Path(system.path(licence)).read_bytes())
+
+
 def contents(system: System, binary: str, time: int) -> Tree:
     tree = Tree(time)
     for name in ("bin", "sbin", "lib", "lib64"):
@@ -150,6 +164,7 @@ def contents(system: System, binary: str, time: int) -> Tree:
         tree.file(usr, Path(system.path(path)).read_bytes(), 0o755)
     for path in system.licences(taken):
         tree.file(path, Path(system.path(path)).read_bytes())
+    add_authorities(tree, system)
     tree.file("/usr/bin/flotilla", system.stripped(binary), 0o755)
     for source in sorted((HERE / "root").rglob("*")):
         if source.is_file():

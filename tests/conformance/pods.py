@@ -116,6 +116,14 @@ class Pods:
             *("--cap-drop=" + name for name in context["capabilities"]["drop"]),
         ]
 
+    def environment(self, ordinal):
+        """The only reference that the manifest uses is the pod's name."""
+        pod = self.host(ordinal)
+        return [
+            "--env=%s=%s" % (e["name"], e.get("value", pod).replace("$(POD_NAME)", pod))
+            for e in self.container["env"]
+        ]
+
     def create(self, ordinal, address=None):
         address = self.addresses[ordinal] = address or next(self.free)
         hosts = self.write(
@@ -127,7 +135,7 @@ class Pods:
             "run", "-d", "--name", self.name(ordinal), "--hostname", self.host(ordinal),
             *self.on_network(address), *self.confinement(), "-v", hosts + ":/etc/hosts:ro",
             "-v", "%s:%s" % (self.volume(ordinal), mount["mountPath"]),
-            *("--env=%(name)s=%(value)s" % e for e in self.container["env"]),
+            *self.environment(ordinal),
             self.container["image"],
         )  # fmt: skip
 

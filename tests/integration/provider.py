@@ -82,4 +82,5 @@ def login(address: str, token: str) -> str:
         return "not listening"
     if not response:
         return "disconnected"
-    return "accepted" if response == struct.pack(">hhi", 0, -1, 0) or response == bytes(8) else "rejected"
+    error, challenge = response[:2], response[8:]
+    return "accepted" if error == bytes(2) and not challenge else "rejected"

@@ -22,7 +22,7 @@ def start(containers, **variables):
         FLOTILLA_PEER_LISTENER=containers.address(1, PEER),
         **variables,
     )
-    containers.wait_log(1, "listens address=" + containers.address(1, ADMIN))
+    containers.wait_log(1, "address=" + containers.address(1, ADMIN))
 
 
 def test_requests_of_load_balancers(containers):

@@ -31,7 +31,9 @@ def test_mutual_tls(containers, tmp_path, kind):
     assert containers.run(1, "topic list --wait 2", *client).returncode != 0
 
 
-@pytest.mark.parametrize("key", ["ssl.keystore.password", "ssl.key.password", "ssl.truststore.password"])
+@pytest.mark.parametrize(
+    "key", ["ssl.keystore.password", "ssl.key.password", "ssl.truststore.password"]
+)
 def test_a_wrong_password_is_named(containers, tmp_path, key):
     ca = Authority(tmp_path)
     stores = ca.issue("broker"), ca.truststore()

@@ -51,7 +51,7 @@ def try_login(containers, provider):
 def test_the_listener_opens_only_with_the_keys(containers, provider, ca):
     provider.may_respond.clear()
     start(containers, provider.url + "/realm/keys", ca.pem)
-    containers.wait_log(1, "registered node=")
+    containers.wait_log(1, 'msg="registered"')
 
     assert try_login(containers, provider) in ("not listening", "disconnected")
     assert containers.http(1, "/readyz")[0] == 503
@@ -74,3 +74,53 @@ def test_without_keys_the_broker_is_not_ready_and_rejects_no_token(containers, p
     until(lambda: containers.http(1, "/readyz")[0] == 200, lambda: "not ready")
     assert try_login(containers, provider) == "accepted"
     assert login(containers.address(1), "a.b.c") == "rejected"
+
+
+def test_media_type_redirects_and_padding(containers, provider, ca):
+    provider.media_type = "application/jwk-set+json"
+    provider.redirects = {"/a": provider.url + "/b", "/b": "/realm/c?x=/", "/realm/c?x=/": "keys"}
+    key = provider.keys["keys"][0]
+    key["n"] = key["n"].replace("-", "+").replace("_", "/") + "=="
+    start(containers, provider.url + "/a", ca.pem)
+    containers.wait_ready(1)
+
+    assert try_login(containers, provider) == "accepted"
+
+
+@pytest.mark.parametrize("problem", ["from HTTPS to HTTP", "too many redirects"])
+def test_redirects_that_are_not_followed(containers, provider, plain_provider, ca, problem):
+    target = plain_provider.url + "/realm/keys" if "HTTP" in problem else "/a"
+    provider.redirects = {"/a": target}
+    start(containers, provider.url + "/a", ca.pem)
+
+    containers.wait_log(1, problem)
+    assert not plain_provider.requested.is_set()
+
+
+def token_client(tmp_path, url, options=""):
+    path = tmp_path / "client.properties"
+    path.write_text(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\n"
+        f"sasl.oauthbearer.token.endpoint.url={url}/token\n"
+        f'sasl.jaas.config={MODULE} clientId="a" clientSecret="b" {options};\n'
+    )
+    return ["--command-config", path]
+
+
+def test_a_provider_without_tls_works_with_a_warning(containers, plain_provider, ca, tmp_path):
+    start(containers, plain_provider.url + "/realm/keys", ca.pem)
+    containers.wait_ready(1)
+
+    assert "OAuth keys without TLS" in containers.log(1)
+    done = containers.run(1, "topic list", *token_client(tmp_path, plain_provider.url))
+    assert done.returncode == 0
+    assert "unencrypted" in done.stderr
+
+
+@pytest.mark.parametrize("kind", ["JKS", "PKCS12"])
+def test_java_truststores_for_the_provider(containers, provider, ca, tmp_path, kind):
+    store = ca.truststore(kind)
+    start(containers, provider.url + "/realm/keys", store)
+    containers.wait_ready(1)
+
+    containers.call(1, "topic list", *token_client(tmp_path, provider.url, trusting(store)))

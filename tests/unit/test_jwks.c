@@ -395,7 +395,8 @@ START_TEST(test_urls)
     ck_assert_str_eq(address("https://a.b:1/c:2"), "a.b:1 /c:2");
     ck_assert_str_eq(address("https://[::1]/c"), "[::1]:443 /c");
     ck_assert_str_eq(address("https://[::1]:7/c"), "[::1]:7 /c");
-    ck_assert_ptr_null(address("http://a.b/c"));
+    ck_assert_str_eq(address("http://a.b/c"), "a.b:80 /c");
+    ck_assert_ptr_null(address("ftp://a.b/c"));
     ck_assert_ptr_null(address("https://"));
     ck_assert_ptr_null(address("https:///c"));
     ck_assert_ptr_null(address("https://:1/c"));
