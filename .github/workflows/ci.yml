@@ -1,0 +1,59 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+# The tests need root, network namespaces, loop devices and Debian's packages,
+# so they run in a privileged Debian container. The upgrade tests build earlier
+# releases from the git history, so the clone is complete.
+jobs:
+  test:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - name: Install git
+        run: |
+          apt-get -qq update
+          apt-get -qq -y --no-install-recommends install ca-certificates git
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: .ci/run
+
+  test-all:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    container:
+      image: debian:12
+      # The image tests start Docker, whose storage cannot be on an overlay.
+      options: --privileged --init --volume /var/lib/docker
+    steps:
+      - name: Install git and make
+        run: |
+          apt-get -qq update
+          apt-get -qq -y --no-install-recommends install ca-certificates git make
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: make test-all
