@@ -19,6 +19,8 @@ endif
 B ?= build
 # V=1 shows the commands.
 Q := $(if $(V),,@)
+# For a make within a recipe: all cores, unless the user has given -j.
+JOBS = $(if $(filter -j%,$(MAKEFLAGS)),,-j$$(nproc))
 OPT ?= -O2 -g
 WARN := -std=c11 -D_GNU_SOURCE -Wall -Wextra -Wpedantic -Wconversion \
   -Wsign-conversion -Wshadow -Wundef -Wmissing-prototypes -Wcast-qual -Wvla \

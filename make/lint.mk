@@ -1,26 +1,53 @@
-# `make lint` runs every gate, `make lint-fast` those that take seconds;
-# each gate is a target of its own. `make format` formats the sources.
+# The linters. Each gate is a target of its own, and installs what it needs.
+#   make lint-quick   the files that differ from main: before a commit
+#   make lint-fast    all files, all gates but cppcheck: what CI runs
+#   make lint         cppcheck as well
+#   make format       formats the C sources
+#   make compile_commands.json
+# ruff.toml lists the old Python files that ruff and mypy leave alone.
 LINT_DIRS := base config raft partition metadata coordinator broker net admin \
   tools jepsen tests
 LINT_FILES := $(shell find $(LINT_DIRS) -name '*.[ch]' 2>/dev/null | sort)
-LINT_C := $(filter %.c,$(LINT_FILES))
+LINT_C = $(filter %.c,$(LINT_FILES))
+LINT_VENV := $(B)/lint
 CLANG ?= clang
 CLANG_FORMAT ?= clang-format
 CLANG_TIDY ?= clang-tidy
 CPPCHECK ?= cppcheck
+LINT_FLAGS = $(filter-out -Werror,$(WARN)) -iquote . -iquote $(B)/gen $(LIBRARY_CFLAGS) \
+  $(CPPFLAGS)
+CLANG_FLAGS = $(LINT_FLAGS) -Wno-gnu-statement-expression
+LINT_HEADERS := $(GEN_HEADERS) $(B)/gen/tools/commit.h
+# $(call for_files,FILES) COMMAND: on all cores.
+for_files = printf '%s\n' $(1) | xargs -r -P $$(nproc) -n 8
 
-# Python that is no test has types (ruff.toml says which files are old).
-LINT_TYPED := deploy/image/build.py
-
-.PHONY: lint lint-fast lint-layers lint-headers lint-symbols lint-selftest \
-  lint-clang lint-deps lint-format lint-cppcheck lint-tidy lint-python format
-lint-fast: lint-layers lint-headers lint-symbols lint-selftest lint-clang \
-  lint-format lint-python
-lint: lint-deps
-	@$(MAKE) --no-print-directory lint-fast lint-cppcheck lint-tidy
+.PHONY: lint lint-fast lint-quick lint-layers lint-headers lint-symbols \
+  lint-selftest lint-warnings lint-clang lint-deps lint-format lint-cppcheck \
+  lint-tidy lint-python lint-ruff lint-mypy format compile_commands.json
+# lint-tidy reports clang's warnings too, which saves lint-clang's time.
+lint-fast: lint-deps
+	@$(MAKE) --no-print-directory $(JOBS) lint-warnings lint-layers lint-headers \
+	  lint-symbols lint-selftest lint-format lint-python lint-tidy
+lint: lint-fast
+	@$(MAKE) --no-print-directory lint-cppcheck
+lint-quick:
+	@changed=$$(tests/lint/changed.sh) && \
+	sources=$$(echo "$$changed" | grep '\.[ch]$$' | xargs) && \
+	$(MAKE) --no-print-directory $(JOBS) LINT_FILES="$$sources" lint-layers lint-ruff \
+	  $${sources:+lint-format lint-tidy} \
+	  $$(echo "$$changed" | grep -v -E '^(tests|jepsen)/' | grep -q '\.py$$' && echo lint-mypy)
 lint-deps: deps
-	@./make/deps.sh clang clang-format clang-tidy cppcheck
+	@./make/deps.sh clang-format clang-tidy
 
+$(LINT_VENV)/.requirements: tests/lint/requirements.txt
+	@./make/deps.sh python3-venv
+	@echo "  PIP  $<"
+	$(Q)python3 -m venv $(@D)
+	$(Q)$(@D)/bin/pip -q --disable-pip-version-check install -r $<
+	@touch $@
+
+# The program compiles without a warning, also if `make` built it before.
+lint-warnings: all
 # Nothing includes upward, and handlers ask before they look.
 lint-layers:
 	@echo $@
@@ -29,42 +56,53 @@ lint-layers:
 # Every header compiles alone.
 lint-headers: $(GEN_HEADERS)
 	@echo $@
-	@tests/lint/headers.sh . $(CC) $(WARN) -Wno-unused-macros -iquote . \
-	  -iquote $(B)/gen $(LIBRARY_CFLAGS)
+	@tests/lint/headers.sh . $(CC) $(LINT_FLAGS) -Werror -Wno-unused-macros
 # Clock, randomness, files, sockets and threads come through base/env only.
 lint-symbols: $(LIB_OBJ) $(GEN_OBJ)
 	@echo $@
 	@tests/lint/symbols.sh tests/lint/symbols.allow $(B) $^
 # The other compiler warns of nothing either.
-lint-clang: $(GEN_HEADERS) $(B)/gen/tools/commit.h
+lint-clang: $(LINT_HEADERS)
 	@./make/deps.sh clang
 	@echo $@
-	@printf '%s\n' $(LINT_C) | xargs -P 2 -n 16 $(CLANG) $(WARN) \
-	  -Wno-gnu-statement-expression -fsyntax-only -iquote . -iquote $(B)/gen \
-	  $(LIBRARY_CFLAGS)
+	@$(call for_files,$(LINT_C)) $(CLANG) $(CLANG_FLAGS) -Werror -fsyntax-only
 # Each of the gates above catches the faults planted for it.
 lint-selftest:
 	@echo $@
 	@tests/lint/selftest.sh $(CC)
 lint-format:
+	@./make/deps.sh clang-format
 	@echo clang-format
-	@$(CLANG_FORMAT) --dry-run -Werror $(LINT_FILES)
-lint-python:
-	@./make/deps.sh python3-venv
-	@echo ruff, mypy
-	@[ -x $(B)/lint/bin/mypy ] || { python3 -m venv $(B)/lint && \
-	  $(B)/lint/bin/pip -q --disable-pip-version-check install \
-	  ruff==0.17.7 mypy==2.4.1; }
-	@$(B)/lint/bin/ruff check -q .
-	@$(B)/lint/bin/mypy --strict --no-error-summary \
-	  --cache-dir $(B)/lint/mypy $(LINT_TYPED)
+	@$(call for_files,$(LINT_FILES)) $(CLANG_FORMAT) --dry-run -Werror
 format:
-	$(CLANG_FORMAT) -i $(LINT_FILES)
+	@./make/deps.sh clang-format
+	@$(call for_files,$(LINT_FILES)) $(CLANG_FORMAT) -i
+# Two old headers have macros whose argument, a string literal, takes no parentheses.
+# The first entry that matches the end of a file's name applies.
+lint-tidy: export TIDY_FILES := [{name: base/wire.h, lines: [[1, 1]]}, \
+  {name: coordinator/impl.h, lines: [[1, 1]]}, {name: .c}, {name: .h}]
+# Without carets, clang does not count the warnings in system headers aloud.
+lint-tidy: $(LINT_HEADERS)
+	@./make/deps.sh clang-tidy
+	@echo clang-tidy
+	@$(call for_files,$(LINT_C)) sh -c '$(CLANG_TIDY) --quiet \
+	  --line-filter="$$TIDY_FILES" "$$@" -- $(CLANG_FLAGS) -fno-caret-diagnostics' $@
+lint-python: lint-ruff lint-mypy
+lint-ruff: $(LINT_VENV)/.requirements
+	@echo ruff
+	@$(LINT_VENV)/bin/ruff check -q .
+# The files that ruff checks, except the tests.
+lint-mypy: $(LINT_VENV)/.requirements
+	@echo mypy
+	@$(LINT_VENV)/bin/mypy --strict --no-error-summary --cache-dir $(LINT_VENV)/mypy \
+	  $$($(LINT_VENV)/bin/ruff check --show-files . | xargs -d '\n' realpath --relative-to=. | \
+	    grep '\.py$$' | grep -v -E '^(tests|jepsen)/')
 # (What is suppressed are its mistakes about uthash, ASSERT and what else does
 # not return, and what the compiler and the sanitizers know better.)
 lint-cppcheck: $(GEN_HEADERS)
+	@./make/deps.sh cppcheck
 	@echo cppcheck
-	@$(CPPCHECK) --quiet --error-exitcode=1 --std=c11 --inline-suppr -j 2 \
+	@$(CPPCHECK) --quiet --error-exitcode=1 --std=c11 --inline-suppr -j $$(nproc) \
 	  --enable=warning,portability --suppress=missingIncludeSystem \
 	  --suppress=uninitvar --suppress=nullPointerRedundantCheck \
   --suppress=nullPointerArithmeticRedundantCheck \
@@ -73,7 +111,7 @@ lint-cppcheck: $(GEN_HEADERS)
 	  --suppress=shiftTooManyBitsSigned \
 	  --suppress=uninitStructMember --suppress=internalAstError --library=tests/lint/cppcheck.cfg \
 	  -D__STDC_VERSION__=201112L -I . -I $(B)/gen $(LINT_C)
-lint-tidy: $(GEN_HEADERS) $(B)/gen/tools/commit.h
-	@echo clang-tidy
-	@$(CLANG_TIDY) --quiet $(LINT_C) -- -std=c11 -D_GNU_SOURCE -iquote . \
-	  -iquote $(B)/gen 2>$(B)/tidy.err || { cat $(B)/tidy.err; exit 1; }
+
+# For clangd and other editors' tools.
+compile_commands.json: $(LINT_HEADERS)
+	@python3 make/compile_commands.py $(LINT_C) -- $(CC) $(CFLAGS_ALL) >$@

@@ -12,6 +12,6 @@ while read -r header; do
         bad=1
     }
 done < <(find base config raft partition metadata coordinator \
-    broker net tools jepsen tests \
+    broker net admin tools jepsen tests \
     -name '*.h' -type f 2>/dev/null | LC_ALL=C sort)
 exit $bad
