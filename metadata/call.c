@@ -1,6 +1,7 @@
 /* A change on its way from any broker to the metadata leader and back. It
  * carries a request id and is sent again, after whatever loss, until its
- * deadline: the leader does it once and remembers the answer. */
+ * deadline or until its client disconnects: the leader does it once and
+ * remembers the answer. */
 #include <stdio.h>
 #include <utlist.h>
 
@@ -18,6 +19,11 @@
 #define TIMEOUT_AT 18
 
 static void call_send(struct call *call);
+
+static enum change_kind kind_of(const struct call *call)
+{
+    return (enum change_kind)call->body.data[KIND_AT];
+}
 
 /* Twice is fine: a request without any time may be refused as well. */
 static void call_finish(struct call *call, enum kafka_error error)
@@ -100,7 +106,7 @@ static bool call_is_too_new(struct call *call)
 {
     const struct transport *t = call->m->options.transport;
     node_id leader = call->m->role.leader;
-    unsigned level = change_level((enum change_kind)call->body.data[KIND_AT]);
+    unsigned level = change_level(kind_of(call));
     if (!transport_peer_is_up(t, leader) ||
         transport_peer_level(t, leader) >= level) {
         return false;
@@ -113,12 +119,48 @@ static bool call_is_too_new(struct call *call)
     return true;
 }
 
+static bool is_abandoned(const struct call *call)
+{
+    return call->user != NULL && call->user->by.gone != NULL &&
+           atomic_load(call->user->by.gone);
+}
+
+/* Topics may be created in any order: producers that create them automatically
+ * should not wait for each other. */
+static bool may_conflict(const struct call *a, const struct call *b)
+{
+    return kind_of(a) != CHANGE_SYNC && kind_of(b) != CHANGE_SYNC &&
+           (kind_of(a) != CHANGE_CREATE_TOPICS ||
+            kind_of(b) != CHANGE_CREATE_TOPICS);
+}
+
+/* An earlier change of the same connection may still be retried, and would then
+ * overwrite this one. */
+static bool waits_for_earlier(const struct call *call)
+{
+    if (call->user == NULL || call->user->by.connection == NULL) {
+        return false;
+    }
+    for (const struct call *c = call->m->calls; c != call; c = c->next) {
+        if (c->state <= CALL_PAUSED && c->user != NULL &&
+            c->user->by.connection == call->user->by.connection &&
+            may_conflict(c, call)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void call_send(struct call *call)
 {
     struct metadata *m = call->m;
     uint64_t left = time_left(call);
     ASSERT(call->state <= CALL_PAUSED && call->asked < 0);
-    if (left == 0 || m->role.leader < 0) {
+    if (call->state == CALL_PAUSED && is_abandoned(call)) {
+        call_finish(call, KAFKA_REQUEST_TIMED_OUT);
+        return;
+    }
+    if (left == 0 || m->role.leader < 0 || waits_for_earlier(call)) {
         call_pause(call);
         return;
     }
@@ -131,17 +173,20 @@ static void call_send(struct call *call)
     env_timer_stop(&call->timer);
     call->state = CALL_SENDING;
     call->asked = m->role.leader;
+    call->sent = true;
     transport_call(m->options.transport, call->asked, RPC_METADATA_PROPOSE,
                    call->body.data, call->body.size, (uint32_t)left + GRACE_MS,
                    &call->rpc);
 }
 
-struct call *call_new(struct metadata *m, const struct change *change,
-                      const struct uuid *request, uint32_t timeout_ms)
+static struct call *call_begin(struct metadata *m, const struct change *change,
+                               const struct uuid *request, uint32_t timeout_ms,
+                               struct metadata_call *user)
 {
     struct call *call = mem_zalloc(sizeof *call);
     struct change full = *change;
     call->m = m;
+    call->user = user;
     call->deadline_ms = env_now_ms(m->env) + timeout_ms;
     call->asked = -1;
     call->rpc.cb = call_answered;
@@ -158,6 +203,12 @@ struct call *call_new(struct metadata *m, const struct change *change,
         call_send(call);
     }
     return call;
+}
+
+struct call *call_new(struct metadata *m, const struct change *change,
+                      const struct uuid *request, uint32_t timeout_ms)
+{
+    return call_begin(m, change, request, timeout_ms, NULL);
 }
 
 void call_drop(struct call *call)
@@ -223,8 +274,28 @@ static void call_tell(struct call *call)
     user->quorum = call->answer.quorum;
     if (call->answer.sentence[0] != '\0') {
         memcpy(user->sentence, call->answer.sentence, sizeof user->sentence);
+    } else if (user->error == KAFKA_REQUEST_TIMED_OUT &&
+               kind_of(call) != CHANGE_SYNC) {
+        snprintf(user->sentence, sizeof user->sentence, "%s",
+                 call->sent
+                     ? "The controller did not confirm the change in time. It "
+                       "may still take effect."
+                     : "The change was not applied: it could not be sent to a "
+                       "controller in time. The cluster may have no quorum.");
     }
     user->cb(user);
+}
+
+/* Sends the calls that only waited for an earlier one. */
+static void calls_send_next(struct metadata *m)
+{
+    struct call *call;
+    DL_FOREACH(m->calls, call)
+    {
+        if (call->state == CALL_PAUSED && !call->sent && m->role.leader >= 0) {
+            call_send(call);
+        }
+    }
 }
 
 void calls_finish(struct metadata *m)
@@ -239,12 +310,16 @@ void calls_finish(struct metadata *m)
             DL_APPEND(done, call);
         }
     }
+    bool any = done != NULL;
     DL_FOREACH_SAFE(done, call, next)
     {
         call_tell(call);
         buffer_free(&call->body);
         change_answer_free(&call->answer);
         mem_free(call);
+    }
+    if (any) {
+        calls_send_next(m);
     }
 }
 
@@ -388,8 +463,7 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
              refused == KAFKA_INVALID_REQUEST
                  ? "The request asks for too much at once: divide it."
                  : "");
-    struct call *call = call_new(m, change, &id, timeout_ms);
-    call->user = user;
+    struct call *call = call_begin(m, change, &id, timeout_ms, user);
     if (refused != KAFKA_NONE) {
         call_finish(call, refused);
     }

@@ -5,6 +5,8 @@
 #ifndef METADATA_METADATA_H
 #define METADATA_METADATA_H
 
+#include <stdatomic.h>
+
 #include "metadata/image.h"
 #include "raft/peer/transport.h"
 
@@ -156,6 +158,12 @@ struct metadata_quorum {
 struct metadata_by {
     const char *user;    /* without "User:"; NULL: nobody, a broker does it */
     const char *address; /* NULL with that */
+    /* The rest stays on this broker, and is NULL without a client. Changes with
+     * the same `connection` are made in the order of their calls. */
+    const void *connection;
+    /* True once the client has disconnected, set from any thread. Its change is
+     * then not retried: the client may have made a newer one. */
+    const atomic_bool *gone;
 };
 struct arena;
 /* One call in flight; the caller owns it and what it points to until cb. cb

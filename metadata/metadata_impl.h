@@ -28,6 +28,7 @@ struct call {
     uint64_t deadline_ms;
     enum call_state state;
     node_id asked; /* to whom it was sent, -1: nobody */
+    bool sent;     /* at least once, so it may be in some leader's log */
     struct rpc_call rpc;
     struct env_timer timer;
     struct change_answer answer;

@@ -589,6 +589,7 @@ void connection_end(struct connection *c)
     leave(c->place);
     c->ending = true;
     for (struct slot *s = c->slots; s != NULL; s = s->next) {
+        atomic_store(&s->rq.client_gone, true);
         if (s->state == SLOT_BEGUN && s->rq.abandoned != NULL) {
             s->rq.abandoned(&s->rq);
         }

@@ -4,6 +4,8 @@
 #ifndef NET_REQUEST_H
 #define NET_REQUEST_H
 
+#include <stdatomic.h>
+
 #include "base/arena.h"
 #include "base/codec.h"
 #include "base/wire.h"
@@ -64,6 +66,7 @@ struct request {
      * give up waiting, but must still answer (it is thrown away). May be
      * NULL. */
     void (*abandoned)(struct request *rq);
+    atomic_bool client_gone; /* set at the same time, for other shards */
 
     /* Set by who made the request (a connection): takes the frame
      * (NULL: nothing is answered), or closes the connection because of `why`;

@@ -4,8 +4,17 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
+#include "schema/apis.h"
+#include "tools/change_call.h"
 #include "tools/client.h"
 #include "tools/wire_call.h"
+
+static bool is_change(int16_t api)
+{
+    return api == API_CREATE_ACLS || api == API_DELETE_ACLS ||
+           api == API_ALTER_CLIENT_QUOTAS ||
+           api == API_ALTER_USER_SCRAM_CREDENTIALS;
+}
 
 bool admin_call(const struct cli *cli, int16_t api, int version,
                 const char *failed, const void *request,
@@ -21,8 +30,14 @@ bool admin_call(const struct cli *cli, int16_t api, int version,
     answer->frame = NULL;
     arena_init(&answer->arena, WIRE_CALL_ANSWER_MAX);
     *status = EXIT_DONE;
-    if (client_meet(cli, status) &&
-        !wire_call(&c, request, &answer->arena, response, &answer->frame, why,
+    if (!client_meet(cli, status)) {
+        return false;
+    }
+    if (is_change(api)) {
+        return change_call(&c, request, &answer->arena, response,
+                           &answer->frame, status);
+    }
+    if (!wire_call(&c, request, &answer->arena, response, &answer->frame, why,
                    sizeof why)) {
         *status = client_no_answer(cli, failed);
     }
@@ -51,6 +66,9 @@ struct wire_str admin_reason(int16_t code, struct wire_str message)
 int admin_refused(const struct cli *cli, const char *failed, int16_t code,
                   struct wire_str message)
 {
+    if (code == KAFKA_REQUEST_TIMED_OUT) { /* only changes wait for a quorum */
+        return change_timed_out(cli, NULL);
+    }
     struct wire_str why = admin_reason(code, message);
     return cli_fail(cli, EXIT_FAILED, "%s: %.*s (%s, %d).", failed, (int)why.n,
                     why.p, kafka_error_name(code), (int)code);

@@ -9,6 +9,7 @@
 #include "schema/apis.h"
 #include "schema/incremental_alter_configs.h"
 #include "tools/admin_call.h"
+#include "tools/change_call.h"
 #include "tools/client.h"
 #include "tools/wire_call.h"
 
@@ -23,6 +24,9 @@ static int tell_refused(
     const struct cli *cli, const char *broker,
     const struct incremental_alter_configs_response_response *r)
 {
+    if (r->error_code == KAFKA_REQUEST_TIMED_OUT) {
+        return change_timed_out(cli, NULL);
+    }
     struct wire_str why = admin_reason(r->error_code, r->error_message);
     return cli_fail(cli, EXIT_REFUSED, "%s%s: %.*s (%s, %d).",
                     broker[0] == '\0' ? "All brokers" : "Broker ", broker,
@@ -33,7 +37,7 @@ static int tell_refused(
 int broker_set(const struct cli *cli, int broker,
                const struct broker_setting *settings, int n)
 {
-    char why[512], name[16] = "";
+    char name[16] = "";
     void *frame;
     struct arena arena;
     struct incremental_alter_configs_request_config configs[SETTINGS_MAX];
@@ -64,12 +68,10 @@ int broker_set(const struct cli *cli, int broker,
     }
     resource.resource_name = wire_str_of(name);
     arena_init(&arena, ANSWER_BYTES_MAX);
-    if (!wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
-        status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
-                          client_addresses(cli), why);
-    } else if (out.n_responses != 1) {
+    bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
+    if (answered && out.n_responses != 1) {
         status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
-    } else if (out.responses[0].error_code != 0) {
+    } else if (answered && out.responses[0].error_code != 0) {
         status = tell_refused(cli, name, &out.responses[0]);
     }
     mem_free(frame);

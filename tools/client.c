@@ -362,9 +362,35 @@ static int status_of(rd_kafka_resp_err_t err)
     }
 }
 
+bool client_is_timeout(rd_kafka_resp_err_t err)
+{
+    return status_of(err) == EXIT_TIMED_OUT;
+}
+
+static int no_quorum_ms; /* how long one was waited for; 0: not in vain */
+
+void client_note_no_quorum(const struct cli *cli, int waited_ms, int left_ms)
+{
+    no_quorum_ms = waited_ms < 0 ? client_patience_ms(cli) : waited_ms;
+    deadline_ms = cli_now_ms() + left_ms;
+}
+
+bool client_lacks_quorum(void)
+{
+    return no_quorum_ms > 0;
+}
+
 int client_no_answer(const struct cli *cli, const char *what)
 {
     given_up = true;
+    if (no_quorum_ms > 0) {
+        return cli_fail(cli, EXIT_TIMED_OUT,
+                        "%s within %d s, though a broker answers at %s. The "
+                        "cluster has no quorum: more than half of its voting "
+                        "brokers must be up and connected (`flotilla cluster "
+                        "health`). --wait SECONDS waits longer.",
+                        what, no_quorum_ms / 1000, client_addresses(cli));
+    }
     return cli_fail(cli, EXIT_TIMED_OUT,
                     "%s within %d s, though a broker answers at %s. Are most "
                     "of them up (`flotilla cluster health`), with room on "
@@ -473,6 +499,21 @@ static bool answers_us(const struct cli *cli)
     return there;
 }
 
+static void tell_waiting(const struct cli *cli, const char *why, int left_ms)
+{
+    int seconds = (left_ms + 999) / 1000;
+    if (newest_reason[0] == '\0' && answers_us(cli)) {
+        cli_fail(cli, EXIT_DONE,
+                 "A broker answers at %s, but the request is still pending; "
+                 "the cluster may have no quorum. Waiting %d s more (--wait).",
+                 client_addresses(cli), seconds);
+        return;
+    }
+    cli_fail(cli, EXIT_DONE,
+             "No broker answers at %s yet (%s); asking for %d s more (--wait).",
+             client_addresses(cli), why, seconds);
+}
+
 static const struct rd_kafka_metadata *ask(const struct cli *cli,
                                            rd_kafka_t *rk, int all_topics,
                                            int *status)
@@ -487,11 +528,9 @@ static const struct rd_kafka_metadata *ask(const struct cli *cli,
     if (left > 0 && !turned_away &&
         (err == RD_KAFKA_RESP_ERR__TRANSPORT ||
          err == RD_KAFKA_RESP_ERR__TIMED_OUT)) {
-        cli_fail(cli, EXIT_DONE,
-                 "No broker answers at %s yet (%s); asking for %d s more "
-                 "(--wait).",
-                 client_addresses(cli), why, (left + 999) / 1000);
-        err = rd_kafka_metadata(rk, all_topics, NULL, &metadata, left);
+        tell_waiting(cli, why, left);
+        err = rd_kafka_metadata(rk, all_topics, NULL, &metadata,
+                                client_timeout_ms(cli));
     }
     if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         answered = true;

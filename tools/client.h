@@ -81,6 +81,11 @@ int client_no_group(const struct cli *cli, const char *name);
 /* A broker is there, but `what` ("Topic x was not deleted") in time: prints why
  * that may be; EXIT_TIMED_OUT. */
 int client_no_answer(const struct cli *cli, const char *what);
+/* The cluster has no quorum, which client_no_answer then says. The command
+ * ends in `left_ms`, having waited `waited_ms` in all (-1: all of --wait). */
+void client_note_no_quorum(const struct cli *cli, int waited_ms, int left_ms);
+bool client_lacks_quorum(void);
+bool client_is_timeout(rd_kafka_resp_err_t err);
 /* What ended the producer for good, where `err` only says that something did;
  * else `err` itself. */
 rd_kafka_resp_err_t client_cause(rd_kafka_t *rk, rd_kafka_resp_err_t err);

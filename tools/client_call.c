@@ -1,4 +1,6 @@
+#include "tools/change_call.h"
 #include "tools/client_call.h"
+#include "tools/quorum_check.h"
 
 #define GRACE_MS 1000 /* the library tells by itself that time is over */
 #define NEWS_MS 250   /* until it is asked whether the controller is another */
@@ -23,12 +25,23 @@ bool client_call_moved(rd_kafka_resp_err_t err)
     }
 }
 
-static bool asks_controller(rd_kafka_admin_op_t op)
+static bool changes_metadata(rd_kafka_admin_op_t op)
 {
     return op == RD_KAFKA_ADMIN_OP_CREATETOPICS ||
            op == RD_KAFKA_ADMIN_OP_DELETETOPICS ||
-           op == RD_KAFKA_ADMIN_OP_CREATEPARTITIONS ||
-           op == RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS;
+           op == RD_KAFKA_ADMIN_OP_CREATEPARTITIONS;
+}
+
+bool client_call_changes(rd_kafka_admin_op_t op)
+{
+    return changes_metadata(op) || op == RD_KAFKA_ADMIN_OP_DELETEGROUPS ||
+           op == RD_KAFKA_ADMIN_OP_ALTERCONSUMERGROUPOFFSETS ||
+           op == RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS;
+}
+
+static bool asks_controller(rd_kafka_admin_op_t op)
+{
+    return changes_metadata(op) || op == RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS;
 }
 
 /* The library reads in the answer who is the controller now. (It asks for the
@@ -75,7 +88,10 @@ rd_kafka_event_t *client_call(const struct cli *cli, rd_kafka_t *rk,
                               const void *wanted, struct client_call *call,
                               int *status)
 {
-    call->again = false;
+    *call = (struct client_call){0};
+    if (changes_metadata(op) && !quorum_require(cli, status)) {
+        return NULL;
+    }
     rd_kafka_resp_err_t err = client_call_once(cli, rk, op, send, wanted, call);
     while (err == RD_KAFKA_RESP_ERR__TRANSPORT &&
            client_timeout_ms(cli) > AGAIN_MS) {
@@ -84,12 +100,16 @@ rd_kafka_event_t *client_call(const struct cli *cli, rd_kafka_t *rk,
         call->again = true;
         err = client_call_once(cli, rk, op, send, wanted, call);
     }
-    *status = err == RD_KAFKA_RESP_ERR_NO_ERROR ? EXIT_DONE
-              : err == RD_KAFKA_RESP_ERR__TIMED_OUT ||
-                      err == RD_KAFKA_RESP_ERR__TRANSPORT
-                  ? client_no_answer(cli, "The request was not answered")
-                  : client_fail(cli, err, "The request failed",
-                                rd_kafka_event_error_string(call->event));
+    if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        *status = EXIT_DONE;
+    } else if (client_is_timeout(err) || err == RD_KAFKA_RESP_ERR__TRANSPORT) {
+        *status = client_call_changes(op)
+                      ? change_timed_out(cli, NULL)
+                      : client_no_answer(cli, "The request was not answered");
+    } else {
+        *status = client_fail(cli, err, "The request failed",
+                              rd_kafka_event_error_string(call->event));
+    }
     return err == RD_KAFKA_RESP_ERR_NO_ERROR ? call->event : NULL;
 }
 
@@ -98,6 +118,8 @@ void client_call_end(struct client_call *call)
     if (call->event != NULL) {
         rd_kafka_event_destroy(call->event);
     }
-    rd_kafka_AdminOptions_destroy(call->options);
-    rd_kafka_queue_destroy(call->queue);
+    if (call->queue != NULL) { /* else nothing was sent */
+        rd_kafka_AdminOptions_destroy(call->options);
+        rd_kafka_queue_destroy(call->queue);
+    }
 }

@@ -35,5 +35,7 @@ void client_call_end(struct client_call *call);
 /* The broker that was asked does not answer (any more), or is not the one to
  * ask (any more): another one may do it soon. */
 bool client_call_moved(rd_kafka_resp_err_t err);
+/* Whether the operation changes the cluster. */
+bool client_call_changes(rd_kafka_admin_op_t op);
 
 #endif

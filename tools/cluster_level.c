@@ -10,7 +10,9 @@
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/update_features.h"
+#include "tools/change_call.h"
 #include "tools/output.h"
+#include "tools/quorum_check.h"
 #include "tools/version.h"
 #include "tools/wire_call.h"
 
@@ -124,7 +126,8 @@ void cluster_level_ask(const struct cli *cli,
         }
     }
     if (out->newest > out->now) {
-        (void)raise_level(cli, out->address, client_timeout_ms(cli),
+        int left = client_timeout_ms(cli); /* not all of it without a quorum */
+        (void)raise_level(cli, out->address, left < ASK_MS ? left : ASK_MS,
                           out->newest, true, out->note, sizeof out->note);
     }
 }
@@ -164,12 +167,16 @@ static int finalize(const struct cli *cli, const struct cluster_level *level)
                        level->now, level->newest)) {
         return EXIT_REFUSED;
     }
+    int status;
+    if (!quorum_require(cli, &status)) {
+        return status;
+    }
     bool dry = cli_has(cli, "dry-run");
     enum kafka_error e =
         raise_level(cli, level->address, client_timeout_ms(cli), level->newest,
                     dry, why, sizeof why);
     if (e == KAFKA_REQUEST_TIMED_OUT) {
-        return client_no_answer(cli, "The cluster was not finalized");
+        return change_timed_out(cli, NULL);
     }
     if (e != KAFKA_NONE) {
         return cli_fail(cli, EXIT_REFUSED, "%s", why);

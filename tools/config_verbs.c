@@ -14,6 +14,7 @@
 #include "schema/incremental_alter_configs.h"
 #include "tools/address.h"
 #include "tools/admin_call.h"
+#include "tools/change_call.h"
 #include "tools/client.h"
 #include "tools/output.h"
 #include "tools/wire_call.h"
@@ -192,6 +193,9 @@ static bool call(const struct cli *cli, const struct resource *r, int16_t api,
                           .patient = r->addresses[0] == '\0',
                           .kept = r->kept};
     arena_init(arena, ANSWER_BYTES_MAX);
+    if (api == API_INCREMENTAL_ALTER_CONFIGS) {
+        return change_call(&c, request, arena, response, frame, status);
+    }
     if (wire_call(&c, request, arena, response, frame, why, sizeof why)) {
         return true;
     }
@@ -209,8 +213,8 @@ static bool call(const struct cli *cli, const struct resource *r, int16_t api,
                  r->text, why);
     } else {
         char what[400];
-        snprintf(what, sizeof what, "The configuration of %s was not %s",
-                 r->text, api == API_DESCRIBE_CONFIGS ? "told" : "changed");
+        snprintf(what, sizeof what, "The configuration of %s was not told",
+                 r->text);
         *status = client_no_answer(cli, what);
     }
     return false;
@@ -448,6 +452,9 @@ static int send_changes(const struct cli *cli, const struct resource *r,
              &arena, &response, &frame, &status)) {
         if (response.n_responses != 1) {
             status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+        } else if (response.responses[0].error_code ==
+                   KAFKA_REQUEST_TIMED_OUT) {
+            status = change_timed_out(cli, r->text);
         } else if (response.responses[0].error_code != 0) {
             status = refused(cli, r, "was not changed",
                              response.responses[0].error_code,

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "schema/apis.h"
 #include "schema/list_groups.h"
+#include "tools/change_call.h"
 
 #define AGAIN_MS 200
 #define LIST_VERSION 4 /* the first with states */
@@ -141,6 +142,11 @@ static int refused(const struct cli *cli, const struct group_call *wanted,
                         "stopped before; `flotilla group describe %s` shows "
                         "them.",
                         wanted->group, done, wanted->group);
+    }
+    if (client_call_changes(wanted->op) &&
+        (passes(err) || client_is_timeout(err))) {
+        snprintf(what, sizeof what, "group %.250s", wanted->group);
+        return change_timed_out(cli, what);
     }
     snprintf(what, sizeof what, "Group %.300s was not %s", wanted->group, done);
     return passes(err) ? client_no_answer(cli, what)

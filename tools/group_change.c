@@ -7,6 +7,7 @@
 #include "tools/client.h"
 #include "tools/group_call.h"
 #include "tools/output.h"
+#include "tools/quorum_check.h"
 #include "tools/where.h"
 #include "tools/group_foresee.h"
 
@@ -22,6 +23,7 @@ static int delete_groups(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
     int status = EXIT_DONE;
     int failed = 0;
     int n = cli_n_arguments(cli);
+    quorum_shorten_wait(cli);
     for (int i = 0; i < n; i++) {
         const struct group_call wanted = {.op = RD_KAFKA_ADMIN_OP_DELETEGROUPS,
                                           .group = cli_argument(cli, i)};
@@ -246,6 +248,7 @@ int group_delete_offsets_run(struct cli *cli)
     }
     rd_kafka_t *rk = client_admin(cli);
     if (rk != NULL && client_reach(cli, rk, &status)) {
+        quorum_shorten_wait(cli);
         status = delete_offsets(cli, rk);
     }
     client_free(rk);
@@ -447,6 +450,7 @@ int group_reset_offsets_run(struct cli *cli)
     }
     rd_kafka_t *rk = client_admin(cli);
     if (rk != NULL && client_reach(cli, rk, &status)) {
+        quorum_shorten_wait(cli);
         status = reset(cli, rk);
     }
     client_free(rk);

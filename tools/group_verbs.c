@@ -12,6 +12,7 @@
 #include "tools/group_call.h"
 #include "tools/group_explain.h"
 #include "tools/output.h"
+#include "tools/quorum_check.h"
 #include "tools/where.h"
 #include "tools/rights.h"
 
@@ -349,8 +350,11 @@ json_t *group_told(const struct cli *cli, int *status)
     json_t *group = NULL;
     *status = EXIT_FAILED;
     rd_kafka_t *rk = client_admin(cli);
-    if (rk != NULL && client_reach(cli, rk, status) &&
-        !newer_group(cli, rk, &group, status) &&
+    bool reached = rk != NULL && client_reach(cli, rk, status);
+    if (reached) {
+        quorum_shorten_wait(cli);
+    }
+    if (reached && !newer_group(cli, rk, &group, status) &&
         group_call(cli, rk, &wanted, &call, status)) {
         group = classic_group(cli, rk, call.event, status);
         client_call_end(&call);

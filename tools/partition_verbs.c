@@ -14,12 +14,14 @@
 #include "schema/alter_partition_reassignments.h"
 #include "schema/apis.h"
 #include "tools/admin_call.h"
+#include "tools/change_call.h"
 #include "tools/client.h"
 #include "tools/move_list.h"
 #include "tools/move_state.h"
 #include "tools/move_watch.h"
 #include "tools/output.h"
 #include "tools/partition_target.h"
+#include "tools/quorum_check.h"
 #include "tools/two_replicas.h"
 #include "tools/watch_line.h"
 #include "tools/node_verbs.h"
@@ -90,7 +92,6 @@ static void asked_free(struct asked *a)
 static bool ask(const struct cli *cli, int16_t api, const void *request,
                 void *response, struct asked *a, int *status)
 {
-    char why[256];
     const struct wire_call call = {.cli = cli,
                                    .addresses = client_addresses(cli),
                                    .timeout_ms = client_timeout_ms(cli),
@@ -98,16 +99,8 @@ static bool ask(const struct cli *cli, int16_t api, const void *request,
                                    .version = VERSION};
     a->frame = NULL;
     arena_init(&a->arena, ANSWER_BYTES_MAX);
-    if (!client_meet(cli, status)) {
-        return false;
-    }
-    if (wire_call(&call, request, &a->arena, response, &a->frame, why,
-                  sizeof why)) {
-        return true;
-    }
-    *status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
-                       client_addresses(cli), why);
-    return false;
+    return client_meet(cli, status) &&
+           change_call(&call, request, &a->arena, response, &a->frame, status);
 }
 
 /* Of the whole request. */
@@ -261,6 +254,12 @@ static int tell_refused(
     const struct alter_partition_reassignments_response_partition *p,
     int16_t error)
 {
+    if (error == KAFKA_REQUEST_TIMED_OUT) {
+        char name[300];
+        snprintf(name, sizeof name, "%.*s/%d", (int)topic->name.n,
+                 topic->name.p, (int)topic->partitions[0].partition_index);
+        return change_timed_out(cli, name);
+    }
     struct wire_str why = admin_reason(error, p->error_message);
     return cli_fail(cli, EXIT_REFUSED, "%.*s/%d: %.*s (%s, %d).",
                     (int)topic->name.n, topic->name.p,
@@ -305,6 +304,10 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
     }
     bool answered =
         ask(cli, API_ALTER_PARTITION_REASSIGNMENTS, &in, &out, &a, &status);
+    for (size_t i = 0; !answered && i < count; i++) {
+        json_object_set_new(json_array_get(rows, i), "state",
+                            json_string("unknown"));
+    }
     if (answered && out.error_code != 0) {
         status = tell_error(cli, out.error_code);
     } else if (answered) {
@@ -317,10 +320,12 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
             /* taken back: of several it is no error, if some do move */
             bool idle = back && error == KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
             n_idle += idle;
-            json_object_set_new(row, "state",
-                                json_string(error == 0 ? "moving"
-                                            : idle     ? "does not move"
-                                                       : "refused"));
+            json_object_set_new(
+                row, "state",
+                json_string(error == 0                         ? "moving"
+                            : idle                             ? "does not move"
+                            : error == KAFKA_REQUEST_TIMED_OUT ? "unknown"
+                                                               : "refused"));
             if (error != 0 && !idle) {
                 status = tell_refused(cli, &topics[i], p, error);
             }
@@ -546,7 +551,7 @@ static int carry_out(const struct cli *cli, json_t *rows, bool back,
         }
         status = rights_to_alter(cli, EXIT_REFUSED);
         move_state_add(cli, rows);
-    } else {
+    } else if (quorum_require(cli, &status)) {
         status = move_all(cli, rows, back);
         if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
             status = wait_for(cli, rows, look);

@@ -437,8 +437,9 @@ static int finish(struct producing *p)
         return EXIT_DONE;
     }
     char what[128];
-    snprintf(what, sizeof what, "%lld of %lld records were not written",
-             (long long)p->failed, (long long)(p->failed + p->delivered));
+    snprintf(what, sizeof what, "%lld of %lld records were not %s",
+             (long long)p->failed, (long long)(p->failed + p->delivered),
+             client_is_timeout(p->error) ? "acknowledged" : "written");
     int status = client_fail(p->cli, client_cause(p->rk, p->error), what,
                              error_detail(p));
     if (p->error_line > 0 && p->delivered > 0) {

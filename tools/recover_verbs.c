@@ -11,6 +11,7 @@
 #include "metadata/alone.h"
 #include "schema/apis.h"
 #include "schema/elect_leaders.h"
+#include "tools/change_call.h"
 #include "tools/client.h"
 #include "tools/config_load.h"
 #include "tools/local_health.h"
@@ -54,6 +55,14 @@ static void tell(json_t *row,
                         "yet: ask again in ten seconds."));
         return;
     }
+    if (p->error_code == KAFKA_REQUEST_TIMED_OUT) {
+        *status = EXIT_TIMED_OUT;
+        json_object_set_new(row, "state", json_string("unknown"));
+        json_object_set_new(
+            row, "why",
+            json_string("The request timed out, and may still take effect."));
+        return;
+    }
     if (p->error_code != KAFKA_NONE && !idle) {
         *status = EXIT_REFUSED;
     }
@@ -71,7 +80,6 @@ static void tell(json_t *row,
 /* A topic for each row: the answer is in the same order. */
 static int recover(const struct cli *cli, json_t *rows)
 {
-    char why[256];
     void *frame = NULL;
     struct arena arena;
     size_t n = json_array_size(rows);
@@ -103,14 +111,12 @@ static int recover(const struct cli *cli, json_t *rows)
             .n_partitions = 1};
     }
     arena_init(&arena, ANSWER_BYTES_MAX);
-    if (!wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
-        status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
-                          client_addresses(cli), why);
-    } else if (out.error_code != 0) {
+    bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
+    if (answered && out.error_code != 0) {
         status =
             cli_fail(cli, EXIT_REFUSED, "The cluster refuses that (%s, %d).",
                      kafka_error_name(out.error_code), out.error_code);
-    } else {
+    } else if (answered) {
         for (int i = 0; i < out.n_replica_election_results && (size_t)i < n;
              i++) {
             if (out.replica_election_results[i].n_partition_result == 1) {
@@ -126,7 +132,7 @@ static int recover(const struct cli *cli, json_t *rows)
     arena_free(&arena);
     mem_free(topics);
     mem_free(partitions);
-    return some && status == EXIT_REFUSED ? EXIT_PARTLY : status;
+    return some && status != EXIT_DONE ? EXIT_PARTLY : status;
 }
 
 int partition_recover_run(struct cli *cli)

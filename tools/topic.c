@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "tools/change_call.h"
 #include "tools/client_call.h"
 #include "tools/config_verbs.h"
 #include "tools/output.h"
@@ -101,7 +102,7 @@ static int created(const struct cli *cli, const struct client_call *call)
         char what[300];
         snprintf(what, sizeof what, "Topic %s was not created",
                  cli_argument(cli, 0));
-        return client_fail(cli, err, what,
+        return change_fail(cli, err, cli_argument(cli, 0), what,
                            rd_kafka_topic_result_error_string(results[0]));
     }
     return print_created(cli, false);
@@ -392,7 +393,7 @@ static int report_deleted(const struct cli *cli, const struct client_call *call,
         status =
             err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART
                 ? client_no_topic(cli, name)
-                : client_fail(cli, err, what,
+                : change_fail(cli, err, name, what,
                               rd_kafka_topic_result_error_string(results[i]));
         failed++;
     }

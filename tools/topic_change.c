@@ -2,8 +2,10 @@
 
 #include <stdio.h>
 
+#include "tools/change_call.h"
 #include "tools/client_call.h"
 #include "tools/output.h"
+#include "tools/quorum_check.h"
 #include "tools/where.h"
 
 /* ---- add-partitions ------------------------------------------------------ */
@@ -84,7 +86,8 @@ static int add_partitions(const struct cli *cli, rd_kafka_t *rk, int before,
                     (err == RD_KAFKA_RESP_ERR_INVALID_PARTITIONS &&
                      call.again && partitions_of(cli, rk, &now) == after);
         status = done ? print_added(cli, before, after)
-                      : client_fail(cli, err, "No partition was added",
+                      : change_fail(cli, err, cli_argument(cli, 0),
+                                    "No partition was added",
                                     rd_kafka_topic_result_error_string(r));
     }
     client_call_end(&call);
@@ -139,8 +142,22 @@ static json_t *trim_row(const rd_kafka_topic_partition_t *p, int64_t before,
                      "offsets", removed, "trimmed", (int)done);
 }
 
+/* Whether a request went out for a partition that has no result. */
+static bool was_sent(const rd_kafka_topic_partition_list_t *starts,
+                     const rd_kafka_topic_partition_list_t *list)
+{
+    for (int i = 0; i < list->cnt; i++) {
+        if (list->elems[i].err == NO_LEADER &&
+            starts->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* One sentence however many partitions fail: they mostly do so alike. */
 static int tell_failed(const struct cli *cli,
+                       const rd_kafka_topic_partition_list_t *starts,
                        const rd_kafka_topic_partition_list_t *list, int failed)
 {
     char what[300];
@@ -157,6 +174,11 @@ static int tell_failed(const struct cli *cli,
                             "(cleanup.policy) (%s, %d; asked %s).",
                             p->topic, rd_kafka_err2name(p->err), (int)p->err,
                             client_addresses(cli));
+        }
+        if (p->err == NO_LEADER && was_sent(starts, list)) {
+            snprintf(what, sizeof what, "%d of %d partitions", failed,
+                     list->cnt);
+            return change_timed_out(cli, what);
         }
         snprintf(what, sizeof what,
                  failed == 1 ? "Partition %d was not trimmed"
@@ -198,7 +220,7 @@ static int print_trimmed(const struct cli *cli,
         output_table(cli, rows, columns);
     }
     json_decref(rows);
-    int status = tell_failed(cli, list, failed);
+    int status = tell_failed(cli, starts, list, failed);
     return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
 }
 
@@ -387,6 +409,7 @@ int topic_trim_run(struct cli *cli)
     }
     rd_kafka_t *rk = client_admin(cli);
     if (rk != NULL && client_reach(cli, rk, &status)) {
+        quorum_shorten_wait(cli);
         status = trim_topic(cli, rk);
     }
     client_free(rk);

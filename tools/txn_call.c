@@ -5,6 +5,7 @@
 #include "base/kafka_error.h"
 #include "base/mem.h"
 #include "schema/apis.h"
+#include "tools/change_call.h"
 #include "tools/client.h"
 #include "tools/output.h"
 #include "tools/wire_call.h"
@@ -54,6 +55,11 @@ static void tell_error(const struct cli *cli,
     if (call->error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND) {
         *status = cli_fail(cli, EXIT_NOT_FOUND,
                            "There is no transactional id %s.", call->name);
+    } else if (coordinator_error_passes(call->error) &&
+               call->api == API_INIT_PRODUCER_ID) {
+        *status = change_timed_out(cli, call->name);
+    } else if (coordinator_error_passes(call->error) && client_lacks_quorum()) {
+        *status = client_no_answer(cli, "The coordinator did not respond");
     } else {
         *status =
             cli_fail(cli,

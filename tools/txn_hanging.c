@@ -16,6 +16,7 @@
 #include "schema/apis.h"
 #include "schema/describe_producers.h"
 #include "schema/write_txn_markers.h"
+#include "tools/change_call.h"
 #include "tools/client.h"
 #include "tools/node_verbs.h"
 #include "tools/output.h"
@@ -619,11 +620,15 @@ static int abort_one(const struct cli *cli, json_t *row)
         json_object_set_new(row, "state", json_string("aborted"));
         return EXIT_DONE;
     }
-    return cli_fail(
-        cli,
-        error == KAFKA_NOT_LEADER_OR_FOLLOWER ? EXIT_TIMED_OUT : EXIT_REFUSED,
-        "%s/%d: its leader does not end it (%s, %d).", topic, partition,
-        kafka_error_name((int16_t)error), error);
+    if (error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
+        error == KAFKA_REQUEST_TIMED_OUT) {
+        char name[300];
+        snprintf(name, sizeof name, "%s/%d", topic, partition);
+        return change_timed_out(cli, name);
+    }
+    return cli_fail(cli, EXIT_REFUSED,
+                    "%s/%d: its leader does not end it (%s, %d).", topic,
+                    partition, kafka_error_name((int16_t)error), error);
 }
 
 /* Those that somebody coordinates are no business of ours; a sentence for each.

@@ -18,6 +18,7 @@
 #include "tools/node_verbs.h"
 #include "tools/nodes.h"
 #include "tools/output.h"
+#include "tools/quorum_check.h"
 #include "tools/txn_call.h"
 #include "tools/txn_hanging.h"
 
@@ -338,6 +339,7 @@ static int abort_named(struct cli *cli)
     if (!client_meet(cli, &status)) {
         return status;
     }
+    quorum_shorten_wait(cli);
     json_t *rows = json_array();
     for (int i = 0; i < n; i++) {
         int one = abort_one(cli, cli_argument(cli, i), rows);

@@ -204,6 +204,27 @@ static bool greet(struct channel *channel, const char **why)
     return ok;
 }
 
+static bool is_spent(const struct wire_call *call)
+{
+    return call->sent != NULL && *call->sent;
+}
+
+/* A request that is sent only once gets all of the call's time, not a share. */
+static bool ask_on(const struct wire_call *call, struct channel *channel,
+                   int fd, const void *request, struct arena *arena,
+                   void *response, void **frame, const char **why)
+{
+    if (call->sent != NULL) {
+        if (!greet(channel, why)) {
+            return false;
+        }
+        *call->sent = true;
+        limit(fd, call->end_ms);
+    }
+    return wire_ask(channel, call->api, call->version, request, arena, response,
+                    frame, why);
+}
+
 /* `greeted_ms`: by then it must have shown that it answers; 0: it need not. */
 static bool call_one(const struct wire_call *call,
                      const struct address *address, int64_t greeted_ms,
@@ -212,6 +233,9 @@ static bool call_one(const struct wire_call *call,
 {
     char reason[256];
     const char *phrase = reason;
+    if (is_spent(call)) {
+        return false;
+    }
     int fd = wire_connect(address, greeted_ms != 0 ? greeted_ms : end_ms, why,
                           why_size);
     if (fd < 0) {
@@ -227,8 +251,7 @@ static bool call_one(const struct wire_call *call,
          (!channel_logs_in(call->cli) ||
           wire_login(call->cli, channel, address->host, reason,
                      sizeof reason)) &&
-         wire_ask(channel, call->api, call->version, request, arena, response,
-                  frame, &phrase);
+         ask_on(call, channel, fd, request, arena, response, frame, &phrase);
     if (ok && call->kept != NULL) {
         *call->kept = (struct wire_kept){channel, fd};
     } else if (channel != NULL) {
@@ -258,8 +281,8 @@ static bool call_kept(const struct wire_call *call, int64_t end_ms,
         return false;
     }
     limit(call->kept->fd, end_ms);
-    if (wire_ask(call->kept->channel, call->api, call->version, request, arena,
-                 response, frame, &phrase)) {
+    if (ask_on(call, call->kept->channel, call->kept->fd, request, arena,
+               response, frame, &phrase)) {
         return true;
     }
     wire_kept_close(call->kept);
@@ -278,6 +301,11 @@ static int count_addresses(const struct wire_call *call)
 
 /* Of several addresses the one that answered last: it is asked first. */
 static _Thread_local char favourite[ADDRESS_TEXT_SIZE];
+
+void wire_prefer(const char *address)
+{
+    snprintf(favourite, sizeof favourite, "%s", address);
+}
 
 /* In the order in which they are asked; mem_free is the caller's. */
 static struct address *in_turn(const struct wire_call *call, int n)
@@ -340,12 +368,14 @@ bool wire_call(const struct wire_call *call, const void *request,
     const struct timespec pause = {0, AGAIN_MS * 1000000L};
     int64_t end_ms = cli_now_ms() + call->timeout_ms;
     int left = call->timeout_ms;
+    struct wire_call timed = *call;
+    timed.end_ms = end_ms;
     *frame = NULL;
     snprintf(why, why_size, "no address");
-    while (!call_each(call, left, request, arena, response, frame, why,
+    while (!call_each(&timed, left, request, arena, response, frame, why,
                       why_size)) {
         left = left_ms(end_ms - AGAIN_MS);
-        if (!call->patient || left == 1) {
+        if (!call->patient || left == 1 || is_spent(call)) {
             return false;
         }
         nanosleep(&pause, NULL);

@@ -27,7 +27,13 @@ struct wire_call {
     /* Asked first, and left with the connection that answered; NULL: that is
      * closed. */
     struct wire_kept *kept;
+    /* Unless NULL, the request is sent at most once, to a broker that has just
+     * responded on the same connection. Set to true when it is sent. */
+    bool *sent;
+    int64_t end_ms; /* private */
 };
+/* Of several addresses, later calls try this one first. */
+void wire_prefer(const char *address);
 /* Sends `request` and decodes the answer into `response`, whose arrays are
  * taken from `arena` and whose text points into `*frame`: mem_free(*frame) is
  * the caller's, also after an error (NULL then). False: `why` is a phrase. */

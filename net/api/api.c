@@ -191,7 +191,9 @@ void api_metadata_begin(struct request *rq, struct api_metadata_step *step)
     user.n = user.n < ACL_TEXT_MAX ? user.n : ACL_TEXT_MAX;
     step->rq = rq;
     step->call.by = (struct metadata_by){.user = api_cstr(rq, user),
-                                         .address = rq->client->host};
+                                         .address = rq->client->host,
+                                         .connection = rq->client,
+                                         .gone = &rq->client_gone};
     arena_init(&step->arena, 0);
     step->task.start = step_start;
     step->task.finish = step_finish;

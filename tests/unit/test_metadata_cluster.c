@@ -1472,6 +1472,88 @@ START_TEST(test_create__no_majority_times_out)
 }
 END_TEST
 
+/* Crashes all brokers but a follower, which then knows no leader. */
+static struct broker *lose_quorum(void)
+{
+    three();
+    sim_run_for(sim, SIM_S);
+    struct broker *b = a_follower();
+    for (int i = 0; i < 3; i++) {
+        if (&brokers[i] != b) {
+            sim_node_crash(brokers[i].node, SIM_KILL);
+        }
+    }
+    sim_run_for(sim, 6 * SIM_S);
+    return b;
+}
+
+static void restart_crashed(void)
+{
+    for (int i = 0; i < 3; i++) {
+        if (!sim_node_up(brokers[i].node)) {
+            start(&brokers[i]);
+        }
+    }
+}
+
+static bool has_topic(const struct broker *b, const char *name)
+{
+    return image_topic(metadata_image(b->m), name, strlen(name)) != NULL;
+}
+
+START_TEST(test_call__is_not_retried_for_a_client_that_is_gone)
+{
+    atomic_bool gone = false;
+    struct asked left = {
+        .timeout_ms = 30000,
+        .call.by.gone = &gone,
+        .topic = {.name = "left", .n_partitions = 1, .replication_factor = 1}};
+    struct asked waiting = {.timeout_ms = 30000};
+    struct broker *b = lose_quorum();
+    begin(&left, b, ask_create);
+    begin_create(&waiting, b, "waiting", 1, 1);
+    sim_run_for(sim, SIM_S);
+    gone = true;
+    restart_crashed();
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert(has_topic(b, "waiting"));
+    ck_assert(!has_topic(b, "left"));
+    ck_assert_int_eq(left.error, KAFKA_REQUEST_TIMED_OUT);
+    ck_assert_ptr_nonnull(strstr(left.call.sentence, "was not applied"));
+}
+END_TEST
+
+static bool knows_leader(void *arg)
+{
+    const struct broker *b = arg;
+    return metadata_leader(b->m) >= 0;
+}
+
+/* A leader that is not ready yet turns the first change away. The second
+ * arrives at varying times before the first is retried. */
+START_TEST(test_call__keeps_the_order_of_a_connection)
+{
+    static const int connection;
+    struct asked first = {
+        .timeout_ms = 30000,
+        .call.by.connection = &connection,
+        .topic = {.name = "t", .n_partitions = 1, .replication_factor = 1}};
+    struct asked second = {.timeout_ms = 30000,
+                           .call.by.connection = &connection,
+                           .ref = {.name = "t"}};
+    struct broker *b = lose_quorum();
+    begin(&first, b, ask_create);
+    restart_crashed();
+    ck_assert(sim_run_while_not(sim, knows_leader, b, 15 * SIM_S));
+    sim_run_for(sim, (1 + 2 * (uint64_t)_i) * SIM_MS);
+    begin(&second, b, ask_delete);
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert(first.done && second.done);
+    ck_assert_int_eq(second.result.error, KAFKA_NONE);
+    ck_assert(!has_topic(b, "t"));
+}
+END_TEST
+
 static void ask_too_much(struct env *env, void *arg)
 {
     struct asked *a = arg;
@@ -1830,6 +1912,8 @@ int main(void)
     tcase_add_test(c, test_create__broker_dead_not_fenced);
     tcase_add_test(c, test_create__leader_killed);
     tcase_add_test(c, test_create__no_majority_times_out);
+    tcase_add_test(c, test_call__is_not_retried_for_a_client_that_is_gone);
+    tcase_add_loop_test(c, test_call__keeps_the_order_of_a_connection, 0, 10);
     tcase_add_test(c, test_stop__calls_do_not_wait);
     tcase_add_test(c, test_unregistered__registers_anew);
     tcase_add_test(c, test_registered__is_not_fenced_for_its_silence_before);
