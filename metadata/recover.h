@@ -28,6 +28,9 @@ enum majority majority_read(int number);
  * its last_caught_up_timestamp when the last record that it has
  * was written. */
 #define RECOVER_ASKS '/'
+/* With no name behind it, the one voter is the broker itself, and its
+ * last_fetch_timestamp is that broker's wall clock. */
+#define DESCRIBE_SELF_TOPIC "/"
 
 /* One replica goes on alone, and new ones join it. Where several are left it is
  * the one that `move` names first: the log that ends in the latest term, and is

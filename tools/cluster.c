@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "tools/address.h"
+#include "tools/broker_self.h"
 #include "tools/client.h"
 #include "tools/cluster_level.h"
 #include "tools/health_warnings.h"
@@ -358,9 +359,9 @@ static bool disk_is_full(const struct cli *cli, const char *address, int node,
 /* The cluster takes a while to see that one is gone; and it does not see
  * whether clients reach one by the address that it tells them. */
 static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
-                       json_t *broker, int timeout_ms)
+                       const json_t *brokers, json_t *broker, int timeout_ms)
 {
-    char address[ADDRESS_TEXT_SIZE], why[256];
+    char address[ADDRESS_TEXT_SIZE], why[512];
     struct probe probe;
     const char *host = json_string_value(json_object_get(broker, "host"));
     address_write(host,
@@ -369,6 +370,12 @@ static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
     int node = (int)json_integer_value(json_object_get(broker, "node"));
     if (!probe_broker(cli, address, timeout_ms, &probe, why, sizeof why)) {
         add_reason(reasons, "broker %d does not answer (%s)", node, why);
+        return;
+    }
+    if (broker_self_is_misdirected(cli, brokers, broker, timeout_ms, why,
+                                   sizeof why)) {
+        add_reason(reasons, "broker %d %s: check advertised.listeners", node,
+                   why);
         return;
     }
     struct probe_disk disk;
@@ -421,7 +428,8 @@ static json_t *reasons_of(const struct cli *cli,
     json_array_foreach(json_object_get(all, "brokers"), i, row)
     {
         if (is_up(row)) {
-            add_ailing(cli, reasons, offline, row, probe_ms(cli));
+            add_ailing(cli, reasons, offline, json_object_get(all, "brokers"),
+                       row, probe_ms(cli));
         } else if (is_missed(cli, row)) {
             add_reason(reasons, "broker %d is down",
                        (int)json_integer_value(json_object_get(row, "node")));

@@ -8,14 +8,34 @@
 
 const char partition_describe_more[] =
     "A row for each replica, the preferred leader first. STATE is leader, in "
-    "sync,\nbehind or down. MOVE says which replicas are joining or leaving. "
-    "-o wide adds\nthe leader epoch and each replica's directory.\nExample:\n"
+    "sync,\nbehind or down; or no leader, when there is none to compare the "
+    "replica with.\nMOVE says which replicas are joining or leaving. -o wide "
+    "adds the leader epoch\nand each replica's directory.\nExample:\n"
     "  flotilla partition describe orders/3\n";
 
-static const char *state_of(const struct metadata_response_partition *p,
-                            const struct node *n)
+static bool is_up(const struct node *n)
 {
-    return n == NULL || !n->up                                ? "down"
+    return n != NULL && n->up;
+}
+
+/* Without a controller, the metadata may still name a leader that is down, or
+ * that has lost its majority. A move lists replicas that do not vote yet. */
+static bool has_leader(const struct nodes *nodes,
+                       const struct metadata_response_partition *p, bool moving)
+{
+    int n_up = 0;
+    for (int k = 0; k < p->n_replica_nodes; k++) {
+        n_up += is_up(nodes_find(nodes, p->replica_nodes[k]));
+    }
+    return is_up(nodes_find(nodes, p->leader_id)) &&
+           (moving || n_up > p->n_replica_nodes / 2);
+}
+
+static const char *state_of(const struct metadata_response_partition *p,
+                            bool led, const struct node *n)
+{
+    return !is_up(n)                                          ? "down"
+           : !led                                             ? "no leader"
            : p->leader_id == n->id                            ? "leader"
            : nodes_among(p->isr_nodes, p->n_isr_nodes, n->id) ? "in sync"
                                                               : "behind";
@@ -34,6 +54,7 @@ static void add_replicas(json_t *rows, const struct nodes *nodes,
 {
     const struct metadata_response_partition *p =
         partition_of_row(nodes, named);
+    bool led = p != NULL && has_leader(nodes, p, move != NULL);
     for (int k = 0; p != NULL && k < p->n_replica_nodes; k++) {
         int32_t id = p->replica_nodes[k];
         const struct node *n = nodes_find(nodes, id);
@@ -43,7 +64,7 @@ static void add_replicas(json_t *rows, const struct nodes *nodes,
             rows, json_pack("{s:O, s:i, s:i, s:o, s:s, s:s?, s:i}", "topic",
                             json_object_get(named, "topic"), "partition",
                             (int)p->partition_index, "node", (int)id, "rack",
-                            rack, "state", state_of(p, n), "move",
+                            rack, "state", state_of(p, led, n), "move",
                             move_of(move, id), "epoch", (int)p->leader_epoch));
     }
 }

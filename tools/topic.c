@@ -219,7 +219,7 @@ static json_t *partition_row(const struct rd_kafka_metadata_partition *p,
     return json_pack("{s:i, s:i, s:o, s:o, s:o, s:o}", "partition", p->id,
                      "leader", p->leader, "replicas",
                      numbers(p->replicas, p->replica_cnt), "in_sync",
-                     numbers(p->isrs, p->isr_cnt), "start",
+                     numbers(p->isrs, p->leader < 0 ? 0 : p->isr_cnt), "start",
                      known ? json_integer(start->offset) : json_null(), "end",
                      known ? json_integer(end->offset) : json_null());
 }

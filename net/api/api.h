@@ -51,6 +51,7 @@ void api_describe_quorum(struct request *rq);
 struct describe_quorum_request;
 void api_describe_replicas(struct request *rq,
                            const struct describe_quorum_request *in);
+void api_describe_self(struct request *rq, struct wire_str topic_name);
 void api_elect_leaders(struct request *rq);
 void api_alter_partition_reassignments(struct request *rq);
 void api_list_partition_reassignments(struct request *rq);

@@ -130,6 +130,11 @@ void api_describe_quorum(struct request *rq)
         return;
     }
     enum kafka_error e = access_cluster(rq, ACCESS_DESCRIBE);
+    if (e == KAFKA_NONE && call->in.n_topics == 1 &&
+        wire_str_is(call->in.topics[0].topic_name, DESCRIBE_SELF_TOPIC)) {
+        api_describe_self(rq, call->in.topics[0].topic_name);
+        return;
+    }
     if (e == KAFKA_NONE && call->in.n_topics > 0 &&
         call->in.topics[0].topic_name.n > 0 &&
         call->in.topics[0].topic_name.p[0] == RECOVER_ASKS) {

@@ -1,0 +1,61 @@
+"""What `cluster health` and the describe commands say about a cluster in trouble."""
+
+import glob
+import json
+import signal
+
+import pytest
+from command_line import tool
+from harness import comes_to
+
+
+def health(cluster, *nodes):
+    at = ",".join("127.0.0.1:%d" % cluster.ports[node] for node in nodes)
+    done = tool(cluster, "cluster health -o json -b " + at)
+    return done.returncode, json.loads(done.stdout)
+
+
+def test_a_broker_that_advertises_another_brokers_address_is_unhealthy(start_cluster):
+    cluster = start_cluster(3)
+    cluster.end(3, signal.SIGTERM)
+    cluster.restart(3, "advertised.listeners=PLAINTEXT://127.0.0.1:%d" % cluster.ports[1])
+    reason = (
+        "broker 3 advertises 127.0.0.1:%d, but broker 1 answers there: check advertised.listeners"
+        % cluster.ports[1]
+    )
+    status, _ = comes_to(lambda: health(cluster, 2), lambda got: got[1]["reasons"] == [reason], 30)
+    assert status == 1
+
+
+def test_clock_skew_is_a_warning(start_cluster, monkeypatch):
+    libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+    if not libraries:
+        pytest.skip("needs libfaketime")
+    cluster = start_cluster(3)
+    assert health(cluster, 1)[1]["warnings"] == []
+
+    cluster.end(3, signal.SIGTERM)
+    with monkeypatch.context() as environment:
+        environment.setenv("LD_PRELOAD", libraries[0])
+        environment.setenv("FAKETIME", "+1h")
+        environment.setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1")
+        cluster.restart(3)
+    status, report = comes_to(lambda: health(cluster, 1), lambda got: got[1]["healthy"])
+    assert status == 0
+    (warning,) = report["warnings"]
+    assert warning.startswith("The clock of broker 3 is ")
+    assert abs(int(warning.split()[6]) - 3600) < 10
+
+
+def test_no_replica_is_in_sync_without_a_leader(start_cluster):
+    cluster = start_cluster(3)
+    cluster.call("topic create orders -p 3 -r 3")
+    cluster.end(2)
+    cluster.end(3)
+
+    def states():
+        return {(r["node"], r["state"]) for r in cluster.ask("partition describe orders")}
+
+    comes_to(states, lambda got: got == {(1, "no leader"), (2, "down"), (3, "down")}, 30)
+    partitions = cluster.ask("topic describe orders --wait 3")["partitions"]
+    assert [(p["leader"], p["in_sync"]) for p in partitions] == [(-1, [])] * 3
