@@ -57,7 +57,8 @@ def field_names(source: str, struct: str) -> list[str]:
 
 def tables(root: Path, build: Path, path: str) -> dict[str, list[Row]]:
     """The file's public arrays of structs, by name. Rows must be positional and complete."""
-    command = ["cc", "-E", "-P", "-std=c11", "-iquote", root, "-iquote", build / "gen", root / path]
+    includes = [f"-iquote{root}", f"-iquote{build}/gen"]
+    command = ["cc", "-E", "-P", "-std=c11", *includes, str(root / path)]
     source = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
     found = {}
     for match in re.finditer(r"^const struct (\w+) (\w+)\[\] =", source, re.MULTILINE):

@@ -45,7 +45,7 @@ def table(columns: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
 
 
 def key_type(key: Row) -> str:
-    text = key["type"].removeprefix("CONFIG_").lower()
+    text: str = key["type"].removeprefix("CONFIG_").lower()
     if key["values"]:
         return text + ": " + ", ".join(map(code, key["values"].split("|")))
     if key["min"] in UNBOUNDED:
@@ -162,7 +162,7 @@ def metrics(build: Path) -> str:
 
 
 def help_text(build: Path, *words: str) -> str:
-    command = [build / "flotilla", *words, "--help"]
+    command = [str(build / "flotilla"), *words, "--help"]
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
