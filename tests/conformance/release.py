@@ -20,16 +20,21 @@ def _git(*args):
     return done.stdout
 
 
-def _make(source, commit):
-    """With its own packages and Makefile and none of our make's options. Optimizing
-    would take longer than the test."""
+def _make(source, commit, build):
+    """With its own Makefile and none of our make's options. Optimizing would take
+    longer than the test. That Makefile knows only Debian 12's packages, libraft
+    and compiler, so it gets our libraft, and no -Werror."""
     env = {k: v for k, v in os.environ.items()
            if not k.startswith("MAKE") and k not in ("B", "OPT", "SAN")}
-    for target in ("deps", "build/flotilla"):
-        done = subprocess.run(
+    raft = os.path.join(ROOT, build, "libraft")
+    for command in (
+            [os.path.join(ROOT, "make", "deps.sh"), "libpopt-dev"],
+            ["make", "-C", ROOT, "B=" + build, build + "/libraft/libraft.a"],
             ["make", "-C", source, "-j%d" % (os.cpu_count() or 1),
-             "COMMIT=" + commit, "OPT=-O0", target],
-            env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+             "COMMIT=" + commit, "RAFT_A=%s/libraft.a" % raft,
+             "OPT=-O0 -w -isystem %s/include" % raft, "build/flotilla"]):
+        done = subprocess.run(
+            command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         expect(done.returncode == 0, "%s cannot be built: %s" % (
             commit, tail(done.stdout, 2000)))
 
@@ -44,7 +49,7 @@ def release(build, commit=OLD):
     try:
         packed = _git("archive", commit)
         subprocess.run(["tar", "x", "-C", source], input=packed, check=True)
-        _make(source, commit)
+        _make(source, commit, build)
         os.makedirs(os.path.dirname(binary), exist_ok=True)
         shutil.copy2(os.path.join(source, "build", "flotilla"),
                      binary + ".new")
