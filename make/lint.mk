@@ -11,7 +11,8 @@ LINT_FILES := $(shell find $(LINT_DIRS) -name '*.[ch]' 2>/dev/null | sort)
 LINT_C = $(filter %.c,$(LINT_FILES))
 LINT_VENV := $(B)/lint
 CLANG ?= clang
-CLANG_FORMAT ?= clang-format
+# Every release of clang-format formats differently, so its version is pinned.
+CLANG_FORMAT ?= $(LINT_VENV)/bin/clang-format
 CLANG_TIDY ?= clang-tidy
 CPPCHECK ?= cppcheck
 LINT_FLAGS = $(filter-out -Werror,$(WARN)) -iquote . -iquote $(B)/gen $(LIBRARY_CFLAGS) \
@@ -37,7 +38,7 @@ lint-quick:
 	  $${sources:+lint-format lint-tidy} \
 	  $$(echo "$$changed" | grep -v -E '^(tests|jepsen)/' | grep -q '\.py$$' && echo lint-mypy)
 lint-deps: deps
-	@./make/deps.sh clang-format clang-tidy
+	@./make/deps.sh clang-tidy
 
 $(LINT_VENV)/.requirements: tests/lint/requirements.txt
 	@./make/deps.sh python3-venv
@@ -67,15 +68,13 @@ lint-clang: $(LINT_HEADERS)
 	@echo $@
 	@$(call for_files,$(LINT_C)) $(CLANG) $(CLANG_FLAGS) -Werror -fsyntax-only
 # Each of the gates above catches the faults planted for it.
-lint-selftest:
+lint-selftest: $(LINT_VENV)/.requirements
 	@echo $@
-	@tests/lint/selftest.sh $(CC)
-lint-format:
-	@./make/deps.sh clang-format
+	@PATH="$(abspath $(LINT_VENV))/bin:$$PATH" tests/lint/selftest.sh $(CC)
+lint-format: $(LINT_VENV)/.requirements
 	@echo clang-format
 	@$(call for_files,$(LINT_FILES)) $(CLANG_FORMAT) --dry-run -Werror
-format:
-	@./make/deps.sh clang-format
+format: $(LINT_VENV)/.requirements
 	@$(call for_files,$(LINT_FILES)) $(CLANG_FORMAT) -i
 # Two old headers have macros whose argument, a string literal, takes no parentheses.
 # The first entry that matches the end of a file's name applies.
