@@ -4,12 +4,15 @@
 # same commit. `make deb-test` installs, runs, removes and purges the package in a
 # throw-away copy of this system.
 PORTABLE := $(B)/portable/flotilla
+PORTABLE_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tools/portable/*.c))
 PACKAGES_PORTABLE := nasm
 PACKAGES_DEB := debhelper
 # shared ones are left to what every system has
 LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartcols.a \
-  -Wl,-Bstatic -luv_a -lrdkafka -lsnappy -ljansson -lpcre2-8 -lssl -lcrypto -llz4 -lzstd \
-  -lz -lstdc++ -Wl,-Bdynamic -static-libgcc -lpthread -ldl -lm
+  -Wl,-Bstatic $(firstword $(shell $(PKG_CONFIG) --libs-only-l libuv-static)) -lrdkafka \
+  -lsnappy -ljansson -lpcre2-8 -lssl -lcrypto -llz4 -lzstd -lz \
+  $(shell $(PKG_CONFIG) --silence-errors --libs-only-l libxxhash) \
+  -lstdc++ -Wl,-Bdynamic -static-libgcc -lpthread -ldl -lm
 .PHONY: portable
 portable: deps
 	@./make/deps.sh $(PACKAGES_PORTABLE)
@@ -18,12 +21,12 @@ $(B)/static/libisal.a:
 	@echo "  LIBS $(@D)"
 	$(Q)CC="$(CC)" ./make/static.sh $(@D)
 # Without symbols: those have paths of this machine.
-$(PORTABLE): $(TOOL_OBJ) $(B)/tools/portable/sasl.o $(B)/libflotilla.a \
+$(PORTABLE): $(TOOL_OBJ) $(PORTABLE_OBJ) $(B)/libflotilla.a \
     $(B)/static/libisal.a $(RAFT_A)
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -s -pie -Wl,-z,relro,-z,now -o $@ $(TOOL_OBJ) \
-	  $(B)/tools/portable/sasl.o $(B)/libflotilla.a $(LIBS_PORTABLE)
+	  $(PORTABLE_OBJ) $(B)/libflotilla.a $(LIBS_PORTABLE)
 
 .PHONY: dist deb deb-test
 RELEASE = $(shell sed -n 's/^.define FLOTILLA_RELEASE "\(.*\)"/\1/p' \

@@ -18,9 +18,9 @@ suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
 echo "deb-src $mirror $suite main" >sources.list
 from=(-qq -o "Dir::Etc::sourcelist=$work/sources.list"
     -o Dir::Etc::sourceparts=/dev/null -o "Dir::State::lists=$work/lists"
-    -o APT::Sandbox::User=root)
+    -o "Dir::Cache=$work" -o APT::Sandbox::User=root)
 apt-get "${from[@]}" update
-apt-get "${from[@]}" source --download-only libisal util-linux >log 2>&1 || {
+apt-get "${from[@]}" source --download-only --tar-only libisal util-linux >log 2>&1 || {
     cat log >&2
     exit 1
 }
@@ -29,8 +29,8 @@ for archive in *.orig.tar.*; do
 done
 
 isal() {
-    make -C libisal-*/ -f Makefile.unx CC="$CC" lib
-    cp libisal-*/bin/isa-l.a "$out/libisal.a"
+    make -C ./*isa*l-*/ -f Makefile.unx CC="$CC" lib
+    cp ./*isa*l-*/bin/isa-l.a "$out/libisal.a"
 }
 
 # Those of its files that tables need. What its configure would find on any glibc
@@ -42,7 +42,7 @@ smartcols() {
         >libsmartcols/src/libsmartcols.h
     has="DECL_DIRFD DIRFD ERR ERRX ERR_H EXPLICIT_BZERO FSYNC LANGINFO_ALTMON
         LANGINFO_H LOCALE_H LOFF_T MEMPCPY MKOSTEMP NANOSLEEP OPEN_MEMSTREAM
-        PROGRAM_INVOCATION_SHORT_NAME STRNDUP STRNLEN
+        PROGRAM_INVOCATION_SHORT_NAME REALLOCARRAY STRNDUP STRNLEN
         STRUCT_STAT_ST_MTIM_TV_NSEC SYSCONF SYS_IOCTL_H SYS_SYSMACROS_H
         SYS_TTYDEFAULTS_H WARN WARNX WIDECHAR"
     for name in $has; do
