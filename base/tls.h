@@ -22,7 +22,7 @@ struct tls_store {
     enum tls_format format;
     const void *data;
     size_t size;
-    const char *password; /* NULL: none */
+    const char *password;     /* NULL: none */
     const char *key_password; /* of a JKS store's key; NULL: `password` */
     bool truststore;          /* only its certificates are needed */
 };

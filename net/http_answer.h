@@ -11,7 +11,7 @@ enum http_progress {
     HTTP_WRONG /* it never will be */
 };
 struct http_answer {
-    int status;         /* 200, ... */
+    int status;           /* 200, ... */
     const char *location; /* within the bytes, not terminated; NULL: none */
     size_t location_size;
     struct buffer body; /* buffer_free is the caller's when it is whole */
