@@ -5,7 +5,8 @@
 # throw-away copy of this system.
 PORTABLE := $(B)/portable/flotilla
 PORTABLE_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tools/portable/*.c))
-PACKAGES_PORTABLE := nasm
+# g++ for libstdc++, which snappy needs
+PACKAGES_PORTABLE := nasm g++
 PACKAGES_DEB := debhelper
 # shared ones are left to what every system has
 LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartcols.a \
