@@ -375,8 +375,7 @@ static void mean_pattern(struct draft *d, const struct planned *m,
     bool is_new = m->member == NULL && says_new_pattern(d);
     for (int i = 0; i < n && p != NULL && !d->costs_too_much; i++) {
         d->costs_too_much = is_new && work > LIMIT_PATTERN_WORK;
-        if (all[i]->internal ||
-            !topic_pattern_matches(p, all[i]->name, strlen(all[i]->name),
+        if (!topic_pattern_matches(p, all[i]->name, strlen(all[i]->name),
                                    &work)) {
             continue;
         }

@@ -49,10 +49,10 @@ bool mixed_supports(const struct consumer_group *cg,
     return false;
 }
 
-/* The classic member that asks. */
-static enum kafka_error find(const struct consumer_group *cg,
-                             struct wire_str id, struct wire_str instance,
-                             struct consumer_member **out)
+/* A member of either protocol. */
+static enum kafka_error find_any(const struct consumer_group *cg,
+                                 struct wire_str id, struct wire_str instance,
+                                 struct consumer_member **out)
 {
     struct consumer_member *m = consumer_find(cg, id);
     if (instance.n >= 0) {
@@ -64,8 +64,18 @@ static enum kafka_error find(const struct consumer_group *cg,
         m = same == NULL ? NULL : m;
     }
     *out = m;
-    return m == NULL || !consumer_is_classic(m) ? KAFKA_UNKNOWN_MEMBER_ID
-                                                : KAFKA_NONE;
+    return m == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
+}
+
+/* The classic member that asks. */
+static enum kafka_error find(const struct consumer_group *cg,
+                             struct wire_str id, struct wire_str instance,
+                             struct consumer_member **out)
+{
+    enum kafka_error e = find_any(cg, id, instance, out);
+    return e == KAFKA_NONE && !consumer_is_classic(*out)
+               ? KAFKA_UNKNOWN_MEMBER_ID
+               : e;
 }
 
 /* ---- JoinGroup ----------------------------------------------------------- */
@@ -305,8 +315,8 @@ static enum kafka_error leave_one(struct replicated_write *w,
     const struct consumer_member *m = NULL;
     struct consumer_member *own = NULL;
     enum kafka_error e = KAFKA_NONE;
-    if (who->member_id.n > 0) {
-        e = find(g->consumer, who->member_id, who->instance_id, &own);
+    if (who->member_id.n > 0) { /* itself, or an administrator */
+        e = find_any(g->consumer, who->member_id, who->instance_id, &own);
         m = own;
     } else { /* an administrator names the instance only, of either protocol */
         m = consumer_by_instance(g->consumer, who->instance_id, NULL);

@@ -3,6 +3,7 @@
  * alternative needs in front of a part can be put there by moving it. */
 #include "coordinator/topic_pattern.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -15,8 +16,14 @@
 #define REPEAT_MAX 1000 /* as RE2 has it */
 #define INFINITE (-1)
 
+/* Which characters beyond ASCII a set has: one code point, or one of these. */
+#define BEYOND_NONE 0
+#define BEYOND_ALL 1
+#define BEYOND_UNKNOWN 2 /* it would take Unicode's tables or a list */
+
 struct set {
     uint64_t bits[2];
+    uint32_t beyond;
 };
 
 enum op { OP_SET, OP_SPLIT, OP_JUMP, OP_BEGIN, OP_END, OP_WORD, OP_NO_WORD };
@@ -44,8 +51,18 @@ struct parser {
 };
 
 /* ---- sets ---------------------------------------------------------------- */
+static uint32_t beyond_join(uint32_t a, uint32_t b)
+{
+    return a == BEYOND_NONE || b == BEYOND_ALL             ? b
+           : b == BEYOND_NONE || a == BEYOND_ALL || a == b ? a
+                                                           : BEYOND_UNKNOWN;
+}
+
 static void set_add(struct set *s, uint32_t from, uint32_t to)
 {
+    if (to >= 128) {
+        s->beyond = beyond_join(s->beyond, from == to ? to : BEYOND_UNKNOWN);
+    }
     for (uint32_t c = from; c <= to && c < 128; c++) {
         s->bits[c / 64] |= UINT64_C(1) << c % 64;
     }
@@ -53,23 +70,29 @@ static void set_add(struct set *s, uint32_t from, uint32_t to)
 
 static bool set_has(const struct set *s, uint32_t c)
 {
-    return c < 128 && (s->bits[c / 64] >> c % 64 & 1) != 0;
+    return c < 128 ? (s->bits[c / 64] >> c % 64 & 1) != 0
+                   : s->beyond == BEYOND_ALL || s->beyond == c;
 }
 
 static void set_invert(struct set *s)
 {
     s->bits[0] = ~s->bits[0];
     s->bits[1] = ~s->bits[1];
+    s->beyond = s->beyond == BEYOND_NONE  ? BEYOND_ALL
+                : s->beyond == BEYOND_ALL ? BEYOND_NONE
+                                          : BEYOND_UNKNOWN;
 }
 
 static void set_join(struct set *s, struct set more)
 {
     s->bits[0] |= more.bits[0];
     s->bits[1] |= more.bits[1];
+    s->beyond = beyond_join(s->beyond, more.beyond);
 }
 
 static void set_fold(struct set *s)
 {
+    s->beyond = s->beyond >= 128 ? BEYOND_UNKNOWN : s->beyond;
     for (uint32_t c = 'a'; c <= 'z'; c++) {
         uint32_t upper = c - 'a' + 'A';
         if (set_has(s, c) || set_has(s, upper)) {
@@ -153,7 +176,7 @@ static const struct named unicode[] = {{"Any", "\1\177"},
 
 static struct set set_of(const char *ranges)
 {
-    struct set s = {{0}};
+    struct set s = {0};
     for (const char *r = ranges; *r != '\0'; r += 2) {
         set_add(&s, (uint8_t)r[0], (uint8_t)r[1]);
     }
@@ -231,18 +254,31 @@ static void count_again(struct parser *p, const char *from, const char *to)
     p->bad = p->bad || p->again > READ_MAX;
 }
 
-/* One character of UTF-8; all beyond ASCII are alike to us. */
+/* Decodes one character of UTF-8. Malformed bytes give some code point beyond
+ * ASCII. */
+static uint32_t next_rune(const char **at, const char *end)
+{
+    uint8_t first = (uint8_t)(*at)[0];
+    ++*at;
+    if (first < 0x80) {
+        return first;
+    }
+    uint32_t c = first & (first >= 0xf0   ? 0x07u
+                          : first >= 0xe0 ? 0x0fu
+                                          : 0x1fu);
+    for (; *at < end && ((uint8_t)(*at)[0] & 0xc0) == 0x80; ++*at) {
+        c = (c << 6 | ((uint8_t)(*at)[0] & 0x3fu)) & 0x1fffff;
+    }
+    return c < 0x80 ? 0xfffd : c;
+}
+
 static uint32_t take_rune(struct parser *p)
 {
     if (!more(p)) {
         p->bad = true;
         return 0;
     }
-    uint8_t c = (uint8_t)*p->at++;
-    while (c >= 0x80 && p->at < p->end && ((uint8_t)*p->at & 0xc0) == 0x80) {
-        p->at++;
-    }
-    return c < 0x80 ? c : 0x80;
+    return next_rune(&p->at, p->end);
 }
 
 static int digit_of(char c, int base)
@@ -280,7 +316,7 @@ static uint32_t take_hex(struct parser *p)
 /* \pN, \p{Greek}, \p{^Greek}; behind the p. */
 static struct set take_unicode(struct parser *p, bool inverted)
 {
-    struct set s = {{0}};
+    struct set s = {0};
     const char *name = p->at;
     size_t n = 1;
     if (!more(p)) {
@@ -299,6 +335,7 @@ static struct set take_unicode(struct parser *p, bool inverted)
         p->at++;
     }
     p->bad = p->bad || !find_named(unicode, name, n, &s);
+    s.beyond = BEYOND_UNKNOWN;
     if (inverted) {
         set_invert(&s);
     }
@@ -373,10 +410,10 @@ static bool take_posix(struct parser *p, struct set *out)
 
 static void class(struct parser *p)
 {
-    struct set all = {{0}};
+    struct set all = {0};
     bool inverted = take(p, "^");
     for (bool first = true; first || !next_is(p, "]"); first = false) {
-        struct set one = {{0}};
+        struct set one = {0};
         uint32_t from = 0, to = 0;
         if (!more(p)) {
             p->bad = true;
@@ -415,7 +452,7 @@ static void alternatives(struct parser *p);
 
 static void literal(struct parser *p, uint32_t c)
 {
-    struct set s = {{0}};
+    struct set s = {0};
     set_add(&s, c, c);
     add_set(p, s);
 }
@@ -490,7 +527,7 @@ static void escaped(struct parser *p)
         enum op op;
     } places[] = {
         {'A', OP_BEGIN}, {'z', OP_END}, {'b', OP_WORD}, {'B', OP_NO_WORD}};
-    struct set s = {{0}};
+    struct set s = {0};
     uint32_t c = 0;
     for (size_t i = 0; i < sizeof places / sizeof *places; i++) {
         if (more(p) && *p->at == places[i].letter) {
@@ -508,7 +545,7 @@ static void escaped(struct parser *p)
 
 static void atom(struct parser *p)
 {
-    struct set all = {{UINT64_MAX, UINT64_MAX}};
+    struct set all = {{UINT64_MAX, UINT64_MAX}, BEYOND_ALL};
     p->flags = false;
     if (take(p, "(")) {
         add(p, (struct instruction){.op = OP_JUMP, .x = 1}); /* never empty */
@@ -661,12 +698,36 @@ static void check_program(const struct topic_pattern *p)
     }
 }
 
-struct topic_pattern *topic_pattern_new(struct wire_str text)
+static struct parser parse(struct wire_str text)
 {
     struct parser p = {.at = text.n > 0 ? text.p : ""};
-    struct topic_pattern *out = NULL;
     p.end = p.at + (text.n > 0 ? text.n : 0);
     alternatives(&p);
+    return p;
+}
+
+void topic_pattern_explain(struct wire_str text, char *why, size_t why_size)
+{
+    struct parser p = parse(text);
+    int32_t position = text.n - (int32_t)(p.end - p.at);
+    if (p.n == PROGRAM_MAX || p.work > WORK_MAX || p.again > READ_MAX ||
+        p.depth > DEPTH_MAX) {
+        snprintf(why, why_size, "it is too large or too deeply nested");
+    } else if (!p.bad) {
+        snprintf(why, why_size, "unmatched ) at position %d", position + 1);
+    } else {
+        snprintf(why, why_size,
+                 "syntax error near position %d (RE2 syntax has no "
+                 "lookaround or backreferences)",
+                 position);
+    }
+    mem_free(p.code);
+}
+
+struct topic_pattern *topic_pattern_new(struct wire_str text)
+{
+    struct parser p = parse(text);
+    struct topic_pattern *out = NULL;
     if (!p.bad && p.at == p.end) {
         out = mem_zalloc(sizeof *out + (size_t)p.n * sizeof *out->code);
         out->n = p.n;
@@ -735,23 +796,30 @@ static void reach(const struct topic_pattern *p, struct threads *t,
     ASSERT(t->n <= p->n + 1); /* each instruction once */
 }
 
-bool topic_pattern_matches(const struct topic_pattern *p, const char *name,
-                           size_t size, uint64_t *work)
+enum pattern_verdict topic_pattern_test(const struct topic_pattern *p,
+                                        const char *name, size_t size,
+                                        uint64_t *work, uint64_t work_max)
 {
     size_t room = (size_t)p->n + 1;
     int32_t *memory = mem_zalloc(5 * room * sizeof *memory);
     struct threads now = {.at = memory, .seen = memory + 2 * room};
     int32_t *next = memory + room, *stack = memory + 3 * room;
-    bool matches = false;
+    bool matches = false, unknown = false;
+    size_t at = 0;
     *work += room; /* the memory */
     reach(p, &now, stack, 0, name, size, 0, work);
-    for (size_t at = 0; at < size && now.n > 0; at++) {
+    while (at < size && now.n > 0 && *work <= work_max) {
         struct threads then = {.at = next, .seen = now.seen};
+        const char *after = name + at;
+        uint32_t c = next_rune(&after, name + size);
+        at = (size_t)(after - name);
         *work += (uint64_t)now.n;
         for (int i = 0; i < now.n; i++) {
             int32_t k = now.at[i];
-            if (k < p->n && set_has(&p->code[k].set, (uint8_t)name[at])) {
-                reach(p, &then, stack, k + 1, name, size, at + 1, work);
+            if (k < p->n && set_has(&p->code[k].set, c)) {
+                reach(p, &then, stack, k + 1, name, size, at, work);
+            } else if (c >= 128 && k < p->n) {
+                unknown = unknown || p->code[k].set.beyond == BEYOND_UNKNOWN;
             }
         }
         next = now.at;
@@ -761,5 +829,15 @@ bool topic_pattern_matches(const struct topic_pattern *p, const char *name,
         matches = matches || now.at[i] == p->n;
     }
     mem_free(memory);
-    return matches;
+    return at < size && now.n > 0 ? PATTERN_TOO_COSTLY
+           : matches              ? PATTERN_MATCHES
+           : unknown              ? PATTERN_NEEDS_UNICODE
+                                  : PATTERN_DIFFERS;
+}
+
+bool topic_pattern_matches(const struct topic_pattern *p, const char *name,
+                           size_t size, uint64_t *work)
+{
+    return topic_pattern_test(p, name, size, work, UINT64_MAX) ==
+           PATTERN_MATCHES;
 }

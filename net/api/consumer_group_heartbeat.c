@@ -1,5 +1,6 @@
 /* ConsumerGroupHeartbeat: groups of the newer protocol (KIP-848). */
 #include "coordinator/assign.h"
+#include "coordinator/topic_pattern.h"
 #include "metadata/features.h"
 #include "net/api/group_api.h"
 #include "net/front.h"
@@ -12,9 +13,65 @@ struct heartbeat_call {
     struct coordinator_consumer_heartbeat beat;
 };
 
+#define QUOTED_MAX 200 /* bytes of a regular expression in a message */
+
+static const char *regex_message(struct request *rq, struct wire_str regex)
+{
+    char why[128] = "matching it against all topic names takes too long";
+    struct topic_pattern *p = topic_pattern_new(regex);
+    if (p == NULL) {
+        topic_pattern_explain(regex, why, sizeof why);
+    }
+    topic_pattern_free(p);
+    if (regex.n > QUOTED_MAX) {
+        return arena_printf(
+            &rq->arena,
+            "SubscribedTopicRegex is not a valid regular expression: %s.", why);
+    }
+    return arena_printf(
+        &rq->arena,
+        "SubscribedTopicRegex `%.*s` is not a valid regular expression: %s.",
+        (int)regex.n, regex.p, why);
+}
+
+/* Clients show this to the user when the error ends their consumer. */
+static const char *error_message(struct request *rq,
+                                 const struct heartbeat_call *call)
+{
+    switch ((int)call->beat.error) {
+        case KAFKA_INVALID_REGULAR_EXPRESSION:
+            return regex_message(rq, call->in.subscribed_topic_regex);
+        case KAFKA_UNSUPPORTED_ASSIGNOR:
+            return "The assignor is not supported. Set group.remote.assignor "
+                   "to uniform or range.";
+        case KAFKA_GROUP_MAX_SIZE_REACHED:
+            return "The consumer group is full (group.consumer.max.size).";
+        case KAFKA_UNRELEASED_INSTANCE_ID:
+            return "Another member with this group.instance.id is still in the "
+                   "consumer group.";
+        case KAFKA_FENCED_INSTANCE_ID:
+            return "Another member has taken over this group.instance.id.";
+        case KAFKA_GROUP_ID_NOT_FOUND:
+            return "The consumer group does not exist, or it is a classic "
+                   "group that cannot be upgraded "
+                   "(group.consumer.migration.policy).";
+        case KAFKA_INVALID_REQUEST:
+            return "An id is blank, the member epoch is invalid, or a joining "
+                   "member did not send a subscription, a rebalance timeout "
+                   "and an empty list of partitions.";
+        case KAFKA_UNSUPPORTED_VERSION:
+            return "The consumer group protocol is not enabled in this "
+                   "cluster. Finalize the upgrade, or set "
+                   "group.protocol=classic.";
+        default:
+            return NULL;
+    }
+}
+
 static void respond(struct group_step *step)
 {
     struct heartbeat_call *call = (struct heartbeat_call *)step;
+    call->out.error_message = wire_str_of(error_message(step->rq, call));
     call->out.error_code = (int16_t)call->beat.error;
     request_respond(step->rq, &consumer_group_heartbeat_response_message,
                     &call->out);

@@ -1,8 +1,13 @@
 /* ListTransactions: those coordinated by this broker, shard by shard. */
+#include "base/limits.h"
+#include "coordinator/topic_pattern.h"
 #include "net/api/group_api.h"
 #include "schema/list_transactions.h"
 
 #define FIRST_ROOM 64
+/* Steps that a pattern may take for each byte of the ids, on top of
+ * LIMIT_PATTERN_WORK: an ordinary pattern works on any number of ids. */
+#define PATTERN_WORK_PER_BYTE 32
 
 struct list_call {
     struct group_step step;
@@ -10,6 +15,8 @@ struct list_call {
     struct list_transactions_response out;
     int room;
     unsigned shard;
+    struct topic_pattern *pattern; /* NULL: every id */
+    uint64_t work, work_max;
 };
 
 static bool is_state(struct wire_str name)
@@ -43,12 +50,29 @@ static bool wanted(const struct list_call *call,
              now_ms - v->state->started_ms > in->duration_filter));
 }
 
+static bool id_matches(struct list_call *call, struct wire_str id)
+{
+    if (call->pattern == NULL) {
+        return true;
+    }
+    if (call->out.error_code == KAFKA_INVALID_REGULAR_EXPRESSION) {
+        return false;
+    }
+    call->work_max += PATTERN_WORK_PER_BYTE * (uint64_t)id.n;
+    enum pattern_verdict verdict = topic_pattern_test(
+        call->pattern, id.p, (size_t)id.n, &call->work, call->work_max);
+    if (verdict == PATTERN_TOO_COSTLY || verdict == PATTERN_NEEDS_UNICODE) {
+        call->out.error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
+    }
+    return verdict == PATTERN_MATCHES;
+}
+
 /* Runs on the shard. */
 static void list_one(void *arg, const struct transaction_view *v)
 {
     struct list_call *call = arg;
     struct list_transactions_response *out = &call->out;
-    if (!wanted(call, v)) {
+    if (!wanted(call, v) || !id_matches(call, v->transactional_id)) {
         return;
     }
     if (out->n_transaction_states == call->room) {
@@ -85,7 +109,9 @@ static void start(struct group_step *step, struct coordinator *c)
 
 static void next(struct list_call *call, struct request *rq)
 {
-    if (call->shard < broker_n_shards(rq->shard->broker)) {
+    if (call->out.error_code == KAFKA_INVALID_REGULAR_EXPRESSION) {
+        call->out.n_transaction_states = 0;
+    } else if (call->shard < broker_n_shards(rq->shard->broker)) {
         group_api_begin(rq, &call->step,
                         broker_shard(rq->shard->broker, call->shard));
         return;
@@ -100,6 +126,7 @@ static void next(struct list_call *call, struct request *rq)
         }
     }
     out->n_transaction_states = n;
+    topic_pattern_free(call->pattern);
     request_respond(rq, &list_transactions_response_message, out);
 }
 
@@ -126,6 +153,13 @@ void api_list_transactions(struct request *rq)
         if (!is_state(call->in.state_filters[i])) {
             out->unknown_state_filters[out->n_unknown_state_filters++] =
                 call->in.state_filters[i];
+        }
+    }
+    if (call->in.transactional_id_pattern.n > 0) {
+        call->pattern = topic_pattern_new(call->in.transactional_id_pattern);
+        call->work_max = LIMIT_PATTERN_WORK;
+        if (call->pattern == NULL) {
+            out->error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
         }
     }
     call->step.start = start;

@@ -252,4 +252,7 @@ LIST_TRANSACTIONS = [
     ("no duration", {"duration_filter": 0}, "1+"),
     ("a duration below zero", {"duration_filter": -5}, "1+"),
     ("an endless duration", {"duration_filter": HUGE}, "1+"),
+    ("a pattern", {"transactional_id_pattern": "bad-.*"}, "2+"),
+    ("an empty pattern", {"transactional_id_pattern": ""}, "2+"),
+    ("an invalid pattern", {"transactional_id_pattern": "(bad"}, "2+"),
 ]

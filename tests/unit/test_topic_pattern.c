@@ -224,6 +224,35 @@ START_TEST(test_patterns__are_bounded)
 }
 END_TEST
 
+START_TEST(test_pattern__matches_utf8_or_says_that_it_cannot)
+{
+    static const struct {
+        const char *text, *name;
+        enum pattern_verdict verdict;
+    } rows[] = {
+        {"k.ln", "k\u00f6ln", PATTERN_MATCHES},
+        {"k..ln", "k\u00f6ln", PATTERN_DIFFERS},
+        {"k\u00f6ln", "k\u00f6ln", PATTERN_MATCHES},
+        {"k\u00e4ln", "k\u00f6ln", PATTERN_DIFFERS},
+        {"k\\x{f6}ln", "k\u00f6ln", PATTERN_MATCHES},
+        {"[^-]+", "\u6771\u4eac", PATTERN_MATCHES},
+        {"\\w+", "k\u00f6ln", PATTERN_DIFFERS},
+        {"\\pL+", "k\u00f6ln", PATTERN_NEEDS_UNICODE},
+        {"k[\u00e4\u00f6]ln", "k\u00f6ln", PATTERN_NEEDS_UNICODE},
+        {"(?i)k\u00d6ln", "k\u00f6ln", PATTERN_NEEDS_UNICODE},
+        {"(.*){200}", "a name that is long enough", PATTERN_TOO_COSTLY},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct topic_pattern *p = topic_pattern_new(wire_str_of(rows[i].text));
+        uint64_t work = 0;
+        ck_assert_msg(topic_pattern_test(p, rows[i].name, strlen(rows[i].name),
+                                         &work, 5000) == rows[i].verdict,
+                      "%s", rows[i].text);
+        topic_pattern_free(p);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("topic_pattern");
@@ -231,6 +260,7 @@ int main(void)
     tcase_add_loop_test(tc, test_patterns__as_re2, 0,
                         (int)(sizeof cases / sizeof *cases));
     tcase_add_test(tc, test_patterns__are_bounded);
+    tcase_add_test(tc, test_pattern__matches_utf8_or_says_that_it_cannot);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
