@@ -110,6 +110,10 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id);
 void shard_leader_of(const struct broker_shard *s,
                      const struct image_topic *topic, int32_t partition,
                      node_id *leader, int32_t *epoch);
+/* True if the partition has no leader because a broker has just failed, and
+ * enough replicas are reachable to elect another. */
+bool shard_expects_leader(const struct broker_shard *s,
+                          const struct image_topic *topic, int32_t partition);
 
 /* Carries work to another shard and back. `start` runs on `to`, at once when
  * it is the home shard; when the work is done it calls shard_task_end, and

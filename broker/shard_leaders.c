@@ -97,6 +97,27 @@ void shard_leader_of(const struct broker_shard *s,
     }
 }
 
+bool shard_expects_leader(const struct broker_shard *s,
+                          const struct image_topic *topic, int32_t partition)
+{
+    if (env_now_ms(s->env) >= s->failover.until_ms) {
+        return false;
+    }
+    const struct image_partition *recorded = &topic->partitions[partition];
+    bool affected = false;
+    int reached = 0;
+    node_id leader;
+    int32_t epoch;
+    for (int i = 0; i < recorded->n_replicas; i++) {
+        node_id node = recorded->replicas[i].node;
+        affected = affected || node == s->failover.node;
+        reached += node == s->broker->identity.node ||
+                   standing_is_reached(s->standing, node);
+    }
+    shard_leader_of(s, topic, partition, &leader, &epoch);
+    return affected && leader < 0 && 2 * reached > recorded->n_replicas;
+}
+
 /* ---- learning ------------------------------------------------------------ */
 struct leader_news {
     struct env_post post;

@@ -552,10 +552,19 @@ void connection_complain(struct connection *c, const struct request *rq,
         id[n++] = byte > ' ' && byte <= '~' && byte != '"' ? byte : '?';
     }
     id[n] = '\0';
+    const struct codec_api *api = codec_api_find(rq->api_key);
+    char supported[16] = "none";
+    if (api != NULL && api->now && c->all->options.has_handler(api->key)) {
+        snprintf(
+            supported, sizeof supported, "%d-%d",
+            api->offer_min > api->serve_min ? api->offer_min : api->serve_min,
+            api->offer_max);
+    }
     log_warn("net",
              "connection closed: %s client=%s client_id=%s api_key=%d "
-             "api_version=%d",
-             why, c->client.host, id, rq->api_key, rq->api_version);
+             "api_version=%d api=%s supported_versions=%s",
+             why, c->client.host, id, rq->api_key, rq->api_version,
+             api != NULL ? api->name : "unknown", supported);
 }
 
 void connections_complain(struct connections *all, const char *client,

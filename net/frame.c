@@ -16,11 +16,17 @@ enum err frame_parse(struct request *rq, const uint8_t *frame, size_t size)
     rq->body = frame + size;
     rq->body_size = 0;
     const struct codec_api *api = codec_api_find(rq->api_key);
-    if (r.err != ERR_OK || !codec_api_served(api, rq->api_version)) {
+    if (r.err != ERR_OK) {
         return r.err;
     }
     struct request_header h;
     wire_reader_init(&r, frame, size);
+    if (!codec_api_served(api, rq->api_version)) {
+        /* For the log. Later header versions begin like version 1. */
+        request_header_decode(&r, 1, &rq->arena, &h);
+        rq->client_id = r.err == ERR_OK ? h.client_id : WIRE_NULL_STR;
+        return ERR_OK;
+    }
     request_header_decode(&r, codec_request_header(api, rq->api_version),
                           &rq->arena, &h);
     if (r.err != ERR_OK) {

@@ -11,8 +11,8 @@
 
 /* Reads the header from a whole frame (without its size) and sets api_key,
  * api_version, correlation_id, client_id, body and body_size of `rq`, as views
- * into the frame. For an API or version that is not served only the first
- * three are set and the body is empty, as nobody can say where it begins.
+ * into the frame. For an API or version that is not served the client_id may
+ * be null and the body is empty, as nobody can say where it begins.
  * ERR_INVALID: malformed. */
 MUST_USE enum err frame_parse(struct request *rq, const uint8_t *frame,
                               size_t size);

@@ -10,6 +10,8 @@
 
 #define AUTO_CREATE_WAIT_MS 1000
 #define SYNC_WAIT_MS 1000
+#define ELECTION_WAIT_MS 1000 /* for a whole request */
+#define ELECTION_POLL_MS 5
 
 /* A name that nothing is known of, however often it was asked for. */
 struct missing {
@@ -44,7 +46,8 @@ struct topics_call {
     /* the topic being answered */
     const struct image_topic *topic;
     struct metadata_response_topic *to;
-    int32_t n_partitions; /* it may get more meanwhile */
+    int32_t n_partitions;          /* it may get more meanwhile */
+    uint64_t election_deadline_ms; /* 0: it has not waited for one */
 };
 
 /* When one answer takes a broker away and names the new leaders of its
@@ -213,6 +216,21 @@ static bool find_topic(struct topics_call *call)
     return false;
 }
 
+/* Kafka names a failed leader until it names the next one, so some clients
+ * fail their sends when they see none. An election takes a fraction of a
+ * second: the response waits for it. */
+static bool waits_for_election(struct topics_call *call, int32_t partition)
+{
+    const struct broker_shard *s = call->rq->shard;
+    if (!shard_expects_leader(s, call->topic, partition)) {
+        return false;
+    }
+    if (call->election_deadline_ms == 0) {
+        call->election_deadline_ms = env_now_ms(s->env) + ELECTION_WAIT_MS;
+    }
+    return env_now_ms(s->env) < call->election_deadline_ms;
+}
+
 static int answer_step(struct api_walk *walk)
 {
     struct topics_call *call = walk->rq->handler_data;
@@ -225,6 +243,9 @@ static int answer_step(struct api_walk *walk)
     }
     struct metadata_response_topic *to = call->to;
     if (has && to->n_partitions < call->n_partitions) {
+        if (waits_for_election(call, to->n_partitions)) {
+            return api_walk_pause(walk, ELECTION_POLL_MS);
+        }
         int32_t p = to->n_partitions++;
         answer_partition(walk->rq, call->topic, p, &to->partitions[p]);
     }

@@ -14,6 +14,10 @@ static void go_on(struct api_walk *walk)
             walk->done(walk); /* the request may be gone afterwards */
             return;
         }
+        if (more == API_WALK_PAUSED) {
+            request_in_pieces(walk->rq, true);
+            return;
+        }
         work += more;
         walk->fresh = false;
     }
@@ -28,6 +32,12 @@ static void next_piece(struct env_timer *timer)
     throttle_begin(rq);
     go_on(walk);
     throttle_end(rq);
+}
+
+int api_walk_pause(struct api_walk *walk, uint64_t ms)
+{
+    env_timer_start(&walk->timer, ms);
+    return API_WALK_PAUSED;
 }
 
 void api_walk_begin(struct api_walk *walk, struct request *rq,

@@ -8,10 +8,13 @@
 #include "broker/shard.h"
 #include "net/request.h"
 
+/* The step has arranged for the walk to be resumed, and is repeated then. */
+#define API_WALK_PAUSED (-1)
+
 struct api_walk {
     struct request *rq;
     /* Does the next step. How much work it was, 1 for a few microseconds; 0:
-     * there was none left. */
+     * there was none left; or API_WALK_PAUSED. */
     int (*step)(struct api_walk *walk);
     /* After the last step. */
     void (*done)(struct api_walk *walk);
@@ -26,5 +29,7 @@ struct api_walk {
 void api_walk_begin(struct api_walk *walk, struct request *rq,
                     int (*step)(struct api_walk *walk),
                     void (*done)(struct api_walk *walk));
+/* For a step to return: pauses the walk for `ms`. */
+int api_walk_pause(struct api_walk *walk, uint64_t ms);
 
 #endif

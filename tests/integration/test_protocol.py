@@ -2,12 +2,14 @@
 
 import subprocess
 
+import messages
 import pytest
 from harness import comes_to, free_ports
 from members import Members
 from wire_client import LOAD_IN_PROGRESS, RETRIABLE, WireClient
 
 ILLEGAL_GENERATION, INVALID_REQUEST, TOPIC_DELETION_DISABLED, STALE_MEMBER_EPOCH = 22, 42, 73, 113
+UNKNOWN_MEMBER_ID, INVALID_REGULAR_EXPRESSION = 25, 128
 SMALL_INTERNAL_TOPICS = ["offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
 
 
@@ -132,3 +134,53 @@ def test_group_timeouts_within_the_brokers_limits_take_effect(client):
     joined = client.join("hasty", "m", subscribed_topic_names=["left"])
     assert joined["heartbeat_interval_ms"] == 500
     comes_to(lambda: client.describe("hasty"), lambda group: group["members"] == [], seconds=30)
+
+
+def test_regex_matches_internal_topics(client):
+    client.join("internal", "m", subscribed_topic_regex="__consumer.*")
+    assignment = client.describe("internal")["members"][0]["target_assignment"]
+    assert [t["topic_name"] for t in assignment["topic_partitions"]] == ["__consumer_offsets"]
+
+
+@pytest.mark.parametrize(("regex", "problem"), [
+    ("orders(?!-test)", "`orders(?!-test)` is not a valid regular expression: syntax error"),
+    ("orders)", "unmatched ) at position 7"),
+    ("((a{100}){100}){100}", "too large"),
+])
+def test_invalid_regex_is_explained(client, regex, problem):
+    response = client.join("invalid", "m", subscribed_topic_regex=regex)
+    assert response["error_code"] == INVALID_REGULAR_EXPRESSION
+    assert problem in response["error_message"]
+
+
+def test_administrator_removes_a_dynamic_member(client):
+    for member in ("stays", "goes"):
+        client.join("removal", member, subscribed_topic_names=["left"])
+    response = client.request("leave_group", 5, group_id="removal", members=[
+        {"member_id": member, "group_instance_id": None} for member in ("goes", "unknown")])
+    assert [m["error_code"] for m in response["members"]] == [0, UNKNOWN_MEMBER_ID]
+    assert [m["member_id"] for m in client.describe("removal")["members"]] == ["stays"]
+
+
+def test_transactions_are_listed_by_pattern(client):
+    for name in ("shop-1", "shop-k\u00f6ln", "workshop-1"):
+        client.init_producer(name)
+
+    def listed(pattern):
+        response = client.request("list_transactions", 2, transactional_id_pattern=pattern)
+        ids = sorted(t["transactional_id"] for t in response["transaction_states"])
+        return response["error_code"], ids
+
+    assert listed("shop-.*") == (0, ["shop-1", "shop-k\u00f6ln"])
+    assert listed("shop") == (0, [])
+    assert "workshop-1" in listed("")[1]
+    assert listed("(shop") == (INVALID_REGULAR_EXPRESSION, [])
+
+
+def test_unsupported_version_is_logged_with_client_and_range(cluster, client):
+    connection = client.connect("ancient-app")
+    with pytest.raises(messages.Closed):
+        connection.ask_raw("produce", 2, b"")
+    connection.close()
+    comes_to(lambda: cluster.log(1), seconds=20, holds=lambda log: (
+        "client_id=ancient-app api_key=0 api_version=2 api=produce supported_versions=3-" in log))

@@ -124,12 +124,58 @@ START_TEST(test_failover__listed_to_who_names_topics)
 }
 END_TEST
 
+/* How many partitions one response shows without a leader. */
+static int leaderless(struct unit_client *c)
+{
+    struct metadata_request_topic topic = {.name = WIRE_STR("t")};
+    struct metadata_request q = {.topics = &topic, .n_topics = 1};
+    struct metadata_response a;
+    int n = 0;
+    unit_client_ask(c, API_METADATA, 9, &q, &a);
+    ck_assert_int_eq(a.topics[0].n_partitions, PARTITIONS);
+    for (int i = 0; i < PARTITIONS; i++) {
+        n += a.topics[0].partitions[i].leader_id < 0;
+    }
+    return n;
+}
+
+START_TEST(test_failover__a_short_election_is_never_shown)
+{
+    begin((uint64_t)_i);
+    ck_assert_int_gt(ask(&clients[0], NAMED).leads, 0);
+    uint64_t until = sim_now_ns(sim) + LISTED_FOR;
+    sim_node_crash(units[DEAD - 1].node, SIM_KILL);
+    while (sim_now_ns(sim) < until) {
+        ck_assert_int_eq(leaderless(&clients[_i % SHARDS]), 0);
+        sim_run_for(sim, SIM_MS);
+    }
+    ck_assert_int_eq(ask(&clients[0], NAMED).leads, 0);
+    end();
+}
+END_TEST
+
+START_TEST(test_failover__a_lost_majority_is_shown_at_once)
+{
+    begin(1);
+    sim_node_crash(units[1].node, SIM_KILL);
+    sim_node_crash(units[2].node, SIM_KILL);
+    sim_run_for(sim, SIM_S);
+    uint64_t asked = sim_now_ns(sim);
+    ck_assert_int_gt(leaderless(&clients[0]), 0);
+    ck_assert_uint_lt(sim_now_ns(sim) - asked, MOMENT);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("failover");
     TCase *c = tcase_create("failover");
     tcase_set_timeout(c, 300);
     tcase_add_loop_test(c, test_failover__listed_to_who_names_topics, 1, 6);
+    tcase_add_loop_test(c, test_failover__a_short_election_is_never_shown, 1,
+                        5);
+    tcase_add_test(c, test_failover__a_lost_majority_is_shown_at_once);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
