@@ -19,6 +19,7 @@
 
 #include "coordinator/assign.h"
 #include "coordinator/impl.h"
+#include "coordinator/pattern_cache.h"
 #include "coordinator/topic_marks.h"
 
 enum consumer_phase { /* Kafka's numbers */
@@ -57,7 +58,8 @@ struct consumer_member {
     struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;
-    struct arena memory[3]; /* of these, in this order */
+    struct arena memory[3];         /* of these, in this order */
+    struct cached_pattern *pattern; /* of its regex; NULL: it has none */
     struct env_timer session;
     uint64_t heard_ms;           /* when that began */
     struct env_timer revocation; /* running while it REVOKES; of a classic one

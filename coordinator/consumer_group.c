@@ -89,6 +89,7 @@ static void member_free(struct consumer_member *m)
     c->n_waiting -= waits(m);
     env_timer_stop(&m->session);
     env_timer_stop(&m->revocation);
+    pattern_cache_release(c->patterns, m->pattern);
     HASH_DEL(cg->members, m);
     cg->n_classic -= consumer_is_classic(m);
     if (cg->members == NULL) {
@@ -230,6 +231,10 @@ static void set_subscription(struct consumer_member *m,
                              const struct consumer_subscription *s)
 {
     struct arena *a = &m->memory[0];
+    struct pattern_cache *cache = coordinator_of(m->group)->patterns;
+    struct cached_pattern *before = m->pattern;
+    m->pattern = s->regex.n > 0 ? pattern_cache_acquire(cache, s->regex) : NULL;
+    pattern_cache_release(cache, before);
     m->group->n_classic += s->n_protocols > 0;
     m->group->n_classic -= consumer_is_classic(m);
     arena_free(a);

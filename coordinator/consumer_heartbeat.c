@@ -32,6 +32,7 @@ struct draft {
     struct consumer_current current;
     struct shares target;
     bool costs_too_much; /* its expression, over the names of all topics */
+    bool lacks_matches;  /* an expression is still being matched: no plan yet */
 };
 
 static struct batch_builder *records_of(struct draft *d)
@@ -365,27 +366,52 @@ static bool says_new_pattern(const struct draft *d)
 }
 
 /* What a member may not see is as if it were not there. */
-static void mean_pattern(struct draft *d, const struct planned *m,
-                         struct meant *out)
+static void mean_match(struct draft *d, const struct planned *m, topic_ref t,
+                       struct meant *out)
+{
+    if (sees(d, m, t)) {
+        mean(d->arena, out, t);
+    } else {
+        out->hidden += hash_more(1, &t->id, sizeof t->id);
+    }
+}
+
+static void mean_new_pattern(struct draft *d, const struct planned *m,
+                             struct meant *out)
 {
     struct topic_pattern *p = topic_pattern_new(m->subscription->regex);
     const struct image_topic *const *all;
     int n = image_topics(d->gp->c->options.image, &all);
     uint64_t work = 0;
-    bool is_new = m->member == NULL && says_new_pattern(d);
     for (int i = 0; i < n && p != NULL && !d->costs_too_much; i++) {
-        d->costs_too_much = is_new && work > LIMIT_PATTERN_WORK;
-        if (!topic_pattern_matches(p, all[i]->name, strlen(all[i]->name),
-                                   &work)) {
-            continue;
-        }
-        if (sees(d, m, all[i])) {
-            mean(d->arena, out, all[i]);
-        } else {
-            out->hidden += hash_more(1, &all[i]->id, sizeof all[i]->id);
+        enum pattern_verdict verdict = topic_pattern_test(
+            p, all[i]->name, strlen(all[i]->name), &work, LIMIT_PATTERN_WORK);
+        d->costs_too_much = verdict == PATTERN_TOO_COSTLY;
+        if (verdict == PATTERN_MATCHES) {
+            mean_match(d, m, all[i], out);
         }
     }
     topic_pattern_free(p);
+}
+
+/* Only an expression that this request brings is matched here. */
+static void mean_pattern(struct draft *d, const struct planned *m,
+                         struct meant *out)
+{
+    const struct pattern_cache *cache = d->gp->c->patterns;
+    const struct cached_pattern *p =
+        pattern_cache_find(cache, m->subscription->regex);
+    if (p != NULL && pattern_cache_is_ready(cache, p)) {
+        size_t cursor = 0;
+        topic_ref t;
+        while ((t = pattern_cache_next(cache, p, &cursor)) != NULL) {
+            mean_match(d, m, t, out);
+        }
+    } else if (m->member == NULL && says_new_pattern(d)) {
+        mean_new_pattern(d, m, out);
+    } else {
+        d->lacks_matches = true;
+    }
 }
 
 static void mean_topics(struct draft *d, const struct planned *m,
@@ -743,13 +769,16 @@ static void go_on(struct draft *d, const struct classic_group *g)
     if (changed || replaces || d->cg == NULL || is_another_user(d) ||
         d->cg->image_seen != req->image_seen || d->epoch > d->target_epoch) {
         plan_begin(d, &plan);
-        int64_t hash = hash_of(d, &plan);
+        int64_t hash = d->lacks_matches ? d->topics_hash : hash_of(d, &plan);
+        if (d->lacks_matches) {
+            req->image_seen = 0; /* the next heartbeat tries again */
+        }
         if (changed || hash != d->topics_hash) {
             d->topics_hash = hash;
             d->epoch++;
             put_epoch(d);
         }
-        if (d->epoch > d->target_epoch) {
+        if (d->epoch > d->target_epoch && !d->lacks_matches) {
             assign(d, &plan);
         } else if (replaces) {
             consumer_put_target(records_of(d), d->now_ms, req->group_id, d->id,
@@ -933,6 +962,26 @@ void consumer_make_id(struct coordinator *c, char out[40])
     uuid_format(&id, out);
 }
 
+/* Usually this finishes what a new topic has left to match for the group, so
+ * that this very heartbeat can assign it. */
+static void advance_patterns(struct coordinator *c,
+                             const struct coordinator_consumer_heartbeat *req)
+{
+    struct group_partition *gp = NULL;
+    if (partition_live(c, req->index, &gp) != KAFKA_NONE ||
+        !pattern_cache_refresh(c->patterns)) {
+        return;
+    }
+    const struct classic_group *g = classic_group_find(gp, req->group_id);
+    const struct consumer_member *m =
+        g == NULL || g->consumer == NULL ? NULL : g->consumer->members;
+    for (uint64_t work = 0; m != NULL; m = m->hh.next) {
+        if (m->pattern != NULL) {
+            pattern_cache_advance(c->patterns, m->pattern, &work);
+        }
+    }
+}
+
 void consumer_ask(struct coordinator *c,
                   struct coordinator_consumer_heartbeat *req)
 {
@@ -946,6 +995,7 @@ void consumer_ask(struct coordinator *c,
               share_compare);
     }
     member_heard(c, req);
+    advance_patterns(c, req);
     arena_init(&req->memory, 0);
     heartbeat_write(c, req);
 }

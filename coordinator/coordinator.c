@@ -309,6 +309,7 @@ struct coordinator *coordinator_new(const struct coordinator_options *options)
     }
     c->log =
         replicated_topic_new(options->env, OFFSETS_TOPIC, &coordinator_ops, c);
+    c->patterns = pattern_cache_new(options->env, options->image);
     env_timer_init(options->env, &c->sweep, sweep, c);
     env_timer_init(options->env, &c->forget_deleted, offsets_forget_deleted, c);
     env_timer_start(&c->sweep, c->options.offsets_check_ms);
@@ -331,6 +332,7 @@ void coordinator_free(struct coordinator *c)
 {
     coordinator_stop(c);
     replicated_topic_free(c->log);
+    pattern_cache_free(c->patterns);
     mem_free(c);
 }
 

@@ -145,6 +145,7 @@ struct coordinator {
     /* Members of consumer groups in all partitions led here, and those of them
      * that wait for what others are to give up. */
     uint32_t n_consumers, n_waiting;
+    struct pattern_cache *patterns; /* that those members subscribe to */
 };
 
 /* An answer on its way: outputs are copied into `arena`, the caller's callback

@@ -624,6 +624,45 @@ START_TEST(test_pattern__that_costs_too_much_is_refused)
 }
 END_TEST
 
+/* Together these take far more than one heartbeat may. */
+START_TEST(test_patterns__that_are_costly_are_matched_in_the_background)
+{
+    enum { MEMBERS = 8, SIZE = 1600 };
+    static char costly[SIZE];
+    char id[8];
+    struct coordinator_consumer_heartbeat b;
+    begin(1);
+    for (size_t i = 0; i < SIZE; i += 2) {
+        memcpy(costly + i, ".*", 2);
+    }
+    for (int i = 0; i < MEMBERS; i++) {
+        snprintf(id, sizeof id, "m%d", i);
+        b = saying(id, NULL, 0);
+        b.n_topics = 0;
+        b.regex = (struct wire_str){costly, SIZE - 2 * i};
+        ck_assert_int_eq(say(&b), KAFKA_NONE);
+    }
+    int32_t epoch = b.out_epoch;
+    add_long_name(0);
+    b = saying(id, NULL, epoch);
+    b.n_owned = 0;
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(b.out_epoch, epoch); /* it did not wait for them */
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(b.out_epoch, epoch + 1);
+    /* A member that joins meanwhile gets its partitions a heartbeat later. */
+    add_long_name(1);
+    b = saying("late", NULL, 0);
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_eq(b.out_epoch, epoch + 1);
+    restart(SIM_KILL);
+    b = saying("late", NULL, epoch + 1);
+    ck_assert_int_eq(say(&b), KAFKA_NONE);
+    ck_assert_int_gt(b.out_epoch, epoch + 1);
+    end();
+}
+END_TEST
+
 static enum kafka_error commit_and_delete(const char *topic)
 {
     struct ask *a = commit("g", "m", 1, topic, 0, 5);
@@ -867,6 +906,8 @@ int main(void)
     tcase_add_test(tc,
                    test_pattern__is_looked_up_once_for_all_who_say_the_same);
     tcase_add_test(tc, test_pattern__that_costs_too_much_is_refused);
+    tcase_add_test(
+        tc, test_patterns__that_are_costly_are_matched_in_the_background);
     tcase_add_test(tc, test_offset__is_kept_while_a_pattern_means_its_topic);
     tcase_add_test(tc, test_group__is_taken_over_while_it_ends);
     tcase_add_test(tc, test_member__is_heard_while_the_log_is_full);
