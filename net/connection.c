@@ -604,6 +604,7 @@ void connection_end(struct connection *c)
         }
     }
     c->ending = false;
+    gathering_resume(c->all);
     /* the caller may be in the middle of something: free at the turn's end */
     connection_turn_soon(c);
 }
@@ -778,9 +779,9 @@ static void tick(struct env_timer *timer)
     bool crowded = env_is_crowded(all->env);
     /* Without connections other shards may not even be open. */
     bool wanted =
-        all->list != NULL &&
-        (all->n_short > 0 || (all->options.is_short != NULL &&
-                              all->options.is_short(all->options.shard)));
+        all->list != NULL && (all->n_short > 0 || all->paused != NULL ||
+                              (all->options.is_short != NULL &&
+                               all->options.is_short(all->options.shard)));
     DL_FOREACH_SAFE(all->list, c, tmp)
     {
         if (c->ended) {

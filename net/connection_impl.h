@@ -37,6 +37,13 @@ struct slot {
     struct wire_writer out;
     struct iovec *iov; /* pieces of `out`, when they need several writes */
     int n_iov, n_sent;
+    /* gathering.c */
+    size_t gathered;    /* its part of connections.gathered */
+    size_t gather_more; /* it is about to add this */
+    struct slot *paused_prev, *paused_next; /* NULL unless it is paused */
+    void (*resume)(void *arg);
+    void *resume_arg;
+    struct env_timer resume_timer;
 };
 
 struct connection {
@@ -108,6 +115,9 @@ struct connections {
     size_t turn_bytes;          /* how much was answered in it */
     struct connection *holder;  /* may read its frame to the end beyond the
                                  * limit, so that somebody gets on */
+    size_t gathered;            /* by large responses, but for the gatherer's */
+    struct slot *gatherer;      /* may build its response beyond the budget */
+    struct slot *paused;        /* wait to build theirs, oldest first */
     struct env_deferred wake;
     struct env_timer next_turn;
     struct env_timer tick;
@@ -143,6 +153,17 @@ void connections_return_memory(struct connections *all, size_t size);
  * one (else NULL); bounded in rate. */
 void connection_complain(struct connection *c, const struct request *rq,
                          const char *why);
+
+/* gathering.c */
+/* Implements request_may_gather. */
+bool gathering_may_continue(struct request *rq, size_t more,
+                            void (*resume)(void *arg), void *arg);
+/* Resumes the paused requests that may continue, or whose connection ended. */
+void gathering_resume(struct connections *all);
+/* The response is encoded, and the slot holds only so many bytes. */
+void gathering_keep(struct slot *s, size_t bytes);
+/* The slot is in no list any more, and about to be freed. */
+void gathering_end(struct slot *s);
 
 /* connection_check.c */
 void connection_check(const struct connection *c);

@@ -24,6 +24,7 @@ static struct slot *slot_new(struct connection *c)
     s->rq.client = &c->client;
     s->rq.deliver = slot_deliver;
     s->rq.begun = slot_begun;
+    s->rq.may_gather = gathering_may_continue;
     s->rq.origin = s;
     return s;
 }
@@ -35,6 +36,7 @@ static void slot_free(struct slot *s)
     if (s->rq.release != NULL) {
         s->rq.release(&s->rq);
     }
+    gathering_end(s);
     c->out_bytes -= s->out.size;
     connections_return_answer(c->all, s->out.cap_own);
     c->n_slots--;
@@ -311,6 +313,7 @@ static void slot_shrink(struct slot *s)
     s->rq.client_id = (struct wire_str){0};
     connections_return_memory(s->c->all, s->charged - keeps);
     s->charged = keeps;
+    gathering_keep(s, s->out.cap_own);
 }
 
 static void free_sent(struct connection *c)

@@ -74,6 +74,12 @@ void request_respond(struct request *rq, const struct codec_message *message,
     }
 }
 
+bool request_may_gather(struct request *rq, size_t more,
+                        void (*resume)(void *arg), void *arg)
+{
+    return rq->may_gather == NULL || rq->may_gather(rq, more, resume, arg);
+}
+
 void request_in_pieces(struct request *rq, bool in_pieces)
 {
     bool ends = rq->in_pieces && !in_pieces;

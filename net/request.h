@@ -68,6 +68,11 @@ struct request {
     void (*abandoned)(struct request *rq);
     atomic_bool client_gone; /* set at the same time, for other shards */
 
+    /* Of the maker, for request_may_gather; NULL: there is no limit. */
+    bool (*may_gather)(struct request *rq, size_t more,
+                       void (*resume)(void *arg), void *arg);
+    bool unwanted; /* request_may_gather found its connection closed */
+
     /* Set by who made the request (a connection): takes the frame
      * (NULL: nothing is answered), or closes the connection because of `why`;
      * then calls `release` when the bytes are gone, and frees the request. */
@@ -87,6 +92,12 @@ bool request_decode(struct request *rq, const struct codec_message *message,
  * request, and nothing of it is the metadata's. */
 void request_respond(struct request *rq, const struct codec_message *message,
                      const void *in);
+/* For a handler whose response can be much larger than its request, before each
+ * part that it adds to the arena; `more` is the size of that part if it is
+ * known, else 0. False: too much memory is in use for such responses, and the
+ * handler must pause until `resume` is called. */
+bool request_may_gather(struct request *rq, size_t more,
+                        void (*resume)(void *arg), void *arg);
 /* See `in_pieces`. */
 void request_in_pieces(struct request *rq, bool in_pieces);
 /* Answers with nothing (acks=0). */

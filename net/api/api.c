@@ -10,7 +10,7 @@ void *api_alloc(struct request *rq, size_t count, size_t size)
 
 bool api_is_outgrown(const struct request *rq)
 {
-    return rq->arena.held > LIMIT_REQUEST_GATHERED;
+    return rq->arena.held > LIMIT_REQUEST_GATHERED || rq->unwanted;
 }
 
 bool api_ends_outgrown(struct request *rq)

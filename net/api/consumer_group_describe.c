@@ -121,10 +121,15 @@ static void hide(struct consumer_group_describe_response_group *group)
         .authorized_operations = INT32_MIN};
 }
 
+static void resume(void *arg);
+
 static void next(struct describe_call *call, struct request *rq)
 {
     for (; call->at < call->in.n_group_ids && !api_is_outgrown(rq);
          call->at++) {
+        if (!request_may_gather(rq, 0, resume, call)) {
+            return;
+        }
         struct consumer_group_describe_response_group *out =
             &call->out.groups[call->at];
         struct broker_shard *owner = NULL;
@@ -149,6 +154,12 @@ static void next(struct describe_call *call, struct request *rq)
         return;
     }
     request_respond(rq, &consumer_group_describe_response_message, &call->out);
+}
+
+static void resume(void *arg)
+{
+    struct describe_call *call = arg;
+    next(call, call->step.rq);
 }
 
 static void back(struct group_step *step)
@@ -181,6 +192,7 @@ void api_consumer_group_describe(struct request *rq)
     call->out.n_groups = call->in.n_group_ids;
     call->out.groups =
         api_alloc(rq, (size_t)call->in.n_group_ids, sizeof *call->out.groups);
+    call->step.rq = rq;
     call->step.start = start;
     call->step.back = back;
     next(call, rq);

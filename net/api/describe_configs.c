@@ -330,6 +330,9 @@ static int describe_next(struct api_walk *walk)
     if (call->next == call->in.n_resources || api_is_outgrown(walk->rq)) {
         return 0;
     }
+    if (!api_walk_may_gather(walk, 0)) {
+        return API_WALK_PAUSED;
+    }
     int i = call->next++;
     struct describe d = {.rq = walk->rq,
                          .in = &call->in,

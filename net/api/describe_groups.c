@@ -83,11 +83,19 @@ static void describe_back(struct group_step *step)
     call_go_on(one->call);
 }
 
+static void resume(void *call)
+{
+    call_go_on(call);
+}
+
 /* One group after the other. */
 static void call_go_on(struct describe_call *call)
 {
     struct request *rq = call->rq;
     while (call->next < call->in.n_groups && !api_is_outgrown(rq)) {
+        if (!request_may_gather(rq, 0, resume, call)) {
+            return;
+        }
         struct wire_str group = call->in.groups[call->next];
         struct describe_groups_response_group *out =
             &call->out.groups[call->next++];

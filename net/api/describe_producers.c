@@ -79,11 +79,15 @@ static void part_back(struct partition_step *step)
     part->out->n_active_producers = part->n;
 }
 
-static void respond(struct partition_fan *fan)
+static void answer_repeats(void *arg)
 {
-    struct producers_call *call = (struct producers_call *)fan;
-    HASH_CLEAR(hh, call->parts);
-    for (const struct repeat *r = call->repeats; r != NULL; r = r->next) {
+    struct producers_call *call = arg;
+    struct partition_fan *fan = &call->fan;
+    for (; call->repeats != NULL; call->repeats = call->repeats->next) {
+        if (!request_may_gather(fan->rq, 0, answer_repeats, call)) {
+            return;
+        }
+        const struct repeat *r = call->repeats;
         const struct producers_part *first = r->first;
         *r->out = *first->out;
         /* a copy, so that it counts as it does in the answer */
@@ -95,6 +99,13 @@ static void respond(struct partition_fan *fan)
         }
     }
     request_respond(fan->rq, &describe_producers_response_message, &call->out);
+}
+
+static void respond(struct partition_fan *fan)
+{
+    struct producers_call *call = (struct producers_call *)fan;
+    HASH_CLEAR(hh, call->parts);
+    answer_repeats(call);
 }
 
 static void part_begin(struct producers_call *call,

@@ -60,10 +60,15 @@ static void start(struct group_step *step, struct coordinator *c)
     shard_task_end(&step->task);
 }
 
+static void resume(void *arg);
+
 static void next(struct describe_call *call, struct request *rq)
 {
     for (; call->at < call->in.n_transactional_ids && !api_is_outgrown(rq);
          call->at++) {
+        if (!request_may_gather(rq, 0, resume, call)) {
+            return;
+        }
         struct describe_transactions_response_transaction_state *out =
             &call->out.transaction_states[call->at];
         struct broker_shard *owner = NULL;
@@ -102,6 +107,12 @@ static void conceal(
     out->n_topics = n;
 }
 
+static void resume(void *arg)
+{
+    struct describe_call *call = arg;
+    next(call, call->step.rq);
+}
+
 static void back(struct group_step *step)
 {
     struct describe_call *call = (struct describe_call *)step;
@@ -132,6 +143,7 @@ void api_describe_transactions(struct request *rq)
     call->out.transaction_states =
         api_alloc(rq, (size_t)call->in.n_transactional_ids,
                   sizeof *call->out.transaction_states);
+    call->step.rq = rq;
     call->step.start = start;
     call->step.back = back;
     env_timer_init(rq->shard->env, &call->next_turn, next_turn, call);

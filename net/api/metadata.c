@@ -237,6 +237,9 @@ static int answer_step(struct api_walk *walk)
     if (call->next == call->n_asked || api_is_outgrown(walk->rq)) {
         return 0;
     }
+    if (!api_walk_may_gather(walk, 0)) {
+        return API_WALK_PAUSED;
+    }
     bool has = true;
     if (call->to == NULL || walk->fresh) {
         has = find_topic(call);

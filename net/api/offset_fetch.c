@@ -11,6 +11,8 @@ struct fetch_group {
     struct coordinator_fetch fetch;
     struct coordinator_fetched_offset *kept; /* of an `all` fetch */
     int n_kept;
+    size_t needs;    /* bytes for offsets that were too many to keep */
+    bool has_memory; /* for them: this is the second fetch */
     const struct offset_fetch_request_group *in; /* version 8 and later */
 };
 
@@ -199,11 +201,41 @@ static struct wire_str keep(struct group_step *step, struct wire_str t)
     return t;
 }
 
+/* Offsets that take more than this are fetched again once there is memory. */
+#define UNRESERVED_MAX ((size_t)256 << 10)
+
+static size_t size_to_keep(const struct coordinator_fetch *fetch)
+{
+    size_t size = 0;
+    for (int i = 0; i < fetch->n_offsets; i++) {
+        const struct coordinator_fetched_offset *o = &fetch->offsets[i];
+        size += o->metadata.n > 0 ? (size_t)o->metadata.n : 0;
+        size += fetch->all ? sizeof *o + (size_t)o->topic.n : 0;
+    }
+    return size;
+}
+
+/* They point into the coordinator's memory. */
+static void drop_offsets(struct coordinator_fetch *fetch)
+{
+    fetch->n_offsets = fetch->all ? 0 : fetch->n_offsets;
+    for (int i = 0; i < fetch->n_offsets; i++) {
+        fetch->offsets[i].offset.v = -1;
+        fetch->offsets[i].leader_epoch = -1;
+        fetch->offsets[i].metadata = WIRE_STR("");
+        fetch->offsets[i].error = KAFKA_NONE;
+    }
+}
+
 static void fetched(struct coordinator_fetch *fetch)
 {
     struct fetch_group *g = fetch->arg;
     struct group_step *step = &g->step;
-    if (fetch->all && fetch->error == KAFKA_NONE) {
+    size_t size = fetch->error == KAFKA_NONE ? size_to_keep(fetch) : 0;
+    g->needs = !g->has_memory && size > UNRESERVED_MAX ? size : 0;
+    if (g->needs > 0) {
+        drop_offsets(fetch);
+    } else if (fetch->all && fetch->error == KAFKA_NONE) {
         g->n_kept = fetch->n_offsets;
         g->kept =
             group_api_alloc(step, (size_t)fetch->n_offsets, sizeof *g->kept);
@@ -257,9 +289,24 @@ static void conceal(struct fetch_group *g)
     }
 }
 
+static void fetch_again(void *arg)
+{
+    struct fetch_group *g = arg;
+    struct request *rq = g->call->rq;
+    if (request_may_gather(rq, g->needs, fetch_again, g) &&
+        !api_ends_outgrown(rq)) {
+        g->has_memory = true;
+        group_api_begin(rq, &g->step, g->step.task.to);
+    }
+}
+
 static void fetch_back(struct group_step *step)
 {
     struct fetch_group *g = (struct fetch_group *)step;
+    if (g->needs > 0) {
+        fetch_again(g);
+        return;
+    }
     if (g->fetch.error == KAFKA_NONE) {
         conceal(g);
     }
@@ -355,10 +402,18 @@ static bool begin_group(struct fetch_call *call, int i)
     return group_begin(g, in->group_id);
 }
 
+static void resume(void *call)
+{
+    call_go_on(call);
+}
+
 /* One group after the other. */
 static void call_go_on(struct fetch_call *call)
 {
     while (call->next < call->n_groups && !api_is_outgrown(call->rq)) {
+        if (!request_may_gather(call->rq, 0, resume, call)) {
+            return;
+        }
         int i = call->next++;
         bool asked =
             call->rq->api_version < 8 ? begin_old(call) : begin_group(call, i);

@@ -40,6 +40,17 @@ int api_walk_pause(struct api_walk *walk, uint64_t ms)
     return API_WALK_PAUSED;
 }
 
+static void resume(void *arg)
+{
+    struct api_walk *walk = arg;
+    next_piece(&walk->timer);
+}
+
+bool api_walk_may_gather(struct api_walk *walk, size_t more)
+{
+    return request_may_gather(walk->rq, more, resume, walk);
+}
+
 void api_walk_begin(struct api_walk *walk, struct request *rq,
                     int (*step)(struct api_walk *walk),
                     void (*done)(struct api_walk *walk))

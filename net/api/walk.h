@@ -31,5 +31,7 @@ void api_walk_begin(struct api_walk *walk, struct request *rq,
                     void (*done)(struct api_walk *walk));
 /* For a step to return: pauses the walk for `ms`. */
 int api_walk_pause(struct api_walk *walk, uint64_t ms);
+/* request_may_gather for a step. False: it must return API_WALK_PAUSED. */
+bool api_walk_may_gather(struct api_walk *walk, size_t more);
 
 #endif
