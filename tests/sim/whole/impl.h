@@ -88,6 +88,7 @@ struct plan {
     bool upkeep; /* the cluster moves replicas by itself */
     int n_transactors;
     int n_id_partitions; /* of __transaction_state */
+    bool txn_compacted;  /* the topic that transactions write to */
     struct keyed_plan keyed;
     int rotten;      /* the one broker whose disk may rot, with FAULT_ROT */
     uint32_t faults; /* mask of fault_kind */

@@ -279,6 +279,7 @@ static void draw_transactions(struct plan *p, uint64_t seed)
     if (prng_chance(&rng, 1, 2)) {
         p->n_transactors = (int)prng_between(&rng, 1, TRANSACTORS_MAX);
         p->n_id_partitions = (int)ONE_OF(&rng, 1, 2, 5);
+        p->txn_compacted = prng_chance(&rng, 1, 3);
         add(p, "transaction.state.log.num.partitions",
             (uint64_t)p->n_id_partitions);
     }
@@ -426,12 +427,13 @@ void plan_print(const struct plan *p)
     }
     printf(
         ", %d+%d producers, %d consumers, %d groups of %d, %d admins, "
-        "%d transactors, %s%s%llu "
+        "%d transactors%s, %s%s%llu "
         "s, "
         "%d storms "
         "of %d faults every %llu ms:",
         p->n_idempotent, p->n_plain, p->n_consumers, p->n_groups,
         p->n_groups == 0 ? 0 : p->n_members, p->n_admins, p->n_transactors,
+        p->txn_compacted ? " on a compacted topic" : "",
         p->wipes == 2   ? "two disks are lost, "
         : p->wipes == 1 ? "a disk is lost, "
         : p->drains     ? "brokers drain, "

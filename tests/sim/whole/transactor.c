@@ -21,17 +21,17 @@
 #include "schema/find_coordinator.h"
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"
+#include "schema/write_txn_markers.h"
 
 #define TIMEOUT_MS 30000
 #define SLEEPER_TIMEOUT_MS 4000
 #define RECORDS_MAX 8 /* of a batch: a transaction's fit into 64 bits */
 #define GONE_MAX 256  /* producers whose records do not count now */
-#define VALUE_SIZE 16
 
 struct txn_reader {
     struct client client;
     struct env_timer timer;
-    int64_t position[TXN_PARTITIONS];
+    struct txn_reading reading;
     struct txn_log logs[TXN_PARTITIONS];
     bool in_flight[TXN_PARTITIONS];
     uint64_t end_ns[TXN_PARTITIONS]; /* it was at the end when it asked then */
@@ -63,7 +63,7 @@ static void resolve(struct transactor *t, enum outcome outcome)
 }
 
 static void saw(struct txn_reader *r, int part, int64_t offset,
-                const uint8_t value[VALUE_SIZE])
+                const uint8_t value[TXN_VALUE_SIZE])
 {
     struct world *w = r->client.world;
     uint32_t at, number, index;
@@ -91,29 +91,13 @@ static void saw(struct txn_reader *r, int part, int64_t offset,
                  number);
     }
     d->seen |= UINT64_C(1) << index;
+    txn_keys_saw(w, &r->reading, part, offset, index);
 }
 
 void transactions_finish(struct world *w)
 {
-    for (int i = 0; i < w->n_transactors; i++) {
-        const struct transactor *t = w->transactors[i];
-        for (int k = 0; k < t->n_deals; k++) {
-            const struct deal *d = &t->deals[k];
-            int seen = __builtin_popcountll(d->seen);
-            bool right = d->outcome == COMMITTED ? seen == d->n
-                         : d->outcome == ABORTED ? seen == 0
-                                                 : seen == 0 || seen == d->n;
-            if (!right) {
-                sim_fail(w->sim,
-                         "x%d: of transaction %d, which is %s, %d of %d "
-                         "records were read",
-                         i, k,
-                         d->outcome == COMMITTED ? "committed"
-                         : d->outcome == ABORTED ? "aborted"
-                                                 : "torn",
-                         seen, d->n);
-            }
-        }
+    if (w->txn_reader != NULL) {
+        txn_keys_check(w, &w->txn_reader->reading, true);
     }
 }
 
@@ -380,8 +364,14 @@ static void produced(void *arg, const struct answer *a)
         int part = t->batches[t->at_batch].part;
         t->sequence[part] += t->batches[t->at_batch].n;
         t->written_at = a->broker;
+        const struct produce_response *in = a->response;
+        newest(t)->written[newest(t)->n_written++] = (struct deal_batch){
+            part, t->batches[t->at_batch].n, t->batches[t->at_batch].first,
+            in->responses[0].partition_responses[0].base_offset};
         if (t->producer.epoch > 0 && prng_chance(&t->client.prng, 1, 30)) {
             to_step(t, ZOMBIE);
+        } else if (t->bumps && prng_chance(&t->client.prng, 1, 30)) {
+            to_step(t, LATE_MARKER);
         } else {
             after_batch(t);
         }
@@ -418,14 +408,16 @@ static void produce(struct transactor *t, struct wire_str id)
     b.base_sequence = t->sequence[part];
     b.attributes = BATCH_TRANSACTIONAL;
     for (int i = 0; i < t->batches[t->at_batch].n; i++) {
-        uint8_t value[VALUE_SIZE] = {0};
+        uint8_t value[TXN_VALUE_SIZE] = {0};
         uint32_t number = (uint32_t)t->n_deals - 1, at = (uint32_t)t->at,
                  index = (uint32_t)(t->batches[t->at_batch].first + i);
         memcpy(value, &at, 4);
         memcpy(value + 4, &number, 4);
         memcpy(value + 8, &index, 4);
-        batch_builder_add(&b, env_wall_ms(c->env), NULL, -1, value, VALUE_SIZE,
-                          NULL, 0);
+        uint8_t key[TXN_VALUE_SIZE];
+        int key_size = txn_keys_make(c->world, index, value, key);
+        batch_builder_add(&b, env_wall_ms(c->env), key_size < 0 ? NULL : key,
+                          key_size, value, TXN_VALUE_SIZE, NULL, 0);
     }
     if (batch_builder_finish(&b, &bytes, &size) != ERR_OK) {
         sim_fail(c->world->sim, "a batch cannot be built");
@@ -447,6 +439,37 @@ static void produce(struct transactor *t, struct wire_str id)
     client_ask(c, leader, API_PRODUCE, &q, zombie ? zombie_produced : produced,
                t);
     batch_builder_free(&b);
+}
+
+static void late_marker_sent(void *arg, const struct answer *a)
+{
+    (void)a;
+    after_batch(arg);
+}
+
+/* The marker that ended a transaction has the epoch of the next one, which it
+ * must not end. No coordinator epoch fences this one, and its result is the
+ * opposite of what the open transaction will have. */
+static void send_late_marker(struct transactor *t)
+{
+    char name[16];
+    int32_t part = t->batches[t->at_batch].part;
+    topic_name(TXN_TOPIC, name);
+    struct write_txn_markers_request_topic topic = {.name = wire_str_of(name),
+                                                    .partition_indexes = &part,
+                                                    .n_partition_indexes = 1};
+    struct write_txn_markers_request_marker marker = {
+        .producer_id = t->producer.id,
+        .producer_epoch = t->producer.epoch,
+        .transaction_result = !t->commits,
+        .topics = &topic,
+        .n_topics = 1,
+        .coordinator_epoch = INT32_MAX,
+        .transaction_version = 2,
+    };
+    struct write_txn_markers_request q = {.markers = &marker, .n_markers = 1};
+    client_ask(&t->client, t->written_at, API_WRITE_TXN_MARKERS, &q,
+               late_marker_sent, t);
 }
 
 static void ended(void *arg, const struct answer *a)
@@ -515,6 +538,9 @@ static void tick(struct env_timer *timer)
         case ZOMBIE:
             produce(t, id);
             break;
+        case LATE_MARKER:
+            send_late_marker(t);
+            break;
         case ADD_OFFSET:
             txn_offsets_add(t);
             break;
@@ -557,7 +583,7 @@ static void read_batch(struct txn_reader *r, int part, const uint8_t *bytes,
     }
     while (batch_records_next(&records, &record)) {
         int64_t offset = h->base_offset.v + record.offset_delta;
-        if (offset >= r->position[part]) {
+        if (offset >= r->reading.position[part]) {
             saw(r, part, offset, record.value);
         }
     }
@@ -591,13 +617,16 @@ static void read_all(struct txn_reader *r, int part,
         if (control_batch_read(bytes, batch_size(&h), &h, &control) != ERR_OK) {
             sim_fail(r->client.world->sim, "a control batch cannot be read");
         }
-        txn_log_add(r->client.world, &r->logs[part], &h);
+        if (!r->client.world->plan.txn_compacted) { /* else it has gaps */
+            txn_log_add(r->client.world, &r->logs[part], &h);
+        }
+        bool aborted = i < n_gone && (h.attributes & BATCH_TRANSACTIONAL) != 0;
         if (control.type == CONTROL_ABORT && i < n_gone) {
             gone[i] = gone[--n_gone];
-        } else if (control.type == CONTROL_NONE && i == n_gone) {
+        } else if (control.type == CONTROL_NONE && !aborted) {
             read_batch(r, part, bytes, &h);
         }
-        r->position[part] = batch_last_offset(&h).v + 1;
+        r->reading.position[part] = batch_last_offset(&h).v + 1;
     }
 }
 
@@ -620,7 +649,7 @@ static void fetched(void *arg, const struct answer *a)
             &in->responses[0].partitions[0];
         if (p->error_code == KAFKA_NONE) {
             read_all(r, f->part, p);
-            if (r->position[f->part] == p->high_watermark &&
+            if (r->reading.position[f->part] == p->high_watermark &&
                 p->last_stable_offset == p->high_watermark) {
                 r->end_ns[f->part] = a->asked_ns;
                 if (!txn_log_is_closed(&r->logs[f->part])) {
@@ -634,7 +663,7 @@ static void fetched(void *arg, const struct answer *a)
             client_refresh(&r->client);
         } else {
             sim_fail(r->client.world->sim, "t%d-%d at %lld: %s", TXN_TOPIC,
-                     f->part, (long long)r->position[f->part],
+                     f->part, (long long)r->reading.position[f->part],
                      kafka_error_name(p->error_code));
         }
     }
@@ -650,7 +679,7 @@ static void fetch(struct txn_reader *r, int part, int leader)
     struct fetch_request_partition p = {
         .partition = part,
         .current_leader_epoch = -1,
-        .fetch_offset = r->position[part],
+        .fetch_offset = r->reading.position[part],
         .last_fetched_epoch = -1,
         .log_start_offset = -1,
         .partition_max_bytes = (int32_t)prng_between(&c->prng, 1, 1 << 14),
@@ -695,18 +724,20 @@ static bool has_read_all(const struct txn_reader *r)
 static void read_anew(struct txn_reader *r)
 {
     struct world *w = r->client.world;
+    txn_keys_check(w, &r->reading, false);
     for (int i = 0; i < w->n_transactors; i++) {
         for (int k = 0; k < w->transactors[i]->n_deals; k++) {
             w->transactors[i]->deals[k].seen = 0;
         }
     }
-    memset(r->position, 0, sizeof r->position);
+    memset(&r->reading, 0, sizeof r->reading);
     memset(r->logs, 0, sizeof r->logs);
     memset(r->end_ns, 0, sizeof r->end_ns);
 }
 
 static void maybe_read_anew(struct txn_reader *r)
 {
+    uint32_t one_in = r->client.world->plan.txn_compacted ? 30 : 300;
     bool idle = true;
     for (int p = 0; p < TXN_PARTITIONS; p++) {
         idle = idle && !r->in_flight[p];
@@ -714,7 +745,7 @@ static void maybe_read_anew(struct txn_reader *r)
     if (!r->last && has_read_all(r)) {
         r->last = true;
         read_anew(r);
-    } else if (!r->last && idle && prng_chance(&r->client.prng, 1, 300)) {
+    } else if (!r->last && idle && prng_chance(&r->client.prng, 1, one_in)) {
         read_anew(r);
     }
 }
@@ -765,6 +796,7 @@ void transactor_add(struct world *w, int at)
     version[API_TXN_OFFSET_COMMIT] = t->bumps ? 5 : 3;
     version[API_METADATA] = codec_api_find(API_METADATA)->offer_max;
     version[API_ADD_PARTITIONS_TO_TXN] = 3;
+    version[API_WRITE_TXN_MARKERS] = 2;
     version[API_END_TXN] = t->bumps ? 5 : 4;
     version[API_PRODUCE] = t->bumps ? 12 : 11;
 }
@@ -803,7 +835,7 @@ void txn_reader_print(const struct txn_reader *r)
 {
     for (int p = 0; p < TXN_PARTITIONS; p++) {
         fprintf(stderr, "y0 t%d-%d: at %lld\n", TXN_TOPIC, p,
-                (long long)r->position[p]);
+                (long long)r->reading.position[p]);
     }
 }
 

@@ -6,6 +6,8 @@
 #include "tests/sim/whole/impl.h"
 
 #define BATCHES_MAX 6
+#define TXN_VALUE_SIZE 16
+#define TXN_SHARED_KEYS 4
 
 enum step {
     FIND,
@@ -14,7 +16,8 @@ enum step {
     NEXT,
     ADD,
     PRODUCE,
-    ZOMBIE, /* a batch of the epoch before */
+    ZOMBIE,      /* a batch of the epoch before */
+    LATE_MARKER, /* the previous transaction's marker comes again */
     ADD_OFFSET,
     COMMIT_OFFSET,
     END,
@@ -29,6 +32,18 @@ struct deal {
     int n;
     uint64_t seen;
     bool has_offset; /* it commits its own number for the transactor's group */
+    int n_written;
+    struct deal_batch {
+        int part, n, first;
+        int64_t offset;
+    } written[BATCHES_MAX]; /* as they were acknowledged */
+};
+
+/* One reading of the topic from its beginning. */
+struct txn_reading {
+    int64_t position[TXN_PARTITIONS];
+    int64_t newest[TXN_PARTITIONS]
+                  [TXN_SHARED_KEYS]; /* offsets that were read */
 };
 
 struct transactor {
@@ -95,6 +110,18 @@ void txn_epochs_age(struct transactor *t);
 /* It is told to go on as this one: by InitProducerId, by EndTxn. */
 void txn_epochs_begun(struct transactor *t, struct producer_identity next);
 void txn_epochs_ended(struct transactor *t, struct producer_identity next);
+
+/* ---- txn_keys.c ---------------------------------------------------------- */
+/* The key of a transaction's `index`th record. Returns its size; -1: null. */
+int txn_keys_make(const struct world *w, uint32_t index,
+                  const uint8_t value[TXN_VALUE_SIZE],
+                  uint8_t key[TXN_VALUE_SIZE]);
+void txn_keys_saw(const struct world *w, struct txn_reading *reading, int part,
+                  int64_t offset, uint32_t index);
+/* Fails if the reading skipped a committed record. `complete`: it went to the
+ * end, after all transactions had ended. */
+void txn_keys_check(struct world *w, const struct txn_reading *reading,
+                    bool complete);
 
 /* ---- txn_offsets.c ------------------------------------------------------- */
 void txn_offsets_add(struct transactor *t);

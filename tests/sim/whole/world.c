@@ -154,6 +154,15 @@ static void create_next(struct world *w)
         t.configs = configs.list;
         t.n_configs = configs.n;
     }
+    if (topic == TXN_TOPIC && w->plan.txn_compacted) {
+        const struct keyed_plan often = {.retention_ms = -1,
+                                         .segment_bytes = 4096,
+                                         .segment_ms = 5000,
+                                         .dirty_ratio = "0.01"};
+        keyed_configure(&often, &configs);
+        t.configs = configs.list;
+        t.n_configs = configs.n;
+    }
     q.topics = &t;
     q.n_topics = 1;
     q.timeout_ms = 10000;
