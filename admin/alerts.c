@@ -3,77 +3,79 @@
 /* clang-format off */
 const struct alert alerts[] = {
     {"FlotillaNotWatched", "absent(flotilla_registered)", "5m", "critical",
-     "No broker of Flotilla can be asked for its metrics",
-     "None runs, or Prometheus does not reach their admin ports "
-     "(admin.listener)."},
+     "Prometheus gets metrics from no Flotilla broker",
+     "Check that the brokers are running and that Prometheus can reach their "
+     "admin ports (admin.listener)."},
     {"FlotillaBrokerDown",
      "max(flotilla_brokers{state=\"down\"}) > 0", "1m", "warning",
-     "Brokers of the cluster that are down: {{ $value }}",
-     "`flotilla cluster health` names them; their logs say why. Nothing is lost "
-     "as long as most replicas of each partition run."},
+     "Brokers down: {{ $value }}",
+     "`flotilla cluster health` names them, and their logs have the cause. A "
+     "partition stays available while a majority of its replicas are up."},
     {"FlotillaBrokerCutOff", "flotilla_registered == 0", "1m", "critical",
-     "Broker {{ $labels.instance }} runs, but the cluster does not hear it",
-     "Look at the network between the brokers' peer listeners; its log names "
-     "whom it does not reach."},
+     "Broker {{ $labels.instance }} is running but has no contact with the "
+     "controller",
+     "Check the network between the brokers' peer listeners. The broker's "
+     "log names the peers that it cannot reach."},
     {"FlotillaNoController", "sum(flotilla_controller) < 1", "1m", "critical",
      "The cluster has no controller",
-     "Most of the brokers that formed the cluster must run and reach each "
-     "other: topics cannot be changed until then."},
+     "A majority of the metadata voters must be up and reach each other. "
+     "Until then, topics and configuration cannot be changed."},
     {"FlotillaPartitionsWithoutLeader",
      "max(flotilla_leaderless_partitions) > 0", "1m", "critical",
-     "{{ $value }} partitions have no leader: nobody can write or read them",
-     "`flotilla cluster health` names them. Most of their replicas must run."},
+     "{{ $value }} partitions have no leader and cannot be written or read",
+     "`flotilla cluster health` names them. Start a majority of their "
+     "replicas."},
     {"FlotillaPartitionsUnderReplicated",
      "sum(flotilla_under_replicated_partitions) > 0", "10m", "warning",
      "{{ $value }} partitions have replicas that are not in sync",
-     "`flotilla cluster health` names them. A broker is down, or too slow for "
-     "what is written."},
+     "`flotilla cluster health` names them. A broker is down or cannot keep "
+     "up."},
     {"FlotillaDiskFull",
      "flotilla_disk_available_bytes / flotilla_disk_bytes < 0.1", "5m",
      "critical",
      "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk "
      "left",
-     "A broker with a full disk takes no records. Shorten retention, trim "
+     "A broker with a full disk rejects writes. Shorten retention, trim "
      "topics (`flotilla topic trim`), or enlarge the disk."},
     {"FlotillaDiskSlow",
      "histogram_quantile(0.99, sum by (instance, le) "
      "(rate(flotilla_wal_flush_seconds_bucket[5m]))) > 0.5", "10m", "warning",
-     "One in a hundred writes of {{ $labels.instance }} takes "
-     "{{ $value | humanizeDuration }}",
-     "Every record that is acknowledged to all waits for such writes. Look for "
-     "what else uses the disk."},
+     "The p99 fsync latency of {{ $labels.instance }} is {{ $value | "
+     "humanizeDuration }}",
+     "Producers wait for these writes. Look for other users of the disk, an "
+     "IOPS limit or failing hardware."},
     {"FlotillaMemoryUsedUp",
      "flotilla_memory_bytes / flotilla_memory_max_bytes > 0.95", "10m",
      "warning",
-     "{{ $labels.instance }} has hardly any memory left for {{ $labels.use }}",
-     "Clients are made to wait. See request.memory.bytes, log.buffer.bytes and "
-     "read.memory.bytes."},
+     "{{ $labels.instance }} is near its memory limit for {{ $labels.use }}",
+     "The broker is slowing clients down. The limits are "
+     "request.memory.bytes, log.buffer.bytes and read.memory.bytes."},
     {"FlotillaFilesUsedUp",
      "process_open_fds / process_max_fds > 0.9 and on (instance, job) "
      "flotilla_registered", "5m", "warning",
-     "{{ $labels.instance }} has hardly any file descriptors left",
-     "Raise the limit (ulimit -n, LimitNOFILE= of a unit)."},
+     "{{ $labels.instance }} is running out of file descriptors",
+     "Raise the limit (ulimit -n, or LimitNOFILE= in the systemd unit)."},
     {"FlotillaCertificateExpires",
      "flotilla_certificate_expiry_timestamp_seconds - time() < 14 * 86400",
      "5m", "warning",
      "The certificate of listener {{ $labels.listener }} of "
      "{{ $labels.instance }} expires in {{ $value | humanizeDuration }}",
-     "Clients refuse it then. Put a new one in its place: the broker reads it "
-     "by itself."},
+     "Clients reject an expired certificate. Replace the file; the broker "
+     "reloads it automatically."},
     {"FlotillaProduceFails",
      "sum by (error) (rate(flotilla_request_errors_total{api=\"Produce\", "
      "error=~\"NOT_ENOUGH_REPLICAS.*|KAFKA_STORAGE_ERROR|REQUEST_TIMED_OUT\"}"
      "[5m])) > 0", "5m", "critical",
-     "Records are refused: {{ $labels.error }}",
-     "Too few replicas are in sync (min.insync.replicas), or a disk is full or "
-     "broken; the brokers' logs say which."},
+     "Produce requests are failing with {{ $labels.error }}",
+     "Too few replicas are in sync (min.insync.replicas), or a disk is full, "
+     "slow or broken. The brokers' logs have the cause."},
     {"FlotillaGroupLags",
      "max by (group, topic) (flotilla_group_lag_seconds) > 600 and on (group) "
      "max by (group) (flotilla_group_members) > 0", "10m", "warning",
      "Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in "
      "{{ $labels.topic }}",
-     "Its consumers are too slow, or hang: `flotilla group describe` shows "
-     "which partitions."},
+     "Its consumers are too slow or stuck. `flotilla group explain` shows "
+     "which partitions, and why."},
 };
 /* clang-format on */
 const int n_alerts = (int)(sizeof alerts / sizeof alerts[0]);

@@ -332,7 +332,7 @@ class Monitoring:
                 process.wait()
             prometheus.remove()
         # nothing was refused, and no quota held anybody
-        expect(empty <= {"Errors in answers"}, "no data for %r" % empty)
+        expect(empty <= {"Errors in responses"}, "no data for %r" % empty)
         return ", ".join(sorted(told))
 
     def many(self, n=10000):
