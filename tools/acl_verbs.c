@@ -28,31 +28,31 @@
 const struct cli_option acl_options[] = {
     CLI_CLIENT_OPTIONS,
     {"from", 0, "ADDRESS",
-     "only from this address, or network as 10.0.0.0/8 (default *: any)"},
+     "client address, or a network such as 10.0.0.0/8 (default *: any)"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const struct cli_option acl_list_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"user", 0, "NAME", "of this user alone"},
+    {"user", 0, "NAME", "only ACLs of this user"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 #define WORDS                                                                  \
-    "USER is a name, or '*' for everybody. OPERATION is read, write, "         \
-    "create,\n"                                                                \
+    "USER is a name, or '*' for everyone. OPERATION is read, write, create,\n" \
     "delete, alter, describe, describe-configs, alter-configs,\n"              \
-    "cluster-action, idempotent-write or all. RESOURCE is topic:NAME,\n"       \
-    "group:NAME, transactional-id:NAME or cluster; a NAME with * at its end\n" \
-    "is all that begin so. Kafka's spellings, as DescribeConfigs, count "      \
-    "too.\n"
+    "cluster-action, idempotent-write or all; Kafka's spellings, such as\n"    \
+    "DescribeConfigs, work too. RESOURCE is topic:NAME, group:NAME,\n"         \
+    "transactional-id:NAME or cluster. A NAME that ends with * is a prefix.\n"
 const char acl_more[] = WORDS
-    "What is denied is denied, whatever else is allowed. Examples:\n"
+    "A deny overrides any allow.\n"
+    "Examples:\n"
     "  flotilla acl allow alice write topic:orders\n"
     "  flotilla acl allow alice read 'group:shop-*' --from 10.0.0.0/8\n"
     "  flotilla acl remove alice write topic:orders\n";
 const char acl_test_more[] = WORDS
-    "The status is 0 when it is allowed, else 1. Example:\n"
+    "The exit status is 0 if the operation is allowed, and 1 if not.\n"
+    "Example:\n"
     "  flotilla acl test alice write topic:orders --from 10.1.2.3\n";
 
 /* ---- words --------------------------------------------------------------- */

@@ -11,16 +11,16 @@
 
 const struct cli_option audit_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"since", 0, "TIME", "changes from then on alone: 1h, or a date"},
+    {"since", 0, "TIME",
+     "only changes since this time: an age such as 1h, or a date"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char audit_more[] =
-    "The cluster remembers the newest thousands of changes of topics, "
-    "settings,\n"
-    "ACLs, users, quotas and brokers, and who deleted records, groups or "
-    "offsets.\n"
-    "Passwords are not among them. Example:\n"
+    "The cluster keeps the most recent changes to topics, configuration,\n"
+    "ACLs, users, quotas and brokers, and deletions of records, groups and\n"
+    "offsets. Passwords are not recorded.\n"
+    "Example:\n"
     "  flotilla audit --since 1h\n";
 
 /* 2026-11-21T13:30:00.123Z */

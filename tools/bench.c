@@ -18,23 +18,24 @@
 const struct cli_option bench_produce_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_OUTPUT_OPTION,
-    {"records", 'n', "COUNT", "how many records (default 100000)"},
-    {"size", 's', "BYTES", "of a record's value (default 1024)"},
-    {"rate", 'r', "PER-SECOND", "at most so many a second (default: all out)"},
-    {"acks", 0, "0|1|all", "when a record counts as written (default all)"},
+    {"records", 'n', "COUNT", "number of records (default 100000)"},
+    {"size", 's', "BYTES", "size of each value (default 1024)"},
+    {"rate", 'r', "PER-SECOND",
+     "maximum records per second (default: unlimited)"},
+    {"acks", 0, "0|1|all", "acknowledgements required (default all)"},
     CLI_WAIT_OPTION,
     {0}};
 
 const struct cli_option bench_consume_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_OUTPUT_OPTION,
-    {"records", 'n', "COUNT", "end after so many (default 100000)"},
+    {"records", 'n', "COUNT", "number of records to read (default 100000)"},
     CLI_WAIT_OPTION,
     {0}};
 
 const char bench_produce_more[] =
-    "A latency is the time from handing a record to the client until it is\n"
-    "acknowledged. Client properties: -X batch.size=262144 -X linger.ms=0.\n";
+    "Latency is measured from handing a record to the client until its\n"
+    "acknowledgement. Tune the client with -X, as in -X batch.size=262144.\n";
 
 struct load {
     const struct cli *cli;

@@ -11,10 +11,10 @@
 const struct cli_option bench_latency_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_OUTPUT_OPTION,
-    {"records", 'n', "COUNT", "how many records (default 10000)"},
-    {"size", 's', "BYTES", "of a record's value (default 1024)"},
-    {"rate", 'r', "PER-SECOND", "records a second (default 1000)"},
-    {"acks", 0, "0|1|all", "when a record counts as written (default all)"},
+    {"records", 'n', "COUNT", "number of records (default 10000)"},
+    {"size", 's', "BYTES", "size of each value (default 1024)"},
+    {"rate", 'r', "PER-SECOND", "records per second (default 1000)"},
+    {"acks", 0, "0|1|all", "acknowledgements required (default all)"},
     CLI_WAIT_OPTION,
     {0}};
 const char bench_latency_more[] =

@@ -351,11 +351,14 @@ static int output_status(int status)
     return EXIT_FAILED;
 }
 
-const struct cli_status cli_statuses[] = {
-    {EXIT_DONE, "done"},           {EXIT_FAILED, "failed"},
-    {EXIT_USAGE, "usage"},         {EXIT_NOT_FOUND, "not found"},
-    {EXIT_REFUSED, "refused"},     {EXIT_PARTLY, "partly done"},
-    {EXIT_TIMED_OUT, "timed out"}, {0, NULL}};
+const struct cli_status cli_statuses[] = {{EXIT_DONE, "success"},
+                                          {EXIT_FAILED, "failure"},
+                                          {EXIT_USAGE, "invalid usage"},
+                                          {EXIT_NOT_FOUND, "not found"},
+                                          {EXIT_REFUSED, "rejected as unsafe"},
+                                          {EXIT_PARTLY, "partial success"},
+                                          {EXIT_TIMED_OUT, "timeout"},
+                                          {0, NULL}};
 
 /* ---- help ---------------------------------------------------------------- */
 
@@ -398,7 +401,7 @@ static void print_command_help(const struct command *c)
         }
         print_option_help(o->help);
     }
-    printf("  -h, --help                           this text\n");
+    printf("  -h, --help                           show this help\n");
     if (c->more != NULL) {
         printf("\n%s", c->more);
     }
@@ -415,8 +418,8 @@ static void print_help(const struct command *commands)
         printf("  %-29s %s\n", left, c->summary);
     }
     printf(
-        "\n`flotilla COMMAND --help` says more; `flotilla --version` which one "
-        "this is.\nExit status:");
+        "\nSee `flotilla COMMAND --help` for options, and `flotilla "
+        "--version`.\nExit status:");
     int at = 12;
     for (const struct cli_status *s = cli_statuses; s->text != NULL; s++) {
         char text[40];

@@ -26,32 +26,33 @@ struct cli_option {
 };
 
 /* Options that several commands share. */
-#define CLI_CLIENT_OPTIONS                                                \
-    {"bootstrap-server", 'b', "HOST:PORT[,...]",                          \
-     "brokers to ask first (default localhost:9092, or "                  \
-     "FLOTILLA_BOOTSTRAP_SERVER)"},                                       \
-        {"property", 'X', "KEY=VALUE", "property of the client library"}, \
-    {                                                                     \
-        "command-config", 0, "FILE", "file of such properties, or Java's" \
+#define CLI_CLIENT_OPTIONS                                              \
+    {"bootstrap-server", 'b', "HOST:PORT[,...]",                        \
+     "bootstrap brokers (default: FLOTILLA_BOOTSTRAP_SERVER, or "       \
+     "localhost:9092)"},                                                \
+        {"property", 'X', "KEY=VALUE", "set a librdkafka property"},    \
+    {                                                                   \
+        "command-config", 0, "FILE",                                    \
+            "client properties file, with Java's or librdkafka's names" \
     }
-#define CLI_OUTPUT_OPTION                                      \
-    {                                                          \
-        "output", 'o', "table|wide|json", "form of the output" \
-    }
-#define CLI_CONFIRM_OPTIONS                               \
-    {"yes", 'y', NULL, "do not ask"},                     \
+#define CLI_OUTPUT_OPTION                                 \
     {                                                     \
-        "dry-run", 0, NULL, "only say what would be done" \
+        "output", 'o', "table|wide|json", "output format" \
+    }
+#define CLI_CONFIRM_OPTIONS                                               \
+    {"yes", 'y', NULL, "do not prompt for confirmation"},                 \
+    {                                                                     \
+        "dry-run", 0, NULL, "show what would be done, and change nothing" \
     }
 /* Of a change that can be undone: scripts may say --yes to every one. */
-#define CLI_UNASKED_OPTIONS                                     \
-    {"yes", 'y', NULL, "is accepted; nothing is asked anyway"}, \
-    {                                                           \
-        "dry-run", 0, NULL, "only say what would be done"       \
+#define CLI_UNASKED_OPTIONS                                               \
+    {"yes", 'y', NULL, "ignored; this command does not prompt"},          \
+    {                                                                     \
+        "dry-run", 0, NULL, "show what would be done, and change nothing" \
     }
-#define CLI_WAIT_OPTION                                              \
-    {                                                                \
-        "wait", 0, "SECONDS", "give up after this time (default 30)" \
+#define CLI_WAIT_OPTION                              \
+    {                                                \
+        "wait", 0, "SECONDS", "timeout (default 30)" \
     }
 
 #define CLI_SOME (-1) /* one argument or more */

@@ -273,30 +273,28 @@ int cluster_status_run(struct cli *cli)
 
 const struct cli_option cluster_health_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"until-healthy", 0, NULL, "ask again until it is, or --wait is over"},
-    {"local", 0, NULL,
-     "ask the broker of this machine alone, by its data directory: for probes"},
+    {"until-healthy", 0, NULL,
+     "retry until the cluster is healthy or --wait expires"},
+    {"local", 0, NULL, "check only the broker on this machine, for probes"},
     {"ready", 0, NULL,
-     "with --local: were all of its replicas in sync since it started?"},
+     "with --local: check that its replicas have caught up since it started"},
     {"config", 0, "FILE", "with --local: server.properties, for log.dirs"},
     {"define", 'D', "KEY=VALUE", "with --local: log.dirs=DIR"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char cluster_health_more[] =
-    "Healthy is: a controller, every broker that holds replicas up, answering "
-    "at\nthe address it tells clients and with room on its disk, every "
-    "partition with a\nleader and all its replicas in sync. Exit status 0 when "
-    "it is, 1 when not, 124\nwhen it did not become so in time. Example, for "
-    "scripts that restart brokers:\n"
+    "The cluster is healthy if it has a controller; every broker with\n"
+    "replicas is up, responds at its advertised address and has disk space;\n"
+    "and every partition has a leader and all replicas in sync. The exit\n"
+    "status is 0 if healthy, 1 if not, and 124 if --until-healthy times out.\n"
+    "Between restarts, for example:\n"
     "  flotilla cluster health --until-healthy --wait 120\n"
-    "With --local, for probes: does the broker on this machine serve, and "
-    "does\n"
-    "the cluster hear it? With --ready: may the next one be restarted? Its "
-    "data\n"
-    "is where --config, the environment (KAFKA_LOG_DIRS) or -D log.dirs=DIR "
-    "say,\n"
-    "else at one of the usual places. Status 0 or 1.\n";
+    "--local checks that the broker on this machine serves clients and is in\n"
+    "contact with the controller. With --ready, it checks that the next\n"
+    "broker can be restarted. The data directory is taken from --config,\n"
+    "KAFKA_LOG_DIRS or -D log.dirs=DIR, or else from the usual locations. The\n"
+    "exit status is 0 or 1.\n";
 
 __attribute__((format(printf, 2, 3))) static void add_reason(json_t *reasons,
                                                              const char *format,

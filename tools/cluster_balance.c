@@ -22,15 +22,17 @@
 const struct cli_option cluster_balance_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_UNASKED_OPTIONS,
-    {"no-wait", 0, NULL, "do not wait until it is done"},
-    {"wait", 0, "SECONDS", "stop watching after this time (it goes on)"},
+    {"no-wait", 0, NULL, "do not wait for completion"},
+    {"wait", 0, "SECONDS",
+     "stop waiting after this time; the operation continues"},
     CLI_OUTPUT_OPTION,
     {0}};
 const char cluster_balance_more[] =
-    "Replicas and leaderships are made even over the brokers, of each topic "
-    "first,\nwith as few moves as that takes: after brokers were added, or "
-    "drained and let\nback. Clients go on meanwhile. Ctrl-C stops watching, "
-    "not the work; to stop\nthat:\n  flotilla plan cancel balance\n";
+    "Evens out replicas and leaders, within each topic first, with as few\n"
+    "moves as possible. Use it after adding or undraining brokers. Clients\n"
+    "keep working. Ctrl-C stops only the progress display. To cancel the\n"
+    "balance:\n"
+    "  flotilla plan cancel balance\n";
 
 /* The cluster takes the key back when no partition moves any more. */
 static json_t *rows_of(const struct nodes *nodes, bool begun)

@@ -139,10 +139,10 @@ const struct cli_option cluster_finalize_options[] = {CLI_CLIENT_OPTIONS,
                                                       CLI_WAIT_OPTION,
                                                       {0}};
 const char cluster_finalize_more[] =
-    "After an upgrade of all brokers: they begin to write what only this "
-    "release and\nlater ones can read. Until then each of them can go back to "
-    "the release before.\nBy itself the cluster does it a day after the last "
-    "broker was started\n(`cluster.finalize.after.ms`).\n";
+    "Raises the feature level after all brokers have been upgraded. They then\n"
+    "write formats that older releases cannot read, so a rollback is no\n"
+    "longer possible. By default the cluster finalizes automatically one day\n"
+    "after the last broker started (cluster.finalize.after.ms).\n";
 
 static int tell(const struct cli *cli, unsigned now, unsigned newest,
                 const char *text)

@@ -11,9 +11,9 @@ const struct cli_option completion_options[] = {
     CLI_CLIENT_OPTIONS, CLI_WAIT_OPTION, {0}};
 const struct cli_option man_options[] = {{0}};
 const char completion_more[] =
-    "The scripts offer names of topics and groups as well, which they get by\n"
-    "`flotilla completion topics` and `flotilla completion groups` from the\n"
-    "cluster that the line names.\n"
+    "The scripts also complete topic and group names. They fetch these from\n"
+    "the cluster with `flotilla completion topics` and `flotilla completion\n"
+    "groups`.\n"
     "Examples:\n"
     "  flotilla completion bash > /etc/bash_completion.d/flotilla\n"
     "  flotilla completion zsh > \"${fpath[1]}/_flotilla\"\n"
@@ -414,19 +414,33 @@ int man_run(struct cli *cli)
         printf(".TP\n%d\n%s\n", s->status, s->text);
     }
     printf(
-        ".SH ENVIRONMENT\n.TP\nFLOTILLA_BOOTSTRAP_SERVER\nbrokers to ask "
-        "first, where \\-b is not given\n"
-        ".TP\nFLOTILLA_\\fIKEY\\fR, KAFKA_\\fIKEY\\fR\nkeys of the broker's "
-        "configuration, over those of its file: a dot becomes one underscore, "
-        "an underscore two, a hyphen three\n"
-        ".SH FILES\n.TP\nserver.properties\nconfiguration of a broker, Kafka's "
-        "format and names\n"
-        ".TP\n\\fIlog.dirs\\fR/../pid\nprocess id of a broker while it runs\n"
-        ".SH SIGNALS\n.TP\nSIGTERM, SIGINT\nend a broker in order: its "
-        "leaderships are handed over first; a second one ends it at once\n"
-        ".TP\nSIGHUP\na broker reads its configuration again: what can be "
-        "changed while it runs is, the log tells what needs a restart, and a "
-        "file with a mistake changes nothing\n"
-        ".TP\nSIGUSR1, SIGUSR2\nchange nothing\n");
+        ".SH ENVIRONMENT\n"
+        ".TP\n"
+        "FLOTILLA_BOOTSTRAP_SERVER\n"
+        "bootstrap brokers, if \\-b is not given\n"
+        ".TP\n"
+        "FLOTILLA_\\fIKEY\\fR, KAFKA_\\fIKEY\\fR\n"
+        "broker configuration keys, which override the file. Write one "
+        "underscore for a dot, two for an underscore and three for a "
+        "hyphen.\n"
+        ".SH FILES\n"
+        ".TP\n"
+        "server.properties\n"
+        "broker configuration, in Kafka's format\n"
+        ".TP\n"
+        "\\fIlog.dirs\\fR/../pid\n"
+        "process id of the running broker\n"
+        ".SH SIGNALS\n"
+        ".TP\n"
+        "SIGTERM, SIGINT\n"
+        "transfer leadership and stop the broker. A second signal stops it "
+        "immediately.\n"
+        ".TP\n"
+        "SIGHUP\n"
+        "reload the configuration. Dynamic keys apply at once, and the log "
+        "names those that need a restart. An invalid file changes nothing.\n"
+        ".TP\n"
+        "SIGUSR1, SIGUSR2\n"
+        "ignored\n");
     return EXIT_DONE;
 }

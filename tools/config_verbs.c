@@ -26,40 +26,42 @@
 
 enum { OP_SET = 0, OP_DELETE = 1 };
 
-#define ENTITY_OPTIONS                                                       \
-    {"topic", 't', "TOPIC", "the configuration of a topic"},                 \
-    {                                                                        \
-        "node", 'n', "ID", "of one broker (default: what all brokers share)" \
+#define ENTITY_OPTIONS                                                \
+    {"topic", 't', "TOPIC", "the configuration of a topic"},          \
+    {                                                                 \
+        "node", 'n', "ID",                                            \
+            "the configuration of one broker (default: cluster-wide)" \
     }
 
 const struct cli_option config_get_options[] = {
     CLI_CLIENT_OPTIONS,
     ENTITY_OPTIONS,
-    {"all", 'a', NULL, "also what is at its default"},
+    {"all", 'a', NULL, "include keys at their default values"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const struct cli_option config_set_options[] = {
     CLI_CLIENT_OPTIONS,
     ENTITY_OPTIONS,
-    {"unset", 'u', "KEY", "back to the default"},
-    {"dry-run", 0, NULL, "only check, and show what would change"},
+    {"unset", 'u', "KEY", "reset a key to its default"},
+    {"dry-run", 0, NULL, "validate, and show what would change"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const struct cli_option topic_alter_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"config", 'c', "KEY=VALUE", "configuration of the topic"},
-    {"unset", 'u', "KEY", "back to the default"},
-    {"dry-run", 0, NULL, "only check, and show what would change"},
+    {"config", 'c', "KEY=VALUE", "set a topic configuration key"},
+    {"unset", 'u', "KEY", "reset a key to its default"},
+    {"dry-run", 0, NULL, "validate, and show what would change"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 
 const char config_get_more[] =
-    "Without KEYs: those that were changed. -o wide says what each is for.\n"
-    "SOURCE is who set it; \"server start\" stands for server.properties, the\n"
-    "environment and -D, `flotilla server --check` says which of them.\n"
+    "Without KEY, shows the keys that are not at their defaults. -o wide adds\n"
+    "descriptions. SOURCE says where a value was set. \"server start\" stands\n"
+    "for server.properties, the environment or -D; `flotilla server --check`\n"
+    "says which.\n"
     "Examples:\n"
     "  flotilla config get --topic orders retention.ms\n"
     "  flotilla config get --node 1 --all -o wide\n";

@@ -25,31 +25,31 @@ const struct cli_option consume_options[] = {
     CLI_CLIENT_OPTIONS,
     {"regex", 'r', NULL, "TOPICs are regular expressions"},
     {"offset", 'o', "WHERE", WHERE_WORDS " (default beginning)"},
-    {"until", 'u', "WHERE", "end before this place in every partition"},
-    {"partition", 'p', "NUMBER", "only this one (may be repeated)"},
-    {"exit", 'e', NULL, "end when everything there is has been read"},
-    {"count", 'n', "COUNT", "end after this many records"},
-    {"idle", 0, "SECONDS", "end when nothing was written for so long (124)"},
-    {"group", 'g', "GROUP", "read as a member of this group and commit"},
-    {"format", 'f', "FORMAT", "of a record (default '%v\\n')"},
-    {"json", 'j', NULL, "one JSON object a line"},
+    {"until", 'u', "WHERE", "stop before this position in every partition"},
+    {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
+    {"exit", 'e', NULL, "exit at the end of the partitions"},
+    {"count", 'n', "COUNT", "exit after this many records"},
+    {"idle", 0, "SECONDS",
+     "exit with status 124 if no record arrives for this long"},
+    {"group", 'g', "GROUP", "join this consumer group and commit offsets"},
+    {"format", 'f', "FORMAT", "record format (default '%v\\n')"},
+    {"json", 'j', NULL, "print one JSON object per line"},
     CLI_WAIT_OPTION,
     {0}};
 
 const char consume_more[] =
-    "A TOPIC that begins with ^ is a regular expression, as all are with\n"
-    "--regex: it stands for the topics that have it somewhere in their name.\n"
-    "Without --exit, --until and --partition, partitions and such topics that "
-    "are\nmade later are read as well.\n"
-    "FORMAT knows %k key, %v value, %t topic, %p partition, %o offset,\n"
-    "%T timestamp in milliseconds, %h headers, %K and %S length of key and "
-    "value, %%,\n\\n, \\t, \\r, \\0, \\xNN, \\\\. A null is printed as "
+    "A TOPIC that begins with ^, or any TOPIC with --regex, is a regular\n"
+    "expression that may match anywhere in a name. Without --exit, --until\n"
+    "and --partition, new partitions and new matching topics are read too.\n"
+    "FORMAT accepts %k key, %v value, %t topic, %p partition, %o offset, %T\n"
+    "timestamp in milliseconds, %h headers, %K key length, %S value length,\n"
+    "%%, \\n, \\t, \\r, \\0, \\xNN and \\\\. A null prints "
     "nothing.\n" WHERE_TIMES
-    "-N counts the records of each partition, +N its offsets.\n"
-    "With --group, --offset is beginning or end: where a group begins that "
-    "has\ncommitted nothing. What does not come for --wait is given up, but "
-    "not what\nis still to be written: that is waited for without end, or for "
-    "--idle. Examples:\n"
+    "-N counts the records of each partition, and +N its offsets.\n"
+    "With --group, --offset is beginning or end, and applies where the group\n"
+    "has no committed offset. --wait is the timeout for fetching existing\n"
+    "records. New records are awaited indefinitely, or for --idle.\n"
+    "Examples:\n"
     "  flotilla consume orders -o -5 -e\n"
     "  flotilla consume orders returns -f '%t %p %o %k %v\\n'\n"
     "  flotilla consume orders -o @-2h --until @-1h\n"

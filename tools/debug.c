@@ -37,24 +37,20 @@
 const struct cli_option debug_bundle_options[] = {
     CLI_CLIENT_OPTIONS,
     {"file", 'o', "FILE",
-     "the archive (default flotilla-debug-TIME.tar.gz); one that is there is "
-     "replaced"},
+     "archive to write or overwrite (default flotilla-debug-TIME.tar.gz)"},
     {"config", 0, "FILE",
      "server.properties of this machine's broker (default " CONFIG_INSTALLED
      ")"},
-    {"define", 'D', "KEY=VALUE", "log.dirs=DIR, where no file says it"},
-    {"log", 0, "FILE", "the broker's log, where it is not found"},
+    {"define", 'D', "KEY=VALUE", "log.dirs=DIR, if no file sets it"},
+    {"log", 0, "FILE",
+     "the broker's log file, if it is not found automatically"},
     CLI_WAIT_OPTION,
     {0}};
 const char debug_bundle_more[] =
-    "It has what the cluster says of its brokers, topics and groups, and of "
-    "this\n"
-    "machine's broker the configuration, metrics, health, log and limits. "
-    "Passwords\n"
-    "and keys are hidden, records are not read; names of topics, groups and "
-    "hosts are\n"
-    "in it. summary.txt says what is missing, for instance since no broker "
-    "answers.\n"
+    "The archive has the cluster's brokers, topics and groups, and this\n"
+    "machine's broker's configuration, metrics, health, log and limits. It\n"
+    "has no records, passwords or keys, but does name topics, groups and\n"
+    "hosts. summary.txt lists anything that could not be collected.\n"
     "Examples:\n"
     "  flotilla debug bundle\n"
     "  flotilla debug bundle --config "

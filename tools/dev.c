@@ -35,32 +35,28 @@
 #define ADMIN_KEY "admin.listener"
 
 const struct cli_option dev_options[] = {
-    {"brokers", 'n', "COUNT", "how many brokers (default 3)"},
-    {"port", 0, "PORT", "of the first broker (default 9092)"},
-    {"data", 0, "DIR", "where everything lies (default ./flotilla-data)"},
+    {"brokers", 'n', "COUNT", "number of brokers (default 3)"},
+    {"port", 0, "PORT", "port of the first broker (default 9092)"},
+    {"data", 0, "DIR", "directory for data and logs (default ./flotilla-data)"},
     {"ephemeral", 0, NULL, "use a temporary directory, removed at the end"},
     {"secure", 0, NULL,
-     "clients log in over TLS; DIR/client.properties is how"},
-    {"define", 'D', "KEY=VALUE", "a key of every broker's configuration"},
+     "require TLS and a password; clients use DIR/client.properties"},
+    {"define", 'D', "KEY=VALUE", "set a configuration key on every broker"},
     {0}};
 
 const char dev_more[] =
-    "Broker N listens on PORT+N-1, answers metrics and health checks on port\n"
-    "9643+N (or that of -D admin.listener=HOST:PORT, +N-1), and keeps data,\n"
-    "server.properties, pid and broker.log in DIR/broker-N. A line\n"
-    "\"ready: HOST:PORT,...\" is printed when all accept requests. A broker "
-    "that\n"
-    "died is reported; `flotilla server --config "
-    "DIR/broker-N/server.properties`\n"
-    "starts it again. `{n}` in a VALUE of -D is the number of the broker, as "
-    "in\n"
-    "-D broker.rack=rack-{n}. Ctrl-C stops all.\n"
-    "With --secure brokers and clients talk in TLS, by certificates that are "
-    "made\nat the first start. `admin` may do everything, with the password "
-    "in\n"
-    "DIR/password; how to log in is in DIR/client.properties "
-    "(--command-config,\n"
-    "also of Kafka's tools) and in DIR/kcat.conf (kcat -F).\n";
+    "Broker N listens on PORT+N-1 and serves metrics on port 9643+N (with -D\n"
+    "admin.listener=HOST:PORT, on PORT+N-1). Its data, server.properties, pid\n"
+    "and broker.log are in DIR/broker-N. The line \"ready: HOST:PORT,...\" is\n"
+    "printed when all brokers accept requests. Ctrl-C stops them.\n"
+    "A broker that exits is reported, but not restarted. To restart it:\n"
+    "  flotilla server --config DIR/broker-N/server.properties\n"
+    "{n} in a -D value stands for the broker's id, as in -D\n"
+    "broker.rack=rack-{n}.\n"
+    "--secure generates certificates at the first start, and the super user\n"
+    "admin with the password in DIR/password. Connect with --command-config\n"
+    "DIR/client.properties, also from Kafka's tools, or kcat -F\n"
+    "DIR/kcat.conf.\n";
 
 struct dev_broker {
     int number;

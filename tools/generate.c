@@ -8,7 +8,8 @@
 
 const struct cli_option generate_options[] = {{0}};
 const char generate_alerts_more[] =
-    "For a file that Prometheus reads; it asks every broker's admin port:\n"
+    "Save the rules to a file, and have Prometheus scrape every broker's\n"
+    "admin port:\n"
     "  scrape_configs:\n"
     "  - job_name: flotilla\n"
     "    static_configs:\n"

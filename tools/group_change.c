@@ -105,16 +105,16 @@ int group_delete_run(struct cli *cli)
 /* ---- delete-offsets ------------------------------------------------------ */
 const struct cli_option group_delete_offsets_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"topic", 't', "TOPIC", "what it has committed there (may be repeated)"},
-    {"partition", 'p', "NUMBER", "only of this one (may be repeated)"},
+    {"topic", 't', "TOPIC", "topic whose offsets to delete (may be repeated)"},
+    {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char group_delete_offsets_more[] =
-    "No member may read the topic at that time. The group begins there anew, "
-    "by\n"
-    "its clients' auto.offset.reset. Examples:\n"
+    "No member may be subscribed to the topic. Consumers then start there\n"
+    "according to their auto.offset.reset.\n"
+    "Examples:\n"
     "  flotilla group delete-offsets billing --topic orders --dry-run\n"
     "  flotilla group delete-offsets billing --topic orders -p 3 --yes\n";
 
@@ -259,15 +259,19 @@ int group_delete_offsets_run(struct cli *cli)
 const struct cli_option group_reset_offsets_options[] = {
     CLI_CLIENT_OPTIONS,
     {"to", 0, "WHERE", WHERE_WORDS},
-    {"shift-by", 0, "COUNT", "from what is committed, may be negative"},
-    {"topic", 't', "TOPIC", "only this one (default: all it has committed)"},
-    {"partition", 'p', "NUMBER", "only this one of --topic (may be repeated)"},
+    {"shift-by", 0, "COUNT",
+     "add COUNT, which may be negative, to the committed offsets"},
+    {"topic", 't', "TOPIC",
+     "only this topic (default: all with committed offsets)"},
+    {"partition", 'p', "NUMBER",
+     "only this partition of --topic (may be repeated)"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char group_reset_offsets_more[] = WHERE_TIMES WHERE_OFFSETS
-    "The group must have no members at that time. Examples:\n"
+    "The group must have no active members.\n"
+    "Examples:\n"
     "  flotilla group reset-offsets billing --to beginning --dry-run\n"
     "  flotilla group reset-offsets billing --topic orders --shift-by -100\n";
 

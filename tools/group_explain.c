@@ -15,21 +15,21 @@
 const struct cli_option group_explain_options[] = {
     CLI_CLIENT_OPTIONS,
     {"stuck", 0, "SECONDS",
-     "what has not moved for so long is stuck (default 30)"},
+     "time without progress after which a partition is stuck (default 30)"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char group_explain_more[] =
-    "For each partition that the group has read:\n"
-    "  read     it has all there is\n"
-    "  current  it keeps up: what is left is younger than --stuck\n"
-    "  slow     it gets on, but is behind\n"
-    "  unknown  it has committed nothing, or the end is not told\n"
-    "  stuck    somebody has it, but what is committed does not move\n"
-    "  waits    as stuck, and a transaction is open there: who reads "
-    "committed\n"
-    "           records only gets no further\n"
-    "  gone     no member has it\n";
+    "The state of each partition is one of:\n"
+    "  read     the group has read everything\n"
+    "  current  the unread records are younger than --stuck\n"
+    "  slow     the group makes progress, but lags\n"
+    "  unknown  there is no committed offset, or the end offset is "
+    "unavailable\n"
+    "  stuck    a member owns the partition, but its offset does not advance\n"
+    "  waits    stuck, and an open transaction blocks read_committed "
+    "consumers\n"
+    "  gone     no member owns the partition\n";
 
 /* ---- what its coordinator knows ------------------------------------------ */
 static int16_t explain_error(const void *response)

@@ -10,15 +10,16 @@
 #include "tools/output.h"
 
 const struct cli_option log_dump_options[] = {
-    {"json", 0, NULL, "one JSON object a line"}, CLI_OUTPUT_OPTION, {0}};
+    {"json", 0, NULL, "print one JSON object per line"},
+    CLI_OUTPUT_OPTION,
+    {0}};
 const struct cli_option log_verify_options[] = {CLI_OUTPUT_OPTION, {0}};
 
 const char log_more[] =
-    "PATH is the directory of a partition "
-    "(DIR/broker-N/data/partitions/TOPIC-N.*)\nor one of its .log files. Only "
-    "what has settled in segments is seen, not what\nis still in the "
-    "write-ahead log. Nothing is changed; a running broker is not\ndisturbed. "
-    "The exit status is 1 when something is damaged.\n";
+    "PATH is a partition's directory (DIR/broker-N/data/partitions/TOPIC-N.*)\n"
+    "or one of its .log files. Records that are only in the write-ahead log\n"
+    "are not shown. The command only reads, and is safe on a running broker.\n"
+    "The exit status is 1 if it finds corruption.\n";
 
 struct dumping {
     const struct cli *cli;

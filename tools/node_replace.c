@@ -26,18 +26,21 @@
 const struct cli_option node_replace_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_CONFIRM_OPTIONS,
-    {"lose-data", 0, NULL, "also where nobody else has what was on the disk"},
+    {"lose-data", 0, NULL,
+     "proceed even if the disk held the only copy of some data"},
     CLI_OUTPUT_OPTION,
-    {"no-wait", 0, NULL, "do not wait until it is done"},
-    {"wait", 0, "SECONDS", "stop watching after this time (it goes on)"},
+    {"no-wait", 0, NULL, "do not wait for completion"},
+    {"wait", 0, "SECONDS",
+     "stop waiting after this time; the operation continues"},
     {0}};
 const char node_replace_more[] =
-    "For a broker whose disk is lost for good. Started with the same node.id "
-    "and an\nempty directory, it waits until this allows it in, and then gets "
-    "new replicas\nin place of those it had, copied from the others. Its old "
-    "directory, should it\nturn up again, is refused. A disk that is only not "
-    "mounted has everything\nstill: mount it instead.\nExample:\n  flotilla "
-    "node replace-disk 2 --yes --wait 600\n";
+    "Use this when a broker has permanently lost its disk. Started with the\n"
+    "same node.id and an empty directory, the broker waits for this command,\n"
+    "and then copies its replicas from the others. Its old directory is\n"
+    "rejected from then on. If the disk is merely unmounted, mount it\n"
+    "instead.\n"
+    "Example:\n"
+    "  flotilla node replace-disk 2 --yes --wait 600\n";
 
 /* ---- what would be lost -------------------------------------------------- */
 static bool needs(const struct nodes *nodes,

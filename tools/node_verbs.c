@@ -21,35 +21,35 @@
 
 #define RIGHTS_MS 2000
 
-#define WATCH_OPTIONS                                     \
-    {"no-wait", 0, NULL, "do not wait until it is done"}, \
-    {                                                     \
-        "wait", 0, "SECONDS",                             \
-            "stop watching after this time (it "          \
-            "goes on)"                                    \
+#define WATCH_OPTIONS                                               \
+    {"no-wait", 0, NULL, "do not wait for completion"},             \
+    {                                                               \
+        "wait", 0, "SECONDS",                                       \
+            "stop waiting after this time; the operation continues" \
     }
 
 const struct cli_option node_list_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const char node_list_more[] =
-    "STATE is up, down, draining, or drained: nothing of what was to go is "
-    "left\nthere. BYTES are those of its replicas, where it can tell. A VOTER "
-    "has a vote\non the metadata.\n";
+    "STATE is up, down, draining or drained. BYTES is the size of its\n"
+    "replicas, if known. VOTER says whether it votes in the metadata group.\n";
 
 const struct cli_option node_drain_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"leaders", 0, NULL, "only what it leads (the default)"},
-    {"data", 0, NULL, "its replicas as well"},
-    {"for", 0, "TIME", "take it back after this time: 90s, 10m, 2h, 1d"},
+    {"leaders", 0, NULL, "move only leadership (the default)"},
+    {"data", 0, NULL, "move its replicas too"},
+    {"for", 0, "TIME", "undrain after this time: 90s, 10m, 2h, 1d"},
     CLI_UNASKED_OPTIONS,
     CLI_OUTPUT_OPTION,
     WATCH_OPTIONS,
     {0}};
 const char node_drain_more[] =
-    "Others lead in its place, while clients go on. With --data its replicas "
-    "go to\nothers too, and it gets no new ones. Both last until `flotilla "
-    "node undrain`.\nCtrl-C stops watching, not the work.\nExamples:\n"
-    "  flotilla node drain 2 --for 10m    before its machine restarts\n"
+    "Other brokers take over leadership while clients keep working. With\n"
+    "--data, the replicas move too, and the broker gets no new ones. A drain\n"
+    "lasts until `flotilla node undrain`. Ctrl-C stops only the progress\n"
+    "display.\n"
+    "Examples:\n"
+    "  flotilla node drain 2 --for 10m\n"
     "  flotilla node drain 2 --data --dry-run\n";
 
 const struct cli_option node_undrain_options[] = {CLI_CLIENT_OPTIONS,
@@ -64,20 +64,22 @@ const struct cli_option node_remove_options[] = {CLI_CLIENT_OPTIONS,
                                                  WATCH_OPTIONS,
                                                  {0}};
 const char node_remove_more[] =
-    "Drains the broker first; once it has nothing any more and does not run, "
-    "the\ncluster forgets it, with its vote. One that is dead is removed in "
-    "the same way:\nwhat it had is copied from the other replicas. `flotilla "
-    "node undrain` lets it\ncome back.\nExample:\n  flotilla node remove 2 "
-    "--yes --wait 600\n";
+    "Drains the broker, and unregisters it once it is empty and stopped. A\n"
+    "dead broker's replicas are copied from the surviving ones. A removed\n"
+    "broker cannot rejoin until `flotilla node undrain`.\n"
+    "Example:\n"
+    "  flotilla node remove 2 --yes --wait 600\n";
 
 const struct cli_option node_succeed_options[] = {
     CLI_CLIENT_OPTIONS,  {"with", 0, "ID", "the broker that gets its replicas"},
     CLI_CONFIRM_OPTIONS, CLI_OUTPUT_OPTION,
     WATCH_OPTIONS,       {0}};
 const char node_succeed_more[] =
-    "As `flotilla node remove`, but all replicas go to one broker, whatever "
-    "its rack.\nWhere that has one already, the cluster chooses "
-    "another.\nExample:\n  flotilla node replace 2 --with 5 --yes\n";
+    "Like `flotilla node remove`, but all replicas go to one broker,\n"
+    "regardless of its rack. Where that broker already has a replica, the\n"
+    "cluster picks another.\n"
+    "Example:\n"
+    "  flotilla node replace 2 --with 5 --yes\n";
 
 /* ---- asking -------------------------------------------------------------- */
 static bool ask(const struct cli *cli, bool moves, struct nodes *out,

@@ -7,10 +7,10 @@
 #include "tools/partition_verbs.h"
 
 const char partition_describe_more[] =
-    "A row for each replica, the preferred leader first. STATE is leader, in "
-    "sync,\nbehind or down; or no leader, when there is none to compare the "
-    "replica with.\nMOVE says which replicas are joining or leaving. -o wide "
-    "adds the leader epoch\nand each replica's directory.\nExample:\n"
+    "Prints a row per replica, preferred leader first. STATE is leader, in\n"
+    "sync, behind, down or no leader. MOVE marks replicas that are joining or\n"
+    "leaving. -o wide adds the leader epoch and each replica's directory.\n"
+    "Example:\n"
     "  flotilla partition describe orders/3\n";
 
 static bool is_up(const struct node *n)

@@ -36,36 +36,41 @@
 
 const struct cli_option partition_move_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"to", 't', "ID,ID,...",
-     "brokers that shall have it, the preferred leader first"},
-    {"off", 0, "ID", "away from this broker; the cluster's rules say where to"},
-    {"factor", 0, "COUNT", "so many replicas, placed by the same rules"},
-    {"cancel", 0, NULL, "back to the brokers that it had"},
+    {"to", 't', "ID,ID,...", "new replica list, preferred leader first"},
+    {"off", 0, "ID",
+     "move replicas off this broker; the cluster picks the destinations"},
+    {"factor", 0, "COUNT",
+     "new replication factor; the cluster picks the brokers"},
+    {"cancel", 0, NULL, "cancel the move and restore the old replicas"},
     CLI_UNASKED_OPTIONS,
-    {"no-wait", 0, NULL, "do not wait until it is done"},
-    {"wait", 0, "SECONDS", "stop watching after this time (it goes on)"},
+    {"no-wait", 0, NULL, "do not wait for completion"},
+    {"wait", 0, "SECONDS",
+     "stop waiting after this time; the operation continues"},
     CLI_OUTPUT_OPTION,
     {0}};
 const char partition_move_more[] =
-    "TOPIC/N is a partition, TOPIC alone all of its partitions: the brokers "
-    "named\ntake turns as their preferred leaders. The number of replicas may "
-    "change.\nRecords are copied while clients go on; a replica is given up "
-    "when the others\nhave everything. What takes longer than --wait goes on "
-    "by itself: see `flotilla\nplan list`.\nExamples:\n  flotilla "
-    "partition move orders/3 --to 1,2,4\n  flotilla partition move orders "
-    "--off 2\n  flotilla partition move orders --factor 5\n  flotilla "
-    "partition move orders --cancel\n";
+    "TOPIC/N is one partition. TOPIC alone means all its partitions, whose\n"
+    "preferred leaders rotate over the listed brokers. The replication factor\n"
+    "may change. Clients keep working, and an old replica is deleted once the\n"
+    "new ones have caught up. A move continues after --wait expires; see\n"
+    "`flotilla plan list`.\n"
+    "Examples:\n"
+    "  flotilla partition move orders/3 --to 1,2,4\n"
+    "  flotilla partition move orders --off 2\n"
+    "  flotilla partition move orders --factor 5\n"
+    "  flotilla partition move orders --cancel\n";
 const struct cli_option partition_transfer_options[] = {
     CLI_CLIENT_OPTIONS,
     {"to", 't', "ID", "the new leader (default: the next replica in sync)"},
     CLI_UNASKED_OPTIONS,
-    {"no-wait", 0, NULL, "do not wait until it is done"},
+    {"no-wait", 0, NULL, "do not wait for completion"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char partition_transfer_more[] =
-    "The broker needs a replica that is in sync. It becomes the preferred "
-    "leader, so\nit leads again after a restart. Nothing is copied.\nExample:\n"
+    "The broker must have an in-sync replica. It becomes the preferred\n"
+    "leader, so it also leads after a restart. No data is copied.\n"
+    "Example:\n"
     "  flotilla partition transfer-leader orders/3 --to 2\n";
 const struct cli_option partition_moves_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};

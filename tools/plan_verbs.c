@@ -25,22 +25,28 @@ const struct cli_option plan_change_options[] = {CLI_CLIENT_OPTIONS,
                                                  CLI_WAIT_OPTION,
                                                  {0}};
 const char plan_list_more[] =
-    "drain-2 and remove-2: what broker 2 is to lose; moves: what was asked for "
-    "one by\none, or is done by itself; balance: while there is one, these are "
-    "part of it;\nsync-2: what broker 2 has, but not all of it. `flotilla plan "
-    "show` lists the\npartitions of one.\n";
+    "A plan is a set of pending replica moves:\n"
+    "  drain-ID, remove-ID  moves off that broker\n"
+    "  moves                individual and automatic moves\n"
+    "  balance              a balance, including individual moves made "
+    "meanwhile\n"
+    "  sync-ID              replicas on that broker that are catching up\n"
+    "`flotilla plan show` lists the partitions of a plan.\n";
 const char plan_cancel_more[] =
-    "Nothing more begins, and partitions on their way go back to the brokers "
-    "that\nthey had. Those that are done stay where they are.\nExample:\n  "
-    "flotilla plan cancel drain-2\n";
+    "No further moves start, and partitions in flight return to their old\n"
+    "brokers. Completed moves are kept.\n"
+    "Example:\n"
+    "  flotilla plan cancel drain-2\n";
 const char plan_pause_more[] =
-    "No replica begins to move, and nothing is copied of those that do, until "
-    "\n`flotilla plan resume`. Clients notice nothing.\n";
+    "No move starts, and running moves copy nothing, until `flotilla plan\n"
+    "resume`. Clients are not affected.\n";
 const char plan_limit_more[] =
-    "How much a broker receives in a second of the replicas that move. auto, "
-    "as it is\nat first: as much as leaves producers at most twice the latency "
-    "that they had.\nExamples:\n  flotilla plan limit 200MB\n  flotilla plan "
-    "limit auto\n";
+    "RATE is the bytes per second that each broker may receive for moves. The\n"
+    "default, auto, adapts the rate to keep produce latency within twice its\n"
+    "baseline.\n"
+    "Examples:\n"
+    "  flotilla plan limit 200MB\n"
+    "  flotilla plan limit auto\n";
 
 /* ---- looking ------------------------------------------------------------- */
 int plan_list_run(struct cli *cli)

@@ -17,46 +17,47 @@
 const struct cli_option produce_options[] = {
     CLI_CLIENT_OPTIONS,
     {"file", 'l', "FILE",
-     "read lines from it, not from standard input (may be repeated)"},
+     "read lines from FILE instead of standard input (may be repeated)"},
     {"encoding", 0, "NAME",
-     "of the input, without a byte-order mark (default UTF-8); " INPUT_BYTES
-     ": take it as it is"},
-    {"key", 'k', "TEXT", "of every record that has none of its own"},
-    {"key-separator", 'K', "TEXT", "what ends the key of a line"},
-    {"key-optional", 0, NULL, "a line without the separator has no key"},
-    {"header", 'H', "NAME=VALUE", "a header of every record"},
-    {"timestamp", 0, "TIME", "of every record (default: now)"},
-    {"partition", 'p', "NUMBER", "of every record (default: by key)"},
-    {"json", 'j', NULL, "every line is a JSON object, as consume --json has"},
-    {"null", 'Z', NULL, "an empty value or key is null"},
-    {"acks", 0, "0|1|all", "when a record counts as written (default all)"},
+     "encoding of input without a byte-order mark (default UTF-8), "
+     "or " INPUT_BYTES " for no conversion"},
+    {"key", 'k', "TEXT", "key for records that have none"},
+    {"key-separator", 'K', "TEXT", "separator between key and value"},
+    {"key-optional", 0, NULL, "allow lines without a key"},
+    {"header", 'H', "NAME=VALUE", "add a header to every record"},
+    {"timestamp", 0, "TIME", "timestamp of every record (default: now)"},
+    {"partition", 'p', "NUMBER", "partition to write to (default: by key)"},
+    {"json", 'j', NULL, "read JSON objects, as printed by consume --json"},
+    {"null", 'Z', NULL, "write empty keys and values as null"},
+    {"acks", 0, "0|1|all", "acknowledgements required (default all)"},
     {"compression", 'z', "none|gzip|snappy|lz4|zstd",
-     "how batches are packed (default none)"},
+     "compression codec (default none)"},
     {"verbose", 'v', NULL,
      "print partition and offset of every record (-1 with --acks 0)"},
     CLI_WAIT_OPTION,
     {0}};
 
 const char produce_more[] =
-    "Every line is a record; the producer is idempotent unless --acks says\n"
-    "less than all. Lines end as on Unix, Windows or old Macs; a byte-order\n"
-    "mark is no part of a line. --key-separator knows \\t, \\r, \\0, \\xNN\n"
+    "Each line is a record. Lines end with LF, CRLF or CR, and a byte-order\n"
+    "mark is skipped. A FILE given without --file is written whole as one\n"
+    "record; - is standard input. --key-separator accepts \\t, \\r, \\0, "
+    "\\xNN\n"
     "and \\\\.\n"
-    "A key goes to the same partition as with kcat and librdkafka; with\n"
-    "-X partitioner=murmur2_random to the same as with Java's clients.\n"
-    "A FILE that is named without --file is one record with all its bytes; -\n"
-    "is standard input.\n" WHERE_TIMES
-    "With --json the fields key, value, headers (a list of [name, value]) and\n"
-    "partition count, all may be missing; null is null, \"base64:...\" is\n"
-    "bytes, another JSON value is written as its text, numbers with all their\n"
-    "digits. What else consume --json has (topic, offset, timestamp) is "
-    "passed\n"
-    "over. A copy needs as many partitions as its original. Examples:\n"
+    "With --acks all, the producer is idempotent. Keys are partitioned as by\n"
+    "kcat and librdkafka. Add -X partitioner=murmur2_random to match Java\n"
+    "clients.\n" WHERE_TIMES
+    "With --json, the optional fields are key, value, headers (a list of\n"
+    "[name, value]) and partition. null is a null, \"base64:...\" is binary\n"
+    "data, and other JSON values are written verbatim. The fields topic,\n"
+    "offset and timestamp are ignored. A copy of a topic needs as many\n"
+    "partitions as the original.\n"
+    "Examples:\n"
     "  echo 'k1:hello' | flotilla produce greetings -K :\n"
     "  flotilla produce orders -l monday.tsv -l tuesday.tsv -K '\\t'\n"
     "  flotilla produce pictures cat.jpg -k cat -H type=image/jpeg\n"
     "  echo '{\"key\":\"k1\",\"value\":{\"n\":1}}' | flotilla produce "
-    "greetings --json\n"
+    "greetings "
+    "--json\n"
     "  flotilla consume greetings -e --json | flotilla produce copy --json\n";
 
 #define FILES_MAX 256

@@ -17,13 +17,12 @@
 #define KEYS_MAX 64
 #define DEFAULT "<default>" /* as Kafka's tools write it */
 
-#define ENTITY_OPTIONS                                \
-    {"user", 0, "NAME", "of this user"},              \
-        {"client-id", 'c', "NAME",                    \
-         "of clients that call themselves so, of "    \
-         "--user alone where that is given"},         \
-    {                                                 \
-        "ip", 0, "ADDRESS", "of who connects from it" \
+#define ENTITY_OPTIONS                                        \
+    {"user", 0, "NAME", "quotas of this user"},               \
+        {"client-id", 'c', "NAME",                            \
+         "quotas of this client id, within --user if given"}, \
+    {                                                         \
+        "ip", 0, "ADDRESS", "quotas of this IP address"       \
     }
 
 const struct cli_option quota_get_options[] = {CLI_CLIENT_OPTIONS,
@@ -34,23 +33,26 @@ const struct cli_option quota_get_options[] = {CLI_CLIENT_OPTIONS,
 const struct cli_option quota_set_options[] = {
     CLI_CLIENT_OPTIONS,
     ENTITY_OPTIONS,
-    {"unset", 'u', "KEY", "no quota of this kind (may be repeated)"},
-    {"dry-run", 0, NULL, "only check whether it would be set"},
+    {"unset", 'u', "KEY", "remove this quota (may be repeated)"},
+    {"dry-run", 0, NULL, "validate without setting the quota"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
-const char quota_get_more[] = "Without a name: all quotas. " DEFAULT
-                              " is everybody who has none of its own.\n";
+const char quota_get_more[] =
+    "Without a name, shows all quotas. <default> applies to every client that\n"
+    "has no quota of its own.\n";
 const char quota_set_more[] =
-    "KEY is producer_byte_rate or consumer_byte_rate (bytes a second),\n"
-    "request_percentage (of one thread's time) or controller_mutation_rate\n"
-    "(partitions created and deleted a second); of an address it is\n"
-    "connection_creation_rate (connections a second). Each broker keeps them "
-    "for\nitself. The name '" DEFAULT
-    "' is everybody who has none of its own.\nExamples:\n"
+    "KEY is one of these. Each broker enforces quotas separately.\n"
+    "  producer_byte_rate        bytes per second\n"
+    "  consumer_byte_rate        bytes per second\n"
+    "  request_percentage        percent of one thread's time\n"
+    "  controller_mutation_rate  partitions created or deleted per second\n"
+    "  connection_creation_rate  connections per second, with --ip\n"
+    "The name '<default>' applies to every client that has no quota of its\n"
+    "own.\n"
+    "Examples:\n"
     "  flotilla quota set producer_byte_rate=1000000 --client-id importer\n"
-    "  flotilla quota set consumer_byte_rate=5000000 --client-id '" DEFAULT
-    "'\n"
+    "  flotilla quota set consumer_byte_rate=5000000 --client-id '<default>'\n"
     "  flotilla quota set --client-id importer --unset producer_byte_rate\n";
 
 /* ---- who ----------------------------------------------------------------- */

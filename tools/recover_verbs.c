@@ -31,14 +31,14 @@ const struct cli_option partition_recover_options[] = {CLI_CLIENT_OPTIONS,
                                                        CLI_WAIT_OPTION,
                                                        {0}};
 const char partition_recover_more[] =
-    "For partitions without a leader, most of whose replicas were on disks "
-    "that are\nlost for good. Of those that are left the one with the latest "
-    "term, then the\nlongest log, goes on, and new ones are copied from it. "
-    "What only the others had,\nfrom its END on, is lost, acknowledged or "
-    "not. Each lost disk must have been\nreplaced before: `flotilla node "
-    "replace-disk`.\nExamples:\n  flotilla partition force-recover orders "
-    "--dry-run    what is left\n  flotilla partition force-recover orders "
-    "payments/3 --yes\n";
+    "Use this for partitions that have permanently lost a majority of their\n"
+    "replicas. The surviving replica with the latest term, then the longest\n"
+    "log, becomes the leader, and new replicas are copied from it. Records\n"
+    "from its END offset on are lost, even if they were acknowledged. First\n"
+    "declare each lost disk with `flotilla node replace-disk`.\n"
+    "Examples:\n"
+    "  flotilla partition force-recover orders --dry-run\n"
+    "  flotilla partition force-recover orders payments/3 --yes\n";
 
 static void tell(json_t *row,
                  const struct elect_leaders_response_partition_result *p,
@@ -188,19 +188,22 @@ int partition_recover_run(struct cli *cli)
 /* ---- the metadata -------------------------------------------------------- */
 const struct cli_option cluster_recover_options[] = {
     {"config", 0, "FILE", "server.properties of this machine's broker"},
-    {"define", 'D', "KEY=VALUE", "log.dirs=DIR, where no file says it"},
+    {"define", 'D', "KEY=VALUE", "log.dirs=DIR, if no file sets it"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     {0}};
 const char cluster_recover_more[] =
-    "For a cluster most of whose voters on the metadata have lost their disks "
-    "for\ngood, so that no controller is elected. On the machine of a broker "
-    "that has its\ndisk, while it is stopped; started again, it goes on from "
-    "its own copy. On one\nbroker only, and never while most of the others can "
-    "come back: there would be\ntwo clusters. Afterwards `flotilla node "
-    "replace-disk` lets the others in again,\nwith empty disks, and `flotilla "
-    "partition force-recover` brings partitions\nback.\nExample:\n  flotilla "
-    "cluster force-recover --config /etc/flotilla/server.properties\n";
+    "Use this when a majority of the metadata voters have permanently lost\n"
+    "their disks, so that no controller can be elected. Run it on the machine\n"
+    "of a stopped broker that still has its disk. When restarted, that broker\n"
+    "continues from its own copy of the metadata.\n"
+    "Run it on one broker only, and never if the others can come back with\n"
+    "their data: you would get two clusters. Afterwards, use `flotilla node\n"
+    "replace-disk` to readmit the other brokers, and `flotilla partition\n"
+    "force-recover` to recover the partitions.\n"
+    "Example:\n"
+    "  flotilla cluster force-recover --config "
+    "/etc/flotilla/server.properties\n";
 
 static void tell_alone(struct cli *cli, const char *data, bool alone)
 {

@@ -33,16 +33,16 @@
 #define WAIT_AGAIN_MS 10000
 
 const struct cli_option server_options[] = {
-    {"config", 0, "FILE", "Kafka's server.properties"},
+    {"config", 0, "FILE",
+     "configuration file, in Kafka's server.properties format"},
     {"seeds", 0, "HOST:PORT,...",
-     "peer addresses of the brokers that form the cluster, or of some of one "
-     "to "
-     "join"},
-    {"define", 'D', "KEY=VALUE", "a key of the configuration; the last wins"},
-    {"strict-config", 0, NULL, "refuse unknown keys"},
+     "peer addresses of the brokers that form the cluster, or of members of "
+     "the cluster to join"},
+    {"define", 'D', "KEY=VALUE",
+     "set a configuration key; the last value wins"},
+    {"strict-config", 0, NULL, "treat unknown keys as errors"},
     {"check", 0, NULL,
-     "start nothing: tell every problem that a start would meet, or else what "
-     "is set"},
+     "validate the configuration and print it, without starting the broker"},
     CLI_OUTPUT_OPTION,
     {0}};
 

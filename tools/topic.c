@@ -20,11 +20,13 @@
 
 const struct cli_option topic_create_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"partitions", 'p', "COUNT", "how many (default: num.partitions)"},
-    {"replicas", 'r', "COUNT", "of each (default: default.replication.factor)"},
-    {"config", 'c', "KEY=VALUE", "configuration of the topic"},
-    {"if-not-exists", 0, NULL, "be content when it exists already"},
-    {"dry-run", 0, NULL, "only check whether it would be created"},
+    {"partitions", 'p', "COUNT",
+     "number of partitions (default: num.partitions)"},
+    {"replicas", 'r', "COUNT",
+     "replication factor (default: default.replication.factor)"},
+    {"config", 'c', "KEY=VALUE", "set a topic configuration key"},
+    {"if-not-exists", 0, NULL, "succeed if the topic already exists"},
+    {"dry-run", 0, NULL, "validate without creating the topic"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
@@ -131,7 +133,7 @@ int topic_create_run(struct cli *cli)
 
 const struct cli_option topic_list_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"all", 'a', NULL, "internal topics as well"},
+    {"all", 'a', NULL, "include internal topics"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
@@ -196,7 +198,7 @@ int topic_list_run(struct cli *cli)
 
 const struct cli_option topic_describe_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"all", 'a', NULL, "configuration at its default as well"},
+    {"all", 'a', NULL, "include keys at their default values"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
@@ -365,7 +367,7 @@ int topic_describe_run(struct cli *cli)
 
 const struct cli_option topic_delete_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"internal", 0, NULL, "topics of the cluster's own as well"},
+    {"internal", 0, NULL, "allow deleting internal topics"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,

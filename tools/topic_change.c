@@ -11,14 +11,15 @@
 /* ---- add-partitions ------------------------------------------------------ */
 const struct cli_option topic_add_partitions_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"by", 0, "COUNT", "how many more"},
-    {"to", 0, "COUNT", "how many it shall have then"},
-    {"dry-run", 0, NULL, "only check whether they would be added"},
+    {"by", 0, "COUNT", "number of partitions to add"},
+    {"to", 0, "COUNT", "new total number of partitions"},
+    {"dry-run", 0, NULL, "validate without adding partitions"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char topic_add_partitions_more[] =
-    "A key may go to another partition than before. Example:\n"
+    "Existing keys may map to different partitions afterwards.\n"
+    "Example:\n"
     "  flotilla topic add-partitions orders --to 12\n";
 
 static int partitions_of(const struct cli *cli, rd_kafka_t *rk, int *status)
@@ -116,15 +117,16 @@ int topic_add_partitions_run(struct cli *cli)
 /* ---- trim ---------------------------------------------------------------- */
 const struct cli_option topic_trim_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"before", 0, "WHERE", "delete what lies before: " WHERE_WORDS},
-    {"partition", 'p', "NUMBER", "only this one (may be repeated)"},
+    {"before", 0, "WHERE", "delete the records before: " WHERE_WORDS},
+    {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char topic_trim_more[] = WHERE_TIMES WHERE_OFFSETS
-    "BEFORE and START are the first offset kept, before and after; OFFSETS how "
-    "far\nit goes. Examples, everything older than a day, or than a moment:\n"
+    "BEFORE and START are the old and the new start offset, and OFFSETS is\n"
+    "their difference.\n"
+    "Examples:\n"
     "  flotilla topic trim orders --before @-1d --dry-run\n"
     "  flotilla topic trim orders --before @2026-11-21T13:30 --yes\n";
 

@@ -8,10 +8,11 @@
 #include "tools/cli.h"
 
 /* Options that say where. */
-#define TXN_HANGING_OPTIONS                                                \
-    {"hanging", 0, NULL, "those that no coordinator knows, by partition"}, \
-    {                                                                      \
-        "partition", 'p', "TOPIC[/N]", "only those that hang there"        \
+#define TXN_HANGING_OPTIONS                                                   \
+    {"hanging", 0, NULL, "hanging transactions, which no coordinator knows"}, \
+    {                                                                         \
+        "partition", 'p', "TOPIC[/N]",                                        \
+            "only transactions in this topic or partition"                    \
     }
 
 /* All transactions that are open in a topic's partitions: "topic", "partition",

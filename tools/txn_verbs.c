@@ -24,8 +24,8 @@
 
 const struct cli_option txn_list_options[] = {
     CLI_CLIENT_OPTIONS,
-    {"open", 0, NULL, "only those under way"},
-    {"longer", 0, "SECONDS", "only those under way for longer than this"},
+    {"open", 0, NULL, "only open transactions"},
+    {"longer", 0, "SECONDS", "only transactions open for longer than this"},
     TXN_HANGING_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
@@ -35,26 +35,25 @@ const struct cli_option txn_describe_options[] = {
 const struct cli_option txn_abort_options[] = {
     CLI_CLIENT_OPTIONS,
     TXN_HANGING_OPTIONS,
-    {"first", 0, "OFFSET", "only the one that begins there"},
-    {"producer", 0, "ID", "only those of this producer"},
+    {"first", 0, "OFFSET", "only the transaction that begins at this offset"},
+    {"producer", 0, "ID", "only transactions of this producer id"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char txn_list_more[] =
-    "Who reads committed records only waits for the transactions under way:\n"
+    "Open transactions block read_committed consumers:\n"
     "  flotilla txn list --longer 60\n"
-    "and for ever for those that hang, as no coordinator will end them:\n"
+    "Hanging transactions block them forever, because no coordinator ends\n"
+    "them:\n"
     "  flotilla txn list --hanging\n"
     "Both kinds, in one topic:\n"
     "  flotilla txn list --open --partition orders\n";
 const char txn_abort_more[] =
-    "What was written in the transaction is never read as committed, offsets\n"
-    "neither. Its producer is fenced: it is told so at its next request, and "
-    "has\n"
-    "to begin anew. What hangs is named by where it is; groups' offsets are "
-    "in\n"
-    "__consumer_offsets:\n"
+    "The transaction's records and offsets are never committed. Its producer\n"
+    "is fenced, and must be restarted. Select a hanging transaction by its\n"
+    "partition or producer id. Group offsets are in __consumer_offsets.\n"
+    "Examples:\n"
     "  flotilla txn abort --partition orders/3 --first 1234\n"
     "  flotilla txn abort --hanging --producer 17\n";
 

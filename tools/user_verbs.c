@@ -30,13 +30,13 @@ const struct cli_option user_delete_options[] = {CLI_CLIENT_OPTIONS,
                                                  CLI_WAIT_OPTION,
                                                  {0}};
 const char user_create_more[] =
-    "The password is asked for, or is the first line of standard input. Who "
-    "is\n"
-    "there already gets another one. Users log in by SCRAM-SHA-256 and\n"
-    "SCRAM-SHA-512 at listeners of SASL. Example:\n"
+    "Prompts for the password, or reads the first line of standard input. An\n"
+    "existing user gets the new password. Users authenticate on SASL\n"
+    "listeners with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN.\n"
+    "Example:\n"
     "  pwgen 24 1 | tee alice.password | flotilla user create alice\n";
 const char user_delete_more[] =
-    "Connections that are open stay, and so do the user's ACLs.\n";
+    "The user's open connections and ACLs are not affected.\n";
 
 /* ---- the password -------------------------------------------------------- */
 /* A line without its end; false: there is none, or it is too long. */

@@ -8,17 +8,17 @@
 
 #include "tools/cli.h"
 
-#define WHERE_WORDS \
-    "beginning, end, N, -N (the last N), +N (behind the first N) or @TIME"
-#define WHERE_OFFSETS                                                        \
-    "-N and +N count offsets: markers of transactions, and what is aborted " \
-    "or\n"                                                                   \
-    "compacted away, count as well.\n"
-#define WHERE_TIMES                                                         \
-    "TIME is in milliseconds since 1970 (with ten digits in seconds), or "  \
-    "2026-11-21\nor 2026-11-21T13:30 (to fractions of a second, in UTC "    \
-    "unless +01:00 or\nanother zone follows), or so long ago: @-90m, with " \
-    "s, m, h or d.\n"
+#define WHERE_WORDS                                                         \
+    "beginning, end, offset N, -N (the last N), +N (after the first N) or " \
+    "@TIME"
+#define WHERE_OFFSETS                                                         \
+    "-N and +N count offsets, including transaction markers and aborted or\n" \
+    "compacted records.\n"
+#define WHERE_TIMES                                                            \
+    "TIME is Unix time in milliseconds (in seconds if it has ten digits), a\n" \
+    "date such as 2026-11-21 or 2026-11-21T13:30:00.5 (UTC unless an offset\n" \
+    "such as +01:00 follows), or an age such as @-90m (units s, m, h and "     \
+    "d).\n"
 
 struct where {
     enum {
