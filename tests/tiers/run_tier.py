@@ -7,6 +7,7 @@ to BUILD/test-logs/NAME.log, and is printed if the part fails. The last line is
 """
 
 import argparse
+import contextlib
 import os
 import re
 import signal
@@ -25,7 +26,7 @@ FIRST_PORT = 10000
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
 HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 1800, Tier.ALL: 4 * 3600}
-STOP_SECONDS = 20
+STOP_SECONDS = 10
 LOG_LINES = 150
 
 
@@ -102,14 +103,16 @@ class Job:
         return Result(self.part, passed, failed, 0, seconds, usage.ru_utime + usage.ru_stime)
 
     def stop(self) -> None:
-        try:
+        """Interrupts the part so that it can clean up, then kills what is left of it."""
+        with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGINT)
-            self.process.wait(STOP_SECONDS)
-        except subprocess.TimeoutExpired:
+            deadline = time.monotonic() + STOP_SECONDS
+            while time.monotonic() < deadline:
+                self.process.poll()
+                os.killpg(self.process.pid, 0)  # raises when the group is empty
+                time.sleep(0.1)
             os.killpg(self.process.pid, signal.SIGKILL)
-            self.process.wait()
-        except ProcessLookupError:
-            pass
+        self.process.wait()
 
 
 def can_start(part: Part, running: list[Part]) -> bool:
