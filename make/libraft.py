@@ -39,6 +39,9 @@ BINARIES = {
 }
 # Flotilla brings its own disk and network I/O, so it needs only the consensus core.
 NOT_CORE = ("uv", "syscall", "compress", "fixture")
+# From libraft's own configure script. Its codec breaks the aliasing rules: without the
+# first flag, gcc -O2 builds a library that cannot read a cluster's configuration.
+REQUIRED_FLAGS = ("-fno-strict-aliasing", "-fstack-protector-strong")
 APT_HELPER = "/usr/lib/apt/apt-helper"
 TIMEOUT_SECONDS = 30
 
@@ -123,7 +126,8 @@ class Provider:
         )
         run(
             *self.cc, "-std=c11", "-D_GNU_SOURCE", "-w", "-fPIC", *self.cflags,
-            f"-ffile-prefix-map={work}=libraft", "-UNDEBUG" if self.asserts else "-DNDEBUG",
+            *REQUIRED_FLAGS, f"-ffile-prefix-map={work}=libraft",
+            "-UNDEBUG" if self.asserts else "-DNDEBUG",
             "-c", *core, cwd=work,
         )  # fmt: skip
         run("ar", "rcsD", "libraft.a", *sorted(path.name for path in work.glob("*.o")), cwd=work)

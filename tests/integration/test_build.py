@@ -176,6 +176,7 @@ class Sources:
             for name, text in {
                 "include/raft.h": b"/* from source */",
                 "src/core.c": b"#include <assert.h>\nvoid core(int x) { assert(x); }",
+                "src/pun.c": b"int pun(int *i, short *s) { *i = 1; *s = 0; return *i; }",
                 "src/uv_disk.c": b"#error not part of the core",
             }.items():
                 info = tarfile.TarInfo("raft-0.15.0/" + name)
@@ -241,6 +242,15 @@ def test_the_systems_library_is_used_when_it_is_the_release(sources):
 def test_the_users_archive_comes_first(sources):
     sources.on_system("0.15.0")
     assert sources.get(f"--source={sources.archive}") == "from source"
+
+
+def test_the_source_is_compiled_without_strict_aliasing(sources, tmp_path):
+    sources.get(f"--source={sources.archive}", "--cflags=-O2")
+    (tmp_path / "main.c").write_text(
+        "int pun(int *, short *); int main(void) { int i; return pun(&i, (short *)&i); }"
+    )
+    run("gcc", "-o", tmp_path / "main", tmp_path / "main.c", sources.folder / "libraft.a")
+    assert run(tmp_path / "main").returncode == 0
 
 
 def test_a_wrong_archive_from_the_user_is_an_error(sources, capsys):
