@@ -278,6 +278,8 @@ struct group {
     /* time */
     uint64_t active_until_ms; /* ticked at every tick until then */
     uint64_t urgent_until_ms; /* short election time-outs until then */
+    /* Of a follower or candidate. The core gets it before each tick. */
+    unsigned election_timeout_ms;
     bool turn_queued;
     struct group *turn_next;
     bool resting;                 /* rest.h */

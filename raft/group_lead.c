@@ -39,10 +39,7 @@ static void elect_soon(struct group *g)
     struct raft *r = &g->raft;
 
     ASSERT(r->state == RAFT_FOLLOWER || r->state == RAFT_CANDIDATE);
-    if (r->state == RAFT_FOLLOWER)
-        r->follower_state.randomized_election_timeout = soon_ms(g);
-    else
-        r->candidate_state.randomized_election_timeout = soon_ms(g);
+    g->election_timeout_ms = soon_ms(g);
     r->election_timer_start = group_now(g);
     g->urgent_until_ms = group_now(g) + URGENT_MS;
     group_activate(g, URGENT_MS);
@@ -53,11 +50,10 @@ void group_has_leader(struct group *g)
     struct raft *r = &g->raft;
 
     if (r->state != RAFT_FOLLOWER || r->follower_state.current_leader.id == 0 ||
-        r->follower_state.randomized_election_timeout >= r->election_timeout)
+        g->election_timeout_ms >= r->election_timeout)
         return;
     g->urgent_until_ms = 0;
-    r->follower_state.randomized_election_timeout = (unsigned)g->io.random(
-        &g->io, (int)r->election_timeout, 2 * (int)r->election_timeout);
+    g->election_timeout_ms = io_election_timeout(g);
 }
 
 void group_leader_gone(struct group *g)
@@ -95,7 +91,7 @@ void group_campaign_in(struct group *g, uint64_t ms)
 
     if (g->life != GROUP_OPEN || r->state != RAFT_FOLLOWER)
         return;
-    r->follower_state.randomized_election_timeout =
+    g->election_timeout_ms =
         (unsigned)ms + 300 * rank +
         (ms == 0 ? 0 : (unsigned)(env_random(g->host->env) % 100));
     r->election_timer_start = group_now(g);
@@ -315,6 +311,7 @@ void group_tick(struct group *g)
     if (g->raft.state == RAFT_LEADER)
         greet_tick(g);
     if (guard_tick(g)) {
+        io_before_tick(g);
         g->in_core++;
         g->core_tick(&g->io);
         g->in_core--;

@@ -715,19 +715,41 @@ static raft_time io_time(struct raft_io *io)
 /* Election time-outs: spread by preference, so that the preferred replica is
  * mostly first and two seldom collide; short ones after a leader's broker was
  * found dead. */
-static int io_random(struct raft_io *io, int min, int max)
+unsigned io_election_timeout(struct group *g)
 {
-    struct group *g = io->impl;
+    int min = (int)g->raft.election_timeout, max = 2 * min;
     uint64_t random = env_random(g->host->env);
     int n = g->members.n > 0 ? g->members.n : 1;
     int rank = members_rank(g, g->creation.self);
     int step = (max - min) / n;
 
     if (g->urgent_until_ms > group_now(g))
-        return 150 + 100 * rank + (int)(random % 100);
+        return (unsigned)(150 + 100 * rank + (int)(random % 100));
     if (rank >= n || step <= 0)
-        return min + (int)(random % (uint64_t)(max - min + 1));
-    return min + step * rank + (int)(random % (uint64_t)step);
+        return (unsigned)(min + (int)(random % (uint64_t)(max - min + 1)));
+    return (unsigned)(min + step * rank + (int)(random % (uint64_t)step));
+}
+
+/* The core calls this only to restart its election timer, and asserts that the
+ * result is in range. A short timeout is not, so the core gets the real one
+ * from io_before_tick: it reads the timeout only in a tick. */
+static int io_random(struct raft_io *io, int min, int max)
+{
+    struct group *g = io->impl;
+
+    (void)max;
+    g->election_timeout_ms = io_election_timeout(g);
+    return min;
+}
+
+void io_before_tick(struct group *g)
+{
+    struct raft *r = &g->raft;
+
+    if (r->state == RAFT_FOLLOWER)
+        r->follower_state.randomized_election_timeout = g->election_timeout_ms;
+    else if (r->state == RAFT_CANDIDATE)
+        r->candidate_state.randomized_election_timeout = g->election_timeout_ms;
 }
 
 void io_init(struct group *g)

@@ -6,6 +6,10 @@
 
 /* Points the group's core at this implementation. */
 void io_init(struct group *group);
+/* A new random election timeout in milliseconds. */
+unsigned io_election_timeout(struct group *group);
+/* Gives the core the group's election timeout. */
+void io_before_tick(struct group *group);
 
 /* Sends an append without entries that stands at what was last sent to the
  * peer: tells it commit index and read round. `quiet`: no answer needed. */
