@@ -151,6 +151,7 @@ PARTS = [
     target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.3.1"),
 
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
+    target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),
     target("image-test", ALONE, "containers killed and recreated", "PATIENCE=3", root=True),
     target("kubernetes-test", ALONE, "the Kubernetes manifest", root=True),
     target("testcontainers", ALONE, "Testcontainers' Kafka modules", root=True),
