@@ -13,6 +13,7 @@
 #include "tools/output.h"
 
 #define CHUNK (64 << 10)
+#define READ_MAX (1 << 20)
 #define ATTEND_MS 100
 #define NO_CONVERTER ((iconv_t)-1)
 #define MARK "\xef\xbb\xbf" /* byte-order mark, in UTF-8 */
@@ -25,6 +26,7 @@ bool input_open(struct input *in, const char *path, const char *encoding)
     struct stat st;
     *in = (struct input){.name = standard ? "standard input" : path,
                          .encoding = encoding,
+                         .line_max = INPUT_LINE_MAX,
                          .fd = STDIN_FILENO};
     if (!standard) {
         in->fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -40,6 +42,13 @@ bool input_open(struct input *in, const char *path, const char *encoding)
     return in->why[0] == '\0';
 }
 
+void input_release(struct input *in)
+{
+    mem_free(in->raw.p);
+    mem_free(in->text.p);
+    in->raw = in->text = (struct input_buffer){0};
+}
+
 void input_close(struct input *in)
 {
     if (in->converter != NULL) {
@@ -48,8 +57,7 @@ void input_close(struct input *in)
     if (in->fd > STDERR_FILENO) {
         close(in->fd);
     }
-    mem_free(in->raw.p);
-    mem_free(in->text.p);
+    input_release(in);
 }
 
 /* ---- buffers ------------------------------------------------------------- */
@@ -105,7 +113,8 @@ static void read_some(struct input *in, struct input_buffer *to)
 {
     make_room(to, CHUNK);
     bool wanted = await_input(in);
-    ssize_t n = wanted ? read(in->fd, to->p + to->end, to->room - to->end) : 0;
+    size_t most = to->room - to->end < READ_MAX ? to->room - to->end : READ_MAX;
+    ssize_t n = wanted ? read(in->fd, to->p + to->end, most) : 0;
     /* Ctrl-C ends who writes into the pipe, too, wherever that is */
     wanted = wanted && (n != 0 || in->attend == NULL || in->attend(in->arg));
     if (!wanted || (n < 0 && errno == EINTR)) {
@@ -330,20 +339,46 @@ static bool strip(struct input *in, char **line, size_t *n, bool ended)
     return true;
 }
 
+/* Drops the rest of a line that is too long, unless it seems to have no end. */
+static void skip_line(struct input *in)
+{
+    size_t n, skipped = 0;
+    while (in->skipping) {
+        bool found = find_end(in, &n);
+        in->text.begin += n + found;
+        in->searched = 0;
+        skipped += n;
+        if (!found && skipped > INPUT_LINE_MAX) {
+            snprintf(in->why, sizeof in->why,
+                     "that line has more than %d bytes", INPUT_LINE_MAX);
+        }
+        in->skipping = !found && !in->ended && in->why[0] == '\0';
+        if (in->skipping) {
+            fill(in);
+        }
+    }
+}
+
 bool input_line(struct input *in, char **line, size_t *n)
 {
     bool found;
+    skip_line(in);
     while (!(found = find_end(in, n)) && !in->ended && in->why[0] == '\0' &&
-           *n <= INPUT_LINE_MAX) {
+           *n <= in->line_max) {
         fill(in);
     }
     if (!found && !in->cr_lines && has_cr_lines(in)) {
         in->searched = 0;
         found = find_end(in, n);
     }
-    if (!found && *n > INPUT_LINE_MAX) {
-        snprintf(in->why, sizeof in->why, "it has more than %d bytes",
-                 INPUT_LINE_MAX);
+    in->too_long = *n > in->line_max;
+    if (in->too_long) {
+        *line = in->text.p;
+        *n = 0;
+        in->searched = 0;
+        in->skipping = true;
+        in->line++;
+        return true;
     }
     if (!found && (*n == 0 || in->cut || in->why[0] != '\0')) {
         return false;
@@ -358,17 +393,15 @@ bool input_line(struct input *in, char **line, size_t *n)
 bool input_rest(struct input *in, char **data, size_t *n)
 {
     while (!in->ended && in->why[0] == '\0' &&
-           left(&in->text) <= INPUT_LINE_MAX) {
+           left(&in->text) <= in->line_max) {
         read_some(in, &in->text);
     }
-    if (left(&in->text) > INPUT_LINE_MAX) {
-        snprintf(in->why, sizeof in->why, "it has more than %d bytes",
-                 INPUT_LINE_MAX);
-    } else if (in->cut) {
+    in->too_long = left(&in->text) > in->line_max;
+    if (!in->too_long && in->cut) {
         snprintf(in->why, sizeof in->why, "interrupted before its end");
     }
     *data = in->text.p + in->text.begin;
-    *n = left(&in->text);
+    *n = in->too_long ? 0 : left(&in->text);
     return in->why[0] == '\0';
 }
 

@@ -30,12 +30,17 @@ struct input {
     bool (*attend)(void *arg);
     void *arg;
     bool zeros; /* zero bytes are meant, or were told of */
+    /* A longer line is not kept: it is returned empty, with `too_long` set, as
+     * soon as that is known. INPUT_LINE_MAX unless the caller lowers it. */
+    size_t line_max;
+    bool too_long;
 
     /* private */
     void *converter; /* iconv's; NULL: none */
     const char *encoding;
     struct input_buffer raw, text;
     size_t searched; /* of the text, without finding a line's end */
+    bool skipping;   /* the rest of a line that is too long */
     bool begun, ended, cut, cr_lines, dos, noted_cr, noted_mark, noted_bytes;
 };
 
@@ -43,10 +48,12 @@ struct input {
  * NULL: UTF-8; a mark in the file wins. False: `why`. */
 bool input_open(struct input *in, const char *path, const char *encoding);
 void input_close(struct input *in);
+/* Frees the buffers of an input that is not read any further. */
+void input_release(struct input *in);
 /* The next line without its end; it is there until the next call. False: there
  * is none, or `why`. */
 bool input_line(struct input *in, char **line, size_t *n);
-/* All that is left, byte for byte. False: `why`. */
+/* All that is left, byte for byte, within `line_max`. False: `why`. */
 bool input_rest(struct input *in, char **data, size_t *n);
 /* No more is read, as after a signal or when `attend` says so: the lines that
  * were read to their ends are still given, the begin of another is not. */

@@ -6,8 +6,36 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/mem.h"
+#include "base/assert.h"
 #include "tools/output.h"
+
+/* ---- memory -------------------------------------------------------------- */
+static void (*no_memory)(void *arg);
+static void *no_memory_arg;
+/* Given back before no_memory is called, which needs some memory itself. */
+#define RESERVE_BYTES (4 << 20)
+static void *reserve;
+
+static void *allocate(size_t size)
+{
+    void *p = malloc(size);
+    if (p == NULL && no_memory != NULL) {
+        free(reserve);
+        reserve = NULL;
+        no_memory(no_memory_arg);
+    }
+    ASSERT(p != NULL);
+    return p;
+}
+
+void json_text_on_no_memory(void (*fail)(void *arg), void *arg)
+{
+    free(reserve);
+    reserve = fail != NULL ? malloc(RESERVE_BYTES) : NULL;
+    no_memory = fail;
+    no_memory_arg = arg;
+    json_set_alloc_funcs(allocate, free);
+}
 
 /* ---- checking ------------------------------------------------------------ */
 static size_t digits(const char *p, const char *end)
@@ -86,7 +114,7 @@ static const char *string_end(const char *p, const char *end, const char **half)
  * already, and it takes none beyond its own types. */
 static char *without_numbers(const char *line, size_t n, const char **half)
 {
-    char *copy = mem_alloc(n + 1);
+    char *copy = allocate(n + 1);
     const char *end = line + n;
     memcpy(copy, line, n);
     copy[n] = '\0';
@@ -127,7 +155,7 @@ bool json_text_check(const char *line, size_t n, char *why, size_t why_size)
         json_loadb(copy, n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     bool ok = tree != NULL;
     bool list = copy[strspn(copy, " \t\r")] == '[';
-    mem_free(copy);
+    free(copy);
     json_decref(tree);
     if (half != NULL) {
         snprintf(why, why_size,
@@ -207,7 +235,7 @@ static json_t *string_of(const char *p, size_t n)
  * them equal however they were written. It never gets longer by that. */
 static char *packed(struct json_text value, size_t *size)
 {
-    char *out = malloc(value.n + 1);
+    char *out = allocate(value.n + 1);
     const char *end = value.p + value.n;
     size_t n = 0;
     for (const char *p = value.p; p < end;) {

@@ -28,4 +28,9 @@ bool json_text_next(struct json_text *rest, struct json_text *name,
  * caller's. False: "base64:" with something else behind it. */
 bool json_text_bytes(struct json_text value, void **data, size_t *size);
 
+/* From now on, `fail` is called when a JSON text needs more memory than there
+ * is; it must end the process. The JSON library would otherwise retry the
+ * allocation for every remaining byte. */
+void json_text_on_no_memory(void (*fail)(void *arg), void *arg);
+
 #endif

@@ -1,14 +1,18 @@
 #include "tools/produce.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/limits.h"
 #include "base/mem.h"
+#include "tools/channel.h"
 #include "tools/client.h"
 #include "tools/input.h"
 #include "tools/interrupt.h"
+#include "tools/json_text.h"
 #include "tools/line_record.h"
 #include "tools/output.h"
 #include "tools/progress.h"
@@ -64,6 +68,8 @@ const char produce_more[] =
 #define FLUSH_MS 100
 /* The topic's bound is lower; a larger request the broker does not read. */
 #define RECORD_BYTES_MAX "100000000"
+/* Of a line, beyond its record: key separator, byte-order mark, field names. */
+#define LINE_EXTRA 1024
 
 struct producing {
     const struct cli *cli;
@@ -81,6 +87,7 @@ struct producing {
     bool stalled;      /* nothing was answered for longer than --wait */
     int n_inputs;
     struct input *inputs;
+    const struct input *current;
     struct progress progress;
     int64_t read; /* bytes of the inputs before this one */
     int64_t delivered, failed;
@@ -230,6 +237,16 @@ static void tell_lines(const struct producing *p, const struct input *in,
     }
 }
 
+/* Counts as a record that was too large; the input goes on behind it. */
+static void reject_too_long(struct producing *p, const char *name, size_t max)
+{
+    cli_fail(p->cli, EXIT_FAILED,
+             "%s has more than %zu bytes, which no record can hold. It is not "
+             "written.",
+             name, max);
+    note_failure(p, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, p->line);
+}
+
 static bool send_whole(struct producing *p, struct input *in)
 {
     struct line_record r = {.partition = p->partition};
@@ -240,6 +257,10 @@ static bool send_whole(struct producing *p, struct input *in)
                  "Cannot read %s: %s. It and what follows are not written.",
                  in->name, in->why);
         return false;
+    }
+    if (in->too_long) {
+        reject_too_long(p, in->name, in->line_max);
+        return true;
     }
     tell_lines(p, in, data, n);
     r.value = p->form.null && n == 0 ? NULL : data;
@@ -325,6 +346,10 @@ static bool send_line(struct producing *p, struct input *in, char *line,
                  line_name(p, in, name, sizeof name), doubt);
     }
     p->line = p->n_inputs == 1 ? (intptr_t)in->line : 0;
+    if (in->too_long) {
+        reject_too_long(p, line_name(p, in, name, sizeof name), in->line_max);
+        return true;
+    }
     if (p->json ? send_json(p, line, n) : send_text(p, line, n)) {
         progress_step(&p->progress, p->read + in->read, p->delivered);
         return true;
@@ -377,19 +402,61 @@ static bool send_lines(struct producing *p, struct input *in)
     return true;
 }
 
+/* An uncompressed record has to fit into one of the broker's batches; whoever
+ * sets message.max.bytes knows better. JSON takes room for base64 and escapes.
+ */
+static size_t line_max(const struct producing *p)
+{
+    char codec[16] = "", bytes[16] = RECORD_BYTES_MAX;
+    size_t codec_size = sizeof codec, bytes_size = sizeof bytes;
+    const rd_kafka_conf_t *conf = rd_kafka_conf(p->rk);
+    (void)rd_kafka_conf_get(conf, "compression.codec", codec, &codec_size);
+    (void)rd_kafka_conf_get(conf, "message.max.bytes", bytes, &bytes_size);
+    size_t max = strtoul(bytes, NULL, 10);
+    if (max < LIMIT_ENTRY_BYTES ||
+        (strcmp(codec, "none") == 0 &&
+         channel_property(p->cli, "message.max.bytes", NULL) == NULL)) {
+        max = LIMIT_ENTRY_BYTES;
+    }
+    max = (p->json ? 2 * max : max) + LINE_EXTRA;
+    return max < INPUT_LINE_MAX ? max : INPUT_LINE_MAX;
+}
+
+static int finish(struct producing *p);
+
+static noreturn void end_without_memory(void *arg)
+{
+    struct producing *p = arg;
+    char name[300];
+    cli_fail(p->cli, EXIT_FAILED,
+             "%s does not fit into memory as JSON; it and those after it are "
+             "not written.",
+             line_name(p, p->current, name, sizeof name));
+    (void)finish(p);
+    fflush(stdout);
+    _exit(p->delivered > 0 ? EXIT_PARTLY : EXIT_FAILED);
+}
+
 static bool send_inputs(struct producing *p)
 {
     bool ok = true;
+    if (p->json) {
+        json_text_on_no_memory(end_without_memory, p);
+    }
     begin_progress(p);
     interrupt_catch(true); /* it ends the input; what was read is written */
     for (int i = 0; ok && i < p->n_inputs && !p->stalled; i++) {
         p->inputs[i].attend = attend;
         p->inputs[i].arg = p;
+        p->inputs[i].line_max = line_max(p);
+        p->current = &p->inputs[i];
         if (interrupt_came()) {
             input_cut(&p->inputs[i]);
         }
         ok = (p->whole ? send_whole : send_lines)(p, &p->inputs[i]);
+        input_release(&p->inputs[i]);
     }
+    json_text_on_no_memory(NULL, NULL);
     return ok;
 }
 
