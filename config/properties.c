@@ -407,6 +407,10 @@ static void read_line(struct reading *g, struct properties_line *line)
             "as UTF-8 if it was written in another encoding.";
     }
     split(text, n, &key_n, &value_at);
+    line->raw = text;
+    line->raw_size = n;
+    line->raw_key_size = key_n;
+    line->continued = g->r.next_line > g->r.line + 1;
     memcpy(g->key, text, key_n);
     memcpy(g->value, text + value_at, n - value_at);
     line->problem = unescape(g->key, key_n);

@@ -15,6 +15,10 @@ struct properties_line {
     /* What may not be what was meant; NULL: nothing. */
     const char *doubt;
     const char *key, *value; /* UTF-8 */
+    /* As it was written, with escapes; not terminated. */
+    const char *raw;
+    size_t raw_size, raw_key_size;
+    bool continued; /* a backslash joined it with the next line */
 };
 
 /* Calls `each` for every key, and for every line that cannot be read, until it

@@ -1,5 +1,6 @@
 #include "net/first_users.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -16,6 +17,7 @@
 struct reading {
     struct buffer *records;
     int n_users;
+    char names[LIMIT_FIRST_USERS][SCRAM_USER_MAX + 1];
     char problem[512]; /* "": none so far */
 };
 
@@ -49,6 +51,73 @@ static const char *problem_of(const struct properties_line *line)
     return strlen(line->key) > SCRAM_USER_MAX ? "the name is too long." : NULL;
 }
 
+/* A backslash that protects nothing: it is dropped, or makes a control
+ * character of the next letter. */
+static bool has_stray_backslash(const struct properties_line *line)
+{
+    for (size_t i = 0; i + 1 < line->raw_size; i++) {
+        if (line->raw[i] == '\\' &&
+            strchr("\\=: #!u", line->raw[++i]) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* "Anna Smith=pw" is the user Anna with the password "Smith=pw". */
+static bool name_ends_early(const struct properties_line *line)
+{
+    size_t at = line->raw_key_size;
+    while (at < line->raw_size && isspace((unsigned char)line->raw[at])) {
+        at++;
+    }
+    return at < line->raw_size && line->raw[at] != '=' &&
+           memchr(line->raw + at, '=', line->raw_size - at) != NULL;
+}
+
+static bool is_repeated(const struct reading *r, const char *name)
+{
+    for (int i = 0; i + 1 < r->n_users; i++) {
+        if (strcmp(r->names[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Lines that are valid, but probably lock their user out. The warnings quote
+ * nothing, since any part of a misread line may be a password. */
+static void warn_if_misread(const struct reading *r,
+                            const struct properties_line *line)
+{
+    const struct {
+        bool applies;
+        const char *text;
+    } doubts[] = {
+        {line->doubt != NULL, line->doubt},
+        {isspace((unsigned char)line->value[strlen(line->value) - 1]) != 0,
+         "the password ends with whitespace, which is part of it; remove it if "
+         "it is not meant."},
+        {has_stray_backslash(line),
+         "a backslash starts an escape and is not part of the name or "
+         "password; write two for one."},
+        {line->continued,
+         "the backslash at its end joins it with the next line; write two if "
+         "the password ends with one."},
+        {name_ends_early(line),
+         "the user name ends at the first space or colon, and the rest is the "
+         "password; put a backslash before a space or colon in a name."},
+        {is_repeated(r, line->key),
+         "an earlier line has the same user name; only the last password "
+         "counts."},
+    };
+    for (size_t i = 0; i < sizeof doubts / sizeof *doubts; i++) {
+        if (doubts[i].applies) {
+            log_warn("net", "%s: %s", line->where, doubts[i].text);
+        }
+    }
+}
+
 static bool take_line(void *arg, const struct properties_line *line)
 {
     struct reading *r = arg;
@@ -64,9 +133,8 @@ static bool take_line(void *arg, const struct properties_line *line)
                  line->where, LIMIT_FIRST_USERS);
         return false;
     }
-    if (line->doubt != NULL) {
-        log_warn("net", "%s: %s", line->where, line->doubt);
-    }
+    snprintf(r->names[r->n_users - 1], sizeof r->names[0], "%s", line->key);
+    warn_if_misread(r, line);
     put_credential(r->records, SCRAM_SHA_256, line->key, line->value);
     put_credential(r->records, SCRAM_SHA_512, line->key, line->value);
     return true;

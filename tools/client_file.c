@@ -15,6 +15,7 @@
 #include "config/properties.h"
 #include "tools/bearer.h"
 #include "tools/channel.h"
+#include "tools/client_keys.h"
 #include "tools/client_stores.h"
 #include "tools/providers.h"
 
@@ -267,10 +268,18 @@ static bool take_line(void *arg, const struct properties_line *line)
         return true;
     }
     cut_blanks(value);
-    if (!take_java(r, line->key, value) &&
-        rd_kafka_conf_set(r->known, line->key, value, why, sizeof why) !=
-            RD_KAFKA_CONF_UNKNOWN) {
+    bool used = take_java(r, line->key, value);
+    if (!used && rd_kafka_conf_set(r->known, line->key, value, why,
+                                   sizeof why) != RD_KAFKA_CONF_UNKNOWN) {
         take(r, line->key, value);
+        used = true;
+    }
+    if (!used) {
+        client_keys_warn_ignored(r->cli, line);
+    } else if (line->doubt != NULL &&
+               strcmp(line->key, "sasl.jaas.config") != 0) {
+        cli_fail(r->cli, EXIT_DONE, "Warning: --command-config: %s: %s",
+                 line->where, line->doubt);
     }
     mem_free(value);
     return true;
