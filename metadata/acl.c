@@ -241,11 +241,15 @@ static bool is_of_user(const struct acl *acl, struct wire_str user)
             wire_str_is(user, acl->principal + 5));
 }
 
+static bool is_of_host(const struct asking *a, const struct acl *acl)
+{
+    return acl->any_host || (!acl->no_host && a->has_address &&
+                             network_has(&acl->network, &a->address));
+}
+
 static bool is_of_client(const struct asking *a, const struct acl *acl)
 {
-    return (acl->any_host || (!acl->no_host && a->has_address &&
-                              network_has(&acl->network, &a->address))) &&
-           is_of_user(acl, a->q->user);
+    return is_of_host(a, acl) && is_of_user(acl, a->q->user);
 }
 
 /* Who may do some things may also know of the resource, or its configuration;
@@ -265,12 +269,12 @@ static bool is_of_operation(const struct acl *acl, enum acl_operation operation)
                : operation == ACL_DESCRIBE_CONFIGS && of == ACL_ALTER_CONFIGS;
 }
 
+/* `acl` is for the user, or for all users. */
 static void weigh(struct asking *a, const struct acl *acl)
 {
     ASSERT(acl->resource == a->q->resource);
-    a->out.about = true;
     if (a->denied || !is_of_operation(acl, a->q->operation) ||
-        !is_of_client(a, acl)) {
+        !is_of_host(a, acl)) {
         return;
     }
     a->denied = acl->permission == ACL_DENY;
@@ -294,13 +298,54 @@ static int section_end(const struct acls *acls, const struct section *s)
     return low;
 }
 
-/* Weighs all of the section that ends at `end`; where it begins. */
-static int weigh_section(struct asking *a, const struct section *s, int end)
+/* Compares with the principal "User:" `user`, in the order of acl_order. */
+static int user_order(const struct acl *acl, const struct section *s,
+                      struct wire_str user)
 {
-    while (end > 0 && section_order(&a->acls->list[end - 1], s) == 0) {
-        weigh(a, &a->acls->list[--end]);
+    int r = section_order(acl, s);
+    r = r != 0 ? r : strncmp(acl->principal, "User:", 5);
+    return r != 0 ? r : name_order(acl->principal + 5, user);
+}
+
+/* The first ACL before `end` whose user_order is at least `order`. */
+static int user_bound(const struct acls *acls, const struct section *s,
+                      struct wire_str user, int order, int end)
+{
+    int low = 0, high = end;
+    while (low < high) {
+        int mid = low + (high - low) / 2;
+        if (user_order(&acls->list[mid], s, user) < order) {
+            low = mid + 1;
+        } else {
+            high = mid;
+        }
     }
-    return end;
+    return low;
+}
+
+static void weigh_user(struct asking *a, const struct section *s,
+                       struct wire_str user, int end)
+{
+    int at = user_bound(a->acls, s, user, 1, end);
+    int begin = user_bound(a->acls, s, user, 0, at);
+    while (at > begin) {
+        weigh(a, &a->acls->list[--at]);
+    }
+}
+
+/* Weighs the section that ends at `end`, from its last ACL to its first. Those
+ * of other users are not visited, so their number costs next to nothing. */
+static void weigh_section(struct asking *a, const struct section *s, int end)
+{
+    const struct wire_str all = WIRE_STR("*");
+    const struct wire_str user = a->q->user.n >= 0 ? a->q->user : all;
+    if (end == 0 || section_order(&a->acls->list[end - 1], s) != 0) {
+        return;
+    }
+    a->out.about = true;
+    bool all_is_later = name_order("*", user) > 0;
+    weigh_user(a, s, all_is_later ? all : user, end);
+    weigh_user(a, s, all_is_later ? user : all, end);
 }
 
 static void weigh_literal(struct asking *a, struct wire_str name)

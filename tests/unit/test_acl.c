@@ -2,6 +2,7 @@
  */
 #include <check.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "base/mem.h"
 #include "metadata/decide.h"
@@ -323,6 +324,69 @@ START_TEST(test_decision__as_one_by_one)
 }
 END_TEST
 
+/* Principals that sort around "User:*" and around each other. */
+START_TEST(test_decision__finds_its_user_among_others)
+{
+    static const char *const principals[] = {
+        "Group:a", "User",    "User:",  "User:!",        "User:*", "User:*a",
+        "User:a",  "User:aa", "User:b", "User:\xc3\xa4", "Users:a"};
+    enum { N = sizeof principals / sizeof *principals };
+    struct prng random;
+    prng_seed(&random, 2);
+    for (int round = 0; round < 500; round++) {
+        uint64_t kinds[N]; /* 0: allow, 1: deny, else no ACL */
+        char line[128];
+        add("allow read topic s User:*");
+        add("allow read topic u User:*");
+        for (int i = 0; i < N; i++) {
+            kinds[i] = prng_below(&random, 4);
+            snprintf(line, sizeof line, "%s read topic t %s",
+                     kinds[i] == 0 ? "allow" : "deny", principals[i]);
+            if (kinds[i] < 2) {
+                add(line);
+            }
+        }
+        for (int i = 3; i < N - 1; i++) {
+            snprintf(line, sizeof line, "read topic t %s 1.1.1.1",
+                     principals[i] + 5);
+            ck_assert_msg(may(line) == (kinds[i] != 1 && kinds[4] != 1 &&
+                                        (kinds[i] == 0 || kinds[4] == 0)),
+                          "%s", line);
+        }
+        acls_clear(&acls);
+    }
+}
+END_TEST
+
+/* CPU time of 2,000 decisions with so many users' ACLs on one topic. */
+static clock_t decision_cost(int n_users)
+{
+    char line[128], name[64], user[64], host[64];
+    int allowed = 0;
+    acls_clear(&acls);
+    for (int i = 0; i < n_users; i++) {
+        snprintf(line, sizeof line, "allow write topic t User:u%05d", i);
+        const struct acl acl = acl_of(line, name, user, host);
+        (void)acls_add(&acls, &acl);
+    }
+    const struct acl_question q =
+        question("write topic t u00007 1.1.1.1", name, user, host);
+    clock_t begun = clock();
+    for (int i = 0; i < 2000; i++) {
+        allowed += acls_decide(&acls, &q).allowed;
+    }
+    clock_t cost = clock() - begun;
+    ck_assert_int_eq(allowed, 2000);
+    return cost;
+}
+
+START_TEST(test_decision__cost_does_not_grow_with_other_users)
+{
+    clock_t few = decision_cost(20);
+    ck_assert_int_lt(decision_cost(20000), 30 * (few + 1));
+}
+END_TEST
+
 START_TEST(test_super_users)
 {
     const char *users = "User:admin; User:CN=a b,O=x ;Group:eve;User:";
@@ -487,6 +551,8 @@ int main(void)
     tcase_add_test(t, test_decision__table);
     tcase_add_test(t, test_decision__without_acls);
     tcase_add_test(t, test_decision__as_one_by_one);
+    tcase_add_test(t, test_decision__finds_its_user_among_others);
+    tcase_add_test(t, test_decision__cost_does_not_grow_with_other_users);
     tcase_add_test(t, test_any_resource);
     tcase_add_test(t, test_super_users);
     tcase_add_test(t, test_networks);
