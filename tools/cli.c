@@ -56,6 +56,25 @@ const char *cli_argument(const struct cli *cli, int i)
     return i < cli->n_arguments ? cli->arguments[i] : NULL;
 }
 
+struct cli *cli_with_argument(const struct cli *cli, char **argument)
+{
+    struct cli *copy = mem_alloc(sizeof *copy);
+    *copy = *cli;
+    copy->arguments = argument;
+    copy->n_arguments = 1;
+    return copy;
+}
+
+void cli_one_argument_or(const struct cli *cli, const char *option)
+{
+    if (cli->n_arguments != (cli_has(cli, option) ? 0 : 1)) {
+        cli_usage(
+            cli, "Expected %s, %d given.",
+            cli_has(cli, option) ? "no arguments" : cli->command->arguments,
+            cli->n_arguments);
+    }
+}
+
 const char *cli_value_at(const struct cli *cli, const char *option, int i)
 {
     for (int k = 0; k < cli->n_given; k++) {
@@ -202,12 +221,21 @@ void cli_complaints_to(void (*to)(const char *line))
     complaints_to = to;
 }
 
-char *cli_plain(const char *text)
+/* U+0080 to U+009F, which terminals obey as well. */
+static bool is_c1_control(const char *p)
+{
+    return (unsigned char)p[0] == 0xc2 && ((unsigned char)p[1] & 0xe0) == 0x80;
+}
+
+/* Writes out all control characters but those in `kept`. */
+static char *escaped(const char *text, const char *kept)
 {
     char *out = mem_alloc(4 * strlen(text) + 1), *end = out;
     for (const char *p = text; *p != '\0'; p++) {
         unsigned char c = (unsigned char)*p;
-        if ((c >= ' ' || c == '\n' || c == '\t') && c != 0x7f) {
+        if (is_c1_control(p)) {
+            end += snprintf(end, 9, "\\xc2\\x%02x", (unsigned char)*++p);
+        } else if ((c >= ' ' && c != 0x7f) || strchr(kept, c) != NULL) {
             *end++ = *p;
         } else {
             end += snprintf(end, 5, c == '\r' ? "\\r" : "\\x%02x", c);
@@ -217,9 +245,15 @@ char *cli_plain(const char *text)
     return out;
 }
 
+char *cli_plain(const char *text)
+{
+    return escaped(text, "\n\t");
+}
+
 /* mem_free is the caller's. */
 __attribute__((format(printf, 1, 0))) static char *sentence(const char *format,
-                                                            va_list args)
+                                                            va_list args,
+                                                            const char *kept)
 {
     va_list again;
     va_copy(again, args);
@@ -228,15 +262,25 @@ __attribute__((format(printf, 1, 0))) static char *sentence(const char *format,
     ASSERT(size >= 0);
     char *text = mem_alloc((size_t)size + 1);
     vsnprintf(text, (size_t)size + 1, format, args);
-    char *plain = cli_plain(text);
+    char *plain = escaped(text, kept);
     mem_free(text);
     return plain;
+}
+
+void cli_print(FILE *to, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    char *text = sentence(format, args, "");
+    va_end(args);
+    fputs(text, to);
+    mem_free(text);
 }
 
 __attribute__((format(printf, 2, 0))) static void complain(
     const struct cli *cli, const char *format, va_list args)
 {
-    char *text = sentence(format, args);
+    char *text = sentence(format, args, "\n\t");
     if (complaints_to != NULL) {
         char line[2 * LIMIT_LOG_LINE];
         snprintf(line, sizeof line, "flotilla %s: %s", cli->command->name,
@@ -296,9 +340,10 @@ bool cli_confirmed(const struct cli *cli, const char *format, ...)
     /* beside the output, which may be a file or a pipe */
     fflush(stdout);
     va_start(args, format);
-    vfprintf(stderr, format, args);
+    char *question = sentence(format, args, "");
     va_end(args);
-    fprintf(stderr, " [y/N] ");
+    fprintf(stderr, "%s [y/N] ", question);
+    mem_free(question);
     bool yes = fgets(answer, sizeof answer, stdin) != NULL &&
                (answer[0] == 'y' || answer[0] == 'Y');
     if (!yes) {

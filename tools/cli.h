@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdnoreturn.h>
 
 enum exit_status {
@@ -84,6 +85,11 @@ int cli_main(const struct command *commands, int argc, char **argv);
 const struct command *cli_commands(const struct cli *cli); /* all of them */
 int cli_n_arguments(const struct cli *cli);
 const char *cli_argument(const struct cli *cli, int i);
+/* A copy with `*argument` as its only argument; mem_free is the caller's. */
+struct cli *cli_with_argument(const struct cli *cli, char **argument);
+/* For a CLI_ANY command that takes one argument, or the option in its place;
+ * ends the process with EXIT_USAGE otherwise. */
+void cli_one_argument_or(const struct cli *cli, const char *option);
 bool cli_has(const struct cli *cli, const char *option);
 /* The last value given, or `otherwise`. */
 const char *cli_value(const struct cli *cli, const char *option,
@@ -132,6 +138,10 @@ int cli_fail(const struct cli *cli, int status, const char *format, ...)
  * of a list that Windows saved would move the terminal's cursor. mem_free is
  * the caller's. */
 char *cli_plain(const char *text);
+/* fprintf for text that contains names: all control characters are written out,
+ * line ends too. */
+void cli_print(FILE *to, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 /* From now on `to` writes such lines. */
 void cli_complaints_to(void (*to)(const char *line));
 /* The same with the hint at --help, and the end. */

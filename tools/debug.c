@@ -30,7 +30,6 @@
 
 #define LOG_BYTES ((off_t)16 << 20) /* the newest of it */
 #define LOG_LINES "100000"
-#define EACH_MAX 200 /* topics and groups that are described one by one */
 #define ARGUMENTS_MAX 300
 #define FILES_MAX 16 /* of --command-config */
 
@@ -276,7 +275,7 @@ static bool ask(struct bundle *b, const char *name, const char *const words[],
     int n = 0;
     const char *value;
     argv[n++] = "flotilla";
-    for (int i = 0; words[i] != NULL && strcmp(words[i], "--") != 0; i++) {
+    for (int i = 0; words[i] != NULL; i++) {
         argv[n++] = (char *)(uintptr_t)words[i];
     }
     int ms = client_timeout_ms(b->cli);
@@ -296,12 +295,6 @@ static bool ask(struct bundle *b, const char *name, const char *const words[],
          i++) {
         argv[n++] = "-X";
         argv[n++] = (char *)(uintptr_t)value;
-    }
-    for (int i = 0, behind = 0; words[i] != NULL; i++) {
-        behind += strcmp(words[i], "--") == 0;
-        if (behind > 0) {
-            argv[n++] = (char *)(uintptr_t)words[i];
-        }
     }
     argv[n] = NULL;
     struct buffer err = {0};
@@ -338,26 +331,14 @@ static json_t *ask_and_add(struct bundle *b, const char *name,
     return told;
 }
 
-/* Describes those of the list one by one, an object a line. */
-static void add_each(struct bundle *b, const char *name, const char *noun,
-                     const json_t *list)
+/* An object a line. What was described before a failure is kept. */
+static void add_described(struct bundle *b, const char *name, const char *noun,
+                          const char *all)
 {
-    struct buffer all = {0};
-    size_t i, n = json_array_size(list);
-    for (i = 0; i < n && i < EACH_MAX && client_timeout_ms(b->cli) > 1; i++) {
-        const char *one =
-            json_string_value(json_object_get(json_array_get(list, i), noun));
-        const char *words[] = {noun, "describe", "--", one, NULL};
-        if (one != NULL) {
-            (void)ask(b, name, words, &all);
-        }
-    }
-    if (i < n) {
-        missing(b, "%s: %zu of %zu, there was no time or room for more", name,
-                n - i, n);
-    }
-    add(b, name, all.data, all.size);
-    buffer_free(&all);
+    struct buffer out = {0};
+    (void)ask(b, name, (const char *[]){noun, "describe", all, NULL}, &out);
+    add(b, name, out.data, out.size);
+    buffer_free(&out);
 }
 
 static void add_brokers(struct bundle *b, const json_t *status)
@@ -390,16 +371,13 @@ static void add_cluster(struct bundle *b)
     json_decref(ask_and_add(b, "cluster/quotas.json",
                             (const char *[]){"quota", "get", NULL}));
     add_brokers(b, status);
-    json_t *topics =
-        ask_and_add(b, "cluster/topics.json",
-                    (const char *[]){"topic", "list", "--all", NULL});
-    json_t *groups = ask_and_add(b, "cluster/groups.json",
-                                 (const char *[]){"group", "list", NULL});
-    add_each(b, "cluster/topics-described.json", "topic", topics);
-    add_each(b, "cluster/groups-described.json", "group", groups);
+    json_decref(ask_and_add(b, "cluster/topics.json",
+                            (const char *[]){"topic", "list", "--all", NULL}));
+    json_decref(ask_and_add(b, "cluster/groups.json",
+                            (const char *[]){"group", "list", NULL}));
+    add_described(b, "cluster/topics-described.json", "topic", "--every-topic");
+    add_described(b, "cluster/groups-described.json", "group", "--every-group");
     json_decref(status);
-    json_decref(topics);
-    json_decref(groups);
 }
 
 /* ---- all of it ----------------------------------------------------------- */

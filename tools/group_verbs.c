@@ -1,6 +1,7 @@
 #include "tools/group_verbs.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/kafka_error.h"
@@ -19,7 +20,12 @@
 const struct cli_option group_list_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const struct cli_option group_describe_options[] = {
-    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+    CLI_CLIENT_OPTIONS,
+    {"every-group", 0, NULL,
+     "in place of GROUP; -o json prints one object each"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
 
 /* ---- list ---------------------------------------------------------------- */
 
@@ -205,14 +211,14 @@ static void print_group(const struct cli *cli, json_t *group)
                  " and that of %d uncommitted partition%s", n,
                  n == 1 ? "" : "s");
     }
-    char *name = cli_plain(cli_argument(cli, 0));
-    printf("%s: %s, assignor %s, coordinator %d, lag %lld%s\n", name,
-           json_string_value(json_object_get(group, "state")),
-           json_string_value(json_object_get(group, "assignor")),
-           (int)json_integer_value(json_object_get(group, "coordinator")),
-           (long long)json_integer_value(json_object_get(group, "lag")),
-           uncommitted);
-    mem_free(name);
+    cli_print(stdout, "%s: %s, assignor %s, coordinator %d, lag %lld%s",
+              cli_argument(cli, 0),
+              json_string_value(json_object_get(group, "state")),
+              json_string_value(json_object_get(group, "assignor")),
+              (int)json_integer_value(json_object_get(group, "coordinator")),
+              (long long)json_integer_value(json_object_get(group, "lag")),
+              uncommitted);
+    putchar('\n');
     if (json_array_size(json_object_get(group, "members")) > 0) {
         printf("\n");
         output_table(cli, json_object_get(group, "members"), members);
@@ -341,25 +347,18 @@ static bool newer_group(const struct cli *cli, rd_kafka_t *rk, json_t **group,
     return true;
 }
 
-json_t *group_told(const struct cli *cli, int *status)
+static json_t *describe(const struct cli *cli, rd_kafka_t *rk, int *status)
 {
     const struct group_call wanted = {
         .op = RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS,
         .group = cli_argument(cli, 0)};
     struct client_call call;
     json_t *group = NULL;
-    *status = EXIT_FAILED;
-    rd_kafka_t *rk = client_admin(cli);
-    bool reached = rk != NULL && client_reach(cli, rk, status);
-    if (reached) {
-        quorum_shorten_wait(cli);
-    }
-    if (reached && !newer_group(cli, rk, &group, status) &&
+    if (!newer_group(cli, rk, &group, status) &&
         group_call(cli, rk, &wanted, &call, status)) {
         group = classic_group(cli, rk, call.event, status);
         client_call_end(&call);
     }
-    client_free(rk);
     if (group != NULL) {
         group_explained(cli, group);
         *status = EXIT_DONE;
@@ -367,10 +366,74 @@ json_t *group_told(const struct cli *cli, int *status)
     return group;
 }
 
+json_t *group_told(const struct cli *cli, int *status)
+{
+    json_t *group = NULL;
+    *status = EXIT_FAILED;
+    rd_kafka_t *rk = client_admin(cli);
+    if (rk != NULL && client_reach(cli, rk, status)) {
+        quorum_shorten_wait(cli);
+        group = describe(cli, rk, status);
+    }
+    client_free(rk);
+    return group;
+}
+
+/* `row` is one of `group list`. A group that is gone by now counts as done. */
+static bool describe_listed(const struct cli *cli, rd_kafka_t *rk,
+                            const json_t *row, bool first)
+{
+    void *bytes;
+    size_t size;
+    int status = EXIT_FAILED;
+    if (output_bytes_read(json_object_get(row, "group"), &bytes, &size) &&
+        bytes != NULL) {
+        char *name = bytes; /* has room for the terminator */
+        name[size] = '\0';
+        struct cli *one = cli_with_argument(cli, &name);
+        json_t *group = describe(one, rk, &status);
+        if (group != NULL) {
+            printf("%s", first || cli_output(cli) == OUTPUT_JSON ? "" : "\n");
+            print_group(one, group);
+        }
+        json_decref(group);
+        mem_free(one);
+    }
+    free(bytes);
+    return status == EXIT_DONE || status == EXIT_NOT_FOUND;
+}
+
+static int describe_all(const struct cli *cli)
+{
+    struct gather g;
+    int status = EXIT_FAILED;
+    json_t *rows = group_call_list(cli, &g, &status);
+    if (rows == NULL) {
+        return status;
+    }
+    rows = output_sorted(rows, "group");
+    size_t n = json_array_size(rows), done = 0;
+    rd_kafka_t *rk = client_admin(cli);
+    for (size_t i = 0; rk != NULL && i < n && client_timeout_ms(cli) > 1; i++) {
+        done += describe_listed(cli, rk, json_array_get(rows, i), i == 0);
+    }
+    client_free(rk);
+    json_decref(rows);
+    return done == n ? gather_status(cli, &g)
+                     : cli_fail(cli, done > 0 ? EXIT_PARTLY : EXIT_FAILED,
+                                "%zu of %zu groups were not described; --wait "
+                                "gives more time.",
+                                n - done, n);
+}
+
 int group_describe_run(struct cli *cli)
 {
     int status;
+    cli_one_argument_or(cli, "every-group");
     (void)cli_output(cli);
+    if (cli_has(cli, "every-group")) {
+        return describe_all(cli);
+    }
     json_t *group = group_told(cli, &status);
     if (group != NULL) {
         print_group(cli, group);

@@ -199,6 +199,8 @@ int topic_list_run(struct cli *cli)
 const struct cli_option topic_describe_options[] = {
     CLI_CLIENT_OPTIONS,
     {"all", 'a', NULL, "include keys at their default values"},
+    {"every-topic", 0, NULL,
+     "in place of TOPIC, internal ones too; -o json prints one object each"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
@@ -226,39 +228,39 @@ static json_t *partition_row(const struct rd_kafka_metadata_partition *p,
                      known ? json_integer(end->offset) : json_null());
 }
 
-static json_t *partition_rows(const struct cli *cli, rd_kafka_t *rk,
-                              const struct rd_kafka_metadata_topic *t)
+/* Topics that are described with one request of each kind. */
+#define BATCH_MAX 1000
+struct batch {
+    const struct rd_kafka_metadata_topic *topics;
+    int n;
+};
+
+/* The offset `place` of every partition, in the order of the batch. */
+static rd_kafka_topic_partition_list_t *offsets_of(const struct cli *cli,
+                                                   rd_kafka_t *rk,
+                                                   const struct batch *batch,
+                                                   int64_t place)
 {
-    rd_kafka_topic_partition_list_t *starts =
-        rd_kafka_topic_partition_list_new(t->partition_cnt);
-    for (int i = 0; i < t->partition_cnt; i++) {
-        rd_kafka_topic_partition_list_add(starts, t->topic,
-                                          t->partitions[i].id);
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(batch->n);
+    for (int k = 0; k < batch->n; k++) {
+        const struct rd_kafka_metadata_topic *t = &batch->topics[k];
+        for (int i = 0; i < t->partition_cnt; i++) {
+            rd_kafka_topic_partition_list_add(list, t->topic,
+                                              t->partitions[i].id);
+        }
     }
-    rd_kafka_topic_partition_list_t *ends =
-        rd_kafka_topic_partition_list_copy(starts);
-    (void)where_ask(cli, rk, RD_KAFKA_OFFSET_BEGINNING, starts, false);
-    (void)where_ask(cli, rk, RD_KAFKA_OFFSET_END, ends, false);
-    json_t *rows = json_array();
-    for (int i = 0; i < t->partition_cnt; i++) {
-        json_array_append_new(
-            rows, partition_row(&t->partitions[i], &starts->elems[i],
-                                &ends->elems[i]));
-    }
-    rd_kafka_topic_partition_list_destroy(starts);
-    rd_kafka_topic_partition_list_destroy(ends);
-    return rows;
+    (void)where_ask(cli, rk, place, list, false);
+    return list;
 }
 
-static json_t *config_rows(const struct cli *cli, rd_kafka_event_t *event)
+static json_t *config_rows(const struct cli *cli,
+                           const rd_kafka_ConfigResource_t *resource)
 {
-    size_t n, n_entries;
-    const rd_kafka_ConfigResource_t **resources =
-        rd_kafka_DescribeConfigs_result_resources(
-            rd_kafka_event_DescribeConfigs_result(event), &n);
+    size_t n_entries;
     json_t *rows = json_array();
     const rd_kafka_ConfigEntry_t **entries =
-        rd_kafka_ConfigResource_configs(resources[0], &n_entries);
+        rd_kafka_ConfigResource_configs(resource, &n_entries);
     for (size_t i = 0; i < n_entries; i++) {
         rd_kafka_ConfigSource_t source =
             rd_kafka_ConfigEntry_source(entries[i]);
@@ -278,24 +280,39 @@ static json_t *config_rows(const struct cli *cli, rd_kafka_event_t *event)
 static void send_describe(const struct cli *cli, rd_kafka_t *rk,
                           const void *wanted, const struct client_call *call)
 {
-    rd_kafka_ConfigResource_t *resource =
-        rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, wanted);
+    const struct batch *batch = wanted;
+    rd_kafka_ConfigResource_t *resources[BATCH_MAX];
     (void)cli;
-    rd_kafka_DescribeConfigs(rk, &resource, 1, call->options, call->queue);
-    rd_kafka_ConfigResource_destroy(resource);
+    for (int i = 0; i < batch->n; i++) {
+        resources[i] = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC,
+                                                   batch->topics[i].topic);
+    }
+    rd_kafka_DescribeConfigs(rk, resources, (size_t)batch->n, call->options,
+                             call->queue);
+    rd_kafka_ConfigResource_destroy_array(resources, (size_t)batch->n);
 }
 
+/* The rows of each topic, by its name. */
 static json_t *describe_configs(const struct cli *cli, rd_kafka_t *rk,
-                                int *status)
+                                const struct batch *batch, int *status)
 {
     struct client_call call;
-    json_t *rows = NULL;
+    json_t *configs = NULL;
     if (client_call(cli, rk, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS, send_describe,
-                    cli_argument(cli, 0), &call, status) != NULL) {
-        rows = config_rows(cli, call.event);
+                    batch, &call, status) != NULL) {
+        size_t n;
+        const rd_kafka_ConfigResource_t **resources =
+            rd_kafka_DescribeConfigs_result_resources(
+                rd_kafka_event_DescribeConfigs_result(call.event), &n);
+        configs = json_object();
+        for (size_t i = 0; i < n; i++) {
+            json_object_set_new(configs,
+                                rd_kafka_ConfigResource_name(resources[i]),
+                                config_rows(cli, resources[i]));
+        }
     }
     client_call_end(&call);
-    return rows;
+    return configs;
 }
 
 static void print_description(const struct cli *cli, json_t *topic)
@@ -327,30 +344,67 @@ static void print_description(const struct cli *cli, json_t *topic)
     }
 }
 
-static int describe(const struct cli *cli, rd_kafka_t *rk,
-                    const struct rd_kafka_metadata *m)
+static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
+                          const struct batch *batch, bool first)
 {
-    const char *name = cli_argument(cli, 0);
-    const struct rd_kafka_metadata_topic *t = client_find_topic(m, name);
-    if (t == NULL) {
-        return client_no_topic(cli, name);
-    }
-    int status;
-    json_t *configs = describe_configs(cli, rk, &status);
+    int status, at = 0;
+    json_t *configs = describe_configs(cli, rk, batch, &status);
     if (configs == NULL) {
         return status;
     }
-    json_decref(silent_tell(cli, m));
-    json_t *topic = json_pack("{s:s, s:o, s:o}", "topic", name, "partitions",
-                              partition_rows(cli, rk, t), "configs", configs);
-    print_description(cli, topic);
-    json_decref(topic);
+    rd_kafka_topic_partition_list_t *starts =
+        offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_BEGINNING);
+    rd_kafka_topic_partition_list_t *ends =
+        offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_END);
+    for (int k = 0; k < batch->n; k++) {
+        const struct rd_kafka_metadata_topic *t = &batch->topics[k];
+        json_t *rows = json_array();
+        for (int i = 0; i < t->partition_cnt; i++, at++) {
+            json_array_append_new(
+                rows, partition_row(&t->partitions[i], &starts->elems[at],
+                                    &ends->elems[at]));
+        }
+        json_t *topic =
+            json_pack("{s:s, s:o, s:O?}", "topic", t->topic, "partitions", rows,
+                      "configs", json_object_get(configs, t->topic));
+        printf("%s",
+               (first && k == 0) || cli_output(cli) == OUTPUT_JSON ? "" : "\n");
+        print_description(cli, topic);
+        json_decref(topic);
+    }
+    rd_kafka_topic_partition_list_destroy(starts);
+    rd_kafka_topic_partition_list_destroy(ends);
+    json_decref(configs);
     return EXIT_DONE;
+}
+
+static int describe(const struct cli *cli, rd_kafka_t *rk,
+                    const struct rd_kafka_metadata *m)
+{
+    const char *name = cli_argument(cli, 0); /* NULL: all */
+    const struct rd_kafka_metadata_topic *topics =
+        name == NULL ? m->topics : client_find_topic(m, name);
+    int n = name == NULL ? m->topic_cnt : 1, status = EXIT_DONE;
+    if (name != NULL && topics == NULL) {
+        return client_no_topic(cli, name);
+    }
+    if (name == NULL && n > 0) {
+        qsort(m->topics, (size_t)n, sizeof *m->topics, compare_topics);
+    }
+    json_decref(silent_tell(cli, m));
+    for (int i = 0; i < n && status == EXIT_DONE; i += BATCH_MAX) {
+        const struct batch batch = {topics + i,
+                                    n - i < BATCH_MAX ? n - i : BATCH_MAX};
+        status = describe_batch(cli, rk, &batch, i == 0);
+        status = status != EXIT_DONE && i > 0 ? EXIT_PARTLY : status;
+    }
+    return status;
 }
 
 int topic_describe_run(struct cli *cli)
 {
     int status = EXIT_FAILED;
+    cli_one_argument_or(cli, "every-topic");
     cli_output(cli);
     rd_kafka_t *rk = client_admin(cli);
     const struct rd_kafka_metadata *m =
