@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/log_quote.h"
 
 static void log_to_stderr(void *arg, enum log_level level,
                           const char *component, const char *line)
@@ -49,17 +50,14 @@ bool log_set_level_named(const char *name)
 
 const char *log_value(const char *text, char quoted[LOG_VALUE_MAX])
 {
-    if (text[0] != '"' && strpbrk(text, " \t\r\n") == NULL) {
+    const unsigned char *at = (const unsigned char *)text;
+    while (*at > ' ' && *at != '"' && *at != 0x7f) {
+        at++;
+    }
+    if (*at == '\0') {
         return text;
     }
-    size_t n = 1;
-    quoted[0] = '"';
-    for (; *text != '\0' && n < LOG_VALUE_MAX - 2; text++) {
-        unsigned char c = (unsigned char)*text;
-        quoted[n++] = c < ' ' || c == '"' ? '?' : *text;
-    }
-    quoted[n] = '"';
-    quoted[n + 1] = '\0';
+    log_quote(text, strlen(text), quoted, LOG_VALUE_MAX);
     return quoted;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/log_quote.h"
 
 /* Longest number that every reader of JSON keeps whole. */
 #define DIGITS_MAX 15
@@ -109,11 +110,12 @@ static const char *field_read(const char *at, struct field *f)
     if (f->value[0] == '"') {
         f->value++;
         end = f->value;
-        do {
-            end = strchr(end, '"');
-            end = end == NULL ? NULL : end + 1;
-        } while (end != NULL && *end != ' ' && *end != '\0');
-        if (end == NULL) {
+        while (*end != '\0' &&
+               (*end != '"' || (end[1] != ' ' && end[1] != '\0'))) {
+            size_t escape = log_quote_escape(end);
+            end += escape > 0 ? escape : 1;
+        }
+        if (*end++ == '\0') {
             return NULL;
         }
         f->value_size = (size_t)(end - 1 - f->value);
@@ -178,6 +180,23 @@ static int count_named(const char *fields, const struct field *f)
     return n;
 }
 
+/* The escapes in a quoted value are JSON's already. */
+static bool add_value(struct writer *w, const struct field *f)
+{
+    const char *begin = f->value, *end = f->value + f->value_size;
+    bool fits = true;
+    for (const char *at = begin; fits && f->value[-1] == '"' && at < end;) {
+        size_t escape = log_quote_escape(at);
+        if (escape > 0) {
+            fits =
+                add_text(w, begin, (size_t)(at - begin)) && add(w, at, escape);
+            begin = at + escape;
+        }
+        at += escape > 0 ? escape : 1;
+    }
+    return fits && add_text(w, begin, (size_t)(end - begin));
+}
+
 /* All of it or nothing. */
 static void add_field(struct writer *w, const char *fields,
                       const struct field *f)
@@ -189,7 +208,7 @@ static void add_field(struct writer *w, const char *fields,
         fits = fits && add(w, "_", 1);
     }
     fits = fits && add(w, "\":", 2) && add(w, quote, strlen(quote)) &&
-           add_text(w, f->value, f->value_size) && add(w, quote, strlen(quote));
+           add_value(w, f) && add(w, quote, strlen(quote));
     w->n = fits ? w->n : before;
 }
 

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/log.h"
+#include "base/log_quote.h"
 #include "base/mem.h"
 
 const char *const audit_deeds[DEED_END] = {
@@ -151,14 +152,7 @@ void audit_end_whole(char *text)
 /* ---- the log ------------------------------------------------------------- */
 void audit_quote(const char *text, size_t size, char out[AUDIT_QUOTED])
 {
-    size_t n = size < AUDIT_QUOTED - 3 ? size : AUDIT_QUOTED - 3;
-    out[0] = '"';
-    for (size_t i = 0; i < n; i++) {
-        unsigned char c = (unsigned char)text[i];
-        out[i + 1] = c < ' ' || c == 0x7f || c == '"' ? '?' : text[i];
-    }
-    out[n + 1] = '"';
-    out[n + 2] = '\0';
+    log_quote(text, size, out, AUDIT_QUOTED);
 }
 
 static void quote(const char *text, char out[AUDIT_QUOTED])

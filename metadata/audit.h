@@ -66,7 +66,7 @@ void audit_log_one(const char *what, const struct audit_texts *texts);
 /* The same for each event of this entry. */
 void audit_log(const struct audit *audit, uint64_t index);
 /* A text out of anybody's hands as a line of the log may have it, in quotes:
- * what would end them, or the line, becomes '?'. */
+ * what would end them, or the line, is escaped. */
 #define AUDIT_QUOTED 200
 void audit_quote(const char *text, size_t size, char out[AUDIT_QUOTED]);
 

@@ -544,14 +544,10 @@ void connection_complain(struct connection *c, const struct request *rq,
         log_warn("net", "connection closed: %s client=%s", why, c->client.host);
         return;
     }
-    /* what a client calls itself is printed as far as it is plain text */
-    char id[65];
-    int n = 0;
-    while (n < 64 && n < rq->client_id.n) {
-        char byte = rq->client_id.p[n];
-        id[n++] = byte > ' ' && byte <= '~' && byte != '"' ? byte : '?';
+    char id[65] = "";
+    if (rq->client_id.n > 0) {
+        snprintf(id, sizeof id, "%.*s", (int)rq->client_id.n, rq->client_id.p);
     }
-    id[n] = '\0';
     const struct codec_api *api = codec_api_find(rq->api_key);
     char supported[16] = "none";
     if (api != NULL && api->now && c->all->options.has_handler(api->key)) {
@@ -563,7 +559,7 @@ void connection_complain(struct connection *c, const struct request *rq,
     log_warn("net",
              "connection closed: %s client=%s client_id=%s api_key=%d "
              "api_version=%d api=%s supported_versions=%s",
-             why, c->client.host, id, rq->api_key, rq->api_version,
+             why, c->client.host, LOG_VALUE(id), rq->api_key, rq->api_version,
              api != NULL ? api->name : "unknown", supported);
 }
 

@@ -548,17 +548,20 @@ static void print_decision(const struct cli *cli, bool allowed, json_t *because)
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(told);
     } else if (json_is_string(because)) {
-        printf("%s: %s\n", allowed ? "yes" : "no", json_string_value(because));
+        cli_print(stdout, "%s: %s", allowed ? "yes" : "no",
+                  json_string_value(because));
+        putchar('\n');
     } else {
         static const char *const parts[] = {"permission", "user", "operation",
                                             "resource"};
         printf("%s:", allowed ? "yes" : "no");
         for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-            printf(" %s",
-                   json_string_value(json_object_get(because, parts[i])));
+            cli_print(stdout, " %s",
+                      json_string_value(json_object_get(because, parts[i])));
         }
-        printf(" from %s\n",
-               json_string_value(json_object_get(because, "from")));
+        cli_print(stdout, " from %s",
+                  json_string_value(json_object_get(because, "from")));
+        putchar('\n');
     }
     json_decref(told);
 }

@@ -486,7 +486,8 @@ static void print_health(const struct cli *cli, json_t *all)
     }
     json_array_foreach(reasons, i, reason)
     {
-        printf("not healthy: %s\n", json_string_value(reason));
+        cli_print(stdout, "not healthy: %s", json_string_value(reason));
+        putchar('\n');
     }
 }
 

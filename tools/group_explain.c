@@ -318,7 +318,8 @@ static void print(const struct cli *cli, json_t *group)
         output_json(group);
         return;
     }
-    printf("%s: %s, %zu member%s, lag %lld\n", cli_argument(cli, 0),
+    cli_print(stdout, "%s", cli_argument(cli, 0));
+    printf(": %s, %zu member%s, lag %lld\n",
            json_string_value(json_object_get(group, "state")),
            json_array_size(json_object_get(group, "members")),
            json_array_size(json_object_get(group, "members")) == 1 ? "" : "s",

@@ -52,10 +52,15 @@ static bool ask_metadata(const struct cli *cli, bool topics, struct answer *a,
     return false;
 }
 
-/* One that has a line's end is no line. */
+/* A shell would print control characters as they are, so such names are left
+ * out. */
 static void print_name(struct wire_str name)
 {
-    if (name.n > 0 && memchr(name.p, '\n', (size_t)name.n) == NULL) {
+    int32_t n = 0;
+    while (n < name.n && (unsigned char)name.p[n] >= ' ' && name.p[n] != 0x7f) {
+        n++;
+    }
+    if (n > 0 && n == name.n) {
         fwrite(name.p, 1, (size_t)name.n, stdout);
         putchar('\n');
     }

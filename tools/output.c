@@ -141,12 +141,10 @@ void output_deletions(const struct cli *cli, json_t *rows, const char *kind)
     {
         char name[4096];
         cell_string(json_object_get(row, kind), name, sizeof name);
-        char *plain = cli_plain(name);
-        printf("%s %s\n", plain,
-               json_is_true(json_object_get(row, "deleted"))
-                   ? "deleted"
-                   : "would be deleted");
-        mem_free(plain);
+        cli_print(stdout, "%s", name);
+        printf(" %s\n", json_is_true(json_object_get(row, "deleted"))
+                            ? "deleted"
+                            : "would be deleted");
     }
 }
 
@@ -238,6 +236,9 @@ bool output_bytes_read(const json_t *value, void **data, size_t *size)
     size_t n = json_string_length(value);
     const char *text = json_string_value(value);
     uint8_t *out = malloc(n + 1);
+    if (out == NULL) {
+        return false;
+    }
     *data = out;
     *size = n;
     if (strncmp(text, BASE64, sizeof BASE64 - 1) == 0) {

@@ -208,12 +208,12 @@ static void print_transaction(const struct cli *cli, json_t *row)
         output_json(row);
         return;
     }
-    printf("%s: %s, producer %lld epoch %d, coordinator %d",
-           cli_argument(cli, 0),
-           json_string_value(json_object_get(row, "state")),
-           (long long)json_integer_value(json_object_get(row, "producer")),
-           (int)json_integer_value(json_object_get(row, "epoch")),
-           (int)json_integer_value(json_object_get(row, "coordinator")));
+    cli_print(stdout, "%s: %s, producer %lld epoch %d, coordinator %d",
+              cli_argument(cli, 0),
+              json_string_value(json_object_get(row, "state")),
+              (long long)json_integer_value(json_object_get(row, "producer")),
+              (int)json_integer_value(json_object_get(row, "epoch")),
+              (int)json_integer_value(json_object_get(row, "coordinator")));
     if (json_is_integer(seconds)) {
         printf(", open for %lld s of %g s",
                (long long)json_integer_value(seconds),

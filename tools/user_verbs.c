@@ -81,7 +81,7 @@ static bool ask(const char *what, const char *user, char out[PASSWORD_MAX])
     guard_terminal(true);
     /* first, as it drops what was typed before */
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
-    fprintf(stderr, "%s for %s: ", what, user);
+    cli_print(stderr, "%s for %s: ", what, user);
     bool given = read_line(out);
     tcsetattr(STDIN_FILENO, TCSADRAIN, &before);
     guard_terminal(false);
@@ -187,7 +187,8 @@ int user_create_run(struct cli *cli)
         output_json(told);
         json_decref(told);
     } else if (status == EXIT_DONE) {
-        printf("%s has this password now.\n", user);
+        cli_print(stdout, "%s", user);
+        printf(" has this password now.\n");
     }
     return status;
 }

@@ -461,7 +461,7 @@ START_TEST(test_quote)
 {
     char out[AUDIT_QUOTED];
     audit_quote("a\n\"b c", 6, out);
-    ck_assert_str_eq(out, "\"a??b c\"");
+    ck_assert_str_eq(out, "\"a\\u000a\\\"b c\"");
     char text[1000];
     memset(text, 'x', sizeof text);
     audit_quote(text, sizeof text, out);

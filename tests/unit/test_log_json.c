@@ -66,8 +66,11 @@ START_TEST(test_log_json__values_that_people_chose)
         {"/var/lib/data", "/var/lib/data"},
         {"/my data", "/my data"},
         {"", ""},
-        {"a \"b\" c=1\nd", "a ?b? c=1?d"},
-        {"\"", "?"},
+        {"a \"b\" c=1\nd", "a \\\"b\\\" c=1\\nd"},
+        {"\"", "\\\""},
+        {"a\" n=2 \\", "a\\\" n=2 \\\\"},
+        {"a\\u0041 \x1b[31m", "a\\\\u0041 \\u001B[31m"},
+        {"back\\\\slash", "back\\\\\\\\slash"},
     };
     for (size_t i = 0; i < sizeof each / sizeof each[0]; i++) {
         char line[LOG_VALUE_MAX + 64], fields[LOG_VALUE_MAX + 64];
