@@ -414,15 +414,21 @@ static void fetch_all(const struct group_partition *gp,
                       struct coordinator_fetch *req)
 {
     struct fetch_all f = {.gp = gp, .group = req->group_id};
+    bool settled = replicated_is_settled(gp->log);
     const struct classic_group *g = classic_group_find(gp, req->group_id);
     for (const struct committed_offset *o = g == NULL ? NULL : g->offsets;
          o != NULL; o = o->hh.next) {
         struct wire_str topic = bytes_text(&o->topic);
-        fetch_add(&f, topic, o->partition,
-                  committed(gp, f.group, topic, o->partition));
+        fetch_add(
+            &f, topic, o->partition,
+            settled ? &o->value : committed(gp, f.group, topic, o->partition));
     }
     replicated_each_under_way(gp->log, fetch_under_way, &f);
-    if (f.n > 0) {
+    size_t sorted = 1; /* offsets are usually committed in order */
+    while (sorted < f.n && by_topic(&f.out[sorted - 1], &f.out[sorted]) < 0) {
+        sorted++;
+    }
+    if (sorted < f.n) {
         qsort(f.out, f.n, sizeof *f.out, by_topic);
     }
     req->offsets = f.out;

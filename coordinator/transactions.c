@@ -16,6 +16,9 @@
 /* A marker that could not be written is tried again after this time. */
 #define MARK_AGAIN_MS 50
 #define FORGET_MS 600000
+/* Markers of one transaction that are written at once. Sending all of them, or
+ * handling all their results, would stall the event loop. */
+#define MARKERS_IN_FLIGHT_MAX 500
 
 struct transactions {
     struct transactions_options options;
@@ -54,6 +57,7 @@ struct transaction_ending {
     struct transaction *transaction; /* NULL: the leadership was lost */
     struct transactions *ts;
     int n, left, under_way;
+    int cursor, unvisited; /* of the current round over the markers */
     struct replicated_write write;
     bool writing;
     struct arena names; /* of topics */
@@ -390,6 +394,20 @@ static void mark(struct transaction_ending *e, struct transaction_marker *m)
     e->ts->options.mark(e->ts->options.arg, m);
 }
 
+/* Continues the round: sends the markers that are due, while there is room. */
+static void mark_more(struct transaction_ending *e)
+{
+    uint64_t now_ms = env_now_ms(e->ts->options.env);
+    while (e->unvisited > 0 && e->under_way < MARKERS_IN_FLIGHT_MAX) {
+        struct transaction_marker *m = &e->markers[e->cursor];
+        e->cursor = (e->cursor + 1) % e->n;
+        e->unvisited--;
+        if (!m->done && !m->under_way && now_ms >= m->again_ms) {
+            mark(e, m);
+        }
+    }
+}
+
 /* There is one marker at least, so that its time may stand for the whole. */
 static void end_begin(struct transaction *t)
 {
@@ -421,9 +439,8 @@ static void end_begin(struct transaction *t)
         complete_write(e);
         return;
     }
-    for (int i = 0; i < n; i++) {
-        mark(e, &e->markers[i]);
-    }
+    e->unvisited = n;
+    mark_more(e);
 }
 
 static bool is_marked(enum kafka_error error)
@@ -448,11 +465,14 @@ void transactions_marked(struct transaction_marker *m, enum kafka_error error)
     ASSERT(e->transaction->ending == e);
     if (!is_marked(error)) {
         m->again_ms = env_now_ms(e->ts->options.env) + MARK_AGAIN_MS;
+        mark_more(e);
         return;
     }
     m->done = true;
     if (--e->left == 0) {
         complete_write(e);
+    } else {
+        mark_more(e);
     }
 }
 
@@ -465,12 +485,8 @@ static void end_go_on(struct transaction_ending *e, uint64_t now_ms)
         }
         return;
     }
-    for (int i = 0; i < e->n; i++) {
-        struct transaction_marker *m = &e->markers[i];
-        if (!m->done && !m->under_way && now_ms >= m->again_ms) {
-            mark(e, m);
-        }
-    }
+    e->unvisited = e->n;
+    mark_more(e);
 }
 
 /* ---- requests ------------------------------------------------------------ */

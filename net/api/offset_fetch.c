@@ -241,7 +241,9 @@ static void fetched(struct coordinator_fetch *fetch)
             group_api_alloc(step, (size_t)fetch->n_offsets, sizeof *g->kept);
         for (int i = 0; i < fetch->n_offsets; i++) {
             g->kept[i] = fetch->offsets[i];
-            g->kept[i].topic = keep(step, fetch->offsets[i].topic);
+            g->kept[i].topic = i > 0 && same_topic(&g->kept[i - 1], &g->kept[i])
+                                   ? g->kept[i - 1].topic
+                                   : keep(step, fetch->offsets[i].topic);
             g->kept[i].metadata = keep(step, fetch->offsets[i].metadata);
         }
     } else if (fetch->error == KAFKA_NONE) {

@@ -2,6 +2,7 @@
  * markers, waiting, time-outs, and the next leader. Tests are named after the
  * bug of others that they keep away, where there is one. */
 #include <check.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +15,7 @@
 #pragma GCC diagnostic pop
 
 #define INDEX 3
-#define MARKERS_MAX 64
+#define MARKERS_MAX 500 /* in flight */
 #define TIMEOUT_MS 20000
 
 static struct {
@@ -712,6 +713,55 @@ START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
 }
 END_TEST
 
+/* Fails those of the topics that begin with "a", which come first. */
+static void call_marked_but_first(struct env *env, void *arg)
+{
+    int *n_written = arg;
+    (void)env;
+    while (w.n_markers > 0) {
+        struct transaction_marker *m = w.markers[--w.n_markers];
+        bool fails = m->topic[0] == 'a';
+        *n_written += !fails;
+        transactions_marked(m, fails ? KAFKA_NOT_COORDINATOR : KAFKA_NONE);
+    }
+}
+
+/* on_mark checks how many are in flight. */
+START_TEST(test_transactions__many_markers_are_written_in_slices)
+{
+    enum { N = 4 * MARKERS_MAX };
+    static struct transaction_partition partitions[N];
+    static char names[N][8];
+    int n_written = 0;
+    world_begin(14);
+    struct producer_identity me = begun();
+    for (int i = 0; i < N; i++) {
+        snprintf(names[i], sizeof names[i], "%c%04d", i < N / 2 ? 'a' : 'b', i);
+        partitions[i] =
+            (struct transaction_partition){wire_str_of(names[i]), 5};
+    }
+    struct asked *add = ask(TRANSACTION_VERIFY, me, false, true);
+    add->done = 0;
+    add->req.kind = TRANSACTION_ADD;
+    add->req.n_partitions = N;
+    add->req.partitions = partitions;
+    sim_node_call(w.node, 0, call_ask, add);
+    run_ms(20);
+    told(add, KAFKA_NONE);
+    w.hold_markers = true;
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    write_markers(KAFKA_NOT_COORDINATOR);
+    run_ms(200);
+    sim_node_call(w.node, 0, call_marked_but_first, &n_written);
+    run_ms(200);
+    ck_assert_int_eq(n_written, N / 2);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    world_end();
+}
+END_TEST
+
 START_TEST(test_transactions__verified_while_it_is_added_kafka_14904)
 {
     world_begin(13);
@@ -856,6 +906,7 @@ int main(void)
                    test_transactions__expires_though_begun_by_a_clock_ahead);
     tcase_add_test(tc, test_transactions__delayed_end_jepsen_bufstream);
     tcase_add_test(tc, test_transactions__doubted_end_is_taken_when_repeated);
+    tcase_add_test(tc, test_transactions__many_markers_are_written_in_slices);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);
