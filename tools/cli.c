@@ -28,6 +28,7 @@
 struct cli_given {
     const char *option;
     const char *value; /* NULL: a flag */
+    char *copy;        /* of an inserted value, else NULL */
 };
 
 struct cli {
@@ -93,7 +94,8 @@ void cli_insert(struct cli *cli, int at, const char *option, const char *value)
     ASSERT(at <= cli->n_given);
     memmove(&cli->given[at + 1], &cli->given[at],
             (size_t)(cli->n_given - at) * sizeof cli->given[0]);
-    cli->given[at] = (struct cli_given){option, value};
+    char *copy = mem_strdup(value);
+    cli->given[at] = (struct cli_given){option, copy, copy};
     cli->n_given++;
 }
 
@@ -613,7 +615,8 @@ static void parse(struct cli *cli, int argc, char **argv)
             cli_usage(cli, "More than %d options.", VALUES_MAX);
         }
         cli->given[cli->n_given++] = (struct cli_given){
-            options[i].name, options[i].arg != NULL ? value_of(argv) : NULL};
+            options[i].name, options[i].arg != NULL ? value_of(argv) : NULL,
+            NULL};
     }
     mem_free(longs);
     cli->arguments = argv + optind;
@@ -632,6 +635,9 @@ static int run(const struct command *all, const struct command *command,
         client_files_read(cli);
     }
     int status = command->run(cli);
+    for (int i = 0; i < cli->n_given; i++) {
+        mem_free(cli->given[i].copy);
+    }
     mem_free(cli);
     return output_status(status);
 }

@@ -96,7 +96,7 @@ const char *cli_value(const struct cli *cli, const char *option,
                       const char *otherwise);
 /* The `i`th value of an option that may be repeated; NULL: no more. */
 const char *cli_value_at(const struct cli *cli, const char *option, int i);
-/* As if it had been given at this place among all options; `value` stays. */
+/* As if it had been given at this place among all options; copies `value`. */
 void cli_insert(struct cli *cli, int at, const char *option, const char *value);
 /* Ends the process with EXIT_USAGE when the option has two values that differ:
  * where it names what is read or changed, no one of them is meant alone. */

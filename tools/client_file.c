@@ -38,9 +38,10 @@ struct reading {
 static void take(struct reading *r, const char *key, const char *value)
 {
     size_t size = strlen(key) + strlen(value) + 2;
-    char *text = mem_alloc(size); /* the options have it from now on */
+    char *text = mem_alloc(size);
     snprintf(text, size, "%s=%s", key, value);
     cli_insert(r->cli, r->n++, "property", text);
+    mem_free(text);
 }
 
 /* What a line of JAAS may say, and Java's newer names of the same. */

@@ -170,9 +170,10 @@ static bool write_client(const char *dir, const char *file, bool java,
 static void login_by(struct cli *cli, const char *key, const char *value)
 {
     size_t size = strlen(key) + strlen(value) + 2;
-    char *text = mem_alloc(size); /* as long as the process */
+    char *text = mem_alloc(size);
     snprintf(text, size, "%s=%s", key, value);
     cli_insert(cli, 0, "property", text);
+    mem_free(text);
 }
 
 bool dev_secure_prepare(struct cli *cli, const char *dir, const char *bootstrap)
