@@ -88,12 +88,23 @@ static void start(void)
     (void)sim_run_while_not(sim, unit_broker_is_ready, &unit, 5 * SIM_S);
 }
 
+/* OpenSSL's memory is outside of the simulated node, and would outlive it. */
+static void call_free(struct env *env, void *arg)
+{
+    (void)env;
+    (void)arg;
+    broker_free(unit.broker);
+}
+
 static void finish(void)
 {
     if (unit.ready) {
         unit_broker_stop(&unit);
         ck_assert(
             sim_run_while_not(sim, unit_broker_is_stopped, &unit, 20 * SIM_S));
+    }
+    if (unit.stopped) {
+        sim_node_call(unit.node, 0, call_free, NULL);
     }
     sim_free(sim);
     struct tls_pair *pairs[] = {&authority, &first, &second, &old};
@@ -228,6 +239,10 @@ START_TEST(test_stop__at_any_time)
     unit_broker_stop(&unit);
     ck_assert(
         sim_run_while_not(sim, unit_broker_is_stopped, &unit, 20 * SIM_S));
+    sim_run_for(sim, SIM_S);
+    for (int i = 0; i < 4; i++) {
+        tls_client_free(&c[i]);
+    }
     unit.ready = false;
     finish();
 }

@@ -39,6 +39,7 @@ static struct client clients[N_CLIENTS];
 static struct generation *generations;
 static int n_generations;
 static struct ask *asks[N_ASKS * 4];
+static struct ask *to_free[N_ASKS * 4]; /* also those that `asks` has dropped */
 static unsigned ask_leadership[N_ASKS * 4];
 static int64_t ask_value[N_ASKS * 4]; /* of a commit; least of a fetch */
 static int ask_known[N_ASKS * 4];     /* newest generation known at the call */
@@ -69,6 +70,7 @@ static void remember(struct ask *a, int64_t value)
     ask_leadership[n_asks] = leadership;
     ask_value[n_asks] = value;
     ask_known[n_asks] = newest[group_number(a->group)];
+    to_free[n_asks] = a;
     asks[n_asks++] = a;
 }
 
@@ -448,6 +450,10 @@ START_TEST(test_coordinator_random__beside_model)
     ck_assert_int_ge(n_generations, 20);
     ck_assert(segment_bytes == 0 || w.p->compacted.v > 0);
     world_end();
+    for (int i = 0; i < n_asks; i++) {
+        free(to_free[i]);
+    }
+    free(generations);
 }
 END_TEST
 

@@ -20,7 +20,7 @@ enum gss_result gss_step(struct gss_talk *t, const void *in, size_t size,
                          struct buffer *out)
 {
     const char *wanted = t->calls ? (t->n == 0 ? "" : "reply") : "ticket";
-    if (size != strlen(wanted) || memcmp(in, wanted, size) != 0) {
+    if (size != strlen(wanted) || (size > 0 && memcmp(in, wanted, size) != 0)) {
         return GSS_FAILED;
     }
     t->n++;
