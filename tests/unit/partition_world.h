@@ -146,6 +146,13 @@ static inline void crash(enum sim_crash how)
     ck_assert_int_eq(w.open_status, ERR_OK);
 }
 
+/* Within the node, so that its crash frees what the appends allocate. */
+static inline void call_give_room(struct env *env, void *arg)
+{
+    (void)env;
+    fake_give_room(arg);
+}
+
 static inline void call_settle(struct env *env, void *arg)
 {
     (void)env;

@@ -1077,6 +1077,7 @@ START_TEST(test_wiped_directory__waits_until_it_may_come_back)
     sim_run_for(sim, 2 * SIM_S);
     sim_node_crash(brokers[2].node, SIM_KILL);
     sim_disk_wipe(brokers[2].node);
+    brokers[2].m = NULL; /* freed by the crash */
     sim_node_restart(brokers[2].node);
     ck_assert(sim_run_while_not(sim, is_told_to_ask, &brokers[2], 10 * SIM_S));
     sim_run_for(sim, 10 * SIM_S);
@@ -1111,6 +1112,7 @@ START_TEST(test_wiped_directory__outlasts_who_has_forgotten_it)
     sim_run_for(sim, 10 * SIM_S);
     sim_node_crash(brokers[2].node, SIM_KILL);
     sim_disk_wipe(brokers[2].node);
+    brokers[2].m = NULL; /* freed by the crash */
     sim_node_restart(brokers[2].node);
     ck_assert(sim_run_while_not(sim, is_told_to_ask, &brokers[2], 10 * SIM_S));
     alter(&brokers[0], 3, "broker.disk.replace", "once");
