@@ -29,6 +29,8 @@ enum level {
     LEVEL_AUDIT,  /* who changed the cluster is in the metadata */
     LEVEL_DIRECTORIES, /* replicas are in other directories than the log */
     LEVEL_APART,       /* large entries are written to their segments alone */
+    LEVEL_HISTORY,     /* all shards of a broker report one incarnation; brokers
+                        * record how far each other's directories have got */
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

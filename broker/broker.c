@@ -307,6 +307,7 @@ static void start_metadata(struct broker *b)
         return;
     }
     read_first_users_again(b);
+    start_check_begin(b);
     broker_check(b);
 }
 
@@ -343,8 +344,9 @@ static void shard_is_up(struct env_post *post)
         broker_fail(
             b,
             "the data in %s cannot be used: %s (the lines above say where); "
-            "nothing was changed",
-            b->dir, err_text(e));
+            "nothing was changed%s",
+            b->dir, err_text(e),
+            e == ERR_CORRUPT || e == ERR_LOST ? ". " HOT_COPY_HINT : "");
         return;
     }
     if (++b->n_up == b->options.n_shards) {
@@ -537,6 +539,7 @@ struct broker *broker_start(const struct broker_options *options)
 
 void broker_free(struct broker *b)
 {
+    start_check_stop(b);
     if (b->metadata != NULL) {
         metadata_free(b->metadata);
     }

@@ -31,13 +31,22 @@ static void tell_groups(struct broker_shard *s)
     }
 }
 
+/* The id in meta.properties. The log of a forked cluster begins with the id of
+ * the original. */
+static const struct uuid *cluster_of(const struct broker *b)
+{
+    return b->identity.state != IDENTITY_EMPTY
+               ? &b->identity.cluster
+               : metadata_cluster_id(b->metadata);
+}
+
 static void image_changed(void *arg, const struct image_change *change)
 {
     struct broker_shard *s = arg;
     struct broker *b = s->broker;
     switch (change->kind) {
         case IMAGE_CLUSTER:
-            transport_set_cluster(s->transport, image_cluster_id(s->image));
+            transport_set_cluster(s->transport, cluster_of(b));
             break;
         case IMAGE_BROKER:
             meet_broker(s, change);

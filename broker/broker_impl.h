@@ -10,6 +10,7 @@
 #include "broker/layout.h"
 #include "broker/shard.h"
 #include "broker/shard_disks.h"
+#include "broker/start_check.h"
 
 #define BROKER_PATH_SIZE LAYOUT_PATH_MAX
 
@@ -27,6 +28,7 @@ struct broker {
     unsigned n_up, n_closed, n_stopped; /* shards: while it stops */
     struct shard_stop *first_stop;      /* shard 0's */
     struct metadata *metadata;
+    struct start_check start_check;
     struct data_dirs *dirs;
     struct standing_desk *standing;
     _Atomic uint64_t slow, busy; /* a bit for each shard: pace.h */

@@ -240,6 +240,7 @@ void broker_stop(struct broker *b)
         return;
     }
     b->stopping = true;
+    start_check_stop(b);
     if (b->n_up < b->options.n_shards) {
         b->options.stopped(b->options.arg); /* nothing was begun */
         return;

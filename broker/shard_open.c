@@ -135,6 +135,9 @@ enum err shard_open(struct broker_shard *s)
     if (e != ERR_OK) {
         return e;
     }
+    if (b->identity.state != IDENTITY_EMPTY) {
+        raft_host_hold(s->host); /* start_check.h */
+    }
     struct partition_shard_options po = {
         .env = s->env,
         .host = s->host,

@@ -941,6 +941,8 @@ static void activate(struct metadata *m)
              (unsigned long long)c->term.v);
     if (uuid_is_zero(image_cluster_id(m->image))) {
         begin_cluster(m);
+    } else if (!uuid_equal(image_cluster_id(m->image), &m->identity.cluster)) {
+        record_put_cluster(reports(c), &m->identity.cluster); /* a fork */
     }
     wake(m);
 }

@@ -45,6 +45,20 @@ struct uuid identity_cluster_of(const struct identity_member *members, int n)
     return id;
 }
 
+struct uuid identity_cluster_of_fork(const struct identity *identity,
+                                     const char *name)
+{
+    /* From the founders, not from the current id: forking twice under one name
+     * gives the same result. */
+    struct identity_member step = {.directory = identity_cluster_of(
+                                       identity->members, identity->n_members)};
+    for (const char *c = name; *c != '\0'; c++) {
+        step.node = (uint8_t)*c;
+        step.directory = identity_cluster_of(&step, 1);
+    }
+    return step.directory;
+}
+
 const struct identity_member *identity_member_find(
     const struct identity *identity, node_id node)
 {
@@ -377,7 +391,7 @@ static enum err judge(enum err e, const char *dir, node_id node,
         snprintf(why, why_size, "cannot read %s: %s", path, err_text(e));
         return e;
     }
-    if (out->node != node) {
+    if (node != IDENTITY_ANY_NODE && out->node != node) {
         snprintf(
             why, why_size,
             "the data directory %s belongs to node id %d, not %d: start with "

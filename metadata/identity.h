@@ -8,6 +8,12 @@
 #include "base/limits.h"
 #include "base/types.h"
 
+/* Ends a message about files that do not fit together. */
+#define HOT_COPY_HINT                                                          \
+    "One cause is a backup that copied the files one by one while the broker " \
+    "was running. Such a copy cannot be used: copy a stopped broker, or take " \
+    "an atomic snapshot of its file system"
+
 enum identity_state {
     IDENTITY_EMPTY,   /* no cluster yet */
     IDENTITY_FORMING, /* decided; its metadata log may not be durable yet */
@@ -43,6 +49,7 @@ MUST_USE enum err identity_load(struct env *env, const char *dir, node_id node,
                                 const struct uuid *directory,
                                 struct identity *out, char *why,
                                 size_t why_size);
+#define IDENTITY_ANY_NODE (-1) /* for identity_look */
 /* The same without writing anything. ERR_NOT_FOUND: there is no file. */
 MUST_USE enum err identity_look(struct env *env, const char *dir, node_id node,
                                 struct identity *out, char *why,
@@ -52,6 +59,9 @@ MUST_USE enum err identity_save(struct env *env, const char *dir,
                                 const struct identity *identity);
 /* The id of the cluster these members form: the same on each of them. */
 struct uuid identity_cluster_of(const struct identity_member *members, int n);
+/* The id of the copy of that cluster which is called `name`. */
+struct uuid identity_cluster_of_fork(const struct identity *identity,
+                                     const char *name);
 /* NULL: not a member. */
 const struct identity_member *identity_member_find(
     const struct identity *identity, node_id node);

@@ -85,7 +85,7 @@ void metadata_when_idle(struct metadata *m, void (*idle)(void *arg), void *arg)
 
 void metadata_refuse(struct metadata *m, const char *format, ...)
 {
-    char sentence[512];
+    char sentence[1024];
     va_list args;
     va_start(args, format);
     vsnprintf(sentence, sizeof sentence, format, args);
@@ -489,10 +489,11 @@ static enum err open_known(struct metadata *m)
         return e;
     }
     if (e != ERR_OK) {
-        metadata_refuse(m,
-                        "the metadata log of the data directory %s is gone or "
-                        "damaged (%s): this broker may not vote with it",
-                        m->options.dir, err_text(e));
+        metadata_refuse(
+            m,
+            "the metadata log of the data directory %s is gone or "
+            "damaged (%s): this broker may not vote with it. " HOT_COPY_HINT,
+            m->options.dir, err_text(e));
         return e;
     }
     alone_read(m);

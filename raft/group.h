@@ -280,6 +280,9 @@ void raft_host_stop(struct raft_host *host, uint32_t ms,
  * groups it leads (called by the transport's failure detection). */
 void raft_host_peer_down(struct raft_host *host, node_id node);
 void raft_host_peer_up(struct raft_host *host, node_id node);
+/* Between these calls no Raft group is ticked and no message is delivered. */
+void raft_host_hold(struct raft_host *host);
+void raft_host_release(struct raft_host *host);
 /* The cluster's level (base/level.h): soon the shard's checkpoint names it, and
  * releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);

@@ -408,6 +408,7 @@ struct raft_host {
     uint32_t handovers;            /* under way */
     uint64_t n_elections, n_terms; /* numbers.h */
     bool recovered_whole;
+    bool held; /* raft_host_hold */
     /* since the start: groups that were opened; somebody elects, so nobody led
      * before */
     uint32_t n_opened;

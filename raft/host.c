@@ -286,7 +286,7 @@ static void groups_tick(struct raft_host *host)
 
 void raft_host_tick(struct raft_host *host)
 {
-    if (!stands_still(host))
+    if (!stands_still(host) && !host->held)
         groups_tick(host);
     catchup_tick(host);
     if (host->room_head != NULL) { /* who was waited for may be given up */
@@ -466,10 +466,46 @@ void raft_host_receive(struct raft_host *host, node_id from,
 
     if (stands_still(host))
         return;
-    if (g != NULL)
+    if (g != NULL && !host->held)
         group_receive(g, from, body, size);
     else
         early_keep(host, from, id, body, size);
+}
+
+void raft_host_hold(struct raft_host *host)
+{
+    host->held = true;
+}
+
+/* The first election of a group that was found on disk. */
+static void campaign_after_start(struct group *g, uint32_t n_before)
+{
+    if (g->proof.state == PROOF_HELD)
+        group_campaign_in(g, g->host->elects || n_before < SCOUTS
+                                 ? GROUP_ASK_MS
+                                 : GROUP_HEAR_MS);
+}
+
+void raft_host_release(struct raft_host *host)
+{
+    struct early_message *kept = host->early;
+    uint32_t n_open = 0;
+
+    if (!host->held)
+        return;
+    host->held = false;
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        if (host->groups[i]->life == GROUP_OPEN)
+            campaign_after_start(host->groups[i], n_open++);
+    host->early = NULL;
+    host->n_early = 0;
+    while (kept != NULL) {
+        struct early_message *m = kept;
+
+        kept = m->next;
+        raft_host_receive(host, m->node, &m->group, m->body, m->size);
+        mem_free(m);
+    }
 }
 
 /* ---- room ---------------------------------------------------------------- */
@@ -585,11 +621,7 @@ enum err raft_host_open(struct raft_host *host, const struct partition_id *id,
     g->sm = sm;
     *out = g;
     group_start(g);
-    if (g->proof.state == PROOF_HELD)
-        group_campaign_in(g, host->elects || host->n_opened < SCOUTS
-                                 ? GROUP_ASK_MS
-                                 : GROUP_HEAR_MS);
-    host->n_opened++;
+    campaign_after_start(g, host->n_opened++);
     return ERR_OK;
 }
 

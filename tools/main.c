@@ -10,6 +10,7 @@
 #include "tools/client.h"
 #include "tools/cluster.h"
 #include "tools/cluster_balance.h"
+#include "tools/cluster_fork.h"
 #include "tools/cluster_level.h"
 #include "tools/completion.h"
 #include "tools/config_verbs.h"
@@ -91,6 +92,9 @@ static const struct command commands[] = {
     {"cluster force-recover", "", 0,
      "Recover the metadata after losing a majority.",
      cluster_recover_more, cluster_recover_options, cluster_recover_run},
+    {"cluster fork", "NAME", 1,
+     "Turn a copy of the data into a separate cluster.",
+     cluster_fork_more, cluster_fork_options, cluster_fork_run},
     {"cluster balance", "", 0, "Spread replicas and leaders evenly.",
      cluster_balance_more, cluster_balance_options, cluster_balance_run},
     {"partition describe", "TOPIC[/N]...", CLI_SOME,

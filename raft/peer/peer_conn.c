@@ -525,9 +525,14 @@ const struct env_stream *peer_conn_stream(const struct peer_conn *conn)
     return conn->stream;
 }
 
+bool peer_conn_is_between_frames(const struct peer_conn *conn)
+{
+    return conn->in_begin == conn->in_end;
+}
+
 struct env_stream *peer_conn_detach(struct peer_conn *conn)
 {
-    ASSERT(conn->reading && !conn->admitted);
+    ASSERT(!conn->admitted);
     ASSERT(conn->queued == 0 && conn->in_begin == conn->in_end);
     conn->ops = NULL; /* freed when the stream is closed here */
     return conn->stream;

@@ -40,7 +40,9 @@ struct peer_conn *peer_conn_accept(struct env *env, struct env_stream *stream,
                                    const struct peer_conn_ops *ops, void *arg);
 void peer_conn_admit(struct peer_conn *conn);
 const struct env_stream *peer_conn_stream(const struct peer_conn *conn);
-/* Takes the stream out, to be moved to another shard; from within `frame`,
+/* No part of a frame has been read. */
+bool peer_conn_is_between_frames(const struct peer_conn *conn);
+/* Takes the stream out, to be moved to another shard; between frames, and
  * before peer_conn_admit. The connection is gone. */
 struct env_stream *peer_conn_detach(struct peer_conn *conn);
 

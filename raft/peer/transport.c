@@ -102,6 +102,7 @@ void transport_set_shards(struct transport *transport,
     ASSERT(shards[transport->options.shard] == transport);
     transport->shards = shards;
     transport->n_shards = n;
+    transport->incarnation = shards[0]->incarnation;
 }
 
 enum err transport_listen(struct transport *transport, const char *address)
@@ -120,6 +121,16 @@ const char *transport_listen_address(const struct transport *transport)
 
 /* ---- peers --------------------------------------------------------------- */
 
+/* The peer has registered the address at which it is connected. Its previous
+ * address may now belong to another copy of the cluster. */
+static void drop_previous_address(struct peer *peer, const char *address)
+{
+    if (peer->links[LANE_MAIN].state == LINK_UP && !peer->spare_first &&
+        strcmp(peer->address, address) == 0 &&
+        strcmp(peer->spare, peer->told_address) == 0)
+        peer->spare[0] = 0;
+}
+
 void transport_set_peer(struct transport *transport, node_id node,
                         const char *address)
 {
@@ -135,6 +146,7 @@ void transport_set_peer(struct transport *transport, node_id node,
     else if (peer == NULL)
         log_error("transport", "no room for a peer node=%d", node);
     if (peer != NULL) {
+        drop_previous_address(peer, address);
         snprintf(peer->told_address, sizeof peer->told_address, "%s", address);
         peer->told = true;
         peer->unwanted = false;

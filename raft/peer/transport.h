@@ -144,6 +144,15 @@ bool transport_seed_refuses(const struct transport *transport,
 bool transport_seed_is_foreign(const struct transport *transport,
                                const char *address);
 
+/* Sends a hello to `address` only to learn whether this process is a duplicate.
+ * The broker that answers does not become a peer. */
+void transport_probe(struct transport *transport, const char *address);
+/* Whether every peer, seed and probe has answered, or is known to be absent. */
+bool transport_has_tried_all(const struct transport *transport);
+/* The address of a broker that has reported another running process with this
+ * broker's node id and directory id; "" if none has. */
+const char *transport_duplicate_witness(const struct transport *transport);
+
 /* RPC. Kinds are a registry in one place so that two rooms never collide. */
 enum rpc_kind {
     RPC_FORMATION = 1, /* metadata: who are you, are you empty, which seeds */

@@ -29,6 +29,7 @@ struct link {
     uint64_t up_ms;         /* when it was last up */
     uint64_t sent, sent_ms; /* bytes sent, when that last grew */
     uint64_t incarnation;   /* of the newest accepted hello; 0: none */
+    uint64_t alive_ns;      /* when the newest answered ping was sent */
     bool tls;               /* what it is, or was, dialled with */
     bool plain_next;        /* TLS has just failed, and need not be */
     struct rpc_waiting *calls;
@@ -45,7 +46,10 @@ struct incoming {
     enum peer_lane lane;
     uint32_t shard; /* of the peer */
     uint64_t since_ms;
-    uint32_t pending; /* requests not yet answered */
+    uint32_t pending;        /* requests not yet answered */
+    uint64_t incarnation;    /* of the peer */
+    struct peer_hello *held; /* not answered yet (transport_duplicate.c) */
+    uint64_t held_ns;
 };
 
 struct peer {
@@ -68,6 +72,8 @@ struct peer {
     uint64_t heard_ms;     /* newest sign of life */
     uint64_t incoming_ms;  /* main lane: when it was last there */
     bool up;
+    bool probe;   /* transport_probe */
+    bool absent;  /* the last dial was refused, by its host or by the broker */
     bool foreign; /* its newest answer named another cluster */
     bool refused; /* `why` is its own: it answered no */
     char why[PEER_WHY_SIZE + LIMIT_ADDRESS];
@@ -110,7 +116,8 @@ struct transport {
     struct uuid cluster;
     struct levels levels; /* that this broker supports */
     unsigned level;       /* the cluster's */
-    uint64_t incarnation;
+    uint64_t incarnation; /* the same on all shards */
+    char duplicate_witness[LIMIT_ADDRESS];
     struct transport *const *shards;
     unsigned n_shards; /* of `shards` */
     struct env_listener *listener;
@@ -158,6 +165,19 @@ void peers_tick(struct transport *t);
 void peers_tell(struct transport *t);
 void peers_free(struct transport *t);
 void incoming_accept(void *arg, struct env_stream *stream);
+
+/* transport_duplicate.c */
+enum claim {
+    CLAIM_FREE,      /* no other process is connected as that broker */
+    CLAIM_CONTESTED, /* one is, but it may have died */
+    CLAIM_DUPLICATE, /* one has answered a ping sent after the hello arrived */
+};
+/* Judges a hello that arrived at `arrived_ns`. */
+enum claim claim_judge(const struct transport *t,
+                       const struct peer_hello *hello, uint64_t arrived_ns);
+/* The refusal that a duplicate of `node` receives, and the test for it. */
+void duplicate_refusal(node_id node, char *why, size_t why_size);
+bool is_duplicate_refusal(const char *why);
 
 /* transport_tls.c */
 void tls_begin(struct transport *t);

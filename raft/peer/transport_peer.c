@@ -100,8 +100,12 @@ static enum err hello_judge(const struct transport *t,
                  hello->node, expected);
         return ERR_REFUSED;
     }
-    if (hello_is_self(t, hello))
+    if (hello_is_self(t, hello) && hello->incarnation == t->incarnation)
         return ERR_OK;
+    if (hello_is_self(t, hello)) {
+        duplicate_refusal(hello->node, why, why_size);
+        return ERR_REFUSED;
+    }
     if (hello->node == t->options.node) {
         snprintf(why, why_size,
                  "another broker with node.id %d is running with another data "
@@ -283,7 +287,19 @@ static void link_refused(struct link *link, const char *why)
 {
     struct peer *peer = link->peer;
     link_close(link, why);
+    peer->absent = true;
     peer_lose(peer, why);
+}
+
+/* The address led to another cluster, or to another copy of this one. It is not
+ * dialled again if a second address is known. */
+static void link_misled(struct link *link, const char *why)
+{
+    struct peer *peer = link->peer;
+    bool has_other = link->lane == LANE_MAIN && peer->spare[0] != 0;
+    link_refused(link, why); /* swaps the two addresses */
+    if (has_other)
+        peer->spare[0] = 0;
 }
 
 static void link_lost(struct peer_conn *conn, void *arg, bool refused,
@@ -298,8 +314,10 @@ static void link_lost(struct peer_conn *conn, void *arg, bool refused,
         link_to_plain(link, why);
     else
         link_down(link, why);
-    if (refused)
+    if (refused) {
+        peer->absent = true;
         peer_lose(peer, why);
+    }
 }
 
 static void link_opened(struct peer_conn *conn, void *arg)
@@ -365,7 +383,7 @@ static void link_accepted(struct link *link, const struct peer_hello *hello)
     peer->levels = hello->levels;
     peer->stats.connects++;
     peer->why[0] = 0;
-    peer->refused = false;
+    peer->refused = peer->absent = false;
     if (restarted)
         peer_lose(peer, "it was restarted");
     for (int i = 0; i < LANE_COUNT; i++)
@@ -386,24 +404,34 @@ static void link_answered(struct link *link, const struct peer_frame *frame,
         return;
     }
     peer->foreign = clusters_differ(peer->t, &hello);
-    if (!hello.accepted) {
+    if (!hello.accepted)
         snprintf(why, sizeof why, "refused: %s", hello.why);
-        link_refused(link, why);
-        peer->refused = true;
-        return;
-    }
-    if (hello_judge(peer->t, &hello, peer->node, why, sizeof why) != ERR_OK)
-        link_refused(link, why);
-    else
+    bool accepted = hello.accepted && hello_judge(peer->t, &hello, peer->node,
+                                                  why, sizeof why) == ERR_OK;
+    bool duplicate =
+        !accepted && is_duplicate_refusal(hello.accepted ? why : hello.why);
+    if (duplicate)
+        memcpy(peer->t->duplicate_witness, peer->address, LIMIT_ADDRESS);
+    if (peer->probe) {
+        peer_free(peer);
+    } else if (accepted) {
         link_accepted(link, &hello);
+    } else if (duplicate || (peer->foreign && peer->spare[0] != 0)) {
+        link_misled(link, why);
+    } else {
+        link_refused(link, why);
+        peer->refused = !hello.accepted;
+    }
 }
 
 static void link_ponged(struct link *link, uint64_t sent_ns)
 {
     uint64_t now = env_now_ns(link->peer->t->env);
     link->ping_sent = false;
-    if (sent_ns <= now)
-        link->peer->stats.rtt_us = (uint32_t)((now - sent_ns) / 1000);
+    if (sent_ns > now)
+        return;
+    link->peer->stats.rtt_us = (uint32_t)((now - sent_ns) / 1000);
+    link->alive_ns = sent_ns;
 }
 
 static void link_frame(struct peer_conn *conn, void *arg,
@@ -525,6 +553,7 @@ static void peer_move(struct peer *peer, const char *address)
 {
     log_info("transport", "peer moved node=%d from=%s to=%s", peer->node,
              peer->address, address);
+    peer->absent = false;
     memcpy(peer->spare, peer->address, sizeof peer->spare);
     snprintf(peer->address, sizeof peer->address, "%s", address);
     for (int i = 0; i < LANE_COUNT; i++) {
@@ -599,6 +628,7 @@ static void incoming_free(struct incoming *in)
             in->peer->n_incoming--;
     }
     HASH_DEL(t->incoming, in);
+    mem_free(in->held);
     mem_free(in);
 }
 
@@ -760,6 +790,7 @@ static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
     in->peer = peer;
     in->lane = hello->lane;
     in->shard = hello->shard;
+    in->incarnation = hello->incarnation;
     if (in->lane == LANE_MAIN)
         peer->n_incoming++;
     peer->n_shards = hello->n_shards;
@@ -773,6 +804,9 @@ static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
     peer_check_up(peer);
 }
 
+static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
+                           uint64_t arrived_ns);
+
 /* A connection on its way to the shard that it is for. */
 struct handing_on {
     struct transport *to;
@@ -785,7 +819,8 @@ static void incoming_handed_on(void *arg, struct env_stream *stream)
     if (stream != NULL && h->to->freed)
         env_stream_close(stream);
     else if (stream != NULL) /* else it was lost: the peer dials again */
-        incoming_adopt(incoming_new(h->to, stream), &h->hello);
+        incoming_claim(incoming_new(h->to, stream), &h->hello,
+                       env_now_ns(h->to->env));
     mem_free(h);
 }
 
@@ -832,6 +867,61 @@ static void incoming_distrust(struct incoming *in,
     incoming_close(in, true);
 }
 
+/* Adopts the connection or hands it to its shard, unless another process is
+ * connected as that broker. Shard 0 and the final shard both decide. */
+static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
+                           uint64_t arrived_ns)
+{
+    struct transport *t = in->t;
+    struct transport *to =
+        t->n_shards > 1 ? t->shards[hello->shard % t->n_shards] : t;
+    char why[PEER_WHY_SIZE];
+    switch (claim_judge(t, hello, arrived_ns)) {
+        case CLAIM_CONTESTED:
+            in->held = mem_alloc(sizeof *in->held);
+            *in->held = *hello;
+            in->held_ns = arrived_ns;
+            return;
+        case CLAIM_DUPLICATE:
+            duplicate_refusal(hello->node, why, sizeof why);
+            log_warn("transport",
+                     "rejected a second process with the identity of a "
+                     "connected broker node=%d address=%s connected=%s",
+                     hello->node, hello->address,
+                     peer_find(t, hello->node)->address);
+            incoming_refuse(in, hello->lane, why);
+            return;
+        case CLAIM_FREE:
+            if (to == t)
+                incoming_adopt(in, hello);
+            else if (peer_conn_is_between_frames(in->conn))
+                incoming_hand_on(in, to, hello);
+            else /* it did not wait for the answer */
+                incoming_close(in, false);
+    }
+}
+
+static struct incoming *first_decided(const struct transport *t)
+{
+    for (struct incoming *in = t->incoming; in != NULL; in = in->hh.next)
+        if (in->held != NULL &&
+            claim_judge(t, in->held, in->held_ns) != CLAIM_CONTESTED)
+            return in;
+    return NULL;
+}
+
+/* Adopting a connection can close others, so each search starts again. */
+static void incoming_resume_held(struct transport *t)
+{
+    struct incoming *in;
+    while ((in = first_decided(t)) != NULL) {
+        struct peer_hello hello = *in->held;
+        mem_free(in->held);
+        in->held = NULL;
+        incoming_claim(in, &hello, in->held_ns);
+    }
+}
+
 static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
                            const uint8_t *body)
 {
@@ -864,12 +954,7 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
         incoming_refuse(in, hello.lane, "no room for one more peer");
         return;
     }
-    struct transport *to =
-        t->n_shards > 1 ? t->shards[hello.shard % t->n_shards] : t;
-    if (to == t)
-        incoming_adopt(in, &hello);
-    else
-        incoming_hand_on(in, to, &hello);
+    incoming_claim(in, &hello, env_now_ns(t->env));
 }
 
 static void incoming_ping(struct incoming *in, uint64_t id)
@@ -884,7 +969,7 @@ static void incoming_frame(struct peer_conn *conn, void *arg,
 {
     struct incoming *in = arg;
     if (in->peer == NULL) {
-        if (frame->kind == PEER_HELLO)
+        if (frame->kind == PEER_HELLO && in->held == NULL)
             incoming_hello(in, frame, body);
         else
             incoming_close(in, false);
@@ -1079,4 +1164,5 @@ void peers_tick(struct transport *t)
         if (is_to_be_forgotten(peer, now))
             peer_free(peer);
     }
+    incoming_resume_held(t);
 }

@@ -864,7 +864,8 @@ static void expect_moved(enum sim_crash how)
             sim_net_cut_both(sim, brokers[2].node, brokers[i].node);
     }
     struct broker *b = broker_move(2, BROKERS);
-    sim_run_for(sim, 300 * SIM_MS);
+    /* a process that does not close its connections must be silent first */
+    sim_run_for(sim, (how == SIM_KILL ? 300 : 900) * SIM_MS);
     ck_assert_int_eq(brokers[1].ups, 3);
     if (how != SIM_KILL) /* shards that it does not dial find the silence */
         sim_run_for(sim, 600 * SIM_MS);
@@ -891,6 +892,41 @@ END_TEST
 START_TEST(test_peer__whose_machine_is_gone_is_found_elsewhere)
 {
     expect_moved(SIM_DROP_ALL);
+}
+END_TEST
+
+START_TEST(test_duplicate__does_not_displace_a_connected_broker)
+{
+    brokers[0].n_shards = 2;
+    brokers[2].n_shards = 3;
+    start_all();
+    struct broker *clone = broker_move(2, BROKERS);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_int_eq(clone->ups, 0);
+    ck_assert_str_ne(transport_duplicate_witness(clone->t[0]), "");
+    ck_assert_str_eq(transport_duplicate_witness(brokers[2].t[0]), "");
+    for (int i = 0; i < BROKERS; i++)
+        ck_assert_int_eq(brokers[i].downs, 0);
+    ck_assert_int_eq(send_raft(clone, 0, 100, 1), 0);
+    ck_assert_int_eq(send_raft(&brokers[0], 2, 100, 1), 1);
+    sim_run_for(sim, 50 * SIM_MS);
+    ck_assert_int_eq(brokers[2].messages, 1);
+}
+END_TEST
+
+/* Not even while messages of the previous process are still arriving. */
+START_TEST(test_duplicate__is_not_reported_after_a_restart)
+{
+    brokers[0].n_shards = brokers[2].n_shards = 2;
+    start_all();
+    sim_net_delay(sim, NULL, NULL, 20 * SIM_MS, 60 * SIM_MS);
+    for (int i = 0; i < 40; i++) {
+        sim_node_crash(brokers[2].node, i % 2 == 0 ? SIM_KILL : SIM_DROP_ALL);
+        sim_node_restart(brokers[2].node);
+        sim_run_for(sim, (uint64_t)(100 + 70 * i) * SIM_MS);
+        ck_assert_str_eq(transport_duplicate_witness(brokers[2].t[0]), "");
+    }
+    ck_assert(transport_peer_is_up(brokers[2].t[0], 0));
 }
 END_TEST
 
@@ -1399,6 +1435,8 @@ int main(void)
         tc, test_peer__a_wrong_address_is_told_and_it_is_found_when_it_comes);
     tcase_add_test(tc, test_peer__that_comes_back_elsewhere_is_found);
     tcase_add_test(tc, test_peer__whose_machine_is_gone_is_found_elsewhere);
+    tcase_add_test(tc, test_duplicate__does_not_displace_a_connected_broker);
+    tcase_add_test(tc, test_duplicate__is_not_reported_after_a_restart);
     tcase_add_test(tc,
                    test_peer__all_that_moved_at_once_find_each_other_by_seeds);
     tcase_add_test(tc,

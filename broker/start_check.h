@@ -1,0 +1,26 @@
+/* The check that a broker makes before it takes part in Raft: is another
+ * process already running with its identity?
+ *
+ * The Raft groups of a restarted broker are held until every known broker has
+ * answered or is known to be absent, for two seconds at most. A duplicate ends
+ * with an error. A broker that already serves clients never ends for this
+ * reason. */
+#ifndef BROKER_START_CHECK_H
+#define BROKER_START_CHECK_H
+
+#include "base/env.h"
+
+struct broker;
+
+struct start_check {
+    struct env_timer timer;
+    unsigned polls;
+    bool begun;
+    bool passed; /* the Raft groups run */
+};
+
+/* On shard 0, once the metadata is loaded. */
+void start_check_begin(struct broker *b);
+void start_check_stop(struct broker *b);
+
+#endif

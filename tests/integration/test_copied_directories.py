@@ -1,0 +1,169 @@
+"""Copies of data directories: clones, backups started beside the cluster, and restores."""
+
+import json
+import shutil
+import signal
+import subprocess
+
+import pytest
+from harness import die_with_parent, until
+
+ORIGINALS = (1, 2, 3)
+COPIES = (4, 5, 6)
+
+
+class Machines:
+    """Machine n has its own ports and directory. Machines 4 to 6 run brokers 1 to 3."""
+
+    def __init__(self, flotilla, port, folder):
+        self.flotilla, self.port, self.folder = flotilla, port, folder
+        self.processes = {}
+
+    def data(self, n):
+        return self.folder / str(n) / "data"
+
+    def log(self, n):
+        return (self.folder / f"{n}.log").read_text()
+
+    def start(self, *machines, seeds=ORIGINALS):
+        for n in machines:
+            settings = {
+                "node.id": (n - 1) % 3 + 1,
+                "listeners": f"PLAINTEXT://127.0.0.1:{self.port + n}",
+                "peer.listener": f"127.0.0.1:{self.port + 10 + n}",
+                "admin.listener": "",
+                "seeds": ",".join(f"127.0.0.1:{self.port + 10 + s}" for s in seeds),
+                "log.dirs": self.data(n),
+                "shards": 2,
+                "wal.file.bytes": 4 << 20,
+                "wal.bytes.max": 32 << 20,
+                "default.replication.factor": len(seeds),
+            }
+            with open(self.folder / f"{n}.log", "w") as log:
+                self.processes[n] = subprocess.Popen(
+                    [self.flotilla, "server", *(f"-D{k}={v}" for k, v in settings.items())],
+                    stdout=log, stderr=log, preexec_fn=die_with_parent)
+
+    def serves(self, n):
+        """Waits until the broker is ready or has ended."""
+        process = self.processes[n]
+        until(lambda: "ready: " in self.log(n) or process.poll() is not None, lambda: self.log(n))
+        return process.poll() is None
+
+    def run(self, *machines, seeds=ORIGINALS):
+        self.start(*machines, seeds=seeds)
+        for n in machines:
+            assert self.serves(n), self.log(n)
+
+    def stop(self, *machines, how=signal.SIGTERM):
+        for n in machines:
+            self.processes[n].send_signal(how)
+        for n in machines:
+            self.processes[n].wait(60)
+
+    def copy(self, source, target):
+        shutil.rmtree(self.data(target), ignore_errors=True)
+        shutil.copytree(self.data(source), self.data(target))
+
+    def call(self, n, command, stdin=""):
+        done = subprocess.run(
+            [self.flotilla, *command.split(), "-b", f"127.0.0.1:{self.port + n}"],
+            input=stdin, capture_output=True, text=True, timeout=180, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def fork(self, n, name="staging"):
+        return subprocess.run(
+            [self.flotilla, "cluster", "fork", name, "--yes", f"-Dlog.dirs={self.data(n)}"],
+            capture_output=True, text=True, timeout=60, check=False)
+
+    def healthy(self, n):
+        self.call(n, "cluster health --until-healthy --wait 60")
+
+    def write(self, n, values, topic="t"):
+        self.call(n, f"produce {topic} -K :", "".join(f"{v}:{v}\n" for v in values))
+
+    def read(self, n, topic="t"):
+        return sorted({int(v) for v in self.call(n, f"consume {topic} -e").split()})
+
+    def status(self, n):
+        return json.loads(self.call(n, "cluster status -o json"))
+
+    def listed(self, n):
+        """The machines to which the broker on machine n sends clients."""
+        text = json.dumps(self.status(n)["brokers"])
+        return tuple(m for m in ORIGINALS + COPIES if str(self.port + m) in text)
+
+
+@pytest.fixture
+def machines(flotilla, port, tmp_path):
+    """Three running brokers with the records 0 to 99 in topic t."""
+    m = Machines(flotilla, port, tmp_path)
+    try:
+        m.run(*ORIGINALS)
+        m.call(1, "topic create t -p 8")
+        m.write(1, range(100))
+        yield m
+    finally:
+        m.stop(*m.processes, how=signal.SIGKILL)
+        for n in m.processes:
+            print(f"machine {n}:\n{m.log(n)[-3000:]}")
+        shutil.rmtree(tmp_path)
+
+
+def back_up_all(m):
+    m.stop(*ORIGINALS)
+    for n in ORIGINALS:
+        m.copy(n, n + 3)
+
+
+def test_copies_do_not_displace_live_brokers_and_can_be_forked(machines):
+    m = machines
+    back_up_all(m)
+    m.run(*ORIGINALS)
+    m.write(1, range(100, 200))
+    m.healthy(1)
+
+    for copies, seeds in (((6,), ORIGINALS), (COPIES, COPIES)):
+        m.start(*copies, seeds=seeds)
+        for n in copies:
+            assert not m.serves(n)
+            assert m.processes[n].returncode == 1
+            assert f"Broker {n - 3} is already running" in m.log(n)
+            assert "flotilla cluster fork" in m.log(n)
+        assert [m.listed(n) for n in ORIGINALS] == [ORIGINALS] * 3
+
+    assert "A broker is running" in m.fork(1).stderr
+    for n in (*COPIES, 4):  # forking twice changes nothing
+        assert m.fork(n).returncode == 0
+    m.run(*COPIES, seeds=COPIES)
+    m.write(4, [1000])
+    m.write(1, [200])
+    assert m.read(4) == [*range(100), 1000]
+    assert m.read(1) == list(range(201))
+    assert (m.listed(1), m.listed(4)) == (ORIGINALS, COPIES)
+    assert m.status(4)["cluster"] != m.status(1)["cluster"]
+
+
+def test_all_brokers_are_restored_at_new_addresses(machines):
+    m = machines
+    back_up_all(m)
+    m.run(*COPIES, seeds=COPIES)
+    m.write(4, [100])
+    assert m.read(4) == list(range(101))
+    assert m.listed(4) == COPIES
+
+
+def test_files_copied_at_different_times_are_explained(machines):
+    m = machines
+    m.stop(*ORIGINALS)
+    m.copy(1, 4)
+    m.run(*ORIGINALS)
+    m.write(1, range(100, 200))
+    m.stop(*ORIGINALS)
+    for checkpoint in m.data(1).glob("shard-0/checkpoint-*"):
+        shutil.copy(checkpoint, m.data(4) / "shard-0")
+    m.start(4, seeds=COPIES)
+    assert not m.serves(4)
+    assert "copied the files one by one" in m.log(4)
+    assert "atomic snapshot" in m.log(4)
