@@ -363,7 +363,9 @@ static void shard_is_up(struct env_post *post)
         for (unsigned i = 0; i < b->n_up; i++) {
             transport_set_shards(b->transports[i], b->transports, b->n_up);
         }
-        start_metadata(b);
+        if (peer_history_open(b)) {
+            start_metadata(b);
+        }
     }
 }
 
@@ -540,6 +542,7 @@ struct broker *broker_start(const struct broker_options *options)
 void broker_free(struct broker *b)
 {
     start_check_stop(b);
+    peer_history_free(b);
     if (b->metadata != NULL) {
         metadata_free(b->metadata);
     }

@@ -8,6 +8,7 @@
 #include "metadata/identity.h"
 #include "broker/data_dirs.h"
 #include "broker/layout.h"
+#include "broker/peer_history.h"
 #include "broker/shard.h"
 #include "broker/shard_disks.h"
 #include "broker/start_check.h"
@@ -29,6 +30,8 @@ struct broker {
     struct shard_stop *first_stop;      /* shard 0's */
     struct metadata *metadata;
     struct start_check start_check;
+    struct peer_history *history;
+    _Atomic uint64_t progress; /* transport_options */
     struct data_dirs *dirs;
     struct standing_desk *standing;
     _Atomic uint64_t slow, busy; /* a bit for each shard: pace.h */

@@ -74,6 +74,7 @@ static void peer_changed(struct broker_shard *s, node_id node, bool up)
     peer_tell(s->broker, node, up);
     if (s->index == 0) {
         standing_peer_changed(s->broker, node, up);
+        peer_history_peer_changed(s->broker, up);
     }
     if (s->index == 0 && s->broker->metadata != NULL) {
         metadata_peer_changed(s->broker->metadata, node);
@@ -90,5 +91,15 @@ static void peer_down(void *arg, node_id node)
     peer_changed(arg, node, false);
 }
 
+static void peer_advanced(void *arg, node_id node, uint64_t incarnation,
+                          uint64_t progress)
+{
+    const struct broker_shard *s = arg;
+    peer_history_advanced(s->broker, node, incarnation, progress);
+}
+
 const struct transport_ops broker_transport_ops = {
-    .admit = peer_admit, .peer_up = peer_up, .peer_down = peer_down};
+    .admit = peer_admit,
+    .peer_up = peer_up,
+    .peer_down = peer_down,
+    .peer_advanced = peer_advanced};

@@ -54,7 +54,8 @@ static void shard_partitions_gone(void *arg)
 {
     struct shard_stop *stop = arg;
     struct broker_shard *s = stop->shard;
-    if (relocations_busy(s) || shard_disks_busy(s)) {
+    if (relocations_busy(s) || shard_disks_busy(s) ||
+        (s->index == 0 && peer_history_is_writing(s->broker))) {
         env_timer_init(s->env, &stop->timer, workers_due, stop);
         env_timer_start(&stop->timer, STOP_POLL_MS);
         return;
@@ -76,6 +77,9 @@ static void shard_host_stopped(void *arg)
     struct broker *b = stop->shard->broker;
     standing_stop(stop->shard);
     pace_stop(stop->shard);
+    if (stop->shard->index == 0) {
+        peer_history_stop(b);
+    }
     stop->shard->host = NULL; /* freed with the stop */
     if (stop->shard->index == 0 && b->metadata != NULL) {
         metadata_when_idle(b->metadata, shard_workers_idle, stop);

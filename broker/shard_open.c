@@ -101,6 +101,7 @@ enum err shard_open(struct broker_shard *s)
         .levels = b->options.levels,
         .tls = peers_tls(c),
         .certificate = b->options.front->peers_show(b->front_shared),
+        .progress = &b->progress,
     };
     s->transport = transport_new(&to, &broker_transport_ops, s);
     struct raft_host_options ho = {

@@ -62,8 +62,14 @@ static void poll_peers(struct env_timer *timer)
         fail_as_duplicate(b, transport_duplicate_witness(t));
         return;
     }
-    if (!c->passed && (transport_has_tried_all(t) || ++c->polls >= POLLS_MAX)) {
-        pass(b);
+    if (!c->passed) {
+        peer_history_ask(b);
+        bool complete =
+            transport_has_tried_all(t) && peer_history_is_checked(b);
+        c->timed_out = !complete && ++c->polls >= POLLS_MAX;
+        if (complete || c->timed_out) {
+            pass(b);
+        }
     }
     env_timer_start(timer, c->passed ? POLL_PASSED_MS : POLL_MS);
 }

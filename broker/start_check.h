@@ -1,5 +1,6 @@
 /* The check that a broker makes before it takes part in Raft: is another
- * process already running with its identity?
+ * process already running with its identity, and was its directory rolled back
+ * (peer_history.h)?
  *
  * The Raft groups of a restarted broker are held until every known broker has
  * answered or is known to be absent, for two seconds at most. A duplicate ends
@@ -16,7 +17,8 @@ struct start_check {
     struct env_timer timer;
     unsigned polls;
     bool begun;
-    bool passed; /* the Raft groups run */
+    bool passed;    /* the Raft groups run */
+    bool timed_out; /* although a broker has not answered */
 };
 
 /* On shard 0, once the metadata is loaded. */

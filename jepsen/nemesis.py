@@ -10,8 +10,8 @@ import subprocess
 import threading
 import time
 
-from cluster import faketime_library
-from world import CLIENTS, Impossible, address, command, flip_bits
+from cluster import PEER_PORT, PORT, START_S, Broker, faketime_library
+from world import CLIENTS, Impossible, address, command, flip_bits, in_namespace
 
 CALLS = "pwritev2,fdatasync,fsync,syncfs"  # by which the broker syncs
 READY_S = 15  # others may be in force that keep a broker from it
@@ -552,6 +552,89 @@ class Flip(Nemesis):
         self.hit.start(wait=False)
 
 
+class Copying(Nemesis):
+    """Runs alone: a copy can be exposed only by a broker that it reaches."""
+    touches = {"process", "disk", "network", "members", "clock"}
+
+    def probe(self) -> None:
+        if self.cluster.n < 3:
+            raise Impossible("a copy needs other brokers to expose it")
+
+    def snapshot(self, broker: Broker) -> str:
+        """Copies the data of a running broker as of one moment; returns the path."""
+        home = os.path.join(broker.home, self.name)
+        os.makedirs(home)
+        self.cluster.mark(broker.number, "paused", True)
+        signal_to(broker, signal.SIGSTOP)
+        try:
+            os.waitid(os.P_PID, broker.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            command("cp", "-a", "--sparse=always", os.path.join(broker.disk.path, "data"), home)
+        finally:
+            signal_to(broker, signal.SIGCONT)
+            self.cluster.mark(broker.number, "paused", False)
+        return os.path.join(home, "data")
+
+
+class Rollback(Copying):
+    """a minority misses records; a broker that has them is restored from an
+    earlier snapshot, and starts together with that minority"""
+    name = "rollback"
+
+    def begin(self) -> str:
+        self.hit = self.rng.choice(self.minority())
+        if not self.hit.alive():
+            return "%d is down" % self.hit.number
+        backup = self.snapshot(self.hit)
+        others = [b for b in self.brokers if b is not self.hit]
+        away = self.rng.sample(others, (self.cluster.replicas - 1) // 2)
+        at_once(away, lambda b: b.kill())
+        self.sleep(3.0, 5.0)
+        self.cluster.mark(self.hit.number, self.name, True)
+        self.hit.kill()
+        data = os.path.join(self.hit.disk.path, "data")
+        shutil.rmtree(data)
+        command("cp", "-a", backup, data)
+        shutil.rmtree(os.path.dirname(backup))
+        self.hit.disk.sync()
+        self.sleep(0.0, 4.0)  # the remaining leaders may step down
+        for b in [self.hit, *away]:
+            b.start(wait=False)
+        return "%d, with %s away" % (self.hit.number, names(away))
+
+    def end(self) -> None:
+        if self.hit.alive() and self.hit.wait_ready():
+            self.cluster.tool("cluster", "health", "--until-healthy", "--wait", str(READY_S))
+        self.cluster.mark(self.hit.number, self.name, False)
+
+
+class Clone(Copying):
+    """a snapshot of a running broker starts on other ports, and must end as a
+    duplicate"""
+    name = "clone"
+
+    def begin(self) -> str:
+        hit = self.rng.choice([b for b in self.brokers if b.alive()])
+        data = self.snapshot(hit)
+        host = address(hit.number)
+        args = [self.cluster.binary, "server", "--config", hit.config, "-D", "log.dirs=" + data,
+                "-D", "listeners=PLAINTEXT://%s:%d" % (host, PORT + 100),
+                "-D", "peer.listener=%s:%d" % (host, PEER_PORT + 100), "-D", "admin.listener="]
+        try:
+            done = subprocess.run(in_namespace(hit.number, args), stdin=subprocess.DEVNULL,
+                                  capture_output=True, timeout=START_S)
+            # flipped bits may keep the copy from starting at all
+            if b"is already running" not in done.stderr and hit not in self.minority():
+                self.cluster.problem("the clone of broker %d ended with %d: %r" % (
+                    hit.number, done.returncode, done.stderr[-300:]))
+        except subprocess.TimeoutExpired:
+            self.cluster.problem("the clone of broker %d keeps running" % hit.number)
+        shutil.rmtree(os.path.dirname(data))
+        return str(hit.number)
+
+    def end(self) -> None:
+        pass
+
+
 # ---- members
 
 class Members(Nemesis):
@@ -649,7 +732,7 @@ class Exchange(Nemesis):
 
 KINDS = [Kill, Pause, Rolling, Partition, OneWay, Clients, Loss, Reset, Clock,
          Power, PowerAll, Steered, Full, SyncError, SyncSlow, Flip, Members,
-         Replace]
+         Replace, Rollback, Clone]
 BY_NAME = [Exchange]  # not among "all"
 
 

@@ -8,6 +8,7 @@
 #include "raft/io.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/proof.h"
+#include "raft/rollback.h"
 #include "raft/log/wal_format.h"
 
 /* A follower that reads asks again within this time. */
@@ -227,6 +228,8 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
         rpc_respond(request, ERR_NOT_FOUND, NULL, 0);
     else if (body[20] == CATCHUP_LAST)
         proof_serve(g, request);
+    else if (body[20] == CATCHUP_POLL)
+        rollback_serve(g, request);
     else if (g->ops->catchup == NULL)
         rpc_respond(request, ERR_UNSUPPORTED, NULL, 0);
     else if (body[20] == CATCHUP_MANIFEST && size >= 8)

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "raft/group_impl.h"
+#include "raft/rollback.h"
 
 void raft_disk_fail(struct raft_disk *disk, enum err status)
 {
@@ -64,6 +65,8 @@ static struct group *as_found(struct group *g)
     found->proof.term = g->proof.term;
     found->proof.index = g->proof.index;
     found->proof.own_term = g->proof.own_term;
+    if (g->rollback != NULL)
+        rollback_mark(found);
     return found;
 }
 

@@ -13,6 +13,7 @@
 #include "raft/in_sync.h"
 #include "raft/io.h"
 #include "raft/proof.h"
+#include "raft/rollback.h"
 #include "raft/rest.h"
 
 /* ---- looking ------------------------------------------------------------- */
@@ -255,6 +256,7 @@ void group_free(struct group *g)
 {
     ASSERT(g->life != GROUP_OPEN && g->run < RUN_NOW && !g->settling);
     ASSERT(g->jobs == 0 && g->transfer == NULL && g->reads == NULL);
+    rollback_clear(g);
     kept_clear(&g->held);
     kept_clear(&g->gated);
     entry_table_free(&g->table);
@@ -308,6 +310,7 @@ void group_stop(struct group *g)
 {
     ASSERT(g->in_core == 0);
     proof_cancel(g);
+    rollback_cancel(g);
     if (g->life != GROUP_OPEN)
         return;
     rest_wake(g);

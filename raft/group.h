@@ -283,6 +283,15 @@ void raft_host_peer_up(struct raft_host *host, node_id node);
 /* Between these calls no Raft group is ticked and no message is delivered. */
 void raft_host_hold(struct raft_host *host);
 void raft_host_release(struct raft_host *host);
+/* The directory is older than it once was: marks every replica (rollback.h),
+ * and those created until raft_host_trust_new_groups, which may have existed
+ * before. */
+void raft_host_rolled_back(struct raft_host *host);
+void raft_host_trust_new_groups(struct raft_host *host);
+/* The number of replicas that have not caught up since. */
+uint32_t raft_host_n_rolled_back(const struct raft_host *host);
+/* The WAL position that recovery found, before anything was written. */
+uint64_t raft_host_found_position(const struct raft_host *host);
 /* The cluster's level (base/level.h): soon the shard's checkpoint names it, and
  * releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "raft/guard.h"
+#include "raft/rollback.h"
 
 #define MORE_MS 10000
 
@@ -112,6 +113,7 @@ enum err group_go_alone(struct group *g, raft_term_t term)
         raft_host_set_level(g->host, LEVEL_MEMBERS);
         return ERR_NOT_READY;
     }
+    rollback_clear(g); /* the operator accepts the loss */
     config = members_alone(&self, &config_size);
     e.payload = config;
     e.size = config_size;

@@ -49,6 +49,7 @@ static void check_leadership(const struct group *g)
     ASSERT(IMPLIES(leads, g->leader_term == g->term));
     ASSERT(IMPLIES(leads, g->barrier_term == g->term && g->noop != 0));
     ASSERT(IMPLIES(leads, g->proof.state == PROOF_HELD));
+    ASSERT(IMPLIES(g->rollback != NULL, g->raft.state == RAFT_FOLLOWER));
     ASSERT(IMPLIES(g->proof.asking, g->proof.state != PROOF_HELD));
     ASSERT(IMPLIES(leads, g->told_commit <= g->raft.commit_index));
     ASSERT(IMPLIES(leads && g->n_peers == 0,

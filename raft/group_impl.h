@@ -31,6 +31,7 @@ int logAppendConfiguration(struct raft_log *log, raft_term term,
                            const struct raft_configuration *configuration);
 int progressRebuildArray(struct raft *r,
                          const struct raft_configuration *configuration);
+void convertToFollower(struct raft *r);
 bool electionTimerExpired(struct raft *r);
 extern struct raft_tracer NoopTracer;
 /* Values of raft_progress.state. */
@@ -309,6 +310,7 @@ struct group {
     uint32_t jobs;             /* of catch-up, with workers */
 
     struct group_proof proof;
+    struct group_rollback *rollback; /* rollback.h; NULL: not rolled back */
 
     /* What only a lost majority can bring about (group_alone.c). */
     node_id more_node; /* it asked for votes with a log that reaches further */
@@ -408,7 +410,9 @@ struct raft_host {
     uint32_t handovers;            /* under way */
     uint64_t n_elections, n_terms; /* numbers.h */
     bool recovered_whole;
-    bool held; /* raft_host_hold */
+    bool held;               /* raft_host_hold */
+    bool marks_new_groups;   /* raft_host_rolled_back */
+    uint64_t found_position; /* where the previous run left the log */
     /* since the start: groups that were opened; somebody elects, so nobody led
      * before */
     uint32_t n_opened;

@@ -7,6 +7,7 @@
 #include "raft/in_sync.h"
 #include "raft/io.h"
 #include "raft/proof.h"
+#include "raft/rollback.h"
 #include "raft/rest.h"
 
 /* The preferred replica is fit for this long before it gets the leadership. */
@@ -302,6 +303,7 @@ void group_tick(struct group *g)
     if (g->life != GROUP_OPEN || g->resting)
         return;
     proof_tick(g);
+    rollback_tick(g);
     in_sync_look(g);
     /* a follower only looks whether its leader is silent for long */
     slow = g->raft.state == RAFT_FOLLOWER && g->proof.state == PROOF_HELD;

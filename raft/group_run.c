@@ -7,6 +7,7 @@
 #include "raft/guard.h"
 #include "raft/io.h"
 #include "raft/proof.h"
+#include "raft/rollback.h"
 #include "raft/rest.h"
 
 /* ---- telling the state machine ------------------------------------------- */
@@ -173,6 +174,7 @@ static bool run_once(struct group *g)
     group_notify_log(g);
     notify_durable(g);
     proof_check(g);
+    rollback_check(g);
     notify_applied(g);
     if (g->life == GROUP_OPEN)
         notify_role(g);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "raft/catchup_impl.h"
 #include "raft/io.h"
+#include "raft/rollback.h"
 
 /* The build of libraft this layer was written for: its fields are poked. */
 _Static_assert(sizeof(struct raft) == 656, "libraft 0.15.0");
@@ -596,6 +597,19 @@ static bool proof_ticks(struct group *g)
     return g->proof.state == PROOF_HELD;
 }
 
+/* ---- G15 ----------------------------------------------------------------- */
+
+static enum guard_verdict rollback_recv(struct group *g,
+                                        const struct message *m)
+{
+    return rollback_admits(g, m) ? GUARD_PASS : GUARD_DROP;
+}
+
+static bool rollback_ticks(struct group *g)
+{
+    return g->rollback == NULL;
+}
+
 /* ---- the table ----------------------------------------------------------- */
 
 static const struct guard_rule rules[] = {
@@ -693,6 +707,13 @@ static const struct guard_rule rules[] = {
      .recv = proof_recv,
      .send = proof_send,
      .tick = proof_ticks},
+    {.id = GUARD_ROLLBACK,
+     .name = "G15 no vote after a rollback",
+     .bugs = "none: a restored directory",
+     .reason = "a replica that has forgotten entries, terms and votes would "
+               "elect a leader without those entries, or a second one",
+     .recv = rollback_recv,
+     .tick = rollback_ticks},
 };
 #define N_RULES (sizeof rules / sizeof rules[0])
 

@@ -20,7 +20,8 @@ enum guard_id {
     GUARD_REJECT = 11,  /* G11 */
     GUARD_CONFIG = 12,  /* G12 */
     GUARD_CHANGE = 13,  /* G13 */
-    GUARD_PROOF = 14    /* G14 */
+    GUARD_PROOF = 14,   /* G14 */
+    GUARD_ROLLBACK = 15 /* G15 */
 };
 #define GUARD_ALL 0xffffffffu
 #define GUARD_BIT(id) (1u << (id))

@@ -10,6 +10,7 @@
 #include "raft/in_sync.h"
 #include "raft/io.h"
 #include "raft/proof.h"
+#include "raft/rollback.h"
 #include "raft/rest.h"
 #include "raft/log/wal.h"
 
@@ -617,6 +618,10 @@ enum err raft_host_open(struct raft_host *host, const struct partition_id *id,
         e = ops->restore(sm, (log_index){1}, (raft_term_t){1}, NULL, 0);
     if (e != ERR_OK)
         return e;
+    if (members_only_self_votes(g))
+        rollback_clear(g); /* it elects itself as it starts */
+    else if (host->marks_new_groups)
+        rollback_mark(g);
     g->ops = ops;
     g->sm = sm;
     *out = g;
@@ -706,6 +711,8 @@ enum err raft_host_create(struct raft_host *host,
     g = group_new(host, creation);
     host->backend.append_create(host->backend_arg, creation);
     raft_host_add(host, g);
+    if (host->marks_new_groups)
+        rollback_mark(g);
     g->ops = ops;
     g->sm = sm;
     *out = g;

@@ -89,6 +89,9 @@ static const struct raft_backend real_backend = {
 
 static void on_durable(void *arg, uint64_t position)
 {
+    const struct raft_host *host = arg;
+
+    transport_advance(host->options.transport, position - host->durable);
     raft_host_durable(arg, position);
     settle_durable(arg);
 }
@@ -439,10 +442,17 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         return e;
     r->groups = wal_recovered(host->wal, &r->n_groups);
     host->durable = wal_durable_position(host->wal);
+    host->found_position = wal_found_position(host->wal);
+    transport_advance(host->options.transport, host->durable);
     host->recovered_whole = wal_was_whole(host->wal);
     if (host->entry_bytes_max > wal_entry_bytes_max(host->wal))
         host->entry_bytes_max = wal_entry_bytes_max(host->wal);
     return ERR_OK;
+}
+
+uint64_t raft_host_found_position(const struct raft_host *host)
+{
+    return host->found_position;
 }
 
 /* Of the log as it is, which on a small disk never grows. */

@@ -338,6 +338,8 @@ static struct message result_to(const struct group *g, replica_id to)
     struct message m = message_to(g, MESSAGE_APPEND_RESULT, to);
 
     m.flags = g->proof.state != PROOF_HELD ? MESSAGE_UNPROVEN : 0;
+    if (g->rollback != NULL)
+        m.flags = MESSAGE_UNPROVEN;
     return m;
 }
 

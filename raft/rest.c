@@ -27,8 +27,8 @@ static bool nothing_to_do(const struct group *g)
     return g->life == GROUP_OPEN && group_now(g) >= g->active_until_ms &&
            g->proof.state == PROOF_HELD && r->commit_index == last &&
            r->last_stored == last && g->applied == last &&
-           g->appends.count == 0 && g->held.head == NULL &&
-           g->gated.head == NULL && g->reads == NULL &&
+           g->rollback == NULL && g->appends.count == 0 &&
+           g->held.head == NULL && g->gated.head == NULL && g->reads == NULL &&
            g->vote_position <= g->host->durable && g->transfer == NULL;
 }
 

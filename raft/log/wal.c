@@ -953,6 +953,11 @@ uint64_t wal_position(const struct wal *wal)
     return wal->next_position - 1;
 }
 
+uint64_t wal_found_position(const struct wal *wal)
+{
+    return wal->found_position;
+}
+
 uint64_t wal_durable_position(const struct wal *wal)
 {
     return wal->durable;

@@ -691,6 +691,7 @@ static enum err continue_log(struct recover *r)
     wal->prev_position = last->position;
     wal->prev_crc = last->crc;
     wal->durable = position;
+    wal->found_position = position;
     wal->next_position = (position / WAL_POSITION_STEP + 1) * WAL_POSITION_STEP;
     wal->oldest = wal->oldest_wanted = last->oldest;
     wal->checkpoint = wal->checkpoint_wanted = last->checkpoint;

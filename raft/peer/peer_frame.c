@@ -124,6 +124,11 @@ size_t peer_hello_write(const struct peer_hello *hello,
         le_put16(p + 2, hello->levels.newest);
         p += 4;
     }
+    if (hello->levels.newest >= LEVEL_HISTORY && hello->seen_progress != 0) {
+        le_put64(p, hello->seen_incarnation);
+        le_put64(p + 8, hello->seen_progress);
+        p += 16;
+    }
     ASSERT(p <= out + PEER_HELLO_MAX);
     return (size_t)(p - out);
 }
@@ -169,5 +174,9 @@ enum err peer_hello_read(const uint8_t *in, size_t size, struct peer_hello *out)
         return ERR_INVALID;
     if (end - p >= 4)
         out->levels = (struct levels){le_get16(p), le_get16(p + 2)};
+    if (end - p >= 20) {
+        out->seen_incarnation = le_get64(p + 4);
+        out->seen_progress = le_get64(p + 12);
+    }
     return ERR_OK;
 }

@@ -8,7 +8,8 @@
  *    3     1  kind (enum peer_kind)
  *    4     4  size of the body in bytes
  *    8     8  id: of a call (RPC_*); of the sender's own choice, echoed (PING,
- *             PONG); else 0
+ *             PONG); the sender's progress (RAFT, from LEVEL_HISTORY on);
+ *             else 0
  *   16     2  code: rpc_kind (RPC_REQUEST), enum err (RPC_RESPONSE), else 0
  *   18     2  reserved, 0
  *   20     4  CRC-32C of the body
@@ -34,6 +35,8 @@
  *    .     2  length of `why`, then the sentence
  *    .     2  oldest level that the sender supports; absent: LEVEL_NONE
  *    .     2  newest
+ *    .     8  incarnation of the receiver that the sender last heard from, and
+ *    .     8  the progress that it reported; both absent when there is none
  * Later versions may append to a hello; a reader ignores what it does not
  * know.
  *
@@ -110,6 +113,7 @@ struct peer_hello {
     char address[PEER_ADDRESS_SIZE];
     char why[PEER_WHY_SIZE];
     struct levels levels;
+    uint64_t seen_incarnation, seen_progress;
 };
 /* Returns the size written, at most PEER_HELLO_MAX. */
 size_t peer_hello_write(const struct peer_hello *hello,

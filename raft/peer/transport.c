@@ -179,6 +179,13 @@ bool transport_peer_is_up(const struct transport *transport, node_id node)
     return peer != NULL && peer->up;
 }
 
+bool transport_peer_is_connected(const struct transport *transport,
+                                 node_id node)
+{
+    const struct peer *peer = peer_find(transport, node);
+    return peer != NULL && peer->links[LANE_MAIN].state == LINK_UP;
+}
+
 unsigned transport_peer_level(const struct transport *transport, node_id node)
 {
     if (node == transport->options.node)
@@ -314,7 +321,10 @@ bool transport_send_raft(struct transport *transport, node_id node,
         return false;
     }
     peer->stats.raft_sent++;
-    peer_conn_send(conn, PEER_RAFT, 0, 0, all, n_pieces + 1);
+    peer_conn_send(
+        conn, PEER_RAFT,
+        peer->levels.newest >= LEVEL_HISTORY ? progress_own(transport) : 0, 0,
+        all, n_pieces + 1);
     return true;
 }
 

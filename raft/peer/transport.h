@@ -59,6 +59,9 @@ struct transport_options {
     /* With TLS: what this broker shows, and whom it believes, for connections
      * that begin from now on. Never empty; lives as long as the transport. */
     struct tls_slot *certificate;
+    /* The sum of the durable WAL positions of this broker's shards, shared by
+     * their transports; every Raft message reports it. May be NULL. */
+    _Atomic uint64_t *progress;
 };
 
 /* What is asked of the owner. */
@@ -77,6 +80,10 @@ struct transport_ops {
      * process itself did not run is not counted as silence. May be NULL. */
     void (*peer_up)(void *arg, node_id node);
     void (*peer_down)(void *arg, node_id node);
+    /* A peer has reported more progress; at most once a tick, and when its
+     * connection ends. May be NULL. */
+    void (*peer_advanced)(void *arg, node_id node, uint64_t incarnation,
+                          uint64_t progress);
 };
 
 /* `ops` must live as long as the transport. */
@@ -121,6 +128,16 @@ void transport_judge_anew(struct transport *transport);
 /* It is none of us any more: forgotten when it is gone, at once if it is. When
  * it connects again it is let in like anybody. */
 void transport_forget_peer(struct transport *transport, node_id node);
+/* Calls can be sent to it, though it may not be up yet. */
+bool transport_peer_is_connected(const struct transport *transport,
+                                 node_id node);
+/* The random id of this run of the broker, after transport_set_shards. */
+uint64_t transport_incarnation(const struct transport *transport);
+/* Adds to options.progress. `transport` may be NULL. */
+void transport_advance(struct transport *transport, uint64_t by);
+/* Ends the process if a peer has seen this very run further than it is now. */
+void transport_check_seen(const struct transport *transport, node_id by,
+                          uint64_t incarnation, uint64_t progress);
 /* True for ourselves. */
 bool transport_peer_is_up(const struct transport *transport, node_id node);
 /* A peer whose node id is not known yet (a seed): connected by address; the
@@ -166,7 +183,8 @@ enum rpc_kind {
     RPC_STANDING,         /* broker: whom one reaches, which replicas lag */
     RPC_BROKER_LEVELS,    /* metadata: what a registered broker supports */
     RPC_ENDS,             /* broker: where partitions end (broker/ends.h) */
-    RPC_JOIN, /* metadata: a broker that the cluster does not know */
+    RPC_JOIN,    /* metadata: a broker that the cluster does not know */
+    RPC_HISTORY, /* broker: how far a directory has got (peer_history.h) */
     RPC_KIND_COUNT
 };
 #define RPC_SIZE_MAX (64u << 20)

@@ -71,6 +71,10 @@ struct peer {
     struct levels levels;  /* that it supports, by its newest hello */
     uint64_t heard_ms;     /* newest sign of life */
     uint64_t incoming_ms;  /* main lane: when it was last there */
+    struct {               /* by its Raft messages */
+        uint64_t incarnation, progress;
+        bool untold; /* to the owner */
+    } seen;
     bool up;
     bool probe;   /* transport_probe */
     bool absent;  /* the last dial was refused, by its host or by the broker */
@@ -178,6 +182,12 @@ enum claim claim_judge(const struct transport *t,
 /* The refusal that a duplicate of `node` receives, and the test for it. */
 void duplicate_refusal(node_id node, char *why, size_t why_size);
 bool is_duplicate_refusal(const char *why);
+
+/* transport_progress.c */
+uint64_t progress_own(const struct transport *t);
+/* A Raft message on this connection reported it. */
+void progress_note(struct incoming *in, uint64_t progress);
+void progress_tell(struct peer *peer);
 
 /* transport_tls.c */
 void tls_begin(struct transport *t);

@@ -38,6 +38,14 @@ static void hello_of_self(const struct transport *t, enum peer_lane lane,
     snprintf(out->address, sizeof out->address, "%s", t->address);
 }
 
+static void hello_for_peer(const struct peer *peer, enum peer_lane lane,
+                           struct peer_hello *out)
+{
+    hello_of_self(peer->t, lane, out);
+    out->seen_incarnation = peer->seen.incarnation;
+    out->seen_progress = peer->seen.progress;
+}
+
 static void hello_send(struct peer_conn *conn, enum peer_kind kind,
                        const struct peer_hello *hello)
 {
@@ -324,7 +332,7 @@ static void link_opened(struct peer_conn *conn, void *arg)
 {
     struct link *link = arg;
     struct peer_hello hello;
-    hello_of_self(link->peer->t, link->lane, &hello);
+    hello_for_peer(link->peer, link->lane, &hello);
     hello_send(conn, PEER_HELLO, &hello);
 }
 
@@ -369,6 +377,8 @@ static void link_accepted(struct link *link, const struct peer_hello *hello)
 {
     ASSERT(link->state == LINK_DIALLING);
     struct peer *peer = link->peer;
+    transport_check_seen(peer->t, hello->node, hello->seen_incarnation,
+                         hello->seen_progress);
     if (peer->node < 0 && !seed_known(peer, hello->node))
         return;
     bool restarted =
@@ -775,6 +785,8 @@ static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
     struct transport *t = in->t;
     struct incoming *old, *next;
     struct peer *peer = peer_find(t, hello->node);
+    transport_check_seen(t, hello->node, hello->seen_incarnation,
+                         hello->seen_progress);
     if (peer == NULL) {
         peer = peer_new(t, hello->node, hello->address);
     } else if (!is_twin(peer, hello)) {
@@ -798,7 +810,7 @@ static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
     peer->heard_ms = peer->incoming_ms = env_now_ms(t->env);
     peer_conn_admit(in->conn);
     struct peer_hello answer;
-    hello_of_self(t, hello->lane, &answer);
+    hello_for_peer(peer, hello->lane, &answer);
     hello_send(in->conn, PEER_HELLO_ACK, &answer);
     peer_hurry(peer);
     peer_check_up(peer);
@@ -981,6 +993,7 @@ static void incoming_frame(struct peer_conn *conn, void *arg,
         incoming_ping(in, frame->id);
     } else if (frame->kind == PEER_RAFT) {
         in->peer->stats.raft_received++;
+        progress_note(in, frame->id);
         raft_received(in->t, in->peer->node, body, frame->size);
     } else if (frame->kind == PEER_RPC_REQUEST) {
         rpc_request_received(in, frame, body);
@@ -1003,6 +1016,8 @@ static void incoming_lost(struct peer_conn *conn, void *arg, bool refused,
     else
         log_debug("transport", "connection ended node=%d reason=\"%s\"",
                   in->peer->node, why);
+    if (in->peer != NULL)
+        progress_tell(in->peer);
     incoming_free(in);
 }
 
@@ -1161,6 +1176,7 @@ void peers_tick(struct transport *t)
     DL_FOREACH_SAFE(t->peers, peer, next)
     {
         peer_tick(peer, now);
+        progress_tell(peer);
         if (is_to_be_forgotten(peer, now))
             peer_free(peer);
     }

@@ -1,6 +1,7 @@
 """Copies of data directories: clones, backups started beside the cluster, and restores."""
 
 import json
+import os
 import shutil
 import signal
 import subprocess
@@ -63,7 +64,8 @@ class Machines:
 
     def copy(self, source, target):
         shutil.rmtree(self.data(target), ignore_errors=True)
-        shutil.copytree(self.data(source), self.data(target))
+        shutil.copytree(self.data(source), self.data(target),
+                        ignore=shutil.ignore_patterns("admin.socket"))
 
     def call(self, n, command, stdin=""):
         done = subprocess.run(
@@ -167,3 +169,76 @@ def test_files_copied_at_different_times_are_explained(machines):
     assert not m.serves(4)
     assert "copied the files one by one" in m.log(4)
     assert "atomic snapshot" in m.log(4)
+
+
+def snapshot(m, source, target):
+    """Copies the directory of a running broker as of one moment."""
+    process = m.processes[source]
+    process.send_signal(signal.SIGSTOP)
+    os.waitpid(process.pid, os.WUNTRACED)
+    m.copy(source, target)
+    process.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.parametrize("case", [
+    "earlier run",
+    pytest.param("same run", marks=pytest.mark.slow),
+    pytest.param("witness restarted", marks=pytest.mark.slow),
+])
+def test_restored_broker_does_not_outvote_the_broker_with_the_records(machines, case):
+    m = machines
+    if case == "earlier run":
+        m.stop(3)
+        m.copy(3, 6)
+        m.run(3)
+    else:
+        snapshot(m, 3, 6)
+    m.call(1, "topic create late -p 8")  # the backup has no replicas of it
+    m.healthy(1)
+    m.stop(2)
+    m.write(1, range(100, 200))
+    m.write(1, range(100), "late")
+    m.stop(3, how=signal.SIGKILL)
+    m.copy(6, 3)
+    if case == "witness restarted":
+        m.stop(1)
+        m.start(1)
+        until(lambda: "not connected" in m.log(1), lambda: m.log(1))
+    m.run(2, 3)
+    m.healthy(1)
+    assert m.read(1) == list(range(200))
+    assert m.read(1, "late") == list(range(100))
+    assert "was rolled back: broker" in m.log(3)
+
+    until(lambda: "have caught up after the rollback" in m.log(3), lambda: m.log(3))
+    m.stop(1, how=signal.SIGKILL)  # broker 3 votes again
+    m.write(2, [200])
+    assert m.read(2) == list(range(201))
+
+
+@pytest.mark.slow
+def test_backups_of_different_ages_are_restored_together(machines):
+    m = machines
+    for n in ORIGINALS:
+        m.write(1, range(100 * n, 100 * n + 100))
+        m.healthy(1)
+        m.stop(n)
+        m.copy(n, n + 3)
+        m.run(n)
+        m.healthy(1)
+    m.stop(*ORIGINALS)
+    m.run(*COPIES, seeds=COPIES)
+    m.healthy(4)
+    assert m.read(4) == list(range(400))
+    assert ["was rolled back" in m.log(n) for n in COPIES] == [True, True, False]
+
+
+@pytest.mark.slow
+def test_crashes_are_not_taken_for_rollbacks(machines):
+    m = machines
+    for i, victims in enumerate([(1,), (2, 3), ORIGINALS, (3,), ORIGINALS]):
+        m.write(1, [100 + i])
+        m.stop(*victims, how=signal.SIGKILL)
+        m.run(*victims)
+        assert not any("rolled back" in m.log(n) for n in ORIGINALS)
+    assert m.read(1) == list(range(105))

@@ -143,6 +143,8 @@ static void add(struct whole_result *sum, const struct whole_result *r)
     sum->joined += r->joined;
     sum->removed += r->removed;
     sum->forced += r->forced;
+    sum->restored += r->restored;
+    sum->cloned += r->cloned;
     sum->elections += r->elections;
     sum->rot += r->rot;
     sum->everywhere += r->everywhere;
@@ -162,7 +164,7 @@ static void print_whole(const struct whole_result *r)
         "%llu drained, %llu wiped, %llu transactions, %llu rotten bytes, "
         "%llu everywhere, "
         "%llu judged, %llu compacted, %llu passes, "
-        "%llu joined, %llu removed, %llu forced, "
+        "%llu joined, %llu removed, %llu forced, %llu restored, %llu cloned, "
         "%llu KiB at most in a broker\n",
         (unsigned long long)r->events, (double)r->sim_ns / 3.6e12,
         (unsigned long long)r->acknowledged, (unsigned long long)r->read,
@@ -175,7 +177,8 @@ static void print_whole(const struct whole_result *r)
         (unsigned long long)r->everywhere, (unsigned long long)r->checked,
         (unsigned long long)r->compacted, (unsigned long long)r->passes,
         (unsigned long long)r->joined, (unsigned long long)r->removed,
-        (unsigned long long)r->forced,
+        (unsigned long long)r->forced, (unsigned long long)r->restored,
+        (unsigned long long)r->cloned,
         (unsigned long long)r->broker_bytes_max / 1024);
 }
 

@@ -734,7 +734,7 @@ static void on_peer_down(void *arg, node_id node)
 }
 
 static const struct transport_ops transport_calls = {on_admit, on_peer_up,
-                                                     on_peer_down};
+                                                     on_peer_down, NULL};
 
 static void boot_transport(struct cluster_node *n, struct env *env)
 {

@@ -24,7 +24,7 @@ SHRINK_SECONDS = 180
 NAMES = ("events", "hours", "acknowledged", "read", "faults", "restarts",
          "elections", "requests", "commits", "rebalances", "admin",
          "moves", "drained", "wiped", "transactions", "rotten", "compacted", "passes",
-         "joined", "removed", "forced")
+         "joined", "removed", "forced", "restored", "cloned")
 
 
 def listed(form):
@@ -180,6 +180,7 @@ def main():
           f"{sums['moves']:.0f} moves, {sums['drained']:.0f} drained, {sums['wiped']:.0f} wiped, "
           f"{sums['joined']:.0f} joined, {sums['removed']:.0f} removed, "
           f"{sums['forced']:.0f} forced, "
+          f"{sums['restored']:.0f} restored, {sums['cloned']:.0f} cloned, "
           f"{sums['transactions']:.0f} transactions, "
           f"{sums['rotten']:.0f} rotten bytes, "
           f"{sums['compacted']:.0f} records compacted in "

@@ -875,6 +875,61 @@ void sim_disk_wipe(struct sim_node *node)
     disk_clear(node->disk);
 }
 
+struct sim_disk_copy {
+    size_t n;
+    struct copied_name {
+        char *path;
+        bool is_file;
+        int64_t written_ms;
+        struct sim_image image;
+    } names[];
+};
+
+struct sim_disk_copy *sim_disk_copy(struct sim_node *node)
+{
+    const struct names *seen = &node->disk->seen;
+    struct sim_disk_copy *copy =
+        sim_zalloc(sizeof *copy + seen->size * sizeof copy->names[0]);
+    copy->n = seen->size;
+    for (size_t i = 0; i < copy->n; i++) {
+        const struct inode *inode = seen->all[i].inode;
+        copy->names[i].path = sim_strdup(seen->all[i].path);
+        copy->names[i].is_file = inode != NULL;
+        if (inode != NULL) {
+            copy->names[i].written_ms = inode->written_ms;
+            sim_image_copy(&copy->names[i].image, &inode->seen);
+        }
+    }
+    return copy;
+}
+
+void sim_disk_restore(struct sim_node *node, const struct sim_disk_copy *copy)
+{
+    struct sim_disk *disk = node->disk;
+    sim_disk_wipe(node);
+    for (size_t i = 0; i < copy->n; i++) {
+        const struct copied_name *name = &copy->names[i];
+        struct inode *inode = name->is_file ? inode_new(disk) : NULL;
+        if (inode != NULL) {
+            inode->written_ms = name->written_ms;
+            inode->mounted = is_mounted(disk, name->path);
+            sim_image_copy(&inode->seen, &name->image);
+            sim_image_copy(&inode->durable, &name->image);
+        }
+        names_set(disk, &disk->seen, name->path, inode);
+        names_set(disk, &disk->durable, name->path, inode);
+    }
+}
+
+void sim_disk_copy_free(struct sim_disk_copy *copy)
+{
+    for (size_t i = 0; copy != NULL && i < copy->n; i++) {
+        mem_free(copy->names[i].path);
+        sim_image_free(&copy->names[i].image);
+    }
+    mem_free(copy);
+}
+
 void sim_disk_mount(struct sim_node *node, const char *path)
 {
     ASSERT(node->disk->mount == NULL);

@@ -203,6 +203,12 @@ void sim_disk_list(struct sim_node *node,
                    void *arg);
 /* Empties the disk of a node that is down. */
 void sim_disk_wipe(struct sim_node *node);
+/* An atomic snapshot of what readers see, also of a node that is up. Restoring
+ * replaces the disk of a node that is down; everything is durable then. */
+struct sim_disk_copy;
+struct sim_disk_copy *sim_disk_copy(struct sim_node *node);
+void sim_disk_restore(struct sim_node *node, const struct sim_disk_copy *copy);
+void sim_disk_copy_free(struct sim_disk_copy *copy);
 
 /* ---- crashes at chosen operations ---------------------------------------- */
 /* Calls `cb` after each operation that changes the disk (SIM_DISK_READ never

@@ -83,7 +83,7 @@ static void peer_down(void *arg, node_id node)
     raft_host_peer_down(((struct node *)arg)->host, node);
 }
 
-static const struct transport_ops peer_ops = {admit, peer_up, peer_down};
+static const struct transport_ops peer_ops = {admit, peer_up, peer_down, NULL};
 
 static void boot(struct env *env, void *arg)
 {

@@ -130,7 +130,8 @@ static void open_part(int k)
 
 static void boot(struct env *env, void *arg)
 {
-    static const struct transport_ops ops = {admit, peer_changed, peer_changed};
+    static const struct transport_ops ops = {admit, peer_changed, peer_changed,
+                                             NULL};
     struct transport_options transport = {.env = env,
                                           .n_shards = 1,
                                           .directory = {{9}},

@@ -117,7 +117,8 @@ static int leader_of(int32_t partition)
         const struct shard_partition *sp =
             units[i].ready ? replica(i, partition) : NULL;
         if (sp != NULL && partition_role(sp->partition).is_leader &&
-            partition_role(sp->partition).ready) {
+            partition_role(sp->partition).ready &&
+            !group_is_handing_over(partition_group(sp->partition))) {
             return i;
         }
     }

@@ -225,7 +225,7 @@ static void on_peer_down(void *arg, node_id node)
     }
 }
 static const struct transport_ops transport_ops = {on_admit, on_peer_up,
-                                                   on_peer_down};
+                                                   on_peer_down, NULL};
 
 static void reopen(void *arg, const struct group_creation *creation)
 {

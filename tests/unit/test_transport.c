@@ -25,6 +25,7 @@ struct broker {
     uint8_t directory; /* its first byte */
     uint8_t cluster;   /* its first byte; 0: none */
     uint64_t queue_max;
+    _Atomic uint64_t progress;
     bool alone;       /* knows nobody at boot */
     node_id shuns;    /* does not admit; -1: nobody */
     const char *says; /* that it is there; NULL: where it is */
@@ -76,7 +77,8 @@ static void on_down(void *arg, node_id node)
     b->down_ns = sim_now_ns(sim);
 }
 
-static const struct transport_ops ops = {on_admit, on_up, on_down};
+static const struct transport_ops ops = {
+    .admit = on_admit, .peer_up = on_up, .peer_down = on_down};
 
 struct raft_arg {
     struct broker *b;
@@ -135,6 +137,7 @@ static void boot_shard(struct broker *b, unsigned shard)
         .node = b->id,
         .directory = {{b->directory}},
         .queue_bytes_max = b->queue_max,
+        .progress = &b->progress,
     };
     struct uuid cluster = {{b->cluster}};
     struct raft_arg *r = mem_alloc(sizeof *r);
@@ -930,6 +933,30 @@ START_TEST(test_duplicate__is_not_reported_after_a_restart)
 }
 END_TEST
 
+static void on_resumed_fatal(void *arg, struct sim_node *node, const char *line)
+{
+    (void)arg;
+    ck_assert_ptr_eq(node, brokers[2].node);
+    ck_assert_ptr_nonnull(strstr(line, "snapshot of its memory"));
+}
+
+START_TEST(test_progress__that_goes_back_within_a_run_ends_the_process)
+{
+    start_all();
+    sim_on_fatal(sim, on_resumed_fatal, NULL);
+    brokers[2].progress = 7;
+    ck_assert_int_eq(send_raft(&brokers[2], 0, 100, 1), 1);
+    sim_run_for(sim, 50 * SIM_MS);
+    sim_net_reset(sim, brokers[2].node, brokers[0].node);
+    sim_run_for(sim, SIM_S);
+    ck_assert(sim_node_up(brokers[2].node));
+    brokers[2].progress = 6;
+    sim_net_reset(sim, brokers[2].node, brokers[0].node);
+    sim_run_for(sim, SIM_S);
+    ck_assert(!sim_node_up(brokers[2].node));
+}
+END_TEST
+
 static void stop_all(void)
 {
     for (int i = 0; i < BROKERS; i++)
@@ -1436,6 +1463,8 @@ int main(void)
     tcase_add_test(tc, test_peer__that_comes_back_elsewhere_is_found);
     tcase_add_test(tc, test_peer__whose_machine_is_gone_is_found_elsewhere);
     tcase_add_test(tc, test_duplicate__does_not_displace_a_connected_broker);
+    tcase_add_test(tc,
+                   test_progress__that_goes_back_within_a_run_ends_the_process);
     tcase_add_test(tc, test_duplicate__is_not_reported_after_a_restart);
     tcase_add_test(tc,
                    test_peer__all_that_moved_at_once_find_each_other_by_seeds);

@@ -293,7 +293,7 @@ static void create(struct admin *a, struct slot *s)
     s->value = -1;
     t.name = wire_str_of(s->name);
     t.num_partitions = s->partitions;
-    bool rots = a->client.world->plan.faults & UINT32_C(1) << FAULT_ROT;
+    bool rots = plan_loses_data(&a->client.world->plan);
     t.replication_factor = prng_chance(rng, 1, 6) && !rots ? 1 : 3;
     if (prng_chance(rng, 1, 2)) {
         s->value = KEY_BASE + ++s->n_changes;

@@ -24,7 +24,7 @@ static void on_failed(void *arg, const char *sentence)
     struct whole_broker *b = arg;
     bool removed =
         drainer_has(b->world, b->at) && strstr(sentence, "was removed") != NULL;
-    if (!b->may_fail && !removed) {
+    if (!b->may_fail && !removed && !copies_excuse(b, sentence)) {
         sim_fail(b->world->sim, "b%d cannot run: %s", b->at, sentence);
     }
     sim_note(b->world->sim, "cannot run: %s", sentence);
@@ -44,9 +44,7 @@ static void on_stopped(void *arg)
     broker_restart_later(b, prng_between(&b->world->prng, 10, 5000) * SIM_MS);
 }
 
-#define SECOND_DISK "/second"
-
-static struct broker_config *config_of(struct whole_broker *b)
+struct broker_config *broker_config_on(struct whole_broker *b, const char *host)
 {
     struct broker_config *config = broker_config_new();
     char text[4096], why[512] = "", seeds[256] = "";
@@ -56,9 +54,9 @@ static struct broker_config *config_of(struct whole_broker *b)
                  i);
     }
     snprintf(text, sizeof text,
-             "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
-             "peer.listener=b%d:9093\nlog.dirs=%s\nseeds=%s\n%s",
-             b->at + 1, b->at, b->at,
+             "node.id=%d\nlisteners=PLAINTEXT://%s:9092\n"
+             "peer.listener=%s:9093\nlog.dirs=%s\nseeds=%s\n%s",
+             b->at + 1, host, host,
              b->world->plan.spread ? "/data," SECOND_DISK : "/data", seeds,
              b->world->plan.properties);
     struct config_problem_fn warn = {.warn = NULL};
@@ -89,7 +87,7 @@ static void boot(struct env *env, void *arg)
         b->goes_alone = false;
     }
     b->ready = b->stopping = false;
-    options.config = config_of(b);
+    options.config = broker_config_on(b, sim_node_name(b->node));
     for (unsigned i = 0; i < options.n_shards; i++) {
         options.envs[i] = sim_env(b->node, i);
     }
@@ -206,6 +204,9 @@ void broker_on_fatal(void *arg, struct sim_node *node, const char *line)
         b->ready = false;
         b->broker = NULL;
         broker_restart_later(b, prng_between(&w->prng, 10, 5000) * SIM_MS);
+        return;
+    }
+    if (node == w->copies.clone_node && has_rotten(w->copies.original)) {
         return;
     }
     sim_fail(w->sim, "a client ended itself: %s", line);

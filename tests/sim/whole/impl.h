@@ -52,6 +52,8 @@ enum fault_kind {
     FAULT_FILES,      /* descriptors run out now and then, for a while */
     FAULT_DIRECTORY,  /* a second data directory fails, until a restart; or
                        * replicas go from one to the other */
+    FAULT_ROLLBACK,   /* the rotten broker is restored from an older snapshot */
+    FAULT_CLONE,      /* a snapshot of a broker starts on another machine */
     FAULT_KINDS
 };
 
@@ -134,6 +136,10 @@ struct whole_broker {
     bool lacks_disk;   /* or did since its start */
     unsigned doubted; /* the newest start that may read a rotten log; 0: none */
 };
+#define SECOND_DISK "/second"
+/* Its configuration on the machine `host`. */
+struct broker_config *broker_config_on(struct whole_broker *b,
+                                       const char *host);
 void broker_add(struct world *w, int at);
 void broker_crash(struct whole_broker *b, enum sim_crash how);
 void broker_restart_later(struct whole_broker *b, uint64_t ns);
@@ -486,6 +492,34 @@ bool nemesis_calm(struct world *w);
  * have its share of records. */
 bool nemesis_load(const struct world *w);
 
+/* Some fault takes data from the rotten broker: topics need three replicas. */
+bool plan_loses_data(const struct plan *p);
+
+/* ---- restored and cloned disks: copies.c --------------------------------- */
+struct copies {
+    struct sim_disk_copy *backup;       /* to be restored soon, or NULL */
+    struct sim_disk_copy *actual;       /* the disk that it replaced, while the
+                                         * rollback is undetected; or NULL */
+    struct whole_broker *away;          /* returns with the restored broker */
+    unsigned ready_starts[BROKERS_MAX]; /* who was ready at the restore */
+
+    struct sim_node *clone_node;
+    struct broker *clone;          /* running, or NULL */
+    struct whole_broker *original; /* of the last clone */
+    unsigned original_starts;
+    uint64_t clone_ended_ns;
+    uint64_t heard_ms[BROKERS_MAX]; /* of the original, while connected */
+};
+/* The faults. False: not possible now. */
+bool copies_roll_back(struct world *w);
+bool copies_clone(struct world *w, struct whole_broker *b);
+/* After each event. False: the node runs on a disk that may be taken back, and
+ * the probe must not look at it. */
+bool copies_event(struct world *w, struct sim_node *node);
+/* A clone may have been connected in this broker's place when it started. */
+bool copies_excuse(const struct whole_broker *b, const char *sentence);
+void copies_free(struct world *w);
+
 /* ---- looking inside: probe.c --------------------------------------------- */
 struct probe;
 struct image;
@@ -566,6 +600,7 @@ struct world {
     struct mover *mover;     /* NULL: none */
     struct drainer *drainer; /* the same */
     struct wiper *wiper;     /* the same */
+    struct copies copies;
     struct transactor *transactors[TRANSACTORS_MAX];
     int n_transactors;
     struct txn_reader *txn_reader; /* NULL: none */

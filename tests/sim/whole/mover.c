@@ -61,7 +61,7 @@ static int draw_nodes(struct mover *m, int32_t out[BROKERS_MAX])
 {
     const struct plan *p = &m->client.world->plan;
     struct prng *rng = &m->client.prng;
-    bool rots = p->faults & UINT32_C(1) << FAULT_ROT;
+    bool rots = plan_loses_data(p);
     int joined[BROKERS_MAX];
     int n_joined = brokers_joined(m->client.world, joined);
     int most = n_joined - (p->drains && n_joined > 3);

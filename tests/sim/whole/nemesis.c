@@ -488,6 +488,10 @@ static bool strike_with(struct world *w, enum fault_kind kind)
             return true;
         case FAULT_DIRECTORY:
             return strike_directory(w, b);
+        case FAULT_ROLLBACK:
+            return copies_roll_back(w);
+        case FAULT_CLONE:
+            return copies_clone(w, b);
         case FAULT_HEAL:
             sim_net_heal_all(w->sim);
             return false; /* no fault */

@@ -6,10 +6,10 @@
 #include "tests/sim/whole/impl.h"
 
 static const char *const fault_names[FAULT_KINDS] = {
-    "crash",     "crash-all",  "cut-one",   "cut-both",  "isolate",
-    "reset",     "delay",      "pause",     "stall",     "slow-disk",
-    "disk-full", "disk-error", "clock",     "stop",      "heal",
-    "reshard",   "rot",        "few-files", "directory",
+    "crash",     "crash-all", "cut-one", "cut-both",  "isolate",   "reset",
+    "delay",     "pause",     "stall",   "slow-disk", "disk-full", "disk-error",
+    "clock",     "stop",      "heal",    "reshard",   "rot",       "few-files",
+    "directory", "rollback",  "clone",
 };
 
 static void add(struct plan *p, const char *key, uint64_t value)
@@ -181,6 +181,30 @@ static void draw_directories(struct plan *p, uint64_t seed)
     }
 }
 
+/* The same: half of the seeds have clones. Two in three of those that lose no
+ * disk have rollbacks, of the broker whose disk may also rot. */
+static void draw_copies(struct plan *p, uint64_t seed)
+{
+    struct prng rng;
+    prng_seed(&rng, seed * 8087 + 41);
+    if (prng_chance(&rng, 1, 2)) {
+        p->faults |= UINT32_C(1) << FAULT_CLONE;
+    }
+    if (p->wipes > 0 || !prng_chance(&rng, 2, 3)) {
+        return;
+    }
+    p->faults |= UINT32_C(1) << FAULT_ROLLBACK;
+    for (int i = 0; i < p->n_topics; i++) {
+        p->replication[i] = p->replication[i] < 3 ? 3 : p->replication[i];
+    }
+}
+
+bool plan_loses_data(const struct plan *p)
+{
+    return p->faults &
+           (UINT32_C(1) << FAULT_ROT | UINT32_C(1) << FAULT_ROLLBACK);
+}
+
 /* The same: half of the groups have the consumer protocol. */
 static void draw_protocols(struct plan *p, uint64_t seed)
 {
@@ -349,6 +373,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
         draw_membership(p, o->seed);
         draw_upkeep(p, o->seed);
     }
+    draw_copies(p, o->seed);
     if (!o->no_keys) {
         draw_keyed(p, o->seed);
     }

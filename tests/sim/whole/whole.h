@@ -27,12 +27,14 @@ struct whole_result {
     uint64_t hash, events, sim_ns;
     uint64_t acknowledged, read, faults, restarts, requests;
     uint64_t commits, rebalances, admin_changes, elections;
-    uint64_t moves;   /* of replicas, recorded */
-    uint64_t drained; /* brokers that had lost all when they were looked at */
-    uint64_t wiped;   /* disks that were lost as a whole */
-    uint64_t joined;  /* brokers that were new amid faults */
-    uint64_t removed; /* brokers that the cluster had forgotten */
-    uint64_t forced;  /* losses of disks after which a majority was gone */
+    uint64_t moves;    /* of replicas, recorded */
+    uint64_t drained;  /* brokers that had lost all when they were looked at */
+    uint64_t wiped;    /* disks that were lost as a whole */
+    uint64_t joined;   /* brokers that were new amid faults */
+    uint64_t removed;  /* brokers that the cluster had forgotten */
+    uint64_t forced;   /* losses of disks after which a majority was gone */
+    uint64_t restored; /* rollbacks that were detected */
+    uint64_t cloned;   /* clones that ended as duplicates */
     uint64_t transactions;
     uint64_t everywhere; /* creations after which all brokers were looked at */
     uint64_t rot;        /* bytes that came back wrong from a disk */

@@ -396,6 +396,7 @@ static void finish(struct world *w)
 static void world_free(struct world *w)
 {
     probe_free(w->probe);
+    copies_free(w);
     sim_free(w->sim);
     oracle_free(w);
     for (int i = 0; i < w->n_producers; i++) {
@@ -437,7 +438,9 @@ static void world_free(struct world *w)
 
 static void on_event(void *arg, struct sim_node *node)
 {
-    probe_event(arg, node);
+    if (copies_event(arg, node)) {
+        probe_event(arg, node);
+    }
     nemesis_ambush(arg, node);
 }
 

@@ -1,0 +1,56 @@
+/* How far each broker's WALs have got. Every Raft message reports it, so a
+ * broker that counts an acknowledgement also knows a position that includes the
+ * acknowledged entry. */
+#include "raft/peer/transport_impl.h"
+
+uint64_t progress_own(const struct transport *t)
+{
+    return t->options.progress != NULL ? atomic_load(t->options.progress) : 0;
+}
+
+void transport_advance(struct transport *transport, uint64_t by)
+{
+    if (transport != NULL && transport->options.progress != NULL)
+        atomic_fetch_add(transport->options.progress, by);
+}
+
+uint64_t transport_incarnation(const struct transport *transport)
+{
+    return transport->incarnation;
+}
+
+void progress_note(struct incoming *in, uint64_t progress)
+{
+    struct peer *peer = in->peer;
+    if (peer->seen.incarnation == in->incarnation &&
+        peer->seen.progress >= progress)
+        return;
+    if (peer->seen.incarnation != in->incarnation)
+        progress_tell(peer);
+    peer->seen.incarnation = in->incarnation;
+    peer->seen.progress = progress;
+    peer->seen.untold = true;
+}
+
+void progress_tell(struct peer *peer)
+{
+    const struct transport *t = peer->t;
+    if (peer->seen.untold && t->ops != NULL && t->ops->peer_advanced != NULL)
+        t->ops->peer_advanced(t->arg, peer->node, peer->seen.incarnation,
+                              peer->seen.progress);
+    peer->seen.untold = false;
+}
+
+/* Its memory is as outdated as its disk: it may believe that it still leads.
+ * After a restart it is an ordinary rolled-back directory. */
+void transport_check_seen(const struct transport *transport, node_id by,
+                          uint64_t incarnation, uint64_t progress)
+{
+    if (incarnation == transport->incarnation &&
+        progress > progress_own(transport))
+        env_fatal(transport->env,
+                  "broker %d has seen this process write more than it now "
+                  "holds: it was resumed from a snapshot of its memory. Start "
+                  "the broker again; it then catches up from the others",
+                  by);
+}
