@@ -12,9 +12,11 @@ TEST_PYTHON := $(B)/venv/bin/python
 RUN_TIER = exec $(TEST_PYTHON) tests/tiers/run_tier.py $@ --build $(B) --parts "$(PART)"
 
 check: deps
+	@./make/deps.sh $(PACKAGES_FAST_LINKER)
 	+@$(SUBMAKE) check-programs
 	@$(RUN_TIER)
 test test-all: deps
+	@./make/deps.sh $(PACKAGES_FAST_LINKER)
 	+@$(SUBMAKE) test-packages test-programs
 	@$(RUN_TIER)
 test-list:
@@ -49,8 +51,11 @@ unit unit-quick:
 
 integration: deps
 	+@$(SUBMAKE) $(B)/venv/.requirements all
-	@$(TEST_PYTHON) -m pytest --build $(B) $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
+	@$(TEST_PYTHON) -m pytest --build=$(B) $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
 
 # Over a hundred test programs are linked, and mold does that five times as fast.
+PACKAGES_FAST_LINKER := mold
 HAVE_MOLD = $(shell $(CC) -fuse-ld=mold -Wl,--version >/dev/null 2>&1 && echo yes)
-$(B)/unit/%: private TEST_LIBS += $(if $(HAVE_MOLD),-fuse-ld=mold)
+FAST_LINKER = $(if $(HAVE_MOLD),-fuse-ld=mold)
+$(B)/unit/%: private SYSTEM_LIBS += $(FAST_LINKER)
+$(B)/sim_main: private SYSTEM_LIBS += $(FAST_LINKER)

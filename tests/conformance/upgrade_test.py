@@ -158,6 +158,8 @@ class UpgradeTest(KillTest):
             "config", "get", "-o", "json", binary=binary))
         group = json.loads(self.tool("group", "describe", "kept-readers",
                                      "-o", "json", binary=binary))
+        for row in [group] + group["offsets"]:
+            row.pop("seconds", None)  # the lag in seconds grows while nobody reads
         seen["group"] = group
         return seen
 

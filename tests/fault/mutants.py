@@ -36,6 +36,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
 COPIES = os.path.join(ROOT, "build-mutants")
 FOLDERS = ("base", "config", "raft", "partition", "metadata", "coordinator",
            "broker", "net", "admin", "tools", "tests", "make", "jepsen")
+LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
+PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
+PAGE_TABLE = "| defect | detected by | first failure |\n| --- | --- | --- |\n"
 PERCENT = 90
 KINDS = ("unit", "crash", "sim", "chaos")
 # What a kind of check does where the defect names none of it.
@@ -128,19 +131,16 @@ def commit_now():
 def copy_tree(to):
     """Brings a copy up to date; files that are the same keep their times, and
     a new copy gets what is built already."""
-    fresh = not os.path.isdir(to)
-    os.makedirs(to, exist_ok=True)
+    if not os.path.isdir(to):
+        # With the files' times, so that make finds the objects up to date.
+        built = [os.path.join("build", part) for part in FOLDERS + ("gen", "libraft")]
+        for folder in FOLDERS + tuple(built):
+            if os.path.isdir(os.path.join(ROOT, folder)):
+                shutil.copytree(os.path.join(ROOT, folder), os.path.join(to, folder),
+                                ignore=shutil.ignore_patterns("corpus"))
     for folder in FOLDERS:
-        source = os.path.join(ROOT, folder)
-        if os.path.isdir(source):
-            copy_folder(source, os.path.join(to, folder))
+        copy_folder(os.path.join(ROOT, folder), os.path.join(to, folder))
     copy_file(os.path.join(ROOT, "Makefile"), os.path.join(to, "Makefile"))
-    built = os.path.join(ROOT, "build")
-    if fresh and os.path.isdir(built):
-        for part in FOLDERS + ("gen",):
-            if os.path.isdir(os.path.join(built, part)):
-                shutil.copytree(os.path.join(built, part),
-                                os.path.join(to, "build", part))
 
 
 def copy_folder(source, target):
@@ -394,6 +394,22 @@ def table(mutants):
         "%d of %d" % (sum(v.killed() for v in vs), len(vs)) for vs in tried)
 
 
+def update_page(mutants):
+    """Replaces the rows of these defects in the table that ends mutants.md."""
+    with open(PAGE) as f:
+        text, head, rest = f.read().partition(PAGE_TABLE)
+    rows = {row.split()[1]: row for row in rest.splitlines()}
+    for m in mutants:
+        v = next((v for v in m.verdicts.values() if v.killed()), None)
+        how = v and (v.how.replace("|", "/") or
+                     ("hangs" if v.result == "hangs" else "crashes"))
+        rows[m.name] = "| %s | %s |" % (
+            m.name, "%s | `%s`" % (v.check, how) if v else "**survived** |")
+    with open(PAGE, "w") as f:
+        f.write(text + head + "".join(
+            rows[d.name] + "\n" for d in defects_read(LIST) if d.name in rows))
+
+
 def work(jobs, tree, baseline, args, lines):
     while True:
         try:
@@ -414,14 +430,15 @@ def main():
     parser.add_argument("--kinds", default=",".join(KINDS),
                         help="of checks, with commas")
     parser.add_argument("--write", help="the table goes to this file")
+    parser.add_argument("--update-page", action="store_true",
+                        help="record the results in mutants.md")
     parser.add_argument("--any-budget", action="store_true",
                         help="what was found with another budget counts too")
     parser.add_argument("--since", action="append", default=[],
                         help="a commit whose results count too")
     args = parser.parse_args()
     args.kinds = args.kinds.split(",")
-    chosen = [m for m in map(Mutant, defects_read(os.path.join(
-        os.path.dirname(os.path.abspath(__file__)), "mutants.txt")))
+    chosen = [m for m in map(Mutant, defects_read(LIST))
         if not args.only or any(o in m.name for o in args.only.split(","))]
     for m in chosen:
         m.checks = [c for c in m.checks if kind_of(c) in args.kinds]
@@ -467,6 +484,8 @@ def judge(chosen, lines, args):
                     m.verdicts.setdefault(kind, v)
         with open(args.write, "w") as f:
             f.write(table(chosen))
+    if args.update_page:
+        update_page([m for m, line in lines if not line.startswith("error")])
     print("%d of %d killed" % (killed, len(chosen)), flush=True)
     failed = errors or len(lines) < len(chosen) or \
         killed * 100 < PERCENT * len(chosen)
