@@ -620,10 +620,9 @@ static void read_all(struct txn_reader *r, int part,
         if (!r->client.world->plan.txn_compacted) { /* else it has gaps */
             txn_log_add(r->client.world, &r->logs[part], &h);
         }
-        bool aborted = i < n_gone && (h.attributes & BATCH_TRANSACTIONAL) != 0;
         if (control.type == CONTROL_ABORT && i < n_gone) {
             gone[i] = gone[--n_gone];
-        } else if (control.type == CONTROL_NONE && !aborted) {
+        } else if (control.type == CONTROL_NONE && i == n_gone) {
             read_batch(r, part, bytes, &h);
         }
         r->reading.position[part] = batch_last_offset(&h).v + 1;
