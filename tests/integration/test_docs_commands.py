@@ -11,6 +11,7 @@ what the page says in prose:
     output           the block is the exact output of the previous one
     run COMMAND      run this command first
     start, stop, restart, join IDS    do this to these brokers first
+    copy IDS         stop each broker, copy its folder to restore/, and start it again
     lose IDS         kill these brokers and delete their data
     wipe IDS         the same, and start them again
 """
@@ -111,12 +112,15 @@ class Reader:
         cluster = self.cluster
         if action == "join":
             cluster.join(node)
-        if action in ("stop", "restart"):
+        if action in ("stop", "restart", "copy"):
             cluster.end(node, signal.SIGTERM)
+        if action == "copy":
+            copy = self.folder / f"restore/broker-{node}"
+            shutil.copytree(cluster.path(node, ""), copy, ignore=shutil.ignore_patterns("*.socket"))
         if action in ("lose", "wipe"):
             cluster.end(node)
             shutil.rmtree(cluster.path(node, "data"))
-        if action in ("start", "restart", "wipe"):
+        if action in ("start", "restart", "copy", "wipe"):
             cluster.restart(node)
             until(lambda: cluster.pid(node), lambda: cluster.log(node))
 
@@ -124,7 +128,7 @@ class Reader:
         action, _, argument = directive.partition(" ")
         if action == "run":
             self.shell(argument)
-        elif action in ("join", "start", "stop", "restart", "lose", "wipe"):
+        elif action in ("join", "start", "stop", "restart", "copy", "lose", "wipe"):
             for node in argument.split():
                 self.act(action, int(node))
         else:
@@ -237,7 +241,7 @@ def test_operations_page(operator, name):
     operator.follow(block for block in page if block.directive("file") != "server.properties")
 
     # No documented procedure may lose records that a surviving broker has.
-    topic = "orders-restored" if name == "backup.md" else "orders"
+    topic = "orders-restored" if name == "backups.md" else "orders"
     assert set(operator.cluster.call(f"consume {topic} -e").splitlines()) >= set(RECORDS)
 
 
