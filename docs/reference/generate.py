@@ -1,6 +1,6 @@
 """Generates the reference pages in this folder from the tables in the code.
 
-Usage: generate.py BUILD_FOLDER (or `make docs`)
+Usage: generate.py BUILD_FOLDER [OUTPUT_FOLDER] (or `make docs`)
 """
 
 import re
@@ -251,15 +251,16 @@ def apis() -> str:
     ])  # fmt: skip
 
 
-def pages(build: Path) -> dict[Path, str]:
+def pages(build: Path) -> dict[str, str]:
     return {
-        HERE / "apis.md": apis(),
-        HERE / "commands.md": commands(build),
-        HERE / "configuration.md": configuration(build),
-        HERE / "metrics.md": metrics(build),
+        "apis.md": apis(),
+        "commands.md": commands(build),
+        "configuration.md": configuration(build),
+        "metrics.md": metrics(build),
     }
 
 
 if __name__ == "__main__":
-    for path, text in pages(Path(sys.argv[1]).resolve()).items():
-        path.write_text(text)
+    folder = Path(sys.argv[2]) if len(sys.argv) > 2 else HERE
+    for page, text in pages(Path(sys.argv[1]).resolve()).items():
+        (folder / page).write_text(text)
