@@ -187,6 +187,7 @@ def operator(reader):
         text += f"peer.listener=host{node}:9093\n"
         text += f"admin.listener={'localhost:9644' if node == 3 else ''}\n"
         text += "shards=1\ngroup.initial.rebalance.delay.ms=0\n"
+        text += "peer.silence.ms=10000\n"  # a busy machine must not look like a dead broker
         text += "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"
         text += "super.users=User:ANONYMOUS\n"
         file = Path(cluster.path(node, "server.properties"))
@@ -263,7 +264,7 @@ def test_subcommands_and_options_exist(flotilla):
     unknown = []
     for page in user_pages():
         for line in code_lines(page):
-            match = re.search(r"(?:^|[ /])flotilla (?!flotilla:)([a-z][^|]*)", line)
+            match = re.search(r"(?:^|[ /])flotilla (?!flotilla:)([a-z][^|;]*)", line)
             if not match:
                 continue
             words = match[1].split()
