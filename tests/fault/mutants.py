@@ -191,7 +191,9 @@ def programs_of(check):
 
 def command_of(check):
     name, _, n = check.partition(":")
-    env = dict(os.environ, CK_FORK="yes", CK_TIMEOUT_MULTIPLIER="10")
+    # A slow machine must not count as a detection: run() limits CPU time instead.
+    env = dict(os.environ, CK_FORK="yes", CK_TIMEOUT_MULTIPLIER="1000",
+               CK_LOG_FILE_NAME="-")
     if name in ("raft", "members"):
         return ["build/sim_main", name, "1", n], env
     if name == "whole":
@@ -230,7 +232,7 @@ def run(tree, check, cpu_max):
     """A check against what is built in the tree: a Verdict. Too much of the
     processor's time, or of real time with nothing done, is a hang."""
     command, env = command_of(check)
-    wall_max = CHAOS_S if kind_of(check) == "chaos" else 120 + 20 * cpu_max
+    wall_max = CHAOS_S if kind_of(check) == "chaos" else 300 + 20 * cpu_max
 
     def limit():
         if kind_of(check) != "chaos":
@@ -240,11 +242,16 @@ def run(tree, check, cpu_max):
         p = subprocess.Popen(command, cwd=tree, env=env, stdout=out,
                              stderr=subprocess.STDOUT, preexec_fn=limit,
                              start_new_session=True)
-        clock = threading.Timer(wall_max, os.killpg, (p.pid, signal.SIGKILL))
-        clock.start()
-        _, status, usage = os.wait4(p.pid, 0)
-        late = not clock.is_alive()
-        clock.cancel()
+        deadline = time.monotonic() + wall_max
+        while True:
+            pid, status, usage = os.wait4(p.pid, os.WNOHANG)
+            late = time.monotonic() > deadline
+            if pid != 0:
+                break
+            # The first failed unit test settles it.
+            if late or re.search(rb"^\S+:[FE]:.*\n", os.pread(out.fileno(), 1 << 20, 0), re.M):
+                os.killpg(p.pid, signal.SIGKILL)
+            time.sleep(0.1)
         p.returncode = os.waitstatus_to_exitcode(status)
         out.seek(0)
         text = out.read().decode("utf-8", "replace")

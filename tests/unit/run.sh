@@ -5,7 +5,7 @@ set -u
 out=$(mktemp)
 trap 'rm -f "$out"' EXIT
 # Check's time-outs end what hangs; a slow or busy machine is no failure.
-export CK_TIMEOUT_MULTIPLIER=${CK_TIMEOUT_MULTIPLIER:-5}
+export CK_TIMEOUT_MULTIPLIER=${CK_TIMEOUT_MULTIPLIER:-30}
 
 # one PROGRAM: "ok" or "FAIL" with its counts, and what it said if it failed
 one() {
