@@ -41,7 +41,9 @@ void tls_found_add(struct tls_found *found, X509 *certificate)
 /* ---- PEM ----------------------------------------------------------------- */
 static const char *find(const char *at, const char *end, const char *word)
 {
-    return memmem(at, (size_t)(end - at), word, strlen(word));
+    /* An empty file has no bytes at all, and memmem must not get NULL. */
+    return at == end ? NULL
+                     : memmem(at, (size_t)(end - at), word, strlen(word));
 }
 
 /* The body of a block, in lines as they should be: it may stand in one, or
