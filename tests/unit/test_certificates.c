@@ -88,14 +88,6 @@ static void start(void)
     (void)sim_run_while_not(sim, unit_broker_is_ready, &unit, 5 * SIM_S);
 }
 
-/* OpenSSL's memory is outside of the simulated node, and would outlive it. */
-static void call_free(struct env *env, void *arg)
-{
-    (void)env;
-    (void)arg;
-    broker_free(unit.broker);
-}
-
 static void finish(void)
 {
     if (unit.ready) {
@@ -104,7 +96,7 @@ static void finish(void)
             sim_run_while_not(sim, unit_broker_is_stopped, &unit, 20 * SIM_S));
     }
     if (unit.stopped) {
-        sim_node_call(unit.node, 0, call_free, NULL);
+        unit_broker_free(&unit);
     }
     sim_free(sim);
     struct tls_pair *pairs[] = {&authority, &first, &second, &old};

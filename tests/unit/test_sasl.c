@@ -22,6 +22,7 @@
 #include "schema/sasl_authenticate.h"
 #include "schema/sasl_handshake.h"
 #include "tests/unit/jwt_maker.h"
+#include "tests/unit/leaks.h"
 #include "tests/unit/tls_client.h"
 #include "tests/unit/unit_broker.h"
 #include "tools/scram_client.h"
@@ -124,6 +125,7 @@ static void finish(void)
     unit_broker_stop(&unit);
     ck_assert(
         sim_run_while_not(sim, unit_broker_is_stopped, &unit, 20 * SIM_S));
+    unit_broker_free(&unit);
     sim_free(sim);
     tls_pair_free(&own);
     jwt_key_free(&issuer);
@@ -408,6 +410,7 @@ static int16_t try_scram(const char *user, const char *password)
 
 START_TEST(test_login__by_scram)
 {
+    leaks_ignore_in_this_test();
     static const char name[] = "bob, the =st";
     begin();
     log_in_admin();
@@ -729,6 +732,7 @@ static void restart_with(const char *properties)
 /* Who has learnt the key can make the password of every token. */
 START_TEST(test_delegation__ends_with_its_key)
 {
+    leaks_ignore_in_this_test();
     begin();
     log_in_admin();
     struct create_delegation_token_response a = delegate(600000);

@@ -9,8 +9,12 @@ static struct sim *sim;
 static struct sim_node *node;
 static struct env *env;
 
+/* The handles of open files, which the tests abandon at a crash. */
+static struct mem_arena *handles;
+
 static void begin(uint64_t seed)
 {
+    handles = mem_arena_new();
     sim = sim_new(seed);
     node = sim_node_add(sim, "one", 1);
     sim_node_start(node, NULL, NULL);
@@ -26,6 +30,7 @@ static void setup(void)
 static void teardown(void)
 {
     sim_free(sim);
+    mem_arena_drop(handles);
 }
 
 static void crash(enum sim_crash how)
@@ -38,10 +43,12 @@ static void crash(enum sim_crash how)
 static struct env_file *open_file(const char *path)
 {
     struct env_file *file;
+    struct mem_arena *was = mem_arena_enter(handles);
     ck_assert_int_eq(
         env_file_open(env, path,
                       ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE, &file),
         ERR_OK);
+    mem_arena_enter(was);
     return file;
 }
 

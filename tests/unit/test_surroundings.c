@@ -511,14 +511,20 @@ END_TEST
 
 START_TEST(test_machine__threads_that_it_may_have)
 {
-    struct rlimit none = {0, 0};
+    struct rlimit before;
+    ck_assert_int_eq(getrlimit(RLIMIT_NPROC, &before), 0);
+    struct rlimit none = {0, before.rlim_max};
+    bool is_root = geteuid() == 0;
     ck_assert(env_uv_threads_possible(8));
     ck_assert(env_uv_threads_possible(0));
-    if (geteuid() == 0) { /* the limit is not for root */
-        ck_assert_int_eq(setuid(65534), 0);
+    if (is_root) { /* the limit is not for root */
+        ck_assert_int_eq(setresuid(65534, 65534, 0), 0);
     }
     ck_assert_int_eq(setrlimit(RLIMIT_NPROC, &none), 0);
     ck_assert(!env_uv_threads_possible(8));
+    /* LeakSanitizer needs a thread when the process exits. */
+    ck_assert_int_eq(setrlimit(RLIMIT_NPROC, &before), 0);
+    ck_assert(!is_root || setresuid(0, 0, 0) == 0);
 }
 END_TEST
 

@@ -91,6 +91,10 @@ START_TEST(test_wal_uv__durable_without_closing)
     env_timer_start(&begin, 1);
     env_uv_run(env);
     env_uv_free(env); /* the log is not closed */
+    /* So it cannot be freed: this pointer tells LeakSanitizer that we know. */
+    static struct wal *volatile abandoned;
+    abandoned = wal;
+    (void)abandoned;
     open_log();
     ck_assert(!wal_is_new(wal));
     ck_assert_uint_eq(wal_log_id(wal), id);

@@ -78,6 +78,19 @@ void unit_broker_stop(struct unit_broker *b)
     sim_node_call(b->node, 0, call_stop, b);
 }
 
+static void call_free(struct env *env, void *arg)
+{
+    struct unit_broker *b = arg;
+    (void)env;
+    broker_free(b->broker);
+    b->broker = NULL;
+}
+
+void unit_broker_free(struct unit_broker *b)
+{
+    sim_node_call(b->node, 0, call_free, b);
+}
+
 /* ---- a topic ------------------------------------------------------------- */
 struct creation {
     struct unit_broker *at;

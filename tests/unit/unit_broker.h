@@ -27,6 +27,8 @@ void unit_broker_start(struct sim *sim, const char *name,
                        struct unit_broker *b);
 /* broker_stop, which comes back at once; `stopped` tells its end. */
 void unit_broker_stop(struct unit_broker *b);
+/* After it has stopped. The end of its node does not free OpenSSL's memory. */
+void unit_broker_free(struct unit_broker *b);
 /* Creates a topic of three replicas through that broker, and lets the world go
  * on until it is there. */
 void unit_broker_create(struct sim *sim, struct unit_broker *at,
