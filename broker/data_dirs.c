@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "broker/kafka_dir.h"
 #include "partition/relocate.h"
 
 #define LIST_NAME "directories"
@@ -183,6 +184,9 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
     char path[LIMIT_PATH], other[LIMIT_PATH], ignored[1024];
     node_id node = (node_id)broker_config_int(c, "node.id");
     struct identity first, id;
+    if (kafka_dir_check(env, c, why, why_size) != ERR_OK) {
+        return ERR_REFUSED;
+    }
     (void)config_log_dir(c, 0, path);
     enum err e =
         identity_look(env, path, node, &first, ignored, sizeof ignored);

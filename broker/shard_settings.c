@@ -112,6 +112,9 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
         c.segment_bytes > LIMIT_OFFSETS_SEGMENT) {
         c.segment_bytes = LIMIT_OFFSETS_SEGMENT;
     }
+    if (c.max_message_bytes > (int32_t)LIMIT_ENTRY_BYTES) {
+        c.max_message_bytes = (int32_t)LIMIT_ENTRY_BYTES;
+    }
     set_codec(s, t, &c);
     return c;
 }

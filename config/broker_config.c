@@ -359,14 +359,49 @@ static void bound_messages(const struct config_key *key, char *text,
     char *end = text, sentence[256];
     long long v = strtoll(text, &end, 10);
     if (strcmp(key->name, "message.max.bytes") != 0 || end == text ||
-        *end != '\0' || v <= key->max || v > INT32_MAX) {
+        *end != '\0' || v <= LIMIT_ENTRY_BYTES || v > INT32_MAX) {
         return;
     }
     snprintf(sentence, sizeof sentence,
              "message.max.bytes=%lld in %.128s is more than works: %" PRId64
              " is used.",
-             v, source, key->max);
-    snprintf(text, strlen(text) + 1, "%" PRId64, key->max); /* no longer */
+             v, source, (int64_t)LIMIT_ENTRY_BYTES);
+    snprintf(text, strlen(text) + 1, "%" PRId64,
+             (int64_t)LIMIT_ENTRY_BYTES); /* no longer */
+    warn_sentence(warn, sentence);
+}
+
+/* Old files list TLS versions that Java itself has disabled. They are dropped,
+ * unless no supported version would be left. */
+static void drop_obsolete_tls(const struct config_key *key, char *text,
+                              const char *source,
+                              const struct config_problem_fn *warn)
+{
+    static const char obsolete[] = ",SSLv2,SSLv2Hello,SSLv3,TLSv1,TLSv1.1,";
+    char kept[128] = "", item[32], sentence[512];
+    if (strcmp(key->name, "ssl.enabled.protocols") != 0 ||
+        strlen(text) >= sizeof kept) {
+        return;
+    }
+    for (const char *at = text; *at != '\0'; at += *at == ',') {
+        int n = (int)strcspn(at, ",");
+        size_t used = strlen(kept);
+        snprintf(item, sizeof item, ",%.*s,", n, at);
+        if (strstr(obsolete, item) == NULL) {
+            snprintf(kept + used, sizeof kept - used, "%s%.*s",
+                     used > 0 ? "," : "", n, at);
+        }
+        at += n;
+    }
+    if (kept[0] == '\0' || strcmp(kept, text) == 0) {
+        return;
+    }
+    snprintf(sentence, sizeof sentence,
+             "ssl.enabled.protocols in %.128s lists versions before TLS 1.2, "
+             "which are "
+             "not supported. Only %s is used.",
+             source, kept);
+    memcpy(text, kept, strlen(kept) + 1);
     warn_sentence(warn, sentence);
 }
 
@@ -379,6 +414,7 @@ static enum err value_read(const struct config_key *key, const char *value,
 {
     char *text = config_value_spell(key, value);
     bound_messages(key, text, source, warn);
+    drop_obsolete_tls(key, text, source, warn);
     bool unset = text[0] == '\0' && key->default_value == NULL;
     char problem[384];
     enum err e =

@@ -250,7 +250,9 @@ bool config_sasl_takes(const struct config_sasl *sasl, const char *mechanism)
 
 static void count_user(void *arg, const char *option, const char *password)
 {
-    *(int *)arg += strncmp(option, "user_", 5) == 0 && option[5] != '\0' &&
+    /* a line may have only the password that the broker itself uses */
+    *(int *)arg += ((strncmp(option, "user_", 5) == 0 && option[5] != '\0') ||
+                    strcmp(option, "password") == 0) &&
                    password[0] != '\0';
 }
 

@@ -7,8 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/limits.h"
-
 /* Kafka's usual "without limit": the largest long. */
 #define LONG_MAX_TEXT "9223372036854775807"
 
@@ -113,9 +111,9 @@ const struct config_key config_topic_table[] = {
         "log.cleaner.max.compaction.lag.ms", false, 1, INT64_MAX, NULL,
         "Longest time a record may stay uncompacted."),
     TOPIC("max.message.bytes", INT, "1048588", "message.max.bytes", false, 0,
-        LIMIT_ENTRY_BYTES, NULL,
-        "Largest record batch that is accepted, in bytes after compression; at "
-        "most 32 MiB."),
+        INT32_MAX, NULL,
+        "Largest record batch that is accepted, in bytes after compression. A "
+        "batch above 32 MiB is rejected whatever this says."),
     TOPIC("message.downconversion.enable", BOOLEAN, "true",
         "log.message.downconversion.enable", true, INT64_MIN, INT64_MAX, NULL,
         "No effect: Kafka 4 removed this key. Records are always stored and "
@@ -749,8 +747,8 @@ const struct config_key config_broker_table[] = {
         "ADDRESS:NUMBER,..."),
     STATIC("max.incremental.fetch.session.cache.slots", INT, "1000", 0,
         INT32_MAX, NULL, "Most fetch sessions this broker remembers."),
-    DYNAMIC("message.max.bytes", INT, "1048588", 0, LIMIT_ENTRY_BYTES, NULL,
-        "Default of the topics' max.message.bytes; at most 32 MiB."),
+    DYNAMIC("message.max.bytes", INT, "1048588", 0, INT32_MAX, NULL,
+        "Default of the topics' max.message.bytes."),
     NO_OP("metadata.log.dir", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
         "No effect: the metadata is always stored in the first directory of "
         "log.dirs."),
@@ -1040,6 +1038,12 @@ const struct config_key config_broker_table[] = {
     STATIC("sasl.server.callback.handler.class", CLASS, NULL, INT64_MIN,
         INT64_MAX, NULL,
         "Classes of Java mean nothing here: one refuses the start."),
+    STATIC("scram-sha-256.sasl.jaas.config", PASSWORD, NULL, INT64_MIN,
+        INT64_MAX, NULL,
+        "The username and password with which brokers authenticate to each "
+        "other, if their mechanism is SCRAM-SHA-256."),
+    STATIC("scram-sha-512.sasl.jaas.config", PASSWORD, NULL, INT64_MIN,
+        INT64_MAX, NULL, "The same for SCRAM-SHA-512."),
     STATIC("security.inter.broker.protocol", STRING, "PLAINTEXT", INT64_MIN,
         INT64_MAX, NULL,
         "Brokers talk over peer.listener: SSL needs peer.tls=required, and "

@@ -286,7 +286,8 @@ static bool validate_frame(const uint8_t *batch, size_t size,
     }
     if (size > (size_t)limits->max_message_bytes) {
         return refuse(out, KAFKA_MESSAGE_TOO_LARGE,
-                      "Record batch is larger than max.message.bytes");
+                      "Record batch is larger than max.message.bytes, or than "
+                      "the limit of 32 MiB");
     }
     if (size > (size_t)limits->segment_bytes) {
         return refuse(out, KAFKA_RECORD_LIST_TOO_LARGE,

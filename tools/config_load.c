@@ -18,6 +18,7 @@
 #include "config/path.h"
 #include "config/properties.h"
 #include "config/security.h"
+#include "tools/java_options.h"
 #include "tools/key_files.h"
 #include "tools/open_listeners.h"
 #include "tools/providers.h"
@@ -667,6 +668,7 @@ static bool load_all(struct load *load)
     broker_config_strict(load->config, strict);
     ok = ok && read_arguments(load);
     end_elsewhere(load);
+    java_options_apply(load->config, &load->on_problem);
     int told = load->n_problems;
     if (ok && broker_config_validate(load->config, &load->on_problem, load->why,
                                      sizeof load->why) != ERR_OK) {

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "broker/broker.h"
 #include "broker/data_dirs.h"
+#include "broker/kafka_dir.h"
 #include "broker/layout.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
@@ -104,6 +105,10 @@ static void check_data(struct check *c)
     char why[1024];
     struct identity identity;
     struct layout layout = {0};
+    if (kafka_dir_check(c->env, c->config, why, sizeof why) != ERR_OK) {
+        problem(c, why);
+        return;
+    }
     enum err e = identity_look(c->env, c->data,
                                (node_id)broker_config_int(c->config, "node.id"),
                                &identity, why, sizeof why);

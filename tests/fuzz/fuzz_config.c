@@ -1,10 +1,11 @@
 /* Configuration. Input: u8 what: 0 a properties file, 1 lines `key=value` as -D
  * gives them, 2 lines of environment variables, 3 addresses; u8 flags (1:
- * strict); then text. */
+ * strict, 2: 3 is a JAAS file instead); then text. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "config/jaas_file.h"
 #include "config/listeners.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -99,6 +100,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             lines(c, text, true);
             break;
         default:
+            if (flags & 2) {
+                set(c, "listeners", "SASL_PLAINTEXT://b:1");
+                (void)!jaas_file_apply(c, text, "file", why, sizeof why);
+                break;
+            }
             (void)config_address_split(text, host, sizeof host, &port);
             break;
     }
@@ -135,4 +141,10 @@ void fuzz_seeds(void)
          "NUM_PARTITIONS=12\nNODE_ID=3\nLOG_DIRS=/d\nHEAP_OPTS=-Xmx\n"
          "SEEDS=b1:9093\nA__B___C=1\n");
     seed("address", 3, "[fe80::1]:9092");
+    static const char jaas[] =
+        "\3\2// a\nKafkaServer { a.PlainLoginModule required user_a=\"b;\"; /* "
+        "c */\n"
+        "a.ScramLoginModule required username='u' password=p; };\n"
+        "sasl_plaintext.KafkaClient { a.Krb5LoginModule required; };";
+    fuzz_seed("jaas-file", jaas, sizeof jaas - 1);
 }

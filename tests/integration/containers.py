@@ -69,10 +69,10 @@ class Containers:
         self.processes.pop(node).wait()
 
     def run(
-        self, node: int, command: str, *more: object, stdin: str = ""
+        self, node: int, command: str, *more: object, stdin: str = "", kind: int = CLIENT
     ) -> subprocess.CompletedProcess[str]:
         """Runs a `flotilla` command against one node."""
-        words = [self.binary, *command.split(), "-b", self.address(node), *map(str, more)]
+        words = [self.binary, *command.split(), "-b", self.address(node, kind), *map(str, more)]
         return subprocess.run(
             words, input=stdin, capture_output=True, text=True, timeout=120, check=False
         )

@@ -1,0 +1,101 @@
+"""Settings and files that work with Apache Kafka, and what the broker makes of them."""
+
+import pytest
+from confluent_kafka import KafkaError, Producer
+from containers import CLIENT, INTERNAL, PEER
+from stores import Authority, client_file, store_variables
+
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+
+
+def start(containers, protocol="PLAINTEXT", **variables):
+    listener = {"KAFKA_LISTENERS": f"{protocol}://{containers.address(1)}"}
+    containers.start(
+        1, FLOTILLA_PEER_LISTENER=containers.address(1, PEER), **{**listener, **variables}
+    )
+
+
+def can_log_in(containers, kind, user, password):
+    properties = [
+        "security.protocol=SASL_PLAINTEXT",
+        "sasl.mechanism=PLAIN",
+        f"sasl.username={user}",
+        f"sasl.password={password}",
+    ]
+    options = [word for text in properties for word in ("-X", text)]
+    return containers.run(1, "topic list", *options, kind=kind).returncode == 0
+
+
+def test_jaas_file_in_kafka_opts(containers, tmp_path):
+    path = tmp_path / "jaas.conf"
+    path.write_text(
+        f'// it\'s a comment\nKafkaClient {{ {PLAIN} user_eve="e"; }};\n'
+        f'KafkaServer {{\n  {PLAIN} /* user_old="o" */\n  user_alice="a;}}//b";\n}};\n'
+        f'inner.KafkaServer {{ {PLAIN} user_bob="b"; }};\n'
+    )
+    start(
+        containers,
+        KAFKA_LISTENERS=f"OUTER://{containers.address(1)},INNER://{containers.address(1, INTERNAL)}",
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="OUTER:SASL_PLAINTEXT,INNER:SASL_PLAINTEXT",
+        KAFKA_SASL_ENABLED_MECHANISMS="PLAIN",
+        KAFKA_OPTS=f"-Xmx1g -Djava.security.auth.login.config={path} -Da=b",
+    )
+    containers.wait_ready(1)
+
+    assert can_log_in(containers, CLIENT, "alice", "a;}//b")
+    assert can_log_in(containers, INTERNAL, "bob", "b")
+    assert not can_log_in(containers, INTERNAL, "alice", "a;}//b")
+    assert not can_log_in(containers, CLIENT, "old", "o")
+    assert not can_log_in(containers, CLIENT, "eve", "e")
+
+
+@pytest.mark.parametrize("text", [None, f'KafkaServer {{ {PLAIN} user_a="hunter2" }};'])
+def test_an_unusable_jaas_file_is_a_warning(containers, tmp_path, text):
+    path = tmp_path / "jaas.conf"
+    if text:
+        path.write_text(text)
+    start(containers, KAFKA_OPTS=f"-Djava.security.auth.login.config={path}")
+    containers.wait_ready(1)
+
+    assert f"JAAS file {path} is ignored" in containers.log(1)
+    assert "hunter2" not in containers.log(1)
+
+
+def test_obsolete_tls_versions_are_dropped(containers, tmp_path):
+    ca = Authority(tmp_path)
+    stores = ca.issue("broker"), ca.truststore()
+    variables = store_variables(*stores)
+    start(containers, "SSL", KAFKA_SSL_ENABLED_PROTOCOLS="TLSv1.2,TLSv1.1,TLSv1", **variables)
+    containers.wait_ready(1)
+
+    assert "Only TLSv1.2 is used" in containers.log(1)
+    containers.call(1, "topic list", *client_file(*stores))
+
+
+def test_a_generous_max_message_bytes_rejects_only_oversized_batches(containers):
+    start(containers)
+    containers.wait_ready(1)
+    containers.call(1, "topic create big -c max.message.bytes=1000000000")
+    containers.call(1, "config set message.max.bytes=100000000")
+
+    errors = []
+    producer = Producer({"bootstrap.servers": containers.address(1), "message.max.bytes": 10**8})
+    for size in (2 << 20, 33 << 20):
+        producer.produce("big", bytes(size), on_delivery=lambda error, _: errors.append(error))
+        assert producer.flush(60) == 0
+    assert errors[0] is None
+    assert errors[1].code() == KafkaError.MSG_SIZE_TOO_LARGE
+
+
+@pytest.mark.parametrize("meta", ["version=1\nnode.id=1\n", "version=0\nbroker.id=1\n"])
+@pytest.mark.parametrize("position", [0, 1])
+def test_a_kafka_data_directory_is_named_and_left_alone(containers, tmp_path, meta, position):
+    dirs = [tmp_path / "first", tmp_path / "second"]
+    dirs[position].mkdir()
+    (dirs[position] / "meta.properties").write_text(f"#\n#Mon Jan 05\ncluster.id=x\n{meta}")
+    start(containers, KAFKA_LOG_DIRS=",".join(map(str, dirs)))
+
+    message = containers.failure(1)
+    assert f"{dirs[position]} was written by Apache Kafka" in message
+    assert "MirrorMaker 2" in message
+    assert [path.name for path in dirs[position].iterdir()] == ["meta.properties"]
