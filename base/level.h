@@ -31,6 +31,8 @@ enum level {
     LEVEL_APART,       /* large entries are written to their segments alone */
     LEVEL_HISTORY,     /* all shards of a broker report one incarnation; brokers
                         * record how far each other's directories have got */
+    LEVEL_ROLES, /* dedicated controllers register; listeners' stores are set
+                  * while brokers run */
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE
