@@ -146,7 +146,12 @@ static void client_listen(struct broker *b)
         }
     }
     const struct config_listener *a = &b->addresses.advertised[0];
-    address_of(a->host, a->port, b->address, sizeof b->address);
+    if (b->addresses.n > 0) {
+        address_of(a->host, a->port, b->address, sizeof b->address);
+    } else { /* a dedicated controller */
+        snprintf(b->address, sizeof b->address, "%s",
+                 b->addresses.peer_advertised);
+    }
     b->ready = true;
     broker_check(b);
     b->options.ready(b->options.arg, b);

@@ -7,6 +7,7 @@
 #include "broker/pace.h"
 #include "broker/standing.h"
 #include "metadata/config_effective.h"
+#include "metadata/controllers.h"
 #include "metadata/drain.h"
 #include "metadata/membership.h"
 #include "metadata/moves.h"
@@ -247,6 +248,7 @@ void shard_relieve(struct broker_shard *s)
     node_id *nodes = mem_alloc((size_t)(n + 1) * sizeof *nodes);
     for (int i = 0; i < n; i++) {
         if (image_drain(s->image, brokers[i]->node) != DRAIN_NONE ||
+            is_dedicated_controller(brokers[i]) ||
             standing_is_full(s->standing, brokers[i]->node)) {
             nodes[n_relieved++] = brokers[i]->node;
         }

@@ -454,7 +454,10 @@ enum err config_listeners_read(const struct broker_config *c,
     memset(out, 0, sizeof *out);
     enum err e = listeners_parse(c, "listeners", out->listen, &out->n,
                                  &controller, why, why_size);
-    if (e == ERR_OK && out->n == 0) {
+    bool dedicated =
+        controller.name[0] != '\0' &&
+        strcmp(broker_config_get(c, "process.roles"), "controller") == 0;
+    if (e == ERR_OK && out->n == 0 && !dedicated) {
         snprintf(why, why_size, "listeners names no address for clients.");
         e = ERR_INVALID;
     }

@@ -18,7 +18,7 @@ struct config_listener {
 };
 
 struct config_listeners {
-    int n;
+    int n; /* 0: a dedicated controller */
     struct config_listener listen[CONFIG_LISTENERS_MAX];
     /* what clients of listen[i] are told; never an address that only means
      * "every interface". host "" : the machine's name (the caller knows it) */

@@ -885,9 +885,11 @@ const struct config_key config_broker_table[] = {
     STATIC("principal.builder.class", CLASS, NULL, INT64_MIN, INT64_MAX, NULL,
         "Classes of Java mean nothing here: any but Kafka's own refuses the "
         "start."),
-    NO_OP("process.roles", LIST, "broker,controller", true, INT64_MIN,
-        INT64_MAX, "broker|controller",
-        "No effect: every node is both a broker and a controller."),
+    STATIC("process.roles", LIST, "broker,controller", INT64_MIN, INT64_MAX,
+        "broker|controller",
+        "controller, with only a controller listener: the node votes on the "
+        "metadata, gets no partitions and is not shown to clients. Any other "
+        "node is a broker, and votes where controllers are too few."),
     NO_OP("producer.id.expiration.check.interval.ms", INT, "600000", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: the broker decides when to check; "

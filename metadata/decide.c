@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "metadata/controllers.h"
 #include "metadata/drain.h"
 #include "metadata/record.h"
 
@@ -123,9 +124,11 @@ bool decide_refuse_cordoned(const struct decide *d, node_id node,
         return false;
     }
     decide_refuse(result, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                  "The manual partition assignment includes broker %d, but all "
-                  "its log directories are cordoned.",
-                  node);
+                  "The manual partition assignment includes broker %d, but %s.",
+                  node,
+                  is_dedicated_controller(image_broker(d->image, node))
+                      ? "it is a dedicated controller"
+                      : "all its log directories are cordoned");
     return true;
 }
 

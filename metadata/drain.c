@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "config/log_dirs.h"
+#include "metadata/controllers.h"
 #include "metadata/decide.h"
 #include "metadata/record.h"
 
@@ -52,7 +53,8 @@ bool image_is_cordoned(const struct image *image, node_id node)
     const struct image_broker *b = image_broker(image, node);
     bool has_others = b != NULL && b->dirs != NULL &&
                       !config_lists_dirs(dirs == NULL ? "" : dirs, b->dirs);
-    return (dirs != NULL && dirs[0] != '\0' && !has_others) ||
+    return is_dedicated_controller(b) ||
+           (dirs != NULL && dirs[0] != '\0' && !has_others) ||
            image_drain(image, node) >= DRAIN_REPLICAS;
 }
 

@@ -23,7 +23,8 @@ enum drain image_drain(const struct image *image, node_id node);
 /* This data directory of the broker gets no new replicas. */
 bool image_dir_is_cordoned(const struct image *image, node_id node,
                            const char *path);
-/* No replicas are placed there any more: all its directories are cordoned. */
+/* No replicas are placed there any more: all its directories are cordoned, or
+ * it is a dedicated controller. */
 bool image_is_cordoned(const struct image *image, node_id node);
 /* It was taken out of the cluster, and may not come back by itself. */
 bool image_is_removed(const struct image *image, node_id node);

@@ -2,6 +2,7 @@
  * start (and when it was unregistered), then heartbeats: regularly, and at once
  * when it has applied something that others may wait for or has leaderships to
  * report. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -19,9 +20,25 @@
 
 static void registered(struct call *call);
 
+/* Earlier releases would take a dedicated controller for a broker. */
+static bool awaits_level(struct metadata *m)
+{
+    if (m->options.advertised_host[0] != '\0') {
+        return false;
+    }
+    bool waits = image_level(m->image) < LEVEL_ROLES;
+    snprintf(m->waiting_for, sizeof m->waiting_for, "%s",
+             waits && m->role.leader >= 0
+                 ? "a dedicated controller needs a newer feature level: "
+                   "upgrade all brokers and run `flotilla cluster finalize`"
+                 : "");
+    return waits;
+}
+
 static void register_begin(struct metadata *m)
 {
-    if (m->registered.v != 0 || m->registering != NULL || m->refused) {
+    if (m->registered.v != 0 || m->registering != NULL || m->refused ||
+        awaits_level(m)) {
         return;
     }
     struct change change = {.kind = CHANGE_REGISTER};

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "metadata/controllers.h"
 #include "metadata/drain.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/voters.h"
@@ -49,6 +50,7 @@ static void add(struct candidates *all, struct metadata *m,
         .replica = replica,
         .rack = broker != NULL ? broker->rack : NULL,
         .setting = image_voter_setting(m->image, replica.node),
+        .dedicated = is_dedicated_controller(broker),
         .is_new = joined && broker == NULL,
         .drained = image_drain(m->image, replica.node) >= DRAIN_REPLICAS,
         .absent = is_absent(m, all, replica)};

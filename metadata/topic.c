@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/controllers.h"
 #include "metadata/decide.h"
 #include "metadata/record.h"
 
@@ -314,15 +315,17 @@ static enum err place(struct decide *d, const struct image_topic *held,
     decide_load_brokers(d);
     int candidates = placement_candidates(d->brokers, d->n_brokers);
     if (n_replicas > candidates || n_replicas > GROUP_REPLICAS_MAX) {
-        decide_refuse(result, KAFKA_INVALID_REPLICATION_FACTOR,
-                      "Unable to replicate the partition %d time(s): The "
-                      "target replication factor of %d cannot be reached "
-                      "because only %d broker(s) are registered%s%s.",
-                      n_replicas, n_replicas, candidates,
-                      candidates < d->n_brokers ? " and not cordoned" : "",
-                      n_replicas > GROUP_REPLICAS_MAX
-                          ? ", and 9 replicas are the most"
-                          : "");
+        decide_refuse(
+            result, KAFKA_INVALID_REPLICATION_FACTOR,
+            "Unable to replicate the partition %d time(s): The "
+            "target replication factor of %d cannot be reached "
+            "because only %d broker(s) are registered%s%s.",
+            n_replicas, n_replicas, candidates,
+            candidates < d->n_brokers - image_count_controllers(d->image)
+                ? " and not cordoned"
+                : "",
+            n_replicas > GROUP_REPLICAS_MAX ? ", and 9 replicas are the most"
+                                            : "");
         return ERR_INVALID;
     }
     decide_doubt_reach(d);

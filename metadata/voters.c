@@ -19,16 +19,18 @@ enum voter_setting image_voter_setting(const struct image *image, node_id node)
 
 int voters_count(const struct voter_candidate *list, int n)
 {
-    int members = 0, allowed = 0, staying = 0, named = 0;
+    int members = 0, allowed = 0, staying = 0, named = 0, dedicated = 0;
     for (int i = 0; i < n; i++) {
         const struct voter_candidate *c = &list[i];
         bool may = !c->is_new && c->setting != VOTER_NEVER;
         members += !c->is_new;
         allowed += may;
         staying += may && !c->drained;
+        dedicated += may && !c->drained && c->dedicated;
         named += may && !c->drained && c->setting == VOTER_ALWAYS;
     }
-    int count = staying >= VOTERS_MOST ? VOTERS_MOST : members >= 3 ? 3 : 1;
+    int preferred = dedicated > 0 ? dedicated : staying;
+    int count = preferred >= VOTERS_MOST ? VOTERS_MOST : members >= 3 ? 3 : 1;
     if (named > count) {
         return named < GROUP_REPLICAS_MAX ? named : GROUP_REPLICAS_MAX;
     }
@@ -37,6 +39,7 @@ int voters_count(const struct voter_candidate *list, int n)
 
 enum rank {
     RANK_NAMED,
+    RANK_DEDICATED,
     RANK_USUAL,
     RANK_DRAINED,
     RANK_ABSENT,
@@ -51,6 +54,7 @@ static enum rank rank_of(const struct voter_candidate *c)
            : c->absent                  ? RANK_ABSENT
            : c->drained                 ? RANK_DRAINED
            : c->setting == VOTER_ALWAYS ? RANK_NAMED
+           : c->dedicated               ? RANK_DEDICATED
                                         : RANK_USUAL;
 }
 

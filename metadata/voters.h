@@ -3,7 +3,8 @@
  *
  * One, three or five vote: an even number needs one more to agree, and can lose
  * no more. The number never follows from who is alive. They are spread over
- * racks; among equals those vote that have been members longest. */
+ * racks; among equals those vote that have been members longest. Dedicated
+ * controllers come first; brokers then only fill the number up to three. */
 #ifndef METADATA_VOTERS_H
 #define METADATA_VOTERS_H
 
@@ -18,6 +19,7 @@ struct voter_candidate {
     struct group_replica replica;
     const char *rack; /* NULL: none; all such brokers are one rack */
     enum voter_setting setting;
+    bool dedicated; /* a dedicated controller */
     bool is_new;  /* it joined, and has not registered */
     bool drained; /* it votes only where too few others can */
     bool absent;  /* the same, after those that are drained */

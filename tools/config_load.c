@@ -609,6 +609,24 @@ static void check_lone_broker(struct load *load)
     }
 }
 
+/* Releases ran such a node as a broker. */
+static void check_roles(struct load *load)
+{
+    struct config_listeners l;
+    if (strcmp(broker_config_get(load->config, "process.roles"),
+               "controller") == 0 &&
+        config_listeners_read(load->config, &l, load->why, sizeof load->why) ==
+            ERR_OK &&
+        l.n > 0) {
+        warn(load,
+             "process.roles=controller is set, but `listeners` has a client "
+             "listener, so "
+             "this node is also a broker. For a dedicated controller, keep "
+             "only the listener "
+             "of controller.listener.names.");
+    }
+}
+
 static bool report_ignored(struct load *load)
 {
     char names[LIMIT_LOG_LINE / 2] = "", sentence[LIMIT_LOG_LINE];
@@ -623,6 +641,7 @@ static bool report_ignored(struct load *load)
     }
     check_super_users(load);
     check_lone_broker(load);
+    check_roles(load);
     open_listeners_tell(load->config, warn, load);
     two_replicas_check_config(load->config, warn, load);
     return check_key_files(load) && check_security(load) &&

@@ -3,12 +3,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "tools/health_controllers.h"
 #include "tools/health_seeds.h"
 #include "tools/broker_self.h"
 #include "tools/output.h"
 #include "tools/two_replicas.h"
 
 static const health_check_fn checks[] = {
+    controllers_check_health,
     seeds_check_health,
     broker_self_check_clocks,
     two_replicas_check_health,

@@ -2,6 +2,7 @@
 
 #include "broker/standing.h"
 #include "base/mem.h"
+#include "metadata/controllers.h"
 
 void *api_alloc(struct request *rq, size_t count, size_t size)
 {
@@ -99,6 +100,9 @@ void api_partition_state(struct request *rq, const struct image_topic *topic,
     int n = replica_nodes(rq->shard->image, &id, ip, nodes);
     memset(out, 0, sizeof *out);
     shard_leader_of(rq->shard, topic, index, &out->leader, &out->leader_epoch);
+    if (is_dedicated_controller(image_broker(rq->shard->image, out->leader))) {
+        out->leader = -1; /* it kept a replica, and is handing over */
+    }
     out->error = out->leader < 0 ? KAFKA_LEADER_NOT_AVAILABLE : KAFKA_NONE;
     out->replicas = api_alloc(rq, (size_t)n, sizeof(int32_t));
     out->isr = api_alloc(rq, (size_t)n, sizeof(int32_t));
@@ -132,7 +136,24 @@ bool api_endpoint(const struct broker_shard *s, node_id node,
                   const struct image_broker **out)
 {
     *out = image_broker(s->image, node);
-    return *out != NULL;
+    return *out != NULL && !is_dedicated_controller(*out);
+}
+
+node_id api_controller_id(const struct broker_shard *s)
+{
+    node_id controller = broker_controller(s->broker);
+    if (!is_dedicated_controller(image_broker(s->image, controller))) {
+        return controller;
+    }
+    const struct image_broker *const *brokers = NULL;
+    int n = image_brokers(s->image, &brokers);
+    for (int i = 0; i < n; i++) {
+        if (!is_dedicated_controller(brokers[i]) &&
+            shard_broker_is_up(s, brokers[i]->node)) {
+            return brokers[i]->node;
+        }
+    }
+    return broker_node(s->broker);
 }
 
 bool api_leader_hint(const struct request *rq, const struct partition_id *id,

@@ -147,6 +147,9 @@ struct api_address api_address_of(struct request *rq,
 /* The broker by its number; false when unknown. */
 bool api_endpoint(const struct broker_shard *s, node_id node,
                   const struct image_broker **out);
+/* Where clients send admin requests: the metadata leader or, if that is a
+ * dedicated controller, a broker that forwards them. -1: there is no leader. */
+node_id api_controller_id(const struct broker_shard *s);
 
 /* Who leads a partition instead, for answers that say so (KIP-951). */
 struct api_leader {

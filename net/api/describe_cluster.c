@@ -1,3 +1,4 @@
+#include "metadata/controllers.h"
 #include "net/api/api.h"
 #include "schema/describe_cluster.h"
 
@@ -21,13 +22,14 @@ void api_describe_cluster(struct request *rq)
     char id[UUID_TEXT_SIZE];
     uuid_format(image_cluster_id(s->image), id);
     out.cluster_id = api_copy(rq, id);
-    out.controller_id = broker_controller(s->broker);
+    out.controller_id = api_controller_id(s);
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(s->image, &brokers);
     out.brokers = api_alloc(rq, (size_t)n, sizeof *out.brokers);
     for (int i = 0; i < n; i++) {
         bool up = shard_broker_is_up(s, brokers[i]->node);
-        if (!up && !in.include_fenced_brokers) {
+        if (is_dedicated_controller(brokers[i]) ||
+            (!up && !in.include_fenced_brokers)) {
             continue;
         }
         struct api_address address = api_address_of(rq, brokers[i]);

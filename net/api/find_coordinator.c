@@ -3,6 +3,7 @@
  * first need. Share groups are not offered yet: refused for good. */
 #include <stdio.h>
 
+#include "metadata/controllers.h"
 #include "net/api/api.h"
 #include "net/api/walk.h"
 #include "schema/find_coordinator.h"
@@ -131,13 +132,17 @@ static void create_start(struct api_metadata_step *step, struct metadata *m)
                            &step->call);
 }
 
-/* As many replicas as configured, fewer on a smaller cluster. */
+/* As many replicas as configured, fewer on a smaller cluster. With dedicated
+ * controllers, brokers join one by one, so the topic waits for enough of them,
+ * as in Kafka. */
 static int16_t replicas_of(const struct broker_shard *s, const char *key)
 {
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(s->image, &brokers);
     int64_t wanted = broker_config_int(broker_static_config(s->broker), key);
-    return (int16_t)(wanted < n ? wanted : n);
+    return (int16_t)(wanted < n || image_count_controllers(s->image) > 0
+                         ? wanted
+                         : n);
 }
 
 /* Where the topic of a kind of coordinator is configured. */

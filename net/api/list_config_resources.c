@@ -2,6 +2,7 @@
  * about client metrics alone, of which there are none. */
 #include <stdio.h>
 
+#include "metadata/controllers.h"
 #include "net/api/api.h"
 #include "schema/list_config_resources.h"
 
@@ -50,7 +51,7 @@ static void add_brokers(struct request *rq,
     for (int i = 0; i < n; i++) {
         char id[16];
         snprintf(id, sizeof id, "%d", brokers[i]->node);
-        if (brokers[i]->live) {
+        if (brokers[i]->live && !is_dedicated_controller(brokers[i])) {
             add(out, api_copy(rq, id), type);
         }
     }

@@ -4,6 +4,7 @@
  * before it is called unknown. Many topics are gone through in pieces
  * (net/api/walk.h): each is told as it is when its turn comes. */
 #include "base/hash.h"
+#include "metadata/controllers.h"
 #include "net/api/api.h"
 #include "net/api/walk.h"
 #include "schema/metadata.h"
@@ -78,6 +79,9 @@ static void answer_brokers(struct request *rq, struct metadata_response *out)
     out->brokers = api_alloc(rq, (size_t)n, sizeof *out->brokers);
     for (int i = 0; i < n; i++) {
         const struct image_broker *at = brokers[i];
+        if (is_dedicated_controller(at)) {
+            continue;
+        }
         if (!is_listed(rq, at->node) &&
             !(stands_in(rq) &&
               api_endpoint(rq->shard, broker_node(rq->shard->broker), &at))) {
@@ -124,7 +128,7 @@ static void respond(struct api_walk *walk)
     answer_brokers(rq, out);
     uuid_format(image_cluster_id(rq->shard->image), id);
     out->cluster_id = api_copy(rq, id);
-    out->controller_id = broker_controller(rq->shard->broker);
+    out->controller_id = api_controller_id(rq->shard);
     if (call->in.include_cluster_authorized_operations) {
         out->cluster_authorized_operations = access_cluster_operations(rq);
     }
