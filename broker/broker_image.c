@@ -67,6 +67,9 @@ static void image_changed(void *arg, const struct image_change *change)
         case IMAGE_BROKER_CONFIG:
             shard_topics_configure(s);
             tell_groups(s);
+            if (s->index == 0) {
+                b->options.front->settings_changed(s);
+            }
             if (s->index == 0 && b->options.configured != NULL) {
                 b->options.configured(b->options.arg, b);
             }

@@ -39,6 +39,8 @@ struct broker_front {
                               void *arg);
     /* Whether a listener cannot check logins yet, and why. */
     bool (*lacks_credentials)(void *shared, char *why, size_t why_size);
+    /* The broker's dynamic configuration may have changed. */
+    void (*settings_changed)(struct broker_shard *first);
     /* The configuration was read again (SIGHUP). */
     void (*reconfigured)(void *shared);
     /* A shard's own part, on its thread: s->clients. */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
+#include "config/store_keys.h"
 #include "metadata/balance.h"
 #include "metadata/decide.h"
 #include "metadata/drain.h"
@@ -14,6 +15,9 @@
 #include "metadata/record.h"
 #include "metadata/replace.h"
 #include "metadata/voters.h"
+
+/* Listener names are free text, so the keys with them need a bound. */
+#define STORE_SETTINGS_MAX 256
 
 static enum err refuse_unknown(enum config_scope scope, const char *name,
                                struct metadata_topic_result *result)
@@ -325,6 +329,39 @@ static enum err check_cordon(const struct decide *d, node_id node,
     return ERR_INVALID;
 }
 
+/* A listener's keystore or truststore; the broker itself has opened it. */
+static enum err check_store(const struct decide *d, node_id node,
+                            const struct image_config *config,
+                            struct metadata_topic_result *result)
+{
+    const struct image_config *set;
+    if (config->value == NULL) {
+        return ERR_OK;
+    }
+    if (image_level(d->image) < LEVEL_ROLES) {
+        decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
+                      "Cannot update %.200s until the upgrade of the cluster "
+                      "is finalized "
+                      "(flotilla cluster finalize).",
+                      config->name);
+    } else if (node == -1) {
+        decide_refuse(
+            result, KAFKA_INVALID_REQUEST,
+            "Cannot update %.200s for all brokers: it is set for one.",
+            config->name);
+    } else if (strlen(config->value) >= CONFIG_VALUE_MAX ||
+               image_broker_configs(d->image, node, &set) >=
+                   STORE_SETTINGS_MAX) {
+        decide_refuse(result, KAFKA_INVALID_REQUEST,
+                      "Cannot update %.200s: its value is too long, or the "
+                      "broker has too many settings.",
+                      config->name);
+    } else {
+        return ERR_OK;
+    }
+    return ERR_INVALID;
+}
+
 static enum err check_all(const struct decide *d,
                           const struct metadata_config_change *c,
                           const struct image_topic *topic,
@@ -335,6 +372,12 @@ static enum err check_all(const struct decide *d,
                            c->node,  c->configs, c->n_configs};
     for (int i = 0; i < c->n_configs; i++) {
         const struct image_config *config = &c->configs[i];
+        if (scope == CONFIG_BROKER && config_store_key(config->name) != NULL) {
+            if (check_store(d, c->node, config, result) != ERR_OK) {
+                return ERR_INVALID;
+            }
+            continue;
+        }
         if (check_one(scope, config, result) != ERR_OK) {
             return ERR_INVALID;
         }
@@ -381,7 +424,9 @@ static enum err check_all(const struct decide *d,
 static bool is_known(const struct metadata_config_change *c,
                      const struct image_config *config)
 {
-    return config_key_find(scope_of(c), config->name) != NULL;
+    return config_key_find(scope_of(c), config->name) != NULL ||
+           (scope_of(c) == CONFIG_BROKER &&
+            config_store_key(config->name) != NULL);
 }
 
 static bool names(const struct metadata_config_change *c, const char *key)

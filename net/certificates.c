@@ -46,6 +46,11 @@ struct certificate {
 
 struct certificates {
     const struct broker_config *config;
+    struct broker_config *override; /* in use; NULL: `config` is */
+    struct broker_config *next;     /* from the next look on, if `switching` */
+    bool switching;
+    void (*tried)(void *arg); /* of certificates_await */
+    void *tried_arg;
     struct env *env; /* NULL: not looked after */
     struct env_timer timer;
     struct env_work work;
@@ -208,6 +213,8 @@ void certificates_free(struct certificates *all)
     if (all->peers != NULL) {
         tls_slot_free(all->peers);
     }
+    broker_config_free(all->override);
+    broker_config_free(all->next);
     mem_free(all);
 }
 
@@ -353,11 +360,34 @@ static void look_done(struct env_work *work)
         look_begin(all);
     } else {
         env_timer_start(&all->timer, LOOK_MS);
+        certificates_await(all, all->tried, all->tried_arg);
     }
+}
+
+/* Between two looks, when no worker reads the settings. */
+static void switch_settings(struct certificates *all)
+{
+    const struct broker_config *config =
+        all->next != NULL ? all->next : all->config;
+    for (int i = 0; i < all->n; i++) {
+        struct certificate *c = &all->list[i];
+        if (all->peers != NULL && i == all->n - 1) {
+            config_peer_tls_read(config, &c->tls);
+        } else {
+            config_tls_read(config, &c->listener, &c->tls);
+        }
+    }
+    broker_config_free(all->override);
+    all->override = all->next;
+    all->next = NULL;
+    all->switching = false;
 }
 
 static void look_begin(struct certificates *all)
 {
+    if (all->switching) {
+        switch_settings(all);
+    }
     all->again = false;
     all->under_way = true;
     all->work =
@@ -410,6 +440,28 @@ void certificates_again(struct certificates *all)
     env_timer_stop(&all->timer);
     all->asked = true;
     look_begin(all);
+}
+
+void certificates_override(struct certificates *all,
+                           struct broker_config *config)
+{
+    if (config != NULL || all->override != NULL || all->switching) {
+        broker_config_free(all->next);
+        all->next = config;
+        all->switching = true;
+        certificates_again(all);
+    }
+}
+
+void certificates_await(struct certificates *all, void (*tried)(void *arg),
+                        void *arg)
+{
+    bool waits = all->under_way && (all->switching || all->override != NULL);
+    all->tried = waits ? tried : NULL;
+    all->tried_arg = arg;
+    if (!waits && tried != NULL) {
+        tried(arg);
+    }
 }
 
 /* ---- who uses them ------------------------------------------------------- */

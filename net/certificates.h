@@ -26,6 +26,15 @@ void certificates_close(struct certificates *all, void (*closed)(void *arg),
 /* Reads them again now. */
 void certificates_again(struct certificates *all);
 
+/* Reads the stores that `config` names from now on, and takes it; NULL: those
+ * of the first configuration again. Its listeners are the same. */
+void certificates_override(struct certificates *all,
+                           struct broker_config *config);
+/* Calls back once, at once if possible, when the latest override was tried.
+ * Never calls back after `close`. */
+void certificates_await(struct certificates *all, void (*tried)(void *arg),
+                        void *arg);
+
 /* What a connection to this listener begins with, one reference; NULL: it
  * speaks no TLS. */
 struct tls_context *certificates_take(const struct certificates *all,

@@ -19,6 +19,7 @@
 #include "net/listener.h"
 #include "net/numbers.h"
 #include "net/sasl.h"
+#include "net/store_settings.h"
 #include "net/throttle.h"
 #include "schema/apis.h"
 
@@ -55,6 +56,8 @@ struct shared {
     struct authorizer *authorizer;
     struct jwks *jwks;
     struct kerberos *kerberos;
+    void (*loaded)(void *arg); /* of await_credentials */
+    void *loaded_arg;
     struct config_listeners listeners;
     struct sasl_rules *sasl[CONFIG_LISTENERS_MAX]; /* of each, or NULL */
     struct principal_rules *principals[CONFIG_LISTENERS_MAX]; /* the same */
@@ -185,10 +188,25 @@ static struct tls_slot *front_peers_show(void *arg)
     return certificates_of_peers(((struct shared *)arg)->certificates);
 }
 
-static void front_await_credentials(void *shared, void (*loaded)(void *arg),
-                                    void *arg)
+static void front_settings_changed(struct broker_shard *first)
 {
-    jwks_await(((struct shared *)shared)->jwks, loaded, arg);
+    certificates_override(front_certificates(first->broker),
+                          store_settings_apply(first, NULL, 0));
+}
+
+static void await_keys(void *arg)
+{
+    struct shared *shared = arg;
+    jwks_await(shared->jwks, shared->loaded, shared->loaded_arg);
+}
+
+static void front_await_credentials(void *arg, void (*loaded)(void *arg),
+                                    void *loaded_arg)
+{
+    struct shared *shared = arg;
+    shared->loaded = loaded;
+    shared->loaded_arg = loaded_arg;
+    certificates_await(shared->certificates, await_keys, shared);
 }
 
 static bool front_lacks_credentials(void *shared, char *why, size_t why_size)
@@ -288,6 +306,7 @@ const struct broker_front net_front = {
     .peers_show = front_peers_show,
     .await_credentials = front_await_credentials,
     .lacks_credentials = front_lacks_credentials,
+    .settings_changed = front_settings_changed,
     .reconfigured = front_reconfigured,
     .shard_open = front_shard_open,
     .shard_free = front_shard_free,

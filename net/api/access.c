@@ -241,6 +241,12 @@ const char *access_broker_config(const struct request *rq, node_id node,
     return image_broker_config(rq->shard->image, node, key);
 }
 
+int access_broker_configs(const struct request *rq, node_id node,
+                          const struct image_config **out)
+{
+    return image_broker_configs(rq->shard->image, node, out);
+}
+
 const char *access_resource_config(const struct request *rq,
                                    enum config_scope scope, const char *name,
                                    const char *key)

@@ -106,6 +106,8 @@ const struct audit *access_audit(const struct request *rq);
  * for its default. */
 const char *access_broker_config(const struct request *rq, node_id node,
                                  const char *key);
+int access_broker_configs(const struct request *rq, node_id node,
+                          const struct image_config **out);
 const char *access_resource_config(const struct request *rq,
                                    enum config_scope scope, const char *name,
                                    const char *key);

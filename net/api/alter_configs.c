@@ -5,9 +5,11 @@
 #include <stdlib.h>
 
 #include "config/log_dirs.h"
+#include "config/store_keys.h"
 #include "metadata/config_effective.h"
 #include "metadata/drain.h"
 #include "net/api/api.h"
+#include "net/store_settings.h"
 #include "schema/alter_configs.h"
 #include "schema/incremental_alter_configs.h"
 
@@ -30,6 +32,7 @@ struct alter_call {
         struct api_item item;
     } * each;
     struct metadata_config_change *changes;
+    struct alter_one *checked; /* whose stores are being opened */
     int n_changes;
 };
 
@@ -400,8 +403,12 @@ static void alter_whole_one(struct alter_call *call, struct alter_one *a,
     }
     const struct config_key *keys = NULL;
     int n_keys = config_keys(scope_of(c), &keys);
-    struct image_config *configs =
-        api_alloc(rq, (size_t)(in->n_configs + n_keys), sizeof *configs);
+    const struct image_config *own = NULL;
+    int n_own = scope_of(c) == CONFIG_BROKER
+                    ? access_broker_configs(rq, c->node, &own)
+                    : 0;
+    struct image_config *configs = api_alloc(
+        rq, (size_t)(in->n_configs + n_keys + n_own), sizeof *configs);
     int n = 0;
     for (int i = 0; i < in->n_configs; i++) {
         configs[n].name = api_cstr(rq, in->configs[i].name);
@@ -409,14 +416,16 @@ static void alter_whole_one(struct alter_call *call, struct alter_one *a,
                                  ? NULL
                                  : api_cstr(rq, in->configs[i].value);
     }
-    for (int i = 0; i < n_keys; i++) {
-        const char *set = set_value(rq, c, keys[i].name);
+    for (int i = 0; i < n_keys + n_own; i++) {
+        const char *name = i < n_keys ? keys[i].name : own[i - n_keys].name;
+        bool set = i < n_keys ? set_value(rq, c, name) != NULL
+                              : config_store_key(name) != NULL;
         bool named = false;
         for (int k = 0; k < in->n_configs; k++) {
-            named = named || wire_str_is(in->configs[k].name, keys[i].name);
+            named = named || wire_str_is(in->configs[k].name, name);
         }
-        if (set != NULL && !named) {
-            configs[n].name = arena_strdup(&rq->arena, keys[i].name);
+        if (set && !named) {
+            configs[n].name = arena_strdup(&rq->arena, name);
             configs[n++].value = NULL;
         }
     }
@@ -473,6 +482,44 @@ static void call_go(struct alter_call *call)
     api_metadata_begin(call->rq, &call->step);
 }
 
+static void stores_checked(void *arg, const char *problem)
+{
+    struct alter_call *call = arg;
+    int at = call->checked->item.sent;
+    if (problem != NULL) { /* the last change takes its place */
+        for (int i = 0; i < call->n; i++) {
+            if (call->each[i].item.sent == call->n_changes - 1) {
+                call->each[i].item.sent = at;
+            }
+        }
+        call->changes[at] = call->changes[call->n_changes - 1];
+        withdraw(call, call->checked, KAFKA_INVALID_REQUEST,
+                 arena_strdup(&call->rq->arena, problem));
+    }
+    call_go(call);
+}
+
+/* Clients send a broker's settings to that broker, which opens new stores
+ * before it accepts them. False: the request sets none. */
+static bool check_own_stores(struct alter_call *call)
+{
+    const struct broker_shard *s = call->rq->shard;
+    for (int i = 0; i < call->n; i++) {
+        int at = call->each[i].item.sent;
+        const struct metadata_config_change *c =
+            &call->changes[at < 0 ? 0 : at];
+        if (at >= 0 && scope_of(c) == CONFIG_BROKER &&
+            c->node == broker_node(s->broker) &&
+            store_settings_are_among(c->configs, c->n_configs)) {
+            call->checked = &call->each[i];
+            store_settings_check(s, c->configs, c->n_configs, stores_checked,
+                                 call);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void alter(struct alter_call *call)
 {
     call_begin(call);
@@ -485,7 +532,9 @@ static void alter(struct alter_call *call)
             alter_whole_one(call, a, &call->whole.resources[i]);
         }
     }
-    call_go(call);
+    if (!check_own_stores(call)) {
+        call_go(call);
+    }
 }
 
 static void sync_start(struct api_metadata_step *step, struct metadata *m)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/store_keys.h"
 #include "metadata/config_effective.h"
 #include "metadata/drain.h"
 #include "net/api/api.h"
@@ -207,6 +208,36 @@ static void describe_dynamic(struct describe *d, node_id node)
     }
 }
 
+/* Appends the stores that were set for a broker's listeners at run time. */
+static void describe_stores(struct describe *d, node_id node)
+{
+    const struct image_config *set;
+    int n = access_broker_configs(d->rq, node, &set);
+    if (n == 0) {
+        return;
+    }
+    struct describe_configs_response_config *all =
+        api_alloc(d->rq, (size_t)(d->out->n_configs + n), sizeof *all);
+    for (int i = 0; i < d->out->n_configs; i++) {
+        all[i] = d->out->configs[i];
+    }
+    d->out->configs = all;
+    for (int i = 0; i < n; i++) {
+        const struct config_key *key = config_store_key(set[i].name);
+        if (key != NULL && asked_for(d->resource, set[i].name)) {
+            bool secret = key->type == CONFIG_PASSWORD;
+            all[d->out->n_configs++] =
+                (struct describe_configs_response_config){
+                    .name = api_copy(d->rq, set[i].name),
+                    .value = api_copy(d->rq, secret ? NULL : set[i].value),
+                    .config_source = SOURCE_DYNAMIC_BROKER,
+                    .is_sensitive = secret,
+                    .config_type = (int8_t)key->type,
+                    .documentation = WIRE_NULL_STR};
+        }
+    }
+}
+
 /* It is known, but down, or was taken out of the cluster. */
 static bool is_away(const struct broker_shard *s, node_id node)
 {
@@ -238,6 +269,7 @@ static void describe_broker(struct describe *d)
     if (id != broker_node(d->rq->shard->broker) && id <= INT32_MAX &&
         is_away(d->rq->shard, (node_id)id)) {
         describe_dynamic(d, (node_id)id);
+        describe_stores(d, (node_id)id);
         return;
     }
     if (id != broker_node(d->rq->shard->broker)) {
@@ -250,6 +282,7 @@ static void describe_broker(struct describe *d)
         return;
     }
     describe_all(d, CONFIG_BROKER, NULL);
+    describe_stores(d, (node_id)id);
 }
 
 static void describe_topic(struct describe *d)

@@ -1,9 +1,14 @@
 """Settings and files that work with Apache Kafka, and what the broker makes of them."""
 
+import socket
+import ssl
+
 import pytest
-from confluent_kafka import KafkaError, Producer
+from confluent_kafka import KafkaError, KafkaException, Producer
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource
 from containers import CLIENT, INTERNAL, PEER
-from stores import Authority, client_file, store_variables
+from harness import until
+from stores import STORE_PASSWORD, Authority, client_file, store_variables
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 
@@ -99,3 +104,54 @@ def test_a_kafka_data_directory_is_named_and_left_alone(containers, tmp_path, me
     assert f"{dirs[position]} was written by Apache Kafka" in message
     assert "MirrorMaker 2" in message
     assert [path.name for path in dirs[position].iterdir()] == ["meta.properties"]
+
+
+def test_a_keystore_is_replaced_through_the_admin_api(containers, tmp_path):
+    ca = Authority(tmp_path)
+    variables = store_variables(ca.issue("first"), ca.truststore())
+    location = "listener.name.ssl.ssl.keystore.location"
+    password = "listener.name.ssl.ssl.keystore.password"
+
+    def shown():
+        host, port = containers.address(1).split(":")
+        context = ssl.create_default_context(cafile=ca.pem)
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        with context.wrap_socket(socket.create_connection((host, port)), server_hostname=host) as s:
+            return s.getpeercert()["subject"][0][0][1]
+
+    def alter(key, value):
+        operation = AlterConfigOpType.SET if value else AlterConfigOpType.DELETE
+        entry = ConfigEntry(key, value and str(value), incremental_operation=operation)
+        resource = ConfigResource("broker", "1", incremental_configs=[entry])
+        admin.incremental_alter_configs([resource])[resource].result()
+
+    start(containers, "SSL", **variables)
+    containers.wait_ready(1)
+    admin = AdminClient(
+        {
+            "bootstrap.servers": containers.address(1),
+            "security.protocol": "ssl",
+            "ssl.ca.location": str(ca.pem),
+        }
+    )
+    with pytest.raises(KafkaException, match="cannot be read"):
+        alter(location, tmp_path / "missing.jks")
+    with pytest.raises(KafkaException, match="no TLS listener"):
+        alter("listener.name.other.ssl.keystore.location", ca.issue("other"))
+    assert shown() == "first"
+
+    alter(password, STORE_PASSWORD)
+    alter(location, ca.issue("second"))
+    until(lambda: shown() == "second", shown)
+    (described,) = admin.describe_configs([ConfigResource("broker", "1")]).values()
+    assert described.result()[location].value.endswith("second.jks")
+    assert described.result()[password].value is None
+    assert STORE_PASSWORD not in containers.log(1)
+
+    containers.stop(1)
+    start(containers, "SSL", **variables)
+    containers.wait_ready(1)
+    assert shown() == "second"
+
+    alter(location, None)
+    until(lambda: shown() == "first", shown)

@@ -1,0 +1,24 @@
+/* Stores that are set for a broker while it runs (config/store_keys.h). */
+#ifndef NET_STORE_SETTINGS_H
+#define NET_STORE_SETTINGS_H
+
+#include "broker/broker.h"
+#include "metadata/image.h"
+
+/* The broker's static configuration with its dynamic store keys applied, and
+ * then those among `changes`. The caller frees it. NULL: there are none. */
+struct broker_config *store_settings_apply(const struct broker_shard *s,
+                                           const struct image_config *changes,
+                                           int n_changes);
+
+/* Whether `changes` sets a store key. */
+bool store_settings_are_among(const struct image_config *changes,
+                              int n_changes);
+/* Loads the stores that `changes` would lead to, on a worker. Calls back later,
+ * once; `problem` is NULL if they are usable, and valid during the call. */
+void store_settings_check(const struct broker_shard *s,
+                          const struct image_config *changes, int n_changes,
+                          void (*done)(void *arg, const char *problem),
+                          void *arg);
+
+#endif
