@@ -234,6 +234,10 @@ enum err tls_context_new(const struct tls_options *o, struct tls_context **out,
     SSL_CTX_set_options(c->ctx, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION |
                                     SSL_OP_NO_COMPRESSION);
     SSL_CTX_set_mode(c->ctx, SSL_MODE_RELEASE_BUFFERS);
+    if (o->server_certificates) {
+        SSL_CTX_set_purpose(c->ctx, X509_PURPOSE_SSL_SERVER);
+    }
+    c->any_host = o->any_host;
     enum err e = o->chain.name == NULL ? ERR_OK : use_own(c, o, why, why_size);
     e = e != ERR_OK ? e : use_trust(c, o, why, why_size);
     e = e != ERR_OK ? e : use_ciphers(c, o, why, why_size);

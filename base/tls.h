@@ -39,6 +39,10 @@ struct tls_options {
     struct tls_store key;   /* or that apart (PEM; its password opens it) */
     struct tls_store trust; /* who signs certificates of clients */
     enum tls_client_auth client_auth;
+    /* Between brokers: the dialer, too, shows a server's certificate, which
+     * then needs no clientAuth. */
+    bool server_certificates;
+    bool any_host; /* a server's certificate need not name the dialled host */
     bool v1_2, v1_3;
     /* Names as IANA and Java have them, separated by commas; "": the
      * library's choice. */

@@ -13,6 +13,7 @@ struct tls_context {
     BIO_METHOD *bio; /* tls_bio_new */
     atomic_uint references;
     int64_t begins_ms, expires_ms;
+    bool any_host;
     char *subject; /* NULL: as yet */
 };
 

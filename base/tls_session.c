@@ -139,7 +139,9 @@ struct tls_session *tls_session_call(struct tls_context *context,
     s->failure.broker = true;
     SSL_set_connect_state(s->ssl);
     SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
-    expect_host(s, host);
+    if (!context->any_host) {
+        expect_host(s, host);
+    }
     return s;
 }
 

@@ -6,6 +6,7 @@
 #include "broker/ends.h"
 #include "broker/memory.h"
 #include "broker/pace.h"
+#include "broker/peer_protection.h"
 #include "broker/relocations.h"
 #include "broker/standing.h"
 #include "broker/traffic.h"
@@ -100,6 +101,7 @@ enum err shard_open(struct broker_shard *s)
         .address = b->addresses.peer_advertised,
         .levels = b->options.levels,
         .tls = peers_tls(c),
+        .security = peer_protection_of(c),
         .certificate = b->options.front->peers_show(b->front_shared),
         .progress = &b->progress,
     };

@@ -120,7 +120,11 @@ static bool is_heard(const struct listener_setting *s,
     char name[CONFIG_LISTENER_NAME_MAX];
     bool tls = strncmp(s->key->name, "ssl.", 4) == 0;
     bool sasl = strstr(s->key->name, "sasl.") != NULL;
-    bool heard = !(tls || sasl) || s->key->no_op ||
+    /* earlier releases ignored these, so --strict-config must accept them */
+    bool for_peers = strncmp(s->key->name, "scram-", 6) == 0 ||
+                     strncmp(s->key->name, "sasl.mechanism.", 15) == 0 ||
+                     strncmp(s->key->name, "ssl.endpoint.", 13) == 0;
+    bool heard = !(tls || sasl) || s->key->no_op || for_peers ||
                  is_named(s->name, CONFIG_PEER_LISTENER);
     for (int i = 0; config_controller_name(c, i, name); i++) {
         heard = heard || is_named(s->name, name); /* has rules of its own */

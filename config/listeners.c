@@ -315,6 +315,29 @@ static int32_t peer_port(const struct config_listeners *l)
     return port;
 }
 
+/* Which listener's certificate this broker shows to its peers, if it has no
+ * controller listener: peers must dial the host that the certificate names.
+ * -1: none. */
+static int certified_listener(const struct broker_config *c,
+                              const struct config_listeners *l)
+{
+    const char *name = broker_config_get(c, "inter.broker.listener.name");
+    if (name == NULL) {
+        name = broker_config_get(c, "security.inter.broker.protocol");
+    }
+    if (broker_config_is_set(c, "peer.tls") ||
+        broker_config_is_set(c, "peer.listener") ||
+        strcasecmp(name, "PLAINTEXT") == 0) {
+        return -1;
+    }
+    for (int i = 0; i < l->n; i++) {
+        if (l->listen[i].tls && strcasecmp(l->listen[i].name, name) == 0) {
+            return i;
+        }
+    }
+    return -1;
+}
+
 /* `controller` is where Kafka's controller would listen, `told` what its
  * advertised.listeners say of that. */
 static enum err peer_read(const struct broker_config *c,
@@ -327,10 +350,13 @@ static enum err peer_read(const struct broker_config *c,
                                        "advertised.peer.listener"};
     char *const places[] = {out->peer_listen, out->peer_advertised};
     struct config_listener peer = {.port = peer_port(out)};
+    int certified =
+        controller->name[0] != '\0' ? -1 : certified_listener(c, out);
     if (controller->name[0] != '\0') {
         peer = *controller;
     } else {
-        snprintf(peer.host, sizeof peer.host, "%s", out->listen[0].host);
+        snprintf(peer.host, sizeof peer.host, "%s",
+                 out->listen[certified < 0 ? 0 : certified].host);
     }
     for (int i = 0; i < 2; i++) {
         const char *address = broker_config_is_set(c, keys[i])
@@ -342,6 +368,10 @@ static enum err peer_read(const struct broker_config *c,
             snprintf(why, why_size, "Cannot read %s=%.120s: write HOST:PORT.",
                      keys[i], address);
             return ERR_INVALID;
+        }
+        if (i == 1 && address == NULL && certified >= 0) {
+            memcpy(peer.host, out->advertised[certified].host,
+                   sizeof peer.host);
         }
         if (i == 1 && address == NULL && told->name[0] != '\0') {
             peer = *told;

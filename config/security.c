@@ -9,6 +9,7 @@
 #include "config/kerberos_names.h"
 #include "config/listener_keys.h"
 #include "config/listeners.h"
+#include "config/peer_listeners.h"
 #include "config/principal.h"
 
 /* ---- TLS of a listener --------------------------------------------------- */
@@ -48,16 +49,54 @@ void config_tls_read(const struct broker_config *c,
 
 enum config_peer_tls config_peer_tls(const struct broker_config *c)
 {
+    struct peer_listener listener;
+    if (config_peer_tls_listener(c, &listener)) {
+        return PEER_TLS_REQUIRED;
+    }
     const char *value = broker_config_get(c, "peer.tls");
     return strcmp(value, "required") == 0 ? PEER_TLS_REQUIRED
            : strcmp(value, "accept") == 0 ? PEER_TLS_ACCEPT
                                           : PEER_TLS_OFF;
 }
 
+static bool peers_have_own(const struct broker_config *c, const char *location,
+                           const char *text)
+{
+    return broker_config_of_listener_alone(c, CONFIG_PEER_LISTENER, location) !=
+               NULL ||
+           broker_config_of_listener_alone(c, CONFIG_PEER_LISTENER, text) !=
+               NULL;
+}
+
+/* The settings of Kafka's listener, but for stores that peers have of their
+ * own. */
+static void adopt_listener(const struct broker_config *c, const char *name,
+                           struct config_tls *out)
+{
+    struct config_tls own = *out;
+    struct config_listener listener = {.tls = true};
+    snprintf(listener.name, sizeof listener.name, "%s", name);
+    config_tls_read(c, &listener, out);
+    if (peers_have_own(c, "ssl.keystore.location", "ssl.keystore.key")) {
+        out->keys = own.keys;
+        out->key_password = own.key_password;
+    }
+    if (peers_have_own(c, "ssl.truststore.location",
+                       "ssl.truststore.certificates")) {
+        out->trust = own.trust;
+    }
+    out->server_certificates = true;
+    out->any_host = config_peers_skip_host_check(c);
+}
+
 void config_peer_tls_read(const struct broker_config *c, struct config_tls *out)
 {
     struct config_listener peer = {.name = CONFIG_PEER_LISTENER, .tls = true};
+    struct peer_listener kafka;
     config_tls_read(c, &peer, out);
+    if (config_peer_tls_listener(c, &kafka)) {
+        adopt_listener(c, kafka.name, out);
+    }
     out->client_auth = "required"; /* nobody else is a broker */
 }
 
@@ -494,6 +533,15 @@ static enum err peer_tls_check(const struct broker_config *c, char *why,
     if (keys && has_store(&tls.trust)) {
         return ERR_OK;
     }
+    struct peer_listener kafka;
+    if (config_peer_tls_listener(c, &kafka)) {
+        snprintf(why, why_size,
+                 "Listener %s asks for TLS between brokers, which needs a "
+                 "keystore and a "
+                 "truststore: set ssl.%s.location.",
+                 kafka.name, keys ? "truststore" : "keystore");
+        return ERR_INVALID;
+    }
     snprintf(why, why_size,
              "peer.tls=%s, and nothing says %s: set "
              "listener.name.peer.ssl.%s.location to a JKS, PKCS12 or PEM file.",
@@ -513,9 +561,15 @@ static enum err peer_trust_check(const struct broker_config *c,
     static const char *const keys[] = {"ssl.truststore.location",
                                        "ssl.truststore.certificates"};
     const char *lost = NULL;
+    struct peer_listener kafka;
+    bool adopted = config_peer_tls_listener(c, &kafka);
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
         const char *own = broker_config_of_listener_alone(c, listener, keys[i]);
         const char *of_all = broker_config_get(c, keys[i]);
+        if (adopted) {
+            own = broker_config_of_listener(c, listener, keys[i]);
+            of_all = broker_config_of_listener(c, kafka.name, keys[i]);
+        }
         if (broker_config_of_listener_alone(c, CONFIG_PEER_LISTENER, keys[i])) {
             return ERR_OK;
         }
@@ -523,7 +577,8 @@ static enum err peer_trust_check(const struct broker_config *c,
             lost = keys[i];
         }
     }
-    if (lost == NULL || !config_listener_speaks(c, listener, "SSL")) {
+    if (lost == NULL || !(config_listener_speaks(c, listener, "SSL") ||
+                          config_listener_speaks(c, listener, "SASL_SSL"))) {
         return ERR_OK;
     }
     snprintf(why, why_size,
@@ -533,61 +588,33 @@ static enum err peer_trust_check(const struct broker_config *c,
     return ERR_INVALID;
 }
 
-/* Kafka's keys for what peer.tls is here: they may ask for less, or as much. */
+/* One of Kafka's listeners between brokers, which may have no port here. */
+static enum err kafka_listener_check(const struct broker_config *c,
+                                     const char *name, char *why,
+                                     size_t why_size)
+{
+    struct peer_listener kafka;
+    enum err e = peer_trust_check(c, name, why, why_size);
+    if (e != ERR_OK || !config_peer_tls_listener(c, &kafka)) {
+        return e;
+    }
+    e = classes_check(c, name, why, why_size);
+    return e != ERR_OK ? e : trust_check(c, name, why, why_size);
+}
+
 static enum err peers_check(const struct broker_config *c, char *why,
                             size_t why_size)
 {
-    static const char by_name[] = "inter.broker.listener.name";
-    static const char by_protocol[] = "security.inter.broker.protocol";
-    const char *name = broker_config_get(c, by_name);
-    const char *protocol = broker_config_get(c, by_protocol);
-    bool named = name != NULL && strcasecmp(protocol, "PLAINTEXT") == 0;
-    const char *key = named ? by_name : by_protocol;
-    bool plain = named ? config_listener_speaks(c, name, "PLAINTEXT")
-                       : strcasecmp(protocol, "PLAINTEXT") == 0;
-    bool tls = named ? config_listener_speaks(c, name, "SSL")
-                     : strcasecmp(protocol, "SSL") == 0;
-    if (plain || (tls && config_peer_tls(c) == PEER_TLS_REQUIRED)) {
-        enum err e =
-            peer_trust_check(c, named ? name : protocol, why, why_size);
-        return e != ERR_OK ? e : peer_tls_check(c, why, why_size);
-    }
-    snprintf(why, why_size,
-             "%s=%.100s asks for %s between brokers: %sset peer.tls=required "
-             "(a running cluster gets there by peer.tls=accept)%s.",
-             key, broker_config_get(c, key), tls ? "TLS" : "SASL",
-             tls ? "" : "they show certificates instead, so ",
-             tls ? "" : " and remove the key");
-    return ERR_INVALID;
-}
-
-/* The port of Kafka's controllers is that of peers here, so their protocol asks
- * for something, too. */
-static enum err controllers_check(const struct broker_config *c, char *why,
-                                  size_t why_size)
-{
     char name[CONFIG_LISTENER_NAME_MAX];
-    for (int i = 0; config_controller_name(c, i, name); i++) {
-        bool sasl = config_listener_speaks(c, name, "SASL_SSL") ||
-                    config_listener_speaks(c, name, "SASL_PLAINTEXT");
-        if (sasl || (config_listener_speaks(c, name, "SSL") &&
-                     config_peer_tls(c) != PEER_TLS_REQUIRED)) {
-            snprintf(why, why_size,
-                     "Listener %s of controller.listener.names asks for %s "
-                     "between brokers: %sset peer.tls=required%s. A running "
-                     "cluster gets there by peer.tls=accept, with PLAINTEXT "
-                     "for that listener meanwhile.",
-                     name, sasl ? "SASL" : "TLS",
-                     sasl ? "they show certificates instead, so " : "",
-                     sasl ? " and give it SSL in listener.security.protocol.map"
-                          : "");
-            return ERR_INVALID;
-        }
-        if (peer_trust_check(c, name, why, why_size) != ERR_OK) {
-            return ERR_INVALID;
-        }
+    struct peer_listener brokers = config_inter_broker_listener(c);
+    enum err e = config_peer_listeners_check(c, why, why_size);
+    if (e == ERR_OK && brokers.tls) {
+        e = kafka_listener_check(c, brokers.name, why, why_size);
     }
-    return ERR_OK;
+    for (int i = 0; e == ERR_OK && config_controller_name(c, i, name); i++) {
+        e = kafka_listener_check(c, name, why, why_size);
+    }
+    return e != ERR_OK ? e : peer_tls_check(c, why, why_size);
 }
 
 bool config_is_secret_key(const char *name)
@@ -610,7 +637,8 @@ bool config_is_security_key(const char *name)
     /* most of Kafka's keys of SASL are for clients, and mean nothing here */
     const char *sasl = strstr(name, "sasl.");
     return strncmp(name, "ssl.", 4) == 0 ||
-           (sasl != NULL && config_key_is_slip(sasl)) ||
+           (sasl != NULL && strncmp(sasl, "sasl.mechanism.", 15) != 0 &&
+            config_key_is_slip(sasl)) ||
            strstr(name, "sasl.server.callback.handler.class") != NULL ||
            strstr(name, ".max.reauth.ms") != NULL ||
            (strncmp(name, "listener.name.", 14) == 0 &&
@@ -662,9 +690,6 @@ enum err config_security_check(const struct broker_config *c, char *why,
     }
     if (e == ERR_OK) {
         e = peers_check(c, why, why_size);
-    }
-    if (e == ERR_OK) {
-        e = controllers_check(c, why, why_size);
     }
     char unused[512]; /* has a rule of its own */
     if (e != ERR_OK ||

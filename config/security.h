@@ -21,6 +21,7 @@ struct config_tls {
     const char *protocols;   /* "TLSv1.2,TLSv1.3" */
     const char *ciphers;
     const char *principals; /* rules (config/principal.h) */
+    bool server_certificates, any_host; /* of peers, as in base/tls.h */
 };
 void config_tls_read(const struct broker_config *c,
                      const struct config_listener *listener,

@@ -562,8 +562,8 @@ const struct config_key config_broker_table[] = {
         "a time limit."),
     STATIC("inter.broker.listener.name", STRING, NULL, INT64_MIN, INT64_MAX,
         NULL,
-        "Brokers talk over peer.listener: a name whose protocol is SSL needs "
-        "peer.tls=required, and one of SASL refuses the start."),
+        "The listener whose protocol, stores and credentials protect the "
+        "connections between brokers, which use peer.listener."),
     NO_OP("inter.broker.protocol.version", STRING, NULL, true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: Kafka 4 removed this key. The feature level decides "
@@ -1004,6 +1004,14 @@ const struct config_key config_broker_table[] = {
         INT64_MIN, INT64_MAX, NULL,
         "No effect: the broker only accepts Kerberos tickets, using its "
         "keytab, and has none to renew."),
+    STATIC("sasl.mechanism.controller.protocol", STRING, "GSSAPI", INT64_MIN,
+        INT64_MAX, NULL,
+        "The mechanism of a SASL controller listener; it must be set to PLAIN, "
+        "SCRAM-SHA-256 or SCRAM-SHA-512."),
+    STATIC("sasl.mechanism.inter.broker.protocol", STRING, "GSSAPI", INT64_MIN,
+        INT64_MAX, NULL,
+        "The mechanism of a SASL inter-broker listener; it must be set to "
+        "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."),
     STATIC("sasl.oauthbearer.clock.skew.seconds", INT, "30", 0, INT32_MAX, NULL,
         "How much clocks of brokers and of who issues tokens may differ."),
     STATIC("sasl.oauthbearer.expected.audience", LIST, NULL, INT64_MIN,
@@ -1048,8 +1056,7 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL, "The same for SCRAM-SHA-512."),
     STATIC("security.inter.broker.protocol", STRING, "PLAINTEXT", INT64_MIN,
         INT64_MAX, NULL,
-        "Brokers talk over peer.listener: SSL needs peer.tls=required, and "
-        "SASL refuses the start."),
+        "The protocol between brokers, instead of inter.broker.listener.name."),
     NO_OP("security.providers", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
         "No effect: Java security providers cannot be loaded."),
     STATIC("seeds", LIST, "", INT64_MIN, INT64_MAX, NULL,
@@ -1093,10 +1100,10 @@ const struct config_key config_broker_table[] = {
         "counts. Brokers always do (peer.tls)."),
     STATIC("ssl.enabled.protocols", LIST, "TLSv1.2,TLSv1.3", INT64_MIN,
         INT64_MAX, "TLSv1.2|TLSv1.3", "Versions of TLS that clients may use."),
-    NO_OP("ssl.endpoint.identification.algorithm", STRING, "https", true,
-        INT64_MIN, INT64_MAX, NULL,
-        "No effect: with peer.tls, brokers always verify each other's host "
-        "names."),
+    STATIC("ssl.endpoint.identification.algorithm", STRING, "https", INT64_MIN,
+        INT64_MAX, NULL,
+        "Empty: brokers do not verify each other's host names. If peer.tls is "
+        "set, they always do."),
     STATIC("ssl.engine.factory.class", CLASS, NULL, INT64_MIN, INT64_MAX, NULL,
         "Classes of Java mean nothing here: one refuses the start."),
     STATIC("ssl.key.password", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,

@@ -150,6 +150,8 @@ static struct tls_context *context_make(const struct config_tls *tls,
                                                          : TLS_CLIENT_NONE,
         .v1_2 = strstr(tls->protocols, "TLSv1.2") != NULL,
         .v1_3 = strstr(tls->protocols, "TLSv1.3") != NULL,
+        .server_certificates = tls->server_certificates,
+        .any_host = tls->any_host,
         .ciphers = tls->ciphers};
     if (tls->keys.location == NULL) {
         o.chain.format = TLS_PEM;

@@ -16,6 +16,7 @@
 #include "config/log_dirs.h"
 #include "config/lone_broker.h"
 #include "config/path.h"
+#include "config/peer_listeners.h"
 #include "config/properties.h"
 #include "config/security.h"
 #include "tools/java_options.h"
@@ -477,7 +478,7 @@ static void look_at_listeners(const struct load *load, bool *tls, bool *sasl,
     struct config_listeners l;
     char why[512]; /* was told */
     *tls = config_peer_tls(load->config) != PEER_TLS_OFF;
-    *sasl = false;
+    *sasl = config_controller_listener(load->config).sasl;
     *asks = strcmp(broker_config_get(load->config, "ssl.client.auth"),
                    "none") == 0; /* there is nothing to ask for */
     if (config_listeners_read(load->config, &l, why, sizeof why) != ERR_OK) {

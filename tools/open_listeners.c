@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/peer_protection.h"
 #include "config/listeners.h"
+#include "config/peer_listeners.h"
 #include "config/security.h"
 #include "net/https_get.h"
 
@@ -57,6 +59,8 @@ void open_listeners_tell(const struct broker_config *c,
         }
     }
     if (config_peer_tls(c) != PEER_TLS_REQUIRED &&
+        !config_inter_broker_listener(c).sasl &&
+        !config_controller_listener(c).sasl &&
         config_address_split(all.peer_listen, host, sizeof host, &port) &&
         !config_is_loopback(host)) {
         snprintf(sentence, sizeof sentence,
@@ -65,6 +69,16 @@ void open_listeners_tell(const struct broker_config *c,
                  "peer.tls to required.",
                  (int)port);
         tell(arg, sentence);
+    }
+    struct peer_security peers = peer_protection_of(c);
+    if (peers.has_controllers && !peers.controllers_tls &&
+        !peers.secrets[PEER_CONTROLLERS].set) {
+        tell(arg,
+             "The controller listener is PLAINTEXT, so anyone who reaches "
+             "peer.listener "
+             "can read and change the cluster's metadata as a controller: keep "
+             "that port in a "
+             "closed network, or give the controller listener TLS or SASL.");
     }
     if (broker_config_get(c, "authorizer.class.name")[0] != '\0' &&
         config_address_split(all.admin_listen, host, sizeof host, &port) &&

@@ -26,6 +26,8 @@ static uint32_t body_max(enum peer_kind kind)
         case PEER_HELLO:
         case PEER_HELLO_ACK:
             return PEER_HELLO_MAX;
+        case PEER_LOGIN:
+            return PEER_LOGIN_MAX;
         case PEER_PING:
         case PEER_PONG:
         case PEER_KIND_END:

@@ -10,7 +10,8 @@
  *    8     8  id: of a call (RPC_*); of the sender's own choice, echoed (PING,
  *             PONG); the sender's progress (RAFT, from LEVEL_HISTORY on);
  *             else 0
- *   16     2  code: rpc_kind (RPC_REQUEST), enum err (RPC_RESPONSE), else 0
+ *   16     2  code: rpc_kind (RPC_REQUEST), enum err (RPC_RESPONSE), 1 from a
+ *             dedicated controller (HELLO, HELLO_ACK), else 0
  *   18     2  reserved, 0
  *   20     4  CRC-32C of the body
  *   24     4  CRC-32C of the 24 bytes before
@@ -72,6 +73,7 @@ enum peer_kind {
     PEER_RAFT,
     PEER_RPC_REQUEST,
     PEER_RPC_RESPONSE,
+    PEER_LOGIN, /* peer_login.h; only where passwords are configured */
     PEER_KIND_END
 };
 
@@ -114,6 +116,8 @@ struct peer_hello {
     char why[PEER_WHY_SIZE];
     struct levels levels;
     uint64_t seen_incarnation, seen_progress;
+    /* Not in the body: the frame's code, and the receiver's verdict. */
+    bool is_controller, metadata_only;
 };
 /* Returns the size written, at most PEER_HELLO_MAX. */
 size_t peer_hello_write(const struct peer_hello *hello,

@@ -56,6 +56,8 @@ struct transport *transport_new(const struct transport_options *options,
     t->deferred = (struct env_deferred){.cb = transport_turn_end, .arg = t};
     transport_set_address(t, options->address != NULL ? options->address : "");
     tls_begin(t);
+    if (options->shard == 0)
+        peer_keys_init(&t->keys, options->security.secrets);
     env_timer_init(t->env, &t->tick, transport_tick, t);
     env_timer_start(&t->tick, t->options.ping_ms);
     return t;
@@ -206,6 +208,7 @@ void transport_add_seed(struct transport *transport, const char *address)
     snprintf(seed->address, sizeof seed->address, "%s", address);
     seed->node = -1;
     seed->peer = peer_new(transport, -1, address);
+    seed->peer->is_controller = true; /* where there are any, they are seeds */
     DL_APPEND(transport->seeds, seed);
 }
 
@@ -316,6 +319,8 @@ bool transport_send_raft(struct transport *transport, node_id node,
     struct peer_conn *conn = peer->links[LANE_MAIN].conn;
     uint64_t queued = peer_conn_queued(conn);
     if (size > PEER_RAFT_SIZE_MAX ||
+        (peer->links[LANE_MAIN].metadata_only &&
+         !security_is_metadata(PEER_RAFT, 0, id, sizeof id)) ||
         (queued > 0 && queued + size > transport->options.queue_bytes_max)) {
         peer->stats.raft_dropped++;
         return false;

@@ -24,6 +24,7 @@
 
 #include "base/level.h"
 #include "raft/group.h"
+#include "raft/peer/peer_security.h"
 
 struct transport;
 struct tls_slot;
@@ -62,6 +63,7 @@ struct transport_options {
     /* The sum of the durable WAL positions of this broker's shards, shared by
      * their transports; every Raft message reports it. May be NULL. */
     _Atomic uint64_t *progress;
+    struct peer_security security;
 };
 
 /* What is asked of the owner. */

@@ -32,6 +32,9 @@ struct link {
     uint64_t alive_ns;      /* when the newest answered ping was sent */
     bool tls;               /* what it is, or was, dialled with */
     bool plain_next;        /* TLS has just failed, and need not be */
+    bool metadata_only;     /* dialled as a dedicated controller */
+    bool logging_in;
+    struct peer_login login;
     struct rpc_waiting *calls;
 };
 
@@ -50,6 +53,8 @@ struct incoming {
     uint64_t incarnation;    /* of the peer */
     struct peer_hello *held; /* not answered yet (transport_duplicate.c) */
     uint64_t held_ns;
+    bool metadata_only; /* it has only the controllers' protection */
+    struct peer_login login;
 };
 
 struct peer {
@@ -78,6 +83,7 @@ struct peer {
     bool up;
     bool probe;   /* transport_probe */
     bool absent;  /* the last dial was refused, by its host or by the broker */
+    bool is_controller; /* a guess, until its hello arrives */
     bool foreign; /* its newest answer named another cluster */
     bool refused; /* `why` is its own: it answered no */
     char why[PEER_WHY_SIZE + LIMIT_ADDRESS];
@@ -126,6 +132,7 @@ struct transport {
     unsigned n_shards; /* of `shards` */
     struct env_listener *listener;
     struct env_tls *tls; /* NULL: everything is in plain text */
+    struct peer_keys keys; /* shard 0 */
     struct complaint complaints[TRANSPORT_COMPLAINTS];
 
     struct peer *known; /* hash by node */
@@ -188,6 +195,30 @@ uint64_t progress_own(const struct transport *t);
 /* A Raft message on this connection reported it. */
 void progress_note(struct incoming *in, uint64_t progress);
 void progress_tell(struct peer *peer);
+
+/* transport_security.c */
+/* Chooses the protection of a link that is about to be dialled. */
+void security_dial(struct link *link);
+/* The peer answered, but not with an accepted hello: it may be of the other
+ * class. */
+void security_dial_failed(struct link *link);
+/* Checks the certificate and begins the login, if there is one. */
+bool security_link_opened(struct link *link, char *why, size_t why_size);
+/* A frame while link->logging_in. NULL, or why the login has failed. */
+const char *security_link_login(struct link *link,
+                                const struct peer_frame *frame,
+                                const uint8_t *body);
+/* False: the login has failed, and the response says so. */
+bool security_incoming_login(struct incoming *in,
+                             const struct peer_frame *frame,
+                             const uint8_t *body);
+/* Whether the connection is protected well enough for the sender of this hello.
+ * Sets hello->metadata_only. */
+bool security_judge(const struct incoming *in, struct peer_hello *hello,
+                    char *why, size_t why_size);
+/* Whether a connection that is `metadata_only` may carry this frame. */
+bool security_is_metadata(enum peer_kind kind, unsigned code,
+                          const uint8_t *body, size_t size);
 
 /* transport_tls.c */
 void tls_begin(struct transport *t);

@@ -34,6 +34,7 @@ static void hello_of_self(const struct transport *t, enum peer_lane lane,
         .directory = t->options.directory,
         .incarnation = t->incarnation,
         .levels = t->levels,
+        .is_controller = t->options.security.is_controller,
     };
     snprintf(out->address, sizeof out->address, "%s", t->address);
 }
@@ -52,7 +53,7 @@ static void hello_send(struct peer_conn *conn, enum peer_kind kind,
     uint8_t body[PEER_HELLO_MAX];
     struct transport_piece piece = {.data = body,
                                     .size = peer_hello_write(hello, body)};
-    peer_conn_send(conn, kind, 0, 0, &piece, 1);
+    peer_conn_send(conn, kind, 0, hello->is_controller, &piece, 1);
 }
 
 static bool hello_is_self(const struct transport *t,
@@ -285,6 +286,8 @@ static void link_to_plain(struct link *link, const char *why)
 
 static void link_close(struct link *link, const char *why)
 {
+    if (link->state == LINK_DIALLING)
+        security_dial_failed(link);
     link_count(link);
     peer_conn_close(link->conn, false);
     link_down(link, why);
@@ -317,6 +320,8 @@ static void link_lost(struct peer_conn *conn, void *arg, bool refused,
     struct peer *peer = link->peer;
     ASSERT(link->conn == conn);
     link_count(link);
+    if (!refused && link->state == LINK_DIALLING)
+        security_dial_failed(link);
     if (link->tls && !refused && link->state == LINK_DIALLING &&
         peer->t->options.tls == TRANSPORT_TLS_ACCEPTED)
         link_to_plain(link, why);
@@ -328,12 +333,32 @@ static void link_lost(struct peer_conn *conn, void *arg, bool refused,
     }
 }
 
+static void link_say_hello(struct link *link)
+{
+    struct peer_hello hello;
+    hello_for_peer(link->peer, link->lane, &hello);
+    hello_send(link->conn, PEER_HELLO, &hello);
+}
+
 static void link_opened(struct peer_conn *conn, void *arg)
 {
     struct link *link = arg;
-    struct peer_hello hello;
-    hello_for_peer(link->peer, link->lane, &hello);
-    hello_send(conn, PEER_HELLO, &hello);
+    char why[PEER_WHY_SIZE];
+    (void)conn;
+    if (!security_link_opened(link, why, sizeof why))
+        link_refused(link, why);
+    else if (!link->logging_in)
+        link_say_hello(link);
+}
+
+static void link_logs_in(struct link *link, const struct peer_frame *frame,
+                         const uint8_t *body)
+{
+    const char *why = security_link_login(link, frame, body);
+    if (why != NULL) /* not absent: it may accept the other class's secret */
+        link_close(link, why);
+    else if (!link->logging_in)
+        link_say_hello(link);
 }
 
 /* It lives: no need to wait for the end of a long backoff. */
@@ -413,6 +438,10 @@ static void link_answered(struct link *link, const struct peer_frame *frame,
         link_close(link, "the answer to our hello makes no sense");
         return;
     }
+    if (link->metadata_only && frame->code != 1) {
+        link_close(link, "it is a broker, not a dedicated controller");
+        return;
+    }
     peer->foreign = clusters_differ(peer->t, &hello);
     if (!hello.accepted)
         snprintf(why, sizeof why, "refused: %s", hello.why);
@@ -450,7 +479,9 @@ static void link_frame(struct peer_conn *conn, void *arg,
     struct link *link = arg;
     link->peer->heard_ms = peer_conn_heard_ms(conn);
     bool up = link->state == LINK_UP;
-    if (frame->kind == PEER_HELLO_ACK && !up)
+    if (link->logging_in)
+        link_logs_in(link, frame, body);
+    else if (frame->kind == PEER_HELLO_ACK && !up)
         link_answered(link, frame, body);
     else if (frame->kind == PEER_PONG && up)
         link_ponged(link, frame->id);
@@ -481,6 +512,7 @@ static void link_dial(struct link *link)
     struct tls_context *context = NULL;
     link->state = LINK_DIALLING;
     link->tls = t->tls != NULL && !link->plain_next && !is_plain_peer(link);
+    security_dial(link);
     if (link->tls)
         context = tls_slot_take(t->options.certificate);
     env_timer_start(&link->timer, DIAL_MS);
@@ -800,6 +832,8 @@ static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
             incoming_close(old, false);
     }
     in->peer = peer;
+    in->metadata_only = hello->metadata_only;
+    peer->is_controller = hello->is_controller;
     in->lane = hello->lane;
     in->shard = hello->shard;
     in->incarnation = hello->incarnation;
@@ -940,12 +974,14 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
     struct transport *t = in->t;
     struct peer_hello hello;
     char why[PEER_WHY_SIZE];
-    if (peer_hello_read(body, frame->size, &hello) != ERR_OK) {
+    /* a dialer reads the login's responses before it sends its hello */
+    if (peer_hello_read(body, frame->size, &hello) != ERR_OK ||
+        peer_conn_queued(in->conn) > 0) {
         incoming_close(in, false);
         return;
     }
-    if (t->tls != NULL &&
-        !tls_judge(t, peer_conn_stream(in->conn), &hello, why, sizeof why)) {
+    hello.is_controller = frame->code == 1;
+    if (!security_judge(in, &hello, why, sizeof why)) {
         incoming_distrust(in, &hello, why);
         return;
     }
@@ -983,13 +1019,20 @@ static void incoming_frame(struct peer_conn *conn, void *arg,
     if (in->peer == NULL) {
         if (frame->kind == PEER_HELLO && in->held == NULL)
             incoming_hello(in, frame, body);
-        else
+        else if (frame->kind != PEER_LOGIN || in->held != NULL)
             incoming_close(in, false);
+        else if (!security_incoming_login(in, frame, body))
+            incoming_close(in, true);
         return;
     }
     ASSERT(in->conn == conn);
     in->peer->heard_ms = peer_conn_heard_ms(conn);
-    if (frame->kind == PEER_PING) {
+    if (in->metadata_only &&
+        !security_is_metadata(frame->kind, frame->code, body, frame->size)) {
+        tls_complain_of(in->t, peer_conn_stream(conn),
+                        "a controller sent a message about a partition");
+        incoming_close(in, false);
+    } else if (frame->kind == PEER_PING) {
         incoming_ping(in, frame->id);
     } else if (frame->kind == PEER_RAFT) {
         in->peer->stats.raft_received++;

@@ -130,7 +130,9 @@ static void call_peer(struct transport *t, struct peer *peer,
     }
     struct link *link = &peer->links[lane_of(kind)];
     peer->stats.calls++;
-    if (link->state != LINK_UP) {
+    if (link->state != LINK_UP ||
+        (link->metadata_only &&
+         !security_is_metadata(PEER_RPC_REQUEST, kind, body, size))) {
         peer->stats.calls_failed++;
         waiting_finish(w, ERR_UNREACHABLE, NULL, 0);
         return;

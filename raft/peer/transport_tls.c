@@ -168,7 +168,8 @@ bool tls_judge(struct transport *t, const struct env_stream *stream,
                  t->options.node, hello->node);
         return !required;
     }
-    if (is_believed(t, stream, hello, why, why_size))
+    if (t->options.security.any_host ||
+        is_believed(t, stream, hello, why, why_size))
         return true;
     if (!required)
         tls_complain(t, "peer.tls=required would refuse a broker",

@@ -1,4 +1,5 @@
-/* What brokers say to each other. Input: u8 flags (1: CRCs made right), u8 what
+/* What brokers say to each other. Input: u8 flags (1: CRCs made right, 2: the
+ * listener requires a password), u8 what
  * the bytes are: 0 a connection's frames, given to a listening transport and to
  * its readers directly, 1 a hello, 2 a message of Raft, 3 a change of the
  * metadata, 4 its answer. */
@@ -78,6 +79,7 @@ struct world {
     struct transport *transport;
     const uint8_t *bytes;
     size_t size;
+    bool has_password;
     struct env_stream *stream;
     struct env_write write;
 };
@@ -106,6 +108,8 @@ static void boot_server(struct env *env, void *arg)
         .directory = {{1}},
         .n_shards = 1,
         .address = "server:9093",
+        .security = {.secrets = {[PEER_BROKERS] = {.set = w->has_password}},
+                     .has_controllers = w->has_password},
     };
     static const struct transport_ops ops = {0};
     w->transport = transport_new(&options, &ops, NULL);
@@ -155,9 +159,10 @@ static void boot_client(struct env *env, void *arg)
     w->stream = env_stream_connect(env, "server:9093", &client_ops, w);
 }
 
-static void connection(const uint8_t *data, size_t size)
+static void connection(const uint8_t *data, size_t size, bool has_password)
 {
-    struct world w = {.bytes = data, .size = size};
+    struct world w = {
+        .bytes = data, .size = size, .has_password = has_password};
     struct sim *sim = sim_new(1);
     struct sim_node *server = sim_node_add(sim, "server", 1);
     struct sim_node *client = sim_node_add(sim, "client", 1);
@@ -171,6 +176,9 @@ static void connection(const uint8_t *data, size_t size)
 
 static void frames(const uint8_t *data, size_t size)
 {
+    static const struct peer_secret secret = {.set = true};
+    struct peer_login login = {0};
+    (void)peer_login_begin(&login);
     for (size_t at = 0; size - at >= PEER_FRAME_HEADER;) {
         struct peer_frame f;
         const char *why;
@@ -181,6 +189,11 @@ static void frames(const uint8_t *data, size_t size)
         if (f.size > size - at - PEER_FRAME_HEADER ||
             !peer_frame_body_intact(&f, body)) {
             return;
+        }
+        if (f.kind == PEER_LOGIN) { /* the input cannot know the nonce */
+            FUZZ_CHECK(
+                peer_login_dialer(&login, &secret, body, f.size).result !=
+                LOGIN_DONE);
         }
         at += PEER_FRAME_HEADER + f.size;
     }
@@ -199,7 +212,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     switch (what) {
         case 0:
             frames(bytes, in.left);
-            connection(bytes, in.left);
+            connection(bytes, in.left, flags & 2);
             break;
         case 1:
             read_hello(bytes, in.left);
@@ -329,8 +342,22 @@ static void seed_changes(void)
     buffer_free(&b);
 }
 
+static void seed_login(const char *name, uint8_t type, size_t size)
+{
+    uint8_t message[PEER_LOGIN_MAX] = {type};
+    struct buffer b = {0};
+    buffer_append(&b, "\3\0", 2);
+    frame(&b, PEER_LOGIN, 0, 0, message, size);
+    message[0] += 2; /* the same side's second message */
+    frame(&b, PEER_LOGIN, 0, 0, message, sizeof message);
+    fuzz_seed(name, b.data, b.size);
+    buffer_free(&b);
+}
+
 void fuzz_seeds(void)
 {
+    seed_login("login-dialer", 1, 1 + PEER_NONCE_SIZE);
+    seed_login("login-acceptor", 2, 1 + PEER_NONCE_SIZE + PEER_SALT_SIZE);
     struct peer_hello hello = {.version = PEER_VERSION,
                                .lane = LANE_MAIN,
                                .accepted = true,

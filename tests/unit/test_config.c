@@ -570,7 +570,8 @@ END_TEST
     "peer.tls=required\nssl.keystore.location=/a\nssl.truststore.location=/" \
     "b\n"                                                                    \
     "listener.name." listener ".ssl.truststore.location=" own "\n"
-enum { N_GUARDS = 65 };
+#define STORES "ssl.keystore.location=/a\nssl.truststore.location=/b\n"
+enum { N_GUARDS = 72 };
 
 START_TEST(test_validate__what_guards_a_broker)
 {
@@ -669,7 +670,7 @@ START_TEST(test_validate__what_guards_a_broker)
         {"ssl.engine.factory.class=a.b.C\n", "a.b.C"},
         {"security.inter.broker.protocol=SSL\n", "between brokers"},
         {"security.inter.broker.protocol=SASL_SSL\n" PEER_TLS("required"),
-         "remove the key"},
+         "Set it to PLAIN"},
         {"security.inter.broker.protocol=SSL\n" PEER_TLS("accept"),
          "peer.tls=required"},
         {"security.inter.broker.protocol=SSL\n" PEER_TLS("required"), NULL},
@@ -692,7 +693,7 @@ START_TEST(test_validate__what_guards_a_broker)
         {"inter.broker.listener.name=SSL\n", "between brokers"},
         {"inter.broker.listener.name=PLAINTEXT\n", NULL},
         {CONTROLLER("PLAINTEXT"), NULL},
-        {CONTROLLER("SSL"), "Listener C of controller.listener.names"},
+        {CONTROLLER("SSL"), "Listener C asks for TLS"},
         {CONTROLLER("SSL") PEER_TLS("accept"), "peer.tls=required"},
         {CONTROLLER("SSL") PEER_TLS("required"), NULL},
         {CONTROLLER("SSL") ALL_TRUST("/b", "c"), NULL},
@@ -704,7 +705,24 @@ START_TEST(test_validate__what_guards_a_broker)
         {"security.inter.broker.protocol=SSL\n" ALL_TRUST("/narrow", "ssl"),
          "who is a broker"},
         {CONTROLLER("SASL_PLAINTEXT"), "asks for SASL"},
-        {CONTROLLER("SASL_SSL") PEER_TLS("required"), "give it SSL"},
+        {CONTROLLER("SASL_SSL") PEER_TLS("required"), "asks for SASL"},
+        {CONTROLLER("SSL") STORES, NULL},
+        {CONTROLLER("SSL") STORES "peer.tls=off\n", "allows plaintext"},
+        {CONTROLLER("SSL") STORES
+         "inter.broker.listener.name=SSL\n"
+         "listener.name.ssl.ssl.truststore.location=/other\n",
+         "who is a broker"},
+        {CONTROLLER(
+             "SASL_PLAINTEXT") "sasl.mechanism.controller.protocol=PLAIN\n",
+         "no credentials"},
+        {CONTROLLER(
+             "SASL_PLAINTEXT") "sasl.mechanism.controller.protocol=SCRAM-SHA-"
+                               "256\n"
+                               "listener.name.c.scram-sha-256.sasl.jaas.config="
+                               "a.B required username=a password=b;\n",
+         NULL},
+        {CONTROLLER("SASL_PLAINTEXT,B:SSL") STORES, "different protection"},
+        {"inter.broker.listener.name=UNKNOWN\n", "has no protocol"},
         {"super.users=admin\n", NULL}, /* nobody asks for it */
         {ACLS "super.users=User:a; User:CN=b,O=c ;;\n", NULL},
         {ACLS "super.users=Group:a;User:b\n", NULL},

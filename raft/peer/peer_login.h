@@ -1,0 +1,63 @@
+/* Mutual password authentication of a peer connection, before the hello. As in
+ * SCRAM, each side proves that it knows a salted key, and the password is never
+ * sent. A pure state machine; each message is the body of a PEER_LOGIN frame:
+ *
+ *   dialer:   1 BEGIN, nonce
+ *   acceptor: 2 CHALLENGE, nonce, salt     or 5 UNEXPECTED (it has no secret)
+ *   dialer:   3 PROOF, HMAC
+ *   acceptor: 4 CONFIRM, HMAC              or 6 REJECTED
+ *
+ * The key is PBKDF2-SHA-512 of the secret. Each HMAC covers its message's type
+ * and both nonces. */
+#ifndef RAFT_PEER_PEER_LOGIN_H
+#define RAFT_PEER_PEER_LOGIN_H
+
+#include "base/digest.h"
+
+#define PEER_SECRET_SIZE 32
+#define PEER_NONCE_SIZE 32
+#define PEER_SALT_SIZE 16
+#define PEER_LOGIN_MAX (1 + DIGEST_MAX)
+
+/* A hash of user name and password. */
+struct peer_secret {
+    bool set;
+    uint8_t bytes[PEER_SECRET_SIZE];
+};
+
+/* Between brokers; and between a broker and a dedicated controller. */
+enum peer_class { PEER_BROKERS, PEER_CONTROLLERS, PEER_CLASSES };
+
+/* What an acceptor checks proofs against. */
+struct peer_keys {
+    uint8_t salt[PEER_SALT_SIZE];
+    bool set[PEER_CLASSES];
+    uint8_t keys[PEER_CLASSES][DIGEST_MAX];
+};
+void peer_keys_init(struct peer_keys *keys,
+                    const struct peer_secret secrets[PEER_CLASSES]);
+
+/* All zero before the first message. */
+struct peer_login {
+    uint8_t last; /* the type of the latest message that was sent */
+    bool proved[PEER_CLASSES]; /* acceptor: the secrets that the dialer has */
+    uint8_t nonces[2][PEER_NONCE_SIZE];
+    uint8_t key[DIGEST_MAX]; /* dialer */
+};
+
+struct peer_login_step {
+    enum { LOGIN_CONTINUES, LOGIN_DONE, LOGIN_FAILED } result;
+    const char *why; /* it failed; static */
+    size_t size;     /* of `message`, to be sent; 0: none */
+    uint8_t message[PEER_LOGIN_MAX];
+};
+
+struct peer_login_step peer_login_begin(struct peer_login *login);
+struct peer_login_step peer_login_dialer(struct peer_login *login,
+                                         const struct peer_secret *secret,
+                                         const uint8_t *message, size_t size);
+struct peer_login_step peer_login_acceptor(struct peer_login *login,
+                                           const struct peer_keys *keys,
+                                           const uint8_t *message, size_t size);
+
+#endif
