@@ -501,6 +501,15 @@ static void say_missing(struct formation *f)
     say(f, "seeds %s", missing);
 }
 
+/* With process.roles=broker, the seeds are controllers that form without it. */
+static bool only_joins(const struct metadata *m)
+{
+    const struct broker_config *config =
+        m->ops->config != NULL ? m->ops->config(m->arg) : NULL;
+    return config != NULL &&
+           strcmp(broker_config_get(config, "process.roles"), "broker") == 0;
+}
+
 /* All have answered, none has formed. */
 static void judge_claims(struct formation *f,
                          const struct identity_member *claim, int n)
@@ -515,6 +524,10 @@ static void judge_claims(struct formation *f,
                 claim[i].node, claim[i - 1].address, claim[i].address);
             return;
         }
+    }
+    if (!self && only_joins(f->m)) {
+        say(f, "the controllers to form the cluster");
+        return;
     }
     if (!self) {
         metadata_refuse(f->m,

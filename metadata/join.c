@@ -147,7 +147,9 @@ void join_serve(void *arg, struct rpc_request *request, node_id from,
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
-    if (m->group == NULL || m->refused || m->n_calls >= LIMIT_METADATA_CALLS) {
+    /* a new cluster has no feature level until its first entry is applied */
+    if (m->group == NULL || m->refused || m->n_calls >= LIMIT_METADATA_CALLS ||
+        uuid_is_zero(image_cluster_id(m->image))) {
         rpc_respond(request, ERR_NOT_READY, NULL, 0);
         return;
     }
