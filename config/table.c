@@ -1204,9 +1204,9 @@ const struct config_key config_broker_table[] = {
         "Bound of all files of the write-ahead log, per shard."),
     STATIC("wal.file.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
         "Size of one file of the write-ahead log."),
-    NO_OP("zookeeper.connect", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
-        "No effect: ZooKeeper is not used. Brokers find each other through "
-        "seeds."),
+    STATIC("zookeeper.connect", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
+        "ZooKeeper is not used: brokers find each other through seeds. A broker "
+        "with this key and no seeds warns that it is a cluster of its own."),
     NO_OP("zookeeper.connection.timeout.ms", INT, NULL, true, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: ZooKeeper is not used. Brokers find each other through "

@@ -287,6 +287,9 @@ static void fill_voter(struct metadata *m,
     out->end = self ? group_last_index(m->group) : state->match;
     out->heard_ms =
         self ? wall : wall - (int64_t)(env_now_ms(m->env) - session->heard_ms);
+    if (!self && broker != NULL && !broker->live) {
+        out->heard_ms = -1; /* the session of a fenced node keeps no time */
+    }
     out->caught_up_ms = self || state->caught_up ? out->heard_ms : -1;
 }
 

@@ -61,7 +61,8 @@ void controllers_check_health(const struct health_check *check)
         .cli = check->cli,
         .addresses = client_addresses(check->cli),
         .timeout_ms = check->timeout_ms < 1000 ? check->timeout_ms : 1000,
-        .api = API_DESCRIBE_QUORUM};
+        .api = API_DESCRIBE_QUORUM,
+        .version = 1};
     arena_init(&arena, RESPONSE_BYTES_MAX);
     if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
         out.n_topics == 1 && out.topics->n_partitions == 1) {

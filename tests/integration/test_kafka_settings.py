@@ -38,9 +38,10 @@ def test_jaas_file_in_kafka_opts(containers, tmp_path):
         f'KafkaServer {{\n  {PLAIN} /* user_old="o" */\n  user_alice="a;}}//b";\n}};\n'
         f'inner.KafkaServer {{ {PLAIN} user_bob="b"; }};\n'
     )
+    outer, inner = containers.address(1), containers.address(1, INTERNAL)
     start(
         containers,
-        KAFKA_LISTENERS=f"OUTER://{containers.address(1)},INNER://{containers.address(1, INTERNAL)}",
+        KAFKA_LISTENERS=f"OUTER://{outer},INNER://{inner}",
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="OUTER:SASL_PLAINTEXT,INNER:SASL_PLAINTEXT",
         KAFKA_SASL_ENABLED_MECHANISMS="PLAIN",
         KAFKA_OPTS=f"-Xmx1g -Djava.security.auth.login.config={path} -Da=b",

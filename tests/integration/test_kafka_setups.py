@@ -31,7 +31,8 @@ class Setup:
             f"security.protocol={protocol}",
             "ssl.endpoint.identification.algorithm=",
             "sasl.mechanism=PLAIN",
-            f'sasl.jaas.config={SECURITY}.plain.PlainLoginModule required username="app" password="a";',
+            f'sasl.jaas.config={SECURITY}.plain.PlainLoginModule required '
+            'username="app" password="a";',
         )
 
     def secrets(self, node, protocols, password):
@@ -182,6 +183,7 @@ def test_host_names_are_verified_by_default(containers):
 
 
 # ---- dedicated controllers
+@pytest.mark.slow
 def test_only_controllers_vote_and_one_may_fail(containers):
     setup = Setup(containers, "isolated", "PLAINTEXT").start()
     assert not any(node["voter"] for node in setup.ask("node list"))
@@ -196,6 +198,7 @@ def test_only_controllers_vote_and_one_may_fail(containers):
     until(lambda: "Controller 4 is down" in containers.run(1, "cluster health").stderr, str)
 
 
+@pytest.mark.slow
 def test_a_broker_that_becomes_a_controller_keeps_its_replicas(containers):
     setup = Setup(containers, "combined", "PLAINTEXT").start()
     setup.check_replication()
@@ -207,12 +210,26 @@ def test_a_broker_that_becomes_a_controller_keeps_its_replicas(containers):
 
     def settled():
         partitions = setup.ask("topic describe t")["partitions"]
-        return all(p["leader"] in (1, 2) and sorted(p["isr"]) == [1, 2, 3] for p in partitions)
+        return all(p["leader"] in (1, 2) and sorted(p["in_sync"]) == [1, 2, 3] for p in partitions)
 
     until(settled, lambda: setup.call("topic describe t"))
     assert [node["node"] for node in setup.ask("node list")] == [1, 2]
     containers.stop(2)
     setup.call("produce t", stdin="c\nd\ne\n")  # the controller's replicas make the majority
+
+
+def test_a_broker_waits_until_the_controllers_have_formed(containers):
+    setup = Setup(containers, "isolated", "PLAINTEXT")
+    setup.voters = [4, 5]
+    setup.start_node(1)
+    setup.voters = [4, 5, 6]
+    setup.start_node(4)
+    setup.start_node(5)
+    containers.wait_log(1, "the controllers to form the cluster")
+
+    setup.start_node(6)
+
+    containers.wait_ready(1)
 
 
 def test_a_controller_with_a_client_listener_remains_a_broker(containers):

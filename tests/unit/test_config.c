@@ -959,7 +959,7 @@ END_TEST
 START_TEST(test_validate__largest_messages)
 {
     ck_assert_int_eq(set("message.max.bytes", "2147483648"), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(why, "from 0 to 33554432"));
+    ck_assert_ptr_nonnull(strstr(why, "for message.max.bytes"));
     ck_assert_int_eq(set("message.max.bytes", "104857600"), ERR_OK);
     ck_assert_str_eq(get("message.max.bytes"), "33554432");
     ck_assert_str_eq(warnings,

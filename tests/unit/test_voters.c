@@ -54,11 +54,34 @@ START_TEST(test_voters__table)
 }
 END_TEST
 
+START_TEST(test_dedicated_controllers_vote_first)
+{
+    static const struct {
+        int controllers, voters;
+    } sizes[] = {{0, 5}, {1, 3}, {3, 3}, {4, 3}, {5, 5}};
+    enum { N = 8 };
+    struct voter_candidate nodes[N] = {0};
+    for (int i = 0; i < sizes[_i].controllers; i++) {
+        nodes[N - 1 - i].dedicated = true; /* the newest members */
+    }
+    int n_voters = voters_count(nodes, N), of_controllers = 0;
+    ck_assert_int_eq(n_voters, sizes[_i].voters);
+    voters_choose(nodes, N, n_voters);
+    for (int i = 0; i < N; i++) {
+        of_controllers += nodes[i].chosen && nodes[i].dedicated;
+    }
+    ck_assert_int_eq(of_controllers, sizes[_i].controllers < n_voters
+                                         ? sizes[_i].controllers
+                                         : n_voters);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("voters");
     TCase *c = tcase_create("voters");
     tcase_add_loop_test(c, test_voters__table, 0, sizeof cases / sizeof *cases);
+    tcase_add_loop_test(c, test_dedicated_controllers_vote_first, 0, 5);
     suite_add_tcase(s, c);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
