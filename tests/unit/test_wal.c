@@ -62,7 +62,9 @@ START_TEST(test_format__every_byte_of_a_flush_counts)
     ck_assert(wal_flush_read(flush, &out) && wal_flush_check(flush, &out));
     ck_assert_uint_eq(out.crc, crc);
     in.crc = crc;
-    ck_assert_mem_eq(&in, &out, sizeof in);
+    /* Not the padding behind the last field. */
+    ck_assert_mem_eq(&in, &out,
+                     offsetof(struct wal_flush_header, crc) + sizeof in.crc);
     for (size_t k = 0; k < sizeof flush; k++) {
         flush[k] ^= 4;
         ck_assert(!wal_flush_read(flush, &out) || out.length != WAL_BLOCK ||
