@@ -63,20 +63,21 @@
 const struct config_key config_topic_table[] = {
     TOPIC("cleanup.policy", LIST, "delete", "log.cleanup.policy", false,
         INT64_MIN, INT64_MAX, "compact|delete",
-        "What happens to old segments: delete them by age and size, compact "
-        "to the newest record of each key, or both."),
+        "delete removes old segments by age and size; compact keeps the "
+        "latest record of each key. Both can be set."),
     TOPIC("compression.gzip.level", INT, "-1", "compression.gzip.level", false,
         -1, 9, NULL, "Level used when the broker compresses with gzip."),
     TOPIC("compression.lz4.level", INT, "9", "compression.lz4.level", false, 1,
         17, NULL, "Level used when the broker compresses with lz4."),
     TOPIC("compression.type", STRING, "producer", "compression.type", false,
         INT64_MIN, INT64_MAX, "uncompressed|zstd|lz4|snappy|gzip|producer",
-        "Codec that the topic's batches are stored in; producer: as they come."),
+        "Codec in which batches are stored. producer keeps the producer's "
+        "codec."),
     TOPIC("compression.zstd.level", INT, "3", "compression.zstd.level", false,
         -131072, 22, NULL, "Level used when the broker compresses with zstd."),
     TOPIC("delete.retention.ms", LONG, "86400000",
         "log.cleaner.delete.retention.ms", false, 0, INT64_MAX, NULL,
-        "How long a delete marker stays readable in a compacted topic."),
+        "How long a tombstone stays readable in a compacted topic."),
     TOPIC("file.delete.delay.ms", LONG, "60000", "log.segment.delete.delay.ms",
         true, 0, INT64_MAX, NULL,
         "No effect: a deleted segment is removed without a fixed delay."),
@@ -90,15 +91,15 @@ const struct config_key config_topic_table[] = {
         "before it is acknowledged with acks=all."),
     TOPIC("follower.replication.throttled.replicas", LIST, "", NULL, false,
         INT64_MIN, INT64_MAX, NULL,
-        "While it names any, all new replicas of the topic keep to the brokers' "
-        "throttled rates."),
+        "If not empty, the brokers' throttled rates apply to all new "
+        "replicas of the topic."),
     TOPIC("index.interval.bytes", INT, "4096", "log.index.interval.bytes",
         true, 0, INT32_MAX, NULL,
         "No effect: the segment index has an entry for every batch."),
     TOPIC("leader.replication.throttled.replicas", LIST, "", NULL, false,
         INT64_MIN, INT64_MAX, NULL,
-        "While it names any, all new replicas of the topic keep to the brokers' "
-        "throttled rates."),
+        "If not empty, the brokers' throttled rates apply to all new "
+        "replicas of the topic."),
     TOPIC("local.retention.bytes", LONG, "-2", "log.local.retention.bytes",
         true, -2, INT64_MAX, NULL,
         "No effect: there is no tiered storage, so the ordinary retention "
@@ -124,10 +125,10 @@ const struct config_key config_topic_table[] = {
         "served in format v2."),
     TOPIC("message.timestamp.after.max.ms", LONG, "3600000",
         "log.message.timestamp.after.max.ms", false, 0, INT64_MAX, NULL,
-        "How far in the future a record's timestamp may lie."),
+        "How far a record's timestamp may be ahead of the broker's clock."),
     TOPIC("message.timestamp.before.max.ms", LONG, LONG_MAX_TEXT,
         "log.message.timestamp.before.max.ms", false, 0, INT64_MAX, NULL,
-        "How far in the past a record's timestamp may lie."),
+        "How far a record's timestamp may be behind the broker's clock."),
     TOPIC("message.timestamp.difference.max.ms", LONG, LONG_MAX_TEXT,
         "log.message.timestamp.difference.max.ms", true, 0, INT64_MAX, NULL,
         "No effect: Kafka 4 removed this key. Use "
@@ -136,7 +137,7 @@ const struct config_key config_topic_table[] = {
     TOPIC("message.timestamp.type", STRING, "CreateTime",
         "log.message.timestamp.type", false, INT64_MIN, INT64_MAX,
         "CreateTime|LogAppendTime",
-        "Whose clock stamps a record: the producer's or the leader's."),
+        "Whether a record's timestamp comes from the producer or the leader."),
     TOPIC("min.cleanable.dirty.ratio", DOUBLE, "0.5",
         "log.cleaner.min.cleanable.ratio", false, 0, 1, NULL,
         "Share of uncompacted bytes at which compaction starts."),
@@ -145,8 +146,9 @@ const struct config_key config_topic_table[] = {
         "Shortest time a record stays uncompacted."),
     TOPIC("min.insync.replicas", INT, "1", "min.insync.replicas", false, 1,
         INT32_MAX, NULL,
-        "With acks=all a write is refused when fewer replicas are in sync; "
-        "more than there are means all. A majority is always needed."),
+        "Writes with acks=all are rejected while fewer replicas are in sync. "
+        "A value above the replication factor means all replicas. A commit "
+        "always needs a majority."),
     TOPIC("preallocate", BOOLEAN, "false", "log.preallocate", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: segment files grow as records are written."),
@@ -161,16 +163,17 @@ const struct config_key config_topic_table[] = {
         "No effect: there is no tiered storage, so only false is accepted."),
     TOPIC("retention.bytes", LONG, "-1", "log.retention.bytes", false, -1,
         INT64_MAX, NULL,
-        "Size to which each partition is trimmed; -1 is without limit."),
+        "Size of a partition beyond which old segments are deleted; -1 for "
+        "no limit."),
     TOPIC("retention.ms", LONG, "604800000", "log.retention.ms", false, -1,
-        INT64_MAX, NULL, "Age at which records are deleted; -1 is never."),
+        INT64_MAX, NULL, "Age at which segments are deleted; -1 for no limit."),
     TOPIC("segment.bytes", INT, "1073741824", "log.segment.bytes", false, 14,
         INT32_MAX, NULL, "Size at which a new segment begins."),
     TOPIC("segment.index.bytes", INT, "10485760", "log.index.size.max.bytes",
         true, 4, INT32_MAX, NULL,
         "No effect: the segment index grows with its segment."),
     TOPIC("segment.jitter.ms", LONG, "0", "log.roll.jitter.ms", false, 0,
-        INT64_MAX, NULL, "Spread of the time at which segments roll."),
+        INT64_MAX, NULL, "Maximum jitter applied to segment.ms."),
     TOPIC("segment.ms", LONG, "604800000", "log.roll.ms", false, 1, INT64_MAX,
         NULL, "Age at which a new segment begins."),
     TOPIC("unclean.leader.election.enable", BOOLEAN, "false",
@@ -260,16 +263,16 @@ const int config_group_table_size =
 
 const struct config_key config_client_table[] = {
     CLIENT("connection_creation_rate", INT,
-        "Connections a second that a broker takes from one address."),
+        "Connections per second that a broker accepts from one address."),
     CLIENT("consumer_byte_rate", LONG,
-        "Bytes a second that a broker sends to these clients at most."),
+        "Bytes per second that a client may fetch from each broker."),
     CLIENT("controller_mutation_rate", DOUBLE,
-        "Partitions a second that these clients may create and delete."),
+        "Partitions per second that a client may create or delete."),
     CLIENT("producer_byte_rate", LONG,
-        "Bytes a second that a broker takes from these clients at most."),
+        "Bytes per second that a client may produce to each broker."),
     CLIENT("request_percentage", DOUBLE,
-        "Percent of one thread's time that a broker spends for these "
-        "clients at most."),
+        "Percentage of one thread's time that a client may use on each "
+        "broker."),
 };
 const int config_client_table_size =
     (int)(sizeof config_client_table / sizeof config_client_table[0]);
@@ -287,17 +290,17 @@ const int config_user_table_size =
 const struct config_key config_broker_table[] = {
     STATIC("admin.listener", STRING, "127.0.0.1:9644", INT64_MIN, INT64_MAX,
         NULL,
-        "HOST:PORT of metrics and health checks over HTTP, which only read; "
-        "empty: none. Whoever reaches it may read them."),
+        "HOST:PORT for metrics and health checks over HTTP, without "
+        "authentication. Empty disables it."),
     STATIC("advertised.listeners", LIST, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Addresses clients are told to use, NAME://HOST:PORT; by default "
-        "those of listeners."),
+        "Addresses that clients should connect to, as NAME://HOST:PORT. "
+        "Defaults to listeners."),
     STATIC("advertised.peer.listener", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "HOST:PORT other brokers are told to use; by default that of "
+        "HOST:PORT that other brokers should connect to. Defaults to "
         "peer.listener."),
     STATIC("allow.everyone.if.no.acl.found", BOOLEAN, "false", INT64_MIN,
         INT64_MAX, NULL,
-        "With an authorizer: what no ACL is about is open to everybody."),
+        "Allow everyone access to resources that have no ACL."),
     NO_OP("alter.config.policy.class.name", CLASS, NULL, true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: Java classes cannot be loaded, so this policy is not "
@@ -311,8 +314,8 @@ const struct config_key config_broker_table[] = {
         "No effect: copies between data directories are paced by "
         "replica.alter.log.dirs.io.max.bytes.per.second alone."),
     STATIC("authorizer.class.name", STRING, "", INT64_MIN, INT64_MAX, NULL,
-        "org.apache.kafka.metadata.authorizer.StandardAuthorizer: clients may "
-        "do what ACLs allow. Empty: everything."),
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer enables "
+        "ACLs. If empty, every operation is allowed."),
     STATIC("auto.create.topics.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX,
         NULL, "Create a topic when a client asks for one that does not exist."),
     NO_OP("auto.include.jmx.reporter", BOOLEAN, "true", true, INT64_MIN,
@@ -327,26 +330,23 @@ const struct config_key config_broker_table[] = {
     NO_OP("background.threads", INT, "10", false, INT64_MIN, INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
     STATIC("bootstrap.users.file", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "File of the users that a new cluster begins with, a line "
-        "NAME=PASSWORD for each; the same on all seeds. It counts only when "
-        "the cluster forms."),
+        "File with the initial users, one NAME=PASSWORD per line, the same "
+        "on all seeds. Used only when the cluster forms."),
     DYNAMIC("broker.dead.after.ms", LONG, "900000", 1000, INT64_MAX, NULL,
-        "A broker that nobody has heard from for so long is dead: "
-        "cluster.upkeep says what becomes of its replicas."),
+        "How long a broker must be down before cluster.upkeep recreates its "
+        "replicas elsewhere."),
     DYNAMIC("broker.disk.replace", STRING, "ask", INT64_MIN, INT64_MAX,
         "ask|once|auto",
-        "Whether a broker that comes back with an empty directory gets new "
-        "replicas in place of those it had: once: next time, for one broker "
-        "(`flotilla node replace-disk`); auto: always, where no partition needs "
-        "the old disk for a majority."),
+        "Whether a broker with an empty data directory may rejoin. ask waits "
+        "for `flotilla node replace-disk`, which sets once. auto allows it "
+        "unless a partition needs the old disk for its majority."),
     DYNAMIC("broker.drain", STRING, "none", INT64_MIN, INT64_MAX,
         "none|leaders|replicas|remove",
-        "What one broker is to lose, set while the cluster runs (`flotilla node "
-        "drain`): its leaderships, its replicas too, or all and its place in "
-        "the cluster."),
+        "What to move off one broker. remove also unregisters it. Set by "
+        "`flotilla node drain` and `flotilla node remove`."),
     DYNAMIC("broker.drain.until.ms", LONG, "0", 0, INT64_MAX, NULL,
-        "When the drain of one broker is taken back, in milliseconds since "
-        "1970; 0: never. It goes when broker.drain is changed without it."),
+        "Unix time in milliseconds at which a broker's drain ends; 0 for "
+        "never. Cleared when broker.drain is changed without it."),
     NO_OP("broker.heartbeat.interval.ms", INT, "2000", true, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: peer.ping.interval.ms and peer.silence.ms control how a "
@@ -367,19 +367,17 @@ const struct config_key config_broker_table[] = {
         "client id and IP address are enforced."),
     DYNAMIC("cluster.balance", STRING, "none", INT64_MIN, INT64_MAX,
         "none|once",
-        "once: replicas and leaderships are made even over all brokers, until "
-        "that is done (`flotilla cluster balance`)."),
+        "once evens out replicas and leaders, and then resets itself. Set by "
+        "`flotilla cluster balance`."),
     DYNAMIC("cluster.finalize.after.ms", LONG, "86400000", -1, INT64_MAX, NULL,
-        "An upgraded cluster rises to the newest level that all its brokers "
-        "support, after which none of them can go back to an older release, "
-        "when the last of them has been running this long; -1: only by "
-        "`flotilla cluster finalize`."),
+        "Time after the last broker's start at which an upgrade is finalized "
+        "automatically, preventing a rollback; -1 to wait for `flotilla "
+        "cluster finalize`."),
     DYNAMIC("cluster.upkeep", STRING, "none", INT64_MIN, INT64_MAX,
         "none|repair|auto",
-        "What the cluster moves without being asked: repair: replicas of "
-        "brokers that are dead (broker.dead.after.ms) are made anew on others, "
-        "where most of a partition is there; auto: brokers that joined get "
-        "their share as well."),
+        "Automatic moves. repair recreates the replicas of brokers that have "
+        "been down for broker.dead.after.ms. auto also gives new brokers "
+        "their share."),
     DYNAMIC("compression.gzip.level", INT, "-1", -1, 9, NULL,
         "Default of the topics' compression.gzip.level."),
     DYNAMIC("compression.lz4.level", INT, "9", 1, 17, NULL,
@@ -400,8 +398,8 @@ const struct config_key config_broker_table[] = {
     STATIC("connections.max.idle.ms", LONG, "600000", -1, INT64_MAX, NULL,
         "A client connection without requests for this long is closed."),
     STATIC("connections.max.reauth.ms", LONG, "0", 0, INT64_MAX, NULL,
-        "Who has logged in by SASL must do so again within this time, or loses "
-        "the connection; 0: only who came with a token, when that expires."),
+        "Time within which SASL clients must reauthenticate. With 0, only "
+        "clients with tokens must, when the token expires."),
     NO_OP("controlled.shutdown.enable", BOOLEAN, "true", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: a broker always hands over its leaderships when it is "
@@ -415,14 +413,14 @@ const struct config_key config_broker_table[] = {
         "No effect: a broker always hands over its leaderships when it is "
         "stopped."),
     STATIC("controller.listener.names", LIST, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Listeners of Kafka's controllers: not opened for clients; the "
-        "first gives peer.listener its default."),
+        "Kafka's controller listeners. They are not opened for clients, and "
+        "the first is the default for peer.listener."),
     NO_OP("controller.quorum.append.linger.ms", INT, "25", true, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: writes are batched while the previous fsync runs, "
         "without a timer."),
     STATIC("controller.quorum.bootstrap.servers", LIST, "", INT64_MIN,
-        INT64_MAX, NULL, "What seeds falls back to."),
+        INT64_MAX, NULL, "Used as seeds if seeds is not set."),
     NO_OP("controller.quorum.election.backoff.max.ms", INT, "1000", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: the metadata quorum uses the raft.* and peer.* "
@@ -444,34 +442,35 @@ const struct config_key config_broker_table[] = {
         "No effect: the metadata quorum uses the raft.* and peer.* "
         "timeouts, like every Raft group."),
     STATIC("controller.quorum.voters", LIST, "", INT64_MIN, INT64_MAX, NULL,
-        "ID@HOST:PORT, ...: what seeds falls back to, and where other brokers "
-        "find this one."),
+        "ID@HOST:PORT,... Used as seeds if seeds is not set, and for this "
+        "broker's advertised peer address."),
     STATIC("controller.quota.window.num", INT, "11", 1, 1000, NULL,
-        "Windows of controller.quota.window.size.seconds that clients may "
-        "save up of their controller_mutation_rate."),
+        "Number of windows over which controller_mutation_rate is measured."),
     STATIC("controller.quota.window.size.seconds", INT, "1", 1, 3600, NULL,
-        "Length of such a window."),
+        "Length of each window for controller_mutation_rate."),
     NO_OP("controller.socket.timeout.ms", INT, "30000", true, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: brokers use their own protocol with each other, with "
         "the peer.* and raft.* timeouts."),
     DYNAMIC("cordoned.log.dirs", LIST, "", INT64_MIN, INT64_MAX, NULL,
-        "Data directories that get no new replicas, or * for all; of one "
-        "broker, set while the cluster runs."),
+        "Data directories of one broker that get no new replicas, or * for "
+        "all. Set it dynamically."),
     NO_OP("create.topic.policy.class.name", CLASS, NULL, true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: Java classes cannot be loaded, so this policy is not "
         "enforced. Use ACLs."),
     STATIC("default.replication.factor", INT, "1", 1, 9, NULL,
-        "Replicas of a topic created without a number of its own."),
+        "Replication factor of topics created without one. Use 3 or 5 to "
+        "tolerate failures."),
     STATIC("delegation.token.expiry.time.ms", LONG, "86400000", 1, INT64_MAX,
-        NULL, "A delegation token that is not renewed for so long expires."),
+        NULL,
+        "Time after which a delegation token expires unless it is renewed."),
     STATIC("delegation.token.max.lifetime.ms", LONG, "604800000", 1, INT64_MAX,
         NULL, "How long a delegation token may be renewed."),
     STATIC("delegation.token.secret.key", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
-        "What the secrets of delegation tokens are made with, the same on all "
-        "brokers; unset: there are none."),
+        "Secret from which delegation tokens are derived, the same on all "
+        "brokers. If unset, tokens are disabled."),
     NO_OP("delete.records.purgatory.purge.interval.requests", INT, "1", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: a waiting request is freed when it completes; there is "
@@ -483,15 +482,15 @@ const struct config_key config_broker_table[] = {
         "No effect: brokers reach each other on peer.listener, so no client "
         "listener has to start early."),
     STATIC("fetch.max.bytes", INT, "57671680", 1024, INT32_MAX, NULL,
-        "Most bytes in the answer to one fetch."),
+        "Maximum size of a fetch response."),
     NO_OP("fetch.purgatory.purge.interval.requests", INT, "1000", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: a waiting request is freed when it completes; there is "
         "no purgatory to purge."),
     DYNAMIC("follower.replication.throttled.rate", LONG, LONG_MAX_TEXT, 0,
         INT64_MAX, NULL,
-        "Bytes a second that replicas which are new on this broker may copy "
-        "from others, in topics that name throttled replicas."),
+        "Bytes per second that new replicas on this broker may copy, in "
+        "topics with throttled replicas."),
     STATIC("group.consumer.assignors", LIST, "uniform,range", INT64_MIN,
         INT64_MAX, NULL,
         "The first entry, uniform or range, assigns the partitions of a "
@@ -499,7 +498,9 @@ const struct config_key config_broker_table[] = {
         "range to join co-partitioned topics. Members may always choose "
         "either."),
     STATIC("group.consumer.heartbeat.interval.ms", INT, "5000", 1, INT32_MAX,
-        NULL, "Heartbeat interval of a consumer group's members."),
+        NULL,
+        "Heartbeat interval of consumer group members (KIP-848). If unset, "
+        "it adapts between 1 and 5 seconds."),
     STATIC("group.consumer.max.heartbeat.interval.ms", INT, "15000",
         INT64_MIN, INT32_MAX, NULL,
         "Largest consumer.heartbeat.interval.ms that can be set for a "
@@ -508,11 +509,12 @@ const struct config_key config_broker_table[] = {
         INT64_MIN, INT32_MAX, NULL,
         "Largest consumer.session.timeout.ms that can be set for a group."),
     STATIC("group.consumer.max.size", INT, "2147483647", INT64_MIN, INT32_MAX,
-        NULL, "Members of a consumer group, at most; below 1: no limit."),
+        NULL,
+        "Maximum members of a consumer group (KIP-848); below 1 for no limit."),
     STATIC("group.consumer.migration.policy", STRING, "bidirectional",
         INT64_MIN, INT64_MAX, "disabled|upgrade|downgrade|bidirectional",
-        "Whether a group with members goes from the classic to the consumer "
-        "protocol (upgrade), back, or both."),
+        "Whether a group with members may change from the classic to the "
+        "consumer protocol (upgrade), back (downgrade), or both."),
     STATIC("group.consumer.min.heartbeat.interval.ms", INT, "5000",
         INT64_MIN, INT32_MAX, NULL,
         "Smallest consumer.heartbeat.interval.ms that can be set for a "
@@ -521,7 +523,7 @@ const struct config_key config_broker_table[] = {
         INT64_MIN, INT32_MAX, NULL,
         "Smallest consumer.session.timeout.ms that can be set for a group."),
     STATIC("group.consumer.session.timeout.ms", INT, "45000", 1, INT32_MAX, NULL,
-        "Silence after which a consumer group's member is removed."),
+        "Session timeout of consumer group members (KIP-848)."),
     NO_OP("group.coordinator.append.linger.ms", INT, "-1", true, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: writes are batched while the previous fsync runs, "
@@ -542,20 +544,21 @@ const struct config_key config_broker_table[] = {
         "How long a new group waits for more members before its first "
         "rebalance."),
     STATIC("group.max.session.timeout.ms", INT, "1800000", 0, INT32_MAX, NULL,
-        "Longest session time-out a member may ask for."),
+        "Longest session timeout that a classic group member may request."),
     STATIC("group.max.size", INT, "2147483647", 1, INT32_MAX, NULL,
-        "Most members of one group."),
+        "Maximum members of a classic group."),
     STATIC("group.min.session.timeout.ms", INT, "6000", 0, INT32_MAX, NULL,
-        "Shortest session time-out a member may ask for."),
+        "Shortest session timeout that a classic group member may request."),
     STATIC("gssapi.sasl.jaas.config", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
-        "The broker's key for Kerberos, as Java has it: "
+        "The broker's Kerberos keytab, in JAAS syntax: "
         "com.sun.security.auth.module.Krb5LoginModule required "
-        "keyTab=\"FILE\" principal=\"kafka/HOST@REALM\"; unset: the system's "
-        "keytab (KRB5_KTNAME)."),
+        "keyTab=\"FILE\" principal=\"kafka/HOST@REALM\"; Defaults to the "
+        "system keytab (KRB5_KTNAME)."),
     STATIC("gssapi.sasl.server.callback.handler.class", CLASS, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Classes of Java mean nothing here: one refuses the start."),
+        "Java classes cannot be loaded. The broker does not start if this is "
+        "set."),
     NO_OP("initial.broker.registration.timeout.ms", INT, "60000", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: a starting broker waits for the metadata quorum without "
@@ -580,8 +583,9 @@ const struct config_key config_broker_table[] = {
         "broker."),
     DYNAMIC("leader.replication.throttled.rate", LONG, LONG_MAX_TEXT, 0,
         INT64_MAX, NULL,
-        "Bytes a second that replicas which are new on other brokers may copy, "
-        "in topics that name throttled replicas; the least of all brokers counts."),
+        "Bytes per second that new replicas on other brokers may copy, in "
+        "topics with throttled replicas. The lowest value among the brokers "
+        "applies."),
     STATIC("listener.security.protocol.map", STRING,
         "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,"
         "SASL_PLAINTEXT:SASL_PLAINTEXT", INT64_MIN, INT64_MAX, NULL,
@@ -591,8 +595,8 @@ const struct config_key config_broker_table[] = {
         "Addresses to listen on for clients, NAME://HOST:PORT; an empty "
         "host is every interface."),
     STATIC("log.buffer.bytes", LONG, "268435456", 1048576, INT64_MAX, NULL,
-        "Bound of the log buffer in memory, per shard; one record batch counts "
-        "for a quarter of it at most."),
+        "Memory limit for recent records, per shard. One batch counts as at "
+        "most a quarter of it."),
     NO_OP("log.cleaner.backoff.ms", LONG, "15000", false, INT64_MIN, INT64_MAX,
         NULL,
         "No effect: each shard compacts one partition at a time in the "
@@ -636,8 +640,8 @@ const struct config_key config_broker_table[] = {
         "No effect: Raft elects new leaders for the partitions of a failed "
         "data directory without the controller."),
     STATIC("log.dirs", LIST, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Directories of this broker's data, one for each disk. The first has the "
-        "write-ahead log and the metadata; replicas are spread over all."),
+        "Data directories, one per disk. The first holds the write-ahead log "
+        "and the metadata. Replicas are spread over all."),
     NO_OP("log.flush.interval.messages", LONG, LONG_MAX_TEXT, false, 1,
         INT64_MAX, NULL,
         "No effect: a majority of the replicas always fsyncs a record "
@@ -658,8 +662,7 @@ const struct config_key config_broker_table[] = {
         "No effect: offsets are recovered from the Raft log, not from "
         "Kafka's checkpoint files."),
     DYNAMIC("log.format", STRING, "text", INT64_MIN, INT64_MAX, "text|json",
-        "What the broker's own log is written as: key=value words, or a JSON "
-        "object a line."),
+        "Format of the broker's log messages."),
     NO_OP("log.index.interval.bytes", INT, "4096", false, 0, INT32_MAX, NULL,
         "No effect: the segment index has an entry for every batch."),
     NO_OP("log.index.size.max.bytes", INT, "10485760", false, 4, INT32_MAX,
@@ -667,7 +670,7 @@ const struct config_key config_broker_table[] = {
         "No effect: the segment index grows with its segment."),
     DYNAMIC("log.level", STRING, "info", INT64_MIN, INT64_MAX,
         "debug|info|warn|error",
-        "Least severe lines that the broker's own log has."),
+        "Lowest severity of log messages to write."),
     NO_OP("log.local.retention.bytes", LONG, "-2", false, -2, INT64_MAX, NULL,
         "No effect: there is no tiered storage, so the ordinary retention "
         "settings apply to all data."),
@@ -702,31 +705,27 @@ const struct config_key config_broker_table[] = {
         "Default of the topics' retention.bytes."),
     STATIC("log.retention.check.interval.ms", LONG, "300000", 1, INT64_MAX,
         NULL,
-        "Longest time until retention looks for segments to delete again; it "
-        "is never more than 5 seconds."),
+        "Interval between retention checks, capped at 5 seconds."),
     STATIC("log.retention.hours", INT, "168", -1, INT32_MAX, NULL,
-        "Age in hours at which records are deleted; log.retention.minutes "
-        "and log.retention.ms come first."),
+        "Retention time in hours, unless log.retention.minutes or "
+        "log.retention.ms is set."),
     STATIC("log.retention.minutes", INT, NULL, -1, INT32_MAX, NULL,
-        "Age in minutes at which records are deleted; log.retention.ms "
-        "comes first."),
+        "Retention time in minutes, unless log.retention.ms is set."),
     DYNAMIC("log.retention.ms", LONG, NULL, -1, INT64_MAX, NULL,
         "Default of the topics' retention.ms."),
     STATIC("log.roll.hours", INT, "168", 1, INT32_MAX, NULL,
-        "Age in hours at which a new segment begins; log.roll.ms comes "
-        "first."),
+        "Age in hours at which a new segment begins, unless log.roll.ms is "
+        "set."),
     STATIC("log.roll.jitter.hours", INT, "0", 0, INT32_MAX, NULL,
-        "Spread in hours of the time at which segments roll; "
-        "log.roll.jitter.ms comes first."),
+        "Maximum jitter of log.roll.hours, unless log.roll.jitter.ms is set."),
     DYNAMIC("log.roll.jitter.ms", LONG, NULL, 0, INT64_MAX, NULL,
         "Default of the topics' segment.jitter.ms."),
     DYNAMIC("log.roll.ms", LONG, NULL, 1, INT64_MAX, NULL,
         "Default of the topics' segment.ms."),
     STATIC("log.scrub.max.bytes.per.second", LONG, "4194304", 0, INT64_MAX,
         NULL,
-        "How much of what is stored each shard reads in the background, round "
-        "and round, to find damaged bytes and to repair them from other "
-        "replicas; 0: none."),
+        "Rate at which each shard rereads stored data to find and repair "
+        "corruption; 0 disables the scrub."),
     DYNAMIC("log.segment.bytes", INT, "1073741824", 14, INT32_MAX, NULL,
         "Default of the topics' segment.bytes."),
     NO_OP("log.segment.delete.delay.ms", LONG, "60000", false, 0, INT64_MAX,
@@ -734,19 +733,18 @@ const struct config_key config_broker_table[] = {
         "No effect: a deleted segment is removed without a fixed delay."),
     DYNAMIC("max.connection.creation.rate", INT, "2147483647", INT64_MIN,
         INT32_MAX, NULL,
-        "Most new client connections a second of this broker; others wait "
-        "their turn. Below 1: no limit."),
+        "Maximum new client connections per second; others wait. Below 1 for "
+        "no limit."),
     DYNAMIC("max.connections", INT, "2147483647", 0, INT32_MAX, NULL,
-        "Most client connections of this broker; others are closed at once."),
+        "Maximum client connections; further ones are closed."),
     DYNAMIC("max.connections.per.ip", INT, "2147483647", 0, INT32_MAX, NULL,
-        "Most client connections from one address; others are closed at "
-        "once."),
+        "Maximum client connections from one address; further ones are "
+        "closed."),
     DYNAMIC("max.connections.per.ip.overrides", STRING, "", INT64_MIN,
         INT64_MAX, NULL,
-        "Most client connections from addresses of their own, "
-        "ADDRESS:NUMBER,..."),
+        "Exceptions to max.connections.per.ip, as ADDRESS:NUMBER,..."),
     STATIC("max.incremental.fetch.session.cache.slots", INT, "1000", 0,
-        INT32_MAX, NULL, "Most fetch sessions this broker remembers."),
+        INT32_MAX, NULL, "Maximum number of fetch sessions."),
     DYNAMIC("message.max.bytes", INT, "1048588", 0, INT32_MAX, NULL,
         "Default of the topics' max.message.bytes."),
     NO_OP("metadata.log.dir", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
@@ -781,8 +779,9 @@ const struct config_key config_broker_table[] = {
         "automatically."),
     DYNAMIC("metadata.voter", STRING, "auto", INT64_MIN, INT64_MAX,
         "auto|always|never",
-        "Whether one broker votes on the metadata, set while the cluster runs: "
-        "auto: the cluster chooses; always: unless it is drained or dead."),
+        "Whether one broker votes in the metadata group. With auto the "
+        "cluster decides; with always it votes unless drained or dead. Set "
+        "it dynamically."),
     NO_OP("metric.reporters", LIST, "", false, INT64_MIN, INT64_MAX, NULL,
         "No effect: there is no JMX or Java metric reporter. Prometheus "
         "metrics are served on admin.listener."),
@@ -800,19 +799,18 @@ const struct config_key config_broker_table[] = {
     DYNAMIC("min.insync.replicas", INT, "1", 1, INT32_MAX, NULL,
         "Default of the topics' min.insync.replicas."),
     DYNAMIC("moves.bytes.per.second", LONG, "0", 0, INT64_MAX, NULL,
-        "How much of the replicas that move a broker receives; 0: as much as "
-        "leaves producers at most twice the latency that they had."),
+        "Rate at which each broker receives moving replicas. 0 adapts it to "
+        "keep produce latency within twice its baseline."),
     DYNAMIC("moves.paused", BOOLEAN, "false", INT64_MIN, INT64_MAX, NULL,
-        "No replica begins to move, and nothing of those that do is copied "
-        "(`flotilla plan pause`)."),
+        "Pause all replica moves. Set by `flotilla plan pause`."),
     STATIC("node.id", INT, "1", 0, INT32_MAX, NULL,
-        "Number of this broker, its own within the cluster."),
+        "Id of this broker, unique in the cluster."),
     NO_OP("num.io.threads", INT, "8", false, 1, INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
     NO_OP("num.network.threads", INT, "3", false, 1, INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
     STATIC("num.partitions", INT, "1", 1, 100000, NULL,
-        "Partitions of a topic created without a number of its own."),
+        "Number of partitions of topics created without one."),
     NO_OP("num.recovery.threads.per.data.dir", INT, "2", false, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
@@ -825,23 +823,23 @@ const struct config_key config_broker_table[] = {
         "records."),
     STATIC("oauthbearer.sasl.jaas.config", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
-        "May say by ssl.truststore.location=\"FILE\" whom to believe that the "
-        "keys of tokens are fetched from (JKS, PKCS12 or PEM, with "
-        "ssl.truststore.password); else the system's authorities."),
+        "JAAS options. ssl.truststore.location and ssl.truststore.password "
+        "set the CAs that verify the JWKS endpoint. Defaults to the system's "
+        "CAs."),
     STATIC("oauthbearer.sasl.server.callback.handler.class", CLASS, NULL,
         INT64_MIN, INT64_MAX, NULL,
-        "Classes of Java mean nothing here: any but Kafka's own "
-        "OAuthBearerValidatorCallbackHandler refuses the start."),
+        "Java classes cannot be loaded. The broker does not start with any "
+        "class but Kafka's own."),
     STATIC("offset.metadata.max.bytes", INT, "4096", 0, INT32_MAX, NULL,
-        "Longest note a client may store beside a committed offset, in "
-        "characters."),
+        "Maximum length, in characters, of the metadata of a committed "
+        "offset."),
     NO_OP("offsets.commit.timeout.ms", INT, "5000", true, 1, INT32_MAX, NULL,
         "No effect: an offset commit waits until a majority has stored it "
         "or the coordinator loses its leadership."),
     NO_OP("offsets.load.buffer.size", INT, "5242880", true, 1, INT32_MAX, NULL,
         "No effect: a new coordinator reads its log in steps of 1 MiB."),
     STATIC("offsets.retention.check.interval.ms", LONG, "600000", 1, INT64_MAX,
-        NULL, "How often offsets that are too old are looked for."),
+        NULL, "Interval between checks for expired offsets."),
     STATIC("offsets.retention.minutes", INT, "10080", 1, INT32_MAX, NULL,
         "How long offsets of an empty group are kept."),
     NO_OP("offsets.topic.compression.codec", INT, "0", true, 0, 4, NULL,
@@ -854,7 +852,7 @@ const struct config_key config_broker_table[] = {
     STATIC("offsets.topic.segment.bytes", INT, "104857600", 1, INT32_MAX, NULL,
         "Size of the segments of __consumer_offsets."),
     STATIC("open.files.max", INT, "1024", 16, 1000000, NULL,
-        "Most segment files kept open, per shard."),
+        "Maximum open segment files, per shard."),
     NO_OP("password.encoder.secret", PASSWORD, NULL, true, INT64_MIN, INT64_MAX,
         NULL,
         "No effect: Kafka used it for secrets in ZooKeeper, and Kafka 4 "
@@ -865,26 +863,26 @@ const struct config_key config_broker_table[] = {
     STATIC("peer.ping.interval.ms", INT, "100", 10, 60000, NULL,
         "How often brokers ping each other."),
     STATIC("peer.queue.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
-        "Most bytes queued for one peer; what is beyond is sent again "
+        "Maximum bytes queued for one peer. Messages beyond that are resent "
         "later."),
     STATIC("peer.silence.ms", INT, "600", 50, 600000, NULL,
-        "A broker that has been silent this long is taken for down."),
+        "Timeout after which a silent broker is considered down."),
     STATIC("peer.tls", STRING, "off", INT64_MIN, INT64_MAX,
         "off|accept|required",
-        "Whether brokers talk in TLS, each showing a certificate for its host "
-        "(listener.name.peer.ssl...); accept: also in plain text, on the way "
-        "from one to the other."),
+        "Mutual TLS between brokers, configured by listener.name.peer.ssl.*. "
+        "accept also allows plaintext, for a rolling migration."),
     STATIC("plain.sasl.jaas.config", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Users of the mechanism PLAIN and their passwords, besides those of "
-        "`flotilla user create`, as Java has them: "
+        "PLAIN users, in addition to those of `flotilla user create`, in "
+        "JAAS syntax: "
         "org.apache.kafka.common.security.plain.PlainLoginModule required "
         "user_NAME=\"PASSWORD\" ...;"),
     STATIC("plain.sasl.server.callback.handler.class", CLASS, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Classes of Java mean nothing here: one refuses the start."),
+        "Java classes cannot be loaded. The broker does not start if this is "
+        "set."),
     STATIC("principal.builder.class", CLASS, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Classes of Java mean nothing here: any but Kafka's own refuses the "
-        "start."),
+        "Java classes cannot be loaded. The broker does not start with any "
+        "class but Kafka's own."),
     STATIC("process.roles", LIST, "broker,controller", INT64_MIN, INT64_MAX,
         "broker|controller",
         "controller, with only a controller listener: the node votes on the "
@@ -904,24 +902,25 @@ const struct config_key config_broker_table[] = {
         "No effect: request.memory.bytes limits queued requests, by size "
         "instead of by count."),
     STATIC("quota.window.num", INT, "11", 1, 1000, NULL,
-        "Windows of quota.window.size.seconds over which the rates of clients "
-        "with quotas are measured."),
+        "Number of windows over which client quotas are measured."),
     STATIC("quota.window.size.seconds", INT, "1", 1, 3600, NULL,
-        "Length of such a window."),
+        "Length of each quota window."),
     STATIC("raft.election.timeout.ms", INT, "2500", 100, 600000, NULL,
-        "An election begins when a leader was not heard of for this long."),
+        "Time without contact with a leader after which an election starts. "
+        "peer.silence.ms usually detects a failure sooner."),
     STATIC("raft.heartbeat.interval.ms", INT, "500", 10, 60000, NULL,
-        "How often an idle leader makes itself heard."),
+        "Interval between an idle leader's heartbeats."),
     STATIC("raft.rest.after.ms", INT, "3000", 0, 3600000, NULL,
-        "A partition idle for so long needs no heartbeats; 0: never."),
+        "Idle time after which a partition stops sending heartbeats; 0 for "
+        "never."),
     STATIC("raft.tick.interval.ms", INT, "50", 5, 1000, NULL,
-        "Resolution of all timers of the replicated logs."),
+        "Resolution of the Raft timers."),
     STATIC("read.memory.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
-        "Memory for file reads under way, per shard."),
+        "Memory for fetches from disk, per shard. Up to twice this can be in "
+        "use."),
     DYNAMIC("replica.alter.log.dirs.io.max.bytes.per.second", LONG,
         LONG_MAX_TEXT, 0, INT64_MAX, NULL,
-        "What replicas that go to another data directory may copy in a "
-        "second, on each broker."),
+        "Rate at which a broker copies replicas between its data directories."),
     NO_OP("replica.fetch.backoff.ms", INT, "1000", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: followers do not fetch; the Raft leader sends them "
@@ -947,10 +946,11 @@ const struct config_key config_broker_table[] = {
         "No effect: offsets are recovered from the Raft log, not from "
         "Kafka's checkpoint files."),
     STATIC("replica.lag.time.max.ms", LONG, "30000", INT64_MIN, INT64_MAX, NULL,
-        "A replica that has not been at the end of its leader's log for so "
-        "long is not in sync."),
+        "A follower leaves the ISR if it has not caught up with its leader "
+        "for this long."),
     STATIC("replica.selector.class", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Which replica a consumer with a rack reads from."),
+        "org.apache.kafka.common.replica.RackAwareReplicaSelector lets "
+        "consumers fetch from a follower in their rack."),
     NO_OP("replica.socket.receive.buffer.bytes", INT, "65536", true, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: the operating system sizes socket buffers."),
@@ -967,8 +967,8 @@ const struct config_key config_broker_table[] = {
         "No effect: replica moves are paced by the throttled rates and "
         "moves.bytes.per.second alone."),
     STATIC("request.memory.bytes", LONG, "134217728", 1048576, INT64_MAX, NULL,
-        "Memory for requests being read and served, per shard; beyond it "
-        "connections are not read."),
+        "Memory limit for requests and responses, per shard. At the limit, "
+        "the broker stops reading from connections."),
     NO_OP("request.timeout.ms", INT, "30000", true, INT64_MIN, INT32_MAX, NULL,
         "No effect: brokers use their own protocol with each other, with "
         "the peer.* and raft.* timeouts."),
@@ -977,8 +977,8 @@ const struct config_key config_broker_table[] = {
         "No effect: broker ids are never generated. Set node.id."),
     STATIC("sasl.enabled.mechanisms", LIST, "GSSAPI", INT64_MIN, INT64_MAX,
         NULL,
-        "How clients of SASL listeners say who they are: PLAIN, SCRAM-SHA-256, "
-        "SCRAM-SHA-512, OAUTHBEARER, GSSAPI (Kerberos)."),
+        "SASL mechanisms to offer: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, "
+        "OAUTHBEARER, GSSAPI (Kerberos)."),
     NO_OP("sasl.kerberos.kinit.cmd", STRING, "/usr/bin/kinit", false, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: the broker only accepts Kerberos tickets, using its "
@@ -989,13 +989,13 @@ const struct config_key config_broker_table[] = {
         "keytab, and has none to renew."),
     STATIC("sasl.kerberos.principal.to.local.rules", LIST, "DEFAULT", INT64_MIN,
         INT64_MAX, NULL,
-        "How names of Kerberos become users: DEFAULT takes the first part of "
-        "names of the own realm, RULE:[1:$1@$0](.*@OTHER)s/@.*// the same of "
-        "another."),
+        "Rules that map Kerberos principals to users. DEFAULT takes the "
+        "first component of principals in the default realm. For another "
+        "realm, use a rule such as RULE:[1:$1@$0](.*@OTHER)s/@.*//"),
     STATIC("sasl.kerberos.service.name", STRING, NULL, INT64_MIN, INT64_MAX,
         NULL,
-        "What brokers are called in Kerberos where gssapi.sasl.jaas.config has "
-        "no principal; unset: kafka."),
+        "The brokers' Kerberos service name, if gssapi.sasl.jaas.config has "
+        "no principal. Defaults to kafka."),
     NO_OP("sasl.kerberos.ticket.renew.jitter", DOUBLE, "0.05", false, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: the broker only accepts Kerberos tickets, using its "
@@ -1013,17 +1013,16 @@ const struct config_key config_broker_table[] = {
         "The mechanism of a SASL inter-broker listener; it must be set to "
         "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512."),
     STATIC("sasl.oauthbearer.clock.skew.seconds", INT, "30", 0, INT32_MAX, NULL,
-        "How much clocks of brokers and of who issues tokens may differ."),
+        "Allowed clock difference between the broker and the token issuer."),
     STATIC("sasl.oauthbearer.expected.audience", LIST, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Tokens must be for one of these (aud); unset: they must name "
-        "no audience."),
+        "Accepted audiences (aud). If unset, a token must have no audience."),
     STATIC("sasl.oauthbearer.expected.issuer", STRING, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Tokens must be of this issuer (iss); unset: of anybody with a key."),
+        "Required issuer (iss). If unset, any issuer is accepted."),
     STATIC("sasl.oauthbearer.jwks.endpoint.refresh.ms", LONG, "3600000", 1000,
         INT64_MAX, NULL,
-        "How often the keys are fetched again; a file is read every second."),
+        "Interval between JWKS requests. A file is checked every second."),
     NO_OP("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", LONG, "10000",
         true, 0, INT64_MAX, NULL,
         "No effect: the broker retries a failed JWKS request on its own "
@@ -1034,20 +1033,21 @@ const struct config_key config_broker_table[] = {
         "schedule, and keeps the keys that it has."),
     STATIC("sasl.oauthbearer.jwks.endpoint.url", STRING, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Where the keys are by which tokens are signed (JWKS): https://..., "
-        "http://... (not secure), or file:///etc/flotilla/keys.json."),
+        "URL of the token signing keys (JWKS): https://..., http://... (not "
+        "secure), or file:///etc/flotilla/keys.json."),
     STATIC("sasl.oauthbearer.jwt.validator.class", CLASS,
         "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
         INT64_MIN, INT64_MAX, NULL,
-        "Classes of Java mean nothing here: any but Kafka's own refuses the "
-        "start."),
+        "Java classes cannot be loaded. The broker does not start with any "
+        "class but Kafka's own."),
     STATIC("sasl.oauthbearer.scope.claim.name", STRING, "scope", INT64_MIN,
         INT64_MAX, NULL, "The claim with a token's scope."),
     STATIC("sasl.oauthbearer.sub.claim.name", STRING, "sub", INT64_MIN,
-        INT64_MAX, NULL, "The claim with the user whose token it is."),
+        INT64_MAX, NULL, "The claim with the user name."),
     STATIC("sasl.server.callback.handler.class", CLASS, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Classes of Java mean nothing here: one refuses the start."),
+        "Java classes cannot be loaded. The broker does not start if this is "
+        "set."),
     STATIC("scram-sha-256.sasl.jaas.config", PASSWORD, NULL, INT64_MIN,
         INT64_MAX, NULL,
         "The username and password with which brokers authenticate to each "
@@ -1060,21 +1060,20 @@ const struct config_key config_broker_table[] = {
     NO_OP("security.providers", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
         "No effect: Java security providers cannot be loaded."),
     STATIC("seeds", LIST, "", INT64_MIN, INT64_MAX, NULL,
-        "Peer addresses HOST:PORT of the brokers that form the cluster at "
-        "its first start, this one among them, or of some of a cluster that "
-        "this one is to join; else those of controller.quorum.voters; none: a "
-        "cluster of one."),
+        "Peer addresses (HOST:PORT) of all brokers that form the cluster, "
+        "including this one, or of some members of the cluster to join. "
+        "Defaults to controller.quorum.voters. Without seeds, a new broker "
+        "forms a cluster of its own."),
     STATIC("settle.bytes", INT, "4194304", 4096, INT32_MAX, NULL,
-        "Bytes of a partition that wait in the write-ahead log before they "
-        "move to its segment; fewer where many partitions are written to."),
+        "Bytes of a partition in the write-ahead log that trigger a flush to "
+        "its segment. Lowered when many partitions are active."),
     STATIC("settle.interval.ms", INT, "2000", 10, 600000, NULL,
-        "Longest time records wait in the write-ahead log before they move "
-        "to their segment; longer where thousands of partitions are written "
-        "to."),
+        "Time after which records are flushed from the write-ahead log to "
+        "their segment. Raised when thousands of partitions are active."),
     STATIC("shards", INT, "0", 0, 256, NULL,
-        "Threads that serve partitions; 0: as many as the data directory was "
-        "written with, half of the cores for a new one. Another number takes "
-        "effect at the next start, which moves the logs."),
+        "Number of threads that serve partitions. 0 keeps the data "
+        "directory's number, or uses half of the cores for a new directory. "
+        "A change redistributes the write-ahead logs at the next start."),
     NO_OP("socket.listen.backlog.size", INT, "50", true, 1, INT32_MAX, NULL,
         "No effect: the broker uses a fixed, large backlog, which "
         "net.core.somaxconn caps."),
@@ -1082,7 +1081,7 @@ const struct config_key config_broker_table[] = {
         NULL,
         "No effect: the operating system sizes socket buffers."),
     STATIC("socket.request.max.bytes", INT, "104857600", 1, INT32_MAX, NULL,
-        "Largest request that is read."),
+        "Maximum size of a request."),
     NO_OP("socket.send.buffer.bytes", INT, "102400", true, -1, INT32_MAX, NULL,
         "No effect: the operating system sizes socket buffers."),
     NO_OP("ssl.allow.dn.changes", BOOLEAN, "false", true, INT64_MIN, INT64_MAX,
@@ -1092,12 +1091,12 @@ const struct config_key config_broker_table[] = {
         NULL,
         "No effect: a renewed certificate may always have different names."),
     STATIC("ssl.cipher.suites", LIST, "", INT64_MIN, INT64_MAX, NULL,
-        "Ciphers by their names at IANA; empty: those that are safe."),
+        "Cipher suites, by IANA name. Empty selects secure defaults."),
     STATIC("ssl.client.auth", STRING, "none", INT64_MIN, INT64_MAX,
         "required|requested|none",
-        "Whether clients show certificates, which are checked against "
-        "ssl.truststore; of SASL_SSL only listener.name.NAME.ssl.client.auth "
-        "counts. Brokers always do (peer.tls)."),
+        "Whether clients must present a certificate that the truststore "
+        "verifies. SASL_SSL listeners use only "
+        "listener.name.NAME.ssl.client.auth."),
     STATIC("ssl.enabled.protocols", LIST, "TLSv1.2,TLSv1.3", INT64_MIN,
         INT64_MAX, "TLSv1.2|TLSv1.3", "Versions of TLS that clients may use."),
     STATIC("ssl.endpoint.identification.algorithm", STRING, "https", INT64_MIN,
@@ -1105,29 +1104,30 @@ const struct config_key config_broker_table[] = {
         "Empty: brokers do not verify each other's host names. If peer.tls is "
         "set, they always do."),
     STATIC("ssl.engine.factory.class", CLASS, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Classes of Java mean nothing here: one refuses the start."),
+        "Java classes cannot be loaded. The broker does not start if this is "
+        "set."),
     STATIC("ssl.key.password", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Opens the private key."),
+        "Password of the private key."),
     NO_OP("ssl.keymanager.algorithm", STRING, "SunX509", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: Java security providers cannot be loaded."),
     STATIC("ssl.keystore.certificate.chain", PASSWORD, NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "The certificate and who signed it, as PEM, in place of a file."),
+        "The certificate chain as PEM text, instead of a file."),
     STATIC("ssl.keystore.key", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
-        "The private key as PEM, in place of a file."),
+        "The private key as PEM text, instead of a file."),
     STATIC("ssl.keystore.location", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
         "File with the broker's certificate and private key, read again when "
         "it changes."),
     STATIC("ssl.keystore.password", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Opens a JKS or PKCS12 file."),
+        "Password of a JKS or PKCS12 keystore."),
     STATIC("ssl.keystore.type", STRING, "JKS", INT64_MIN, INT64_MAX, NULL,
         "PEM, PKCS12 or JKS. With JKS, the format is detected from the file."),
     STATIC("ssl.principal.mapping.rules", STRING, "DEFAULT", INT64_MIN,
         INT64_MAX, NULL,
-        "How the names in a client's certificate become its user: "
-        "RULE:PATTERN/REPLACEMENT/ with L or U behind it, or DEFAULT, as they "
-        "are; the first of them that fits."),
+        "Rules that map a certificate's subject to a user; the first match "
+        "applies. A rule is RULE:PATTERN/REPLACEMENT/ with an optional L or "
+        "U, or DEFAULT for the whole subject."),
     NO_OP("ssl.protocol", STRING, "TLSv1.3", true, INT64_MIN, INT64_MAX, NULL,
         "No effect: ssl.enabled.protocols selects the TLS versions."),
     NO_OP("ssl.provider", STRING, NULL, true, INT64_MIN, INT64_MAX, NULL,
@@ -1137,20 +1137,19 @@ const struct config_key config_broker_table[] = {
         "No effect: Java security providers cannot be loaded."),
     STATIC("ssl.trustmanager.algorithm", STRING, "PKIX", INT64_MIN, INT64_MAX,
         NULL,
-        "Certificates are checked by the truststore alone: any but Java's own "
-        "refuses the start."),
+        "Only the truststore verifies certificates. The broker does not "
+        "start with any algorithm but Java's own."),
     STATIC("ssl.truststore.certificates", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
-        "Who signs the certificates of clients, as PEM, in place of a file."),
+        "Trusted CA certificates as PEM text, instead of a file."),
     STATIC("ssl.truststore.location", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "File with those who sign the certificates of clients, read again when "
-        "it changes."),
+        "File with the trusted CA certificates, read again when it changes."),
     STATIC("ssl.truststore.password", PASSWORD, NULL, INT64_MIN, INT64_MAX,
-        NULL, "Opens a JKS or PKCS12 file."),
+        NULL, "Password of a JKS or PKCS12 truststore."),
     STATIC("ssl.truststore.type", STRING, "JKS", INT64_MIN, INT64_MAX, NULL,
         "As ssl.keystore.type."),
     STATIC("super.users", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "Who may do everything: User:admin;User:other."),
+        "Users that bypass ACLs, as in User:admin;User:other."),
     NO_OP("telemetry.max.bytes", INT, "1048576", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: client telemetry (KIP-714) is not supported."),
@@ -1159,7 +1158,7 @@ const struct config_key config_broker_table[] = {
         "No effect: a transaction is always aborted within a second of its "
         "timeout."),
     STATIC("transaction.max.timeout.ms", INT, "900000", 1, INT32_MAX, NULL,
-        "Longest time-out of a transaction that a client may ask for."),
+        "Longest transaction timeout that a producer may request."),
     NO_OP("transaction.partition.verification.enable", BOOLEAN, "true", false,
         INT64_MIN, INT64_MAX, NULL,
         "No effect: the broker always verifies that a partition belongs to "
@@ -1183,8 +1182,7 @@ const struct config_key config_broker_table[] = {
         INT64_MIN, INT64_MAX, NULL,
         "No effect: two-phase commit (KIP-939) is not supported."),
     STATIC("transactional.id.expiration.ms", INT, "604800000", 1, INT32_MAX,
-        NULL, "Transactional ids are forgotten when nobody used them for so "
-        "long."),
+        NULL, "Time after which an unused transactional id expires."),
     NO_OP("unclean.leader.election.enable", BOOLEAN, "false", false, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: a replica that lacks acknowledged records is never "
@@ -1198,10 +1196,10 @@ const struct config_key config_broker_table[] = {
         "No effect: there are no unstable API or feature versions to "
         "enable."),
     STATIC("wal.apart.bytes", INT, "131072", 8192, INT32_MAX, NULL,
-        "Batches from this size on are written once, to their segments, and "
-        "not to the write-ahead log as well."),
+        "Batches of at least this size bypass the write-ahead log, and are "
+        "written directly to their segments."),
     STATIC("wal.bytes.max", LONG, "1073741824", 4194304, INT64_MAX, NULL,
-        "Bound of all files of the write-ahead log, per shard."),
+        "Maximum total size of the write-ahead log, per shard."),
     STATIC("wal.file.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
         "Size of one file of the write-ahead log."),
     STATIC("zookeeper.connect", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
