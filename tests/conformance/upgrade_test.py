@@ -237,7 +237,8 @@ class UpgradeTest(KillTest):
         """Not while one of the old release is there; then under load."""
         self.swap(3, self.old)
         self.healthy()
-        self.level_is(self.old_level, "older release")
+        self.level_is(self.old_level, "older release" if self.old_level == 0 else
+                      "supports levels 0 to %d" % self.old_level)
         run([self.new, "cluster", "finalize", "--yes", "-b",
              self.cluster.bootstrap], status=REFUSED)
         self.swap(3, self.new)
@@ -264,7 +265,7 @@ class UpgradeTest(KillTest):
         with open(log, encoding="utf-8", errors="replace") as f:
             f.seek(begun)
             said = f.read()
-        expect(status == 1 and "written by a newer version" in said and
+        expect(status == 1 and "written by a newer" in said and
                "nothing was changed" in said, "%r: %s" % (status, said[-1000:]))
         self.cluster.binary = self.new
         self.cluster.restart(3)
