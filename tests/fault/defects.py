@@ -109,6 +109,11 @@ def main() -> int:
         found = locate(ROOT, defect)
         if isinstance(found, str):
             bad.append(found)
+    with open(os.path.join(HERE, "mutants.md"), encoding="utf-8") as f:
+        page = f.read()
+    bad += [f"mutants.md has no row for {d.name}: run `make mutants ONLY={d.name} WRITE=1`"
+            for d in defects_read(os.path.join(HERE, "mutants.txt"))
+            if f"| {d.name} |" not in page]
     for line in bad:
         print(line)
     print(f"{len(defects) - len(bad)} passed, {len(bad)} failed")
