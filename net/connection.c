@@ -775,20 +775,22 @@ static void tick(struct env_timer *timer)
     bool crowded = env_is_crowded(all->env);
     /* Without connections other shards may not even be open. */
     bool wanted =
-        all->list != NULL && (all->n_short > 0 || all->paused != NULL ||
-                              (all->options.is_short != NULL &&
-                               all->options.is_short(all->options.shard)));
+        all->list != NULL &&
+        (all->n_short > 0 || (all->options.is_short != NULL &&
+                              all->options.is_short(all->options.shard)));
     DL_FOREACH_SAFE(all->list, c, tmp)
     {
         if (c->ended) {
             continue;
         }
+        /* Only a response that is being written can keep others paused. */
+        bool may_block = all->paused != NULL && c->writing;
         if (has_stalled(c, now)) {
             connection_complain(c, NULL,
                                 "half a request, and others wait for "
                                 "its memory");
             connection_end(c);
-        } else if (is_not_taking(c, now, wanted)) {
+        } else if (is_not_taking(c, now, wanted || may_block)) {
             connection_complain(c, NULL,
                                 "it does not take its answer, and others "
                                 "wait for its memory");

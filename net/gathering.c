@@ -11,9 +11,13 @@
 
 #define SMALL_RESPONSE ((size_t)64 << 10)
 
-static size_t budget(const struct connections *all)
+/* The part of the budget that a response of this size may use. A quarter is
+ * reserved for ordinary responses, since a slow client can keep the large ones
+ * paused for long. */
+static size_t budget(const struct connections *all, size_t size)
 {
-    return all->options.memory_max / 2;
+    size_t whole = all->options.memory_max / 2, reserve = whole / 4;
+    return size <= reserve / 8 ? whole : whole - reserve;
 }
 
 static void set_gathered(struct slot *s, size_t bytes)
@@ -35,7 +39,7 @@ static bool admit(struct slot *s)
     if (all->gatherer == s || wanted <= SMALL_RESPONSE) {
         return true;
     }
-    if (all->gathered - s->gathered + wanted <= budget(all)) {
+    if (all->gathered - s->gathered + wanted <= budget(all, wanted)) {
         set_gathered(s, wanted);
         return true;
     }

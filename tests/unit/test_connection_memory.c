@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "net/connection.h"
 #include "schema/apis.h"
+#include "schema/describe_groups.h"
 #include "schema/header.h"
 #include "schema/heartbeat.h"
 #include "schema/list_groups.h"
@@ -23,10 +24,29 @@ static struct sim *sim;
 static struct sim_node *server, *host;
 static struct connections *all;
 static bool is_short;
+static size_t memory_max;
 
 /* ---- the server: short answers, and some of 50 KB ------------------------ */
+static size_t gathers; /* bytes that the next DescribeGroups needs */
+static struct request *gathered[8];
+static int n_gathered;
+
+/* Takes its memory, and stays unanswered. */
+static void gather(void *arg)
+{
+    struct request *rq = arg;
+    if (request_may_gather(rq, *(size_t *)rq->handler_data, gather, rq)) {
+        gathered[n_gathered++] = rq;
+    }
+}
 static void handle(struct request *rq)
 {
+    if (rq->api_key == API_DESCRIBE_GROUPS) {
+        rq->handler_data = arena_alloc(&rq->arena, sizeof gathers);
+        *(size_t *)rq->handler_data = gathers;
+        gather(rq);
+        return;
+    }
     if (rq->api_key == API_LIST_GROUPS) {
         static char name[GROUP_NAME];
         struct list_groups_response a;
@@ -46,7 +66,8 @@ static void handle(struct request *rq)
 }
 static bool has_handler(int16_t key)
 {
-    return key == API_HEARTBEAT || key == API_LIST_GROUPS;
+    return key == API_HEARTBEAT || key == API_LIST_GROUPS ||
+           key == API_DESCRIBE_GROUPS;
 }
 static bool ask_short(struct broker_shard *shard)
 {
@@ -68,7 +89,7 @@ static void boot_server(struct env *env, void *arg)
         .request_max_bytes = 100 << 20,
         .idle_max_ms = 600000,
         .connections_max = 1000,
-        .memory_max = MEMORY_MAX,
+        .memory_max = memory_max,
         .is_short = ask_short,
     };
     struct env_listener *l;
@@ -160,6 +181,13 @@ static void act_greedy(struct client *c)
 {
     c->asked_ms = env_now_ms(c->env);
     send_request(c, API_LIST_GROUPS);
+}
+
+/* The second response waits behind the first. */
+static void act_gather(struct client *c)
+{
+    send_request(c, API_DESCRIBE_GROUPS);
+    send_request(c, API_HEARTBEAT);
 }
 
 static void on_timer(struct env_timer *timer)
@@ -255,15 +283,22 @@ static void boot_few(struct env *env, void *arg)
     open_client(env, &bad[0], act_few);
 }
 
-static void start_world(sim_boot boot)
+static void start_world_with(sim_boot boot, size_t memory)
 {
+    memory_max = memory;
     is_short = false;
+    n_gathered = 0;
     sim = sim_new(3);
     server = sim_node_add(sim, "server", 1);
     host = sim_node_add(sim, "host", 1);
     sim_node_start(server, boot_server, NULL);
     sim_run_for(sim, SIM_MS);
     sim_node_start(host, boot, NULL);
+}
+
+static void start_world(sim_boot boot)
+{
+    start_world_with(boot, MEMORY_MAX);
 }
 
 static unsigned n_gone(void)
@@ -353,6 +388,45 @@ START_TEST(test_memory__wanted_elsewhere)
 }
 END_TEST
 
+static void open_gatherer(struct env *env, void *arg)
+{
+    open_client(env, arg, act_gather);
+}
+
+/* Whether a new client's request gets so many bytes without a pause. */
+static bool may_gather(struct client *c, size_t bytes)
+{
+    int before = n_gathered;
+    gathers = bytes;
+    sim_node_call(host, 0, open_gatherer, c);
+    run_ms(100);
+    return n_gathered > before;
+}
+
+START_TEST(test_memory__a_pause_closes_only_clients_that_do_not_read)
+{
+    start_world(boot_few);
+    ck_assert(may_gather(&bad[1], MEMORY_MAX));
+    ck_assert(!may_gather(&bad[2], MEMORY_MAX));
+    run_ms(3 * LIMIT_FRAME_STALL_MS);
+    ck_assert(!good.gone && !bad[1].gone && !bad[2].gone);
+    ck_assert_uint_eq(connections_count(all), 3);
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_memory__large_responses_leave_room_for_ordinary_ones)
+{
+    start_world_with(boot_good, 128 << 20);
+    ck_assert(may_gather(&bad[0], 200 << 20));
+    ck_assert(may_gather(&bad[1], 32 << 20));
+    (void)may_gather(&bad[2], (32 << 20) - (512 << 10));
+    ck_assert(!may_gather(&bad[3], 32 << 20));
+    ck_assert(may_gather(&bad[4], 1 << 20));
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("connection_memory");
@@ -363,6 +437,10 @@ int main(void)
     tcase_add_test(tc, test_memory__long_answers_for_who_takes_them);
     tcase_add_test(tc, test_memory__answers_hold_their_own_bytes);
     tcase_add_test(tc, test_memory__wanted_elsewhere);
+    tcase_add_test(tc,
+                   test_memory__a_pause_closes_only_clients_that_do_not_read);
+    tcase_add_test(tc,
+                   test_memory__large_responses_leave_room_for_ordinary_ones);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
