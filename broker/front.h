@@ -34,7 +34,7 @@ struct broker_front {
      * NULL: they talk in plain text. */
     struct tls_slot *(*peers_show)(void *shared);
     /* Calls back once, perhaps at once, when the listeners may open: what
-     * logins need was loaded, or the first attempt has failed. */
+     * logins need was loaded, or the first attempt has failed or is slow. */
     void (*await_credentials)(void *shared, void (*loaded)(void *arg),
                               void *arg);
     /* Whether a listener cannot check logins yet, and why. */

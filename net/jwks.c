@@ -20,6 +20,8 @@
 #include "net/https_get.h"
 
 #define LOOK_MS 1000
+/* The longest that a silent provider keeps all listeners closed. */
+#define AWAIT_MS 2000
 
 struct jwks;
 struct set {
@@ -63,6 +65,7 @@ struct jwks {
     struct env_deferred finish;
     void (*tried)(void *arg); /* of jwks_await; NULL: no caller waits */
     void *tried_arg;
+    struct env_timer await_timer;
     int n;
     struct set list[CONFIG_LISTENERS_MAX];
 };
@@ -263,13 +266,8 @@ enum err jwks_load(struct jwks *all, struct env *env, char *why,
 }
 
 /* ---- the first keys ------------------------------------------------------ */
-static void notify_if_all_tried(struct jwks *all)
+static void notify(struct jwks *all)
 {
-    for (int i = 0; i < all->n; i++) {
-        if (!all->list[i].tried) {
-            return;
-        }
-    }
     void (*tried)(void *arg) = all->tried;
     all->tried = NULL;
     if (tried != NULL) {
@@ -277,10 +275,28 @@ static void notify_if_all_tried(struct jwks *all)
     }
 }
 
+static void await_timed_out(struct env_timer *timer)
+{
+    notify(timer->arg);
+}
+
+static void notify_if_all_tried(struct jwks *all)
+{
+    for (int i = 0; i < all->n; i++) {
+        if (!all->list[i].tried) {
+            return;
+        }
+    }
+    notify(all);
+}
+
 void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg)
 {
     all->tried = tried;
     all->tried_arg = arg;
+    if (all->n > 0 && !all->stopped) {
+        env_timer_start(&all->await_timer, AWAIT_MS);
+    }
     notify_if_all_tried(all);
 }
 
@@ -452,6 +468,7 @@ void jwks_begin(struct jwks *all, struct env *env)
     all->env = env;
     all->finish = (struct env_deferred){.cb = finish, .arg = all};
     env_timer_init(env, &all->timer, look_begin, all);
+    env_timer_init(env, &all->await_timer, await_timed_out, all);
     for (int i = 0; i < all->n; i++) {
         if (all->list[i].file == NULL && all->tls == NULL) {
             all->tls = env_tls_new(env);
@@ -468,6 +485,7 @@ void jwks_close(struct jwks *all, void (*closed)(void *arg), void *arg)
     all->closed = closed;
     all->closed_arg = arg;
     env_timer_stop(&all->timer);
+    env_timer_stop(&all->await_timer);
     for (int i = 0; i < all->n; i++) {
         if (all->list[i].getting) {
             https_get_stop(&all->list[i].get);

@@ -24,7 +24,8 @@ void jwks_begin(struct jwks *all, struct env *env);
 void jwks_close(struct jwks *all, void (*closed)(void *arg), void *arg);
 
 /* Calls back once, at once if possible, when every listener has keys or its
- * first fetch has failed. Never calls back after `close`. */
+ * first fetch has failed, and after two seconds at the latest. Never calls back
+ * after `close`. */
 void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg);
 /* Whether a listener has no keys yet; `why` names it. */
 bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size);

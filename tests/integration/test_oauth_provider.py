@@ -48,7 +48,12 @@ def try_login(containers, provider):
     return login(containers.address(1), provider.issuer.token("alice"))
 
 
-def test_the_listener_opens_only_with_the_keys(containers, provider, ca):
+def wait_for_keys(containers):
+    containers.wait_ready(1)
+    until(lambda: containers.http(1, "/readyz")[0] == 200, lambda: "not ready")
+
+
+def test_a_silent_provider_delays_the_listeners_only_briefly(containers, provider, ca):
     provider.may_respond.clear()
     start(containers, provider.url + "/realm/keys", ca.pem)
     containers.wait_log(1, 'msg="registered"')
@@ -56,9 +61,12 @@ def test_the_listener_opens_only_with_the_keys(containers, provider, ca):
     assert try_login(containers, provider) in ("not listening", "disconnected")
     assert containers.http(1, "/readyz")[0] == 503
 
-    provider.may_respond.set()
     containers.wait_ready(1)
-    until(lambda: containers.http(1, "/readyz")[0] == 200, lambda: "not ready")
+    assert "cannot be fetched" not in containers.log(1).split("ready: ")[0]
+    assert try_login(containers, provider) == "disconnected"
+
+    provider.may_respond.set()
+    wait_for_keys(containers)
     assert try_login(containers, provider) == "accepted"
 
 
@@ -82,7 +90,7 @@ def test_media_type_redirects_and_padding(containers, provider, ca):
     key = provider.keys["keys"][0]
     key["n"] = key["n"].replace("-", "+").replace("_", "/") + "=="
     start(containers, provider.url + "/a", ca.pem)
-    containers.wait_ready(1)
+    wait_for_keys(containers)
 
     assert try_login(containers, provider) == "accepted"
 
@@ -109,7 +117,7 @@ def token_client(tmp_path, url, options=""):
 
 def test_a_provider_without_tls_works_with_a_warning(containers, plain_provider, ca, tmp_path):
     start(containers, plain_provider.url + "/realm/keys", ca.pem)
-    containers.wait_ready(1)
+    wait_for_keys(containers)
 
     assert "OAuth keys without TLS" in containers.log(1)
     done = containers.run(1, "topic list", *token_client(tmp_path, plain_provider.url))
@@ -121,6 +129,6 @@ def test_a_provider_without_tls_works_with_a_warning(containers, plain_provider,
 def test_java_truststores_for_the_provider(containers, provider, ca, tmp_path, kind):
     store = ca.truststore(kind)
     start(containers, provider.url + "/realm/keys", store)
-    containers.wait_ready(1)
+    wait_for_keys(containers)
 
     containers.call(1, "topic list", *token_client(tmp_path, provider.url, trusting(store)))
