@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "config/jaas.h"
 #include "config/listeners.h"
+#include "config/security.h"
 
 #define BLANKS " \t\r\n\f"
 #define SERVER "KafkaServer"
@@ -126,8 +127,10 @@ static bool is_well_formed(const char *text)
 }
 
 /* ---- settings ------------------------------------------------------------ */
-static void apply_entry(struct broker_config *c, const char *listener,
-                        const char *entry, const char *source)
+/* Returns the last part of the module's name if the entry is unusable, and NULL
+ * otherwise. */
+static const char *apply_entry(struct broker_config *c, const char *listener,
+                               const char *entry, const char *source)
 {
     char class[256] = "", key[2 * CONFIG_NAME_MAX], why[512];
     (void)jaas_read(entry, class, sizeof class, NULL, NULL);
@@ -135,6 +138,9 @@ static void apply_entry(struct broker_config *c, const char *listener,
     for (size_t i = 0; i < sizeof modules / sizeof *modules; i++) {
         if (class_end != NULL && strcmp(class_end, modules[i].class_end) == 0 &&
             broker_config_of_listener(c, listener, modules[i].key) == NULL) {
+            if (!config_jaas_is_usable(modules[i].key, entry)) {
+                return modules[i].class_end + 1;
+            }
             snprintf(key, sizeof key, "listener.name.%.64s.%s", listener,
                      modules[i].key);
             /* its length, the only rule for this key, was checked */
@@ -142,10 +148,12 @@ static void apply_entry(struct broker_config *c, const char *listener,
                                      sizeof why);
         }
     }
+    return NULL;
 }
 
 static void apply_to_listener(struct broker_config *c, const char *listener,
-                              const char *text, const char *source)
+                              const char *text, const char *source,
+                              const char **skipped)
 {
     struct section section;
     char own[CONFIG_LISTENER_NAME_MAX + sizeof "." SERVER], *entry;
@@ -157,7 +165,8 @@ static void apply_to_listener(struct broker_config *c, const char *listener,
         return;
     }
     while ((entry = entry_next(&section.body)) != NULL) {
-        apply_entry(c, listener, entry, source);
+        const char *module = apply_entry(c, listener, entry, source);
+        *skipped = module != NULL ? module : *skipped;
         mem_free(entry);
     }
 }
@@ -167,6 +176,7 @@ enum err jaas_file_apply(struct broker_config *c, const char *text,
 {
     char *bare = mem_strdup(text), name[CONFIG_LISTENER_NAME_MAX];
     struct config_listeners l;
+    const char *skipped = NULL;
     blank_out_comments(bare);
     if (!is_well_formed(bare)) {
         mem_free(bare);
@@ -180,11 +190,18 @@ enum err jaas_file_apply(struct broker_config *c, const char *text,
     /* broker_config_validate reports invalid listeners */
     bool valid = config_listeners_read(c, &l, why, why_size) == ERR_OK;
     for (int i = 0; valid && i < l.n; i++) {
-        apply_to_listener(c, l.listen[i].name, bare, source);
+        apply_to_listener(c, l.listen[i].name, bare, source, &skipped);
     }
     for (int i = 0; config_controller_name(c, i, name); i++) {
-        apply_to_listener(c, name, bare, source);
+        apply_to_listener(c, name, bare, source, &skipped);
     }
     mem_free(bare);
+    if (skipped != NULL) {
+        snprintf(why, why_size,
+                 "A %s entry in the JAAS file %.300s is ignored, because it "
+                 "names an unsupported class or, for PLAIN, no user.",
+                 skipped, source);
+        return ERR_INVALID;
+    }
     return ERR_OK;
 }

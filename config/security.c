@@ -239,11 +239,19 @@ static void take_kerberos(void *arg, const char *option, const char *value)
     }
 }
 
-bool config_kerberos_read(const struct broker_config *c, const char *listener,
-                          struct config_kerberos *out)
+static bool kerberos_line_read(const char *jaas, struct config_kerberos *out)
 {
     static const char module[] = ".security.auth.module.Krb5LoginModule";
     char name[256] = "";
+    return jaas_read(jaas, name, sizeof name, take_kerberos, out) &&
+           strncmp(name, "com.", 4) == 0 && /* Sun's or IBM's */
+           strlen(name) >= sizeof module &&
+           strcmp(name + strlen(name) - (sizeof module - 1), module) == 0;
+}
+
+bool config_kerberos_read(const struct broker_config *c, const char *listener,
+                          struct config_kerberos *out)
+{
     const char *service =
         broker_config_of_listener(c, listener, "sasl.kerberos.service.name");
     const char *jaas =
@@ -251,12 +259,7 @@ bool config_kerberos_read(const struct broker_config *c, const char *listener,
     *out = (struct config_kerberos){
         .rules = broker_config_of_listener(
             c, listener, "sasl.kerberos.principal.to.local.rules")};
-    bool good =
-        jaas == NULL ||
-        (jaas_read(jaas, name, sizeof name, take_kerberos, out) &&
-         strncmp(name, "com.", 4) == 0 && /* Sun's or IBM's */
-         strlen(name) >= sizeof module &&
-         strcmp(name + strlen(name) - (sizeof module - 1), module) == 0);
+    bool good = jaas == NULL || kerberos_line_read(jaas, out);
     if (service != NULL && service[0] != '\0') {
         snprintf(out->service, sizeof out->service, "%s", service);
     } else if (out->service[0] == '\0') {
@@ -295,23 +298,38 @@ static void count_user(void *arg, const char *option, const char *password)
                    password[0] != '\0';
 }
 
+#define PLAIN_MODULE "org.apache.kafka.common.security.plain.PlainLoginModule"
+
+static bool plain_line_has_users(const char *jaas)
+{
+    char name[256] = "";
+    int n_users = 0;
+    return jaas_read(jaas, name, sizeof name, count_user, &n_users) &&
+           strcmp(name, PLAIN_MODULE) == 0 && n_users > 0;
+}
+
+bool config_jaas_is_usable(const char *key, const char *line)
+{
+    struct config_kerberos unused = {0};
+    if (strcmp(key, "gssapi.sasl.jaas.config") == 0) {
+        return kerberos_line_read(line, &unused);
+    }
+    return strcmp(key, "plain.sasl.jaas.config") != 0 ||
+           plain_line_has_users(line);
+}
+
 static enum err plain_check(const struct config_sasl *sasl,
                             const char *listener, char *why, size_t why_size)
 {
-    static const char module[] =
-        "org.apache.kafka.common.security.plain.PlainLoginModule";
-    char name[256] = "";
-    int n_users = 0;
     if (sasl->plain_jaas == NULL || /* who the cluster knows (user create) */
-        (jaas_read(sasl->plain_jaas, name, sizeof name, count_user, &n_users) &&
-         strcmp(name, module) == 0 && n_users > 0)) {
+        plain_line_has_users(sasl->plain_jaas)) {
         return ERR_OK;
     }
     snprintf(why, why_size,
              "Listener %s takes PLAIN, and plain.sasl.jaas.config does not say "
              "who may log in: it must be like %s required "
              "user_NAME=\"PASSWORD\";",
-             listener, module);
+             listener, PLAIN_MODULE);
     return ERR_INVALID;
 }
 

@@ -20,7 +20,7 @@ struct config_tls {
     const char *client_auth; /* "none", "requested", "required" */
     const char *protocols;   /* "TLSv1.2,TLSv1.3" */
     const char *ciphers;
-    const char *principals; /* rules (config/principal.h) */
+    const char *principals;             /* rules (config/principal.h) */
     bool server_certificates, any_host; /* of peers, as in base/tls.h */
 };
 void config_tls_read(const struct broker_config *c,
@@ -63,6 +63,9 @@ struct config_kerberos {
 /* False: its line of JAAS is none of Kerberos. */
 bool config_kerberos_read(const struct broker_config *c, const char *listener,
                           struct config_kerberos *out);
+/* Whether the start-up checks accept `line` as the value of `key`, which is one
+ * of the MECHANISM.sasl.jaas.config keys. */
+bool config_jaas_is_usable(const char *key, const char *line);
 void config_sasl_read(const struct broker_config *c, const char *listener,
                       struct config_sasl *out);
 bool config_sasl_takes(const struct config_sasl *sasl, const char *mechanism);

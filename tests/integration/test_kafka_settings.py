@@ -67,6 +67,24 @@ def test_an_unusable_jaas_file_is_a_warning(containers, tmp_path, text):
     assert "hunter2" not in containers.log(1)
 
 
+@pytest.mark.parametrize(
+    "entry", [f"{PLAIN};", 'com.example.PlainLoginModule required user_a="hunter2";']
+)
+def test_an_unusable_jaas_entry_is_a_warning(containers, tmp_path, entry):
+    path = tmp_path / "jaas.conf"
+    path.write_text(f"KafkaServer {{ {entry} }};")
+    start(
+        containers,
+        "SASL_PLAINTEXT",
+        KAFKA_SASL_ENABLED_MECHANISMS="PLAIN",
+        KAFKA_OPTS=f"-Djava.security.auth.login.config={path}",
+    )
+    containers.wait_ready(1)
+
+    assert f"PlainLoginModule entry in the JAAS file {path} is ignored" in containers.log(1)
+    assert "hunter2" not in containers.log(1)
+
+
 def test_obsolete_tls_versions_are_dropped(containers, tmp_path):
     ca = Authority(tmp_path)
     stores = ca.issue("broker"), ca.truststore()
