@@ -465,14 +465,33 @@ static enum err set_value(struct broker_config *c, const char *key,
     return ERR_OK;
 }
 
+/* Earlier releases ignored these keys, and so started even if a value referred
+ * to something unreadable. No such value turns a protection off. */
+static bool was_ignored(const struct config_key *key)
+{
+    static const char *const names[] = {"group.consumer.assignors",
+                                        "sasl.mechanism.controller.protocol",
+                                        "sasl.mechanism.inter.broker.protocol",
+                                        "scram-sha-256.sasl.jaas.config",
+                                        "scram-sha-512.sasl.jaas.config",
+                                        "ssl.endpoint.identification.algorithm",
+                                        "zookeeper.connect"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (strcmp(key->name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Not one that is only accepted, as those of other parts of a Kafka. */
-static bool has_effect(const char *key)
+static bool needs_value(const char *key)
 {
     char listener[CONFIG_NAME_MAX];
     const struct config_key *of_one = listener_key_parse(key, listener);
     const struct config_key *known =
         of_one != NULL ? of_one : config_key_find(CONFIG_BROKER, key);
-    return known != NULL && !known->no_op;
+    return known != NULL && !known->no_op && !was_ignored(known);
 }
 
 enum err broker_config_set(struct broker_config *c, const char *key,
@@ -491,7 +510,7 @@ enum err broker_config_set(struct broker_config *c, const char *key,
     char *filled = e->fill(e->arg, value, problem, sizeof problem);
     snprintf(sentence, sizeof sentence, "%.128s in %.128s: %s", key, source,
              problem);
-    if (filled == NULL && has_effect(key)) {
+    if (filled == NULL && needs_value(key)) {
         snprintf(why, why_size, "%s", sentence);
         return ERR_INVALID;
     }

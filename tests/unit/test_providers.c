@@ -164,6 +164,29 @@ START_TEST(test_providers__give_a_broker_its_values)
 }
 END_TEST
 
+static const char *const once_ignored[] = {
+    "zookeeper.connect",
+    "group.consumer.assignors",
+    "ssl.endpoint.identification.algorithm",
+    "listener.name.a.ssl.endpoint.identification.algorithm",
+    "sasl.mechanism.controller.protocol",
+    "sasl.mechanism.inter.broker.protocol",
+    "listener.name.a.scram-sha-256.sasl.jaas.config",
+    "listener.name.a.scram-sha-512.sasl.jaas.config",
+};
+
+START_TEST(test_providers__may_fail_for_keys_that_releases_ignored)
+{
+    struct broker_config *c = broker_config_new();
+    const struct config_elsewhere elsewhere = {takes, fills, p};
+    broker_config_elsewhere(c, &elsewhere);
+    enum err e = broker_config_set(c, once_ignored[_i], "${file:/gone:a}", "-D",
+                                   NULL, why, sizeof why);
+    ck_assert_msg(e == ERR_OK, "%s", why);
+    broker_config_free(c);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("providers");
@@ -172,6 +195,9 @@ int main(void)
     tcase_add_test(t, test_providers__give_what_is_referred_to);
     tcase_add_test(t, test_providers__else_it_is_refused);
     tcase_add_test(t, test_providers__give_a_broker_its_values);
+    tcase_add_loop_test(t,
+                        test_providers__may_fail_for_keys_that_releases_ignored,
+                        0, sizeof once_ignored / sizeof *once_ignored);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
