@@ -127,11 +127,10 @@ static bool is_abandoned(const struct call *call)
 
 /* Topics may be created in any order: producers that create them automatically
  * should not wait for each other. */
-static bool may_conflict(const struct call *a, const struct call *b)
+bool changes_may_conflict(enum change_kind a, enum change_kind b)
 {
-    return kind_of(a) != CHANGE_SYNC && kind_of(b) != CHANGE_SYNC &&
-           (kind_of(a) != CHANGE_CREATE_TOPICS ||
-            kind_of(b) != CHANGE_CREATE_TOPICS);
+    return a != CHANGE_SYNC && b != CHANGE_SYNC &&
+           (a != CHANGE_CREATE_TOPICS || b != CHANGE_CREATE_TOPICS);
 }
 
 /* An earlier change of the same connection may still be retried, and would then
@@ -141,14 +140,15 @@ static bool waits_for_earlier(const struct call *call)
     if (call->user == NULL || call->user->by.connection == NULL) {
         return false;
     }
-    for (const struct call *c = call->m->calls; c != call; c = c->next) {
-        if (c->state <= CALL_PAUSED && c->user != NULL &&
+    for (const struct call *c = call->m->calls; c != NULL; c = c->next) {
+        if (c->order < call->order && c->state <= CALL_PAUSED &&
+            c->user != NULL &&
             c->user->by.connection == call->user->by.connection &&
-            may_conflict(c, call)) {
+            changes_may_conflict(kind_of(c), kind_of(call))) {
             return true;
         }
     }
-    return false;
+    return change_parts_precede(call, kind_of(call));
 }
 
 static void call_send(struct call *call)
@@ -187,6 +187,7 @@ static struct call *call_begin(struct metadata *m, const struct change *change,
     struct change full = *change;
     call->m = m;
     call->user = user;
+    call->order = change_parts_order(m, user);
     call->deadline_ms = env_now_ms(m->env) + timeout_ms;
     call->asked = -1;
     call->rpc.cb = call_answered;

@@ -25,6 +25,7 @@ struct call {
     void (*done)(struct call *call); /* instead of user's */
     struct rpc_request *joiner;      /* join.c: who asked for it */
     struct buffer body;
+    uint64_t order; /* of its request; all parts of a change share it */
     uint64_t deadline_ms;
     enum call_state state;
     node_id asked; /* to whom it was sent, -1: nobody */
@@ -115,7 +116,7 @@ struct metadata {
     int n_calls;
     bool calls_stopped;
     struct change_parts *parts; /* parts.c */
-    uint64_t next_request;
+    uint64_t next_request, next_order;
 
     struct deeds *deeds; /* deeds.c; NULL: there were none */
 
@@ -182,6 +183,14 @@ void calls_free(struct metadata *m);
 bool change_parts_begin(struct metadata *m, const struct change *change,
                         uint32_t timeout_ms, struct metadata_call *user);
 void change_parts_free(struct metadata *m);
+/* The order of the change in parts that `user` belongs to, or else a new one.
+ */
+uint64_t change_parts_order(struct metadata *m,
+                            const struct metadata_call *user);
+/* Whether the call of a client must wait for an earlier change in parts. */
+bool change_parts_precede(const struct call *call, enum change_kind kind);
+/* call.c: whether the order of two changes can matter. */
+bool changes_may_conflict(enum change_kind a, enum change_kind b);
 /* Something that calls wait for happened: a leader, an entry applied. */
 void calls_kick(struct metadata *m);
 void calls_applied(struct metadata *m);

@@ -22,6 +22,8 @@ struct change_parts {
     struct metadata_call call; /* of the part under way */
     struct change change;      /* the whole; its items are the user's */
     uint64_t deadline_ms;
+    uint64_t order; /* as in struct call */
+    const void *connection;
     /* before the first part: its names are gone through, some in each turn */
     int looked;
     struct named *names; /* uthash */
@@ -53,6 +55,30 @@ void change_parts_free(struct metadata *m)
     while (m->parts != NULL) {
         parts_drop(m->parts);
     }
+}
+
+/* ---- order --------------------------------------------------------------- */
+uint64_t change_parts_order(struct metadata *m,
+                            const struct metadata_call *user)
+{
+    for (const struct change_parts *p = m->parts; p != NULL; p = p->next) {
+        if (user == &p->call || user == p->user) {
+            return p->order;
+        }
+    }
+    return m->next_order++;
+}
+
+bool change_parts_precede(const struct call *call, enum change_kind kind)
+{
+    const struct change_parts *p = call->m->parts;
+    for (; p != NULL && p->order < call->order; p = p->next) {
+        if (p->connection == call->user->by.connection &&
+            changes_may_conflict(p->change.kind, kind)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- names --------------------------------------------------------------- */
@@ -198,6 +224,10 @@ static void go_on(struct env_timer *timer)
         parts_drop(p);
     } else if (p->looked < p->change.n) {
         env_timer_start(&p->timer, 0);
+    } else if (p->sent > 0 && p->user->by.gone != NULL &&
+               atomic_load(p->user->by.gone)) {
+        /* The client may have made a newer change on another connection. */
+        parts_finish(p, KAFKA_REQUEST_TIMED_OUT);
     } else {
         names_free(p);
         part_send(p);
@@ -218,6 +248,8 @@ bool change_parts_begin(struct metadata *m, const struct change *change,
     struct change_parts *p = mem_zalloc(sizeof *p);
     p->m = m;
     p->user = user;
+    p->order = m->next_order++;
+    p->connection = user->by.connection;
     p->change = *change;
     p->deadline_ms = env_now_ms(m->env) + timeout_ms;
     arena_init(&p->arena, 0);

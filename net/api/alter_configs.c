@@ -486,6 +486,7 @@ static void stores_checked(void *arg, const char *problem)
 {
     struct alter_call *call = arg;
     int at = call->checked->item.sent;
+    request_in_pieces(call->rq, false);
     if (problem != NULL) { /* the last change takes its place */
         for (int i = 0; i < call->n; i++) {
             if (call->each[i].item.sent == call->n_changes - 1) {
@@ -512,6 +513,7 @@ static bool check_own_stores(struct alter_call *call)
             c->node == broker_node(s->broker) &&
             store_settings_are_among(c->configs, c->n_configs)) {
             call->checked = &call->each[i];
+            request_in_pieces(call->rq, true); /* later requests wait */
             store_settings_check(s, c->configs, c->n_configs, stores_checked,
                                  call);
             return true;
@@ -546,11 +548,13 @@ static void sync_back(struct api_metadata_step *step)
 {
     struct alter_call *call = step->rq->handler_data;
     call->unsynced = step->call.error;
+    request_in_pieces(call->rq, false);
     alter(call);
 }
 
 static void sync_first(struct alter_call *call)
 {
+    request_in_pieces(call->rq, true); /* later requests wait */
     call->step =
         (struct api_metadata_step){.then = sync_start, .back = sync_back};
     api_metadata_begin(call->rq, &call->step);
