@@ -20,10 +20,10 @@ struct voter_candidate {
     const char *rack; /* NULL: none; all such brokers are one rack */
     enum voter_setting setting;
     bool dedicated; /* a dedicated controller */
-    bool is_new;  /* it joined, and has not registered */
-    bool drained; /* it votes only where too few others can */
-    bool absent;  /* the same, after those that are drained */
-    bool chosen;  /* out */
+    bool is_new;    /* it joined, and has not registered */
+    bool drained;   /* it votes only where too few others can */
+    bool absent;    /* the same, after those that are drained */
+    bool chosen;    /* out */
 };
 
 /* How many of them are to vote. */

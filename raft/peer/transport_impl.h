@@ -81,11 +81,11 @@ struct peer {
         bool untold; /* to the owner */
     } seen;
     bool up;
-    bool probe;   /* transport_probe */
-    bool absent;  /* the last dial was refused, by its host or by the broker */
+    bool probe;  /* transport_probe */
+    bool absent; /* the last dial was refused, by its host or by the broker */
     bool is_controller; /* a guess, until its hello arrives */
-    bool foreign; /* its newest answer named another cluster */
-    bool refused; /* `why` is its own: it answered no */
+    bool foreign;       /* its newest answer named another cluster */
+    bool refused;       /* `why` is its own: it answered no */
     char why[PEER_WHY_SIZE + LIMIT_ADDRESS];
     uint64_t logged_ms; /* when `why` was last logged; 0: never */
     struct transport_peer_stats stats;
@@ -131,7 +131,7 @@ struct transport {
     struct transport *const *shards;
     unsigned n_shards; /* of `shards` */
     struct env_listener *listener;
-    struct env_tls *tls; /* NULL: everything is in plain text */
+    struct env_tls *tls;   /* NULL: everything is in plain text */
     struct peer_keys keys; /* shard 0 */
     struct complaint complaints[TRANSPORT_COMPLAINTS];
 
