@@ -56,7 +56,7 @@ enum claim claim_judge(const struct transport *t,
         return has_other_incoming(peer, hello) ? CLAIM_CONTESTED : CLAIM_FREE;
     if (link->incarnation == hello->incarnation)
         return CLAIM_FREE;
-    return link->alive_ns > arrived_ns ? CLAIM_DUPLICATE : CLAIM_CONTESTED;
+    return link->alive_ns >= arrived_ns ? CLAIM_DUPLICATE : CLAIM_CONTESTED;
 }
 
 void transport_probe(struct transport *transport, const char *address)

@@ -30,6 +30,7 @@ struct link {
     uint64_t sent, sent_ms; /* bytes sent, when that last grew */
     uint64_t incarnation;   /* of the newest accepted hello; 0: none */
     uint64_t alive_ns;      /* when the newest answered ping was sent */
+    uint64_t contested_ns;  /* a held hello waits for this ping; 0: none */
     bool tls;               /* what it is, or was, dialled with */
     bool plain_next;        /* TLS has just failed, and need not be */
     bool metadata_only;     /* dialled as a dedicated controller */

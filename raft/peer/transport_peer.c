@@ -17,6 +17,7 @@
 
 static void link_dial(struct link *link);
 static void link_dial_later(struct link *link);
+static void incoming_resume_held(struct transport *t);
 
 /* ---- hello --------------------------------------------------------------- */
 
@@ -471,6 +472,27 @@ static void link_ponged(struct link *link, uint64_t sent_ns)
         return;
     link->peer->stats.rtt_us = (uint32_t)((now - sent_ns) / 1000);
     link->alive_ns = sent_ns;
+    if (link->contested_ns != 0 && sent_ns >= link->contested_ns) {
+        link->contested_ns = 0;
+        incoming_resume_held(link->peer->t);
+    }
+}
+
+static void link_ping(struct link *link)
+{
+    link->ping_sent = true;
+    peer_conn_send(link->conn, PEER_PING, env_now_ns(link->peer->t->env), 0,
+                   NULL, 0);
+}
+
+/* Another process claims to be this peer. It gives up after DIAL_MS, which may
+ * be before the next regular ping. */
+static void link_contest(struct link *link)
+{
+    if (link->state != LINK_UP)
+        return;
+    link->contested_ns = env_now_ns(link->peer->t->env);
+    link_ping(link);
 }
 
 static void link_frame(struct peer_conn *conn, void *arg,
@@ -927,6 +949,7 @@ static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
             in->held = mem_alloc(sizeof *in->held);
             *in->held = *hello;
             in->held_ns = arrived_ns;
+            link_contest(&peer_find(t, hello->node)->links[LANE_MAIN]);
             return;
         case CLAIM_DUPLICATE:
             duplicate_refusal(hello->node, why, sizeof why);
@@ -1106,14 +1129,12 @@ static bool link_is_dead(struct link *link, uint64_t now, uint64_t heard)
 
 static void link_tick(struct link *link, uint64_t now)
 {
-    struct transport *t = link->peer->t;
     uint64_t heard = peer_conn_heard_ms(link->conn);
     link->up_ms = now;
     if (heard > link->peer->heard_ms)
         link->peer->heard_ms = heard;
     if (!link->ping_sent) {
-        link->ping_sent = true;
-        peer_conn_send(link->conn, PEER_PING, env_now_ns(t->env), 0, NULL, 0);
+        link_ping(link);
     } else if (link_is_dead(link, now, heard)) {
         link_close(link, "the connection is dead");
     }

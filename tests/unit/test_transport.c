@@ -25,6 +25,7 @@ struct broker {
     uint8_t directory; /* its first byte */
     uint8_t cluster;   /* its first byte; 0: none */
     uint64_t queue_max;
+    uint32_t ping_ms; /* 0: the default */
     _Atomic uint64_t progress;
     bool alone;       /* knows nobody at boot */
     node_id shuns;    /* does not admit; -1: nobody */
@@ -138,6 +139,8 @@ static void boot_shard(struct broker *b, unsigned shard)
         .directory = {{b->directory}},
         .queue_bytes_max = b->queue_max,
         .progress = &b->progress,
+        .ping_ms = b->ping_ms,
+        .silence_ms = 6 * b->ping_ms,
     };
     struct uuid cluster = {{b->cluster}};
     struct raft_arg *r = mem_alloc(sizeof *r);
@@ -917,6 +920,20 @@ START_TEST(test_duplicate__does_not_displace_a_connected_broker)
 }
 END_TEST
 
+START_TEST(test_duplicate__is_rejected_between_two_pings)
+{
+    for (int i = 0; i < BROKERS; i++) {
+        brokers[i].ping_ms = 5000;
+        brokers[i].n_shards = 2;
+    }
+    start_all();
+    struct broker *clone = broker_move(2, BROKERS);
+    sim_run_for(sim, 300 * SIM_MS);
+    ck_assert_str_ne(transport_duplicate_witness(clone->t[0]), "");
+    ck_assert_int_eq(clone->ups, 0);
+}
+END_TEST
+
 /* Not even while messages of the previous process are still arriving. */
 START_TEST(test_duplicate__is_not_reported_after_a_restart)
 {
@@ -1465,6 +1482,7 @@ int main(void)
     tcase_add_test(tc, test_duplicate__does_not_displace_a_connected_broker);
     tcase_add_test(tc,
                    test_progress__that_goes_back_within_a_run_ends_the_process);
+    tcase_add_test(tc, test_duplicate__is_rejected_between_two_pings);
     tcase_add_test(tc, test_duplicate__is_not_reported_after_a_restart);
     tcase_add_test(tc,
                    test_peer__all_that_moved_at_once_find_each_other_by_seeds);
