@@ -1,6 +1,7 @@
 /* The file: u8 format (1), bool rolled back, u32 lap, u64 forgotten, u32 count
- * and the runs, u32 count and the peers (i32 node, uuid directory, run), then
- * the CRC-32C of all that. A run is u64 number, u64 id, u64 progress. */
+ * and the runs, u32 count and the peers (i32 node, uuid directory, run), if
+ * rolled back the filter of the replicas that are behind, then the CRC-32C of
+ * all that. A run is u64 number, u64 id, u64 progress. */
 #include "broker/history.h"
 
 #include <string.h>
@@ -61,6 +62,7 @@ void history_note_rollback(struct history *h, const struct run_mark *mark)
     ASSERT(h->n_runs > 0 && !history_covers(h, mark));
     int i = run_index(h, mark->id);
     h->rolled_back = true;
+    partition_filter_fill(&h->behind);
     if (i >= 0) {
         h->runs[i].progress = mark->progress;
         return;
@@ -160,6 +162,9 @@ void history_encode(const struct history *h, struct buffer *out)
         codec_put_uuid(out, &h->peers[i].directory);
         run_mark_put(out, &h->peers[i].mark);
     }
+    if (h->rolled_back) {
+        buffer_append(out, h->behind.bits, sizeof h->behind.bits);
+    }
     le_put32(crc, crc32c(0, out->data, out->size));
     buffer_append(out, crc, sizeof crc);
     ASSERT(out->size <= HISTORY_BYTES_MAX);
@@ -185,6 +190,9 @@ bool history_decode(const uint8_t *bytes, size_t size, struct history *out)
         out->peers[i].node = codec_get_i32(&r);
         out->peers[i].directory = codec_get_uuid(&r);
         out->peers[i].mark = run_mark_get(&r);
+    }
+    for (size_t i = 0; out->rolled_back && i < sizeof out->behind.bits; i++) {
+        out->behind.bits[i] = codec_get_u8(&r);
     }
     if (format != FORMAT || !codec_done(&r)) {
         memset(out, 0, sizeof *out);

@@ -10,11 +10,13 @@
 
 #include "base/buffer.h"
 #include "base/types.h"
+#include "raft/partition_filter.h"
 
 #define HISTORY_FILE "history"
 #define HISTORY_RUNS 128
 #define HISTORY_PEERS 128
-#define HISTORY_BYTES_MAX (64 + 24 * HISTORY_RUNS + 44 * HISTORY_PEERS)
+#define HISTORY_BYTES_MAX \
+    (64 + PARTITION_FILTER_BYTES + 24 * HISTORY_RUNS + 44 * HISTORY_PEERS)
 
 struct reader; /* metadata/codec.h */
 
@@ -38,6 +40,7 @@ struct history {
     int n_runs, n_peers;
     struct run_mark runs[HISTORY_RUNS]; /* the last is the current run */
     struct history_peer peers[HISTORY_PEERS];
+    struct partition_filter behind; /* those replicas, if `rolled_back` */
 };
 
 /* Ends the previous run at the progress that recovery `found`, and adds one. */

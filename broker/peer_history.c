@@ -51,6 +51,7 @@ struct peer_history {
     uint64_t rollbacks;
     unsigned n_visiting;
     uint64_t n_behind, reported_ms;
+    struct partition_filter behind;
     bool incomplete;
 };
 
@@ -118,12 +119,28 @@ static void save_now(struct peer_history *h)
     }
 }
 
+/* Blocks, so that the previous run's end is on disk before this run writes to a
+ * WAL. Otherwise the next start would count those writes for the previous run.
+ */
+static void save_at_start(struct peer_history *h)
+{
+    if (h->may_save) {
+        history_encode(&h->now, &h->bytes);
+        if (env_file_write_whole(h->b->env, h->path, h->bytes.data,
+                                 h->bytes.size) == ERR_OK) {
+            h->saved = h->version;
+        }
+    }
+    save_now(h); /* retries, and reports a failure */
+}
+
 /* ---- after a rollback ---------------------------------------------------- */
 struct visit {
     struct env_post post;
     struct broker_shard *shard;
     uint64_t rollbacks;
     uint32_t n_behind;
+    struct partition_filter behind;
     bool all_open;
 };
 
@@ -135,6 +152,7 @@ static void visit_shards(struct peer_history *h,
         v->post = (struct env_post){.cb = on_shard, .arg = v};
         v->shard = h->b->shards[i];
         v->rollbacks = h->rollbacks;
+        v->behind = h->now.behind;
         env_post(v->shard->env, &v->post);
     }
 }
@@ -143,7 +161,7 @@ static void mark_shard(struct env_post *post)
 {
     struct visit *v = post->arg;
     if (v->shard->host != NULL) {
-        raft_host_rolled_back(v->shard->host);
+        raft_host_rolled_back(v->shard->host, &v->behind);
     }
     mem_free(v);
 }
@@ -163,7 +181,14 @@ static void round_over(struct peer_history *h)
         h->now.rolled_back = false;
         h->version++;
         save_now(h);
-    } else if (now - h->reported_ms >= REPORT_MS) {
+        return;
+    }
+    /* A restart then leaves the replicas that have caught up their votes. */
+    if (!h->incomplete && partition_filter_narrow(&h->now.behind, &h->behind)) {
+        h->version++;
+        save_now(h);
+    }
+    if (now - h->reported_ms >= REPORT_MS) {
         h->reported_ms = now;
         log_warn(
             "broker",
@@ -178,6 +203,7 @@ static void shard_counted(struct env_post *post)
     struct visit *v = post->arg;
     struct peer_history *h = v->shard->broker->history;
     h->n_behind += v->n_behind;
+    partition_filter_merge(&h->behind, &v->behind);
     h->incomplete |= !v->all_open || v->rollbacks != h->rollbacks;
     mem_free(v);
     if (--h->n_visiting == 0 && !h->stopped) {
@@ -194,7 +220,9 @@ static void count_on_shard(struct env_post *post)
     if (v->all_open) {
         raft_host_trust_new_groups(s->host);
     }
-    v->n_behind = s->host != NULL ? raft_host_n_rolled_back(s->host) : 0;
+    v->behind = (struct partition_filter){0};
+    v->n_behind =
+        s->host != NULL ? raft_host_n_rolled_back(s->host, &v->behind) : 0;
     v->post = (struct env_post){.cb = shard_counted, .arg = v};
     env_post(s->broker->env, &v->post);
 }
@@ -203,6 +231,7 @@ static void begin_round(struct peer_history *h)
 {
     h->n_visiting = h->b->options.n_shards;
     h->n_behind = 0;
+    h->behind = (struct partition_filter){0};
     h->incomplete = false;
     visit_shards(h, count_on_shard);
 }
@@ -448,6 +477,7 @@ static enum err load(struct peer_history *h)
                   "%s is corrupt; the directory is treated as rolled back",
                   h->path);
         h->now.rolled_back = true;
+        partition_filter_fill(&h->now.behind);
     }
     mem_free(bytes);
     return ERR_OK;
@@ -473,7 +503,7 @@ bool peer_history_open(struct broker *b)
     history_begin_run(&h->now, transport_incarnation(transport_of(h)),
                       b->layout.lap, found);
     h->own = h->version = 1;
-    save_now(h);
+    save_at_start(h);
     if (h->now.rolled_back) {
         log_warn("broker", "replicas are still catching up after a rollback");
         withhold_votes(h);

@@ -283,14 +283,18 @@ void raft_host_peer_up(struct raft_host *host, node_id node);
 /* Between these calls no Raft group is ticked and no message is delivered. */
 void raft_host_hold(struct raft_host *host);
 void raft_host_release(struct raft_host *host);
-/* The directory is older than it once was: marks every replica (rollback.h),
- * and those created until raft_host_trust_new_groups, which may have existed
- * before. */
-void raft_host_rolled_back(struct raft_host *host);
+/* The directory is older than it once was: marks the replicas in `behind`
+ * (rollback.h), also those created until raft_host_trust_new_groups, which may
+ * have existed before. */
+struct partition_filter;
+void raft_host_rolled_back(struct raft_host *host,
+                           const struct partition_filter *behind);
 void raft_host_trust_new_groups(struct raft_host *host);
-/* The number of replicas that have not caught up since. */
-uint32_t raft_host_n_rolled_back(const struct raft_host *host);
-/* The WAL position that recovery found, before anything was written. */
+/* Counts the replicas that have not caught up since, and adds them to `behind`.
+ */
+uint32_t raft_host_n_rolled_back(const struct raft_host *host,
+                                 struct partition_filter *behind);
+/* The WAL's progress (wal_progress) before this run wrote anything. */
 uint64_t raft_host_found_position(const struct raft_host *host);
 /* The cluster's level (base/level.h): soon the shard's checkpoint names it, and
  * releases that do not know it refuse the directory. It never falls. */

@@ -11,6 +11,7 @@
 
 #include "raft/disk.h"
 #include "raft/group.h"
+#include "raft/partition_filter.h"
 #include "raft/group_index.h"
 #include "raft/handle.h"
 #include "raft/members.h"
@@ -410,9 +411,10 @@ struct raft_host {
     uint32_t handovers;            /* under way */
     uint64_t n_elections, n_terms; /* numbers.h */
     bool recovered_whole;
-    bool held;               /* raft_host_hold */
-    bool marks_new_groups;   /* raft_host_rolled_back */
-    uint64_t found_position; /* where the previous run left the log */
+    bool held;                       /* raft_host_hold */
+    struct partition_filter to_mark; /* raft_host_rolled_back */
+    uint64_t found_position;         /* wal_progress when the log was opened */
+    uint64_t progress; /* wal_progress, as last told to the transport */
     /* since the start: groups that were opened; somebody elects, so nobody led
      * before */
     uint32_t n_opened;

@@ -620,7 +620,7 @@ enum err raft_host_open(struct raft_host *host, const struct partition_id *id,
         return e;
     if (members_only_self_votes(g))
         rollback_clear(g); /* it elects itself as it starts */
-    else if (host->marks_new_groups)
+    else if (partition_filter_has(&host->to_mark, id))
         rollback_mark(g);
     g->ops = ops;
     g->sm = sm;
@@ -711,7 +711,7 @@ enum err raft_host_create(struct raft_host *host,
     g = group_new(host, creation);
     host->backend.append_create(host->backend_arg, creation);
     raft_host_add(host, g);
-    if (host->marks_new_groups)
+    if (partition_filter_has(&host->to_mark, &creation->id))
         rollback_mark(g);
     g->ops = ops;
     g->sm = sm;

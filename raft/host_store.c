@@ -89,9 +89,14 @@ static const struct raft_backend real_backend = {
 
 static void on_durable(void *arg, uint64_t position)
 {
-    const struct raft_host *host = arg;
+    struct raft_host *host = arg;
 
-    transport_advance(host->options.transport, position - host->durable);
+    if (host->wal != NULL) { /* NULL while it closes */
+        uint64_t progress = wal_progress(host->wal);
+
+        transport_advance(host->options.transport, progress - host->progress);
+        host->progress = progress;
+    }
     raft_host_durable(arg, position);
     settle_durable(arg);
 }
@@ -442,8 +447,8 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         return e;
     r->groups = wal_recovered(host->wal, &r->n_groups);
     host->durable = wal_durable_position(host->wal);
-    host->found_position = wal_found_position(host->wal);
-    transport_advance(host->options.transport, host->durable);
+    host->found_position = host->progress = wal_progress(host->wal);
+    transport_advance(host->options.transport, host->progress);
     host->recovered_whole = wal_was_whole(host->wal);
     if (host->entry_bytes_max > wal_entry_bytes_max(host->wal))
         host->entry_bytes_max = wal_entry_bytes_max(host->wal);

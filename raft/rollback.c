@@ -108,28 +108,36 @@ void rollback_mark(struct group *g)
     group_run(g);
 }
 
-void raft_host_rolled_back(struct raft_host *host)
+void raft_host_rolled_back(struct raft_host *host,
+                           const struct partition_filter *behind)
 {
-    host->marks_new_groups = true;
+    host->to_mark = *behind;
     /* from the end: the last one takes the place of one that is deleted */
     for (uint32_t i = host->n_groups; i-- > 0;)
-        if (i < host->n_groups)
+        if (i < host->n_groups &&
+            partition_filter_has(behind, &host->groups[i]->creation.id))
             rollback_mark(host->groups[i]);
 }
 
 void raft_host_trust_new_groups(struct raft_host *host)
 {
-    host->marks_new_groups = false;
+    host->to_mark = (struct partition_filter){0};
 }
 
-uint32_t raft_host_n_rolled_back(const struct raft_host *host)
+uint32_t raft_host_n_rolled_back(const struct raft_host *host,
+                                 struct partition_filter *behind)
 {
     uint32_t n = 0;
 
     /* what a poll did to the term must be durable, too */
-    for (uint32_t i = 0; i < host->n_groups; i++)
-        n += host->groups[i]->rollback != NULL ||
-             host->groups[i]->vote_position > host->durable;
+    for (uint32_t i = 0; i < host->n_groups; i++) {
+        const struct group *g = host->groups[i];
+
+        if (g->rollback != NULL || g->vote_position > host->durable) {
+            partition_filter_add(behind, &g->creation.id);
+            n++;
+        }
+    }
     return n;
 }
 
@@ -187,6 +195,7 @@ static void conclude(struct group *g, const struct poll *p)
     struct log_end target = {0, 0};
     uint64_t term = g->term, led = 0;
     bool all = p->n_voters > 0;
+    int n_answered = 0;
 
     for (int i = 0; i < p->n_asked; i++) {
         const struct poll_answer *a = &p->asked[i];
@@ -203,13 +212,20 @@ static void conclude(struct group *g, const struct poll *p)
 
         if (p->voters[i].id == g->creation.self)
             continue;
-        if (a == NULL || a->replica != p->voters[i].id)
+        if (a == NULL || a->replica != p->voters[i].id) {
             all = false;
-        else if (reaches(a->end, target))
+            continue;
+        }
+        n_answered++;
+        if (reaches(a->end, target))
             target = a->end;
     }
+    /* no majority can have elected a later leader without one that answered */
+    bool leader_is_current =
+        led >= term && p->n_voters - n_answered <= p->n_voters / 2;
+
     /* a term does not change while appends are in flight (G3) */
-    if ((!all && led < term) || g->appends.count > 0)
+    if ((!all && !leader_is_current) || g->appends.count > 0)
         return;
     if (!r->polled)
         spend_vote(g, term);

@@ -3,9 +3,11 @@
  * and votes. Guard G15 keeps it out of its Raft group until it has polled the
  * other voters for their terms and log ends.
  *
- * A poll is conclusive when every other voter has answered, or when a leader
- * has and no answer has a higher term. The replica then takes the highest term
- * and gives no vote in it. It follows a leader, but votes only for a candidate
+ * A poll is conclusive when every other voter has answered. It also is when a
+ * leader has, no answer has a higher term, and the voters that have not
+ * answered, this one included, are no majority: they could have deposed that
+ * leader without its knowledge. The replica then takes the highest term and
+ * gives no vote in it. It follows a leader, but votes only for a candidate
  * whose log reaches as far as the longest that was reported, and does not
  * campaign until its own log does.
  *

@@ -675,6 +675,9 @@ static void flush_retire(struct wal *wal)
     wal->apart.length = wal->apart.free = 0;
     wal->durable = flush->position + flush->n_frames - 1;
     wal->attested = flush->chunk == NULL;
+    if (!wal->attested) {
+        wal->progress = wal->durable;
+    }
     wal->oldest_durable = flush->oldest;
     wal_files_free_below(wal, flush->oldest);
     if (flush->chunk != NULL) {
@@ -953,9 +956,9 @@ uint64_t wal_position(const struct wal *wal)
     return wal->next_position - 1;
 }
 
-uint64_t wal_found_position(const struct wal *wal)
+uint64_t wal_progress(const struct wal *wal)
 {
-    return wal->found_position;
+    return wal->progress;
 }
 
 uint64_t wal_durable_position(const struct wal *wal)

@@ -197,8 +197,9 @@ uint64_t wal_append_config(struct wal *wal, const struct partition_id *group,
 void wal_flush(struct wal *wal);
 uint64_t wal_position(const struct wal *wal); /* of the last record */
 uint64_t wal_durable_position(const struct wal *wal);
-/* Of the last record that recovery found; 0 in a new log. */
-uint64_t wal_found_position(const struct wal *wal);
+/* Of the last durable record that is not an attestation; 0 in a new log.
+ * Opening and closing the log do not change it. */
+uint64_t wal_progress(const struct wal *wal);
 /* The device is full and so is the log: nothing becomes durable until there is
  * space. Reserving is refused (`room` follows), but what is appended without
  * asking gathers in memory: the owner should append nothing. */

@@ -170,7 +170,7 @@ struct wal {
     uint32_t n_asked; /* again for the same file */
 
     uint64_t next_position, durable;
-    uint64_t found_position; /* wal_found_position */
+    uint64_t progress; /* wal_progress */
     uint64_t prev_position;
     uint32_t prev_crc;
     struct wal_flush *open;

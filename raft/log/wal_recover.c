@@ -190,6 +190,9 @@ static enum err replay_flush(struct recover *r, struct wal_file *file,
         if (e != ERR_OK) {
             return damaged(r, file, at + from, r->replay.why);
         }
+        if (frame.type != WAL_FRAME_ATTEST) {
+            r->wal->progress = position;
+        }
         from += length;
     }
     return ERR_OK;
@@ -243,6 +246,7 @@ static enum err salvage_region(struct recover *r, struct wal_file *file,
         return damaged(r, file, at, r->replay.why);
     }
     if (e == ERR_OK && replay) {
+        r->wal->progress = next->position - 1; /* damage is not a rollback */
         log_error("wal",
                   "damaged: %s/wal-%08u.log at bytes %llu to %llu: of its "
                   "records %llu are good, %llu have damaged content, %llu are "
@@ -691,7 +695,6 @@ static enum err continue_log(struct recover *r)
     wal->prev_position = last->position;
     wal->prev_crc = last->crc;
     wal->durable = position;
-    wal->found_position = position;
     wal->next_position = (position / WAL_POSITION_STEP + 1) * WAL_POSITION_STEP;
     wal->oldest = wal->oldest_wanted = last->oldest;
     wal->checkpoint = wal->checkpoint_wanted = last->checkpoint;

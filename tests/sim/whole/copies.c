@@ -74,6 +74,11 @@ bool copies_roll_back(struct world *w)
     if (c->backup != NULL || c->actual != NULL || !may_be_copied(b)) {
         return false;
     }
+    /* judge_restored would take the earlier rollback for the new one */
+    if (peer_history_current(b->broker)->rolled_back ||
+        peer_history_is_writing(b->broker)) {
+        return false;
+    }
     c->backup = sim_disk_copy(b->node);
     c->away = &w->brokers[broker_any(w, &w->prng)];
     if (c->away != b && sim_node_up(c->away->node)) {
