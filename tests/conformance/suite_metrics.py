@@ -2,11 +2,13 @@
 the files, the kernel. A metric that nothing here or in suite_monitoring.py compares fails
 the suite. Brokers of its own."""
 
+import contextlib
 import glob
 import os
 import resource
 import time
 
+import delayed_end
 import messages
 from harness import expect, run, until
 from suite_monitoring import Monitoring
@@ -50,6 +52,7 @@ class Metrics(Monitoring):
                 check("it is back, with a certificate", self.back)
                 check("a topic's counters stay when a replica leaves", self.moved)
                 check("a group", self.members)
+                check("the age of an open transaction", self.transaction)
                 check("no metric is left out", self.complete)
         finally:
             self.cluster.stop()
@@ -268,6 +271,21 @@ class Metrics(Monitoring):
         })  # fmt: skip
         self.agree(node, lambda: {("flotilla_group_members", "readers"): 1})
         c.close()
+
+    def transaction(self):
+        name = delayed_end.NAME
+        series = ("flotilla_topic_open_transaction_seconds", name)
+        self.create(name, [1, 2, 3])
+        with contextlib.closing(delayed_end.Client(self.cluster)) as c:
+            c.ask("find_coordinator", 3, {"key": name, "key_type": 1})
+            me = {"transactional_id": name}
+            given = c.ask("init_producer_id", 4, {**me, "transaction_timeout_ms": 600000})
+            me.update(producer_id=given["producer_id"], producer_epoch=given["producer_epoch"])
+            before = time.monotonic()
+            c.write(me, 0)
+            self.agree(1, lambda: {series: (1, time.monotonic() - before)})
+            c.ask("end_txn", 3, {**me, "committed": True})
+            self.agree(1, lambda: {series: 0})
 
     def complete(self):
         lines = [line for n in NODES for line in self.get(n, "/metrics")[1].splitlines()]
