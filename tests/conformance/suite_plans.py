@@ -87,7 +87,7 @@ class Plans:
     def two_replicas(self):
         verb = "topic create pair -r 2 --dry-run -b " + self.cluster.bootstrap
         done = subprocess.run([self.cluster.binary, *verb.split()], capture_output=True)
-        expect(done.returncode == 0 and b"one of them is down" in done.stderr, repr(done))
+        expect(done.returncode == 0 and b"tolerate no failure" in done.stderr, repr(done))
 
     def pause(self):
         self.call("plan pause --dry-run")

@@ -156,6 +156,10 @@ class UpgradeTest(KillTest):
                 "config", "get", "-t", name, "-o", "json", binary=binary))
         seen["settings"] = json.loads(self.tool(
             "config", "get", "-o", "json", binary=binary))
+        for key in seen:
+            if "settings" in key:  # a release may reword the descriptions
+                for row in seen[key]:
+                    row.pop("documentation", None)
         group = json.loads(self.tool("group", "describe", "kept-readers",
                                      "-o", "json", binary=binary))
         for row in [group] + group["offsets"]:
