@@ -22,7 +22,7 @@ from parts import PARTS, Kind, Part, Tier
 ROOT = Path(__file__).resolve().parents[2]
 CORES = len(os.sched_getaffinity(0))
 CLUSTER_LANES = min(CORES + 1, 8)
-FIRST_PORT = 10000
+FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 10000))
 PORTS_PER_LANE = 1500
 # These limits only end a part that hangs.
 HANG_SECONDS = {Tier.CHECK: 900, Tier.TEST: 1800, Tier.ALL: 4 * 3600}
