@@ -10,6 +10,7 @@
 #include "base/tls.h"
 #include "raft/peer/transport.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/leaks.h"
 #include "tests/unit/tls_keys.h"
 
 #define BROKERS 3
@@ -176,6 +177,7 @@ static void restart(int i, enum transport_tls tls)
 
 static void setup(void)
 {
+    leaks_ignore_in_this_test(); /* every test ends by killing its nodes */
     sim = sim_new(1);
     memset(brokers, 0, sizeof brokers);
     for (int i = 0; i <= BROKERS; i++) {
