@@ -58,6 +58,43 @@ static bool is_open(enum config_scope scope, struct text name)
     return known != NULL && known->type != CONFIG_PASSWORD;
 }
 
+/* The value before the change of the setting that `r` writes, or NULL. */
+static const char *value_before(const struct image *image,
+                                const struct record *r)
+{
+    char key[256], resource[LIMIT_AUDIT_TEXT + 1];
+    snprintf(key, sizeof key, "%.*s", TEXT(r->u.config.name));
+    if (r->type == RECORD_TOPIC_CONFIG) {
+        const struct image_topic *topic =
+            image_topic_by_id(image, &r->u.config.topic);
+        return topic == NULL ? NULL : image_topic_config(topic, key);
+    }
+    if (r->type == RECORD_BROKER_CONFIG) {
+        return image_broker_config(image, r->u.config.node, key);
+    }
+    snprintf(resource, sizeof resource, "%.*s", TEXT(r->u.config.resource));
+    return image_resource_config(image, r->u.config.scope, resource, key);
+}
+
+/* A client that lost the response sends its request again. */
+static bool repeats_setting(const struct image *image, const struct record *r)
+{
+    bool comparable = r->type == RECORD_TOPIC_CONFIG ||
+                      r->type == RECORD_BROKER_CONFIG ||
+                      (r->type == RECORD_CONFIG &&
+                       r->u.config.resource.size <= LIMIT_AUDIT_TEXT);
+    if (!comparable) {
+        return false;
+    }
+    const char *before = value_before(image, r);
+    struct text value = r->u.config.value;
+    if (before == NULL || value.s == NULL) {
+        return before == NULL && value.s == NULL;
+    }
+    return strlen(before) == value.size &&
+           memcmp(before, value.s, value.size) == 0;
+}
+
 static void tell_setting(struct telling *t, enum config_scope scope,
                          struct text name, struct text value)
 {
@@ -261,7 +298,9 @@ void decide_audit(struct decide *d, const struct change *change)
     while (e == ERR_OK && r.left > 0) {
         e = record_next(&r, &record);
         ASSERT(e == ERR_OK); /* they were just written */
-        tell(&t, &record);
+        if (!repeats_setting(d->image, &record)) {
+            tell(&t, &record);
+        }
         record_free(&record);
     }
     buffer_append(&d->records, t.out.data + begin, t.out.size - begin);

@@ -2,8 +2,21 @@
 
 #include <stdio.h>
 
+#include "base/mem.h"
+#include "schema/apis.h"
 #include "tools/client.h"
 #include "tools/quorum_check.h"
+
+#define ATTEMPTS_MAX 3
+#define RETRY_MS_MIN 1000
+
+/* Sending these again gives the same state and the same response, and the audit
+ * log omits a value or an ACL that is set already. */
+static bool is_idempotent(int16_t api)
+{
+    return api == API_INCREMENTAL_ALTER_CONFIGS ||
+           api == API_ALTER_CLIENT_QUOTAS || api == API_CREATE_ACLS;
+}
 
 bool change_call(const struct wire_call *call, const void *request,
                  struct arena *arena, void *response, void **frame, int *status)
@@ -15,11 +28,21 @@ bool change_call(const struct wire_call *call, const void *request,
     if (!quorum_require(call->cli, status)) {
         return false;
     }
-    once.timeout_ms = client_timeout_ms(call->cli);
-    once.sent = &sent;
-    if (wire_call(&once, request, arena, response, frame, why, sizeof why)) {
-        return true;
-    }
+    int attempts = is_idempotent(call->api) ? ATTEMPTS_MAX : 1;
+    /* An attempt ends before the deadline only if its connection breaks. */
+    do {
+        bool sent_now = false;
+        once.timeout_ms = client_timeout_ms(call->cli);
+        once.sent = &sent_now;
+        mem_free(*frame);
+        *frame = NULL;
+        if (wire_call(&once, request, arena, response, frame, why,
+                      sizeof why)) {
+            return true;
+        }
+        sent = sent || sent_now;
+    } while (sent && --attempts > 0 &&
+             client_timeout_ms(call->cli) > RETRY_MS_MIN);
     *status = sent ? change_timed_out(call->cli, NULL)
                    : cli_fail(call->cli, EXIT_TIMED_OUT,
                               "Nothing was changed: the request could not be "

@@ -1,6 +1,6 @@
 /* Requests that change the cluster. A change whose response does not arrive may
- * still take effect, so it is never reported as not made, and never sent a
- * second time. */
+ * still take effect, so it is never reported as not made. It is sent again
+ * only if its connection broke and a repetition changes nothing. */
 #ifndef TOOLS_CHANGE_CALL_H
 #define TOOLS_CHANGE_CALL_H
 
@@ -9,7 +9,7 @@
 #include "tools/wire_call.h"
 
 /* Like wire_call, for a metadata change: requires a quorum, then sends the
- * request at most once. False: the error was printed and *status is set. */
+ * request. False: the error was printed and *status is set. */
 bool change_call(const struct wire_call *call, const void *request,
                  struct arena *arena, void *response, void **frame,
                  int *status);
