@@ -12,6 +12,8 @@ static const char mismatch[] =
 static const char unexpected[] =
     "one node uses SASL between brokers, and the other is configured without "
     "it";
+static const char other_address[] =
+    "SASL authentication needs the node's advertised address, which is another";
 
 static void derive(const struct peer_secret *secret, const uint8_t *salt,
                    uint8_t *key)
@@ -39,8 +41,11 @@ void peer_keys_init(struct peer_keys *keys,
 static void sign(const struct peer_login *login, const uint8_t *key,
                  enum type type, uint8_t *out)
 {
-    uint8_t text[1 + sizeof login->nonces] = {(uint8_t)type};
+    uint8_t text[1 + sizeof login->nonces + sizeof login->address] = {
+        (uint8_t)type};
     memcpy(text + 1, login->nonces, sizeof login->nonces);
+    memcpy(text + 1 + sizeof login->nonces, login->address,
+           sizeof login->address);
     digest_hmac(DIGEST_SHA512, key, DIGEST_MAX, text, sizeof text, out);
 }
 
@@ -84,12 +89,31 @@ struct peer_login_step peer_login_begin(struct peer_login *login)
     return step;
 }
 
+static struct peer_login_step redirect(struct peer_login *login,
+                                       const uint8_t *address)
+{
+    size_t n = 0;
+    while (n < sizeof login->address && address[n] > ' ' && address[n] <= '~') {
+        n++;
+    }
+    if (n == 0 || n == sizeof login->address || address[n] != 0) {
+        return fail(login, REJECTED, malformed);
+    }
+    memcpy(login->address, address, sizeof login->address);
+    login->redirected = true;
+    return fail(login, REJECTED, other_address);
+}
+
 struct peer_login_step peer_login_dialer(struct peer_login *login,
                                          const struct peer_secret *secret,
                                          const uint8_t *message, size_t size)
 {
     if (login->last == BEGIN &&
-        is(message, size, CHALLENGE, PEER_NONCE_SIZE + PEER_SALT_SIZE)) {
+        is(message, size, CHALLENGE, PEER_CHALLENGE_SIZE)) {
+        const uint8_t *address = message + 1 + PEER_NONCE_SIZE + PEER_SALT_SIZE;
+        if (memcmp(address, login->address, sizeof login->address) != 0) {
+            return redirect(login, address);
+        }
         struct peer_login_step step = reply(login, PROOF, DIGEST_MAX);
         memcpy(login->nonces[1], message + 1, PEER_NONCE_SIZE);
         derive(secret, message + 1 + PEER_NONCE_SIZE, login->key);
@@ -135,11 +159,13 @@ struct peer_login_step peer_login_acceptor(struct peer_login *login,
     }
     if (login->last == 0 && is(message, size, BEGIN, PEER_NONCE_SIZE)) {
         struct peer_login_step step =
-            reply(login, CHALLENGE, PEER_NONCE_SIZE + PEER_SALT_SIZE);
+            reply(login, CHALLENGE, PEER_CHALLENGE_SIZE);
         memcpy(login->nonces[0], message + 1, PEER_NONCE_SIZE);
         digest_random(login->nonces[1], PEER_NONCE_SIZE);
         memcpy(step.message + 1, login->nonces[1], PEER_NONCE_SIZE);
         memcpy(step.message + 1 + PEER_NONCE_SIZE, keys->salt, PEER_SALT_SIZE);
+        memcpy(step.message + 1 + PEER_NONCE_SIZE + PEER_SALT_SIZE,
+               login->address, sizeof login->address);
         return step;
     }
     if (login->last == CHALLENGE && is(message, size, PROOF, DIGEST_MAX)) {

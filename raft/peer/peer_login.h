@@ -3,21 +3,27 @@
  * sent. A pure state machine; each message is the body of a PEER_LOGIN frame:
  *
  *   dialer:   1 BEGIN, nonce
- *   acceptor: 2 CHALLENGE, nonce, salt     or 5 UNEXPECTED (it has no secret)
+ *   acceptor: 2 CHALLENGE, nonce, salt, its advertised address
+ *                                          or 5 UNEXPECTED (it has no secret)
  *   dialer:   3 PROOF, HMAC
  *   acceptor: 4 CONFIRM, HMAC              or 6 REJECTED
  *
- * The key is PBKDF2-SHA-512 of the secret. Each HMAC covers its message's type
- * and both nonces. */
+ * The key is PBKDF2-SHA-512 of the secret. Each HMAC covers its message's type,
+ * both nonces and the address. The dialer signs only the address that it has
+ * dialled, so whoever listens there cannot use the proof at another node. */
 #ifndef RAFT_PEER_PEER_LOGIN_H
 #define RAFT_PEER_PEER_LOGIN_H
 
 #include "base/digest.h"
+#include "base/limits.h"
 
 #define PEER_SECRET_SIZE 32
 #define PEER_NONCE_SIZE 32
 #define PEER_SALT_SIZE 16
-#define PEER_LOGIN_MAX (1 + DIGEST_MAX)
+#define PEER_LOGIN_ADDRESS_SIZE LIMIT_ADDRESS /* padded with zeros */
+#define PEER_CHALLENGE_SIZE \
+    (PEER_NONCE_SIZE + PEER_SALT_SIZE + PEER_LOGIN_ADDRESS_SIZE)
+#define PEER_LOGIN_MAX (1 + PEER_CHALLENGE_SIZE)
 
 /* A hash of user name and password. */
 struct peer_secret {
@@ -37,12 +43,15 @@ struct peer_keys {
 void peer_keys_init(struct peer_keys *keys,
                     const struct peer_secret secrets[PEER_CLASSES]);
 
-/* All zero before the first message. */
+/* All zero before the first message, except for `address`. */
 struct peer_login {
     uint8_t last; /* the type of the latest message that was sent */
     bool proved[PEER_CLASSES]; /* acceptor: the secrets that the dialer has */
     uint8_t nonces[2][PEER_NONCE_SIZE];
     uint8_t key[DIGEST_MAX]; /* dialer */
+    /* The acceptor's: as it was dialled, or as it advertises it. */
+    char address[PEER_LOGIN_ADDRESS_SIZE];
+    bool redirected; /* dialer: it failed, and `address` is the one to dial */
 };
 
 struct peer_login_step {

@@ -320,7 +320,7 @@ bool transport_send_raft(struct transport *transport, node_id node,
     uint64_t queued = peer_conn_queued(conn);
     if (size > PEER_RAFT_SIZE_MAX ||
         (peer->links[LANE_MAIN].metadata_only &&
-         !security_is_metadata(PEER_RAFT, 0, id, sizeof id)) ||
+         security_drops_raft(peer, id, sizeof id)) ||
         (queued > 0 && queued + size > transport->options.queue_bytes_max)) {
         peer->stats.raft_dropped++;
         return false;

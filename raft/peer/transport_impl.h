@@ -196,6 +196,9 @@ uint64_t progress_own(const struct transport *t);
 /* A Raft message on this connection reported it. */
 void progress_note(struct incoming *in, uint64_t progress);
 void progress_tell(struct peer *peer);
+/* As transport_check_seen, for a hello or the response to one. */
+void progress_check_hello(const struct transport *t,
+                          const struct peer_hello *hello, bool metadata_only);
 
 /* transport_security.c */
 /* Chooses the protection of a link that is about to be dialled. */
@@ -217,9 +220,15 @@ bool security_incoming_login(struct incoming *in,
  * Sets hello->metadata_only. */
 bool security_judge(const struct incoming *in, struct peer_hello *hello,
                     char *why, size_t why_size);
-/* Whether a connection that is `metadata_only` may carry this frame. */
-bool security_is_metadata(enum peer_kind kind, unsigned code,
-                          const uint8_t *body, size_t size);
+/* Whether anybody could be at the other end of such a connection, although
+ * brokers must authenticate. */
+bool security_is_anonymous(const struct transport *t, bool metadata_only);
+/* Whether this node has a connection with the brokers' protection. */
+bool security_is_connected_broker(const struct transport *t, node_id node);
+/* Whether a `metadata_only` connection must drop this Raft message. Logs it. */
+bool security_drops_raft(struct peer *peer, const uint8_t *body, size_t size);
+/* Whether a `metadata_only` connection may carry this request. */
+bool security_is_metadata(unsigned code, const uint8_t *body, size_t size);
 
 /* transport_tls.c */
 void tls_begin(struct transport *t);

@@ -352,11 +352,23 @@ static void link_opened(struct peer_conn *conn, void *arg)
         link_say_hello(link);
 }
 
+/* The node advertises another address than the one that was dialled. */
+static void link_redirect(struct link *link, const char *why)
+{
+    bool is_controller = link->peer->is_controller;
+    link_close(link, why);
+    link->peer->is_controller = is_controller; /* the guess was not tested */
+    peer_learn_address(link->peer, link->login.address);
+}
+
 static void link_logs_in(struct link *link, const struct peer_frame *frame,
                          const uint8_t *body)
 {
     const char *why = security_link_login(link, frame, body);
-    if (why != NULL) /* not absent: it may accept the other class's secret */
+    if (link->login.redirected)
+        link_redirect(link, why);
+    else if (why !=
+             NULL) /* not absent: it may accept the other class's secret */
         link_close(link, why);
     else if (!link->logging_in)
         link_say_hello(link);
@@ -403,8 +415,7 @@ static void link_accepted(struct link *link, const struct peer_hello *hello)
 {
     ASSERT(link->state == LINK_DIALLING);
     struct peer *peer = link->peer;
-    transport_check_seen(peer->t, hello->node, hello->seen_incarnation,
-                         hello->seen_progress);
+    progress_check_hello(peer->t, hello, link->metadata_only);
     if (peer->node < 0 && !seed_known(peer, hello->node))
         return;
     bool restarted =
@@ -443,6 +454,9 @@ static void link_answered(struct link *link, const struct peer_frame *frame,
         link_close(link, "it is a broker, not a dedicated controller");
         return;
     }
+    /* a controller may also accept the brokers' protection */
+    link->metadata_only =
+        frame->code == 1 && peer->t->options.security.has_controllers;
     peer->foreign = clusters_differ(peer->t, &hello);
     if (!hello.accepted)
         snprintf(why, sizeof why, "refused: %s", hello.why);
@@ -839,8 +853,7 @@ static void incoming_adopt(struct incoming *in, const struct peer_hello *hello)
     struct transport *t = in->t;
     struct incoming *old, *next;
     struct peer *peer = peer_find(t, hello->node);
-    transport_check_seen(t, hello->node, hello->seen_incarnation,
-                         hello->seen_progress);
+    progress_check_hello(t, hello, hello->metadata_only);
     if (peer == NULL) {
         peer = peer_new(t, hello->node, hello->address);
     } else if (!is_twin(peer, hello)) {
@@ -944,6 +957,14 @@ static void incoming_claim(struct incoming *in, const struct peer_hello *hello,
     struct transport *to =
         t->n_shards > 1 ? t->shards[hello->shard % t->n_shards] : t;
     char why[PEER_WHY_SIZE];
+    if (hello->metadata_only && security_is_connected_broker(t, hello->node)) {
+        /* Not a refusal: that broker may just have restarted as a controller.
+         */
+        tls_complain_of(t, peer_conn_stream(in->conn),
+                        "a controller has the node.id of a connected broker");
+        incoming_close(in, false);
+        return;
+    }
     switch (claim_judge(t, hello, arrived_ns)) {
         case CLAIM_CONTESTED:
             in->held = mem_alloc(sizeof *in->held);
@@ -1050,14 +1071,12 @@ static void incoming_frame(struct peer_conn *conn, void *arg,
     }
     ASSERT(in->conn == conn);
     in->peer->heard_ms = peer_conn_heard_ms(conn);
-    if (in->metadata_only &&
-        !security_is_metadata(frame->kind, frame->code, body, frame->size)) {
-        tls_complain_of(in->t, peer_conn_stream(conn),
-                        "a controller sent a message about a partition");
-        incoming_close(in, false);
-    } else if (frame->kind == PEER_PING) {
+    if (frame->kind == PEER_PING) {
         incoming_ping(in, frame->id);
     } else if (frame->kind == PEER_RAFT) {
+        if (in->metadata_only &&
+            security_drops_raft(in->peer, body, frame->size))
+            return;
         in->peer->stats.raft_received++;
         progress_note(in, frame->id);
         raft_received(in->t, in->peer->node, body, frame->size);

@@ -22,6 +22,8 @@ uint64_t transport_incarnation(const struct transport *transport)
 void progress_note(struct incoming *in, uint64_t progress)
 {
     struct peer *peer = in->peer;
+    if (security_is_anonymous(in->t, in->metadata_only))
+        return;
     if (peer->seen.incarnation == in->incarnation &&
         peer->seen.progress >= progress)
         return;
@@ -43,8 +45,8 @@ void progress_tell(struct peer *peer)
 
 /* Its memory is as outdated as its disk: it may believe that it still leads.
  * After a restart it is an ordinary rolled-back directory. */
-void transport_check_seen(const struct transport *transport, node_id by,
-                          uint64_t incarnation, uint64_t progress)
+static void check_seen(const struct transport *transport, node_id by,
+                       uint64_t incarnation, uint64_t progress)
 {
     if (incarnation == transport->incarnation &&
         progress > progress_own(transport))
@@ -53,4 +55,22 @@ void transport_check_seen(const struct transport *transport, node_id by,
                   "holds: it was resumed from a snapshot of its memory. Start "
                   "the broker again; it then catches up from the others",
                   by);
+}
+
+void progress_check_hello(const struct transport *t,
+                          const struct peer_hello *hello, bool metadata_only)
+{
+    if (!security_is_anonymous(t, metadata_only))
+        check_seen(t, hello->node, hello->seen_incarnation,
+                   hello->seen_progress);
+}
+
+void transport_check_seen(const struct transport *transport, node_id by,
+                          uint64_t incarnation, uint64_t progress)
+{
+    const struct peer *peer = peer_find(transport, by);
+    for (int i = 0; peer != NULL && i < LANE_COUNT; i++)
+        if (security_is_anonymous(transport, peer->links[i].metadata_only))
+            return;
+    check_seen(transport, by, incarnation, progress);
 }

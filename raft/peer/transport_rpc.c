@@ -131,8 +131,7 @@ static void call_peer(struct transport *t, struct peer *peer,
     struct link *link = &peer->links[lane_of(kind)];
     peer->stats.calls++;
     if (link->state != LINK_UP ||
-        (link->metadata_only &&
-         !security_is_metadata(PEER_RPC_REQUEST, kind, body, size))) {
+        (link->metadata_only && !security_is_metadata(kind, body, size))) {
         peer->stats.calls_failed++;
         waiting_finish(w, ERR_UNREACHABLE, NULL, 0);
         return;
@@ -406,6 +405,11 @@ void rpc_request_received(struct incoming *in, const struct peer_frame *frame,
     in->pending++;
     if (in->pending > LIMIT_RPC_PENDING) {
         answer_deliver(in->t, in->serial, frame->id, ERR_BUSY, NULL, 0);
+        return;
+    }
+    if (in->metadata_only &&
+        !security_is_metadata(frame->code, body, frame->size)) {
+        answer_deliver(in->t, in->serial, frame->id, ERR_UNREACHABLE, NULL, 0);
         return;
     }
     request_route(in->t, in->serial, frame->id, frame->code, in->peer->node,

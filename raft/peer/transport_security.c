@@ -51,6 +51,8 @@ void security_dial(struct link *link)
     link->tls =
         link->tls && (!link->metadata_only || security->controllers_tls);
     link->login = (struct peer_login){0};
+    snprintf(link->login.address, sizeof link->login.address, "%s",
+             link->peer->address);
     link->logging_in = secret_of(link)->set;
 }
 
@@ -102,6 +104,7 @@ bool security_incoming_login(struct incoming *in,
                              const uint8_t *body)
 {
     struct transport *t = in->t;
+    snprintf(in->login.address, sizeof in->login.address, "%s", t->address);
     struct peer_login_step step =
         peer_login_acceptor(&in->login, &t->keys, body, frame->size);
     send_step(in->conn, &step);
@@ -146,6 +149,33 @@ bool security_judge(const struct incoming *in, struct peer_hello *hello,
         why_size);
 }
 
+bool security_is_anonymous(const struct transport *t, bool metadata_only)
+{
+    const struct peer_security *security = &t->options.security;
+    return metadata_only && !security->controllers_tls &&
+           !security->secrets[PEER_CONTROLLERS].set;
+}
+
+bool security_is_connected_broker(const struct transport *t, node_id node)
+{
+    const struct peer *peer = peer_find(t, node);
+    if (peer == NULL) {
+        return false;
+    }
+    for (int i = 0; i < LANE_COUNT; i++) {
+        if (peer->links[i].state == LINK_UP && !peer->links[i].metadata_only) {
+            return true;
+        }
+    }
+    for (const struct incoming *in = t->incoming; in != NULL;
+         in = in->hh.next) {
+        if (in->peer == peer && !in->metadata_only) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- what a controller's connection carries ------------------------------ */
 static bool names_metadata(const uint8_t *body, size_t size)
 {
@@ -154,12 +184,21 @@ static bool names_metadata(const uint8_t *body, size_t size)
     return size >= sizeof id && memcmp(body, id, sizeof id) == 0;
 }
 
-bool security_is_metadata(enum peer_kind kind, unsigned code,
-                          const uint8_t *body, size_t size)
+bool security_drops_raft(struct peer *peer, const uint8_t *body, size_t size)
 {
-    if (kind != PEER_RPC_REQUEST) {
-        return kind != PEER_RAFT || names_metadata(body, size);
+    if (names_metadata(body, size)) {
+        return false;
     }
+    tls_complain(
+        peer->t, "replicas on a dedicated controller are offline",
+        peer->address,
+        "its connections lack the inter-broker listener's protection. "
+        "Start it as a broker, and drain it before it becomes a controller");
+    return true;
+}
+
+bool security_is_metadata(unsigned code, const uint8_t *body, size_t size)
+{
     switch ((enum rpc_kind)code) {
         case RPC_FORMATION:
         case RPC_METADATA_PROPOSE:

@@ -349,7 +349,7 @@ static void seed_login(const char *name, uint8_t type, size_t size)
     buffer_append(&b, "\3\0", 2);
     frame(&b, PEER_LOGIN, 0, 0, message, size);
     message[0] += 2; /* the same side's second message */
-    frame(&b, PEER_LOGIN, 0, 0, message, sizeof message);
+    frame(&b, PEER_LOGIN, 0, 0, message, 1 + DIGEST_MAX);
     fuzz_seed(name, b.data, b.size);
     buffer_free(&b);
 }
@@ -357,7 +357,7 @@ static void seed_login(const char *name, uint8_t type, size_t size)
 void fuzz_seeds(void)
 {
     seed_login("login-dialer", 1, 1 + PEER_NONCE_SIZE);
-    seed_login("login-acceptor", 2, 1 + PEER_NONCE_SIZE + PEER_SALT_SIZE);
+    seed_login("login-acceptor", 2, 1 + PEER_CHALLENGE_SIZE);
     struct peer_hello hello = {.version = PEER_VERSION,
                                .lane = LANE_MAIN,
                                .accepted = true,

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "raft/peer/transport.h"
+#include "raft/peer/transport_impl.h"
 #include "tests/sim/sim_env.h"
 
 #define SHARDS 2 /* so that half of the accepted connections move */
@@ -57,6 +57,25 @@ START_TEST(test_login__a_recorded_proof_is_rejected)
 }
 END_TEST
 
+START_TEST(test_login__a_relay_cannot_replace_the_address)
+{
+    const struct peer_secret secrets[PEER_CLASSES] = {right};
+    struct peer_keys keys;
+    struct peer_login dialer = {.address = "relay:1"},
+                      acceptor = {.address = "broker:1"};
+    peer_keys_init(&keys, secrets);
+    struct peer_login_step step = peer_login_begin(&dialer);
+    step = peer_login_acceptor(&acceptor, &keys, step.message, step.size);
+    memcpy(step.message + step.size - sizeof dialer.address, dialer.address,
+           sizeof dialer.address);
+    step = peer_login_dialer(&dialer, &right, step.message, step.size);
+    ck_assert_int_eq(step.result, LOGIN_CONTINUES);
+
+    step = peer_login_acceptor(&acceptor, &keys, step.message, step.size);
+    ck_assert_int_eq(step.result, LOGIN_FAILED);
+}
+END_TEST
+
 /* ---- two nodes ----------------------------------------------------------- */
 struct node {
     struct sim_node *sim;
@@ -64,9 +83,16 @@ struct node {
     struct peer_security security;
     struct transport *t[SHARDS];
     int up, metadata_messages, partition_messages, requests;
+    const char *address;    /* where it listens */
+    const char *advertised; /* NULL: the same */
+    const char *alias;      /* a second address that leads to it */
+    const char *seed;       /* NULL: it is told the other node's address */
+    bool passive;           /* it dials only nodes that have dialled it */
+    uint64_t claims_seen;   /* an incarnation, with an impossible progress */
+    _Atomic uint64_t progress;
 };
 static struct sim *sim;
-static struct node nodes[2];
+static struct node nodes[3];
 
 static void on_up(void *arg, node_id node)
 {
@@ -104,9 +130,10 @@ static void boot(struct env *env, void *arg)
             .shard = i,
             .n_shards = SHARDS,
             .node = n->id,
-            .directory = {{(uint8_t)(n->id + 1)}},
+            .directory = {{(uint8_t)(n - nodes + 1)}},
             .queue_bytes_max = 1 << 20,
-            .address = addresses[n->id],
+            .address = n->advertised != NULL ? n->advertised : n->address,
+            .progress = &n->progress,
             .security = n->security};
         n->t[i] = transport_new(&options, &ops, n);
         transport_set_raft_handler(n->t[i], on_raft, n);
@@ -115,20 +142,39 @@ static void boot(struct env *env, void *arg)
     }
     for (unsigned i = 0; i < SHARDS; i++) {
         transport_set_shards(n->t[i], n->t, SHARDS);
-        transport_set_peer(n->t[i], 1 - n->id, addresses[1 - n->id]);
+        if (n->seed != NULL) {
+            transport_add_seed(n->t[i], n->seed);
+        } else if (!n->passive) {
+            transport_set_peer(n->t[i], 1 - n->id, addresses[1 - n->id]);
+        }
+        if (n->claims_seen != 0) {
+            struct peer *peer = peer_find(n->t[i], 1 - n->id);
+            peer->seen.incarnation = n->claims_seen;
+            peer->seen.progress = UINT64_MAX;
+        }
     }
-    ck_assert_int_eq(transport_listen(n->t[0], addresses[n->id]), ERR_OK);
+    if (n->alias != NULL) {
+        ck_assert_int_eq(transport_listen(n->t[0], n->alias), ERR_OK);
+        n->t[0]->listener = NULL;
+    }
+    ck_assert_int_eq(transport_listen(n->t[0], n->address), ERR_OK);
+}
+
+static void add(int i, struct node node)
+{
+    static const char *const hosts[] = {"n0", "n1", "n2"};
+    static const char *const addresses[] = {"n0:9000", "n1:9000", "n2:9000"};
+    nodes[i] = node;
+    nodes[i].sim = sim_node_add(sim, hosts[i], SHARDS);
+    nodes[i].address = addresses[i];
+    sim_node_start(nodes[i].sim, boot, &nodes[i]);
 }
 
 static void start(struct peer_security a, struct peer_security b)
 {
     sim = sim_new(1);
-    nodes[0] =
-        (struct node){sim_node_add(sim, "n0", SHARDS), 0, a, {0}, 0, 0, 0, 0};
-    nodes[1] =
-        (struct node){sim_node_add(sim, "n1", SHARDS), 1, b, {0}, 0, 0, 0, 0};
-    sim_node_start(nodes[0].sim, boot, &nodes[0]);
-    sim_node_start(nodes[1].sim, boot, &nodes[1]);
+    add(0, (struct node){.id = 0, .security = a});
+    add(1, (struct node){.id = 1, .security = b});
     sim_run_for(sim, 3 * SIM_S);
 }
 
@@ -147,7 +193,6 @@ static void send_everything(struct env *env, void *arg)
     const struct transport_piece piece = {.data = body, .size = sizeof body};
     struct node *n = arg;
     (void)env;
-    (void)transport_send_raft(n->t[0], 1 - n->id, &GROUP_METADATA, &piece, 1);
     (void)transport_send_raft(n->t[0], 1 - n->id, &partition, &piece, 1);
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         struct rpc_call *call = mem_zalloc(sizeof *call);
@@ -155,6 +200,8 @@ static void send_everything(struct env *env, void *arg)
         transport_call(n->t[0], 1 - n->id, kinds[i], body, sizeof body, 500,
                        call);
     }
+    /* last: a rejected message must not close the connection */
+    (void)transport_send_raft(n->t[0], 1 - n->id, &GROUP_METADATA, &piece, 1);
 }
 
 /* In both directions. */
@@ -206,17 +253,109 @@ START_TEST(test_controller__is_rejected_without_its_protection)
 }
 END_TEST
 
+/* ---- with a PLAINTEXT controller listener -------------------------------- */
+static const struct peer_security broker = {.secrets = {{true, {1}}},
+                                            .has_controllers = true};
+static const struct peer_security controller = {.is_controller = true};
+
+/* To both ends, a relay is an address that the acceptor does not advertise. */
+START_TEST(test_brokers__do_not_log_in_through_a_relay)
+{
+    sim = sim_new(1);
+    add(0, (struct node){.id = 0, .security = broker});
+    add(1, (struct node){.id = 1,
+                         .security = broker,
+                         .advertised = "n1:1",
+                         .passive = true});
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_ptr_null(peer_find(nodes[1].t[0], 0));
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_brokers__follow_a_seed_to_its_advertised_address)
+{
+    sim = sim_new(1);
+    add(0, (struct node){.id = 0, .security = broker, .seed = "n1:9001"});
+    add(1,
+        (struct node){
+            .id = 1, .security = broker, .alias = "n1:9001", .passive = true});
+    sim_run_for(sim, 3 * SIM_S);
+    ck_assert_int_eq(transport_seed_node(nodes[0].t[0], "n1:9001"), 1);
+    expect_delivery(true, true);
+}
+END_TEST
+
+static void report_rollback(struct env *env, void *arg)
+{
+    const struct transport *t = arg;
+    (void)env;
+    transport_check_seen(t, 1, transport_incarnation(t), UINT64_MAX);
+}
+
+/* In its hello, in its response to one, and in a response to a request. */
+START_TEST(test_controller__cannot_stop_a_broker_by_reporting_progress)
+{
+    sim = sim_new(1);
+    add(0, (struct node){.id = 0, .security = broker});
+    sim_run_for(sim, SIM_S);
+    add(1, (struct node){.id = 1,
+                         .security = controller,
+                         .claims_seen = transport_incarnation(nodes[0].t[0])});
+    sim_run_for(sim, 3 * SIM_S);
+    sim_node_call(nodes[0].sim, 0, report_rollback, nodes[0].t[0]);
+    expect_delivery(true, false);
+}
+END_TEST
+
+START_TEST(test_controller__has_no_progress_recorded)
+{
+    start(broker, controller);
+    nodes[1].progress = 7;
+    sim_node_call(nodes[1].sim, 0, send_everything, &nodes[1]);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(nodes[0].metadata_messages, 1);
+    ck_assert_uint_eq(peer_find(nodes[0].t[0], 1)->seen.progress, 0);
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_controller__gets_a_brokers_id_only_after_it_has_stopped)
+{
+    start(broker, broker);
+    add(2, (struct node){.id = 1, .security = controller});
+    sim_run_for(sim, 3 * SIM_S);
+    for (int i = 0; i < SHARDS; i++) {
+        const struct peer *peer = peer_find(nodes[0].t[i], 1);
+        ck_assert(!peer->is_controller);
+        ck_assert_str_eq(peer->spare, "");
+    }
+    sim_node_crash(nodes[1].sim, SIM_KILL);
+    sim_run_for(sim, 20 * SIM_S);
+    ck_assert_int_eq(nodes[2].up, SHARDS);
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("peer_security");
     TCase *t = tcase_create("peer_security");
     tcase_set_timeout(t, 60);
     tcase_add_loop_test(t, test_login__fails_if_any_byte_changes, 0, 4);
+    tcase_add_test(t, test_login__a_relay_cannot_replace_the_address);
     tcase_add_test(t, test_login__a_recorded_proof_is_rejected);
     tcase_add_loop_test(t, test_brokers__need_the_same_password, 0, 6);
     tcase_add_loop_test(t, test_controller__exchanges_only_metadata, 0, 2);
     tcase_add_loop_test(t, test_controller__is_rejected_without_its_protection,
                         0, 2);
+    tcase_add_test(t, test_brokers__do_not_log_in_through_a_relay);
+    tcase_add_test(t, test_brokers__follow_a_seed_to_its_advertised_address);
+    tcase_add_test(t,
+                   test_controller__cannot_stop_a_broker_by_reporting_progress);
+    tcase_add_test(t, test_controller__has_no_progress_recorded);
+    tcase_add_test(
+        t, test_controller__gets_a_brokers_id_only_after_it_has_stopped);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);
     srunner_run_all(r, CK_NORMAL);
