@@ -142,7 +142,7 @@ PARTS = [
     target("mutants", COMPUTE, "the tests detect builds with one defect each"),
     target("planted", COMPUTE, "the simulator alone detects planted defects"),
     target("asan", COMPUTE, "unit tests under ASan and UBSan, with leak detection"),
-    target("tsan", COMPUTE, "unit tests under ThreadSanitizer"),
+    target("tsan", COMPUTE, "threaded unit tests and real brokers under ThreadSanitizer"),
     target("sim-hashes", COMPUTE, "gcc, clang and ASan builds simulate the same events"),
     Part("fuzz", ALL, COMPUTE, "the saved corpus, then libFuzzer on every decoder",
          f"{{make}} -j1 fuzz-corpus fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 10}"),
