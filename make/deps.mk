@@ -12,7 +12,7 @@ PACKAGES := gcc make pkgconf ca-certificates xz-utils $(PACKAGES_LIBRARIES) \
   check libsubunit-dev python3 python3-venv
 # $(call unless_installed,PROGRAM,PACKAGES): toolchains often come from elsewhere.
 unless_installed = $(if $(shell command -v $(1)),,$(2))
-PACKAGES_FOREIGN = kcat openssl maven krb5-kdc krb5-admin-server krb5-user \
+PACKAGES_FOREIGN = kcat curl openssl maven krb5-kdc krb5-admin-server krb5-user \
   libsasl2-modules-gssapi-mit python3-gssapi faketime strace \
   g++ rapidjson-dev libcurl4-openssl-dev \
   $(call unless_installed,javac,default-jdk-headless) \

@@ -23,10 +23,16 @@ def flotilla(build):
     return os.path.join(build, "flotilla")
 
 
+@pytest.fixture(scope="session")
+def first_port():
+    """This run may use the 1,500 ports from here on."""
+    return int(os.environ.get("FLOTILLA_TEST_PORT", 21000))
+
+
 @pytest.fixture
-def port():
+def port(first_port):
     """The first of 40 consecutive free ports on 127.0.0.1."""
-    return free_ports(int(os.environ.get("FLOTILLA_TEST_PORT", 21000)), 40)
+    return free_ports(first_port, 40)
 
 
 @pytest.fixture

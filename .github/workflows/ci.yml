@@ -50,10 +50,16 @@ jobs:
       - name: Install git and make
         run: |
           apt-get -qq update
-          apt-get -qq -y --no-install-recommends install ca-certificates git make
+          apt-get -qq -y --no-install-recommends install ca-certificates curl git make
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
           persist-credentials: false
+      # Debian 12's Go and Rust are too old for the foreign clients.
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: tests/conformance/programs/sarama/go.mod
+          cache: false
+      - uses: dtolnay/rust-toolchain@stable
       - run: make test-all

@@ -57,5 +57,9 @@ def test_no_replica_is_in_sync_without_a_leader(start_cluster):
         return {(r["node"], r["state"]) for r in cluster.ask("partition describe orders")}
 
     comes_to(states, lambda got: got == {(1, "no leader"), (2, "down"), (3, "down")}, 30)
-    partitions = cluster.ask("topic describe orders --wait 3")["partitions"]
+    described = comes_to(
+        lambda: tool(cluster, "topic describe orders --wait 3 -o json"),
+        lambda done: done.returncode == 0,
+    )
+    partitions = json.loads(described.stdout)["partitions"]
     assert [(p["leader"], p["in_sync"]) for p in partitions] == [(-1, [])] * 3

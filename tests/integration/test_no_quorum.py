@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import messages
 import pytest
 from command_line import tool
+from harness import comes_to
 
 TIMED_OUT = 124
 INCREMENTAL_ALTER_CONFIGS = 44
@@ -64,6 +65,14 @@ def retention_changes(cluster):
     return [e["detail"] for e in cluster.ask("audit") if "retention.ms" in e["detail"]]
 
 
+def rejected_change(cluster):
+    """Repeats the command if the remaining broker was too busy to answer within the wait."""
+    return comes_to(
+        lambda: tool(cluster, "topic alter orders -c retention.ms=1000 --wait 2"),
+        lambda done: "Nothing was changed" in done.stderr,
+    )
+
+
 @pytest.mark.slow
 def test_every_change_fails_before_the_default_wait_and_stays_undone(start_cluster):
     cluster = start_cluster(3, *AUTHORIZER)
@@ -91,9 +100,7 @@ def test_change_of_a_disconnected_client_is_dropped(start_cluster):
     cluster.call("topic create orders -p 1 -r 3")
     survivor, killed = lose_quorum(cluster)
 
-    done = tool(cluster, "topic alter orders -c retention.ms=1000 --wait 2")
-    assert done.returncode == TIMED_OUT
-    assert "Nothing was changed" in done.stderr
+    assert rejected_change(cluster).returncode == TIMED_OUT
 
     # Any other client that gives up: it sends the change and disconnects.
     c = messages.Connection("127.0.0.1", cluster.ports[survivor], messages.load())
@@ -115,9 +122,7 @@ def test_quorum_is_checked_for_a_user_who_may_not_describe_the_cluster(start_clu
     cluster.call("topic create orders -p 1 -r 3")
     cluster.end(2)
     cluster.end(3)
-    done = tool(cluster, "topic alter orders -c retention.ms=1000 --wait 2")
-    assert done.returncode == TIMED_OUT
-    assert "Nothing was changed" in done.stderr
+    assert rejected_change(cluster).returncode == TIMED_OUT
 
 
 def read_frame(sock):

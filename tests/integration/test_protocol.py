@@ -14,8 +14,8 @@ SMALL_INTERNAL_TOPICS = ["offsets.topic.num.partitions=1", "transaction.state.lo
 
 
 @pytest.fixture(scope="module")
-def cluster(build):
-    cluster = Members(build, 1, free_ports(21100, 4), [
+def cluster(build, first_port):
+    cluster = Members(build, 1, free_ports(first_port + 100, 4), [
         *SMALL_INTERNAL_TOPICS,
         "offsets.topic.replication.factor=1",
         "delete.topic.enable=false",

@@ -27,6 +27,12 @@ def test_totals_of_a_part(output, status, expected):
     assert run_tier.count(output, status) == expected
 
 
+def test_skipped_checks_are_counted():
+    assert run_tier.count_skipped("5 passed, 2 skipped, 3 deselected in 4.20s\n") == 2
+    assert run_tier.count_skipped("NOT POSSIBLE HERE: power: no loop\n1 passed, 0 failed\n") == 1
+    assert run_tier.count_skipped("5 passed in 4.20s\n") == 0
+
+
 def run_parts(folder, *parts):
     run = run_tier.Run(Tier.TEST, str(folder))
     run.run([Part(name, Tier.TEST, kind, "", command) for name, kind, command in parts])

@@ -43,7 +43,7 @@ COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
 SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
 PYTEST = "{python} -m pytest -q --build {build} tests/integration"
 SUITE = "{python} tests/conformance/run.py --build {build} --port {port} --set "
-UPGRADE = "{python} tests/conformance/upgrade_test.py --build {build} --port {port} --patience 6"
+UPGRADE = "{python} tests/conformance/upgrade_test.py --build {build} --port {port} --patience 3"
 CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
 FUZZ_SECONDS = os.environ.get("FUZZ_TIME")
 
@@ -101,7 +101,6 @@ PARTS = [
     suite("java", TEST, "Kafka's Java clients and tools"),
     suite("clients", TEST, "kcat, confluent-kafka, malformed frames, topic life cycles",
           sets="kcat,confluent,wire,rounds"),
-    suite("sarama", TEST, "the Go client sarama while a broker is killed"),
     suite("bad-requests", TEST, "invalid requests of every API get Kafka's error codes"),
     Part("chaos-txn", TEST, CLUSTER, "faults under a transactional workload",
          "{make} jepsen WORKLOAD=txn TIME=40 SEED=3 PACE=fast RATE=30"
@@ -117,6 +116,7 @@ PARTS = [
     suite("librdkafka-secure", ALL, "librdkafka's security tests"),
     suite("kafka-python", ALL, "kafka-python's own tests"),
     suite("node-rdkafka", ALL, "node-rdkafka's own tests"),
+    suite("sarama", ALL, "the Go client sarama while a broker is killed"),
     suite("kafkajs", ALL, "the Node client kafkajs while a broker is killed"),
     suite("platformatic", ALL, "the Node client @platformatic/kafka"),
     suite("codecs", ALL, "compressed batches read by clients in five languages"),

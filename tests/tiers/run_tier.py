@@ -56,6 +56,12 @@ def count(output: str, status: int) -> tuple[int, int]:
     return passed, max(failed, int(status != 0 or passed == 0))
 
 
+def count_skipped(output: str) -> int:
+    """Tests that pytest skipped, and faults that the chaos tests cannot inject here."""
+    by_pytest = re.findall(r"^\d+ \w+,.* (\d+) skipped\b.* in [\d.]+s", output, re.M)
+    return sum(map(int, by_pytest[-1:])) + len(re.findall("^NOT POSSIBLE HERE", output, re.M))
+
+
 def prepare_child(kind: Kind) -> None:
     # nohup and background jobs ignore these signals, and children would inherit that.
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
@@ -99,8 +105,10 @@ class Job:
             return Result(self.part, failed=1, seconds=seconds)
         else:
             return None
-        passed, failed = count(self.log.read_text(errors="replace"), self.process.returncode)
-        return Result(self.part, passed, failed, 0, seconds, usage.ru_utime + usage.ru_stime)
+        output = self.log.read_text(errors="replace")
+        passed, failed = count(output, self.process.returncode)
+        cpu_seconds = usage.ru_utime + usage.ru_stime
+        return Result(self.part, passed, failed, count_skipped(output), seconds, cpu_seconds)
 
     def stop(self) -> None:
         """Interrupts the part so that it can clean up, then kills what is left of it."""
@@ -153,8 +161,10 @@ class Run:
 
     def finish(self, result: Result) -> None:
         self.results.append(result)
-        word = "FAIL" if result.failed else "skip" if result.skipped else "ok  "
-        note = "needs root" if result.skipped else f"{result.seconds:.0f} s"
+        word = "FAIL" if result.failed else "ok  " if result.passed else "skip"
+        note = f"{result.seconds:.0f} s" if result.seconds else "needs root"
+        if result.passed and result.skipped:
+            note += f"; {result.skipped} skipped, see {self.log(result.part)}"
         print(f"{word} {result.part.name}: {result.part.what} ({note})", flush=True)
 
     def run(self, parts: list[Part]) -> None:

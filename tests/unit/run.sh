@@ -29,6 +29,7 @@ export -f one
 
 printf '%s\0' "$@" | xargs -0 -n 1 -P "$(nproc)" bash -c 'one "$1"' one |
     tee "$out"
+[ "${PIPESTATUS[1]}" = 0 ] || echo "FAIL not every program ran (1 of 1)" | tee -a "$out"
 awk '/^ok   .* \([0-9]+\)$/ { sub(/.*\(/, ""); passed += $0 }
      /^FAIL .* \([0-9]+ of [0-9]+\)$/ {
          sub(/.*\(/, ""); failed += $1; passed += $3 - $1 }
