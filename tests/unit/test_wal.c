@@ -123,6 +123,13 @@ static void in_node(void (*fn)(struct env *env, void *arg), void *arg)
     sim_node_call(m.node, 0, fn, arg);
 }
 
+/* In the node, so that a crash frees what it allocates. */
+static void create_group(struct env *env, void *group)
+{
+    (void)env;
+    model_create(&m, *(int *)group);
+}
+
 static void write_some(struct env *env, void *arg)
 {
     (void)env, (void)arg;
@@ -468,7 +475,7 @@ static void close_wal(struct env *env, void *arg)
 static void no_space_for_terms(bool close_it)
 {
     sim_disk_capacity(m.node, 100 << 10); /* one file */
-    model_create(&m, 1);
+    in_node(create_group, &(int){1});
     in_node(write_some, NULL);
     in_node(fill_up, NULL);
     for (int k = 0; k < 200 && !wal_waits_for_space(m.wal); k++) {
@@ -849,7 +856,7 @@ START_TEST(test_wal__flush_in_the_wrong_place)
 {
     uint64_t last = 0;
     for (int k = 0; k < 4; k++) { /* all of one block */
-        model_create(&m, k);
+        in_node(create_group, &(int){k});
         model_run_us(&m, 20000);
     }
     model_crash(&m, SIM_DROP_ALL);
@@ -1201,7 +1208,7 @@ END_TEST
  * another log in it: it is made anew, and none of them ever counts. */
 START_TEST(test_wal__file_that_was_there_before)
 {
-    model_create(&m, 0);
+    in_node(create_group, &(int){0});
     model_run_us(&m, 20000);
     model_crash(&m, SIM_DROP_ALL);
     struct env *env = sim_env(m.node, 0);
