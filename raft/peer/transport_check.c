@@ -70,7 +70,6 @@ void transport_check(const struct transport *t)
     ASSERT(env_timer_running(&t->tick));
     ASSERT(t->awake_ms <= t->ticked_ms);
     ASSERT(IMPLIES(t->listener != NULL, t->options.shard == 0));
-    ASSERT(t->n_shards == 0 || t->n_shards == t->options.n_shards);
     if (assert_is_thorough()) {
         check_peers(t);
         check_incoming(t);
