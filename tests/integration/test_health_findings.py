@@ -40,7 +40,9 @@ def test_clock_skew_is_a_warning(start_cluster, monkeypatch):
         environment.setenv("FAKETIME", "+1h")
         environment.setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1")
         cluster.restart(3)
-    status, report = comes_to(lambda: health(cluster, 1), lambda got: got[1]["healthy"])
+    status, report = comes_to(
+        lambda: health(cluster, 1), lambda got: got[1]["healthy"] and got[1]["warnings"]
+    )
     assert status == 0
     (warning,) = report["warnings"]
     assert warning.startswith("The clock of broker 3 is ")
