@@ -47,14 +47,16 @@ COMPILE = $(CC) $(CFLAGS_ALL) -MMD -MP -c -o $@ $< 2>$@.warnings; status=$$?; \
 # environment says by this name is of other programs.
 SYSROOT :=
 
-LIB_DIRS := base config raft raft/log raft/peer partition metadata coordinator \
-  broker net net/api admin
-LIB_SRC := $(foreach d,$(LIB_DIRS),$(wildcard $(d)/*.c))
+# $(call sources,FOLDERS): their C files, including those in subfolders.
+sources = $(sort $(foreach d,$(1),$(wildcard $(d)/*.c $(d)/*/*.c $(d)/*/*/*.c)))
+LIB_DIRS := base config auth raft partition metadata coordinator broker net admin
+LIB_SRC := $(call sources,$(LIB_DIRS))
 LIB_OBJ := $(LIB_SRC:%.c=$(B)/%.o)
-TOOL_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tools/*.c))
+TOOL_OBJ := $(patsubst %.c,$(B)/%.o,$(filter-out tools/portable/%,$(call sources,tools)))
 SIM_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tests/sim/*.c))
 WHOLE_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tests/sim/whole/*.c))
-UNIT_OBJ := $(patsubst %.c,$(B)/%.o,$(wildcard tests/unit/*.c))
+UNIT_SRC := $(wildcard tests/unit/*/test_*.c)
+UNIT_OBJ := $(patsubst %.c,$(B)/%.o,$(call sources,tests/unit))
 
 .PHONY: all
 all: $(B)/flotilla $(B)/libflotilla.a
@@ -72,12 +74,13 @@ $(B)/flotilla: $(TOOL_OBJ) $(B)/libflotilla.a $(RAFT_A)
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $(TOOL_OBJ) $(B)/libflotilla.a $(LIBS)
 
-# Each unit test file is a program of its own (tests/unit/test_x.c), linked
-# with the library and with the simulator's environment.
+# Each tests/unit/FOLDER/test_x.c is a program of its own, $(B)/unit/test_x,
+# linked with the library and with the simulator's environment.
 SIM_LIB_OBJ := $(filter-out $(B)/tests/sim/main%.o,$(SIM_OBJ))
 # What several of them share is a library too: a program that has a stand-in for
 # part of the house must not get what needs the real one.
-UNIT_COMMON := $(filter-out $(B)/tests/unit/test_%.o,$(UNIT_OBJ))
+UNIT_COMMON := $(filter $(B)/tests/unit/support/%,$(UNIT_OBJ))
+unit_object = $(filter %/$(1).o,$(UNIT_OBJ))
 $(B)/libunit.a: $(UNIT_COMMON)
 	@echo "  AR   $@"
 	@rm -f $@
@@ -86,7 +89,8 @@ $(B)/libtools.a: $(filter-out $(B)/tools/main.o,$(TOOL_OBJ))
 	@echo "  AR   $@"
 	@rm -f $@
 	$(Q)ar rcs $@ $^
-$(B)/unit/%: $(B)/tests/unit/%.o $(B)/libunit.a $(SIM_LIB_OBJ) \
+.SECONDEXPANSION:
+$(UNIT_BIN): $(B)/unit/%: $$(call unit_object,$$*) $(B)/libunit.a $(SIM_LIB_OBJ) \
     $(CHECKER_OBJ) $(B)/libtools.a $(B)/libflotilla.a $(RAFT_TEST_A)
 	@mkdir -p $(@D)
 	@echo "  LINK $@"
@@ -103,7 +107,7 @@ $(B)/gen/tools/commit.h: FORCE
 	@mkdir -p $(@D)
 	@echo '#define FLOTILLA_COMMIT "$(COMMIT)"' | cmp -s - $@ || \
 	  echo '#define FLOTILLA_COMMIT "$(COMMIT)"' >$@
-$(B)/tools/cli.o: $(B)/gen/tools/commit.h
+$(B)/tools/cli/cli.o: $(B)/gen/tools/commit.h
 .PHONY: FORCE
 FORCE:
 

@@ -7,7 +7,7 @@
 #include "admin/http_server.h"
 #include "admin/impl.h"
 #include "base/limits.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker.h"
 

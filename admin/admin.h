@@ -5,7 +5,7 @@
 #ifndef ADMIN_ADMIN_H
 #define ADMIN_ADMIN_H
 
-#include "base/env.h"
+#include "base/env/env.h"
 
 struct admin;
 struct broker;

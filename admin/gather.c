@@ -5,7 +5,7 @@
 #include "admin/impl.h"
 #include "admin/page.h"
 #include "base/mem.h"
-#include "broker/data_dirs.h"
+#include "broker/disk/data_dirs.h"
 #include "net/front.h"
 
 #define ANSWER_MS 5000

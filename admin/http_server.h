@@ -6,7 +6,7 @@
 
 #include "admin/http_request.h"
 #include "base/buffer.h"
-#include "base/env.h"
+#include "base/env/env.h"
 
 struct http_server;
 struct http_exchange;

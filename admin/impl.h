@@ -6,7 +6,7 @@
 
 #include "admin/admin.h"
 #include "admin/http_server.h"
-#include "admin/numbers.h"
+#include "admin/stats.h"
 
 /* Somebody who waits for an answer of the shards, but not for ever. */
 struct waiter {
@@ -51,7 +51,7 @@ void waiters_free(struct admin *admin);
 void text_add(struct buffer *out, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* ---- loops.c: do the shards' loops turn? --------------------------------- */
+/* ---- liveness.c: do the shards' loops turn? ------------------------------ */
 struct loop *loops_new(struct admin *admin);
 void loops_free(struct loop *loops);
 void answer_livez(struct admin *admin, struct http_exchange *exchange,

@@ -5,8 +5,8 @@
 #define ADMIN_LAG_H
 
 #include "base/hash.h"
-#include "broker/ends.h"
-#include "broker/shard.h"
+#include "broker/peers/end_offsets.h"
+#include "broker/shard/shard.h"
 
 struct lag_row { /* a group's topic */
     char *key;   /* group, NUL, topic */

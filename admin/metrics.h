@@ -4,7 +4,7 @@
 #ifndef ADMIN_METRICS_H
 #define ADMIN_METRICS_H
 
-#include "admin/numbers.h"
+#include "admin/stats.h"
 
 struct page;
 

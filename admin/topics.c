@@ -5,7 +5,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
-#include "broker/traffic.h"
+#include "broker/shard/traffic.h"
 
 #define PARTITIONS_AT_ONCE 1000 /* a millisecond of work */
 #define TOPIC_WORK 2 /* to find one is as much as so many partitions */

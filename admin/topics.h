@@ -5,8 +5,8 @@
 #define ADMIN_TOPICS_H
 
 #include "base/hash.h"
-#include "broker/shard.h"
-#include "partition/numbers.h"
+#include "broker/shard/shard.h"
+#include "partition/stats.h"
 
 struct topic_row {
     char *name; /* TOPICS_OTHERS: all that have no row of their own */
@@ -46,7 +46,7 @@ struct topics_place {
     struct uuid id;
     struct topic_row sum;
     bool is_here;                  /* it has or had a replica on the shard */
-    struct partition_traffic past; /* broker/traffic.h, at the beginning */
+    struct partition_traffic past; /* traffic.h, at the beginning */
     size_t n_led;                  /* rows of `led` */
     const char *led_name;
 };

@@ -191,7 +191,7 @@
  * shard of a broker: weeks of what people do; the log has all. */
 #define LIMIT_AUDIT_EVENTS 5000
 #define LIMIT_AUDIT_BYTES ((size_t)1 << 20)
-/* The share of deeds (metadata/audit.h), which programs do all day. */
+/* The share of deeds (metadata/security/audit.h), which programs do all day. */
 #define LIMIT_AUDIT_DEEDS 2000
 #define LIMIT_AUDIT_DEEDS_BYTES (LIMIT_AUDIT_BYTES / 2)
 /* Bytes of a text of one: what is longer is cut. */
@@ -205,7 +205,7 @@
 #define LIMIT_TOKEN_KEPT_MS 3600000
 /* Topics, partitions or resources named by one admin request. */
 #define LIMIT_METADATA_ITEMS 10000
-/* Features that the metadata hold (metadata/features.h). */
+/* Features that the metadata hold (metadata/image/features.h). */
 #define LIMIT_FEATURES 64
 /* Of a change of more of them, so many are decided on and applied at once: some
  * milliseconds' work. */
@@ -435,7 +435,7 @@
  * Two of them fit into one log file, and a flush with one is read back into one
  * buffer. */
 #define LIMIT_ENTRY_BYTES ((uint32_t)32 << 20)
-/* The same until the cluster has LEVEL_LARGE (base/level.h). */
+/* The same until the cluster has LEVEL_LARGE (base/feature_level.h). */
 #define LIMIT_ENTRY_BYTES_BEFORE ((uint32_t)8 << 20)
 /* Entries and bytes of payload in one append message (one entry may be larger
  * than the latter): what a peer must keep while it writes, and the grain of

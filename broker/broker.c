@@ -10,12 +10,12 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/memory.h"
-#include "broker/orphans.h"
-#include "broker/standing.h"
+#include "broker/disk/orphans.h"
+#include "broker/peers/peer_status.h"
 
 unsigned broker_n_shards(const struct broker *b)
 {

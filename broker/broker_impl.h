@@ -5,13 +5,13 @@
 #include <stdatomic.h>
 
 #include "config/listeners.h"
-#include "metadata/identity.h"
-#include "broker/data_dirs.h"
-#include "broker/layout.h"
-#include "broker/peer_history.h"
-#include "broker/shard.h"
-#include "broker/shard_disks.h"
-#include "broker/start_check.h"
+#include "metadata/member/identity.h"
+#include "broker/disk/data_dirs.h"
+#include "broker/disk/layout.h"
+#include "broker/peers/peer_history.h"
+#include "broker/shard/shard.h"
+#include "broker/shard/shard_disks.h"
+#include "broker/peers/start_check.h"
 
 #define BROKER_PATH_SIZE LAYOUT_PATH_MAX
 
@@ -34,7 +34,7 @@ struct broker {
     _Atomic uint64_t progress; /* transport_options */
     struct data_dirs *dirs;
     struct standing_desk *standing;
-    _Atomic uint64_t slow, busy; /* a bit for each shard: pace.h */
+    _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */
     void *front_shared;
     struct buffer first_users; /* metadata_options */
     struct listener *listeners[CONFIG_LISTENERS_MAX];
@@ -57,7 +57,7 @@ struct broker {
 void broker_fail(struct broker *b, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* ---- broker_check.c ------------------------------------------------------ */
+/* ---- broker_invariants.c ------------------------------------------------- */
 /* On shard 0's thread; before the owner is told, who may free the broker. */
 void broker_check(const struct broker *b);
 
@@ -67,7 +67,7 @@ void broker_check(const struct broker *b);
 void broker_image_apply(void *broker, log_index index, const uint8_t *record,
                         size_t size);
 
-/* ---- reconfigure.c ------------------------------------------------------- */
+/* ---- config_reload.c ----------------------------------------------------- */
 /* Gives all partitions of the shard what their settings come to now. */
 void shard_topics_configure(struct broker_shard *s);
 /* After the shards ended. */

@@ -6,11 +6,11 @@
  * change of the metadata may wait for this broker, which answers no more. */
 #include "base/mem.h"
 #include "broker/broker_impl.h"
-#include "broker/orphans.h"
-#include "broker/pace.h"
-#include "broker/relocations.h"
-#include "broker/standing.h"
-#include "broker/transaction_calls.h"
+#include "broker/disk/orphans.h"
+#include "broker/shard/copy_rate.h"
+#include "broker/disk/relocations.h"
+#include "broker/peers/peer_status.h"
+#include "broker/peers/transaction_calls.h"
 
 #define STOP_TRANSFER_MS 5000
 #define STOP_POLL_MS 10

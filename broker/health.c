@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "broker/broker_impl.h"
-#include "broker/standing.h"
-#include "metadata/replace.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/placement/replace_disk.h"
 
 #define EXAMPLES_MAX 3 /* replicas named in a reason */
 

@@ -2,8 +2,8 @@
 
 #include "base/limits.h"
 #include "config/listeners.h"
-#include "config/security.h"
-#include "raft/catchup.h"
+#include "auth/settings/security.h"
+#include "raft/recovery/catchup.h"
 
 /* A hundred thousand topics of a Metadata request take 4 MiB. */
 #define MEMORY_DECODED_LEAST ((size_t)8 << 20)

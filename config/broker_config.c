@@ -15,7 +15,7 @@
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "config/properties.h"
-#include "config/security.h"
+#include "config/sensitive_keys.h"
 
 struct setting {
     char *value; /* NULL: not set */
@@ -571,8 +571,7 @@ void broker_config_take(struct broker_config *c,
     derive(c);
 }
 
-/* ---- a file ----------------------------------------------------------------
- */
+/* ---- a file -------------------------------------------------------------- */
 
 struct parse {
     struct broker_config *config;
@@ -756,13 +755,11 @@ static enum err listeners_fit(const struct broker_config *c, char *why,
 }
 
 /* The `i`th rule; false: there are fewer. */
-static bool rule_check(const struct broker_config *c, size_t i, enum err *e,
-                       char *why, size_t why_size)
+static bool rule_check(const struct broker_config *c, config_rule_fn extra,
+                       size_t i, enum err *e, char *why, size_t why_size)
 {
-    static enum err (*const rules[])(const struct broker_config *, char *,
-                                     size_t) = {
-        ids_agree, config_log_dirs_check, seeds_have_ids, listeners_fit,
-        config_security_check};
+    const config_rule_fn rules[] = {ids_agree, config_log_dirs_check,
+                                    seeds_have_ids, listeners_fit, extra};
     const size_t n_rules = sizeof rules / sizeof rules[0];
     if (i < n_rules) {
         *e = rules[i](c, why, why_size);
@@ -777,14 +774,15 @@ static bool rule_check(const struct broker_config *c, size_t i, enum err *e,
     return false;
 }
 
-enum err broker_config_validate(const struct broker_config *c,
-                                const struct config_problem_fn *problems,
-                                char *why, size_t why_size)
+enum err broker_config_check_rules(const struct broker_config *c,
+                                   config_rule_fn extra,
+                                   const struct config_problem_fn *problems,
+                                   char *why, size_t why_size)
 {
     enum err all = ERR_OK, e;
     warn_of_large_batches(c, problems);
     config_assignors_warn(c, problems);
-    for (size_t i = 0; rule_check(c, i, &e, why, why_size); i++) {
+    for (size_t i = 0; rule_check(c, extra, i, &e, why, why_size); i++) {
         if (e != ERR_OK && (problems == NULL || problems->refused == NULL)) {
             return e;
         }

@@ -143,11 +143,14 @@ const char *broker_config_of_listener_alone(const struct broker_config *c,
  * or set. */
 const char *broker_config_source(const struct broker_config *c,
                                  const char *key);
+typedef enum err (*config_rule_fn)(const struct broker_config *c, char *why,
+                                   size_t why_size);
 /* Rules between keys, once all of them are set: ERR_INVALID with a sentence.
- * `problems` as for a file; may be NULL. */
-MUST_USE enum err broker_config_validate(
-    const struct broker_config *c, const struct config_problem_fn *problems,
-    char *why, size_t why_size);
+ * `problems` as for a file; may be NULL. `extra` is the rule of a higher layer
+ * (broker/config_validate.h). */
+MUST_USE enum err broker_config_check_rules(
+    const struct broker_config *c, config_rule_fn extra,
+    const struct config_problem_fn *problems, char *why, size_t why_size);
 /* Tells each key of TLS or SASL that is set for a listener which is not there,
  * or does not speak that. */
 void broker_config_unheard(const struct broker_config *c,

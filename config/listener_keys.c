@@ -6,7 +6,6 @@
 
 #include "base/mem.h"
 #include "config/listeners.h"
-#include "config/security.h"
 
 static const char prefix[] = "listener.name.";
 static const char of_tokens[] = LISTENER_TOKENS ".sasl.oauthbearer.";

@@ -1,9 +1,12 @@
-/* Private to config/: keys that are set for one listener alone,
+/* Keys that are set for one listener alone,
  * `listener.name.NAME.ssl.client.auth`. */
 #ifndef CONFIG_LISTENER_KEYS_H
 #define CONFIG_LISTENER_KEYS_H
 
 #include "config/keys.h"
+
+/* The name of the peer listener in keys: listener.name.peer.ssl... */
+#define CONFIG_PEER_LISTENER "peer"
 
 /* Keys of tokens may name their mechanism as well, and then come first
  * (listener.name.NAME.oauthbearer.sasl.oauthbearer...): they are kept as those

@@ -33,7 +33,7 @@
         name, CONFIG_CLIENT, CONFIG_##type, NULL, NULL, false, false, 1, \
             INT64_MAX, NULL, doc                                         \
     }
-/* What a user has proved to know, by SASL's mechanism (net/scram.h). */
+/* What a user has proved to know, by SASL's mechanism (auth/scram.h). */
 #define USER(name)                                                            \
     {                                                                         \
         name, CONFIG_USER, CONFIG_PASSWORD, NULL, NULL, false, false,         \

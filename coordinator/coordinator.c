@@ -2,8 +2,8 @@
  * log does to them. */
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/log.h"
-#include "coordinator/consumer.h"
+#include "base/log/log.h"
+#include "coordinator/consumer/consumer.h"
 
 #define SWEEP_MS 600000
 

@@ -13,8 +13,8 @@
 
 #include "base/arena.h"
 #include "base/buffer.h"
-#include "base/wire.h"
-#include "coordinator/replicated.h"
+#include "base/codec/wire.h"
+#include "coordinator/replicated/replicated.h"
 #include "metadata/metadata.h"
 
 #define OFFSETS_TOPIC "__consumer_offsets"

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 
 #include "base/arena.h"
-#include "base/env.h"
+#include "base/env/env.h"
 #include "coordinator/coordinator.h"
 #include "coordinator/records.h"
 
@@ -128,8 +128,8 @@ struct group_partition {
     struct classic_group *groups; /* uthash */
 };
 
-/* group_check.c: what is always true of its groups, when it is live; the same
- * of one that may be. */
+/* group_invariants.c: what is always true of its groups, when it is live; the
+ * same of one that may be. */
 void group_partition_check(const struct group_partition *gp);
 void coordinator_check(const struct coordinator *c, int32_t index);
 

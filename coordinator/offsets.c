@@ -1,6 +1,6 @@
 /* Committed offsets: commit, fetch, delete, expiry; and the view of a group. */
 #include "base/assert.h"
-#include "coordinator/consumer.h"
+#include "coordinator/consumer/consumer.h"
 
 /* ---- the table ----------------------------------------------------------- */
 /* Topic, NUL, partition: names of topics have no NUL. */

@@ -5,7 +5,7 @@
 
 #include "base/arena.h"
 #include "coordinator/coordinator.h"
-#include "partition/batch.h"
+#include "partition/record/batch.h"
 
 struct group_record {
     struct wire_str group_id, protocol_type, protocol,

@@ -4,7 +4,7 @@
 #include <time.h>
 
 #include "base/crc32c.h"
-#include "base/wire.h"
+#include "base/codec/wire.h"
 #include "jepsen/load.h"
 
 #define HEADER 61

@@ -63,8 +63,7 @@ struct check_finding check__finding(enum check_anomaly a,
     };
 }
 
-/* ---- numbers for keys, values, processes ----------------------------------
- */
+/* ---- numbers for keys, values, processes --------------------------------- */
 
 static uint64_t mix(uint64_t a, uint64_t b)
 {
@@ -200,8 +199,7 @@ static uint32_t process_of(struct checker *c, int64_t process)
     return t->slots[at] = (uint32_t)c->n_processes++;
 }
 
-/* ---- feeding ---------------------------------------------------------------
- */
+/* ---- feeding ------------------------------------------------------------- */
 
 struct checker *checker_new(const struct check_config *config)
 {

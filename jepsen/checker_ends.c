@@ -5,8 +5,7 @@
 #include "base/mem.h"
 #include "jepsen/checker_impl.h"
 
-/* ---- ends of logs
- * ------------------------------------------------------------ */
+/* ---- ends of logs -------------------------------------------------------- */
 
 static void know_end(struct checker *c, uint32_t key, int64_t end)
 {
@@ -68,8 +67,7 @@ static void latest_told(struct checker *c, const struct check__op *o)
     }
 }
 
-/* ---- committed offsets ----------------------------------------------------
- */
+/* ---- committed offsets --------------------------------------------------- */
 
 static uint32_t commit_add(struct checker *c, uint32_t key, int64_t offset,
                            uint32_t invoked, uint32_t done)

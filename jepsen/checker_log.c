@@ -184,8 +184,7 @@ void check__log_build(struct checker *c)
     }
 }
 
-/* ---- a log by itself ------------------------------------------------------
- */
+/* ---- a log by itself ----------------------------------------------------- */
 
 static uint32_t shower(const struct checker *c, uint32_t value)
 {

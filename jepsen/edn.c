@@ -126,8 +126,7 @@ static void skip(struct text *t, int depth)
     }
 }
 
-/* ---- operations -----------------------------------------------------------
- */
+/* ---- operations ---------------------------------------------------------- */
 
 static void *room(void *p, size_t *cap, size_t n, size_t size)
 {

@@ -134,8 +134,7 @@ void reading_crash(struct reading *r)
     history_op(r->h, r->w->process, "info", "crash", "");
 }
 
-/* ---- the last reading -----------------------------------------------------
- */
+/* ---- the last reading ---------------------------------------------------- */
 
 static bool some_to_ends(struct reading *r, const struct reading_ops *ops,
                          void *arg, const int64_t *keys, const int64_t *ends,

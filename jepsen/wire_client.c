@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/codec.h"
+#include "base/codec/codec.h"
 #include "base/mem.h"
 #include "jepsen/history.h"
 #include "schema/header.h"

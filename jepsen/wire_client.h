@@ -8,7 +8,7 @@
 #include <stdint.h>
 
 #include "base/arena.h"
-#include "base/wire.h"
+#include "base/codec/wire.h"
 
 #define WIRE_BROKERS_MAX 16
 /* How long an answer is waited for, unless a client says otherwise. */

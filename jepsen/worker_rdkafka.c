@@ -46,8 +46,7 @@ struct rd {
     struct buffer rebalanced; /* keys, since the last poll */
 };
 
-/* ---- clients ----------------------------------------------------------------
- */
+/* ---- clients ------------------------------------------------------------- */
 
 static void set(rd_kafka_conf_t *conf, const char *name, const char *value)
 {
@@ -225,8 +224,7 @@ static void new_process(struct rd *x)
     clients_open(x, produces, consumes);
 }
 
-/* ---- send
- * --------------------------------------------------------------------- */
+/* ---- send ---------------------------------------------------------------- */
 
 static void flight_add(struct flight *f, int64_t key, int64_t value)
 {
@@ -349,8 +347,7 @@ static void op_txn(struct rd *x)
         new_process(x);
 }
 
-/* ---- assign, subscribe
- * --------------------------------------------------------- */
+/* ---- assign, subscribe --------------------------------------------------- */
 
 /* Topics have two partitions, and a subscription is one to both. */
 static size_t with_siblings(int64_t *keys, size_t n)
@@ -418,8 +415,7 @@ static void op_place(struct rd *x)
     place_all(x, keys, n);
 }
 
-/* ---- poll
- * --------------------------------------------------------------------- */
+/* ---- poll ---------------------------------------------------------------- */
 
 static void poll_one(struct rd *x, const rd_kafka_message_t *m)
 {
@@ -480,8 +476,7 @@ static void op_poll(struct rd *x)
         rd_kafka_commit(x->consumer, NULL, 1);
 }
 
-/* ---- threads
- * ------------------------------------------------------------------ */
+/* ---- threads ------------------------------------------------------------- */
 
 static bool rd_begin(struct rd *x, struct worker *w, bool subscribes,
                      bool produces, bool consumes)
@@ -559,8 +554,7 @@ bool rdkafka_steady_consume(struct worker *w, bool subscribes)
     return true;
 }
 
-/* ---- the steady producer
- * -------------------------------------------------------- */
+/* ---- the steady producer ------------------------------------------------- */
 
 struct lane { /* one partition: one operation under way at a time */
     struct flight flight;
@@ -646,8 +640,7 @@ bool rdkafka_steady_produce(struct worker *w)
     return true;
 }
 
-/* ---- the last reading
- * ----------------------------------------------------------- */
+/* ---- the last reading ---------------------------------------------------- */
 
 static void final_assign(void *arg, const int64_t *keys, size_t n)
 {

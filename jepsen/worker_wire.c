@@ -65,8 +65,7 @@ static void note_leader(struct wire *x, int32_t id)
     snprintf(x->more + n, sizeof x->more - n, ", :leader %" PRId32, id);
 }
 
-/* ---- finding brokers --------------------------------------------------------
- */
+/* ---- finding brokers ----------------------------------------------------- */
 
 static struct wire_broker *any_broker(struct wire *x)
 {
@@ -136,8 +135,7 @@ static struct wire_broker *coordinator_of(struct wire *x)
     return wire_client_broker(&x->c, x->coordinator);
 }
 
-/* ---- processes
- * ---------------------------------------------------------------- */
+/* ---- processes ----------------------------------------------------------- */
 
 /* The outcome of an operation is unknown, or the client crashed: another
  * process goes on with new connections, from the beginning. */
@@ -181,8 +179,7 @@ static void op_crash(struct wire *x)
     new_process(x);
 }
 
-/* ---- send
- * --------------------------------------------------------------------- */
+/* ---- send ---------------------------------------------------------------- */
 
 /* Codes after which nothing can have been appended. */
 static bool is_definite(int16_t code)
@@ -298,8 +295,7 @@ static void op_send(struct wire *x)
         new_process(x);
 }
 
-/* ---- poll
- * --------------------------------------------------------------------- */
+/* ---- poll ---------------------------------------------------------------- */
 
 static void poll_records(struct wire *x, struct place *place,
                          const struct fetch_response_partition *p)
@@ -444,8 +440,7 @@ static void op_poll(struct wire *x)
     (void)reading_poll_end(&x->r, x->more);
 }
 
-/* ---- ends of logs, committed offsets
- * ----------------------------------------- */
+/* ---- ends of logs, committed offsets ------------------------------------- */
 
 static int64_t ask_latest(struct wire *x, int64_t key)
 {
@@ -745,8 +740,7 @@ static void op_any_txn(struct wire *x)
         op_committed(x);
 }
 
-/* ---- a thread
- * ----------------------------------------------------------------- */
+/* ---- a thread ------------------------------------------------------------ */
 
 static bool wire_begin(struct wire *x, struct worker *w)
 {
@@ -861,8 +855,7 @@ bool wire_probe(struct worker *w)
     return true;
 }
 
-/* ---- the last reading
- * ----------------------------------------------------------- */
+/* ---- the last reading ---------------------------------------------------- */
 
 static void final_assign(void *arg, const int64_t *keys, size_t n)
 {

@@ -43,12 +43,12 @@ engine:
 	@command -v dockerd >/dev/null || ./make/deps.sh docker.io iptables
 image-test: deps-foreign image-archive engine
 	@command -v docker-compose >/dev/null || ./make/deps.sh docker-compose
-	@python3 tests/conformance/container_test.py --build $(B) --image $(IMAGE) \
+	@python3 tests/packaging/container_test.py --build $(B) --image $(IMAGE) \
 	  --patience $(PATIENCE)
 kubernetes-test: image-archive engine
 	@./make/deps.sh dnsmasq-base python3-venv
-	@python3 tests/conformance/kubernetes_test.py --build $(B) --image $(IMAGE)
+	@python3 tests/packaging/kubernetes_test.py --build $(B) --image $(IMAGE)
 testcontainers: deps-foreign image-archive engine
-	@python3 tests/conformance/testcontainers_test.py --image $(IMAGE)
+	@python3 tests/packaging/testcontainers_test.py --image $(IMAGE)
 image-table: deps-foreign image-archive engine
 	@python3 tests/bench/images.py --build $(B) --image $(IMAGE)

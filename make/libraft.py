@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Puts libraft 0.15.0 into the build folder: libraft.py FOLDER [--asserts].
 
-Flotilla uses the internals of exactly this release (raft/libraft.md). The result is
+Flotilla uses the internals of exactly this release (raft/core/libraft.md). The result is
 FOLDER/libraft.a and FOLDER/include/raft.h, from the first of these that works:
 
   1. the source archive that the user gives (--source)

@@ -5,8 +5,7 @@
 #   make format       formats the C sources
 #   make compile_commands.json
 # ruff.toml lists the old Python files that ruff and mypy leave alone.
-LINT_DIRS := base config raft partition metadata coordinator broker net admin \
-  tools jepsen tests
+LINT_DIRS := $(LIB_DIRS) tools jepsen tests
 LINT_FILES := $(shell find $(LINT_DIRS) -name '*.[ch]' 2>/dev/null | sort)
 LINT_C = $(filter %.c,$(LINT_FILES))
 LINT_VENV := $(B)/lint
@@ -78,7 +77,7 @@ format: $(LINT_VENV)/.requirements
 	@$(call for_files,$(LINT_FILES)) $(CLANG_FORMAT) -i
 # Two old headers have macros whose argument, a string literal, takes no parentheses.
 # The first entry that matches the end of a file's name applies.
-lint-tidy: export TIDY_FILES := [{name: base/wire.h, lines: [[1, 1]]}, \
+lint-tidy: export TIDY_FILES := [{name: base/codec/wire.h, lines: [[1, 1]]}, \
   {name: coordinator/impl.h, lines: [[1, 1]]}, {name: .c}, {name: .h}]
 # Without carets, clang does not count the warnings in system headers aloud.
 lint-tidy: $(LINT_HEADERS)

@@ -49,4 +49,4 @@ deb-test: deb
 	@umask 077; TZ=Asia/Tokyo $(MAKE) --no-print-directory deb
 	@cmp $(B)/flotilla_*.deb $(B)/static/flotilla_*.deb
 	@rm $(B)/static/flotilla*
-	@python3 tests/conformance/deb_test.py $(B)/flotilla_*.deb
+	@python3 tests/packaging/deb_test.py $(B)/flotilla_*.deb

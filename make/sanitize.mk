@@ -11,8 +11,8 @@ UNDEFINED := -fno-sanitize-recover=undefined -Wno-format-truncation \
 SANITIZED = $(MAKE) --no-print-directory $(JOBS) B=$(B)/$@ OPT="-O1 -g"
 ALL_TESTS = N=$(SANITIZED_SEEDS) all unit sim-seeds
 # Only base/env_uv and the client library in tools/ start threads.
-THREADED_TESTS = $(patsubst tests/unit/%.c,%,$(shell \
-  grep -l -e env_uv -e '"tools/' tests/unit/test_*.c))
+THREADED_TESTS = $(basename $(notdir $(shell \
+  grep -l -e env_uv -e '"tools/' $(UNIT_SRC))))
 .PHONY: asan ubsan tsan
 asan:
 	+@ASAN_OPTIONS=detect_leaks=1 $(SANITIZED) $(ALL_TESTS) \

@@ -14,16 +14,16 @@ $(KAFKA_JARS)/.fetched-$(KAFKA_VERSION):
 	    -DoutputDirectory=$(KAFKA_JARS) || exit 1; done
 	@touch $@
 
-$(B)/codec_samples: $(B)/tests/conformance/codec_samples.o \
-    $(B)/tests/unit/codec_random.o $(B)/libflotilla.a
+$(B)/codec_samples: $(B)/tests/protocol/codec_samples.o \
+    $(B)/tests/unit/support/codec_random.o $(B)/libflotilla.a
 	$(CC) $(CFLAGS_ALL) -o $@ $^ $(LIBS)
 
 .PHONY: schema-check
 schema-check: $(KAFKA_JARS)/.fetched-$(KAFKA_VERSION) $(B)/codec_samples
 	@ls $(KAFKA_JARS)/*.jar
 	@$(B)/codec_samples > $(B)/codec_samples.txt
-	@fields=$$(python3 tests/conformance/schema_compare.py $(KAFKA_JARS)); a=$$?; \
-	bytes=$$(java -cp "$(KAFKA_JARS)/*" tests/conformance/SchemaBytes.java \
+	@fields=$$(python3 tests/protocol/schema_compare.py $(KAFKA_JARS)); a=$$?; \
+	bytes=$$(java -cp "$(KAFKA_JARS)/*" tests/protocol/SchemaBytes.java \
 	  $(KAFKA_JARS)/*.jar < $(B)/codec_samples.txt 2>&1); b=$$?; \
 	printf 'fields: %s\nbytes: %s\n' "$$fields" "$$bytes"; \
 	printf '%s\n%s\n' "$$fields" "$$bytes" | \

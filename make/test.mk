@@ -22,11 +22,11 @@ test test-all: deps
 test-list:
 	@python3 tests/tiers/run_tier.py list
 
-UNIT_BIN := $(patsubst tests/unit/%.c,$(B)/unit/%,$(wildcard tests/unit/test_*.c))
+UNIT_BIN := $(patsubst %.c,$(B)/unit/%,$(notdir $(UNIT_SRC)))
 # The programs that take more than three seconds, the slowest first.
 UNIT_SLOW := $(addprefix $(B)/unit/test_,repair partition_cluster transaction catchup \
-  compaction transport_tls wal reconfigure crash_points wal_crash env_tls checker \
-  fault_loops first_users migration data_dirs)
+  compaction transport_tls wal next_step crash_points wal_crash env_tls checker \
+  fault_loops bootstrap_users migration data_dirs)
 UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
 
 # Parts run side by side, so everything that they share is built before.
@@ -42,7 +42,7 @@ $(B)/venv/.requirements: tests/requirements.txt
 
 UNIT_CHOSEN := $(if $(filter unit,$(MAKECMDGOALS)),$(ONLY:test_%=%))
 ifneq ($(filter-out $(UNIT_BIN),$(UNIT_CHOSEN:%=$(B)/unit/test_%)),)
-$(error there is no tests/unit/test_$(UNIT_CHOSEN).c)
+$(error there is no tests/unit/*/test_$(UNIT_CHOSEN).c)
 endif
 unit: $(or $(UNIT_CHOSEN:%=$(B)/unit/test_%),$(UNIT_SLOW) $(UNIT_QUICK))
 unit-quick: $(UNIT_QUICK)

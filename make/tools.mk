@@ -18,7 +18,7 @@ run: deps
 SET ?= full
 conformance: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/conformance/run.py --set $(SET) --build $(B) \
+	@python3 tests/harness/run.py --set $(SET) --build $(B) \
 	  $(if $(HALF),--half $(HALF)) $(if $(SHORT),--short) $(if $(CHAOS),--chaos) \
 	  $(if $(TESTS),--tests $(TESTS)) $(if $(RECORDS),--records $(RECORDS))
 
@@ -26,14 +26,14 @@ conformance: deps-foreign
 .PHONY: dashboard
 dashboard: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/conformance/dashboard.py --build $(B)
+	@python3 tests/operations/dashboard.py --build $(B)
 
 # Bad requests of every API: the codes kept from Kafka; PEER=kafka asks a
 # running Kafka whether they still are, WRITE=1 keeps what it answers.
 .PHONY: bad-requests
 bad-requests: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/conformance/bad_requests.py --build $(B) \
+	@python3 tests/protocol/bad_requests.py --build $(B) \
 	  $(if $(filter kafka,$(PEER)),--peer kafka) $(if $(WRITE),--write)
 
 # kill -9 under load: ROUNDS rounds, checked record by record.
@@ -42,7 +42,7 @@ ROUNDS ?= 20
 PATIENCE ?= 1
 kill-test: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/conformance/kill_test.py --rounds $(ROUNDS) \
+	@python3 tests/operations/kill_test.py --rounds $(ROUNDS) \
 	  --patience $(PATIENCE) --build $(B)
 
 # A rolling upgrade under load from each release, or from FROM=commit, and the
@@ -50,6 +50,6 @@ kill-test: deps-foreign
 .PHONY: upgrade-test
 upgrade-test: deps-foreign
 	@$(MAKE) --no-print-directory all
-	@python3 tests/conformance/upgrade_test.py --build $(B) \
+	@python3 tests/operations/upgrade_test.py --build $(B) \
 	  --patience $(PATIENCE) $(if $(SHORT),--short) \
 	  $(if $(FROM),--from $(FROM))

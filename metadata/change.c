@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "metadata/recover.h"
+#include "metadata/placement/force_recover.h"
 
 /* ---- writing ------------------------------------------------------------- */
 static void put_assignments(struct buffer *b, int n,

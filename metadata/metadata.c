@@ -6,9 +6,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "base/mem.h"
-#include "metadata/alone.h"
+#include "metadata/member/quorum_recovery.h"
 #include "metadata/metadata_impl.h"
 
 static const struct group_ops metadata_group_ops;

@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include "metadata/image.h"
+#include "metadata/image/image.h"
 #include "raft/peer/transport.h"
 
 struct metadata;
@@ -67,14 +67,15 @@ struct metadata_ops {
     const struct broker_config *(*config)(void *arg);
 };
 
-/* Reads the identity of the directory (metadata/identity.h), opens the metadata
- * group when it is known, else begins to form a cluster. `host` and `transport`
- * carry this node id and directory id; whoever owns them asks identity_load for
- * the latter first. Blocking, for the start. An error was told to
- * ops->refused as a sentence: ERR_REFUSED (another node's directory, too many
- * seeds), ERR_LOST (the metadata log is gone), ERR_CORRUPT, ERR_IO. Once the
- * cluster is known the transport is given its id (transport_set_cluster); other
- * shards' transports are the owner's (IMAGE_CLUSTER, metadata_cluster_id). */
+/* Reads the identity of the directory (metadata/member/identity.h), opens the
+ * metadata group when it is known, else begins to form a cluster. `host` and
+ * `transport` carry this node id and directory id; whoever owns them asks
+ * identity_load for the latter first. Blocking, for the start. An error was
+ * told to ops->refused as a sentence: ERR_REFUSED (another node's directory,
+ * too many seeds), ERR_LOST (the metadata log is gone), ERR_CORRUPT, ERR_IO.
+ * Once the cluster is known the transport is given its id
+ * (transport_set_cluster); other shards' transports are the owner's
+ * (IMAGE_CLUSTER, metadata_cluster_id). */
 MUST_USE enum err metadata_new(const struct metadata_options *options,
                                const struct metadata_ops *ops, void *arg,
                                struct metadata **out);
@@ -153,8 +154,8 @@ struct metadata_quorum {
         int64_t caught_up_ms;  /* wall clock; -1: not known */
     } voters[GROUP_MEMBERS_MAX];
 };
-/* For whom something is changed: told with what changed (metadata/audit.h), in
- * texts of at most ACL_TEXT_MAX bytes. */
+/* For whom something is changed: told with what changed
+ * (metadata/security/audit.h), in texts of at most ACL_TEXT_MAX bytes. */
 struct metadata_by {
     const char *user;    /* without "User:"; NULL: nobody, a broker does it */
     const char *address; /* NULL with that */
@@ -229,8 +230,8 @@ void metadata_alter_configs(struct metadata *m,
                             const struct metadata_config_change *changes, int n,
                             bool validate_only, uint32_t timeout_ms,
                             struct metadata_call *call);
-/* Changes versions of features (metadata/features.h), the cluster's level among
- * them: all or, where one is refused, none. */
+/* Changes versions of features (metadata/image/features.h), the cluster's level
+ * among them: all or, where one is refused, none. */
 struct metadata_feature_change {
     const char *name;
     uint16_t version;
@@ -253,8 +254,8 @@ struct metadata_move {
     const char *topic;
     int32_t partition;
     int n_nodes; /* -1: back to those it had before */
-/* Its majority is lost for good: one replica goes on alone (recover.h). From
- * LEVEL_DISKS on. */
+/* Its majority is lost for good: one replica goes on alone (force_recover.h).
+ * From LEVEL_DISKS on. */
 #define METADATA_RECOVER (-2)
     const node_id *nodes; /* the preferred leader first */
     /* METADATA_RECOVER: as many of `nodes` have told how far their logs reach;

@@ -8,12 +8,12 @@
 #include "base/limits.h"
 #include "base/prng.h"
 #include "metadata/change.h"
-#include "metadata/features.h"
-#include "metadata/identity.h"
-#include "metadata/leadership.h"
-#include "metadata/membership.h"
+#include "metadata/image/features.h"
+#include "metadata/member/identity.h"
+#include "metadata/member/leadership.h"
+#include "metadata/member/replica_reports.h"
 #include "metadata/metadata.h"
-#include "metadata/snapshot.h"
+#include "metadata/image/snapshot.h"
 
 /* A change on its way: to the leader, again when it is lost, until its
  * deadline; then until its effect is applied here. */
@@ -67,12 +67,12 @@ struct controller {
     bool relocate_wanted;
     uint64_t relocate_ms;
     log_index relocated;
-    uint64_t dead_after_ms; /* upkeep.h */
+    uint64_t dead_after_ms; /* replica_policy.h */
     uint64_t even_ms;       /* from then on evenness is looked at again */
     struct buffer reports;  /* batch of what is recorded unasked */
 };
 
-/* What this broker supports, to the leader (levels.c). */
+/* What this broker supports, to the leader (level_report.c). */
 enum telling { TELLING_NOT, TELLING_ASKED, TELLING_DONE };
 
 /* Who shall belong to the metadata's group; the first `n_voters` vote. */
@@ -108,17 +108,17 @@ struct metadata {
     void *idle_arg;
     bool beat_wanted, check_wanted, quorum_wanted;
     struct quorum_wish quorum_told; /* to the group, last */
-    uint64_t alone_term;            /* alone.c; 0: nothing is to be done */
+    uint64_t alone_term;  /* quorum_recovery.c; 0: nothing is to be done */
     replica_id alone_ids; /* those that are given out then begin there */
 
     /* call.c */
     struct call *calls;
     int n_calls;
     bool calls_stopped;
-    struct change_parts *parts; /* parts.c */
+    struct change_parts *parts; /* split_change.c */
     uint64_t next_request, next_order;
 
-    struct deeds *deeds; /* deeds.c; NULL: there were none */
+    struct deeds *deeds; /* audit_queue.c; NULL: there were none */
 
     /* heartbeat.c */
     struct uuid registration; /* request id */
@@ -137,7 +137,7 @@ struct metadata {
     struct leadership *leadership;
     struct membership *membership;
 
-    /* levels.c */
+    /* level_report.c */
     struct levels levels; /* that this broker supports */
     enum telling telling;
     struct rpc_call tell;
@@ -178,8 +178,8 @@ struct uuid call_request_id(struct metadata *m);
 void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
                 struct metadata_call *user);
 void calls_free(struct metadata *m);
-/* parts.c: begins a change of many items in parts; false: it is to be made
- * whole. */
+/* split_change.c: begins a change of many items in parts; false: it is to be
+ * made whole. */
 bool change_parts_begin(struct metadata *m, const struct change *change,
                         uint32_t timeout_ms, struct metadata_call *user);
 void change_parts_free(struct metadata *m);
@@ -197,7 +197,7 @@ void calls_applied(struct metadata *m);
 void calls_finish(struct metadata *m); /* at the end of the turn */
 void call_drop(struct call *call);
 
-/* deeds.c; after calls_free */
+/* audit_queue.c; after calls_free */
 void deeds_free(struct metadata *m);
 
 /* heartbeat.c */
@@ -212,13 +212,13 @@ enum heartbeat_code {
     HEARTBEAT_REFUSED  /* another directory has this node id */
 };
 
-/* metadata_check.c */
+/* metadata_invariants.c */
 void metadata_check(const struct metadata *m);
 
 /* controller.c */
 void controller_init(struct metadata *m);
 /* This broker leads, and has not heard from `node` for `ms`, or for as long as
- * makes a broker dead (upkeep.h). */
+ * makes a broker dead (replica_policy.h). */
 bool controller_misses(struct metadata *m, node_id node, uint64_t ms);
 void controller_free(struct metadata *m);
 void controller_role_changed(struct metadata *m);
@@ -240,7 +240,7 @@ enum levels_told controller_levels(void *arg, const struct image_broker *broker,
 uint64_t controller_running_ms(struct metadata *m,
                                const struct image_broker *broker);
 
-/* levels.c */
+/* level_report.c */
 void levels_tell(struct metadata *m); /* unless it is known */
 void levels_tell_anew(struct metadata *m);
 /* Of the leader: the cluster rises, when it is time; until then, where all

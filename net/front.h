@@ -4,7 +4,7 @@
 #define NET_FRONT_H
 
 #include "broker/front.h"
-#include "broker/shard.h"
+#include "broker/shard/shard.h"
 
 /* To be given to broker_start. */
 extern const struct broker_front net_front;
@@ -31,8 +31,8 @@ struct admission *front_admission(const struct broker *b);
 /* Its place in `listeners`, from 1 on; 0: there is none of that name. */
 int front_listener_number(const struct broker *b, const char *listener);
 struct certificates *front_certificates(const struct broker *b);
-/* How certificates name the clients of this listener (config/principal.h);
- * NULL: they do not. */
+/* How certificates name the clients of this listener
+ * (auth/principal/principal.h); NULL: they do not. */
 const struct principal_rules *front_principals(const struct broker *b,
                                                const char *listener);
 /* NULL: clients of this listener need not log in. */

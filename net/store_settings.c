@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/shard.h"
-#include "config/store_keys.h"
-#include "net/certificates.h"
+#include "broker/shard/shard.h"
+#include "auth/settings/store_keys.h"
+#include "auth/certificates.h"
 
 static bool is_named(const struct image_config *configs, int n,
                      const char *name)

@@ -1,9 +1,10 @@
-/* Stores that are set for a broker while it runs (config/store_keys.h). */
+/* Stores that are set for a broker while it runs (auth/settings/store_keys.h).
+ */
 #ifndef NET_STORE_SETTINGS_H
 #define NET_STORE_SETTINGS_H
 
 #include "broker/broker.h"
-#include "metadata/image.h"
+#include "metadata/image/image.h"
 
 /* The broker's static configuration with its dynamic store keys applied, and
  * then those among `changes`. The caller frees it. NULL: there are none. */

@@ -1,6 +1,6 @@
 /* Produce: decide, stamp, propose; answer when durable or committed.
  *
- * Happy path: the batch is validated (check.c), judged by the
+ * Happy path: the batch is validated (batch_validate.c), judged by the
  * producer's state, its header copied and stamped, and proposed: the group
  * copies header and rest once into the log buffer and calls `appended`, which
  * moves the log's end. The request then waits in a list ordered by index until
@@ -10,7 +10,7 @@
  * everything behind it too); leadership lost or the entry truncated
  * (NOT_LEADER_OR_FOLLOWER; the entry may still commit); too few replicas. */
 #include "base/assert.h"
-#include "base/level.h"
+#include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 

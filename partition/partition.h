@@ -9,8 +9,8 @@
 #define PARTITION_PARTITION_H
 
 #include "base/kafka_error.h"
-#include "partition/batch.h"
-#include "partition/producer_state.h"
+#include "partition/record/batch.h"
+#include "partition/txn/producer_state.h"
 #include "raft/group.h"
 
 /* A member of one of a partition's lists; private. */

@@ -3,13 +3,13 @@
 #define PARTITION_PARTITION_IMPL_H
 
 #include "base/hash.h"
-#include "partition/aborted.h"
+#include "partition/txn/aborted.h"
 #include "partition/epoch.h"
-#include "partition/numbers.h"
+#include "partition/stats.h"
 #include "partition/partition.h"
-#include "partition/producer_state.h"
-#include "partition/segment.h"
-#include "raft/disk.h"
+#include "partition/txn/producer_state.h"
+#include "partition/storage/segment.h"
+#include "raft/host/disk.h"
 
 /* ---- lists: circular, with a head that is a member ----------------------- */
 static inline void link_init(struct partition_link *head)
@@ -170,7 +170,8 @@ struct partition {
     kafka_offset compacted; /* up to here one record of a key at most */
     bool frames_good;       /* of segments made by compaction (compact.h) */
     struct partition_traffic traffic;
-    kafka_offset when_offset; /* asked for last (when.c), and what was told; */
+    kafka_offset when_offset; /* asked for last (offset_timestamp.c), and what
+                                 was told; */
     int64_t when_ms;          /* -1: nothing */
     kafka_offset read_from, read_to; /* last read past the page cache (fetch) */
     uint64_t read_ms;                /* when that was answered */
@@ -193,7 +194,7 @@ struct partition {
         uint64_t file_bytes; /* of the active segment at the start */
         bool wanted;         /* asked for since the last settling began */
         bool held;           /* not now: settling may end or cut the segment */
-    } apart;                 /* apart.c */
+    } apart;                 /* wal_bypass.c */
     bool settling, dir_made;
     bool switching; /* the list of closed segments is being replaced */
     bool leased;    /* a replica reads our segments: none is removed */
@@ -243,7 +244,7 @@ void partition_unref(struct partition *p);
 void partition_turn_later(struct partition *p);
 /* Nobody leads for too long: who waits is told so. */
 void partition_leaderless(struct env_timer *timer);
-/* partition_check.c: what is always true, looked at when a turn ends. */
+/* partition_invariants.c: what is always true, looked at when a turn ends. */
 void partition_check(const struct partition *p);
 /* The offset below which an isolation level may read. */
 kafka_offset partition_limit(const struct partition *p, int8_t isolation);
@@ -293,7 +294,7 @@ void produce_checked(struct partition *p, struct partition_produce *req);
 /* Before anything else of a request. */
 void produce_begin(struct partition *p, struct partition_produce *req);
 
-/* transaction.c */
+/* txn_markers.c */
 /* True: a batch on which producers_check decided `error` waits for what comes
  * before its transaction, and so do those of its producer behind it.
  * produce_checked follows, or an error. */
@@ -310,7 +311,7 @@ void hold_check(const struct partition *p);
 /* It waits no more, if it did. */
 void hold_cancel(struct partition_produce *req);
 
-/* check.c */
+/* batch_validate.c */
 /* Has the batch checked; produce_checked follows, at once or later. */
 void check_begin(struct partition *p, struct partition_produce *req);
 /* Gives the memory of a batch back that was packed anew. */
@@ -319,7 +320,7 @@ void check_forget_packed(struct partition_produce *req);
 /* commit.c */
 extern const struct group_ops partition_group_ops;
 
-/* apart.c */
+/* wal_bypass.c */
 /* group_ops.apart and apart_failed. */
 bool apart_begin(void *sm, log_index index, raft_term_t term,
                  struct settle_place *out);

@@ -12,9 +12,9 @@
 #ifndef RAFT_GROUP_H
 #define RAFT_GROUP_H
 
-#include "base/env.h"
+#include "base/env/env.h"
 #include "base/err.h"
-#include "base/level.h"
+#include "base/feature_level.h"
 #include "base/limits.h"
 #include "base/types.h"
 
@@ -160,7 +160,8 @@ struct group_ops {
     /* It was logged like any other after all. */
     void (*apart_failed)(void *sm, log_index index, raft_term_t term);
     /* Transfer of settled state to a replica that is behind the window: see
-     * raft/catchup.h. May be NULL until the state machine supports it. */
+     * raft/recovery/catchup.h. May be NULL until the state machine supports it.
+     */
     const struct catchup_ops *catchup;
     /* The group is closed (deleted or the broker stops); last call. */
     void (*closed)(void *sm);
@@ -265,8 +266,8 @@ MUST_USE bool raft_host_shelve(struct raft_host *host, struct group *group);
 /* Whether one that was shelved, or found, can be opened: all that it logged
  * must be durable before it goes on. */
 bool raft_host_may_open(struct raft_host *host, const struct partition_id *id);
-/* Where its state machine settles (raft/disk.h); NULL, as at first: on the disk
- * of the log. */
+/* Where its state machine settles (raft/host/disk.h); NULL, as at first: on the
+ * disk of the log. */
 void group_set_disk(struct group *group, struct raft_disk *disk);
 /* The state that a group was settled with last, as its state machine made it,
  * also of one that nobody has opened; NULL: it has none. */
@@ -296,8 +297,8 @@ uint32_t raft_host_n_rolled_back(const struct raft_host *host,
                                  struct partition_filter *behind);
 /* The WAL's progress (wal_progress) before this run wrote anything. */
 uint64_t raft_host_found_position(const struct raft_host *host);
-/* The cluster's level (base/level.h): soon the shard's checkpoint names it, and
- * releases that do not know it refuse the directory. It never falls. */
+/* The cluster's level (base/feature_level.h): soon the shard's checkpoint names
+ * it, and releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);
 /* Replicas that join get so many bytes a second of what they lack, all of this
  * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. */
@@ -365,7 +366,7 @@ struct group_replica_state {
     replica_id id;
     node_id node;
     log_index match; /* 0: unknown */
-    bool caught_up;  /* in sync (raft/in_sync.h), and reachable */
+    bool caught_up;  /* in sync (raft/group/in_sync.h), and reachable */
     bool reachable;
     bool votes;
 };
@@ -376,10 +377,10 @@ int group_n_members(const struct group *group);
 
 /* The replicas that the group shall have, the most preferred leader first: what
  * the metadata says, told to each replica alike, after a restart again. Whoever
- * leads takes the steps there (raft/reconfigure.h), each committed before the
- * next; the next leader goes on. Another list takes the place of the one before
- * at any time. Each call has the leader ask the others anew, so that what it
- * tells is not older. The first `n_voters` vote, the others only learn.
+ * leads takes the steps there (raft/membership/next_step.h), each committed
+ * before the next; the next leader goes on. Another list takes the place of the
+ * one before at any time. Each call has the leader ask the others anew, so that
+ * what it tells is not older. The first `n_voters` vote, the others only learn.
  * ERR_INVALID: none, too many, or one twice. */
 MUST_USE enum err group_want(struct group *group,
                              const struct group_replica *wanted, int n,

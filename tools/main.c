@@ -3,38 +3,39 @@
 #include <stddef.h>
 #include <unistd.h>
 
-#include "tools/acl_verbs.h"
-#include "tools/audit.h"
-#include "tools/bench.h"
-#include "tools/cli.h"
-#include "tools/client.h"
-#include "tools/cluster.h"
-#include "tools/cluster_balance.h"
-#include "tools/cluster_fork.h"
-#include "tools/cluster_level.h"
-#include "tools/completion.h"
-#include "tools/config_verbs.h"
-#include "tools/consume.h"
-#include "tools/debug.h"
-#include "tools/dev.h"
-#include "tools/generate.h"
-#include "tools/group_change.h"
-#include "tools/group_explain.h"
-#include "tools/group_verbs.h"
-#include "tools/log.h"
-#include "tools/node_replace.h"
-#include "tools/node_verbs.h"
-#include "tools/partition_describe.h"
-#include "tools/partition_verbs.h"
-#include "tools/plan_verbs.h"
-#include "tools/produce.h"
-#include "tools/quota_verbs.h"
-#include "tools/recover_verbs.h"
-#include "tools/server.h"
-#include "tools/topic.h"
-#include "tools/topic_change.h"
-#include "tools/txn_verbs.h"
-#include "tools/user_verbs.h"
+#include "tools/commands/security/acl_command.h"
+#include "tools/commands/security/audit.h"
+#include "tools/commands/bench/bench.h"
+#include "tools/cli/cli.h"
+#include "tools/client/client.h"
+#include "tools/client/command_config.h"
+#include "tools/commands/cluster/cluster.h"
+#include "tools/commands/cluster/cluster_balance.h"
+#include "tools/commands/cluster/cluster_fork.h"
+#include "tools/commands/cluster/cluster_level.h"
+#include "tools/commands/shell/completion.h"
+#include "tools/commands/config/config_verbs.h"
+#include "tools/commands/records/consume.h"
+#include "tools/commands/debug/debug.h"
+#include "tools/commands/dev/dev.h"
+#include "tools/commands/debug/generate.h"
+#include "tools/commands/group/group_change.h"
+#include "tools/commands/group/group_explain.h"
+#include "tools/commands/group/group_verbs.h"
+#include "tools/commands/debug/log.h"
+#include "tools/commands/node/node_replace.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/commands/partition/partition_describe.h"
+#include "tools/commands/partition/partition_command.h"
+#include "tools/commands/plan/plan_command.h"
+#include "tools/commands/records/produce.h"
+#include "tools/commands/security/quota_command.h"
+#include "tools/commands/partition/force_recover.h"
+#include "tools/server/server.h"
+#include "tools/commands/topic/topic.h"
+#include "tools/commands/topic/topic_change.h"
+#include "tools/commands/txn/txn_command.h"
+#include "tools/commands/security/user_command.h"
 
 /* clang-format off */
 static const struct command commands[] = {
@@ -207,7 +208,7 @@ static void hold_standard_streams(void)
 int main(int argc, char **argv)
 {
     hold_standard_streams();
-    int status = cli_main(commands, argc, argv);
+    int status = cli_main(commands, client_files_read, argc, argv);
     if (client_is_given_up()) {
         _exit(status); /* what was printed is written out */
     }

@@ -59,7 +59,7 @@ jobs:
       # Debian 12's Go and Rust are too old for the foreign clients.
       - uses: actions/setup-go@v5
         with:
-          go-version-file: tests/conformance/programs/sarama/go.mod
+          go-version-file: tests/compat/programs/sarama/go.mod
           cache: false
       - uses: dtolnay/rust-toolchain@stable
       - run: make test-all

@@ -211,7 +211,7 @@ def commands(build: Path) -> str:
 
 def served_apis() -> dict[int, tuple[str, str]]:
     """Key to name and versions, for the APIs that brokers serve."""
-    dispatch = (ROOT / "net/dispatch.c").read_text()
+    dispatch = (ROOT / "net/api/dispatch.c").read_text()
     served = {}
     for file in sorted((ROOT / "net/schema").glob("*.schema")):
         lines = dict(re.findall(r"^(api|versions|offer|own) (.+)$", file.read_text(), re.MULTILINE))

@@ -3,10 +3,10 @@
 #include <stdio.h>
 
 #include "base/limits.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "net/api/api.h"
-#include "net/authorizer.h"
-#include "net/connection.h"
+#include "net/api/authorizer.h"
+#include "net/wire/connection.h"
 #include "net/front.h"
 
 /* Operations that make sense for a kind of resource, a bit each. */

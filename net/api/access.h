@@ -2,12 +2,12 @@
  * what belongs to the cluster by these functions alone (tests/lint/access.sh),
  * which take the request, and with it the client, and the operation, by Kafka's
  * names: an API asks here for the operation on the resource that it asks for
- * there. Without an authorizer (net/authorizer.h) everything is allowed. */
+ * there. Without an authorizer (net/api/authorizer.h) everything is allowed. */
 #ifndef NET_API_ACCESS_H
 #define NET_API_ACCESS_H
 
-#include "broker/shard.h"
-#include "net/request.h"
+#include "broker/shard/shard.h"
+#include "net/wire/request.h"
 
 /* Kafka's numbers. */
 enum access {

@@ -1,8 +1,8 @@
 #include "net/api/api.h"
 
-#include "broker/standing.h"
+#include "broker/peers/peer_status.h"
 #include "base/mem.h"
-#include "metadata/controllers.h"
+#include "metadata/controller/dedicated_controllers.h"
 
 void *api_alloc(struct request *rq, size_t count, size_t size)
 {

@@ -3,10 +3,10 @@
 #ifndef NET_API_API_H
 #define NET_API_API_H
 
-#include "broker/shard.h"
-#include "broker/shard_disks.h"
+#include "broker/shard/shard.h"
+#include "broker/shard/shard_disks.h"
 #include "net/api/access.h"
-#include "net/request.h"
+#include "net/wire/request.h"
 
 void api_produce(struct request *rq);
 void api_fetch(struct request *rq);
@@ -46,8 +46,8 @@ void api_describe_acls(struct request *rq);
 void api_create_acls(struct request *rq);
 void api_delete_acls(struct request *rq);
 void api_describe_quorum(struct request *rq);
-/* Of partitions (metadata/recover.h, RECOVER_ASKS). `in` lives as long as the
- * request. */
+/* Of partitions (metadata/placement/force_recover.h, RECOVER_ASKS). `in` lives
+ * as long as the request. */
 struct describe_quorum_request;
 void api_describe_replicas(struct request *rq,
                            const struct describe_quorum_request *in);

@@ -5,7 +5,7 @@
 #define NET_API_COMPATIBLE_ERROR_H
 
 #include "base/kafka_error.h"
-#include "net/request.h"
+#include "net/wire/request.h"
 
 /* The code to put in the response to `rq` for `error`. */
 int16_t api_compatible_error(const struct request *rq, enum kafka_error error);

@@ -1,7 +1,7 @@
 #include "net/api/walk.h"
 
 #include "base/limits.h"
-#include "net/throttle.h"
+#include "net/quota/throttle.h"
 
 static void go_on(struct api_walk *walk)
 {

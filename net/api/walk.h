@@ -5,8 +5,8 @@
 #ifndef NET_API_WALK_H
 #define NET_API_WALK_H
 
-#include "broker/shard.h"
-#include "net/request.h"
+#include "broker/shard/shard.h"
+#include "net/wire/request.h"
 
 /* The step has arranged for the walk to be resumed, and is repeated then. */
 #define API_WALK_PAUSED (-1)

@@ -6,7 +6,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "raft/log/wal_format.h"
 

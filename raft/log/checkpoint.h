@@ -9,7 +9,7 @@
  * File, little-endian:
  *    0  u32  magic "FLCP"     4  u16  version, 1     6  u16  zero; where the
  *                              cluster has a level    it is known to have one:
- *                              (base/level.h): 2      the level
+ *                              (base/feature_level.h): 2      the level
  *    8  u64  seq             16  u64  log id        24  u64  position
  *   32  u32  groups          36  u32  zero
  *   40  groups, each:
@@ -21,7 +21,7 @@
 #ifndef RAFT_LOG_CHECKPOINT_H
 #define RAFT_LOG_CHECKPOINT_H
 
-#include "base/level.h"
+#include "base/feature_level.h"
 #include "raft/group.h"
 
 struct checkpoint_group {

@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "raft/log/checkpoint.h"
 #include "raft/log/wal.h"

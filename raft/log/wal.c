@@ -9,8 +9,8 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
-#include "base/log.h"
-#include "raft/log/wal_apart.h"
+#include "base/log/log.h"
+#include "raft/log/wal_bypass.h"
 #include "raft/log/wal_internal.h"
 
 /* Milliseconds between two requests to settle the same file. */

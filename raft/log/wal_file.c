@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "raft/log/wal_internal.h"
 
 void wal_file_path(const char *dir, uint32_t number, char out[512])

@@ -64,7 +64,7 @@
 #ifndef RAFT_LOG_WAL_FORMAT_H
 #define RAFT_LOG_WAL_FORMAT_H
 
-#include "base/le.h"
+#include "base/codec/le.h"
 #include "raft/group.h"
 
 #define WAL_BLOCK ENV_BLOCK_SIZE

@@ -265,7 +265,7 @@ uint8_t *wal_meta_make(const struct wal *wal, uint32_t number, uint64_t bytes,
                        size_t *size);
 enum err wal_meta_write(struct wal *wal);
 
-/* wal_fill.c */
+/* wal_zero_fill.c */
 /* Makes the first file, blocking. */
 enum err wal_file_make_first(struct wal *wal);
 /* The log is open: it gets its second file soon. */
@@ -288,7 +288,7 @@ void wal_move(struct wal *wal);
 /* Chunks that only groups hold which nobody serves count no longer. */
 void wal_excuse(struct wal *wal);
 
-/* wal_check.c */
+/* wal_invariants.c */
 /* What is true of an open log at the end of a turn. */
 void wal_check(const struct wal *wal);
 

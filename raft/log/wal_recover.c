@@ -12,8 +12,8 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/log.h"
-#include "raft/log/wal_apart.h"
+#include "base/log/log.h"
+#include "raft/log/wal_bypass.h"
 #include "raft/log/wal_replay.h"
 #include "raft/log/wal_salvage.h"
 

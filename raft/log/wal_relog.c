@@ -10,8 +10,8 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/disk_space.h"
-#include "base/log.h"
+#include "base/env/disk_space.h"
+#include "base/log/log.h"
 #include "raft/log/wal_internal.h"
 
 /* A chunk is given up when at most this part of it is alive. */

@@ -1,7 +1,7 @@
 #include "raft/log/wal_salvage.h"
 
 #include "base/assert.h"
-#include "raft/log/wal_apart.h"
+#include "raft/log/wal_bypass.h"
 
 /* So many frames in a row may have lost their headers. */
 #define SKIP_MAX 16

@@ -4,7 +4,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "base/le.h"
+#include "base/codec/le.h"
 #include "base/limits.h"
 
 /* Size of the fixed part; 0 for an unknown type. */

@@ -10,7 +10,7 @@
 #ifndef RAFT_PEER_PEER_CONN_H
 #define RAFT_PEER_PEER_CONN_H
 
-#include "base/env_tls.h"
+#include "base/tls/env_tls.h"
 #include "raft/peer/peer_frame.h"
 
 struct peer_conn;

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "base/le.h"
+#include "base/codec/le.h"
 #include "raft/peer/message.h"
 
 void peer_frame_write(const struct peer_frame *frame,

@@ -48,7 +48,7 @@
 #include <stddef.h>
 
 #include "base/err.h"
-#include "base/level.h"
+#include "base/feature_level.h"
 #include "base/types.h"
 #include "raft/peer/transport.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/log.h"
+#include "base/log/log.h"
 
 static void transport_tick(struct env_timer *timer)
 {

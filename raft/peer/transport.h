@@ -22,7 +22,7 @@
 #ifndef RAFT_PEER_TRANSPORT_H
 #define RAFT_PEER_TRANSPORT_H
 
-#include "base/level.h"
+#include "base/feature_level.h"
 #include "raft/group.h"
 #include "raft/peer/peer_security.h"
 
@@ -184,7 +184,7 @@ enum rpc_kind {
     RPC_COORDINATOR,      /* coordinator: to who serves a partition */
     RPC_STANDING,         /* broker: whom one reaches, which replicas lag */
     RPC_BROKER_LEVELS,    /* metadata: what a registered broker supports */
-    RPC_ENDS,             /* broker: where partitions end (broker/ends.h) */
+    RPC_ENDS,    /* broker: where partitions end (broker/peers/end_offsets.h) */
     RPC_JOIN,    /* metadata: a broker that the cluster does not know */
     RPC_HISTORY, /* broker: how far a directory has got (peer_history.h) */
     RPC_KIND_COUNT

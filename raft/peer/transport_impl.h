@@ -269,7 +269,7 @@ void rpc_free(struct transport *t);
 void rpc_check(const struct transport *t);
 void transport_defer(struct transport *t);
 
-/* transport_check.c */
+/* transport_invariants.c */
 /* What is true of a transport at the end of a turn. */
 void transport_check(const struct transport *t);
 

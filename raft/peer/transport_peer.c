@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/log.h"
+#include "base/log/log.h"
 
 #define DIAL_MS 1000     /* connect and hello */
 #define STRANGER_MS 3000 /* an accepted connection without hello */

@@ -5,7 +5,7 @@
 #include "raft/peer/transport_impl.h"
 
 #include "base/assert.h"
-#include "base/log.h"
+#include "base/log/log.h"
 
 /* ---- calls --------------------------------------------------------------- */
 

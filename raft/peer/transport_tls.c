@@ -1,18 +1,19 @@
 /* TLS between brokers: who must show what.
  *
- * Who dials wants a certificate for the host that it dials (base/env_tls.h).
- * Who is dialled goes by the hello: the certificate must be that of a server,
- * for the host where the broker answers us, or, when it does not, for one where
- * it is said to be. So a client's certificate makes nobody a broker, and no
- * broker takes the place of another that runs. Whoever fails hears why in plain
- * words, also in plain text, since his log is where people look. */
+ * Who dials wants a certificate for the host that it dials
+ * (base/tls/env_tls.h). Who is dialled goes by the hello: the certificate must
+ * be that of a server, for the host where the broker answers us, or, when it
+ * does not, for one where it is said to be. So a client's certificate makes
+ * nobody a broker, and no broker takes the place of another that runs. Whoever
+ * fails hears why in plain words, also in plain text, since his log is where
+ * people look. */
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "raft/peer/transport_impl.h"
 
 #define COMPLAIN_AGAIN_MS 10000

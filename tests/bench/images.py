@@ -16,7 +16,8 @@ import time
 import zlib
 from datetime import datetime
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "conformance"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "packaging"))
 from confluent import ck, need_confluent  # noqa: E402
 from engine import Engine, docker  # noqa: E402
 from fetch import cache, once  # noqa: E402

@@ -7,7 +7,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                "..", "conformance"))
+                                "..", "harness"))
 import suite_wire  # noqa: E402
 
 PRODUCE, METADATA = 0, 3

@@ -188,7 +188,7 @@ def install(names, build):
     """Fetches and builds what the named systems need, below the build's
     folder."""
     root = os.path.join(harness.ROOT, build)
-    harness.run([os.path.join(harness.ROOT, "tests", "conformance",
+    harness.run([os.path.join(harness.ROOT, "tests", "harness",
                               "kafka_jars.sh"), os.path.join(root, "kafka")],
                 timeout=900)
     if not any(ALL[n].wire == "nats" for n in names):

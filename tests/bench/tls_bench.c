@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "base/assert.h"
-#include "base/tls.h"
-#include "base/tls_make.h"
-#include "base/tls_session.h"
+#include "base/tls/tls.h"
+#include "base/tls/tls_generate.h"
+#include "base/tls/tls_session.h"
 
 #define RECORD (16 << 10)
 #define RECORDS 2000 /* of a turn */

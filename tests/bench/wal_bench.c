@@ -6,7 +6,7 @@
 #include <sys/resource.h>
 
 #include "base/assert.h"
-#include "base/env_uv.h"
+#include "base/env/env_uv.h"
 #include "base/mem.h"
 #include "raft/log/wal.h"
 

@@ -17,7 +17,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                "..", "conformance"))
+                                "..", "harness"))
 from confluent import ck, ka, need_confluent  # noqa: E402
 from harness import Cluster, Failed, Report, expect, run, until  # noqa: E402
 

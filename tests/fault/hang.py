@@ -18,7 +18,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                "..", "conformance"))
+                                "..", "harness"))
 from harness import Cluster, Report, expect, run, until  # noqa: E402
 
 TOPIC = "held"

@@ -17,7 +17,8 @@ import threading
 import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                "..", "conformance"))
+                                "..", "harness"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "protocol"))
 from harness import Cluster, Failed, Report, expect, run, until  # noqa: E402
 from suite_wire import batch, read_frame, text  # noqa: E402
 

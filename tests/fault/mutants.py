@@ -34,7 +34,7 @@ from defects import defects_read, locate
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPIES = os.path.join(ROOT, "build-mutants")
-FOLDERS = ("base", "config", "raft", "partition", "metadata", "coordinator",
+FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata", "coordinator",
            "broker", "net", "admin", "tools", "tests", "make", "jepsen")
 LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
@@ -46,8 +46,8 @@ USUAL = {"crash": ["crash:1000"], "sim": ["raft:10", "whole:2"]}
 # What each kind may do about a defect in a matrix; unit tests: those it names.
 BUDGET = {"crash": ["crash:1000"], "sim": ["raft:20", "whole:4"]}
 # Crash points are those of one broker's store: nothing of these runs there.
-NOT_AT_CRASH_POINTS = ("raft/guard.c", "raft/peer/", "coordinator/",
-                       "metadata/", "broker/", "net/")
+NOT_AT_CRASH_POINTS = ("raft/core/guard.c", "raft/peer/", "coordinator/",
+                       "auth/", "metadata/", "broker/", "net/")
 CHAOS_S = 150  # of real time; a run without a defect takes 40 s
 
 

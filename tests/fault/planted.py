@@ -15,7 +15,7 @@ from mutants import copy_file, copy_folder
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPY = os.path.join(ROOT, "build-mutants", "planted")
-FOLDERS = ("base", "config", "raft", "partition", "metadata",
+FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata",
            "coordinator", "broker", "net", "admin",
            "tests", "make", "jepsen", "tools", "Makefile")
 SEED_SECONDS = 120

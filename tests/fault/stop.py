@@ -18,7 +18,7 @@ import time
 import traceback
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                "..", "conformance"))
+                                "..", "harness"))
 from confluent import ck, ka, need_confluent  # noqa: E402
 from harness import ROOT, Cluster, Report, expect  # noqa: E402
 

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/log.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 
 int LLVMFuzzerInitialize(int *argc, char ***argv);

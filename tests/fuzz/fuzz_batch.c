@@ -9,9 +9,9 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "coordinator/records.h"
-#include "partition/batch.h"
-#include "partition/bytes.h"
-#include "partition/producer_state.h"
+#include "partition/record/batch.h"
+#include "partition/record/bytes.h"
+#include "partition/txn/producer_state.h"
 #include "tests/fuzz/fuzz.h"
 
 static void validate(const uint8_t *batch, size_t size, uint64_t flags)

@@ -13,10 +13,11 @@
 
 #include "base/mem.h"
 #include "broker/broker.h"
+#include "broker/config_validate.h"
 #include "net/front.h"
-#include "net/request.h"
-#include "broker/shard.h"
-#include "partition/batch.h"
+#include "net/wire/request.h"
+#include "broker/shard/shard.h"
+#include "partition/record/batch.h"
 #include "schema/apis.h"
 #include "schema/api_versions.h"
 #include "schema/header.h"
@@ -434,7 +435,7 @@ static void fill(struct world *w, const struct codec_struct *s, int version,
             continue;
         }
         uint64_t byte = fuzz_uint(&w->in, 1);
-        int32_t n = f->pointer ? (byte & 1) : (int32_t)(byte % 3);
+        int32_t n = (int32_t)(f->pointer ? byte & 1 : byte % 3);
         void *elements = n == 0 ? NULL : arena_zalloc(a, 3 * value_size(f));
         for (int32_t k = 0; k < n; k++) {
             fill_value(w, f, version, a,

@@ -13,7 +13,7 @@
 #include "schema/share_group_state.h"
 #include "schema/transaction_state.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/codec_random.h"
+#include "tests/unit/support/codec_random.h"
 
 /* Numbers of the corpus: only append. */
 static const struct codec_message *const others[] = {

@@ -5,7 +5,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "config/jaas_file.h"
+#include "auth/settings/jaas_file.h"
+#include "broker/config_validate.h"
 #include "config/listeners.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -7,15 +7,15 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/tls_session.h"
-#include "config/jaas.h"
-#include "net/http_answer.h"
-#include "net/jwt.h"
-#include "net/sasl.h"
+#include "base/tls/tls_session.h"
+#include "auth/settings/jaas.h"
+#include "auth/oauth/http_response.h"
+#include "auth/oauth/jwt.h"
+#include "auth/sasl.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/jks_maker.h"
-#include "tests/unit/jwt_maker.h"
-#include "tests/unit/tls_keys.h"
+#include "tests/unit/support/jks_maker.h"
+#include "tests/unit/support/jwt_maker.h"
+#include "tests/unit/support/tls_keys.h"
 
 #define NOW_MS INT64_C(1900000000000)
 

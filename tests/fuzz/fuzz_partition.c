@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "partition/dump.h"
+#include "partition/storage/dump.h"
 #include "partition/partition.h"
 #include "tests/fuzz/fuzz.h"
-#include "tests/unit/fake_group.h"
+#include "tests/unit/support/fake_group.h"
 
 #define DIR "/data/topics/orders-3.BwAAAAAAAAAAAAAAAAAAAA.5"
 static const char *const paths[] = {"/data/raft/checkpoint",

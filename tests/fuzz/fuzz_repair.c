@@ -2,9 +2,9 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "partition/batch.h"
-#include "partition/bytes.h"
-#include "partition/side.h"
+#include "partition/record/batch.h"
+#include "partition/record/bytes.h"
+#include "partition/storage/side.h"
 #include "raft/peer/message.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal_format.h"

@@ -11,7 +11,7 @@ bad=0
 # past PATTERN FILE WHAT: only FILE may match.
 past() {
     local found
-    found=$(find net/api -name '*.[ch]' ! -path "$2" 2>/dev/null |
+    found=$(find net/api net/route -name '*.[ch]' ! -path "$2" 2>/dev/null |
         LC_ALL=C sort | xargs -r grep -nHE "$1")
     [ -z "$found" ] && return
     printf '%s\n' "$found" | sed "s|\$|    <- $3|"
@@ -19,6 +19,6 @@ past() {
 }
 past '\bimage_(topic|topics|topic_by_id|resource|resources|resource_config|broker_config|broker_configs) *\(' \
     net/api/access.c "by net/api/access.h, with request and operation"
-past '(->|\.)coordinator\b' net/api/group_api.c \
+past '(->|\.)coordinator\b' net/route/group_api.c \
     "by group_api_locate, with request and operation"
 exit $bad

@@ -11,7 +11,7 @@ while read -r header; do
         echo "$header: does not compile alone"
         bad=1
     }
-done < <(find base config raft partition metadata coordinator \
+done < <(find base config auth raft partition metadata coordinator \
     broker net admin tools jepsen tests \
     -name '*.h' -type f 2>/dev/null | LC_ALL=C sort)
 exit $bad

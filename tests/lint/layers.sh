@@ -1,32 +1,31 @@
 #!/usr/bin/env bash
 # usage: layers.sh [ROOT]
-# Checks every #include of the project against the arrows of the house: what a
-# folder may include is named here, and nothing includes upward. No output and
-# 0 when all is well; else a line for each wrong include, and 1.
+# Checks every #include of the project against layers.txt, and the size of each
+# folder. No output and 0 when all is well; else a line for each fault, and 1.
 set -u
+table=$(cd "$(dirname "$0")" && pwd)/layers.txt
 cd "${1:-.}" || exit 2
+MAX_FILES=32 # .c and .h in one folder
 
-# "schema" is what net/schema generates: formats without behaviour.
-allowed() {
-    case $1 in
-    base) echo base ;;
-    config) echo base config ;;
-    raft) echo base raft ;;
-    partition) echo base raft partition ;;
-    metadata) echo base config raft metadata ;;
-    coordinator) echo base config raft partition metadata coordinator schema ;;
-    broker) echo base config raft partition metadata coordinator broker ;;
-    net) echo base config raft partition metadata coordinator broker net \
-        schema ;;
-    admin) echo base config raft partition metadata coordinator broker net \
-        admin ;;
-    tools) echo base config raft partition metadata coordinator broker net \
-        admin schema tools ;;
-    jepsen) echo base net schema jepsen ;;
-    tests) echo base config raft partition metadata coordinator broker net \
-        admin schema tools jepsen tests ;;
-    *) echo ;;
-    esac
+declare -A allowed
+while read -r folder rest; do
+    case $folder in '' | '#'*) continue ;; esac
+    allowed[${folder%:}]=" $rest "
+done <"$table"
+roots=$(printf '%s\n' "${!allowed[@]}" | grep -v / | LC_ALL=C sort)
+
+# may_include FOLDER TARGET, both from the root.
+may_include() {
+    local root=${1%%/*} inside
+    if [ "$1" = "$2" ]; then
+        return 0
+    elif [ "${2%%/*}" != "$root" ]; then
+        [[ ${allowed[$root]} == *" ${2%%/*} "* ]]
+        return
+    fi
+    [ "$1" = "$root" ] && return 0
+    inside=${allowed[$1]:-${allowed[${1%/*}/*]:-}}
+    [[ $inside == *" * "* || $inside == *" $2 "* || $inside == *" ${2%/*}/* "* ]]
 }
 
 bad=0
@@ -42,9 +41,11 @@ includes() {
         sed -E 's/^([^:]*:[0-9]+):[^"<]*(["<][^">]*).*/\1 \2/'
 }
 
-for folder in base config raft partition metadata coordinator broker net admin \
-    tools jepsen tests; do
-    may=" $(allowed "$folder") "
+for root in $roots; do
+    while read -r count folder; do
+        [ "$count" -le $MAX_FILES ] ||
+            complain "$folder: $count C files; split it into subfolders"
+    done < <(find "$root" -name '*.[ch]' -type f -printf '%h\n' 2>/dev/null | sort | uniq -c)
     while read -r place what; do
         file=${place%%:*}
         case $what in
@@ -56,32 +57,29 @@ for folder in base config raft partition metadata coordinator broker net admin \
             ;;
         '<uv.h')
             case $file in
-            base/env_uv*) ;;
-            *) complain "$place: only base/env_uv* may include <uv.h>" ;;
+            base/env/env_uv*) ;;
+            *) complain "$place: only base/env/env_uv* may include <uv.h>" ;;
             esac
             ;;
         '<openssl/'*)
             case $file in
-            base/tls* | base/digest.c | base/jws.c | tools/channel.c | tests/*) ;;
-            *) complain "$place: only base/tls*, digest and jws may include $what>" ;;
+            base/tls/* | base/digest.c | auth/oauth/jws.c | tools/client/channel.c | tests/*) ;;
+            *) complain "$place: only base/tls/, digest and jws may include $what>" ;;
             esac
             ;;
-        '"base/env_impl.h')
+        '"base/env/env_impl.h')
             case $file in
-            base/env* | tests/sim/* | tests/unit/flipped_stream.c) ;;
-            *) complain "$place: base/env_impl.h is for environments" ;;
+            base/env/* | base/tls/env_tls.c | tests/sim/* | tests/unit/support/flipped_stream.c) ;;
+            *) complain "$place: base/env/env_impl.h is for environments" ;;
             esac
             ;;
         '"'*/*)
             target=${what#\"}
-            target=${target%%/*}
-            case $may in
-            *" $target "*) ;;
-            *) complain "$place: $folder may not include $target/" ;;
-            esac
+            may_include "${file%/*}" "${target%/*}" ||
+                complain "$place: ${file%/*}/ may not include ${target%/*}/ (tests/lint/layers.txt)"
             ;;
         '"'*) complain "$place: includes are named from the root: $what\"" ;;
         esac
-    done < <(includes "$folder")
+    done < <(includes "$root")
 done
 exit $bad

@@ -28,11 +28,11 @@ expect() {
 # tree: a small clean project in $work/tree.
 tree() {
     rm -rf "$work/tree"
-    mkdir -p "$work/tree/base" "$work/tree/raft" "$work/tree/net"
+    mkdir -p "$work/tree/base" "$work/tree/raft/"{core,log} "$work/tree/net"
     printf '#include <stdint.h>\nuint32_t good(void);\n' \
         >"$work/tree/base/good.h"
     printf '#include "base/good.h"\n#include <raft.h>\n' \
-        >"$work/tree/raft/io.c"
+        >"$work/tree/raft/core/io.c"
     printf '#include "raft/group.h"\n' >"$work/tree/net/x.c"
 }
 
@@ -42,9 +42,19 @@ layers() {
     "$here/layers.sh" "$work/tree"
 }
 expect pass "layers: clean" layers
-expect catch "layers: upward" layers raft/io.c '#include "net/frame.h"'
+expect catch "layers: upward" layers raft/core/io.c '#include "net/wire/frame.h"'
 expect catch "layers: upward from a header" \
     layers base/good.h '# include "raft/group.h"'
+expect pass "layers: a listed subfolder" \
+    layers raft/core/io.c '#include "raft/log/wal.h"'
+expect catch "layers: a subfolder that is not listed" \
+    layers raft/log/wal.c '#include "raft/core/io.h"'
+crowded() {
+    tree
+    touch "$work/tree/net/file"{1..40}.c
+    "$here/layers.sh" "$work/tree"
+}
+expect catch "layers: too many files in a folder" crowded
 expect catch "layers: raft.h elsewhere" layers net/x.c '#include <raft.h>'
 expect catch "layers: raft.h in a header" layers raft/a.h '#include <raft.h>'
 expect catch "layers: uv.h elsewhere" layers net/x.c '#include <uv.h>'
@@ -52,13 +62,13 @@ expect catch "layers: openssl elsewhere" layers net/x.c \
     '#include <openssl/ssl.h>'
 expect catch "layers: not from the root" layers net/x.c '#include "frame.h"'
 expect catch "layers: inside of env" layers net/x.c \
-    '#include "base/env_impl.h"'
+    '#include "base/env/env_impl.h"'
 
 access() {
     tree
-    mkdir -p "$work/tree/net/api"
+    mkdir -p "$work/tree/net/"{api,route}
     printf 't = image_topic(image, p, n);\n' >"$work/tree/net/api/access.c"
-    printf 'c = to->coordinator;\n' >"$work/tree/net/api/group_api.c"
+    printf 'c = to->coordinator;\n' >"$work/tree/net/route/group_api.c"
     printf 'e = access_topic(rq, ACCESS_READ, name, NULL, &t);\n' \
         >"$work/tree/net/api/x.c"
     [ $# = 0 ] || printf '%s\n' "$1" >>"$work/tree/net/api/x.c"
@@ -85,7 +95,7 @@ expect catch "headers: leans on another" headers base/bad.h \
 symbols() {
     local object=${2:-net/x}
     tree
-    mkdir -p "$work/tree/partition"
+    mkdir -p "$work/tree/partition" "$work/tree/base/env"
     printf 'int other(void);\nint other(void) { return 1; }\n' \
         >"$work/tree/base/other.c"
     printf '%s\n' "$1" >"$work/tree/$object.c"
@@ -109,7 +119,7 @@ expect pass "symbols: raft_* in raft/" symbols 'void f(void) { raft_start(0); }'
 expect pass "symbols: malloc in base/mem" symbols 'void *f(void) { return
     malloc(1); }' base/mem
 expect pass "symbols: the door itself" symbols 'void f(void) { open("x", 0); }' \
-    base/env_uv_file
+    base/env/env_uv_file
 
 # The foreign tools, with the project's own settings.
 tool() {

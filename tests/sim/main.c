@@ -6,7 +6,7 @@
  *       transactions=0 without=FAULT,... brief
  *   sim_main raft SEED [COUNT [WITHOUT]]
  *       of Raft groups alone, which is faster; without one of the guards of
- *       raft/guard.h when it is named by its number
+ *       raft/core/guard.h when it is named by its number
  *   sim_main members SEED [COUNT [WITHOUT]]
  *       of groups whose members come and go
  *   sim_main lab SEED [COUNT [WITHOUT]]
@@ -21,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "raft/guard.h"
+#include "raft/core/guard.h"
 #include "tests/sim/raft_cluster.h"
 #include "tests/sim/raft_random_impl.h"
 #include "tests/sim/whole/whole.h"

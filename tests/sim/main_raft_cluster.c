@@ -9,9 +9,9 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
-#include "raft/catchup.h"
-#include "raft/group_impl.h"
-#include "raft/guard.h"
+#include "raft/recovery/catchup.h"
+#include "raft/group/group_impl.h"
+#include "raft/core/guard.h"
 
 /* Between two looks at what leaders believe. */
 #define WATCH_NS (2 * SIM_MS)

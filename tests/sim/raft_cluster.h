@@ -33,7 +33,7 @@ struct cluster_options {
     /* Groups begin with the first half of their nodes, and are wanted elsewhere
      * now and then. */
     bool members_change;
-    uint32_t guards; /* mask of raft/guard.h */
+    uint32_t guards; /* mask of raft/core/guard.h */
     uint32_t payload_max;
     /* sizes of the log; 0: small ones, so that files and buffer go round */
     uint64_t wal_file_bytes, wal_bytes_max, log_buffer_bytes;

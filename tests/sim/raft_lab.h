@@ -6,9 +6,9 @@
 #ifndef TESTS_RAFT_LAB_H
 #define TESTS_RAFT_LAB_H
 
-#include "base/env_impl.h"
-#include "raft/group_impl.h"
-#include "raft/guard.h"
+#include "base/env/env_impl.h"
+#include "raft/group/group_impl.h"
+#include "raft/core/guard.h"
 
 #define LAB_MAX 5
 #define LAB_TEXT 24

@@ -129,8 +129,7 @@ static uint64_t log_durable(void *arg)
     return ((struct lab_node *)arg)->durable;
 }
 
-/* ---- network
- * ----------------------------------------------------------------- */
+/* ---- network ------------------------------------------------------------- */
 
 static bool net_send(void *arg, node_id node, const struct partition_id *group,
                      const struct transport_piece *pieces, int n_pieces)
@@ -172,8 +171,7 @@ static const struct raft_backend lab_backend = {
     .send = net_send,
 };
 
-/* ---- state machine
- * -------------------------------------------------------------- */
+/* ---- state machine ------------------------------------------------------- */
 
 static void violate(struct lab *lab, const char *what)
 {
@@ -289,8 +287,7 @@ static const struct group_ops lab_ops = {
     .closed = sm_closed,
 };
 
-/* ---- nodes
- * -------------------------------------------------------------------------- */
+/* ---- nodes --------------------------------------------------------------- */
 
 static struct group_creation creation_of(const struct lab *lab, int at)
 {

@@ -13,7 +13,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "base/log.h"
+#include "base/log/log.h"
 #include "tests/sim/sim_impl.h"
 
 #define WALL_BASE_MS INT64_C(1700000000000) /* of the virtual clock's zero */

@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/env.h"
+#include "base/env/env.h"
 #include "base/prng.h"
 
 struct sim;

@@ -6,7 +6,7 @@
 #include <setjmp.h>
 #include <stdio.h>
 
-#include "base/env_impl.h"
+#include "base/env/env_impl.h"
 #include "base/mem.h"
 #include "tests/sim/sim_env.h"
 

@@ -42,14 +42,14 @@ COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
 
 SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
 PYTEST = "{python} -m pytest -q --build {build} tests/integration"
-SUITE = "{python} tests/conformance/run.py --build {build} --port {port} --set "
-UPGRADE = "{python} tests/conformance/upgrade_test.py --build {build} --port {port} --patience 3"
+SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
+UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
 CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
 FUZZ_SECONDS = os.environ.get("FUZZ_TIME")
 
 
 def suite(name: str, tier: Tier, what: str, kind: Kind = CLUSTER, sets: str = "") -> Part:
-    """Suites of tests/conformance/run.py; `sets` names them if the part's name does not."""
+    """Suites of tests/harness/run.py; `sets` names them if the part's name does not."""
     command = SUITE + (sets or name)
     return Part(name, tier, kind, what, command + " --short", command)
 
@@ -89,7 +89,7 @@ PARTS = [
     Part("defect-lists", TEST, COMPUTE, "every planted defect still applies to the code",
          "{python} tests/fault/defects.py"),
     Part("self-test", TEST, COMPUTE, "the checks of the suites reject wrong results",
-         "{python} tests/conformance/selftest.py"),
+         "{python} tests/harness/selftest.py"),
 
     Part("chaos", TEST, CLUSTER, "faults on real processes, judged by the history checker",
          f"{{make}} jepsen TIME={CHAOS_SECONDS or 90}",

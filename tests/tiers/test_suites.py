@@ -7,10 +7,11 @@ import pytest
 from parts import PARTS, Tier
 from run_tier import ROOT, count
 
+SCRIPTS = ("{python} tests/harness/", "{python} tests/operations/")
 SUITES = [
     pytest.param(part, id=part.name, marks=[pytest.mark.slow] if part.tier is Tier.ALL else [])
     for part in PARTS
-    if part.command.startswith("{python} tests/conformance/")
+    if part.command.startswith(SCRIPTS)
 ]
 
 

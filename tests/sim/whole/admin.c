@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "partition/batch.h"
+#include "partition/record/batch.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"
 #include "schema/delete_records.h"

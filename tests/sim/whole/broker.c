@@ -1,13 +1,14 @@
-/* The brokers of the world: started as tools/server.c starts one, ended in
- * every way a process ends. */
+/* The brokers of the world: started as tools/server/server.c starts one, ended
+ * in every way a process ends. */
 #include "broker/broker.h"
+#include "broker/config_validate.h"
 #include "net/front.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
-#include "metadata/alone.h"
+#include "metadata/member/quorum_recovery.h"
 #include "tests/sim/whole/impl.h"
 
 static void on_ready(void *arg, struct broker *broker)

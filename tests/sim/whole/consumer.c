@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "partition/batch.h"
+#include "partition/record/batch.h"
 #include "schema/fetch.h"
 #include "tests/sim/whole/impl.h"
 

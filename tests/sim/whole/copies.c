@@ -8,7 +8,7 @@
 
 #include "broker/broker_impl.h"
 #include "net/front.h"
-#include "raft/group_impl.h"
+#include "raft/group/group_impl.h"
 #include "raft/peer/transport_impl.h"
 #include "tests/sim/whole/impl.h"
 

@@ -6,8 +6,8 @@
  * on. */
 #include <stdio.h>
 
-#include "metadata/drain.h"
-#include "metadata/upkeep.h"
+#include "metadata/placement/drain.h"
+#include "metadata/placement/replica_policy.h"
 #include "schema/incremental_alter_configs.h"
 #include "tests/sim/whole/impl.h"
 

@@ -398,8 +398,7 @@ void txn_reader_print(const struct txn_reader *r);
 void transactor_free(struct transactor *t);
 void txn_reader_free(struct txn_reader *r);
 
-/* ---- what is true of a log with transactions: txn_log.c -------------------
- */
+/* ---- what is true of a log with transactions: txn_log.c ------------------ */
 #define TXN_PRODUCERS_MAX 64
 struct txn_log { /* one partition, as far as it was read; begins zeroed */
     int n;

@@ -16,7 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "partition/batch.h"
+#include "partition/record/batch.h"
 #include "tests/sim/whole/impl.h"
 
 /* Two clocks of brokers differ by this much at most, where they jump. */

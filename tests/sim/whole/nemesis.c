@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/limits.h"
-#include "broker/relocations.h"
+#include "broker/disk/relocations.h"
 #include "tests/sim/whole/impl.h"
 
 static struct whole_broker *any_broker(struct world *w)

@@ -10,9 +10,9 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "broker/shard.h"
+#include "broker/shard/shard.h"
 #include "partition/partition_impl.h"
-#include "raft/group_impl.h"
+#include "raft/group/group_impl.h"
 #include "tests/sim/seen_log.h"
 #include "tests/sim/whole/impl.h"
 

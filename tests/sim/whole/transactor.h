@@ -2,7 +2,7 @@
 #ifndef TESTS_SIM_WHOLE_TRANSACTOR_H
 #define TESTS_SIM_WHOLE_TRANSACTOR_H
 
-#include "coordinator/transaction_state.h"
+#include "coordinator/txn/transaction_state.h"
 #include "tests/sim/whole/impl.h"
 
 #define BATCHES_MAX 6

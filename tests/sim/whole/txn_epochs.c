@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "coordinator/coordinator.h"
-#include "coordinator/transaction_record.h"
+#include "coordinator/txn/transaction_record.h"
 #include "schema/produce.h"
 #include "tests/sim/whole/transactor.h"
 

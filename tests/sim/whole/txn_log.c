@@ -1,7 +1,7 @@
 /* What is true of the batches of a partition that is written in transactions: a
  * producer's epoch never goes back, its sequences have neither gap nor repeat,
  * and a transaction has its marker before the next epoch writes. */
-#include "partition/batch.h"
+#include "partition/record/batch.h"
 #include "tests/sim/whole/impl.h"
 
 static struct txn_producer *producer_of(struct world *w, struct txn_log *log,

@@ -9,7 +9,7 @@
 
 #include "broker/broker_impl.h"
 #include "metadata/metadata.h"
-#include "metadata/replace.h"
+#include "metadata/placement/replace_disk.h"
 #include "schema/elect_leaders.h"
 #include "schema/incremental_alter_configs.h"
 #include "tests/sim/whole/impl.h"

@@ -1,0 +1,36 @@
+/* Everything that is told of a broker at one moment, summed over its shards. */
+#ifndef ADMIN_STATS_H
+#define ADMIN_STATS_H
+
+#include "admin/lag.h"
+#include "admin/topics.h"
+#include "base/env/env.h"
+#include "broker/health.h"
+#include "config/listeners.h"
+#include "auth/certificates.h"
+#include "net/wire/stats.h"
+#include "partition/stats.h"
+#include "raft/host/stats.h"
+
+struct numbers {
+    const char *version, *commit;
+    int64_t started_ms; /* wall clock */
+    struct health health;
+    node_id node;
+    bool is_controller;
+    uint32_t brokers, brokers_up; /* that are registered */
+    struct net_numbers *net;
+    struct certificate_numbers certificates[CONFIG_LISTENERS_MAX];
+    struct raft_numbers raft;
+    struct partition_numbers partitions;
+    struct topics topics;
+    struct lags lags;
+    uint64_t leaderless; /* of the whole cluster, as this broker knows */
+    /* the file system of the data */
+    uint64_t disk_bytes, disk_available;
+    struct env_usage process;
+};
+struct numbers *numbers_new(void);
+void numbers_free(struct numbers *numbers);
+
+#endif

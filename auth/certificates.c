@@ -1,0 +1,495 @@
+/* Happy path: a worker reads the files every second, which costs as much as a
+ * heartbeat, and makes a context of them where their bytes are others than
+ * before; connections that come from then on get it. (Times of files would tell
+ * less: they stay the same when a secret is mounted anew.) Failure modes: a
+ * file is gone, or bytes make no sense, perhaps since they are just being
+ * written: told when it is still so at the next look, and the context stays. */
+#include "auth/certificates.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/crc32c.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "config/listeners.h"
+#include "auth/settings/security.h"
+
+#define LOOK_MS 500
+#define DAY_MS ((int64_t)86400000)
+#define WARN_MS (30 * DAY_MS) /* that long before it expires */
+
+/* The bytes of one listener's stores, as they were read. */
+struct read {
+    void *keys, *trust;
+    size_t n_keys, n_trust;
+    uint32_t crc; /* of all of them */
+    enum err status;
+    char why[768];
+};
+
+struct certificate {
+    struct config_listener listener;
+    struct config_tls tls;
+    struct tls_context *context;
+    uint32_t crc;         /* of what it was made from */
+    uint32_t refused_crc; /* of what was no good when last looked, */
+    bool refused, told;   /* if it was not, and whether that was told */
+    int64_t warned_ms;    /* of its end */
+    /* of a look that is under way */
+    struct tls_context *fresh;
+    struct read read;
+};
+
+struct certificates {
+    const struct broker_config *config;
+    struct broker_config *override; /* in use; NULL: `config` is */
+    struct broker_config *next;     /* from the next look on, if `switching` */
+    bool switching;
+    void (*tried)(void *arg); /* of certificates_await */
+    void *tried_arg;
+    struct env *env; /* NULL: not looked after */
+    struct env_timer timer;
+    struct env_work work;
+    bool under_way, again, stopped;
+    bool asked; /* the look under way was asked for */
+    void (*closed)(void *arg);
+    void *closed_arg;
+    struct env_deferred finish;
+    struct tls_slot *peers; /* has the context of the last; NULL: none */
+    int n;
+    struct certificate list[CONFIG_LISTENERS_MAX + 1]; /* brokers' own last */
+};
+
+/* ---- reading, also on a worker ------------------------------------------- */
+static void refuse_file(struct read *r, const char *path, enum err e)
+{
+    r->status = ERR_INVALID;
+    snprintf(r->why, sizeof r->why, "The file %.400s cannot be read: %s.", path,
+             err_text(e));
+}
+
+/* Bytes of a store, from its file or its text; the caller frees them. */
+static void store_read(struct env *env, const struct config_store *s,
+                       struct read *r, void **data, size_t *size)
+{
+    if (r->status == ERR_OK && s->location != NULL) {
+        enum err e =
+            env_file_read_whole(env, s->location, LIMIT_TLS_STORE, data, size);
+        if (e != ERR_OK) {
+            *data = NULL;
+            refuse_file(r, s->location, e);
+        }
+    } else if (r->status == ERR_OK && s->text != NULL) {
+        *size = strlen(s->text);
+        *data = mem_strdup(s->text);
+    }
+    if (*data != NULL) {
+        r->crc = crc32c(r->crc, *data, *size);
+    }
+}
+
+static void all_read(struct env *env, const struct config_tls *tls,
+                     struct read *r)
+{
+    *r = (struct read){.status = ERR_OK};
+    store_read(env, &tls->keys, r, &r->keys, &r->n_keys);
+    store_read(env, &tls->trust, r, &r->trust, &r->n_trust);
+}
+
+static void read_free(struct read *r)
+{
+    mem_free(r->keys);
+    mem_free(r->trust);
+    r->keys = r->trust = NULL;
+}
+
+/* JKS is Java's default, and what it reads by that name may be PKCS12. */
+static enum tls_format format_of(const struct config_store *s)
+{
+    return strcasecmp(s->type, "PEM") == 0      ? TLS_PEM
+           : strcasecmp(s->type, "PKCS12") == 0 ? TLS_PKCS12
+                                                : TLS_ANY;
+}
+
+static const char *name_of(const struct config_store *s, const char *key)
+{
+    return s->location != NULL ? s->location : key;
+}
+
+/* PEM files have one password, that of the key. */
+static const char *password_of(const struct config_tls *tls)
+{
+    return tls->keys.password != NULL && strcasecmp(tls->keys.type, "PEM") != 0
+               ? tls->keys.password
+               : tls->key_password;
+}
+
+static struct tls_context *context_make(const struct config_tls *tls,
+                                        struct read *r)
+{
+    struct tls_context *context = NULL;
+    struct tls_options o = {
+        .chain = {.name = name_of(&tls->keys, "ssl.keystore.certificate.chain"),
+                  .format = format_of(&tls->keys),
+                  .data = r->keys,
+                  .size = r->n_keys,
+                  .password = password_of(tls),
+                  .key_password = tls->key_password},
+        .trust = {.name = name_of(&tls->trust, "ssl.truststore.certificates"),
+                  .format = format_of(&tls->trust),
+                  .data = r->trust,
+                  .size = r->n_trust,
+                  .password = tls->trust.password},
+        .client_auth =
+            strcmp(tls->client_auth, "required") == 0    ? TLS_CLIENT_MUST
+            : strcmp(tls->client_auth, "requested") == 0 ? TLS_CLIENT_REQUESTED
+                                                         : TLS_CLIENT_NONE,
+        .v1_2 = strstr(tls->protocols, "TLSv1.2") != NULL,
+        .v1_3 = strstr(tls->protocols, "TLSv1.3") != NULL,
+        .server_certificates = tls->server_certificates,
+        .any_host = tls->any_host,
+        .ciphers = tls->ciphers};
+    if (tls->keys.location == NULL) {
+        o.chain.format = TLS_PEM;
+        o.key = (struct tls_store){.name = "ssl.keystore.key",
+                                   .format = TLS_PEM,
+                                   .data = tls->keys.key,
+                                   .size = strlen(tls->keys.key),
+                                   .password = tls->key_password};
+    }
+    if (tls->trust.location == NULL) {
+        o.trust.format = TLS_PEM;
+    }
+    r->status = tls_context_new(&o, &context, r->why, sizeof r->why);
+    return r->status == ERR_OK ? context : NULL;
+}
+
+/* ---- at the start -------------------------------------------------------- */
+static void learn_listeners(struct certificates *all)
+{
+    struct config_listeners l;
+    char why[512]; /* told by who starts the broker */
+    if (config_listeners_read(all->config, &l, why, sizeof why) != ERR_OK) {
+        return;
+    }
+    for (int i = 0; i < l.n; i++) {
+        if (l.listen[i].tls) {
+            struct certificate *c = &all->list[all->n++];
+            c->listener = l.listen[i];
+            config_tls_read(all->config, &c->listener, &c->tls);
+        }
+    }
+}
+
+static void learn_peers(struct certificates *all)
+{
+    if (config_peer_tls(all->config) == PEER_TLS_OFF) {
+        return;
+    }
+    struct certificate *c = &all->list[all->n++];
+    snprintf(c->listener.name, sizeof c->listener.name, CONFIG_PEER_LISTENER);
+    config_peer_tls_read(all->config, &c->tls);
+    all->peers = tls_slot_new();
+}
+
+struct certificates *certificates_new(const struct broker_config *config)
+{
+    struct certificates *all = mem_zalloc(sizeof *all);
+    all->config = config;
+    learn_listeners(all);
+    learn_peers(all);
+    return all;
+}
+
+void certificates_free(struct certificates *all)
+{
+    for (int i = 0; i < all->n; i++) {
+        tls_context_free(all->list[i].context);
+        tls_context_free(all->list[i].fresh);
+        read_free(&all->list[i].read);
+    }
+    if (all->peers != NULL) {
+        tls_slot_free(all->peers);
+    }
+    broker_config_free(all->override);
+    broker_config_free(all->next);
+    mem_free(all);
+}
+
+static void tell_peers(const struct certificates *all)
+{
+    if (all->peers != NULL) {
+        tls_slot_put(all->peers, all->list[all->n - 1].context);
+    }
+}
+
+enum err certificates_load(struct certificates *all, struct env *env, char *why,
+                           size_t why_size)
+{
+    for (int i = 0; i < all->n; i++) {
+        struct certificate *c = &all->list[i];
+        struct read r;
+        all_read(env, &c->tls, &r);
+        if (r.status == ERR_OK) {
+            c->context = context_make(&c->tls, &r);
+        }
+        read_free(&r);
+        c->crc = r.crc;
+        if (r.status != ERR_OK) {
+            snprintf(why, why_size, "Listener %s: %s", c->listener.name, r.why);
+            return ERR_INVALID;
+        }
+    }
+    tell_peers(all);
+    return ERR_OK;
+}
+
+/* ---- their end ----------------------------------------------------------- */
+/* Once a day. */
+static void warn_of_end(struct certificate *c, int64_t now_ms)
+{
+    int64_t left = tls_context_expires_ms(c->context) - now_ms;
+    if (left >= WARN_MS || (c->warned_ms != 0 && now_ms >= c->warned_ms &&
+                            now_ms - c->warned_ms < DAY_MS)) {
+        return;
+    }
+    c->warned_ms = now_ms;
+    if (left <= 0) {
+        log_error("net",
+                  "the certificate has expired, and nobody believes it: put a "
+                  "new one in its place listener=%s subject=\"%s\"",
+                  c->listener.name, tls_context_subject(c->context));
+    } else {
+        log_warn("net",
+                 "the certificate expires soon: put a new one in its place "
+                 "listener=%s subject=\"%s\" days_left=%" PRId64,
+                 c->listener.name, tls_context_subject(c->context),
+                 left / DAY_MS);
+    }
+}
+
+/* ---- exchanging them ----------------------------------------------------- */
+static void look_run(struct env_work *work)
+{
+    struct certificates *all = work->arg;
+    for (int i = 0; i < all->n; i++) {
+        struct certificate *c = &all->list[i];
+        all_read(work->env, &c->tls, &c->read);
+        if (c->read.status == ERR_OK && c->read.crc != c->crc) {
+            c->fresh = context_make(&c->tls, &c->read);
+        }
+        read_free(&c->read);
+    }
+}
+
+/* One that nobody would believe is as bad as one that cannot be read. */
+static void check_times(struct certificate *c, int64_t now_ms)
+{
+    bool early = tls_context_begins_ms(c->fresh) > now_ms;
+    if (early || tls_context_expires_ms(c->fresh) <= now_ms) {
+        c->read.status = ERR_INVALID;
+        snprintf(c->read.why, sizeof c->read.why,
+                 "The certificate in %.400s %s.",
+                 name_of(&c->tls.keys, "ssl.keystore.certificate.chain"),
+                 early ? "is not valid yet" : "has expired");
+        tls_context_free(c->fresh);
+        c->fresh = NULL;
+    }
+}
+
+static void exchange(struct certificate *c)
+{
+    tls_context_free(c->context);
+    c->context = c->fresh;
+    c->fresh = NULL;
+    c->crc = c->read.crc;
+    c->warned_ms = 0;
+    log_info("net",
+             "a new certificate is used from now on listener=%s subject=\"%s\" "
+             "expires_ms=%" PRId64,
+             c->listener.name, tls_context_subject(c->context),
+             tls_context_expires_ms(c->context));
+}
+
+static void refused(struct certificate *c, bool asked)
+{
+    bool again = c->refused && c->refused_crc == c->read.crc;
+    c->told = again && c->told;
+    c->refused = true;
+    c->refused_crc = c->read.crc;
+    if ((again || asked) && !c->told) {
+        c->told = true;
+        log_error("net",
+                  "the certificate is not exchanged, and the one before is "
+                  "used: %s listener=%s",
+                  c->read.why, c->listener.name);
+    }
+}
+
+static void look_begin(struct certificates *all);
+
+static void look_done(struct env_work *work)
+{
+    struct certificates *all = work->arg;
+    int64_t now_ms = env_wall_ms(all->env);
+    all->under_way = false;
+    if (all->stopped) {
+        env_defer(all->env, &all->finish);
+        return;
+    }
+    for (int i = 0; i < all->n; i++) {
+        struct certificate *c = &all->list[i];
+        if (c->fresh != NULL) {
+            check_times(c, now_ms);
+        }
+        if (c->fresh != NULL) {
+            exchange(c);
+        }
+        if (c->read.status != ERR_OK) {
+            refused(c, all->asked);
+        } else {
+            c->refused = false;
+        }
+        warn_of_end(c, now_ms);
+    }
+    tell_peers(all);
+    all->asked = all->again;
+    if (all->again) {
+        look_begin(all);
+    } else {
+        env_timer_start(&all->timer, LOOK_MS);
+        certificates_await(all, all->tried, all->tried_arg);
+    }
+}
+
+/* Between two looks, when no worker reads the settings. */
+static void switch_settings(struct certificates *all)
+{
+    const struct broker_config *config =
+        all->next != NULL ? all->next : all->config;
+    for (int i = 0; i < all->n; i++) {
+        struct certificate *c = &all->list[i];
+        if (all->peers != NULL && i == all->n - 1) {
+            config_peer_tls_read(config, &c->tls);
+        } else {
+            config_tls_read(config, &c->listener, &c->tls);
+        }
+    }
+    broker_config_free(all->override);
+    all->override = all->next;
+    all->next = NULL;
+    all->switching = false;
+}
+
+static void look_begin(struct certificates *all)
+{
+    if (all->switching) {
+        switch_settings(all);
+    }
+    all->again = false;
+    all->under_way = true;
+    all->work =
+        (struct env_work){.run = look_run, .done = look_done, .arg = all};
+    env_work_submit(all->env, ENV_POOL_IO, &all->work);
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    look_begin(timer->arg);
+}
+
+static void finish(struct env_deferred *d)
+{
+    struct certificates *all = d->arg;
+    all->closed(all->closed_arg); /* may free `all` */
+}
+
+void certificates_begin(struct certificates *all, struct env *env)
+{
+    all->env = env;
+    all->finish = (struct env_deferred){.cb = finish, .arg = all};
+    env_timer_init(env, &all->timer, on_timer, all);
+    if (all->n > 0) {
+        env_timer_start(&all->timer, 0);
+    }
+}
+
+void certificates_close(struct certificates *all, void (*closed)(void *arg),
+                        void *arg)
+{
+    all->stopped = true;
+    all->closed = closed;
+    all->closed_arg = arg;
+    env_timer_stop(&all->timer);
+    if (!all->under_way) {
+        env_defer(all->env, &all->finish);
+    }
+}
+
+void certificates_again(struct certificates *all)
+{
+    if (all->env == NULL || all->stopped || all->n == 0) {
+        return;
+    }
+    if (all->under_way) { /* it may have read what was there before */
+        all->again = true;
+        return;
+    }
+    env_timer_stop(&all->timer);
+    all->asked = true;
+    look_begin(all);
+}
+
+void certificates_override(struct certificates *all,
+                           struct broker_config *config)
+{
+    if (config != NULL || all->override != NULL || all->switching) {
+        broker_config_free(all->next);
+        all->next = config;
+        all->switching = true;
+        certificates_again(all);
+    }
+}
+
+void certificates_await(struct certificates *all, void (*tried)(void *arg),
+                        void *arg)
+{
+    bool waits = all->under_way && (all->switching || all->override != NULL);
+    all->tried = waits ? tried : NULL;
+    all->tried_arg = arg;
+    if (!waits && tried != NULL) {
+        tried(arg);
+    }
+}
+
+/* ---- who uses them ------------------------------------------------------- */
+struct tls_context *certificates_take(const struct certificates *all,
+                                      const char *listener)
+{
+    for (int i = 0; i < all->n; i++) {
+        if (strcmp(all->list[i].listener.name, listener) == 0) {
+            return tls_context_ref(all->list[i].context);
+        }
+    }
+    return NULL;
+}
+
+struct tls_slot *certificates_of_peers(const struct certificates *all)
+{
+    return all->peers;
+}
+
+struct certificate_numbers certificates_number(const struct certificates *all,
+                                               int i)
+{
+    if (i >= all->n || all->list[i].context == NULL) {
+        return (struct certificate_numbers){0};
+    }
+    return (struct certificate_numbers){
+        all->list[i].listener.name,
+        tls_context_expires_ms(all->list[i].context)};
+}

@@ -1,0 +1,281 @@
+/* Happy path: connected and shaken, the request goes out, the answer comes and
+ * the other side ends the connection, or would do so: the document is given
+ * once our side is closed. Failure modes: not reached, not believed, too slow,
+ * too long, another status than 200. */
+#include "auth/oauth/https_get.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "auth/oauth/http_response.h"
+
+#define PIECE ((size_t)16 << 10)
+#define REDIRECTS_MAX 5
+
+bool https_url_is_plain(const char *url)
+{
+    return strncmp(url, "http://", 7) == 0;
+}
+
+/* 0: it has neither scheme. */
+static size_t scheme_size(const char *url)
+{
+    return https_url_is_plain(url)            ? 7
+           : strncmp(url, "https://", 8) == 0 ? 8
+                                              : 0;
+}
+
+bool https_url_read(const char *url, char *address, size_t address_size,
+                    const char **path)
+{
+    size_t scheme = scheme_size(url);
+    if (scheme == 0) {
+        return false;
+    }
+    const char *host = url + scheme;
+    size_t n = strcspn(host, "/?#");
+    const char *bracket = memchr(host, ']', n);
+    const char *colon =
+        memchr(bracket == NULL ? host : bracket, ':',
+               n - (bracket == NULL ? 0 : (size_t)(bracket - host)));
+    *path = host + n;
+    for (const char *c = host; *c != '\0'; c++) {
+        if (*c <= ' ' || *c > '~' || (c < host + n && *c == '@')) {
+            return false;
+        }
+    }
+    return n > 0 && colon != host &&
+           snprintf(address, address_size, "%.*s%s", (int)n, host,
+                    colon != NULL             ? ""
+                    : https_url_is_plain(url) ? ":80"
+                                              : ":443") < (int)address_size;
+}
+
+/* ---- the end ------------------------------------------------------------- */
+/* The stream is closed, then `cb` is told. */
+static void end(struct https_get *g, const char *why)
+{
+    if (g->over) {
+        return;
+    }
+    g->over = true;
+    if (why != NULL) {
+        snprintf(g->why, sizeof g->why, "%s", why);
+    }
+    env_timer_stop(&g->deadline);
+    env_stream_close(g->stream);
+}
+
+static void send_request(struct https_get *g);
+
+static void on_closed(struct env_stream *stream)
+{
+    struct https_get *g = env_stream_arg(stream);
+    mem_free(g->url);
+    g->url = g->next_url;
+    g->next_url = NULL;
+    if (g->url != NULL) {
+        mem_free(g->request);
+        send_request(g);
+        return;
+    }
+    char *bytes = g->bytes, *request = g->request;
+    void *data = NULL;
+    size_t size = 0;
+    if (g->data != NULL) {
+        data = mem_alloc(g->data_size + 1);
+        memcpy(data, g->data, g->data_size);
+        size = g->data_size;
+    }
+    mem_free(bytes);
+    mem_free(request);
+    g->cb(g, data, size, g->why); /* which may free it */
+    mem_free(data);
+}
+
+static void on_deadline(struct env_timer *timer)
+{
+    end(timer->arg, "there is no answer in time");
+}
+
+void https_get_stop(struct https_get *g)
+{
+    mem_free(g->next_url);
+    g->next_url = NULL;
+    end(g, "nobody wants it any more");
+}
+
+/* ---- the answer ---------------------------------------------------------- */
+/* The absolute URL that a Location field names; the caller frees it. */
+static char *resolve(const char *base, const struct http_answer *answer)
+{
+    size_t n = answer->location_size, scheme = scheme_size(base);
+    size_t origin = scheme + strcspn(base + scheme, "/?#");
+    size_t path_end = origin + strcspn(base + origin, "?#");
+    const char *slash = memrchr(base + origin, '/', path_end - origin);
+    char *target = mem_zalloc(n + 1);
+    memcpy(target, answer->location, n);
+    if (target[strcspn(target, ":/?#")] == ':') { /* has a scheme */
+        return target;
+    }
+    bool relative = target[0] != '/' && target[0] != '?';
+    size_t kept = strncmp(target, "//", 2) == 0 ? scheme - 2
+                  : target[0] == '?'            ? path_end
+                  : relative && slash != NULL   ? (size_t)(slash - base)
+                                                : origin;
+    char *url = mem_alloc(kept + n + 2);
+    snprintf(url, kept + n + 2, "%.*s%s%s", (int)kept, base,
+             relative ? "/" : "", target);
+    mem_free(target);
+    return url;
+}
+
+static void redirect(struct https_get *g, const struct http_answer *answer)
+{
+    char address[LIMIT_ADDRESS];
+    const char *path;
+    char *url = resolve(g->url, answer);
+    bool plain = https_url_is_plain(url);
+    const char *problem = ++g->n_redirects > REDIRECTS_MAX
+                              ? "too many redirects"
+                          : !https_url_read(url, address, sizeof address, &path)
+                              ? "a redirect to an invalid URL"
+                          : plain && !https_url_is_plain(g->url)
+                              ? "a redirect from HTTPS to HTTP is not followed"
+                          : !plain && g->context == NULL
+                              ? "a redirect to HTTPS needs a truststore"
+                              : NULL;
+    if (problem == NULL) {
+        g->next_url = url;
+    } else {
+        mem_free(url);
+    }
+    end(g, problem);
+}
+
+static void look(struct https_get *g, bool ended)
+{
+    struct http_answer answer;
+    enum http_progress p = http_answer_read(g->bytes, g->size, ended, &answer);
+    if (p == HTTP_MORE) {
+        return;
+    }
+    if (p == HTTP_WRONG) {
+        end(g, "the answer is not whole, or none of HTTP");
+        return;
+    }
+    if (answer.status / 100 == 3 && answer.location_size > 0) {
+        redirect(g, &answer);
+    } else if (answer.status != 200) {
+        char why[64];
+        snprintf(why, sizeof why, "the answer's status is %d", answer.status);
+        end(g, why);
+    } else if (!g->over) {
+        /* never longer than what came, in whose place it goes */
+        ASSERT(answer.body.size <= g->size);
+        memcpy(g->bytes, answer.body.size == 0 ? "" : (char *)answer.body.data,
+               answer.body.size);
+        g->data = g->bytes;
+        g->data_size = answer.body.size;
+        end(g, NULL);
+    }
+    buffer_free(&answer.body);
+}
+
+static struct iovec on_alloc(struct env_stream *stream)
+{
+    struct https_get *g = env_stream_arg(stream);
+    if (g->over) {
+        return (struct iovec){NULL, 0};
+    }
+    if (g->room - g->size < PIECE) {
+        g->room = 2 * g->room + PIECE;
+        g->bytes = mem_realloc(g->bytes, g->room);
+    }
+    return (struct iovec){g->bytes + g->size, PIECE};
+}
+
+static void on_read(struct env_stream *stream, size_t size, enum err status)
+{
+    struct https_get *g = env_stream_arg(stream);
+    if (g->over) {
+        return;
+    }
+    g->size += size;
+    if (g->size > g->limit) {
+        end(g, "the answer is too long");
+    } else if (status == ERR_OK || status == ERR_CLOSED) {
+        look(g, status == ERR_CLOSED);
+    } else {
+        end(g, "the connection broke");
+    }
+}
+
+/* ---- the request --------------------------------------------------------- */
+static void on_written(struct env_write *write, enum err status)
+{
+    (void)write, (void)status; /* a connection that broke says so itself */
+}
+
+static void on_connected(struct env_stream *stream, enum err status)
+{
+    struct https_get *g = env_stream_arg(stream);
+    if (status != ERR_OK) {
+        char why[256] = "";
+        if (!https_url_is_plain(g->url)) {
+            env_tls_why(stream, why, sizeof why);
+        }
+        end(g, why[0] != '\0' ? why : err_text(status));
+    } else if (!g->over) {
+        const struct iovec iov = {g->request, strlen(g->request)};
+        g->write.cb = on_written;
+        env_stream_write(stream, &g->write, &iov, 1);
+    }
+}
+
+static const struct env_stream_ops ops = {.connected = on_connected,
+                                          .alloc = on_alloc,
+                                          .read = on_read,
+                                          .closed = on_closed};
+
+static void send_request(struct https_get *g)
+{
+    char address[LIMIT_ADDRESS];
+    const char *path, *host = g->url + scheme_size(g->url);
+    bool read = https_url_read(g->url, address, sizeof address, &path);
+    ASSERT(read);
+    size_t target = strcspn(path, "#"), room = strlen(g->url) + 200;
+    uint64_t now = env_now_ms(g->env);
+    g->over = false;
+    g->size = 0;
+    g->request = mem_alloc(room);
+    snprintf(g->request, room,
+             "GET %s%.*s HTTP/1.1\r\nHost: %.*s\r\n"
+             "Accept: application/json, application/jwk-set+json, */*;q=0.1\r\n"
+             "User-Agent: flotilla\r\nConnection: close\r\n\r\n",
+             path[0] == '/' ? "" : "/", (int)target, path, (int)(path - host),
+             host);
+    env_timer_start(&g->deadline, g->ends_ms > now ? g->ends_ms - now : 0);
+    g->stream = https_url_is_plain(g->url)
+                    ? env_stream_connect(g->env, address, &ops, g)
+                    : env_tls_connect(g->tls, address, g->context, &ops, g);
+}
+
+void https_get_begin(struct https_get *g, struct env_tls *tls,
+                     struct tls_context *context, const char *url, size_t limit)
+{
+    *g = (struct https_get){.cb = g->cb,
+                            .arg = g->arg,
+                            .env = g->env,
+                            .tls = tls,
+                            .context = context,
+                            .url = mem_strdup(url),
+                            .ends_ms = env_now_ms(g->env) + LIMIT_HTTPS_MS};
+    g->limit = limit + PIECE; /* its head and chunks */
+    env_timer_init(g->env, &g->deadline, on_deadline, g);
+    send_request(g);
+}

@@ -1,0 +1,46 @@
+/* One document by HTTPS or HTTP. Redirects are followed, but never from HTTPS
+ * to HTTP. */
+#ifndef AUTH_OAUTH_HTTPS_GET_H
+#define AUTH_OAUTH_HTTPS_GET_H
+
+#include "base/tls/env_tls.h"
+
+/* The caller's, until `cb`. */
+struct https_get {
+    /* `data`: valid in the call; NULL, because of `why`. */
+    void (*cb)(struct https_get *get, const void *data, size_t size,
+               const char *why);
+    void *arg;
+    /* private */
+    struct env *env;
+    struct env_stream *stream;
+    struct env_timer deadline;
+    struct env_write write;
+    struct env_tls *tls;
+    struct tls_context *context;
+    char *url;
+    char *next_url; /* of a redirect; NULL: none */
+    int n_redirects;
+    uint64_t ends_ms;
+    char *request;
+    char *bytes;
+    size_t size, room, limit;
+    bool over, writing;
+    const void *data; /* what cb is to get */
+    size_t data_size;
+    char why[300];
+};
+/* False: it is no URL of HTTP(S). Into `address` "host:port", into *path what
+ * is behind it. */
+bool https_url_read(const char *url, char *address, size_t address_size,
+                    const char **path);
+bool https_url_is_plain(const char *url);
+/* Of at most `limit` bytes, within LIMIT_HTTPS_MS. `url` was read before.
+ * `context` may be NULL for an http:// URL. */
+void https_get_begin(struct https_get *get, struct env_tls *tls,
+                     struct tls_context *context, const char *url,
+                     size_t limit);
+/* Gives up; `cb` comes nevertheless, later. Twice is fine. */
+void https_get_stop(struct https_get *get);
+
+#endif

@@ -1,0 +1,214 @@
+#include "auth/oauth/jwt.h"
+
+#include <jansson.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/mem.h"
+
+/* Beyond it a time is none (the year 9999), and milliseconds would overflow. */
+#define SECONDS_MAX 253402300799.0
+
+/* HEADER.CLAIMS.SIGNATURE, each in base64url. */
+struct parts {
+    const char *header, *claims, *signature;
+    size_t n_header, n_claims, n_signature, n_signed;
+};
+
+static bool parts_find(const char *token, size_t size, struct parts *p)
+{
+    const char *end = token + size;
+    const char *first = memchr(token, '.', size);
+    const char *second =
+        first == NULL ? NULL
+                      : memchr(first + 1, '.', (size_t)(end - first - 1));
+    if (second == NULL ||
+        memchr(second + 1, '.', (size_t)(end - second - 1)) != NULL) {
+        return false;
+    }
+    *p = (struct parts){.header = token,
+                        .n_header = (size_t)(first - token),
+                        .claims = first + 1,
+                        .n_claims = (size_t)(second - first - 1),
+                        .signature = second + 1,
+                        .n_signature = (size_t)(end - second - 1),
+                        .n_signed = (size_t)(second - token)};
+    return true;
+}
+
+/* A reference, or NULL. */
+static json_t *part_read(const char *text, size_t size)
+{
+    size_t n = 0;
+    char *plain = mem_alloc(size + 1);
+    json_t *value = base64url_read(text, size, plain, size, &n)
+                        ? json_loadb(plain, n, JSON_REJECT_DUPLICATES, NULL)
+                        : NULL;
+    mem_free(plain);
+    if (!json_is_object(value)) {
+        json_decref(value);
+        value = NULL;
+    }
+    return value;
+}
+
+/* ---- the signature ------------------------------------------------------- */
+static const char *signature_check(const struct jws_keys *keys,
+                                   const json_t *header, const char *token,
+                                   const struct parts *p, bool *missed)
+{
+    uint8_t signature[2048]; /* of the longest RSA key that OpenSSL takes */
+    size_t n = 0;
+    const char *algorithm = json_string_value(json_object_get(header, "alg"));
+    const json_t *id = json_object_get(header, "kid");
+    if (algorithm == NULL || (id != NULL && !json_is_string(id)) ||
+        json_object_get(header, "crit") != NULL) {
+        return "its header is not one that is known here";
+    }
+    if (!base64url_read(p->signature, p->n_signature, signature,
+                        sizeof signature, &n)) {
+        return "its signature is none";
+    }
+    enum jws_result r = keys == NULL
+                            ? JWS_NO_KEY
+                            : jws_check(keys, algorithm, json_string_value(id),
+                                        token, p->n_signed, signature, n);
+    *missed = r == JWS_NO_KEY;
+    return r == JWS_RIGHT    ? NULL
+           : r == JWS_WRONG  ? "its signature is wrong"
+           : r == JWS_NO_KEY ? "it is signed by a key that nobody published"
+                             : "its algorithm is none that is believed";
+}
+
+/* ---- claims -------------------------------------------------------------- */
+/* Seconds since 1970, maybe with a fraction. False: it is not there, or no
+ * time. */
+static bool time_of(const json_t *claims, const char *name, int64_t *ms)
+{
+    const json_t *value = json_object_get(claims, name);
+    double s = json_number_value(value);
+    if (!json_is_number(value) || !(s >= 0 && s <= SECONDS_MAX)) {
+        return false;
+    }
+    *ms = (int64_t)(s * 1000);
+    return true;
+}
+
+static const char *times_check(const struct jwt_rules *rules,
+                               const json_t *claims, int64_t now_ms,
+                               struct jwt *out)
+{
+    int64_t issued, begins;
+    if (!time_of(claims, "exp", &out->expires_ms)) {
+        return "it does not say until when it holds (exp)";
+    }
+    if (!time_of(claims, "iat", &issued)) {
+        return "it does not say since when there is it (iat)";
+    }
+    if (now_ms - rules->skew_ms >= out->expires_ms) {
+        return "it has expired";
+    }
+    if (out->expires_ms < issued) {
+        return "it ends before it begins";
+    }
+    if (json_object_get(claims, "nbf") != NULL &&
+        (!time_of(claims, "nbf", &begins) ||
+         now_ms + rules->skew_ms < begins)) {
+        return "it does not hold yet (nbf)";
+    }
+    return NULL;
+}
+
+/* Is the text one of a list with commas? */
+static bool is_listed(const char *list, const json_t *value)
+{
+    const char *text = json_string_value(value);
+    size_t n = json_string_length(value);
+    for (const char *at = list; text != NULL && *at != '\0';) {
+        at += strspn(at, ", ");
+        size_t size = strcspn(at, ",");
+        size_t plain = size;
+        while (plain > 0 && at[plain - 1] == ' ') {
+            plain--;
+        }
+        if (plain > 0 && plain == n && memcmp(at, text, n) == 0) {
+            return true;
+        }
+        at += size;
+    }
+    return false;
+}
+
+/* A provider signs for other services, too: a token that says whom it is for
+ * must name us (RFC 7519, 4.1.3), also where we have no name. */
+static bool is_for_us(const struct jwt_rules *rules, const json_t *audience)
+{
+    if (rules->audiences == NULL) {
+        return audience == NULL || json_is_null(audience);
+    }
+    bool named = is_listed(rules->audiences, audience);
+    for (size_t i = 0; !named && i < json_array_size(audience); i++) {
+        named = is_listed(rules->audiences, json_array_get(audience, i));
+    }
+    return named;
+}
+
+static const char *user_check(const struct jwt_rules *rules,
+                              const json_t *claims, struct jwt *out)
+{
+    const json_t *user = json_object_get(claims, rules->user_claim);
+    const json_t *scope = json_object_get(claims, rules->scope_claim);
+    const char *text = json_string_value(user);
+    size_t n = json_string_length(user);
+    if (text == NULL || n == 0 || n > SCRAM_USER_MAX || strlen(text) != n ||
+        strspn(text, " \t\r\n") == n) {
+        return "it does not say who it is of (sasl.oauthbearer.sub.claim.name)";
+    }
+    if (scope != NULL && !json_is_string(scope) && !json_is_array(scope) &&
+        !json_is_null(scope)) {
+        return "its scope is none (sasl.oauthbearer.scope.claim.name)";
+    }
+    memcpy(out->user, text, n + 1);
+    return NULL;
+}
+
+static const char *claims_check(const struct jwt_rules *rules,
+                                const json_t *claims, int64_t now_ms,
+                                struct jwt *out)
+{
+    const char *issuer = json_string_value(json_object_get(claims, "iss"));
+    const char *why = times_check(rules, claims, now_ms, out);
+    if (why == NULL && rules->issuer != NULL &&
+        (issuer == NULL || strcmp(issuer, rules->issuer) != 0)) {
+        why = "somebody else issued it (sasl.oauthbearer.expected.issuer)";
+    }
+    if (why == NULL && !is_for_us(rules, json_object_get(claims, "aud"))) {
+        why = "it is for somebody else (sasl.oauthbearer.expected.audience)";
+    }
+    return why != NULL ? why : user_check(rules, claims, out);
+}
+
+/* Nothing of the claims is looked at before the signature is right. */
+bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
+               const char *token, size_t size, int64_t now_ms, struct jwt *out,
+               const char **why, bool *missed)
+{
+    struct parts p;
+    json_t *header = NULL, *claims = NULL;
+    *missed = false;
+    *why = "it is no signed token";
+    if (parts_find(token, size, &p)) {
+        header = part_read(p.header, p.n_header);
+    }
+    if (header != NULL) {
+        *why = signature_check(keys, header, token, &p, missed);
+    }
+    if (*why == NULL) {
+        claims = part_read(p.claims, p.n_claims);
+        *why = claims == NULL ? "it says nothing"
+                              : claims_check(rules, claims, now_ms, out);
+    }
+    json_decref(header);
+    json_decref(claims);
+    return *why == NULL;
+}

@@ -1,0 +1,265 @@
+#include "auth/principal/kerberos_names.h"
+
+#include <ctype.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "auth/principal/pattern.h"
+
+#define PARTS_MAX 2 /* a name has no more: Kafka lets nobody in by another */
+
+struct rule {
+    int n_parts; /* 0: DEFAULT */
+    char *format;
+    struct pattern *only; /* NULL: any */
+    struct pattern *from; /* NULL: nothing is replaced */
+    char *to;
+    bool everywhere;
+    char fold; /* 'L', 'U'; '\0': it stays */
+};
+struct kerberos_names {
+    int n;
+    struct rule *list;
+};
+
+/* ---- rules --------------------------------------------------------------- */
+/* Up to `end`, and behind it; NULL: there is none. */
+static char *take_until(const char **at, char end)
+{
+    const char *stop = strchr(*at, end);
+    if (stop == NULL) {
+        return NULL;
+    }
+    size_t n = (size_t)(stop - *at);
+    char *part = mem_zalloc(n + 1);
+    memcpy(part, *at, n);
+    *at = stop + 1;
+    return part;
+}
+
+/* Every $ has a number behind it that a name of so many parts has. */
+static bool format_is_valid(const char *format, int n_parts)
+{
+    for (const char *at = strchr(format, '$'); at != NULL;
+         at = strchr(at, '$')) {
+        int part = 0;
+        if (isdigit((unsigned char)*++at) == 0) {
+            return false;
+        }
+        for (; isdigit((unsigned char)*at) != 0; at++) {
+            part = part > PARTS_MAX ? part : 10 * part + (*at - '0');
+        }
+        if (part > n_parts) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_pattern(struct pattern **out, char *text, char *why,
+                         size_t why_size)
+{
+    if (text != NULL) {
+        *out = pattern_new(text, why, why_size);
+    } else {
+        snprintf(why, why_size, "it ends too early");
+    }
+    mem_free(text);
+    return *out != NULL;
+}
+
+/* "N:FORMAT](PATTERN)s/FROM/TO/g/L", of which all behind ] may be missing. */
+static bool read_rule(struct rule *r, const char *at, char *why,
+                      size_t why_size)
+{
+    int digits = 0;
+    for (; isdigit((unsigned char)*at) != 0; at++, digits++) {
+        r->n_parts =
+            r->n_parts > PARTS_MAX ? r->n_parts : 10 * r->n_parts + (*at - '0');
+    }
+    r->n_parts = r->n_parts == 0 ? PARTS_MAX + 1 : r->n_parts; /* no name's */
+    r->format = digits > 0 && *at++ == ':' ? take_until(&at, ']') : NULL;
+    if (r->format == NULL || !format_is_valid(r->format, r->n_parts)) {
+        snprintf(why, why_size, "%s",
+                 r->format == NULL
+                     ? "it does not begin like RULE:[1:$1]"
+                     : "its format asks for a part that such names have not");
+        return false;
+    }
+    if (*at == '(') {
+        at++;
+        if (!read_pattern(&r->only, take_until(&at, ')'), why, why_size)) {
+            return false;
+        }
+    }
+    if (strncmp(at, "s/", 2) == 0) {
+        at += 2;
+        if (!read_pattern(&r->from, take_until(&at, '/'), why, why_size)) {
+            return false;
+        }
+        r->to = take_until(&at, '/');
+        if (r->to == NULL || !pattern_takes(r->from, r->to, false)) {
+            snprintf(why, why_size, "%s",
+                     r->to == NULL ? "it ends too early"
+                                   : "its replacement names a group that the "
+                                     "pattern has not");
+            return false;
+        }
+        r->everywhere = *at == 'g';
+        at += *at == 'g';
+    }
+    at += *at == '/';
+    if (*at == 'L' || *at == 'U') {
+        r->fold = *at++;
+    }
+    snprintf(why, why_size, "more stands behind it");
+    return *at == '\0';
+}
+
+struct kerberos_names *kerberos_names_new(const char *text, char *why,
+                                          size_t why_size)
+{
+    struct kerberos_names *names = mem_zalloc(sizeof *names);
+    char problem[256] = "there is none";
+    bool good = true;
+    char *whole = mem_strdup(text), *left = whole;
+    for (char *one; good && (one = strsep(&left, ",")) != NULL;) {
+        one += strspn(one, " \t\r\n");
+        size_t size = strlen(one);
+        while (size > 0 && isspace((unsigned char)one[size - 1]) != 0) {
+            one[--size] = '\0';
+        }
+        if (size == 0) {
+            continue;
+        }
+        names->list = mem_realloc(names->list,
+                                  (size_t)(names->n + 1) * sizeof *names->list);
+        struct rule *r = &names->list[names->n++];
+        *r = (struct rule){0};
+        snprintf(problem, sizeof problem,
+                 "it is neither RULE:[...] nor "
+                 "DEFAULT");
+        good = strcmp(one, "DEFAULT") == 0 ||
+               (strncmp(one, "RULE:[", 6) == 0 &&
+                read_rule(r, one + 6, problem, sizeof problem));
+        if (!good) {
+            snprintf(why, why_size, "Invalid rule \"%.200s\": %s.", one,
+                     problem);
+        }
+    }
+    mem_free(whole);
+    if (good && names->n == 0) {
+        snprintf(why, why_size, "There is no rule: expected DEFAULT.");
+    }
+    if (!good || names->n == 0) {
+        kerberos_names_free(names);
+        return NULL;
+    }
+    return names;
+}
+
+void kerberos_names_free(struct kerberos_names *names)
+{
+    if (names == NULL) {
+        return;
+    }
+    for (int i = 0; i < names->n; i++) {
+        struct rule *r = &names->list[i];
+        mem_free(r->format);
+        pattern_free(r->only);
+        pattern_free(r->from);
+        mem_free(r->to);
+    }
+    mem_free(names->list);
+    mem_free(names);
+}
+
+/* ---- names --------------------------------------------------------------- */
+/* The realm, then the parts; how many parts, 0: it is no such name. `text` is
+ * taken to pieces. */
+static int split(char *text, const char *parts[PARTS_MAX + 1])
+{
+    char *realm = strchr(text, '@'), *slash = strchr(text, '/');
+    if (realm == NULL || strpbrk(realm + 1, "@/") != NULL) {
+        return 0;
+    }
+    *realm = '\0';
+    parts[0] = realm + 1;
+    parts[1] = text;
+    if (slash == NULL) {
+        return 1;
+    }
+    *slash = '\0';
+    parts[2] = slash + 1;
+    return strchr(slash + 1, '/') == NULL ? 2 : 0;
+}
+
+static void put_format(struct buffer *out, const char *format,
+                       const char *parts[PARTS_MAX + 1])
+{
+    for (const char *at = format; *at != '\0';) {
+        if (*at != '$') {
+            buffer_append(out, at++, 1);
+            continue;
+        }
+        size_t part = 0;
+        for (at++; isdigit((unsigned char)*at) != 0; at++) {
+            part = 10 * part + (size_t)(*at - '0');
+        }
+        buffer_append(out, parts[part], strlen(parts[part]));
+    }
+    buffer_append(out, "", 1);
+}
+
+/* False: a match took too long. */
+static bool rule_apply(const struct rule *r, const char *parts[PARTS_MAX + 1],
+                       struct buffer *name)
+{
+    struct buffer made = {0};
+    put_format(&made, r->format, parts);
+    const char *text = (const char *)made.data;
+    enum pattern_found found =
+        r->only == NULL ? PATTERN_YES : pattern_is_all(r->only, text);
+    bool good = found != PATTERN_TOO_LONG;
+    if (found == PATTERN_YES && r->from == NULL) {
+        buffer_append(name, text, made.size);
+    } else if (found == PATTERN_YES) {
+        good = pattern_replace(r->from, text, r->to, r->everywhere, name);
+        buffer_append(name, "", 1);
+    }
+    buffer_free(&made);
+    return good;
+}
+
+char *kerberos_names_user(const struct kerberos_names *names,
+                          const char *principal, const char *realm)
+{
+    const char *parts[PARTS_MAX + 1];
+    char *text = mem_strdup(principal), *user = NULL;
+    int n = split(text, parts);
+    bool over = n == 0;
+    for (int i = 0; i < names->n && !over; i++) {
+        const struct rule *r = &names->list[i];
+        struct buffer name = {0};
+        if (r->n_parts == 0 && strcmp(parts[0], realm) == 0) {
+            buffer_append(&name, parts[1], strlen(parts[1]) + 1);
+        } else if (r->n_parts == n) {
+            over = !rule_apply(r, parts, &name);
+        }
+        if (name.size > 0 && !over) {
+            const char *made = (const char *)name.data;
+            /* one that still is no simple name is nobody's, as in Kafka */
+            over = true;
+            if (strpbrk(made, "/@") == NULL) {
+                user = r->fold == '\0'
+                           ? mem_strdup(made)
+                           : pattern_fold(made, name.size - 1, r->fold);
+            }
+        }
+        buffer_free(&name);
+    }
+    mem_free(text);
+    return user;
+}

@@ -1,0 +1,44 @@
+/* Kafka's inter-broker and controller listeners. Their protocols, stores and
+ * credentials protect the connections on peer.listener. */
+#ifndef AUTH_SETTINGS_PEER_LISTENERS_H
+#define AUTH_SETTINGS_PEER_LISTENERS_H
+
+#include "config/listeners.h"
+
+#define CONFIG_CREDENTIAL_MAX 1024
+
+struct peer_listener {
+    char name[CONFIG_LISTENER_NAME_MAX];
+    bool tls, sasl;
+    const char *mechanism_key; /* the key that names its SASL mechanism */
+};
+
+/* A dedicated controller has none: the result is without TLS and SASL. */
+struct peer_listener config_inter_broker_listener(
+    const struct broker_config *c);
+/* The first of controller.listener.names that has TLS or SASL. */
+struct peer_listener config_controller_listener(const struct broker_config *c);
+/* The listener whose stores peers use, if peer.tls is not set. False: peer.tls
+ * is set, or neither listener has TLS. */
+bool config_peer_tls_listener(const struct broker_config *c,
+                              struct peer_listener *out);
+
+/* "user\0password\0" of its mechanism's JAAS line; returns the size, or 0 if
+ * the mechanism is unsupported or has no credentials. */
+size_t config_peer_credentials(const struct broker_config *c,
+                               const struct peer_listener *l,
+                               char out[2 * CONFIG_CREDENTIAL_MAX]);
+/* Whether peers' certificates need not name their hosts. */
+bool config_peers_skip_host_check(const struct broker_config *c);
+/* Whether Kafka would authorize brokers by their certificates' principals. */
+bool config_peers_need_principal(const struct broker_config *c);
+/* Whether the principal of a peer's certificate is in super.users. */
+bool config_peer_is_super_user(const struct broker_config *c,
+                               const char *subject);
+
+/* ERR_INVALID with a message: peers cannot have all the protection that the two
+ * listeners ask for. */
+MUST_USE enum err config_peer_listeners_check(const struct broker_config *c,
+                                              char *why, size_t why_size);
+
+#endif

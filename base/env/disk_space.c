@@ -1,0 +1,346 @@
+#include "base/env/disk_space.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+
+#define TICK_MS 100
+/* Looked at every so many ticks while there is plenty. */
+#define CALM_TICKS 10
+#define SAY_AGAIN_MS 60000
+#define KEPT_FILE "kept-space"
+#define TRIAL_FILE "trial-file"
+
+/* What a look finds; the worker has it for itself meanwhile. */
+struct disk_look {
+    uint64_t total, available;
+    uint64_t kept; /* what the file holds; 1: something, perhaps */
+    bool may_keep;
+    bool needed;  /* something of ours needs what is kept */
+    bool refuses; /* another file, though it has bytes to spare */
+    enum err status;
+    uint64_t taken; /* when it began */
+    int64_t owed;   /* then: what is written meanwhile counts twice */
+};
+
+struct disk_shard {
+    atomic_uint_fast64_t taken; /* ever */
+    atomic_int_fast64_t less;   /* what is owed of it, less that */
+};
+
+struct disk_space {
+    struct env *env;
+    char path[LIMIT_PATH]; /* of the kept file */
+    char dir[LIMIT_PATH];
+    unsigned n_shards;
+    atomic_uint_fast64_t taken; /* ever, by all shards */
+    atomic_int_fast64_t limit;  /* of it, until clients are refused */
+    atomic_int_fast64_t margin;
+    atomic_bool low; /* until there is clearly more than nothing */
+    atomic_bool ran_out;
+    atomic_uint_fast64_t total, available; /* when it was looked at */
+    struct disk_shard *shards;
+    struct env_timer timer;
+    struct env_work work;
+    struct disk_look look;
+    bool looking, freed;
+    unsigned ticks;
+    uint64_t said_ms; /* that it is full; 0: it is not */
+};
+
+static int64_t left_now(const struct disk_space *s)
+{
+    return atomic_load_explicit(&s->limit, memory_order_relaxed) -
+           (int64_t)atomic_load_explicit(&s->taken, memory_order_relaxed);
+}
+
+static uint64_t bounded(uint64_t bytes, uint64_t least, uint64_t most)
+{
+    return bytes < least ? least : bytes > most ? most : bytes;
+}
+
+/* What is not for records of clients. */
+static uint64_t margin_of(uint64_t total)
+{
+    return bounded(total / LIMIT_DISK_PART, LIMIT_DISK_MARGIN_MIN,
+                   LIMIT_DISK_MARGIN_MAX);
+}
+
+static uint64_t kept_of(uint64_t total)
+{
+    return bounded(total / LIMIT_DISK_PART, 0, LIMIT_DISK_KEPT_MAX);
+}
+
+/* Of that, what a broker that runs leaves alone: a start needs some blocks. */
+static uint64_t kept_for_start(uint64_t total)
+{
+    return kept_of(total) / 16;
+}
+
+/* ---- on a worker --------------------------------------------------------- */
+/* Inodes and a user's quota end without a sign in the bytes that are free. */
+static bool refuses_files(const struct disk_space *s)
+{
+    char path[LIMIT_PATH + sizeof TRIAL_FILE];
+    snprintf(path, sizeof path, "%s/" TRIAL_FILE, s->dir);
+    enum err e = env_fs_reserve(s->env, path, 1);
+    e = e == ERR_OK ? env_fs_reserve(s->env, path, 0) : e;
+    return e == ERR_NOSPACE;
+}
+
+static void look_at(struct disk_space *s)
+{
+    struct disk_look *look = &s->look;
+    look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);
+    if (look->status != ERR_OK) {
+        return;
+    }
+    look->refuses = look->may_keep && (look->needed || look->refuses) &&
+                    look->available > 2 * margin_of(look->total) &&
+                    refuses_files(s);
+    uint64_t want = kept_of(look->total);
+    uint64_t least = look->may_keep ? kept_for_start(look->total) : 0;
+    uint64_t kept = look->kept;
+    if (kept > least && look->needed && look->available < want / 2) {
+        look->kept = least;
+    } else if (look->may_keep && kept < want &&
+               look->available >= margin_of(look->total) + 2 * want) {
+        look->kept = want;
+    } else if (kept == 0 && least > 0 && look->available >= 2 * least) {
+        look->kept = least;
+    }
+    if (look->kept == kept) {
+        return;
+    }
+    enum err e = env_fs_reserve(s->env, s->path, look->kept);
+    if (e != ERR_OK) { /* tried again when there is plenty */
+        look->kept = 0;
+    }
+    look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);
+}
+
+static void look_run(struct env_work *work)
+{
+    look_at(work->arg);
+}
+
+/* ---- on the first shard -------------------------------------------------- */
+/* What is needed is what has to be available until `low` ends. */
+static void say(struct disk_space *s)
+{
+    uint64_t now = env_now_ms(s->env);
+    bool low = atomic_load(&s->low);
+    bool due = s->said_ms == 0 || now - s->said_ms >= SAY_AGAIN_MS;
+    if (due && s->look.refuses) {
+        log_warn("disk",
+                 "the disk is full: it has free bytes, but takes no more files "
+                 "(`df -i`, `quota`); no records are taken until it does "
+                 "dir=%s",
+                 LOG_VALUE(s->dir));
+        s->said_ms = now == 0 ? 1 : now;
+    } else if (due && low) {
+        log_warn("disk",
+                 "the disk is full: no records are taken until there is room; "
+                 "trim or delete topics, or enlarge it dir=%s "
+                 "bytes_available=%llu bytes_needed=%lld bytes=%llu",
+                 LOG_VALUE(s->dir), (unsigned long long)s->look.available,
+                 (long long)s->look.available - (long long)left_now(s) +
+                     (long long)atomic_load(&s->margin),
+                 (unsigned long long)s->look.total);
+        s->said_ms = now == 0 ? 1 : now;
+    } else if (!low && s->said_ms != 0) {
+        log_info("disk", "there is room again dir=%s bytes_available=%llu",
+                 LOG_VALUE(s->dir), (unsigned long long)s->look.available);
+        s->said_ms = 0;
+    }
+}
+
+static void look_over(struct disk_space *s)
+{
+    const struct disk_look *look = &s->look;
+    if (look->status != ERR_OK) {
+        log_warn("disk", "cannot tell how much room there is: %s dir=%s",
+                 err_text(look->status), LOG_VALUE(s->dir));
+        return;
+    }
+    int64_t margin = (int64_t)margin_of(look->total);
+    int64_t left = (int64_t)look->available - look->owed - margin;
+    atomic_store(&s->total, look->total);
+    atomic_store(&s->available, look->available);
+    atomic_store(&s->margin, margin);
+    atomic_store(&s->limit, (int64_t)look->taken + left);
+    if (left <= 0 || look->refuses) {
+        atomic_store(&s->low, true);
+    } else if (left > margin) {
+        atomic_store(&s->low, false);
+    }
+    say(s);
+}
+
+static void look_done(struct env_work *work)
+{
+    struct disk_space *s = work->arg;
+    s->looking = false;
+    if (s->freed) {
+        mem_free(s->shards);
+        mem_free(s);
+        return;
+    }
+    look_over(s);
+}
+
+static void look_begin(struct disk_space *s, bool needed)
+{
+    s->look.needed = needed;
+    s->look.taken = atomic_load(&s->taken);
+    s->look.owed = (int64_t)s->look.taken;
+    for (unsigned i = 0; i < s->n_shards; i++) {
+        s->look.owed += atomic_load(&s->shards[i].less);
+    }
+}
+
+static void tick(struct env_timer *timer)
+{
+    struct disk_space *s = timer->arg;
+    env_timer_start(timer, TICK_MS);
+    bool hurry =
+        atomic_load(&s->ran_out) || left_now(s) < atomic_load(&s->margin);
+    if (s->looking || (++s->ticks < CALM_TICKS && !hurry)) {
+        return;
+    }
+    s->ticks = 0;
+    s->looking = true;
+    look_begin(s, atomic_exchange(&s->ran_out, false));
+    s->work = (struct env_work){.run = look_run, .done = look_done, .arg = s};
+    env_work_submit(s->env, ENV_POOL_IO, &s->work);
+}
+
+struct disk_space *disk_space_new(struct env *env, const char *dir,
+                                  unsigned n_shards)
+{
+    struct disk_space *s = mem_zalloc(sizeof *s);
+    s->env = env;
+    s->n_shards = n_shards;
+    s->shards = mem_zalloc(n_shards * sizeof *s->shards);
+    int n = snprintf(s->dir, sizeof s->dir, "%s", dir);
+    ASSERT(n > 0 && (size_t)n < sizeof s->dir);
+    n = snprintf(s->path, sizeof s->path, "%s/" KEPT_FILE, dir);
+    ASSERT(n > 0 && (size_t)n < sizeof s->path);
+    s->look.kept = 1;
+    s->look.needed = true;
+    look_at(s);
+    look_over(s);
+    s->look.may_keep = true; /* not while somebody waits */
+    env_timer_init(env, &s->timer, tick, s);
+    env_timer_start(&s->timer, TICK_MS);
+    return s;
+}
+
+void disk_space_free(struct disk_space *space)
+{
+    if (space == NULL) {
+        return;
+    }
+    env_timer_stop(&space->timer);
+    space->freed = true;
+    if (!space->looking) {
+        mem_free(space->shards);
+        mem_free(space);
+    }
+}
+
+/* ---- from any thread ----------------------------------------------------- */
+enum disk_level disk_space_level(const struct disk_space *space)
+{
+    if (space == NULL) {
+        return DISK_ROOM;
+    }
+    int64_t left = left_now(space);
+    if (left <=
+        -atomic_load_explicit(&space->margin, memory_order_relaxed) / 2) {
+        return DISK_FULL;
+    }
+    bool low = atomic_load_explicit(&space->low, memory_order_relaxed);
+    return left <= 0 || low ? DISK_LOW : DISK_ROOM;
+}
+
+bool disk_space_is_ample(const struct disk_space *space)
+{
+    if (space == NULL) {
+        return true;
+    }
+    uint64_t least = bounded(atomic_load(&space->total) / 4,
+                             LIMIT_DISK_AMPLE_MIN, LIMIT_DISK_AMPLE_MAX);
+    return left_now(space) > (int64_t)least;
+}
+
+void disk_space_take(struct disk_space *space, unsigned shard, uint64_t bytes)
+{
+    if (space != NULL) {
+        ASSERT(shard < space->n_shards);
+        atomic_fetch_add_explicit(&space->taken, bytes, memory_order_relaxed);
+        atomic_fetch_add_explicit(&space->shards[shard].taken, bytes,
+                                  memory_order_relaxed);
+    }
+}
+
+void disk_space_owed(struct disk_space *space, unsigned shard, uint64_t bytes)
+{
+    if (space != NULL) {
+        struct disk_shard *s = &space->shards[shard];
+        atomic_store(&s->less,
+                     (int64_t)bytes - (int64_t)atomic_load(&s->taken));
+    }
+}
+
+void disk_space_ran_out(struct disk_space *space)
+{
+    if (space != NULL) {
+        atomic_store(&space->ran_out, true);
+    }
+}
+
+uint64_t disk_space_spare(const struct disk_space *space, bool frees)
+{
+    if (space == NULL) {
+        return UINT64_MAX;
+    }
+    uint64_t kept = kept_of(atomic_load(&space->total));
+    uint64_t available = atomic_load(&space->available);
+    kept = frees ? kept / 8 : kept;
+    return available > kept ? available - kept : 0;
+}
+
+bool disk_space_fits(struct disk_space *space, uint64_t bytes)
+{
+    if (space == NULL || left_now(space) >= (int64_t)bytes ||
+        bytes <= disk_space_spare(space, true) / 8) {
+        return true;
+    }
+    if (bytes <= kept_of(atomic_load(&space->total)) / 16) {
+        disk_space_ran_out(space);
+    }
+    return false;
+}
+
+uint64_t disk_space_log_share(const struct disk_space *space)
+{
+    if (space == NULL) {
+        return UINT64_MAX;
+    }
+    return atomic_load(&space->total) / LIMIT_DISK_LOGS_PART / space->n_shards;
+}
+
+bool disk_space_for_log(const struct disk_space *space, uint64_t bytes,
+                        uint64_t more)
+{
+    if (space == NULL) {
+        return true;
+    }
+    return bytes + more <= disk_space_log_share(space) &&
+           left_now(space) >= 2 * (int64_t)more;
+}

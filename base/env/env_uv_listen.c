@@ -1,0 +1,364 @@
+/* Listening sockets of the libuv environment. They are accepted from here and
+ * not by libuv, which turns for ever inside one call once the process has no
+ * descriptor left and another thread took the one that it kept in reserve.
+ *
+ * Happy path: the socket is readable, what waits is accepted, some at a time.
+ * Failure modes: a connection that was gone before it was accepted is passed
+ * over. One beyond the bound of a listener that yields is closed, so that there
+ * are descriptors for files. Without any the listener gives its own spare one,
+ * so that the connection can be taken and closed: the client hears at once that
+ * it is not served. Without that too, and whatever else accept may say, it is
+ * not asked for a moment: it cannot spin. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/env/env_uv_impl.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+
+/* Connections accepted in one turn of the loop; others want their turn too. */
+#define ACCEPT_AT_ONCE 64
+/* After an accept that helped nobody the next one comes after this. */
+#define AGAIN_MS 100
+/* People are told of refused connections at most this often. */
+#define TOLD_MS 10000
+/* For so long after one was refused the process is crowded. */
+#define CROWDED_MS 3000
+
+struct tcp_listener {
+    struct env_listener base;
+    uv_poll_t poll;
+    int fd, spare;
+    char *path; /* of a socket in the file system, else NULL */
+    env_accept_cb accept;
+    void *arg;
+    struct env_timer again;
+    bool yields;
+    uint64_t n_refused, told_ms;
+    bool told;
+    struct tcp_listener *prev, *next;
+};
+
+static uint64_t streams_max = UINT64_MAX;
+static const char *streams_why;
+static _Atomic uint64_t crowded_until_ms;
+
+void env_uv_streams_max(uint64_t n, const char *why)
+{
+    streams_max = n;
+    streams_why = why;
+}
+
+static void on_readable(uv_poll_t *handle, int status, int events);
+
+static void listener_watch(struct tcp_listener *l)
+{
+    int status = uv_poll_start(&l->poll, UV_READABLE, on_readable);
+    ASSERT(status == 0);
+}
+
+static void on_again(struct env_timer *timer)
+{
+    listener_watch(timer->arg);
+}
+
+static int spare_open(void)
+{
+    return open("/dev/null", O_RDONLY | O_CLOEXEC);
+}
+
+static int accept_one(const struct tcp_listener *l)
+{
+    int fd;
+    do {
+        fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    } while (fd < 0 && errno == EINTR);
+    return fd;
+}
+
+/* The connection itself has failed; what is behind it is another's. */
+static bool is_gone(int number)
+{
+    switch (number) {
+        case ECONNABORTED:
+        case EPERM:
+        case EPROTO:
+        case ENOPROTOOPT:
+        case EOPNOTSUPP:
+        case ENETDOWN:
+        case ENETUNREACH:
+        case EHOSTDOWN:
+        case EHOSTUNREACH:
+        case ENONET:
+        case ETIMEDOUT:
+            return true;
+        default:
+            return false;
+    }
+}
+
+bool uv_is_crowded(const struct env *env)
+{
+    return env_now_ms(env) < atomic_load(&crowded_until_ms);
+}
+
+static void tell_refused(struct tcp_listener *l, const char *why)
+{
+    uint64_t now = env_now_ms(l->base.env);
+    atomic_store(&crowded_until_ms, now + CROWDED_MS);
+    if (l->told && now - l->told_ms < TOLD_MS) {
+        return;
+    }
+    log_warn("net", "connections are not accepted: %s address=%s refused=%llu",
+             why, l->base.address, (unsigned long long)l->n_refused);
+    l->told = true;
+    l->told_ms = now;
+    l->n_refused = 0;
+}
+
+/* The next connection cannot be accepted. False: nor be refused; it waits, and
+ * so do those behind it. */
+static bool refuse_next(struct tcp_listener *l, int number)
+{
+    int fd = -1;
+    if (l->spare >= 0) {
+        close(l->spare);
+        fd = accept_one(l);
+    }
+    if (fd >= 0) {
+        close(fd);
+        l->n_refused++;
+    }
+    l->spare = spare_open();
+    tell_refused(l, number == EMFILE || number == ENFILE
+                        ? err_text(ERR_NO_FILES)
+                        : strerror(number));
+    return fd >= 0;
+}
+
+static void take(struct tcp_listener *l, int fd)
+{
+    if (l->yields && atomic_load(&uv_n_streams) >= streams_max) {
+        close(fd);
+        l->n_refused++;
+        tell_refused(l, streams_why);
+        return;
+    }
+    struct env_stream *stream = uv_stream_of_fd(l->base.env, fd);
+    if (stream != NULL) {
+        l->accept(l->arg, stream);
+    }
+}
+
+static void on_readable(uv_poll_t *handle, int status, int events)
+{
+    struct tcp_listener *l = handle->data;
+    (void)events;
+    (void)status; /* whatever it is, accept says it */
+    for (int i = 0; i < ACCEPT_AT_ONCE && !uv_is_closing((uv_handle_t *)handle);
+         i++) {
+        int fd = accept_one(l);
+        if (fd >= 0) {
+            take(l, fd);
+        } else if (errno == EAGAIN) {
+            return;
+        } else if (!is_gone(errno) && !refuse_next(l, errno)) {
+            uv_poll_stop(handle);
+            env_timer_start(&l->again, AGAIN_MS);
+            return;
+        }
+    }
+}
+
+void uv_listener_yield(struct env_listener *base)
+{
+    ((struct tcp_listener *)base)->yields = true;
+}
+
+static void on_listener_closed(uv_handle_t *handle)
+{
+    mem_free(handle->data);
+}
+
+void uv_listener_close(struct env_listener *base)
+{
+    struct tcp_listener *l = (struct tcp_listener *)base;
+    DL_DELETE(uv_env_of(base->env)->listeners, l);
+    env_timer_stop(&l->again);
+    uv_close((uv_handle_t *)&l->poll, on_listener_closed);
+    close(l->fd);
+    if (l->spare >= 0) {
+        close(l->spare);
+    }
+    if (l->path != NULL) {
+        unlink(l->path);
+        mem_free(l->path);
+    }
+}
+
+void uv_listeners_end(struct uv_env *env)
+{
+    while (env->listeners != NULL) {
+        uv_listener_close(&env->listeners->base);
+    }
+}
+
+/* Every address of this machine, of whichever family. */
+static bool is_any(const char *host)
+{
+    return host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 ||
+           strcmp(host, "::") == 0;
+}
+
+static bool listen_at(int fd, const struct sockaddr_storage *sa)
+{
+    static const int on = 1, off = 0;
+    bool v6 = sa->ss_family == AF_INET6;
+    socklen_t size =
+        v6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
+    return setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+           /* "::" is for IPv4 as well */
+           (!v6 ||
+            setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) &&
+           bind(fd, (const struct sockaddr *)sa, size) == 0 &&
+           listen(fd, LIMIT_LISTEN_BACKLOG) == 0;
+}
+
+static enum err listen_socket(const struct sockaddr_storage *sa, int *out)
+{
+    int fd =
+        socket(sa->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return err_from_errno(errno);
+    }
+    if (!listen_at(fd, sa)) {
+        enum err e = errno == EACCES ? ERR_REFUSED : err_from_errno(errno);
+        close(fd);
+        return e;
+    }
+    *out = fd;
+    return ERR_OK;
+}
+
+static struct tcp_listener *listener_new(struct env *env, int fd,
+                                         env_accept_cb accept, void *arg)
+{
+    struct tcp_listener *l = mem_zalloc(sizeof *l);
+    struct sockaddr_storage sa;
+    socklen_t size = sizeof sa;
+    l->base.env = env;
+    l->accept = accept;
+    l->arg = arg;
+    l->fd = fd;
+    l->spare = spare_open();
+    l->poll.data = l;
+    env_timer_init(env, &l->again, on_again, l);
+    int status = getsockname(fd, (struct sockaddr *)&sa, &size);
+    ASSERT(status == 0);
+    uv_address_format((struct sockaddr *)&sa, l->base.address);
+    status = uv_poll_init(&uv_env_of(env)->loop, &l->poll, fd);
+    ASSERT(status == 0); /* the loop has its memory */
+    return l;
+}
+
+/* ---- in the file system -------------------------------------------------- */
+#define LOCAL "unix:"
+#define LOCAL_SIZE (sizeof LOCAL - 1)
+
+/* Binds a socket to `name` in a directory, which is named by its descriptor:
+ * the kernel takes no more than some hundred bytes of path. What a process that
+ * was killed left there goes. */
+static bool listen_in(int dir, const char *name, int fd)
+{
+    struct sockaddr_un sa = {.sun_family = AF_UNIX};
+    int n = snprintf(sa.sun_path, sizeof sa.sun_path, "/proc/self/fd/%d/%s",
+                     dir, name);
+    if (n >= (int)sizeof sa.sun_path) {
+        errno = ENAMETOOLONG;
+        return false;
+    }
+    return (unlinkat(dir, name, 0) == 0 || errno == ENOENT) &&
+           bind(fd, (const struct sockaddr *)&sa, sizeof sa) == 0 &&
+           listen(fd, LIMIT_LISTEN_BACKLOG) == 0;
+}
+
+/* -1: errno says why. */
+static int listen_local(const char *path)
+{
+    char parent[LIMIT_PATH];
+    const char *slash = strrchr(path, '/');
+    env_path_parent(path, parent);
+    int dir = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int fd = dir < 0 ? -1
+                     : socket(AF_UNIX,
+                              SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && !listen_in(dir, slash == NULL ? path : slash + 1, fd)) {
+        int why = errno;
+        close(fd);
+        errno = why;
+        fd = -1;
+    }
+    int why = errno;
+    if (dir >= 0) {
+        close(dir);
+    }
+    errno = why;
+    return fd;
+}
+
+static enum err listen_on_path(struct env *env, const char *path,
+                               env_accept_cb accept, void *arg,
+                               struct env_listener **out)
+{
+    int fd = listen_local(path);
+    if (fd < 0) {
+        return err_from_errno(errno);
+    }
+    struct tcp_listener *l = listener_new(env, fd, accept, arg);
+    l->path = mem_strdup(path);
+    snprintf(l->base.address, sizeof l->base.address, LOCAL "%.200s", path);
+    DL_APPEND(uv_env_of(env)->listeners, l);
+    listener_watch(l);
+    *out = &l->base;
+    return ERR_OK;
+}
+
+enum err uv_listen_on(struct env *env, const char *address,
+                      env_accept_cb accept, void *arg,
+                      struct env_listener **out)
+{
+    if (strncmp(address, LOCAL, LOCAL_SIZE) == 0) {
+        return listen_on_path(env, address + LOCAL_SIZE, accept, arg, out);
+    }
+    struct sockaddr_storage sa;
+    char host[LIMIT_ADDRESS];
+    uint16_t port;
+    int fd;
+    if (!env_address_split(address, host, &port)) {
+        return ERR_INVALID;
+    }
+    const char *at = is_any(host) ? "::" : host;
+    if (!uv_address_literal(at, port, &sa) && !uv_lookup_wait(at, port, &sa)) {
+        return ERR_UNREACHABLE;
+    }
+    enum err e = listen_socket(&sa, &fd);
+    if (e != ERR_OK && e != ERR_BUSY && is_any(host) &&
+        uv_address_literal("0.0.0.0", port, &sa)) {
+        e = listen_socket(&sa, &fd); /* a machine without IPv6 */
+    }
+    if (e != ERR_OK) {
+        return e;
+    }
+    struct tcp_listener *l = listener_new(env, fd, accept, arg);
+    DL_APPEND(uv_env_of(env)->listeners, l);
+    listener_watch(l);
+    *out = &l->base;
+    return ERR_OK;
+}

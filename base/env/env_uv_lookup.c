@@ -1,0 +1,294 @@
+/* Names of hosts, looked up on threads of their own: a name server that does
+ * not answer holds a thread for many seconds, and libuv's few are wanted for
+ * files.
+ *
+ * Happy path: the first who asks for a name begins a thread for it; who asks
+ * meanwhile waits for the same answer, which is posted to each. Nothing is kept
+ * but the last address: who connects again asks again. Failure modes: a name
+ * that gives no answer for LIMIT_LOOKUP_MS, or none at all, has the address it
+ * had the last time; a look-up that nobody waits for any more ends by itself.
+ * Names beyond the bound of threads wait for one, those that were slow before
+ * behind the others and never on all of the threads. */
+#include <netdb.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/env/env_uv_impl.h"
+#include "base/mem.h"
+
+/* What name services loaded into the process may want. */
+#define STACK_BYTES ((size_t)1 << 20)
+
+struct host_name {
+    char host[LIMIT_ADDRESS];        /* "": free */
+    struct sockaddr_storage address; /* the last one */
+    bool known;                      /* that there is one */
+    bool queued, running, slow;
+    uint64_t asked; /* in their order */
+    struct uv_lookup *waiting;
+};
+
+struct uv_lookup {
+    struct env_post post;
+    struct env_timer late;
+    struct uv_env *env;
+    struct host_name *name; /* NULL: it has its answer */
+    struct sockaddr_storage address;
+    bool found;
+    uint16_t port;
+    uv_lookup_cb done; /* NULL: nobody waits for it any more */
+    void *arg;
+    struct uv_lookup *prev, *next;
+};
+
+/* Of all loops of the process; all under the mutex. */
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct host_name names[LIMIT_LOOKUP_NAMES];
+static uint64_t n_asked;
+static int n_threads, n_slow;
+
+/* ---- names --------------------------------------------------------------- */
+static bool is_idle(const struct host_name *n)
+{
+    return !n->queued && !n->running && n->waiting == NULL;
+}
+
+/* The name's place, or that of the one not asked for longest. */
+static struct host_name *name_find(const char *host)
+{
+    struct host_name *oldest = NULL;
+    for (int i = 0; i < LIMIT_LOOKUP_NAMES; i++) {
+        struct host_name *n = &names[i];
+        if (strcmp(n->host, host) == 0) {
+            return n;
+        }
+        if (is_idle(n) && (oldest == NULL || n->asked < oldest->asked)) {
+            oldest = n;
+        }
+    }
+    if (oldest != NULL) {
+        memset(oldest, 0, sizeof *oldest);
+        snprintf(oldest->host, sizeof oldest->host, "%s", host);
+        oldest->asked = ++n_asked;
+    }
+    return oldest;
+}
+
+/* Which is looked up next. */
+static struct host_name *name_next(void)
+{
+    struct host_name *next = NULL;
+    for (int i = 0; i < LIMIT_LOOKUP_NAMES; i++) {
+        struct host_name *n = &names[i];
+        if (n->queued && (!n->slow || n_slow < LIMIT_LOOKUP_THREADS / 2) &&
+            (next == NULL || n->slow < next->slow ||
+             (n->slow == next->slow && n->asked < next->asked))) {
+            next = n;
+        }
+    }
+    return next;
+}
+
+/* ---- answers ------------------------------------------------------------- */
+static void port_set(struct sockaddr_storage *sa, uint16_t port)
+{
+    if (sa->ss_family == AF_INET6) {
+        ((struct sockaddr_in6 *)sa)->sin6_port = htons(port);
+    } else {
+        ((struct sockaddr_in *)sa)->sin_port = htons(port);
+    }
+}
+
+static void address_take(struct uv_lookup *l)
+{
+    l->found = l->name->known;
+    l->address = l->name->address;
+    port_set(&l->address, l->port);
+    DL_DELETE(l->name->waiting, l);
+    l->name = NULL;
+}
+
+static void lookup_over(struct uv_lookup *l)
+{
+    env_timer_stop(&l->late);
+    if (l->done != NULL) {
+        l->done(l->arg, l->found ? (struct sockaddr *)&l->address : NULL);
+    }
+    mem_free(l);
+}
+
+static void on_answer(struct env_post *post)
+{
+    lookup_over(post->arg);
+}
+
+/* The name server is slow, or dead: what was right the last time may still be.
+ */
+static void on_late(struct env_timer *timer)
+{
+    struct uv_lookup *l = timer->arg;
+    pthread_mutex_lock(&mutex);
+    bool take = l->name != NULL && l->name->known;
+    if (take) {
+        address_take(l);
+    }
+    pthread_mutex_unlock(&mutex);
+    if (take) {
+        lookup_over(l);
+    }
+}
+
+/* ---- the threads --------------------------------------------------------- */
+static bool ask(const char *host, struct sockaddr_storage *address)
+{
+    struct addrinfo *list = NULL;
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    if (getaddrinfo(host, NULL, &hints, &list) != 0 || list == NULL) {
+        return false;
+    }
+    const struct addrinfo *found = uv_address_choose(list);
+    memcpy(address, found->ai_addr, found->ai_addrlen);
+    freeaddrinfo(list);
+    return true;
+}
+
+/* With the mutex, which is given up while the name server is waited for. */
+static void name_ask(struct host_name *n)
+{
+    char host[LIMIT_ADDRESS];
+    struct sockaddr_storage address = {0};
+    bool slow = n->slow;
+    uint64_t from = uv_hrtime();
+    memcpy(host, n->host, sizeof host);
+    n->queued = false;
+    n->running = true;
+    n_slow += slow;
+    pthread_mutex_unlock(&mutex);
+    bool found = ask(host, &address);
+    pthread_mutex_lock(&mutex);
+    n_slow -= slow;
+    n->running = false;
+    n->slow = (uv_hrtime() - from) / 1000000 > LIMIT_LOOKUP_MS;
+    if (found) {
+        n->known = true;
+        n->address = address;
+    }
+    while (n->waiting != NULL) {
+        struct uv_lookup *l = n->waiting;
+        address_take(l);
+        env_post(&l->env->base, &l->post);
+    }
+}
+
+static void *thread_main(void *arg)
+{
+    struct host_name *n;
+    pthread_mutex_lock(&mutex);
+    while ((n = name_next()) != NULL) {
+        name_ask(n);
+    }
+    n_threads--;
+    pthread_mutex_unlock(&mutex);
+    return arg;
+}
+
+/* Without memory for one more the threads that there are must do. */
+static void thread_begin(void)
+{
+    pthread_t thread;
+    pthread_attr_t attr;
+    if (n_threads >= LIMIT_LOOKUP_THREADS) {
+        return;
+    }
+    pthread_attr_init(&attr);
+    pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
+    pthread_attr_setstacksize(&attr, STACK_BYTES);
+    if (pthread_create(&thread, &attr, thread_main, NULL) == 0) {
+        n_threads++;
+    }
+    pthread_attr_destroy(&attr);
+}
+
+/* ---- from outside -------------------------------------------------------- */
+struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
+                                  uint16_t port, uv_lookup_cb done, void *arg)
+{
+    struct uv_lookup *l = mem_zalloc(sizeof *l);
+    l->env = env;
+    l->port = port;
+    l->done = done;
+    l->arg = arg;
+    l->post = (struct env_post){.cb = on_answer, .arg = l};
+    env_timer_init(&env->base, &l->late, on_late, l);
+    env_timer_start(&l->late, LIMIT_LOOKUP_MS);
+    pthread_mutex_lock(&mutex);
+    struct host_name *n = name_find(host);
+    if (n != NULL) {
+        if (!n->queued && !n->running) {
+            n->asked = ++n_asked;
+            n->queued = true;
+        }
+        l->name = n;
+        DL_APPEND(n->waiting, l);
+        thread_begin();
+    }
+    if (n == NULL || n_threads == 0) { /* the caller comes again */
+        if (n != NULL) {
+            n->queued = false;
+            address_take(l);
+        }
+        env_post(&env->base, &l->post);
+    }
+    pthread_mutex_unlock(&mutex);
+    return l;
+}
+
+bool uv_lookup_wait(const char *host, uint16_t port,
+                    struct sockaddr_storage *sa)
+{
+    pthread_mutex_lock(&mutex);
+    struct host_name *n = name_find(host);
+    bool found = n != NULL && n->known;
+    if (found) {
+        *sa = n->address;
+    }
+    pthread_mutex_unlock(&mutex);
+    if (!found && ask(host, sa)) {
+        found = true;
+        pthread_mutex_lock(&mutex);
+        n = name_find(host);
+        if (n != NULL) {
+            n->known = true;
+            n->address = *sa;
+        }
+        pthread_mutex_unlock(&mutex);
+    }
+    port_set(sa, port);
+    return found;
+}
+
+void env_uv_know(const char *host)
+{
+    struct sockaddr_storage sa;
+    if (host[0] != '\0' && !uv_address_literal(host, 0, &sa)) {
+        uv_lookup_wait(host, 0, &sa);
+    }
+}
+
+void uv_lookup_cancel(struct uv_lookup *l)
+{
+    pthread_mutex_lock(&mutex);
+    bool posted = l->name == NULL;
+    if (!posted) {
+        DL_DELETE(l->name->waiting, l);
+    }
+    pthread_mutex_unlock(&mutex);
+    env_timer_stop(&l->late);
+    l->done = NULL;
+    if (!posted || l->env->dying) { /* no post arrives there any more */
+        mem_free(l);
+    }
+}

@@ -1,0 +1,58 @@
+/* Levels: what brokers of different releases may write, and say to each other.
+ *
+ * A cluster has a level, which only rises, and only when every broker in it
+ * supports the new one (metadata/README.md). Nothing that came with a level is
+ * written before: whoever writes it asks image_level. What is said to one
+ * broker alone may be as new as that one understands: transport_peer_level.
+ *
+ * A release adds a level when it adds kinds of records, messages or files; its
+ * number never means anything else again. */
+#ifndef BASE_FEATURE_LEVEL_H
+#define BASE_FEATURE_LEVEL_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum level {
+    LEVEL_NONE,     /* as the releases were that knew no levels */
+    LEVEL_FEATURES, /* the level itself, and features, are in the metadata */
+    LEVEL_LARGE,    /* entries beyond 8 MiB (LIMIT_ENTRY_BYTES) */
+    LEVEL_MEMBERS,  /* members of Raft groups change */
+    LEVEL_SECURITY, /* credentials of users are in the metadata */
+    LEVEL_TRANSACTIONS, /* markers in partitions, and what side files and
+                         * snapshots of producers say of transactions */
+    LEVEL_DISKS,  /* a broker comes back with an empty disk in place of a lost
+                   * one */
+    LEVEL_ACLS,   /* ACLs are in the metadata */
+    LEVEL_GROUPS, /* groups whose assignments brokers make (KIP-848) */
+    LEVEL_AUDIT,  /* who changed the cluster is in the metadata */
+    LEVEL_DIRECTORIES, /* replicas are in other directories than the log */
+    LEVEL_APART,       /* large entries are written to their segments alone */
+    LEVEL_HISTORY,     /* all shards of a broker report one incarnation; brokers
+                        * record how far each other's directories have got */
+    LEVEL_ROLES, /* dedicated controllers register; listeners' stores are set
+                  * while brokers run */
+    LEVEL_END
+};
+#define LEVEL_OLDEST LEVEL_NONE
+#define LEVEL_NEWEST (LEVEL_END - 1)
+
+/* What a release supports. */
+struct levels {
+    uint16_t oldest, newest;
+};
+#define LEVELS_OURS ((struct levels){LEVEL_OLDEST, LEVEL_NEWEST})
+
+/* Of options that name none. */
+static inline struct levels levels_or_ours(const struct levels *levels)
+{
+    return levels != NULL ? *levels : LEVELS_OURS;
+}
+
+static inline bool levels_include(struct levels levels, unsigned level)
+{
+    return level >= levels.oldest && level <= levels.newest;
+}
+
+#endif

@@ -1,0 +1,237 @@
+#include "base/log/log_json.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/log/log_quote.h"
+
+/* Longest number that every reader of JSON keeps whole. */
+#define DIGITS_MAX 15
+#define ENDING 4 /* `"}`, newline and NUL */
+
+struct writer {
+    char *out;
+    size_t n;
+};
+
+/* False: there is no room, and nothing was added. */
+static bool add(struct writer *w, const char *text, size_t size)
+{
+    if (w->n + size + ENDING > LOG_JSON_MAX) {
+        return false;
+    }
+    memcpy(w->out + w->n, text, size);
+    w->n += size;
+    return true;
+}
+
+/* Length of the UTF-8 character there; 0: it is none. */
+static size_t character(const char *at, size_t left)
+{
+    const unsigned char *s = (const unsigned char *)at;
+    size_t n = s[0] < 0x80                    ? 1
+               : s[0] >= 0xc2 && s[0] <= 0xdf ? 2
+               : s[0] >= 0xe0 && s[0] <= 0xef ? 3
+               : s[0] >= 0xf0 && s[0] <= 0xf4 ? 4
+                                              : 0;
+    if (n == 0 || n > left) {
+        return 0;
+    }
+    for (size_t i = 1; i < n; i++) {
+        if ((s[i] & 0xc0) != 0x80) {
+            return 0;
+        }
+    }
+    bool is_none = (s[0] == 0xe0 && s[1] < 0xa0) || /* longer than it need be */
+                   (s[0] == 0xed && s[1] > 0x9f) || /* half of a pair */
+                   (s[0] == 0xf0 && s[1] < 0x90) ||
+                   (s[0] == 0xf4 && s[1] > 0x8f);
+    return is_none ? 0 : n;
+}
+
+/* As it stands between the quotes of a string; false: cut. */
+static bool add_text(struct writer *w, const char *text, size_t size)
+{
+    bool fits = true;
+    for (size_t i = 0, n; fits && i < size; i += n) {
+        char escape[8];
+        unsigned char c = (unsigned char)text[i];
+        n = character(text + i, size - i);
+        if (n == 0) {
+            n = 1;
+            fits = add(w, "\xef\xbf\xbd", 3);
+        } else if (c == '"' || c == '\\') {
+            escape[0] = '\\';
+            escape[1] = (char)c;
+            fits = add(w, escape, 2);
+        } else if (c < ' ') {
+            snprintf(escape, sizeof escape, "\\u%04x", c);
+            fits = add(w, escape, 6);
+        } else {
+            fits = add(w, text + i, n);
+        }
+    }
+    return fits;
+}
+
+/* Of every line; a value that does not fit is cut. */
+static void add_member(struct writer *w, const char *name, const char *value,
+                       size_t size)
+{
+    char head[32];
+    int n =
+        snprintf(head, sizeof head, "%c\"%s\":\"", w->n == 0 ? '{' : ',', name);
+    bool fits = add(w, head, (size_t)n);
+    ASSERT(fits);
+    (void)add_text(w, value, size);
+    w->out[w->n++] = '"'; /* ENDING has room for it */
+}
+
+/* ---- fields -------------------------------------------------------------- */
+struct field {
+    const char *key, *value;
+    size_t key_size, value_size;
+};
+
+/* Reads the `key=value` at `at`, or `key="more words"`; gives what is behind
+ * it and the blanks there, NULL: there is none. */
+static const char *field_read(const char *at, struct field *f)
+{
+    f->key = at;
+    f->key_size = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789_");
+    if (f->key_size == 0 || at[f->key_size] != '=') {
+        return NULL;
+    }
+    f->value = at + f->key_size + 1;
+    f->value_size = strcspn(f->value, " ");
+    const char *end = f->value + f->value_size;
+    if (f->value[0] == '"') {
+        f->value++;
+        end = f->value;
+        while (*end != '\0' &&
+               (*end != '"' || (end[1] != ' ' && end[1] != '\0'))) {
+            size_t escape = log_quote_escape(end);
+            end += escape > 0 ? escape : 1;
+        }
+        if (*end++ == '\0') {
+            return NULL;
+        }
+        f->value_size = (size_t)(end - 1 - f->value);
+    }
+    return end + strspn(end, " ");
+}
+
+/* Where the fields at the end of the line begin. */
+static const char *fields_of(const char *line)
+{
+    struct field f;
+    const char *begin = line, *at = line;
+    while (*at != '\0') {
+        const char *next = field_read(at, &f);
+        if (next == NULL) {
+            next = at + strcspn(at, " ");
+            next += strspn(next, " ");
+            begin = next;
+        }
+        at = next;
+    }
+    return begin;
+}
+
+/* What has a name that people or programs chose is text, whatever it looks
+ * like: a field has one type. */
+static bool is_number(const struct field *f)
+{
+    static const char *const texts[] = {
+        "client", "client_id", "cluster",  "detail", "from",  "group", "id",
+        "member", "protocol",  "resource", "to",     "topic", "user",  "value"};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        if (strlen(texts[i]) == f->key_size &&
+            memcmp(texts[i], f->key, f->key_size) == 0) {
+            return false;
+        }
+    }
+    size_t sign = f->value_size > 0 && f->value[0] == '-';
+    size_t digits = f->value_size - sign;
+    return f->value[-1] == '=' && digits > 0 && digits <= DIGITS_MAX &&
+           strspn(f->value + sign, "0123456789") >= digits &&
+           (digits == 1 || f->value[sign] != '0');
+}
+
+/* How many members before `end` have this name; those of every line, too. */
+static int count_named(const char *fields, const struct field *f)
+{
+    static const char *const always[] = {"time", "level", "component",
+                                         "message"};
+    int n = 0;
+    for (size_t i = 0; i < sizeof always / sizeof always[0]; i++) {
+        n += strlen(always[i]) == f->key_size &&
+             memcmp(always[i], f->key, f->key_size) == 0;
+    }
+    struct field other;
+    while (fields < f->key) {
+        fields = field_read(fields, &other);
+        ASSERT(fields != NULL);
+        n += other.key_size == f->key_size &&
+             memcmp(other.key, f->key, f->key_size) == 0;
+    }
+    return n;
+}
+
+/* The escapes in a quoted value are JSON's already. */
+static bool add_value(struct writer *w, const struct field *f)
+{
+    const char *begin = f->value, *end = f->value + f->value_size;
+    bool fits = true;
+    for (const char *at = begin; fits && f->value[-1] == '"' && at < end;) {
+        size_t escape = log_quote_escape(at);
+        if (escape > 0) {
+            fits =
+                add_text(w, begin, (size_t)(at - begin)) && add(w, at, escape);
+            begin = at + escape;
+        }
+        at += escape > 0 ? escape : 1;
+    }
+    return fits && add_text(w, begin, (size_t)(end - begin));
+}
+
+/* All of it or nothing. */
+static void add_field(struct writer *w, const char *fields,
+                      const struct field *f)
+{
+    size_t before = w->n;
+    const char *quote = is_number(f) ? "" : "\"";
+    bool fits = add(w, ",\"", 2) && add(w, f->key, f->key_size);
+    for (int n = count_named(fields, f); n > 0; n--) {
+        fits = fits && add(w, "_", 1);
+    }
+    fits = fits && add(w, "\":", 2) && add(w, quote, strlen(quote)) &&
+           add_value(w, f) && add(w, quote, strlen(quote));
+    w->n = fits ? w->n : before;
+}
+
+size_t log_json(char out[LOG_JSON_MAX], const char *time, enum log_level level,
+                const char *component, const char *line)
+{
+    struct writer w = {.out = out};
+    const char *fields = fields_of(line);
+    size_t length = (size_t)(fields - line);
+    while (length > 0 && line[length - 1] == ' ') {
+        length--;
+    }
+    add_member(&w, "time", time, strlen(time));
+    add_member(&w, "level", log_level_name(level),
+               strlen(log_level_name(level)));
+    add_member(&w, "component", component, strlen(component));
+    add_member(&w, "message", line, length);
+    struct field f;
+    for (const char *at = fields; *at != '\0';) {
+        at = field_read(at, &f);
+        ASSERT(at != NULL); /* fields_of has read them */
+        add_field(&w, fields, &f);
+    }
+    memcpy(out + w.n, "}\n", 3);
+    return w.n + 2;
+}

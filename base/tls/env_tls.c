@@ -1,0 +1,754 @@
+#include "base/tls/env_tls.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/env/env_impl.h"
+#include "base/mem.h"
+#include "base/tls/tls_session.h"
+
+/* Plain bytes of a record, and what it adds to them at most. */
+#define RECORD_BYTES ((size_t)16 << 10)
+#define RECORD_EXTRA ((size_t)256)
+
+/* Buffers that are kept for the next writes: a turn has one for each peer. */
+#define SPARES 4
+
+/* A write of the owner: what of it is not encrypted yet. */
+struct plain_write {
+    struct env_write *user;
+    struct plain_write *next;
+    int n, at;   /* pieces */
+    size_t done; /* bytes of iov[at] */
+    struct iovec iov[];
+};
+
+struct tls_stream {
+    struct env_stream base;
+    struct env_tls *all;
+    struct env_stream *inner;
+    struct tls_session *session;
+
+    bool shaking;
+    struct tls_stream *prev, *next; /* those that shake hands */
+    bool queued; /* has bytes for its handshake that wait for a turn */
+    struct tls_stream *queue_prev, *queue_next;
+    struct env_timer deadline;
+    env_tls_cb cb; /* NULL: it was dialled, and its owner has it already */
+    void *cb_arg;
+
+    struct env_deferred turn; /* reads what is there already */
+    bool started, paused, read_ended, closing;
+    bool failed; /* nothing can be encrypted any more */
+    bool held;   /* not read: it takes no answers of the library's own */
+
+    struct plain_write *writes; /* not encrypted to the end */
+    struct env_write *sent;     /* encrypted, and being written */
+    size_t plain_bytes;         /* of `writes`, still to be encrypted */
+    struct env_write write;     /* to the inner stream */
+    struct buffer sending;
+    bool writing;
+};
+
+struct env_tls {
+    struct env *env;
+    struct tls_stream *shaking, *queue;
+    unsigned n_shaking, n_streams;
+    uint64_t turn_ms; /* the turn of the loop, and */
+    unsigned n_turn;  /* handshakes that got on in it */
+    struct env_timer next_turn;
+    void (*closed)(void *arg);
+    void *closed_arg;
+    struct env_deferred finish;
+    bool stopping;
+    struct buffer spare[SPARES]; /* that were sent; the last is warmest */
+    unsigned n_spare;
+    uint8_t record[RECORD_BYTES]; /* small pieces of answers, gathered */
+    uint8_t piece[LIMIT_TLS_PEER_PIECE];
+};
+
+static struct tls_stream *tls_of(struct env_stream *stream)
+{
+    return (struct tls_stream *)stream;
+}
+
+static bool is_to_broker(const struct tls_stream *s)
+{
+    return !s->shaking && tls_session_is_broker(s->session);
+}
+
+static size_t piece_bytes(const struct tls_stream *s)
+{
+    return is_to_broker(s) ? LIMIT_TLS_PEER_PIECE : LIMIT_TLS_PIECE;
+}
+
+/* ---- writing ------------------------------------------------------------- */
+/* env_write's private words. */
+static struct env_write **write_next(struct env_write *req)
+{
+    return (struct env_write **)&req->impl[0];
+}
+
+/* The owner's write at the front is encrypted to its end. */
+static void front_is_sent(struct tls_stream *s)
+{
+    struct plain_write *w = s->writes;
+    struct env_write **last = &s->sent;
+    while (*last != NULL) {
+        last = write_next(*last);
+    }
+    *write_next(w->user) = NULL;
+    *last = w->user;
+    s->writes = w->next;
+    mem_free(w);
+}
+
+/* Moves the front by so many bytes of its piece. */
+static void front_skip(struct tls_stream *s, size_t size)
+{
+    struct plain_write *w = s->writes;
+    w->done += size;
+    s->plain_bytes -= size;
+    if (w->done == w->iov[w->at].iov_len) {
+        w->done = 0;
+        w->at++;
+    }
+    if (w->at == w->n) {
+        front_is_sent(s);
+    }
+}
+
+/* The next bytes for a record: in place where a piece fills it, else gathered
+ * from several. */
+static size_t next_record(struct tls_stream *s, const void **from)
+{
+    struct plain_write *w = s->writes;
+    size_t left = w->at == w->n ? 0 : w->iov[w->at].iov_len - w->done;
+    if (left >= RECORD_BYTES) {
+        *from = (const uint8_t *)w->iov[w->at].iov_base + w->done;
+        front_skip(s, RECORD_BYTES);
+        return RECORD_BYTES;
+    }
+    size_t n = 0;
+    *from = s->all->record;
+    while ((w = s->writes) != NULL && n < RECORD_BYTES) {
+        if (w->at == w->n) { /* a write of nothing */
+            front_is_sent(s);
+            continue;
+        }
+        size_t take = w->iov[w->at].iov_len - w->done;
+        take = take < RECORD_BYTES - n ? take : RECORD_BYTES - n;
+        memcpy(s->all->record + n,
+               (const uint8_t *)w->iov[w->at].iov_base + w->done, take);
+        n += take;
+        front_skip(s, take);
+    }
+    return n;
+}
+
+static void on_written(struct env_write *req, enum err status);
+
+/* One piece is under way at a time. */
+static void send_out(struct tls_stream *s)
+{
+    struct buffer *out = tls_session_out(s->session);
+    if (s->writing || (out->size == 0 && s->sent == NULL)) {
+        return;
+    }
+    s->sending = *out;
+    *out = (struct buffer){0};
+    s->writing = true;
+    s->write = (struct env_write){.cb = on_written, .arg = s};
+    struct iovec all = {s->sending.data, s->sending.size};
+    env_stream_write(s->inner, &s->write, &all, 1);
+}
+
+/* What is encrypted is bounded; the rest stays with its owner. */
+static void flush(struct tls_stream *s)
+{
+    if (s->writing) {
+        return;
+    }
+    if (s->shaking) { /* the owner's writes wait */
+        send_out(s);
+        return;
+    }
+    size_t piece = piece_bytes(s), records = piece / RECORD_BYTES;
+    if (s->writes != NULL && !s->failed) {
+        size_t n = s->plain_bytes < piece ? s->plain_bytes : piece;
+        struct buffer *out = tls_session_out(s->session);
+        if (is_to_broker(s) && out->data == NULL && s->all->n_spare > 0) {
+            *out = s->all->spare[--s->all->n_spare];
+        }
+        (void)buffer_reserve(out, n + (n / RECORD_BYTES + 1) * RECORD_EXTRA);
+    }
+    for (size_t i = 0; i < records && s->writes != NULL && !s->failed; i++) {
+        const void *from;
+        size_t n = next_record(s, &from);
+        if (n > 0 && !tls_session_write(s->session, from, n)) {
+            s->failed = true;
+            env_defer(s->base.env, &s->turn);
+        }
+    }
+    send_out(s);
+}
+
+static void call_back(struct env_write **list, enum err status)
+{
+    while (*list != NULL) {
+        struct env_write *req = *list;
+        *list = *write_next(req);
+        req->cb(req, status);
+    }
+}
+
+static void on_written(struct env_write *req, enum err status)
+{
+    struct tls_stream *s = req->arg;
+    struct env_write *sent = s->sent;
+    s->writing = false;
+    s->sent = NULL;
+    if (!s->closing && is_to_broker(s) && s->all->n_spare < SPARES) {
+        buffer_clear(&s->sending);
+        s->all->spare[s->all->n_spare++] = s->sending;
+        buffer_init(&s->sending);
+    }
+    buffer_free(&s->sending);
+    call_back(&sent, status);
+    if (s->closing) {
+        return;
+    }
+    if (status == ERR_OK) {
+        flush(s);
+    } else { /* its owner may read nothing, and wait for the rest */
+        s->failed = true;
+        env_defer(s->base.env, &s->turn);
+    }
+    if (s->held) {
+        s->held = false;
+        env_stream_resume(s->inner);
+    }
+}
+
+static void tls_write(struct env_stream *stream, struct env_write *req,
+                      const struct iovec *iov, int n_iov)
+{
+    struct tls_stream *s = tls_of(stream);
+    struct plain_write *w =
+        mem_alloc(sizeof *w + (size_t)n_iov * sizeof w->iov[0]);
+    *w = (struct plain_write){.user = req};
+    for (int i = 0; i < n_iov; i++) {
+        if (iov[i].iov_len > 0) {
+            w->iov[w->n++] = iov[i];
+            s->plain_bytes += iov[i].iov_len;
+        }
+    }
+    LL_APPEND(s->writes, w);
+    if (!s->closing) {
+        flush(s);
+    }
+}
+
+static size_t tls_unsent(const struct env_stream *stream)
+{
+    const struct tls_stream *s = (const struct tls_stream *)stream;
+    return s->plain_bytes + env_stream_unsent(s->inner);
+}
+
+/* ---- reading ------------------------------------------------------------- */
+static void read_end(struct tls_stream *s, enum err status)
+{
+    s->read_ended = true;
+    s->base.ops->read(&s->base, 0, status);
+}
+
+/* Gives the owner what can be decrypted, as long as it takes it. */
+static void deliver(struct tls_stream *s)
+{
+    while (s->started && !s->paused && !s->read_ended && !s->closing) {
+        size_t got = 0;
+        struct iovec room = s->base.ops->alloc(&s->base);
+        if (room.iov_len == 0) {
+            s->paused = true;
+            return;
+        }
+        enum tls_result r =
+            tls_session_read(s->session, room.iov_base, room.iov_len, &got);
+        if (r == TLS_DONE) {
+            s->base.ops->read(&s->base, got, ERR_OK);
+            continue;
+        }
+        flush(s); /* the library may have something to say */
+        if (r == TLS_WANTS_MORE) {
+            return;
+        }
+        read_end(s, r == TLS_ENDED ? ERR_CLOSED : ERR_IO);
+    }
+}
+
+/* What is kept is read before anything new. */
+static void on_turn(struct env_deferred *d)
+{
+    struct tls_stream *s = d->arg;
+    deliver(s);
+    if (s->failed && s->started && !s->read_ended && !s->closing) {
+        read_end(s, ERR_IO);
+    }
+    if (!s->paused && !s->read_ended && !s->closing) {
+        env_stream_resume(s->inner);
+    }
+}
+
+static void tls_start(struct env_stream *stream)
+{
+    struct tls_stream *s = tls_of(stream);
+    ASSERT(!s->shaking && !s->started);
+    s->started = true;
+    env_defer(s->base.env, &s->turn);
+}
+
+static void tls_resume(struct env_stream *stream)
+{
+    struct tls_stream *s = tls_of(stream);
+    if (s->paused && !s->closing) {
+        s->paused = false;
+        env_defer(s->base.env, &s->turn);
+    }
+}
+
+/* ---- closing ------------------------------------------------------------- */
+static void end(struct tls_stream *s)
+{
+    if (s->closing) {
+        return;
+    }
+    s->closing = true;
+    if (!s->shaking) {
+        tls_session_end(s->session);
+    }
+    send_out(s); /* the last words, if there is room for them */
+    env_stream_close(s->inner);
+}
+
+/* ---- shaking hands ------------------------------------------------------- */
+static void finish_when_empty(struct env_tls *all)
+{
+    if (all->stopping && all->n_streams == 0) {
+        env_defer(all->env, &all->finish);
+    }
+}
+
+static void unqueue(struct tls_stream *s)
+{
+    if (s->queued) {
+        DL_DELETE2(s->all->queue, s, queue_prev, queue_next);
+        s->queued = false;
+    }
+}
+
+static void shaking_ends(struct tls_stream *s)
+{
+    unqueue(s);
+    env_timer_stop(&s->deadline);
+    DL_DELETE(s->all->shaking, s);
+    s->all->n_shaking--;
+    s->shaking = false;
+}
+
+/* Whoever waits for it hears of it. `why` as env_tls_cb says. */
+static void give_up(struct tls_stream *s, enum err status, const char *why)
+{
+    end(s);
+    shaking_ends(s);
+    if (s->cb != NULL) {
+        s->cb(s->cb_arg, NULL, why);
+    } else {
+        s->base.ops->connected(&s->base, status);
+    }
+}
+
+static void on_deadline(struct env_timer *timer)
+{
+    give_up(timer->arg, ERR_TIMEOUT, "the TLS handshake took too long");
+}
+
+static void shaken(struct tls_stream *s)
+{
+    shaking_ends(s);
+    if (s->cb != NULL) {
+        s->cb(s->cb_arg, &s->base, "");
+        return;
+    }
+    s->base.ops->connected(&s->base, ERR_OK);
+    if (!s->closing) {
+        s->started = true;
+        flush(s);
+        env_defer(s->base.env, &s->turn);
+    }
+}
+
+/* Whether one more may get on in this turn of the loop. */
+static bool is_turn_room(struct env_tls *all)
+{
+    uint64_t now = env_now_ms(all->env);
+    if (now != all->turn_ms) {
+        all->turn_ms = now;
+        all->n_turn = 0;
+    }
+    return all->n_turn++ < LIMIT_TURN_HANDSHAKES;
+}
+
+static void shake(struct tls_stream *s)
+{
+    char why[256];
+    if (!is_turn_room(s->all)) {
+        s->queued = true;
+        DL_APPEND2(s->all->queue, s, queue_prev, queue_next);
+        if (!env_timer_running(&s->all->next_turn)) {
+            env_timer_start(&s->all->next_turn, 1);
+        }
+        return;
+    }
+    switch (tls_session_handshake(s->session)) {
+        case TLS_WANTS_MORE:
+            flush(s);
+            return;
+        case TLS_DONE:
+            flush(s);
+            shaken(s);
+            return;
+        case TLS_ENDED:
+        case TLS_FAILED:
+            tls_session_why(s->session, why, sizeof why);
+            give_up(s, ERR_REFUSED, why);
+            return;
+    }
+}
+
+static void on_next_turn(struct env_timer *timer)
+{
+    struct env_tls *all = timer->arg;
+    for (int i = 0; i < LIMIT_TURN_HANDSHAKES && all->queue != NULL; i++) {
+        struct tls_stream *s = all->queue;
+        unqueue(s);
+        shake(s);
+        if (!s->queued && !s->closing) {
+            env_stream_resume(s->inner);
+        }
+    }
+    if (all->queue != NULL) {
+        env_timer_start(timer, 1);
+    }
+}
+
+/* ---- what the inner stream tells ----------------------------------------- */
+/* The library answers some of what comes by itself (new keys, a handshake that
+ * is not wanted): who sends much of that has to take the answers. */
+static bool is_behind(const struct tls_stream *s)
+{
+    return s->writing && tls_session_out(s->session)->size >= RECORD_BYTES;
+}
+
+static struct iovec inner_alloc(struct env_stream *inner)
+{
+    struct tls_stream *s = env_stream_arg(inner);
+    bool reads =
+        s->shaking ? !s->queued : s->started && !s->paused && !s->read_ended;
+    s->held = is_behind(s);
+    return reads && !s->closing && !s->held
+               ? (struct iovec){s->all->piece, piece_bytes(s)}
+               : (struct iovec){NULL, 0};
+}
+
+static void inner_read(struct env_stream *inner, size_t size, enum err status)
+{
+    struct tls_stream *s = env_stream_arg(inner);
+    if (s->closing) {
+        return;
+    }
+    if (status != ERR_OK) {
+        if (s->shaking) {
+            tls_session_cut(s->session);
+            give_up(s, ERR_CLOSED, ""); /* it was there */
+        } else {
+            read_end(s, status);
+        }
+        return;
+    }
+    tls_session_came(s->session, s->all->piece, size);
+    if (s->shaking) {
+        shake(s);
+    } else {
+        deliver(s);
+    }
+    if (s->session != NULL) { /* else it has moved */
+        tls_session_keep(s->session);
+    }
+}
+
+static void inner_connected(struct env_stream *inner, enum err status)
+{
+    struct tls_stream *s = env_stream_arg(inner);
+    if (s->closing) {
+        return;
+    }
+    if (status != ERR_OK) {
+        give_up(s, status, "");
+    } else {
+        shake(s);
+    }
+}
+
+static void inner_closed(struct env_stream *inner)
+{
+    struct tls_stream *s = env_stream_arg(inner);
+    struct env_tls *all = s->all;
+    ASSERT(!s->writing && !s->shaking && !s->turn.queued);
+    while (s->writes != NULL) {
+        front_is_sent(s);
+    }
+    struct env_write *left = s->sent;
+    s->sent = NULL;
+    call_back(&left, ERR_CANCELED);
+    if (s->base.ops != NULL) {
+        s->base.ops->closed(&s->base);
+    }
+    if (s->session != NULL) {
+        tls_session_free(s->session);
+    }
+    mem_free(s);
+    all->n_streams--;
+    finish_when_empty(all);
+}
+
+static const struct env_stream_ops inner_ops = {
+    .connected = inner_connected,
+    .alloc = inner_alloc,
+    .read = inner_read,
+    .closed = inner_closed,
+};
+
+/* ---- what the owner does with it ----------------------------------------- */
+static void tls_close(struct env_stream *stream)
+{
+    struct tls_stream *s = tls_of(stream);
+    bool dialling = s->shaking && !s->closing;
+    end(s);
+    if (dialling) {
+        shaking_ends(s);
+    }
+}
+
+static void tls_move(struct env_stream *stream, struct env *to,
+                     env_accept_cb accept, void *arg)
+{
+    (void)stream, (void)to, (void)accept, (void)arg;
+    UNREACHABLE("env_tls_move has to know who wraps it there");
+}
+
+static const struct env_stream_impl tls_impl = {
+    .start = tls_start,
+    .resume = tls_resume,
+    .unsent = tls_unsent,
+    .write = tls_write,
+    .close = tls_close,
+    .move = tls_move,
+};
+
+/* ---- beginning ----------------------------------------------------------- */
+static struct tls_stream *stream_new(struct env_tls *all,
+                                     struct tls_session *session,
+                                     const char *peer)
+{
+    struct tls_stream *s = mem_zalloc(sizeof *s);
+    s->base.env = all->env;
+    s->base.impl = &tls_impl;
+    snprintf(s->base.peer, sizeof s->base.peer, "%s", peer);
+    s->all = all;
+    s->session = session;
+    s->turn = (struct env_deferred){.cb = on_turn, .arg = s};
+    env_timer_init(all->env, &s->deadline, on_deadline, s);
+    all->n_streams++;
+    return s;
+}
+
+static void shaking_begins(struct tls_stream *s, uint64_t ms)
+{
+    s->shaking = true;
+    DL_APPEND(s->all->shaking, s);
+    s->all->n_shaking++;
+    env_timer_start(&s->deadline, ms);
+}
+
+static void accept_by(struct env_tls *all, struct env_stream *inner,
+                      struct tls_session *session, uint64_t ms, env_tls_cb cb,
+                      void *arg)
+{
+    struct tls_stream *s = stream_new(all, session, env_stream_peer(inner));
+    s->inner = inner;
+    s->cb = cb;
+    s->cb_arg = arg;
+    shaking_begins(s, ms);
+    env_stream_start(inner, &inner_ops, s);
+}
+
+void env_tls_accept(struct env_tls *all, struct env_stream *inner,
+                    struct tls_context *context, env_tls_cb cb, void *arg)
+{
+    if (all->stopping) {
+        env_stream_close(inner);
+        cb(arg, NULL, "");
+        return;
+    }
+    accept_by(all, inner, tls_session_new(context, env_wall_ms(all->env)),
+              LIMIT_HANDSHAKE_MS, cb, arg);
+}
+
+void env_tls_accept_any(struct env_tls *all, struct env_stream *inner,
+                        struct tls_context *context, env_tls_cb cb, void *arg)
+{
+    ASSERT(!all->stopping);
+    accept_by(all, inner, tls_session_answer(context, env_wall_ms(all->env)),
+              LIMIT_PEER_HANDSHAKE_MS, cb, arg);
+}
+
+struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
+                                   struct tls_context *context,
+                                   const struct env_stream_ops *ops, void *arg)
+{
+    char host[LIMIT_ADDRESS] = "";
+    uint16_t port;
+    ASSERT(!all->stopping);
+    (void)env_address_split(address, host, &port); /* else nobody is reached */
+    struct tls_stream *s = stream_new(
+        all, tls_session_call(context, host, env_wall_ms(all->env)), address);
+    s->base.ops = ops;
+    s->base.arg = arg;
+    shaking_begins(s, LIMIT_HANDSHAKE_MS);
+    s->inner = env_stream_connect(all->env, address, &inner_ops, s);
+    return &s->base;
+}
+
+/* ---- moving to another shard --------------------------------------------- */
+struct moving {
+    struct env_tls *to;
+    struct tls_session *session;
+    char peer[LIMIT_ADDRESS];
+    env_accept_cb accept;
+    void *arg;
+};
+
+static void moved(void *arg, struct env_stream *inner)
+{
+    struct moving *m = arg;
+    struct env_stream *stream = NULL;
+    if (inner == NULL || m->session == NULL || m->to->stopping) {
+        if (inner != NULL) {
+            env_stream_close(inner);
+        }
+        if (m->session != NULL) {
+            tls_session_free(m->session);
+        }
+    } else {
+        struct tls_stream *s = stream_new(m->to, m->session, m->peer);
+        s->inner = inner;
+        env_stream_start(inner, &inner_ops, s); /* waits for our own start */
+        stream = &s->base;
+    }
+    m->accept(m->arg, stream);
+    mem_free(m);
+}
+
+void env_tls_move(struct env_stream *stream, struct env_tls *to,
+                  env_accept_cb accept, void *arg)
+{
+    struct tls_stream *s = tls_of(stream);
+    ASSERT(stream->impl == &tls_impl && !s->shaking && !s->closing);
+    struct moving *m = mem_zalloc(sizeof *m);
+    *m = (struct moving){.to = to, .accept = accept, .arg = arg};
+    snprintf(m->peer, sizeof m->peer, "%s", stream->peer);
+    /* what the library itself wants to say cannot be left behind */
+    if (!s->writing && !s->failed && tls_session_out(s->session)->size == 0) {
+        tls_session_keep(s->session);
+        m->session = s->session;
+        s->session = NULL;
+    }
+    s->closing = true;
+    env_stream_move(s->inner, to->env, moved, m);
+}
+
+/* ---- who is there -------------------------------------------------------- */
+static const struct tls_session *session_of(const struct env_stream *stream)
+{
+    ASSERT(stream->impl == &tls_impl);
+    return ((const struct tls_stream *)stream)->session;
+}
+
+bool env_tls_subject(const struct env_stream *stream, char **out)
+{
+    return tls_session_subject(session_of(stream), out);
+}
+
+bool env_tls_is_plain(const struct env_stream *stream)
+{
+    return tls_session_is_plain(session_of(stream));
+}
+
+bool env_tls_is_host(const struct env_stream *stream, const char *host)
+{
+    return tls_session_is_host(session_of(stream), host);
+}
+
+void env_tls_why(const struct env_stream *stream, char *out, size_t size)
+{
+    tls_session_why(session_of(stream), out, size);
+}
+
+/* ---- all of them --------------------------------------------------------- */
+static void finish(struct env_deferred *d)
+{
+    struct env_tls *all = d->arg;
+    void (*closed)(void *arg) = all->closed;
+    all->closed = NULL;
+    if (closed != NULL) {
+        closed(all->closed_arg); /* may free `all` */
+    }
+}
+
+struct env_tls *env_tls_new(struct env *env)
+{
+    struct env_tls *all = mem_zalloc(sizeof *all);
+    all->env = env;
+    all->finish = (struct env_deferred){.cb = finish, .arg = all};
+    env_timer_init(env, &all->next_turn, on_next_turn, all);
+    return all;
+}
+
+void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg)
+{
+    ASSERT(!all->stopping);
+    all->stopping = true;
+    all->closed = closed;
+    all->closed_arg = arg;
+    while (all->shaking != NULL) {
+        give_up(all->shaking, ERR_CANCELED, "");
+    }
+    finish_when_empty(all);
+}
+
+void env_tls_free(struct env_tls *all)
+{
+    ASSERT(all->n_streams == 0);
+    env_timer_stop(&all->next_turn);
+    while (all->n_spare > 0) {
+        buffer_free(&all->spare[--all->n_spare]);
+    }
+    mem_free(all);
+}
+
+unsigned env_tls_shaking(const struct env_tls *all)
+{
+    return all->n_shaking;
+}

@@ -1,0 +1,310 @@
+/* Stores of certificates and keys: PEM, also squeezed into one line as settings
+ * have it, and PKCS12, which Java's keytool has written since Java 9. */
+#include "base/tls/tls_store.h"
+
+#include <ctype.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/pkcs12.h>
+#include <openssl/provider.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/buffer.h"
+#include "base/tls/tls_impl.h"
+#include "base/tls/tls_jks.h"
+
+#define BEGIN "-----BEGIN "
+#define END "-----END "
+#define DASHES "-----"
+#define LINE 64 /* characters; longer ones are refused by some readers */
+
+void tls_found_free(struct tls_found *found)
+{
+    EVP_PKEY_free(found->key);
+    sk_X509_pop_free(found->certificates, X509_free);
+    *found = (struct tls_found){0};
+}
+
+void tls_found_add(struct tls_found *found, X509 *certificate)
+{
+    if (found->certificates == NULL) {
+        found->certificates = sk_X509_new_null();
+    }
+    if (certificate != NULL &&
+        (found->certificates == NULL ||
+         sk_X509_push(found->certificates, certificate) == 0)) {
+        X509_free(certificate);
+    }
+}
+
+/* ---- PEM ----------------------------------------------------------------- */
+static const char *find(const char *at, const char *end, const char *word)
+{
+    /* An empty file has no bytes at all, and memmem must not get NULL. */
+    return at == end ? NULL
+                     : memmem(at, (size_t)(end - at), word, strlen(word));
+}
+
+/* The body of a block, in lines as they should be: it may stand in one, or
+ * behind blanks. */
+static void put_lines(struct buffer *out, const char *at, const char *end)
+{
+    size_t n = 0;
+    for (; at < end; at++) {
+        if (isspace((unsigned char)*at)) {
+            continue;
+        }
+        buffer_append(out, at, 1);
+        if (++n % LINE == 0) {
+            buffer_append(out, "\n", 1);
+        }
+    }
+    buffer_append(out, "\n", n % LINE == 0 ? 0 : 1);
+}
+
+/* Copies all blocks, each marker in a line of its own. False: the last has no
+ * end. */
+static bool pem_lines(const struct tls_store *store, struct buffer *out)
+{
+    const char *at = store->data, *end = at + store->size;
+    const char *begin, *body, *last, *behind;
+    while ((begin = find(at, end, BEGIN)) != NULL &&
+           (body = find(begin + strlen(BEGIN), end, DASHES)) != NULL &&
+           (last = find(body += strlen(DASHES), end, END)) != NULL &&
+           (behind = find(last + strlen(END), end, DASHES)) != NULL) {
+        behind += strlen(DASHES);
+        buffer_append(out, begin, (size_t)(body - begin));
+        if (memchr(body, ':', (size_t)(last - body)) != NULL) {
+            buffer_append(out, body, (size_t)(last - body)); /* has headers */
+        } else {
+            buffer_append(out, "\n", 1);
+            put_lines(out, body, last);
+        }
+        buffer_append(out, last, (size_t)(behind - last));
+        buffer_append(out, "\n", 1);
+        at = behind;
+    }
+    return begin == NULL;
+}
+
+struct asked {
+    const char *password;
+    bool was; /* the key is encrypted */
+};
+
+/* Instead of asking on a terminal. */
+static int give_password(char *to, int size, int writing, void *arg)
+{
+    struct asked *asked = arg;
+    (void)writing;
+    asked->was = true;
+    size_t n = asked->password == NULL ? 0 : strlen(asked->password);
+    if (asked->password == NULL || n > (size_t)size) {
+        return -1;
+    }
+    memcpy(to, asked->password, n);
+    return (int)n;
+}
+
+static BIO *bytes_of(const struct buffer *text)
+{
+    return BIO_new_mem_buf(text->size == 0 ? "" : (const char *)text->data,
+                           (int)text->size);
+}
+
+/* False: one of them is damaged. */
+static bool pem_certificates(const struct buffer *text, struct tls_found *found)
+{
+    BIO *in = bytes_of(text);
+    X509 *certificate;
+    struct asked asked = {0};
+    while ((certificate = PEM_read_bio_X509(in, NULL, give_password, &asked)) !=
+           NULL) {
+        tls_found_add(found, certificate);
+    }
+    BIO_free(in);
+    bool whole = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
+    ERR_clear_error();
+    return whole;
+}
+
+static enum err pem_read(const struct tls_store *store, struct tls_found *found,
+                         char *why, size_t why_size)
+{
+    struct buffer text = {0};
+    struct asked asked = {.password = store->password};
+    bool whole = pem_lines(store, &text);
+    BIO *in = bytes_of(&text);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, give_password, &asked);
+    BIO_free(in);
+    if (key != NULL) {
+        EVP_PKEY_free(found->key);
+        found->key = key;
+    }
+    int had =
+        found->certificates == NULL ? 0 : sk_X509_num(found->certificates);
+    whole = pem_certificates(&text, found) && whole;
+    buffer_free(&text);
+    if (key == NULL && asked.was) {
+        snprintf(why, why_size,
+                 "The private key in %.300s is encrypted, and %s.", store->name,
+                 store->password == NULL ? "ssl.key.password is not set"
+                                         : "ssl.key.password does not open it");
+        return ERR_INVALID;
+    }
+    if (key == NULL && (found->certificates == NULL ||
+                        sk_X509_num(found->certificates) == had)) {
+        snprintf(why, why_size,
+                 "There is no certificate or private key in %.300s that can be "
+                 "read: PEM has them between lines -----BEGIN ...----- and "
+                 "-----END ...-----.",
+                 store->name);
+        return ERR_INVALID;
+    }
+    if (!whole) { /* perhaps it is just being written */
+        snprintf(why, why_size,
+                 "A certificate or key in %.300s is damaged or has no end.",
+                 store->name);
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+/* ---- PKCS12 -------------------------------------------------------------- */
+static OSSL_PROVIDER *legacy;
+
+static void legacy_load(void)
+{
+    (void)ERR_set_mark(); /* what is told is why the store was not read */
+    legacy = OSSL_PROVIDER_try_load(NULL, "legacy", 1);
+    (void)ERR_pop_to_mark();
+}
+
+/* Before 2021 keytool encrypted by RC2, which OpenSSL has in a module. That is
+ * loaded for the first store that needs it, and stays: other threads are in the
+ * library. False: this machine has none. */
+static bool has_legacy(void)
+{
+    static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
+    return CRYPTO_THREAD_run_once(&once, legacy_load) == 1 && legacy != NULL;
+}
+
+/* Of the failure that the library has just told. */
+static bool lacks_algorithm(void)
+{
+    int library = ERR_GET_LIB(ERR_peek_error());
+    return library == ERR_LIB_EVP || library == ERR_LIB_CRYPTO;
+}
+
+static enum err pkcs12_refuse(const struct tls_store *store, char *why,
+                              size_t why_size)
+{
+    if (lacks_algorithm()) {
+        snprintf(why, why_size,
+                 "%.300s is encrypted in a way that is no longer safe (%s). "
+                 "Write it anew: openssl pkcs12 -legacy -in OLD -nodes | "
+                 "openssl pkcs12 -export -out NEW.",
+                 store->name, tls_error_text());
+    } else {
+        snprintf(why, why_size, "%.300s cannot be read: %s.", store->name,
+                 tls_error_text());
+    }
+    ERR_clear_error();
+    return ERR_INVALID;
+}
+
+static enum err pkcs12_read(const struct tls_store *store,
+                            struct tls_found *found, char *why, size_t why_size)
+{
+    const unsigned char *at = store->data;
+    PKCS12 *p12 = d2i_PKCS12(NULL, &at, (long)store->size);
+    if (p12 == NULL) {
+        return pkcs12_refuse(store, why, why_size);
+    }
+    bool sealed = PKCS12_mac_present(p12) == 1;
+    if (!sealed && store->password != NULL) {
+        /* as Java's own of whom it believes since 18, but the library wants a
+         * seal where there is a password */
+        (void)PKCS12_set_mac(p12, store->password, -1, NULL, 0, 1, NULL);
+    }
+    if (sealed && PKCS12_verify_mac(p12, store->password, -1) != 1 &&
+        (store->password != NULL || PKCS12_verify_mac(p12, "", -1) != 1)) {
+        PKCS12_free(p12);
+        if (ERR_GET_REASON(ERR_peek_last_error()) != 0 &&
+            ERR_GET_LIB(ERR_peek_error()) != ERR_LIB_PKCS12) {
+            return pkcs12_refuse(store, why, why_size);
+        }
+        ERR_clear_error();
+        snprintf(why, why_size, "%s does not open %.300s.",
+                 store->password == NULL ? "No password (none is set)"
+                                         : "The password that is set",
+                 store->name);
+        return ERR_INVALID;
+    }
+    EVP_PKEY *key = NULL;
+    X509 *own = NULL;
+    STACK_OF(X509) *others = NULL;
+    int ok = PKCS12_parse(p12, store->password, &key, &own, &others);
+    if (ok != 1 && lacks_algorithm() && has_legacy()) {
+        ERR_clear_error();
+        ok = PKCS12_parse(p12, store->password, &key, &own, &others);
+    }
+    PKCS12_free(p12);
+    if (ok != 1) {
+        return pkcs12_refuse(store, why, why_size);
+    }
+    ERR_clear_error();
+    if (key != NULL) {
+        EVP_PKEY_free(found->key);
+        found->key = key;
+    }
+    if (own != NULL) {
+        tls_found_add(found, own);
+    }
+    while (others != NULL && sk_X509_num(others) > 0) {
+        tls_found_add(found, sk_X509_shift(others));
+    }
+    sk_X509_free(others);
+    return ERR_OK;
+}
+
+/* ---- any ----------------------------------------------------------------- */
+static bool begins(const struct tls_store *store, const char *bytes, size_t n)
+{
+    return store->size >= n && memcmp(store->data, bytes, n) == 0;
+}
+
+bool tls_store_is_jks(const struct tls_store *store)
+{
+    return begins(store, "\xfe\xed\xfe\xed", 4);
+}
+
+bool tls_store_is_pkcs12(const struct tls_store *store)
+{
+    return begins(store, "\x30", 1);
+}
+
+enum err tls_store_read(const struct tls_store *store, struct tls_found *found,
+                        char *why, size_t why_size)
+{
+    if (begins(store, "\xce\xce\xce\xce", 4)) {
+        snprintf(why, why_size,
+                 "%.300s is a JCEKS store, which only Java reads. Convert it: "
+                 "keytool -importkeystore -srckeystore OLD -destkeystore NEW "
+                 "-deststoretype PKCS12.",
+                 store->name);
+        return ERR_INVALID;
+    }
+    if (tls_store_is_jks(store)) { /* as in Java, whatever its type says */
+        return tls_jks_read(store, found, why, why_size);
+    }
+    bool is_der = tls_store_is_pkcs12(store);
+    if (store->format == (is_der ? TLS_PEM : TLS_PKCS12)) {
+        snprintf(why, why_size, "%.300s is no %s store, as its type says.",
+                 store->name, is_der ? "PEM" : "PKCS12");
+        return ERR_INVALID;
+    }
+    return is_der ? pkcs12_read(store, found, why, why_size)
+                  : pem_read(store, found, why, why_size);
+}

@@ -1,0 +1,715 @@
+#include "broker/disk/data_dirs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/hash.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "broker/disk/kafka_dir.h"
+#include "partition/storage/relocate.h"
+
+#define LIST_NAME "directories"
+#define LIST_MAX ((size_t)LIMIT_DATA_DIRS * 4 * LIMIT_PATH)
+
+/* Key of a replica, and the directories that have something of it; -1: none. */
+struct replica_files {
+    struct replica_key {
+        struct uuid topic;
+        replica_id replica;
+    } key;
+    int dir;        /* that counts; DATA_DIR_IN_DOUBT */
+    int copy, left; /* partition/storage/relocate.h: incomplete, moved away */
+    char *name;     /* of its own directory, where one of these is */
+    UT_hash_handle hh;
+};
+
+/* One of the list in the first directory. */
+struct listed_dir {
+    struct uuid id;
+    char *path;
+    bool seen; /* now */
+};
+
+struct data_dirs {
+    int n;
+    atomic_bool lacks_one, all_open;
+    atomic_int n_offline;
+    bool told;                      /* that some are */
+    struct replica_files *replicas; /* uthash */
+    struct data_dir all[LIMIT_DATA_DIRS];
+    int n_listed;
+    struct listed_dir listed[2 * LIMIT_DATA_DIRS];
+};
+
+/* ---- the list ------------------------------------------------------------ */
+static enum err list_save(struct env *env, const struct data_dirs *dirs)
+{
+    char path[LIMIT_PATH], id[UUID_TEXT_SIZE];
+    struct buffer text = {0};
+    snprintf(path, sizeof path, "%s/" LIST_NAME, dirs->all[0].path);
+    for (int i = 0; i < dirs->n_listed; i++) {
+        const struct listed_dir *one = &dirs->listed[i];
+        uuid_format(&one->id, id);
+        buffer_append(&text, id, strlen(id));
+        buffer_append(&text, " ", 1);
+        buffer_append(&text, one->path, strlen(one->path));
+        buffer_append(&text, "\n", 1);
+    }
+    char crc[32];
+    int n = snprintf(crc, sizeof crc, "crc32c=%08x\n",
+                     crc32c(0, text.data, text.size));
+    buffer_append(&text, crc, (size_t)n);
+    enum err e = env_file_write_whole(env, path, text.data, text.size);
+    buffer_free(&text);
+    return e;
+}
+
+/* Lines of an id and a path, and the checksum of all before it. */
+static bool list_parse(struct data_dirs *dirs, char *text)
+{
+    char *at = text;
+    unsigned crc;
+    for (char *end; (end = strchr(at, '\n')) != NULL; at = end + 1) {
+        struct listed_dir *one = &dirs->listed[dirs->n_listed];
+        if (sscanf(at, "crc32c=%x", &crc) == 1) {
+            return crc == crc32c(0, text, (size_t)(at - text));
+        }
+        *end = '\0';
+        size_t n = strlen(at);
+        bool fits = n > UUID_TEXT_SIZE && n < LIMIT_PATH &&
+                    dirs->n_listed < 2 * LIMIT_DATA_DIRS;
+        if (fits) {
+            char id[UUID_TEXT_SIZE] = "";
+            memcpy(id, at, sizeof id - 1);
+            fits = at[UUID_TEXT_SIZE - 1] == ' ' && uuid_parse(id, &one->id);
+            one->path = mem_strdup(at + UUID_TEXT_SIZE);
+            one->seen = false;
+            dirs->n_listed++;
+        }
+        *end = '\n';
+        if (!fits) {
+            return false;
+        }
+    }
+    return false;
+}
+
+static void list_forget(struct data_dirs *dirs)
+{
+    while (dirs->n_listed > 0) {
+        mem_free(dirs->listed[--dirs->n_listed].path);
+    }
+}
+
+static void list_load(struct env *env, struct data_dirs *dirs)
+{
+    char path[LIMIT_PATH];
+    void *data = NULL;
+    size_t size = 0;
+    snprintf(path, sizeof path, "%s/" LIST_NAME, dirs->all[0].path);
+    enum err e = env_file_read_whole(env, path, LIST_MAX, &data, &size);
+    if (e == ERR_NOT_FOUND) {
+        return; /* it has been the only one */
+    }
+    char *text = mem_zalloc(size + 1);
+    if (e == ERR_OK) {
+        memcpy(text, data, size);
+    }
+    if (e != ERR_OK || !list_parse(dirs, text)) {
+        log_warn("disk",
+                 "damaged: %s; replicas whose files are nowhere stay offline",
+                 path);
+        list_forget(dirs);
+        dirs->lacks_one = true;
+    }
+    mem_free(text);
+    mem_free(data);
+}
+
+static struct listed_dir *listed_find(struct data_dirs *dirs,
+                                      const struct uuid *id)
+{
+    for (int i = 0; i < dirs->n_listed; i++) {
+        if (uuid_equal(&dirs->listed[i].id, id)) {
+            return &dirs->listed[i];
+        }
+    }
+    return NULL;
+}
+
+/* For another one. Where very many are gone, the oldest gives way that log.dirs
+ * does not name. */
+static struct listed_dir *listed_room(struct data_dirs *dirs)
+{
+    struct listed_dir *gone = NULL;
+    if (dirs->n_listed < 2 * LIMIT_DATA_DIRS) {
+        return &dirs->listed[dirs->n_listed++];
+    }
+    for (int i = dirs->n_listed - 1; i >= 0; i--) {
+        struct listed_dir *one = &dirs->listed[i];
+        bool named = data_dirs_find(dirs, one->path, strlen(one->path)) >= 0;
+        if (!one->seen && (gone == NULL || !named)) {
+            gone = one;
+        }
+    }
+    ASSERT(gone != NULL); /* no more than half of them are there */
+    mem_free(gone->path);
+    return gone;
+}
+
+/* Notes it under its present path. False: nothing is new. */
+static bool listed_put(struct data_dirs *dirs, const struct data_dir *dir)
+{
+    struct listed_dir *one = listed_find(dirs, &dir->id);
+    if (one == NULL) {
+        one = listed_room(dirs);
+        *one = (struct listed_dir){.id = dir->id};
+    }
+    one->seen = true;
+    if (one->path != NULL && strcmp(one->path, dir->path) == 0) {
+        return false;
+    }
+    mem_free(one->path);
+    one->path = mem_strdup(dir->path);
+    return true;
+}
+
+/* ---- whose a directory is ------------------------------------------------ */
+enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
+                               char *why, size_t why_size)
+{
+    char path[LIMIT_PATH], other[LIMIT_PATH], ignored[1024];
+    node_id node = (node_id)broker_config_int(c, "node.id");
+    struct identity first, id;
+    if (kafka_dir_check(env, c, why, why_size) != ERR_OK) {
+        return ERR_REFUSED;
+    }
+    (void)config_log_dir(c, 0, path);
+    enum err e =
+        identity_look(env, path, node, &first, ignored, sizeof ignored);
+    if (e != ERR_NOT_FOUND && (e != ERR_OK || uuid_is_zero(&first.first))) {
+        return ERR_OK; /* it is, or who opens it says what is wrong */
+    }
+    bool any = false;
+    for (int i = 1; config_log_dir(c, i, other); i++) {
+        if (identity_look(env, other, node, &id, ignored, sizeof ignored) !=
+            ERR_OK) {
+            continue;
+        }
+        if (uuid_is_zero(&id.first)) {
+            snprintf(why, why_size,
+                     "log.dirs names %.300s first, but the write-ahead log and "
+                     "the metadata are in %.300s: put that one first; nothing "
+                     "was changed",
+                     path, other);
+            return ERR_REFUSED;
+        }
+        any = true;
+    }
+    if (e == ERR_OK) {
+        snprintf(
+            why, why_size,
+            "log.dirs names %.300s first, which has replicas only: the "
+            "write-ahead log and the metadata that belong to them are in "
+            "a directory that log.dirs does not name, or whose disk is not "
+            "mounted; nothing was changed",
+            path);
+        return ERR_REFUSED;
+    }
+    if (any) {
+        snprintf(why, why_size,
+                 "%.300s, the first of log.dirs, is empty, but others have "
+                 "replicas whose write-ahead log was there: is its disk "
+                 "mounted? If it is lost for good, empty the others too, since "
+                 "nothing in them can be used without it; nothing was changed",
+                 path);
+        return ERR_REFUSED;
+    }
+    return ERR_OK;
+}
+
+static enum err check_belongs(const char *path, const struct identity *own,
+                              const struct identity *first, char *why,
+                              size_t why_size)
+{
+    if (!uuid_equal(&own->first, &first->directory)) {
+        snprintf(why, why_size,
+                 "%.400s, one of log.dirs, belongs to another broker, or to a "
+                 "first directory that this one had before; empty it if nobody "
+                 "needs what is there, or take it out of log.dirs",
+                 path);
+        return ERR_REFUSED;
+    }
+    return ERR_OK;
+}
+
+enum err data_dirs_check_others(struct env *env, const struct broker_config *c,
+                                const struct identity *first, char *why,
+                                size_t why_size)
+{
+    char path[LIMIT_PATH];
+    for (int i = 1; config_log_dir(c, i, path); i++) {
+        struct identity own;
+        enum err e = identity_look(env, path, first->node, &own, why, why_size);
+        e = e == ERR_OK ? check_belongs(path, &own, first, why, why_size) : e;
+        if (e == ERR_REFUSED) {
+            return e;
+        }
+    }
+    return ERR_OK;
+}
+
+/* One that was never used, or whose list says that it was. */
+static enum err open_empty(struct env *env, struct data_dirs *dirs,
+                           struct data_dir *dir, const struct identity *first)
+{
+    for (int i = 0; i < dirs->n_listed; i++) {
+        if (strcmp(dirs->listed[i].path, dir->path) == 0) {
+            log_error("disk",
+                      "%s had replicas of this broker and is empty now: is its "
+                      "disk mounted? They stay offline, others lead",
+                      dir->path);
+            return ERR_LOST;
+        }
+    }
+    struct identity own = {.node = first->node,
+                           .cluster = first->cluster,
+                           .first = first->directory};
+    while (uuid_is_zero(&own.directory)) {
+        uint64_t r[2] = {env_random(env), env_random(env)};
+        memcpy(own.directory.b, r, sizeof own.directory.b);
+    }
+    dir->id = own.directory;
+    enum err e = env_dir_make(env, dir->path);
+    return e == ERR_OK ? identity_save(env, dir->path, &own) : e;
+}
+
+static enum err open_used(struct env *env, struct data_dir *dir,
+                          struct identity *own, const struct identity *first,
+                          char *why, size_t why_size)
+{
+    dir->id = own->directory;
+    if (check_belongs(dir->path, own, first, why, why_size) != ERR_OK) {
+        return ERR_REFUSED;
+    }
+    if (uuid_equal(&own->cluster, &first->cluster)) {
+        return ERR_OK;
+    }
+    own->cluster = first->cluster; /* formed since */
+    return identity_save(env, dir->path, own);
+}
+
+/* ERR_REFUSED and ERR_BUSY have a sentence and end the start; whatever else is
+ * told in the log. */
+static enum err open_one(struct env *env, struct data_dirs *dirs,
+                         struct data_dir *dir, const struct identity *first,
+                         char *why, size_t why_size)
+{
+    struct identity own;
+    char reason[1024] = "";
+    enum err e =
+        identity_look(env, dir->path, first->node, &own, reason, sizeof reason);
+    if (e == ERR_REFUSED) {
+        snprintf(why, why_size, "%s", reason);
+        return e;
+    }
+    e = e == ERR_OK          ? open_used(env, dir, &own, first, why, why_size)
+        : e == ERR_NOT_FOUND ? open_empty(env, dirs, dir, first)
+                             : e;
+    if (e == ERR_OK) {
+        e = env_dir_lock(env, dir->path);
+    }
+    if (e == ERR_OK) {
+        e = env_dir_make(env, dir->partitions);
+    }
+    if (e == ERR_BUSY) {
+        snprintf(why, why_size,
+                 "the data directory %.400s is in use by another running "
+                 "broker; stop that one or change log.dirs",
+                 dir->path);
+    } else if (e != ERR_OK && e != ERR_REFUSED && e != ERR_LOST) {
+        log_error("disk",
+                  "%s cannot be used: %s; its replicas stay offline, others "
+                  "lead",
+                  dir->path, reason[0] != '\0' ? reason : err_text(e));
+    }
+    return e;
+}
+
+enum err data_dir_look(struct env *env, const struct data_dir *dir,
+                       node_id node)
+{
+    struct identity own;
+    char ignored[1024];
+    enum err e =
+        identity_look(env, dir->path, node, &own, ignored, sizeof ignored);
+    if (e == ERR_OK && uuid_equal(&own.directory, &dir->id)) {
+        return ERR_OK;
+    }
+    return e == ERR_IO || err_is_shortage(e) ? e : ERR_LOST;
+}
+
+/* ---- replicas ------------------------------------------------------------ */
+struct listing {
+    struct env *env;
+    struct data_dirs *dirs;
+    int dir;
+    bool removed;
+};
+
+static struct replica_files *replica_of(struct data_dirs *dirs,
+                                        const struct replica_key *key)
+{
+    struct replica_files *one = NULL;
+    HASH_FIND(hh, dirs->replicas, key, sizeof *key, one);
+    if (one == NULL) {
+        one = mem_zalloc(sizeof *one);
+        one->key = *key;
+        one->dir = one->copy = one->left = -1;
+        HASH_ADD(hh, dirs->replicas, key, sizeof one->key, one);
+    }
+    return one;
+}
+
+/* Its place in the list: the first directory is before all. */
+static int rank_of(struct data_dirs *dirs, int dir)
+{
+    const struct listed_dir *one = listed_find(dirs, &dirs->all[dir].id);
+    return one == NULL ? -1 : (int)(one - dirs->listed);
+}
+
+/* Those that are missing go behind all others. False: they were there. */
+static bool rank_missing_last(struct data_dirs *dirs)
+{
+    struct listed_dir missing[2 * LIMIT_DATA_DIRS];
+    int n_missing = 0, n_there = 0;
+    bool changed = false;
+    for (int i = 0; i < dirs->n_listed; i++) {
+        const struct listed_dir one = dirs->listed[i];
+        int dir = data_dirs_find(dirs, one.path, strlen(one.path));
+        if (one.seen && dir >= 0 && !atomic_load(&dirs->all[dir].failed)) {
+            dirs->listed[n_there++] = one;
+            changed = changed || n_missing > 0;
+        } else {
+            missing[n_missing++] = one;
+        }
+    }
+    memcpy(dirs->listed + n_there, missing,
+           (size_t)n_missing * sizeof *missing);
+    return changed;
+}
+
+static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
+                        const char *name)
+{
+    char path[LIMIT_PATH];
+    if (dir < 0) {
+        return;
+    }
+    snprintf(path, sizeof path, "%s/%s", dirs->all[dir].partitions, name);
+    enum err e = env_dir_remove(env, path);
+    log_info("disk", "what was left of a replica's move: %s %s", path,
+             e == ERR_OK ? "is removed" : err_text(e));
+}
+
+static void note_replica(void *arg, const char *name)
+{
+    struct listing *l = arg;
+    struct replica_key key;
+    char path[LIMIT_PATH];
+    memset(&key, 0, sizeof key);
+    if (!partition_dir_read(name, &key.topic, &key.replica)) {
+        return;
+    }
+    snprintf(path, sizeof path, "%s/%s", l->dirs->all[l->dir].partitions, name);
+    enum relocation_state state = relocation_look(l->env, path);
+    if (state == RELOCATION_EMPTY) {
+        /* Durably: the replica may get another place now. */
+        l->removed = true;
+        (void)!env_dir_remove(l->env, path);
+        return;
+    }
+    struct replica_files *one = replica_of(l->dirs, &key);
+    if (state == RELOCATION_NONE && one->dir >= 0) {
+        /* It had settled nothing, and began elsewhere while one was missing. */
+        bool newer = rank_of(l->dirs, l->dir) < rank_of(l->dirs, one->dir);
+        remove_copy(l->env, l->dirs, newer ? one->dir : l->dir, name);
+        one->dir = newer ? l->dir : one->dir;
+        return;
+    }
+    if (state == RELOCATION_NONE) {
+        one->dir = l->dir;
+        return;
+    }
+    *(state == RELOCATION_INCOMPLETE ? &one->copy : &one->left) = l->dir;
+    if (one->name == NULL) {
+        one->name = mem_strdup(name);
+    }
+}
+
+/* A crash, or a stop, came while it went from one directory to the other. */
+static void judge_copies(struct env *env, struct data_dirs *dirs,
+                         struct replica_files *one)
+{
+    char path[LIMIT_PATH];
+    if (one->dir < 0 && one->copy >= 0 && one->left >= 0) {
+        snprintf(path, sizeof path, "%s/%s", dirs->all[one->copy].partitions,
+                 one->name);
+        one->dir = relocation_complete(env, path) == ERR_OK ? one->copy
+                                                            : DATA_DIR_IN_DOUBT;
+        one->copy = -1;
+    }
+    if (one->dir < 0 && dirs->lacks_one) {
+        one->dir = DATA_DIR_IN_DOUBT;
+    }
+    if (one->dir != DATA_DIR_IN_DOUBT) {
+        remove_copy(env, dirs, one->copy, one->name);
+        remove_copy(env, dirs, one->left, one->name);
+    }
+}
+
+static void list_replicas(struct env *env, struct data_dirs *dirs)
+{
+    struct replica_files *one, *next;
+    for (int i = 0; i < dirs->n; i++) {
+        struct listing l = {.env = env, .dirs = dirs, .dir = i};
+        if (atomic_load(&dirs->all[i].failed)) {
+            continue;
+        }
+        enum err e =
+            env_dir_list(env, dirs->all[i].partitions, note_replica, &l);
+        if (e == ERR_OK && l.removed) {
+            e = env_fs_sync(env, dirs->all[i].path);
+        }
+        if (e != ERR_OK && e != ERR_NOT_FOUND) {
+            log_error("disk", "%s cannot be read: %s", dirs->all[i].partitions,
+                      err_text(e));
+            atomic_store(&dirs->all[i].failed, i > 0);
+            dirs->lacks_one = true;
+        }
+    }
+    HASH_ITER(hh, dirs->replicas, one, next)
+    {
+        if (one->name != NULL) {
+            judge_copies(env, dirs, one);
+        }
+        if (one->dir >= 0) {
+            atomic_fetch_add(&dirs->all[one->dir].n_replicas, 1);
+        }
+    }
+}
+
+int data_dirs_of_replica(const struct data_dirs *dirs, const struct uuid *topic,
+                         replica_id replica)
+{
+    struct replica_key key;
+    struct replica_files *known = NULL;
+    memset(&key, 0, sizeof key);
+    key.topic = *topic;
+    key.replica = replica;
+    HASH_FIND(hh, dirs->replicas, &key, sizeof key, known);
+    return known == NULL ? -1 : known->dir;
+}
+
+bool data_dirs_lack_one(const struct data_dirs *dirs)
+{
+    return dirs->lacks_one;
+}
+
+void data_dirs_all_open(struct data_dirs *dirs)
+{
+    atomic_store(&dirs->all_open, true);
+}
+
+void data_dirs_offline(struct data_dirs *dirs, int n)
+{
+    atomic_fetch_add(&dirs->n_offline, n);
+}
+
+void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs)
+{
+    int kept = 0, n = atomic_load(&dirs->n_offline);
+    if (!atomic_load(&dirs->all_open)) {
+        return;
+    }
+    if (n > 0) {
+        if (!dirs->told) {
+            log_warn("disk",
+                     "replicas are offline, for their directories cannot be "
+                     "used replicas=%d",
+                     n);
+        }
+        dirs->told = true;
+        return;
+    }
+    for (int i = 0; i < dirs->n_listed; i++) {
+        const struct listed_dir one = dirs->listed[i];
+        if (one.seen) {
+            dirs->listed[kept++] = one;
+            continue;
+        }
+        log_info("disk", "nothing is missing of what %s had: it is forgotten",
+                 one.path);
+        mem_free(one.path);
+    }
+    if (kept < dirs->n_listed) {
+        dirs->n_listed = kept;
+        if (list_save(env, dirs) != ERR_OK) {
+            log_warn("disk", "%s cannot be written", dirs->all[0].path);
+        }
+    }
+}
+
+bool data_dirs_any_full(const struct data_dirs *dirs)
+{
+    for (int i = 0; i < dirs->n; i++) {
+        if (!atomic_load(&dirs->all[i].failed) &&
+            disk_space_level(dirs->all[i].space) != DISK_ROOM) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int data_dirs_choose(struct data_dirs *dirs, const char *cordoned)
+{
+    for (;;) {
+        int best = 0, least = INT32_MAX;
+        for (int i = 0; i < dirs->n; i++) {
+            const struct data_dir *dir = &dirs->all[i];
+            int n = atomic_load(&dir->n_replicas);
+            if (n < least && !atomic_load(&dir->failed) &&
+                (cordoned == NULL || !config_lists_dir(cordoned, dir->path))) {
+                best = i;
+                least = n;
+            }
+        }
+        if (least ==
+            INT32_MAX) { /* all are cordoned, and it must be somewhere */
+            least = atomic_load(&dirs->all[0].n_replicas);
+        }
+        if (atomic_compare_exchange_strong(&dirs->all[best].n_replicas, &least,
+                                           least + 1)) {
+            return best;
+        }
+    }
+}
+
+/* ---- all of them --------------------------------------------------------- */
+int data_dirs_count(const struct data_dirs *dirs)
+{
+    return dirs->n;
+}
+
+struct data_dir *data_dir(struct data_dirs *dirs, int i)
+{
+    ASSERT(i >= 0 && i < dirs->n);
+    return &dirs->all[i];
+}
+
+int data_dirs_find(const struct data_dirs *dirs, const char *path, size_t size)
+{
+    while (size > 1 && path[size - 1] == '/') {
+        size--;
+    }
+    for (int i = 0; i < dirs->n; i++) {
+        if (strlen(dirs->all[i].path) == size &&
+            memcmp(dirs->all[i].path, path, size) == 0) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+static void add_dir(struct data_dirs *dirs, const char *path)
+{
+    struct data_dir *dir = &dirs->all[dirs->n++];
+    char partitions[LIMIT_PATH + 16];
+    snprintf(partitions, sizeof partitions, "%s/partitions", path);
+    dir->path = mem_strdup(path);
+    dir->partitions = mem_strdup(partitions);
+    atomic_init(&dir->failed, false);
+    atomic_init(&dir->n_replicas, 0);
+}
+
+/* Those that were not there, though the list has them. */
+static void tell_missing(struct data_dirs *dirs)
+{
+    for (int i = 0; i < dirs->n_listed; i++) {
+        const struct listed_dir *one = &dirs->listed[i];
+        bool named = data_dirs_find(dirs, one->path, strlen(one->path)) >= 0;
+        dirs->lacks_one = dirs->lacks_one || !one->seen;
+        if (!one->seen && !named) {
+            log_warn("disk",
+                     "log.dirs does not name %s any more, which may have "
+                     "replicas of this broker: those stay offline, others lead",
+                     one->path);
+        }
+    }
+}
+
+enum err data_dirs_open(struct env *env, const struct broker_config *c,
+                        const struct identity *first, unsigned n_shards,
+                        struct data_dirs **out, char *why, size_t why_size)
+{
+    struct data_dirs *dirs = mem_zalloc(sizeof *dirs);
+    char path[LIMIT_PATH];
+    bool news = false;
+    enum err e = ERR_OK;
+    *out = dirs;
+    for (int i = 0; config_log_dir(c, i, path); i++) {
+        add_dir(dirs, path);
+    }
+    dirs->all[0].id = first->directory;
+    list_load(env, dirs);
+    for (int i = 1; i < dirs->n; i++) {
+        e = open_one(env, dirs, &dirs->all[i], first, why, why_size);
+        if (e == ERR_REFUSED || e == ERR_BUSY) {
+            return e;
+        }
+        atomic_store(&dirs->all[i].failed, e != ERR_OK);
+        news = (e == ERR_OK && listed_put(dirs, &dirs->all[i])) || news;
+    }
+    tell_missing(dirs);
+    if (dirs->n > 1 || dirs->lacks_one) {
+        list_replicas(env, dirs);
+    }
+    news = rank_missing_last(dirs) || news;
+    if (news && (e = list_save(env, dirs)) != ERR_OK) {
+        snprintf(why, why_size,
+                 "the data directory %.400s cannot be written: %s",
+                 dirs->all[0].path, err_text(e));
+        return e;
+    }
+    for (int i = 0; i < dirs->n; i++) {
+        struct data_dir *dir = &dirs->all[i];
+        dir->space = atomic_load(&dir->failed)
+                         ? NULL
+                         : disk_space_new(env, dir->path, n_shards);
+    }
+    return ERR_OK;
+}
+
+void data_dirs_free(struct data_dirs *dirs)
+{
+    struct replica_files *one, *next;
+    if (dirs == NULL) {
+        return;
+    }
+    HASH_ITER(hh, dirs->replicas, one, next)
+    {
+        HASH_DEL(dirs->replicas, one);
+        mem_free(one->name);
+        mem_free(one);
+    }
+    for (int i = 0; i < dirs->n; i++) {
+        disk_space_free(dirs->all[i].space);
+        mem_free(dirs->all[i].path);
+        mem_free(dirs->all[i].partitions);
+    }
+    list_forget(dirs);
+    mem_free(dirs);
+}

@@ -1,0 +1,57 @@
+#include "broker/disk/kafka_dir.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/mem.h"
+#include "config/log_dirs.h"
+
+#define META_BYTES_MAX 8192
+
+static bool contains(const void *data, size_t size, const char *text)
+{
+    return memmem(data, size, text, strlen(text)) != NULL;
+}
+
+/* Both write a meta.properties. Ours also has a header, a state and a checksum,
+ * and corruption does not remove all three. */
+static bool is_kafka_dir(struct env *env, const char *dir)
+{
+    char path[LIMIT_PATH + 32];
+    void *data = NULL;
+    size_t n = 0;
+    snprintf(path, sizeof path, "%s/meta.properties", dir);
+    if (env_file_read_whole(env, path, META_BYTES_MAX, &data, &n) != ERR_OK) {
+        return false;
+    }
+    bool kafka =
+        contains(data, n, "version=") &&
+        (contains(data, n, "node.id=") || contains(data, n, "broker.id=")) &&
+        !contains(data, n, "flotilla") && !contains(data, n, "state=") &&
+        !contains(data, n, "crc32c=");
+    mem_free(data);
+    return kafka;
+}
+
+enum err kafka_dir_check(struct env *env, const struct broker_config *c,
+                         char *why, size_t why_size)
+{
+    char dir[LIMIT_PATH];
+    for (int i = 0; config_log_dir(c, i, dir); i++) {
+        if (is_kafka_dir(env, dir)) {
+            snprintf(
+                why, why_size,
+                "The data directory %.300s was written by Apache Kafka, whose "
+                "storage format Flotilla does not read. Nothing was changed. "
+                "Set "
+                "log.dirs to an empty directory. To migrate the data, run "
+                "Kafka on "
+                "this directory and copy its topics and offsets with "
+                "MirrorMaker 2.",
+                dir);
+            return ERR_REFUSED;
+        }
+    }
+    return ERR_OK;
+}

@@ -1,0 +1,436 @@
+#include "broker/disk/relocations.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "broker/broker_impl.h"
+#include "metadata/image/config_effective.h"
+#include "partition/storage/relocate.h"
+
+/* Copied in one piece of a worker's time. */
+#define STEP_BYTES ((uint64_t)8 << 20)
+/* So much may be left for the moment in which the replica is closed; one that
+ * grows faster than it is copied is closed after so many rounds all the same.
+ */
+#define REST_BYTES ((uint64_t)16 << 20)
+#define ROUNDS_MAX 8
+#define HAND_OVER_MS 5000
+#define POLL_MS 10
+#define SLOW_MS 250
+/* Else a move would never end. */
+#define RATE_LEAST ((uint64_t)64 << 10)
+
+enum stage {
+    WAITING,   /* for those before it */
+    COPYING,   /* while the replica works */
+    LEAVING,   /* hands over, and is closed */
+    FINISHING, /* closed: the rest is copied */
+    OPENING,
+    CLEANING /* it is open again, or stays where it was */
+};
+
+struct relocating {
+    struct relocating *prev, *next;
+    struct broker_shard *shard;
+    struct partition_id id;
+    replica_id replica;
+    int from, to;
+    enum stage stage;
+    bool working;  /* a worker has `files` */
+    bool given_up; /* by who asked, or the replica is gone */
+    bool begun, handed_over, is_closed;
+    int rounds;
+    uint64_t step; /* bytes that the worker copies now */
+    uint64_t until_ms;
+    struct relocation *files;
+    struct env_work work;
+    struct env_timer timer;
+    enum err status;
+};
+
+static void go_on(struct relocating *m);
+
+static struct relocating *find(const struct broker_shard *s,
+                               const struct partition_id *id)
+{
+    struct relocating *m;
+    DL_FOREACH(s->relocating, m)
+    {
+        if (partition_id_equal(&m->id, id) && !m->given_up) {
+            return m;
+        }
+    }
+    return NULL;
+}
+
+static struct shard_partition *replica_of(const struct relocating *m)
+{
+    struct shard_partition *sp = NULL;
+    HASH_FIND(hh, m->shard->partitions, &m->id, sizeof m->id, sp);
+    return sp != NULL && sp->replica == m->replica ? sp : NULL;
+}
+
+static void count(const struct relocating *m, int dir, int n)
+{
+    atomic_fetch_add(&data_dir(m->shard->broker->dirs, dir)->n_replicas, n);
+}
+
+/* ---- the end ------------------------------------------------------------- */
+static void end(struct relocating *m)
+{
+    struct broker_shard *s = m->shard;
+    bool moved = m->files != NULL && m->files->counts;
+    count(m, moved ? m->from : m->to, -1);
+    env_timer_stop(&m->timer);
+    DL_DELETE(s->relocating, m);
+    if (m->files != NULL) {
+        relocation_free(m->files);
+    }
+    mem_free(m);
+    if (s->relocating != NULL && !s->closing) {
+        go_on(s->relocating);
+    }
+}
+
+/* ---- workers ------------------------------------------------------------- */
+uint64_t relocation_rate(const struct broker_shard *s)
+{
+    int64_t rate = config_broker_effective_int(
+        s->image, broker_current_config(s->broker), broker_node(s->broker),
+        "replica.alter.log.dirs.io.max.bytes.per.second");
+    uint64_t own = (uint64_t)rate / s->broker->options.n_shards;
+    return own < RATE_LEAST ? RATE_LEAST : own;
+}
+
+static void work_run(struct env_work *work)
+{
+    struct relocating *m = work->arg;
+    switch (m->stage) {
+        case COPYING:
+            m->status = m->begun ? relocation_copy(m->files, m->step)
+                                 : relocation_begin(m->files);
+            break;
+        case FINISHING:
+            m->status = relocation_finish(m->files);
+            break;
+        case CLEANING:
+            m->status = relocation_clean(m->files);
+            break;
+        case WAITING:
+        case LEAVING:
+        case OPENING:
+            UNREACHABLE("nothing for a worker");
+    }
+}
+
+/* Which of the two disks says so is not known: who reads or writes there next
+ * will hear it, too. */
+static void failed(struct relocating *m)
+{
+    const char *to = data_dir(m->shard->broker->dirs, m->to)->path;
+    log_warn("disk", "a replica cannot go to %s: %s topic_partition=%d", to,
+             err_text(m->status), (int)m->id.partition);
+    m->given_up = true;
+}
+
+static void work_done(struct env_work *work)
+{
+    struct relocating *m = work->arg;
+    m->working = false;
+    if (m->shard->closing) {
+        end(m); /* the next start judges by the marks */
+        return;
+    }
+    if (m->stage == CLEANING && err_is_shortage(m->status)) {
+        env_timer_start(&m->timer, SLOW_MS);
+        return;
+    }
+    if (m->stage == CLEANING) {
+        end(m);
+        return;
+    }
+    m->begun = true;
+    if (m->status != ERR_OK) {
+        failed(m);
+    }
+    if (m->stage == FINISHING) {
+        m->stage = OPENING;
+    }
+    if (m->stage == COPYING && !m->given_up && m->step < STEP_BYTES) {
+        env_timer_start(&m->timer, SLOW_MS); /* four such steps a second */
+        return;
+    }
+    go_on(m);
+}
+
+static void work_begin(struct relocating *m)
+{
+    uint64_t rate = relocation_rate(m->shard);
+    m->step = rate / 4 < STEP_BYTES ? rate / 4 : STEP_BYTES;
+    m->working = true;
+    m->work = (struct env_work){.run = work_run, .done = work_done, .arg = m};
+    env_work_submit(m->shard->env, ENV_POOL_IO, &m->work);
+}
+
+/* ---- stages -------------------------------------------------------------- */
+static void plan(struct relocating *m, const struct shard_partition *sp)
+{
+    struct data_dirs *dirs = m->shard->broker->dirs;
+    if (m->files == NULL) {
+        const char *dir = partition_dir(sp->partition);
+        char path[LIMIT_PATH];
+        snprintf(path, sizeof path, "%s%s", data_dir(dirs, m->to)->partitions,
+                 strrchr(dir, '/'));
+        m->files = mem_zalloc(sizeof *m->files);
+        m->files->env = m->shard->env;
+        m->files->from = mem_strdup(dir);
+        m->files->to = mem_strdup(path);
+        m->files->root = mem_strdup(data_dir(dirs, m->to)->path);
+    }
+    uint64_t left = relocation_plan(m->files, sp->partition);
+    if (!disk_space_fits(data_dir(dirs, m->to)->space, left)) {
+        m->status = ERR_NOSPACE; /* others there would take no records */
+        failed(m);
+        return;
+    }
+    if (m->begun && (left <= REST_BYTES || ++m->rounds == ROUNDS_MAX)) {
+        m->stage = LEAVING;
+        m->until_ms = env_now_ms(m->shard->env) + HAND_OVER_MS;
+    }
+}
+
+static void copy(struct relocating *m)
+{
+    const struct shard_partition *sp = replica_of(m);
+    if (sp == NULL || sp->partition == NULL) {
+        m->given_up = true; /* deleted, or its disk failed */
+    } else if (m->files == NULL || m->files->at == m->files->n_files) {
+        plan(m, sp);
+    }
+    if (m->given_up || m->stage == LEAVING) {
+        go_on(m);
+    } else {
+        work_begin(m);
+    }
+}
+
+static void leave(struct relocating *m)
+{
+    struct broker_shard *s = m->shard;
+    struct shard_partition *sp = replica_of(m);
+    if (sp == NULL) {
+        m->given_up = true;
+        go_on(m);
+        return;
+    }
+    if (!shard_take_out(s, sp, m->until_ms)) {
+        m->stage = FINISHING; /* relocation_closed */
+        return;
+    }
+    env_timer_start(&m->timer, POLL_MS);
+}
+
+/* All that the replica logged is durable, and nobody has its files. */
+static bool is_free(const struct relocating *m)
+{
+    struct raft_host *host = m->shard->host;
+    return raft_host_find(host, &m->id) == NULL || /* deleted meanwhile */
+           raft_host_may_open(host, &m->id);
+}
+
+static void finish(struct relocating *m)
+{
+    if (is_free(m)) {
+        work_begin(m);
+    } else {
+        env_timer_start(&m->timer, POLL_MS);
+    }
+}
+
+void relocation_closed(struct broker_shard *s, const struct partition_id *id)
+{
+    struct relocating *m;
+    DL_FOREACH(s->relocating, m)
+    {
+        if (partition_id_equal(&m->id, id) && m->stage == FINISHING &&
+            !m->is_closed) {
+            m->is_closed = true;
+            if (!s->closing) {
+                finish(m);
+            }
+            return;
+        }
+    }
+}
+
+static void open_again(struct relocating *m)
+{
+    struct broker_shard *s = m->shard;
+    if (!is_free(m) || !s->caught_up) {
+        env_timer_start(&m->timer, POLL_MS);
+        return;
+    }
+    if (m->files->counts) {
+        shard_place_changed(s, &m->id, m->replica, m->to);
+        log_info("disk", "a replica has gone from %s to %s", m->files->from,
+                 m->files->to);
+    }
+    m->stage = CLEANING;
+    const struct image_topic *topic = image_topic_by_id(s->image, &m->id.topic);
+    if (topic != NULL && m->id.partition < topic->n_partitions) {
+        const struct image_partition *ip = &topic->partitions[m->id.partition];
+        if (shard_own_replica(s, &m->id, ip) == 0) { /* others have it now */
+            shard_partition_abandon(s, topic, m->id.partition, m->replica);
+        } else {
+            shard_partition_open(s, topic, m->id.partition);
+        }
+    }
+    work_begin(m);
+}
+
+static void go_on(struct relocating *m)
+{
+    struct broker_shard *s = m->shard;
+    if (m->working || (m->stage == FINISHING && !m->is_closed)) {
+        return;
+    }
+    if (m->given_up && m->stage <= LEAVING) {
+        if (m->files == NULL) {
+            end(m);
+            return;
+        }
+        m->stage = CLEANING;
+        work_begin(m);
+        return;
+    }
+    switch (m->stage) {
+        case WAITING:
+            if (s->relocating != m) {
+                return;
+            }
+            m->stage = COPYING;
+            copy(m);
+            break;
+        case COPYING:
+            copy(m);
+            break;
+        case LEAVING:
+            leave(m);
+            break;
+        case OPENING:
+            open_again(m);
+            break;
+        case FINISHING:
+            finish(m);
+            break;
+        case CLEANING:
+            work_begin(m);
+            break;
+    }
+}
+
+static void again(struct env_timer *timer)
+{
+    go_on(timer->arg);
+}
+
+/* ---- from outside -------------------------------------------------------- */
+enum kafka_error relocation_ask(struct broker_shard *s,
+                                const struct partition_id *id, int dir)
+{
+    struct relocating *m = find(s, id);
+    struct shard_partition *sp = NULL;
+    HASH_FIND(hh, s->partitions, id, sizeof *id, sp);
+    if (s->closing) {
+        return KAFKA_REPLICA_NOT_AVAILABLE;
+    }
+    if (m != NULL && m->to == dir) {
+        return KAFKA_NONE;
+    }
+    if (m != NULL && m->stage > COPYING) {
+        return KAFKA_REPLICA_NOT_AVAILABLE; /* for a moment */
+    }
+    if (sp == NULL || sp->partition == NULL) {
+        return shard_is_offline(s, id) ? KAFKA_KAFKA_STORAGE_ERROR
+                                       : KAFKA_REPLICA_NOT_AVAILABLE;
+    }
+    if (dir > 0 && image_level(s->image) < LEVEL_DIRECTORIES) {
+        return KAFKA_UNSUPPORTED_VERSION;
+    }
+    if (m != NULL) {
+        m->given_up = true;
+        go_on(m);
+    }
+    if (sp->dir == dir) {
+        return KAFKA_NONE;
+    }
+    m = mem_zalloc(sizeof *m);
+    m->shard = s;
+    m->id = *id;
+    m->replica = sp->replica;
+    m->from = sp->dir;
+    m->to = dir;
+    count(m, dir, 1);
+    env_timer_init(s->env, &m->timer, again, m);
+    DL_APPEND(s->relocating, m);
+    go_on(m);
+    return KAFKA_NONE;
+}
+
+bool relocation_holds(const struct broker_shard *s,
+                      const struct partition_id *id)
+{
+    const struct relocating *m;
+    DL_FOREACH(s->relocating, m)
+    {
+        if (partition_id_equal(&m->id, id) &&
+            (m->stage == FINISHING || m->stage == OPENING)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int relocation_progress(const struct broker_shard *s,
+                        const struct partition_id *id, int64_t *bytes,
+                        int64_t *lag)
+{
+    const struct relocating *m = find(s, id);
+    const struct shard_partition *sp = m == NULL ? NULL : replica_of(m);
+    if (sp == NULL || m->stage > LEAVING) {
+        return -1;
+    }
+    /* a worker counts them while it copies */
+    *bytes = m->files == NULL ? 0 : (int64_t)m->files->bytes;
+    int64_t reached = m->files == NULL ? 0 : m->files->reached;
+    *lag = partition_end(sp->partition).v - reached;
+    return m->to;
+}
+
+void relocations_stop(struct broker_shard *s)
+{
+    struct relocating *m, *next;
+    DL_FOREACH_SAFE(s->relocating, m, next)
+    {
+        env_timer_stop(&m->timer);
+        if (!m->working) {
+            end(m);
+        }
+    }
+}
+
+bool relocations_busy(const struct broker_shard *s)
+{
+    return s->relocating != NULL;
+}
+
+void relocations_free(struct broker_shard *s)
+{
+    while (s->relocating != NULL) {
+        end(s->relocating);
+    }
+}

@@ -1,0 +1,73 @@
+/* The contents of the file `history` in the first data directory: the recent
+ * runs of this broker, and the last known run of every peer. Pure.
+ *
+ * A run lasts from a start to the end of the process. Its id is random, so a
+ * restored directory cannot reproduce a lost run by being restarted. Its
+ * progress is the sum of the shards' durable WAL positions, which exposes a
+ * copy that was taken during the run. */
+#ifndef BROKER_DISK_RUN_HISTORY_H
+#define BROKER_DISK_RUN_HISTORY_H
+
+#include "base/buffer.h"
+#include "base/types.h"
+#include "raft/recovery/partition_filter.h"
+
+#define HISTORY_FILE "history"
+#define HISTORY_RUNS 128
+#define HISTORY_PEERS 128
+#define HISTORY_BYTES_MAX \
+    (64 + PARTITION_FILTER_BYTES + 24 * HISTORY_RUNS + 44 * HISTORY_PEERS)
+
+struct reader; /* metadata/codec.h */
+
+struct run_mark {
+    uint64_t number; /* counts the starts; 0: no mark */
+    uint64_t id;
+    uint64_t progress;
+};
+
+struct history_peer {
+    node_id node;
+    struct uuid directory;
+    struct run_mark mark;
+};
+
+/* All zero is the history of a directory without the file. */
+struct history {
+    bool rolled_back;   /* and some replicas have not caught up yet */
+    uint32_t lap;       /* of the layout during the last run */
+    uint64_t forgotten; /* the highest number dropped from `runs` */
+    int n_runs, n_peers;
+    struct run_mark runs[HISTORY_RUNS]; /* the last is the current run */
+    struct history_peer peers[HISTORY_PEERS];
+    struct partition_filter behind; /* those replicas, if `rolled_back` */
+};
+
+/* Ends the previous run at the progress that recovery `found`, and adds one. */
+void history_begin_run(struct history *h, uint64_t id, uint32_t lap,
+                       uint64_t found);
+/* Whether the directory holds all that it held at a peer's mark of it. True as
+ * well for a mark that is too old to be judged. */
+bool history_covers(const struct history *h, const struct run_mark *mark);
+/* Records a rollback. The mark is covered afterwards, so it counts once. */
+void history_note_rollback(struct history *h, const struct run_mark *mark);
+
+/* The mark of a peer's directory; all zero if there is none. */
+struct run_mark history_peer_mark(const struct history *h, node_id node,
+                                  const struct uuid *directory);
+/* A peer reports its current run. That replaces the mark of another run only if
+ * the peer has `checked` that mark. True: the history has changed. */
+bool history_peer_runs(struct history *h, const struct history_peer *peer,
+                       const struct run_mark *checked);
+/* More progress of a run that is already known. True: the history has changed.
+ */
+bool history_peer_advanced(struct history *h, node_id node, uint64_t id,
+                           uint64_t progress);
+
+void run_mark_put(struct buffer *out, const struct run_mark *mark);
+struct run_mark run_mark_get(struct reader *r);
+void history_encode(const struct history *h, struct buffer *out);
+/* False, with `out` all zero: the bytes are corrupt. */
+bool history_decode(const uint8_t *bytes, size_t size, struct history *out);
+
+#endif

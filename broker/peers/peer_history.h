@@ -1,0 +1,39 @@
+/* Detects a data directory that was rolled back to a backup or a snapshot.
+ *
+ * Every broker stores the last run of each peer and its progress
+ * (run_history.h). A broker asks each peer it connects to for that mark. If its
+ * own history does not cover the mark, its replicas do not vote until they have
+ * caught up (raft/recovery/rollback.h). A peer replaces the mark only after the
+ * broker has durably recorded the result, so a crash at any point loses no
+ * evidence.
+ *
+ * All functions run on shard 0, except peer_history_advanced. */
+#ifndef BROKER_PEERS_PEER_HISTORY_H
+#define BROKER_PEERS_PEER_HISTORY_H
+
+#include "broker/disk/run_history.h"
+
+struct broker;
+
+/* Reads the file, once all shards are open. False after broker_fail. */
+bool peer_history_open(struct broker *b);
+/* Sends a request to each connected peer that has none in flight. */
+void peer_history_ask(struct broker *b);
+/* Every connected peer has answered, and a rollback that was found is on disk.
+ */
+bool peer_history_is_checked(const struct broker *b);
+/* The file has this run, and every rollback that was found. */
+bool peer_history_is_on_disk(const struct broker *b);
+/* A peer connected or went down. */
+void peer_history_peer_changed(struct broker *b, bool up);
+/* As transport_ops.peer_advanced; from any shard. */
+void peer_history_advanced(struct broker *b, node_id node, uint64_t id,
+                           uint64_t progress);
+/* Sends no more requests and writes the file a last time. */
+void peer_history_stop(struct broker *b);
+bool peer_history_is_writing(const struct broker *b);
+void peer_history_free(struct broker *b);
+/* NULL before peer_history_open. */
+const struct history *peer_history_current(const struct broker *b);
+
+#endif

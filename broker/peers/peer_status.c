@@ -1,0 +1,450 @@
+/* This broker's word and those of others (peer_status.h). Every shard tells the
+ * first one of the partitions it leads; that one answers the others, asks them,
+ * and gives every shard the view that comes of it. */
+#include "broker/peers/peer_status.h"
+
+#include <string.h>
+#include <utlist.h>
+
+#include "base/env/disk_space.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "broker/broker_impl.h"
+#include "broker/health.h"
+#include "broker/shard/copy_rate.h"
+#include "metadata/codec.h"
+
+#define TICK_MS 100
+#define ASK_TICKS 2
+#define ASK_TIMEOUT_MS 1000
+/* What a broker said counts on when it is gone, until those that lead instead
+ * are heard. */
+#define GONE_MS 1000
+#define FORMAT 1
+#define HEAD_BYTES 9
+
+/* Another broker, on the first shard. */
+struct neighbour {
+    struct neighbour *prev, *next;
+    struct standing_desk *desk;
+    node_id node;
+    struct rpc_call call;
+    bool asking, reached, silent, spoke;
+    uint64_t gone_ms;
+    struct standing_word word;
+};
+
+struct standing_desk {
+    struct broker *broker;
+    struct neighbour *neighbours;
+    struct standing_word *parts; /* of our own shards */
+    struct standing_word own;
+    bool own_changed, changed;
+    uint32_t ticks;
+};
+
+struct standing_teller {
+    struct broker_shard *shard;
+    struct env_timer timer;
+    uint64_t version; /* of what was told last */
+    bool told;
+};
+
+/* ---- the view, given to every shard -------------------------------------- */
+struct view_post {
+    struct env_post post;
+    struct broker_shard *shard;
+    struct standing_view *view;
+};
+
+static void take_view(struct broker_shard *s, struct standing_view *view)
+{
+    bool disks = standing_any_full(s->standing) || standing_any_full(view);
+    standing_view_unref(s->standing);
+    s->standing = view;
+    if (disks && s->host != NULL && !s->closing) {
+        shard_relieve(s);
+    }
+}
+
+static void view_arrived(struct env_post *post)
+{
+    struct view_post *news = post->arg;
+    take_view(news->shard, news->view);
+    mem_free(news);
+}
+
+static void publish(struct broker *b, const struct standing_broker *brokers,
+                    int n)
+{
+    struct standing_view *view = standing_view_new(brokers, n);
+    for (unsigned i = 1; i < b->options.n_shards; i++) {
+        struct view_post *news = mem_zalloc(sizeof *news);
+        news->post = (struct env_post){.cb = view_arrived, .arg = news};
+        news->shard = b->shards[i];
+        news->view = standing_view_ref(view);
+        env_post(b->shards[i]->env, &news->post);
+    }
+    take_view(b->shards[0], view);
+}
+
+static void publish_all(struct standing_desk *desk)
+{
+    struct neighbour *other = NULL;
+    int n = 1;
+    DL_COUNT(desk->neighbours, other, n);
+    struct standing_broker *all = mem_zalloc(((size_t)n + 1) * sizeof *all);
+    all[0] = (struct standing_broker){
+        .node = broker_node(desk->broker), .reached = true, .word = &desk->own};
+    n = 1;
+    DL_FOREACH(desk->neighbours, other)
+    {
+        all[n++] = (struct standing_broker){
+            .node = other->node,
+            .reached = other->reached,
+            .silent = other->silent,
+            .word = other->spoke ? &other->word : NULL};
+    }
+    publish(desk->broker, all, n);
+    mem_free(all);
+}
+
+/* ---- our own word -------------------------------------------------------- */
+static void own_renew(struct standing_desk *desk)
+{
+    struct broker *b = desk->broker;
+    struct neighbour *other = NULL;
+    uint64_t version = desk->own.version + 1;
+    standing_word_free(&desk->own);
+    desk->own.version = version;
+    desk->own.full = data_dirs_any_full(b->dirs);
+    desk->own.slow = pace_is_slow(b);
+    desk->own.busy = pace_is_busy(b);
+    DL_FOREACH(desk->neighbours, other)
+    {
+        if (other->reached) {
+            standing_nodes_add(&desk->own.reaches, other->node);
+        }
+    }
+    for (unsigned i = 0; i < b->options.n_shards; i++) {
+        const struct standing_word *part = &desk->parts[i];
+        for (int k = 0; k < part->n_lags; k++) {
+            const struct standing_lag *lag = &part->lags[k];
+            standing_word_add(&desk->own, &lag->id, lag->nodes, lag->n);
+        }
+        for (int k = 0; k < part->vague.n; k++) {
+            standing_nodes_add(&desk->own.vague, part->vague.nodes[k]);
+        }
+    }
+}
+
+static void serve(void *arg, struct rpc_request *request, node_id from,
+                  const uint8_t *body, size_t size)
+{
+    struct standing_desk *desk = arg;
+    struct reader r = codec_reader(body, size);
+    struct buffer b = {0};
+    (void)from;
+    if (codec_get_u8(&r) != FORMAT) {
+        rpc_respond(request, ERR_UNSUPPORTED, NULL, 0);
+        return;
+    }
+    uint64_t known = codec_get_u64(&r);
+    if (!codec_ok(&r)) {
+        rpc_respond(request, ERR_INVALID, NULL, 0);
+        return;
+    }
+    standing_word_encode(&desk->own, &b);
+    rpc_respond(request, ERR_OK, b.data,
+                known == desk->own.version ? HEAD_BYTES : b.size);
+    buffer_free(&b);
+}
+
+/* ---- others' words ------------------------------------------------------- */
+static struct neighbour *neighbour_find(struct standing_desk *desk,
+                                        node_id node)
+{
+    struct neighbour *other = NULL;
+    DL_FOREACH(desk->neighbours, other)
+    {
+        if (other->node == node) {
+            return other;
+        }
+    }
+    return NULL;
+}
+
+static void neighbour_forget_word(struct neighbour *other)
+{
+    standing_word_free(&other->word);
+    other->spoke = false;
+    other->desk->changed = true;
+}
+
+static void desk_turn(struct standing_desk *desk);
+
+static void answered(struct rpc_call *call, enum err status,
+                     const uint8_t *body, size_t size)
+{
+    struct neighbour *other = call->arg;
+    struct standing_word word;
+    other->asking = false;
+    if (status == ERR_UNSUPPORTED && !other->silent) {
+        other->silent = other->desk->changed = true;
+    } else if (status == ERR_OK && !(size == HEAD_BYTES && other->spoke) &&
+               standing_word_decode(body, size, &word) == ERR_OK) {
+        standing_word_free(&other->word);
+        other->word = word;
+        other->spoke = other->desk->changed = true;
+    }
+    desk_turn(other->desk);
+}
+
+static void ask(struct neighbour *other)
+{
+    struct buffer b = {0};
+    if (other->asking || !other->reached || other->silent) {
+        return;
+    }
+    codec_put_u8(&b, FORMAT);
+    codec_put_u64(&b, other->spoke ? other->word.version : 0);
+    other->asking = true;
+    other->call.cb = answered;
+    other->call.arg = other;
+    transport_call(other->desk->broker->shards[0]->transport, other->node,
+                   RPC_STANDING, b.data, b.size, ASK_TIMEOUT_MS, &other->call);
+    buffer_free(&b);
+}
+
+static void neighbour_reached(struct neighbour *other, bool reached)
+{
+    struct standing_desk *desk = other->desk;
+    if (other->reached == reached) {
+        return;
+    }
+    other->reached = reached;
+    other->silent = false;
+    other->gone_ms = env_now_ms(desk->broker->env);
+    desk->own_changed = true;
+    if (reached) {
+        neighbour_forget_word(other); /* it may be another incarnation's */
+        ask(other);
+    }
+}
+
+/* ---- the first shard's tick ---------------------------------------------- */
+static void neighbour_free(struct neighbour *other)
+{
+    struct standing_desk *desk = other->desk;
+    transport_cancel(desk->broker->shards[0]->transport, &other->call);
+    neighbour_forget_word(other);
+    DL_DELETE(desk->neighbours, other);
+    mem_free(other);
+}
+
+/* Those that the metadata name. */
+static void meet_all(struct standing_desk *desk)
+{
+    const struct broker_shard *s = desk->broker->shards[0];
+    const struct image_broker *const *brokers = NULL;
+    struct neighbour *other = NULL;
+    struct neighbour *next = NULL;
+    int n = image_brokers(s->image, &brokers);
+    DL_FOREACH_SAFE(desk->neighbours, other, next)
+    {
+        if (image_broker(s->image, other->node) == NULL) {
+            neighbour_free(other);
+            desk->own_changed = true;
+        }
+    }
+    for (int i = 0; i < n; i++) {
+        node_id node = brokers[i]->node;
+        if (node == broker_node(desk->broker)) {
+            continue;
+        }
+        other = neighbour_find(desk, node);
+        if (other == NULL) {
+            other = mem_zalloc(sizeof *other);
+            other->desk = desk;
+            other->node = node;
+            DL_APPEND(desk->neighbours, other);
+            desk->changed = true;
+        }
+        neighbour_reached(other, transport_peer_is_up(s->transport, node));
+    }
+}
+
+static void desk_turn(struct standing_desk *desk)
+{
+    if (desk->own_changed) {
+        own_renew(desk);
+        desk->own_changed = false;
+        desk->changed = true;
+    }
+    if (desk->changed) {
+        desk->changed = false;
+        publish_all(desk);
+    }
+}
+
+static void desk_tick(struct standing_desk *desk)
+{
+    struct neighbour *other = NULL;
+    uint64_t now = env_now_ms(desk->broker->env);
+    meet_all(desk);
+    desk->own_changed =
+        desk->own_changed ||
+        desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
+        desk->own.slow != pace_is_slow(desk->broker) ||
+        desk->own.busy != pace_is_busy(desk->broker);
+    desk->ticks++;
+    DL_FOREACH(desk->neighbours, other)
+    {
+        if (desk->ticks % ASK_TICKS == 0) {
+            ask(other);
+        }
+        if (!other->reached && other->spoke &&
+            now - other->gone_ms >= GONE_MS) {
+            neighbour_forget_word(other);
+        }
+    }
+    desk_turn(desk);
+    health_look(desk->broker);
+}
+
+void standing_meet(struct broker *b)
+{
+    if (b->standing != NULL) {
+        meet_all(b->standing);
+        desk_turn(b->standing);
+    }
+}
+
+void standing_peer_changed(struct broker *b, node_id node, bool up)
+{
+    struct neighbour *other =
+        b->standing == NULL ? NULL : neighbour_find(b->standing, node);
+    if (other != NULL) {
+        neighbour_reached(other, up);
+        desk_turn(b->standing);
+    }
+}
+
+/* ---- every shard tells the first ----------------------------------------- */
+struct part_post {
+    struct env_post post;
+    struct broker_shard *shard; /* whose part it is */
+    struct standing_word part;
+};
+
+static void part_arrived(struct env_post *post)
+{
+    struct part_post *news = post->arg;
+    struct standing_desk *desk = news->shard->broker->standing;
+    if (desk != NULL) {
+        struct standing_word *part = &desk->parts[news->shard->index];
+        standing_word_free(part);
+        *part = news->part;
+        desk->own_changed = true;
+    } else {
+        standing_word_free(&news->part);
+    }
+    mem_free(news);
+}
+
+static void add_lag(void *arg, const struct partition_id *id,
+                    const node_id *nodes, int n)
+{
+    struct standing_word *part = arg;
+    if (!partition_id_equal(id, &GROUP_METADATA)) {
+        standing_word_add(part, id, nodes, n);
+    }
+}
+
+static void tell(struct standing_teller *teller)
+{
+    struct broker_shard *s = teller->shard;
+    struct part_post *news = mem_zalloc(sizeof *news);
+    news->post = (struct env_post){.cb = part_arrived, .arg = news};
+    news->shard = s;
+    shard_offline_tell(s, &news->part);
+    raft_host_each_lagging(s->host, add_lag, &news->part);
+    if (s->index == 0) {
+        part_arrived(&news->post);
+    } else {
+        env_post(s->broker->env, &news->post);
+    }
+}
+
+static void teller_tick(struct env_timer *timer)
+{
+    struct standing_teller *teller = timer->arg;
+    struct broker_shard *s = teller->shard;
+    uint64_t version =
+        raft_host_lagging_version(s->host) + shard_offline_version(s);
+    if (!teller->told || teller->version != version) {
+        teller->told = true;
+        teller->version = version;
+        tell(teller);
+    }
+    if (s->index == 0) {
+        desk_tick(s->broker->standing);
+    }
+    env_timer_start(timer, TICK_MS);
+}
+
+static struct standing_desk *desk_new(struct broker *b)
+{
+    struct standing_desk *desk = mem_zalloc(sizeof *desk);
+    desk->broker = b;
+    desk->parts = mem_zalloc(b->options.n_shards * sizeof *desk->parts);
+    desk->own.version = env_random(b->env) | 1; /* unlike an earlier start's */
+    desk->own_changed = true;
+    return desk;
+}
+
+void standing_start(struct broker_shard *s)
+{
+    struct standing_teller *teller = mem_zalloc(sizeof *teller);
+    teller->shard = s;
+    s->teller = teller;
+    if (s->index == 0) {
+        s->broker->standing = desk_new(s->broker);
+        transport_serve(s->transport, RPC_STANDING, serve, s->broker->standing);
+    }
+    env_timer_init(s->env, &teller->timer, teller_tick, teller);
+    env_timer_start(&teller->timer, TICK_MS);
+}
+
+void standing_stop(struct broker_shard *s)
+{
+    if (s->teller != NULL) {
+        env_timer_stop(&s->teller->timer);
+    }
+}
+
+static void desk_free(struct standing_desk *desk)
+{
+    while (desk->neighbours != NULL) {
+        neighbour_free(desk->neighbours);
+    }
+    for (unsigned i = 0; i < desk->broker->options.n_shards; i++) {
+        standing_word_free(&desk->parts[i]);
+    }
+    standing_word_free(&desk->own);
+    mem_free(desk->parts);
+    mem_free(desk);
+}
+
+void standing_free(struct broker_shard *s)
+{
+    standing_stop(s);
+    mem_free(s->teller);
+    s->teller = NULL;
+    standing_view_unref(s->standing);
+    s->standing = NULL;
+    if (s->index == 0 && s->broker->standing != NULL) {
+        desk_free(s->broker->standing);
+        s->broker->standing = NULL;
+    }
+}

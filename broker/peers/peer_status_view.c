@@ -1,0 +1,365 @@
+/* Words of brokers, their bytes, and the view that comes of them: pure. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/mem.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/codec.h"
+
+#define FORMAT 1
+#define LAG_BYTES_MIN 21
+
+/* ---- words --------------------------------------------------------------- */
+bool standing_nodes_have(const struct standing_nodes *nodes, node_id node)
+{
+    for (int i = 0; i < nodes->n; i++) {
+        if (nodes->nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void standing_nodes_add(struct standing_nodes *nodes, node_id node)
+{
+    if (standing_nodes_have(nodes, node)) {
+        return;
+    }
+    nodes->nodes = mem_realloc(nodes->nodes,
+                               (size_t)(nodes->n + 1) * sizeof *nodes->nodes);
+    nodes->nodes[nodes->n++] = node;
+}
+
+void standing_word_free(struct standing_word *word)
+{
+    mem_free(word->reaches.nodes);
+    mem_free(word->vague.nodes);
+    mem_free(word->lags);
+    memset(word, 0, sizeof *word);
+}
+
+/* Grown by doubling: its size is the next power of two. */
+static struct standing_lag *lag_new(struct standing_word *word)
+{
+    int n = word->n_lags;
+    if ((n & (n - 1)) == 0) {
+        size_t size = n == 0 ? 1 : 2 * (size_t)n;
+        word->lags = mem_realloc(word->lags, size * sizeof *word->lags);
+    }
+    word->n_lags++;
+    return &word->lags[n];
+}
+
+void standing_word_add(struct standing_word *word,
+                       const struct partition_id *id, const node_id *nodes,
+                       int n)
+{
+    ASSERT(n > 0 && n <= GROUP_REPLICAS_MAX);
+    if (word->n_lags < LIMIT_STANDING_LAGS) {
+        struct standing_lag *lag = lag_new(word);
+        *lag = (struct standing_lag){.id = *id, .n = n};
+        memcpy(lag->nodes, nodes, (size_t)n * sizeof *nodes);
+        return;
+    }
+    for (int i = 0; i < n; i++) {
+        standing_nodes_add(&word->vague, nodes[i]);
+    }
+}
+
+/* ---- bytes --------------------------------------------------------------- */
+static void put_nodes(struct buffer *b, const struct standing_nodes *nodes)
+{
+    codec_put_u32(b, (uint32_t)nodes->n);
+    for (int i = 0; i < nodes->n; i++) {
+        codec_put_i32(b, nodes->nodes[i]);
+    }
+}
+
+void standing_word_encode(const struct standing_word *word, struct buffer *out)
+{
+    codec_put_u8(out, FORMAT);
+    codec_put_u64(out, word->version);
+    put_nodes(out, &word->reaches);
+    put_nodes(out, &word->vague);
+    codec_put_u32(out, (uint32_t)word->n_lags);
+    for (int i = 0; i < word->n_lags; i++) {
+        const struct standing_lag *lag = &word->lags[i];
+        codec_put_uuid(out, &lag->id.topic);
+        codec_put_i32(out, lag->id.partition);
+        codec_put_u8(out, (uint8_t)lag->n);
+        for (int k = 0; k < lag->n; k++) {
+            codec_put_i32(out, lag->nodes[k]);
+        }
+    }
+    codec_put_bool(out, word->full);
+    codec_put_bool(out, word->slow);
+    codec_put_bool(out, word->busy);
+}
+
+static void get_nodes(struct reader *r, struct standing_nodes *out)
+{
+    uint32_t n = codec_get_count(r, sizeof(node_id), LIMIT_PEERS);
+    for (uint32_t i = 0; i < n && codec_ok(r); i++) {
+        standing_nodes_add(out, codec_get_i32(r));
+    }
+}
+
+static void get_lag(struct reader *r, struct standing_word *out)
+{
+    node_id nodes[GROUP_REPLICAS_MAX];
+    struct partition_id id;
+    id.topic = codec_get_uuid(r);
+    id.partition = codec_get_i32(r);
+    int n = codec_get_u8(r);
+    if (n < 1 || n > GROUP_REPLICAS_MAX) {
+        r->bad = true;
+        return;
+    }
+    for (int i = 0; i < n; i++) {
+        nodes[i] = codec_get_i32(r);
+    }
+    if (codec_ok(r)) {
+        standing_word_add(out, &id, nodes, n);
+    }
+}
+
+enum err standing_word_decode(const uint8_t *in, size_t size,
+                              struct standing_word *out)
+{
+    struct reader r = codec_reader(in, size);
+    memset(out, 0, sizeof *out);
+    r.bad = codec_get_u8(&r) != FORMAT;
+    out->version = codec_get_u64(&r);
+    get_nodes(&r, &out->reaches);
+    get_nodes(&r, &out->vague);
+    uint32_t n = codec_get_count(&r, LAG_BYTES_MIN, LIMIT_STANDING_LAGS);
+    for (uint32_t i = 0; i < n && codec_ok(&r); i++) {
+        get_lag(&r, out);
+    }
+    out->full = codec_get_bool(&r);
+    out->slow = r.left > 0 && codec_get_bool(&r);
+    out->busy = r.left > 0 && codec_get_bool(&r);
+    if (!codec_ok(&r)) {
+        standing_word_free(out);
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+/* ---- the view ------------------------------------------------------------ */
+struct view_broker {
+    node_id node;
+    bool gone, reached, silent, heard, full;
+    struct standing_nodes vague;
+};
+
+struct standing_view {
+    atomic_int refs;
+    int n_brokers, n_lags;
+    bool any_full, any_slow, any_busy;
+    struct view_broker *brokers;
+    struct standing_lag *lags; /* of all, sorted by partition */
+};
+
+/* By somebody who was asked, or may be: an older release is not. */
+static bool anybody_reaches(const struct standing_broker *brokers, int n,
+                            node_id node)
+{
+    for (int i = 0; i < n; i++) {
+        const struct standing_broker *b = &brokers[i];
+        if (b->node == node ? b->reached
+                            : b->reached && (b->word == NULL ||
+                                             standing_nodes_have(
+                                                 &b->word->reaches, node))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int compare_lags(const void *a, const void *b)
+{
+    const struct standing_lag *x = a;
+    const struct standing_lag *y = b;
+    return memcmp(&x->id, &y->id, sizeof x->id);
+}
+
+static void add_lags(struct standing_view *view,
+                     const struct standing_broker *b)
+{
+    for (int i = 0; i < b->word->n_lags; i++) {
+        struct standing_lag *lag = &view->lags[view->n_lags++];
+        *lag = b->word->lags[i];
+        lag->offline = lag->n == 1 && lag->nodes[0] == b->node;
+    }
+}
+
+static void fill_broker(struct view_broker *out,
+                        const struct standing_broker *brokers, int n, int i,
+                        bool majority)
+{
+    const struct standing_broker *b = &brokers[i];
+    out->node = b->node;
+    out->reached = b->reached;
+    out->silent = b->silent;
+    out->heard = b->word != NULL;
+    out->full = b->word != NULL && b->word->full;
+    out->gone = majority && !anybody_reaches(brokers, n, b->node);
+    for (int k = 0; b->word != NULL && k < b->word->vague.n; k++) {
+        standing_nodes_add(&out->vague, b->word->vague.nodes[k]);
+    }
+}
+
+struct standing_view *standing_view_new(const struct standing_broker *brokers,
+                                        int n)
+{
+    struct standing_view *view = mem_zalloc(sizeof *view);
+    size_t n_lags = 0;
+    int reached = 0;
+    for (int i = 0; i < n; i++) {
+        reached += brokers[i].reached;
+        n_lags += brokers[i].word != NULL ? (size_t)brokers[i].word->n_lags : 0;
+    }
+    atomic_init(&view->refs, 1);
+    view->n_brokers = n;
+    view->brokers = mem_zalloc((size_t)n * sizeof *view->brokers);
+    view->lags = mem_zalloc(n_lags * sizeof *view->lags);
+    for (int i = 0; i < n; i++) {
+        fill_broker(&view->brokers[i], brokers, n, i, reached > n / 2);
+        view->any_full = view->any_full || view->brokers[i].full;
+        if (brokers[i].word != NULL) {
+            view->any_slow = view->any_slow || brokers[i].word->slow;
+            view->any_busy = view->any_busy || brokers[i].word->busy;
+            add_lags(view, &brokers[i]);
+        }
+    }
+    if (view->n_lags > 0) {
+        qsort(view->lags, (size_t)view->n_lags, sizeof *view->lags,
+              compare_lags);
+    }
+    return view;
+}
+
+struct standing_view *standing_view_ref(struct standing_view *view)
+{
+    atomic_fetch_add(&view->refs, 1);
+    return view;
+}
+
+void standing_view_unref(struct standing_view *view)
+{
+    if (view == NULL || atomic_fetch_sub(&view->refs, 1) > 1) {
+        return;
+    }
+    for (int i = 0; i < view->n_brokers; i++) {
+        mem_free(view->brokers[i].vague.nodes);
+    }
+    mem_free(view->brokers);
+    mem_free(view->lags);
+    mem_free(view);
+}
+
+static const struct view_broker *find(const struct standing_view *view,
+                                      node_id node)
+{
+    for (int i = 0; view != NULL && i < view->n_brokers; i++) {
+        if (view->brokers[i].node == node) {
+            return &view->brokers[i];
+        }
+    }
+    return NULL;
+}
+
+bool standing_is_gone(const struct standing_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->gone;
+}
+
+bool standing_is_reached(const struct standing_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->reached;
+}
+
+bool standing_is_full(const struct standing_view *view, node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL && b->full;
+}
+
+bool standing_any_full(const struct standing_view *view)
+{
+    return view != NULL && view->any_full;
+}
+
+bool standing_any_slow(const struct standing_view *view)
+{
+    return view != NULL && view->any_slow;
+}
+
+bool standing_any_busy(const struct standing_view *view)
+{
+    return view != NULL && view->any_busy;
+}
+
+/* The first one that is not before `id`. */
+static int lower_bound(const struct standing_view *view,
+                       const struct partition_id *id)
+{
+    int from = 0, to = view->n_lags;
+    while (from < to) {
+        int at = from + (to - from) / 2;
+        if (memcmp(&view->lags[at].id, id, sizeof *id) < 0) {
+            from = at + 1;
+        } else {
+            to = at;
+        }
+    }
+    return from;
+}
+
+static bool lags(const struct standing_view *view,
+                 const struct partition_id *id, node_id node)
+{
+    for (int i = lower_bound(view, id);
+         i < view->n_lags && partition_id_equal(&view->lags[i].id, id); i++) {
+        for (int k = 0; k < view->lags[i].n; k++) {
+            if (view->lags[i].nodes[k] == node) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool standing_is_offline(const struct standing_view *view,
+                         const struct partition_id *id, node_id node)
+{
+    if (view == NULL) {
+        return false;
+    }
+    for (int i = lower_bound(view, id);
+         i < view->n_lags && partition_id_equal(&view->lags[i].id, id); i++) {
+        if (view->lags[i].offline && view->lags[i].nodes[0] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool standing_is_in_sync(const struct standing_view *view,
+                         const struct partition_id *id, node_id leader,
+                         node_id node)
+{
+    const struct view_broker *l = find(view, leader);
+    if (standing_is_gone(view, node) || standing_is_offline(view, id, node)) {
+        return false;
+    }
+    if (l == NULL || l->silent || node == leader) {
+        return true;
+    }
+    return l->heard && !standing_nodes_have(&l->vague, node) &&
+           !lags(view, id, node);
+}

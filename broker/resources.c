@@ -1,0 +1,179 @@
+#include "broker/resources.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "broker/broker.h"
+#include "broker/memory.h"
+
+#define MIB ((int64_t)1 << 20)
+
+/* Of the memory, in eighths: what the broker's bounds come to, and idle
+ * connections. The rest is for partitions, sockets and the cache of files. */
+#define BOUNDS_EIGHTHS 5
+#define CONNECTIONS_EIGHTHS 1
+
+/* Descriptors of a shard besides files of segments: its loop and locks, what
+ * works have open for a moment, and connections with other brokers. */
+#define SHARD_DESCRIPTORS 64
+/* Those of the process. */
+#define PROCESS_DESCRIPTORS 32
+/* At least so many streams are let in, whatever becomes of files. */
+#define STREAMS_LEAST 32
+
+/* ---- memory -------------------------------------------------------------- */
+#define PEER_QUEUE_LEAST (8 * MIB)
+
+/* Keys that bound memory, what each needs at least to be of use, and how many
+ * of the largest batch it must hold. */
+static const struct {
+    const char *key;
+    int64_t least;
+    int64_t batches;
+} fitted[] = {
+    {"log.buffer.bytes", 32 * MIB, 4},
+    {"request.memory.bytes", 16 * MIB, 2},
+    {"read.memory.bytes", 8 * MIB, 2},
+    {"peer.queue.bytes", PEER_QUEUE_LEAST, 2},
+    {"socket.request.max.bytes", 16 * MIB, 2},
+};
+enum { N_FITTED = sizeof fitted / sizeof *fitted, STEPS = 16 };
+
+static bool memory_is_there(const struct machine *m,
+                            const struct broker_config *c, unsigned n_shards)
+{
+    return memory_bound(c, n_shards, memory_peers(c), 0, 0) <=
+           m->memory / 8 * BOUNDS_EIGHTHS;
+}
+
+/* Of the default so many STEPS, but what it needs. */
+static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
+{
+    char text[32], why[256];
+    int64_t least =
+        fitted[i].batches * broker_config_int(c, "message.max.bytes");
+    int64_t value = whole / STEPS * steps;
+    least = least > fitted[i].least ? least : fitted[i].least;
+    value = value > least ? value : least;
+    value = value < whole ? value : whole;
+    snprintf(text, sizeof text, "%" PRId64, value);
+    enum err e =
+        broker_config_set(c, fitted[i].key, text, "the memory that there is",
+                          NULL, why, sizeof why);
+    ASSERT(e == ERR_OK); /* the default would be allowed, too */
+}
+
+static void memory_fit(const struct machine *m, struct broker_config *c,
+                       unsigned n_shards)
+{
+    int64_t whole[N_FITTED];
+    for (int i = 0; i < N_FITTED; i++) {
+        whole[i] = broker_config_is_set(c, fitted[i].key)
+                       ? -1
+                       : broker_config_int(c, fitted[i].key);
+    }
+    for (int steps = STEPS - 1; steps > 0 && !memory_is_there(m, c, n_shards);
+         steps--) {
+        for (int i = 0; i < N_FITTED; i++) {
+            if (whole[i] >= 0) {
+                fit_one(c, i, whole[i], steps);
+            }
+        }
+    }
+    if (!memory_is_there(m, c, n_shards)) {
+        log_warn("server",
+                 "this broker may take more memory than it should of what "
+                 "there is: give it more, fewer `shards`, or lower "
+                 "log.buffer.bytes, request.memory.bytes and read.memory.bytes "
+                 "bytes_max=%" PRIu64 " bytes_there=%" PRIu64,
+                 memory_bound(c, n_shards, memory_peers(c), 0, 0), m->memory);
+    }
+}
+
+/* ---- descriptors --------------------------------------------------------- */
+/* All but those of segments and streams. */
+static uint64_t descriptors_fixed(const struct broker_config *c,
+                                  unsigned n_shards)
+{
+    uint64_t logs = (uint64_t)(broker_config_int(c, "wal.bytes.max") /
+                               broker_config_int(c, "wal.file.bytes"));
+    return PROCESS_DESCRIPTORS + n_shards * (SHARD_DESCRIPTORS + logs);
+}
+
+/* Segments get a quarter at most. */
+static void descriptors_fit(const struct machine *m, struct broker_config *c,
+                            unsigned n_shards)
+{
+    char text[32], why[256];
+    uint64_t most = m->descriptors / 4 / n_shards;
+    most = most < 16 ? 16 : most; /* as the key has it */
+    if (broker_config_is_set(c, "open.files.max") ||
+        (uint64_t)broker_config_int(c, "open.files.max") <= most) {
+        return;
+    }
+    snprintf(text, sizeof text, "%" PRIu64, most);
+    enum err e =
+        broker_config_set(c, "open.files.max", text, "the limit of open files",
+                          NULL, why, sizeof why);
+    ASSERT(e == ERR_OK);
+}
+
+uint64_t machine_streams(const struct machine *m, const struct broker_config *c,
+                         unsigned n_shards, const char **why)
+{
+    uint64_t files =
+        descriptors_fixed(c, n_shards) +
+        n_shards * (uint64_t)broker_config_int(c, "open.files.max");
+    uint64_t left = m->descriptors > files ? m->descriptors - files : 0;
+    uint64_t room = m->memory / 8 * CONNECTIONS_EIGHTHS / memory_connection(c);
+    uint64_t n = left < room ? left : room;
+    *why = left < room
+               ? "too many open files, the rest is for data: raise their limit "
+                 "(ulimit -n, LimitNOFILE of a unit)"
+               : "there is no memory for more of them; give this broker more";
+    return n > STREAMS_LEAST ? n : STREAMS_LEAST;
+}
+
+uint32_t machine_strangers(uint64_t descriptors)
+{
+    uint64_t n = descriptors / 16;
+    n = n < LIMIT_PEER_STRANGERS ? n : LIMIT_PEER_STRANGERS;
+    return n > STREAMS_LEAST ? (uint32_t)n : STREAMS_LEAST;
+}
+
+/* ---- all of it ----------------------------------------------------------- */
+/* A container may have all processors of a large machine, and little memory. */
+static int64_t shards_that_fit(const struct machine *m,
+                               const struct broker_config *c)
+{
+    uint64_t room = m->memory / 8 * BOUNDS_EIGHTHS;
+    uint64_t common =
+        MEMORY_PROCESS + (uint64_t)(2 * PEER_QUEUE_LEAST) * memory_peers(c);
+    uint64_t n = room > common ? (room - common) / MEMORY_SHARD_LEAST : 0;
+    n = n < m->processors / 2 ? n : m->processors / 2;
+    return n > 0 ? (int64_t)n : 1;
+}
+
+unsigned machine_shards(const struct machine *m, const struct broker_config *c,
+                        unsigned n_data)
+{
+    int64_t n = broker_config_int(c, "shards");
+    int64_t fit = shards_that_fit(m, c);
+    if (n == 0) {
+        bool too_many =
+            n_data > fit && m->memory / 8 * BOUNDS_EIGHTHS / n_data <
+                                (uint64_t)MEMORY_SHARD_LEAST;
+        n = n_data > 0 && !too_many ? n_data : fit;
+    }
+    return (unsigned)(n > BROKER_SHARDS_MAX ? BROKER_SHARDS_MAX : n);
+}
+
+void machine_fit(const struct machine *m, struct broker_config *c,
+                 unsigned n_shards)
+{
+    memory_fit(m, c, n_shards);
+    descriptors_fit(m, c, n_shards);
+}

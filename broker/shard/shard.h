@@ -1,0 +1,135 @@
+/* One shard of a broker as the handlers see it, and how work is carried to the
+ * shard that owns a partition and back. */
+#ifndef BROKER_SHARD_SHARD_H
+#define BROKER_SHARD_SHARD_H
+
+#include "base/hash.h"
+#include "coordinator/coordinator.h"
+#include "coordinator/txn/transactions.h"
+#include "broker/broker.h"
+
+struct broker_shard;
+
+struct shard_partition {
+    struct partition_id id; /* key */
+    replica_id replica;
+    struct partition *partition;
+    struct broker_shard *shard;
+    /* it is to go on alone, and nobody leads it since; 0: somebody does */
+    uint64_t unled_ms;
+    struct replicated_topic *log; /* a coordinator's state; or NULL */
+    int dir;                      /* of broker/disk/data_dirs.h */
+    bool handed_over; /* while stopping, or the directory has failed */
+    UT_hash_handle hh;
+};
+
+/* The newest leader of a partition that this broker knows by itself; newer
+ * than what the metadata recorded, or equal. */
+struct shard_leader {
+    struct partition_id id; /* key */
+    node_id leader;
+    int32_t epoch;
+    UT_hash_handle hh;
+};
+
+struct broker_shard {
+    struct broker *broker;
+    unsigned index;
+    struct env *env;
+    struct transport *transport;
+    struct raft_host *host;
+    struct partition_shard *partitions_of;
+    struct shard_disks *disks;
+    struct relocating *relocating; /* between directories; oldest first */
+    struct image *own_image;       /* shards > 0 */
+    const struct image *image;     /* what the handlers read */
+    struct coordinator *coordinator;
+    struct transactions *transactions;
+    struct transaction_calls *transaction_calls;
+    struct shard_partition *partitions; /* uthash */
+    struct shard_leader *leaders;       /* uthash */
+    struct {                            /* the broker that went down last */
+        node_id node;
+        uint64_t until_ms; /* clients have asked who leads instead by then */
+    } failover;
+    struct past_traffic *past_traffic; /* uthash */
+    struct standing_view *standing;    /* NULL: nothing is known yet */
+    struct standing_teller *teller;
+    struct shard_pace *pace;
+    /* partitions to be opened or deleted, oldest first */
+    struct shard_opening *opening;
+    struct env_timer opening_timer;
+    uint64_t opening_ms;     /* when the last of them were, and */
+    int32_t opening_done;    /* how many in that millisecond */
+    int32_t n_gone;          /* deleted since memory was given back */
+    struct env_post *opened; /* shard_partitions_when_open */
+    bool caught_up; /* the image is as new as the cluster was at the start */
+    bool postponed; /* replicas to be made then */
+    bool closing;   /* no more of them */
+    struct env_timer members_timer; /* while replicas change */
+    struct orphans *orphans;        /* that could not be removed yet */
+    struct shard_clients *clients;  /* the front's */
+    bool up, stopped;
+};
+
+unsigned broker_n_shards(const struct broker *b);
+struct broker_shard *broker_shard(const struct broker *b, unsigned index);
+/* As the broker was started with it, for what counts until its end. */
+const struct broker_config *broker_static_config(const struct broker *b);
+/* As it is now, for what can be changed while the broker runs; valid until the
+ * end of the turn. On any shard. */
+const struct broker_config *broker_current_config(const struct broker *b);
+/* Changes go through here on shard 0 only; use shard_task to get there. */
+struct metadata *broker_metadata(const struct broker *b);
+/* What the front made for all shards. */
+void *broker_front_shared(const struct broker *b);
+node_id broker_node(const struct broker *b);
+/* Where the broker keeps its data; NULL until it has looked at them. */
+struct data_dirs;
+struct data_dirs *broker_data_dirs(const struct broker *b);
+/* The first of them, which has its log. */
+const char *broker_data_dir(const struct broker *b);
+/* Newest known controller, readable on every shard. */
+node_id broker_controller(const struct broker *b);
+
+/* Fetches of some shard of the broker are short of memory. */
+bool shard_is_short(struct broker_shard *s);
+/* NULL: no replica of it is on this broker. On its own shard only. */
+struct partition *shard_find_partition(struct broker_shard *s,
+                                       const struct partition_id *id);
+/* Registered, and neither fenced nor certainly gone. */
+bool shard_broker_is_up(const struct broker_shard *s, node_id node);
+/* Is the replica in sync, as Kafka means it? Its leader says so. */
+bool shard_replica_is_in_sync(const struct broker_shard *s,
+                              const struct partition_id *id, node_id leader,
+                              node_id replica);
+/* Why a partition that is led here takes no records of clients: disks are full.
+ * A sentence, or NULL. `shard` is a struct broker_shard; on its own thread. */
+const char *shard_refuses_records(void *shard, const struct partition_id *id);
+/* Leader and epoch to tell clients: the newer of recorded and known here. */
+void shard_leader_of(const struct broker_shard *s,
+                     const struct image_topic *topic, int32_t partition,
+                     node_id *leader, int32_t *epoch);
+/* True if the partition has no leader because a broker has just failed, and
+ * enough replicas are reachable to elect another. */
+bool shard_expects_leader(const struct broker_shard *s,
+                          const struct image_topic *topic, int32_t partition);
+
+/* Carries work to another shard and back. `start` runs on `to`, at once when
+ * it is the home shard; when the work is done it calls shard_task_end, and
+ * `finish` runs at home (at once when it is the same shard). Input must not
+ * change meanwhile. */
+struct shard_task {
+    void (*start)(struct shard_task *task);
+    void (*finish)(struct shard_task *task);
+    void *arg;
+    struct broker_shard *home, *to;
+    struct env_post post; /* private */
+};
+void shard_task_begin(struct shard_task *task, struct broker_shard *home,
+                      struct broker_shard *to);
+void shard_task_end(struct shard_task *task);
+struct broker_shard *shard_owner(struct broker_shard *s,
+                                 const struct partition_id *id);
+
+#endif

@@ -1,0 +1,428 @@
+#include "broker/shard/shard_disks.h"
+
+#include "base/assert.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "broker/broker_impl.h"
+#include "broker/shard/traffic.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/placement/drain.h"
+#include "raft/host/disk.h"
+
+/* Leaderships are handed over for so long; whoever has none closes at once. */
+#define HAND_OVER_MS 2000
+#define POLL_MS 10
+/* In one turn: thousands at once would keep the loop from its peers. */
+#define AT_ONCE 64
+/* Between two looks at each directory: a few system calls. */
+#define WATCH_MS 1000
+
+struct shard_disk {
+    struct raft_disk raft;
+    struct broker_shard *shard;
+    int dir;
+    uint64_t until_ms; /* it has failed: leaderships are handed over */
+};
+
+struct shard_offline {
+    struct partition_id id; /* key */
+    UT_hash_handle hh;
+};
+
+/* Known since the start; of the newest replica of a partition. */
+struct shard_moved {
+    struct partition_id id; /* key */
+    replica_id replica;
+    int dir;
+    UT_hash_handle hh;
+};
+
+/* Of the first shard: whether the directories are still there. */
+struct watch {
+    struct env_timer timer;
+    struct env_work work;
+    struct broker_shard *shard;
+    struct shard_disks *disks; /* NULL: freed while a worker looked */
+    bool looking, over;
+    enum err found[LIMIT_DATA_DIRS];
+};
+
+struct shard_disks {
+    struct watch *watch;
+    struct shard_moved *moved;
+    struct shard_disk *all; /* of each directory; the first is the log's */
+    struct shard_offline *offline;
+    uint64_t offline_version;
+    struct env_timer timer;
+};
+
+/* ---- offline ------------------------------------------------------------- */
+static struct shard_offline *offline_find(const struct broker_shard *s,
+                                          const struct partition_id *id)
+{
+    struct shard_offline *one = NULL;
+    HASH_FIND(hh, s->disks->offline, id, sizeof *id, one);
+    return one;
+}
+
+static void offline_add(struct broker_shard *s, const struct partition_id *id)
+{
+    if (offline_find(s, id) == NULL) {
+        struct shard_offline *one = mem_zalloc(sizeof *one);
+        one->id = *id;
+        HASH_ADD(hh, s->disks->offline, id, sizeof one->id, one);
+        s->disks->offline_version++;
+        data_dirs_offline(s->broker->dirs, 1);
+    }
+}
+
+bool shard_is_offline(const struct broker_shard *s,
+                      const struct partition_id *id)
+{
+    return offline_find(s, id) != NULL;
+}
+
+void shard_offline_tell(const struct broker_shard *s,
+                        struct standing_word *word)
+{
+    node_id self = broker_node(s->broker);
+    for (const struct shard_offline *one = s->disks->offline; one != NULL;
+         one = one->hh.next) {
+        standing_word_add(word, &one->id, &self, 1);
+    }
+}
+
+uint64_t shard_offline_version(const struct broker_shard *s)
+{
+    return s->disks->offline_version;
+}
+
+bool shard_offline_forget(struct broker_shard *s, const struct partition_id *id)
+{
+    struct shard_offline *one = offline_find(s, id);
+    if (one == NULL) {
+        return false;
+    }
+    HASH_DEL(s->disks->offline, one);
+    mem_free(one);
+    s->disks->offline_version++;
+    data_dirs_offline(s->broker->dirs, -1);
+    return true;
+}
+
+enum kafka_error shard_absent_error(const struct broker_shard *s,
+                                    const struct partition_id *id)
+{
+    const struct image_topic *topic = image_topic_by_id(s->image, &id->topic);
+    node_id leader = -1;
+    int32_t epoch;
+    if (offline_find(s, id) == NULL || topic == NULL ||
+        id->partition >= topic->n_partitions) {
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    shard_leader_of(s, topic, id->partition, &leader, &epoch);
+    return leader < 0 || leader == broker_node(s->broker)
+               ? KAFKA_KAFKA_STORAGE_ERROR
+               : KAFKA_NOT_LEADER_OR_FOLLOWER;
+}
+
+/* ---- places -------------------------------------------------------------- */
+void shard_place_changed(struct broker_shard *s, const struct partition_id *id,
+                         replica_id replica, int dir)
+{
+    struct shard_moved *one = NULL;
+    HASH_FIND(hh, s->disks->moved, id, sizeof *id, one);
+    if (one == NULL) {
+        one = mem_zalloc(sizeof *one);
+        one->id = *id;
+        HASH_ADD(hh, s->disks->moved, id, sizeof one->id, one);
+    }
+    one->replica = replica;
+    one->dir = dir;
+}
+
+/* Which directory has its files: as data_dirs_of_replica. */
+static int known_place(const struct broker_shard *s,
+                       const struct partition_id *id, replica_id replica)
+{
+    const struct shard_moved *one = NULL;
+    HASH_FIND(hh, s->disks->moved, id, sizeof *id, one);
+    return one != NULL && one->replica == replica
+               ? one->dir
+               : data_dirs_of_replica(s->broker->dirs, &id->topic, replica);
+}
+
+int shard_place(struct broker_shard *s, const struct partition_id *id,
+                replica_id replica, struct partition_place *out)
+{
+    struct data_dirs *dirs = s->broker->dirs;
+    int dir = known_place(s, id, replica);
+    bool lost =
+        dir == DATA_DIR_IN_DOUBT || (dir < 0 && data_dirs_lack_one(dirs) &&
+                                     partition_has_files(s->partitions_of, id));
+    if (lost || (dir >= 0 && atomic_load(&data_dir(dirs, dir)->failed))) {
+        offline_add(s, id);
+        return -1;
+    }
+    if (dir < 0) { /* older releases look for it in the first */
+        dir = image_level(s->image) < LEVEL_DIRECTORIES
+                  ? 0
+                  : data_dirs_choose(dirs, image_broker_config(
+                                               s->image, broker_node(s->broker),
+                                               CORDON_KEY));
+    }
+    out->dir = data_dir(dirs, dir)->partitions;
+    out->disk = dir == 0 ? NULL : &s->disks->all[dir].raft;
+    return dir;
+}
+
+int shard_replica_dir(const struct broker_shard *s,
+                      const struct partition_id *id)
+{
+    const struct shard_partition *sp = NULL;
+    HASH_FIND(hh, s->partitions, id, sizeof *id, sp);
+    return sp == NULL ? -1 : sp->dir;
+}
+
+/* ---- a directory has failed ---------------------------------------------- */
+bool shard_take_out(struct broker_shard *s, struct shard_partition *sp,
+                    uint64_t until_ms)
+{
+    struct group *g = partition_group(sp->partition);
+    struct partition_id id = sp->id;
+    struct group_role role = partition_role(sp->partition);
+    bool led = role.leader == broker_node(s->broker);
+    bool leads = role.is_leader && group_n_members(g) > 1 &&
+                 env_now_ms(s->env) < until_ms;
+    if (leads && !sp->handed_over) {
+        sp->handed_over = group_transfer(g, -1) == ERR_OK;
+        return true;
+    }
+    /* NULL: it was shelved when what it had received could not be read */
+    if ((leads && group_is_handing_over(g)) ||
+        (g != NULL && !raft_host_shelve(s->host, g))) {
+        return true;
+    }
+    /* it may have been made since the start */
+    shard_place_changed(s, &id, sp->replica, sp->dir);
+    past_traffic_add(s, &id.topic, sp->partition);
+    HASH_DEL(s->partitions, sp); /* freed by closed */
+    if (sp->log != NULL) {
+        replicated_partition_closed(sp->log, sp->partition, id.partition);
+    }
+    if (led) { /* who leads instead is known by its term, also later */
+        shard_leader_tell(s, &id, -1, 0);
+    }
+    return false;
+}
+
+/* True: it is not offline yet. */
+static bool take_offline(struct broker_shard *s, struct shard_partition *sp,
+                         uint64_t until_ms)
+{
+    struct partition_id id = sp->id;
+    if (shard_take_out(s, sp, until_ms)) {
+        return true;
+    }
+    offline_add(s, &id);
+    return false;
+}
+
+static void take_out_all(struct env_timer *timer)
+{
+    struct broker_shard *s = timer->arg;
+    struct shard_partition *sp, *next;
+    int n = 0;
+    bool waits = false;
+    HASH_ITER(hh, s->partitions, sp, next)
+    {
+        uint64_t until_ms = s->disks->all[sp->dir].until_ms;
+        if (until_ms == 0 || sp->partition == NULL) {
+            continue;
+        }
+        if (++n > AT_ONCE) {
+            waits = true;
+            break;
+        }
+        waits = take_offline(s, sp, until_ms) || waits;
+    }
+    if (waits) {
+        env_timer_start(timer, POLL_MS);
+    }
+}
+
+struct disk_news {
+    struct env_post post;
+    struct broker_shard *shard;
+    int dir;
+};
+
+static void news_arrived(struct env_post *post)
+{
+    struct disk_news *news = post->arg;
+    struct broker_shard *s = news->shard;
+    if (s->disks != NULL && !s->closing) {
+        struct shard_disk *disk = &s->disks->all[news->dir];
+        disk->until_ms = env_now_ms(s->env) + HAND_OVER_MS;
+        raft_disk_fail(&disk->raft, ERR_IO);
+        env_timer_start(&s->disks->timer, 0);
+    }
+    mem_free(news);
+}
+
+void shard_disks_fail(struct broker_shard *s, int dir, enum err status)
+{
+    struct broker *b = s->broker;
+    struct data_dir *d = data_dir(b->dirs, dir);
+    ASSERT(dir > 0);
+    if (atomic_exchange(&d->failed, true)) {
+        return;
+    }
+    log_error("disk",
+              "%s has failed: %s; its replicas are offline until the broker is "
+              "started again with a directory that works, others lead",
+              d->path, err_text(status));
+    for (unsigned i = 0; i < b->options.n_shards; i++) {
+        struct disk_news *news = mem_zalloc(sizeof *news);
+        news->post = (struct env_post){.cb = news_arrived, .arg = news};
+        news->shard = b->shards[i];
+        news->dir = dir;
+        env_post(b->shards[i]->env, &news->post);
+    }
+}
+
+static void disk_failed(struct raft_disk *raft, enum err status)
+{
+    struct shard_disk *disk = raft->arg;
+    shard_disks_fail(disk->shard, disk->dir, status);
+}
+
+/* ---- are they there? ----------------------------------------------------- */
+static void watch_run(struct env_work *work)
+{
+    struct watch *w = work->arg;
+    struct broker *b = w->shard->broker;
+    for (int i = 1; i < data_dirs_count(b->dirs); i++) {
+        const struct data_dir *dir = data_dir(b->dirs, i);
+        w->found[i] = atomic_load(&dir->failed)
+                          ? ERR_OK
+                          : data_dir_look(work->env, dir, broker_node(b));
+    }
+    data_dirs_forget_missing(work->env, b->dirs);
+}
+
+static void watch_done(struct env_work *work)
+{
+    struct watch *w = work->arg;
+    struct broker_shard *s = w->shard;
+    w->looking = false;
+    if (w->over) {
+        if (w->disks != NULL) {
+            w->disks->watch = NULL;
+        }
+        mem_free(w);
+        return;
+    }
+    for (int i = 1; i < data_dirs_count(s->broker->dirs); i++) {
+        if (w->found[i] != ERR_OK && !err_is_shortage(w->found[i])) {
+            shard_disks_fail(s, i, w->found[i]);
+        }
+    }
+    env_timer_start(&w->timer, WATCH_MS);
+}
+
+static void watch_look(struct env_timer *timer)
+{
+    struct watch *w = timer->arg;
+    w->looking = true;
+    w->work = (struct env_work){.run = watch_run, .done = watch_done, .arg = w};
+    env_work_submit(w->shard->env, ENV_POOL_IO, &w->work);
+}
+
+static void watch_begin(struct broker_shard *s)
+{
+    if (s->index > 0 || (data_dirs_count(s->broker->dirs) == 1 &&
+                         !data_dirs_lack_one(s->broker->dirs))) {
+        return;
+    }
+    struct watch *w = mem_zalloc(sizeof *w);
+    w->shard = s;
+    w->disks = s->disks;
+    env_timer_init(s->env, &w->timer, watch_look, w);
+    env_timer_start(&w->timer, WATCH_MS);
+    s->disks->watch = w;
+}
+
+static void watch_end(struct broker_shard *s)
+{
+    struct watch *w = s->disks->watch;
+    if (w == NULL) {
+        return;
+    }
+    env_timer_stop(&w->timer);
+    w->over = true;
+    if (!w->looking) {
+        s->disks->watch = NULL;
+        mem_free(w);
+    }
+}
+
+bool shard_disks_busy(const struct broker_shard *s)
+{
+    return s->disks->watch != NULL;
+}
+
+/* ---- beginning and end --------------------------------------------------- */
+void shard_disks_start(struct broker_shard *s)
+{
+    struct data_dirs *dirs = s->broker->dirs;
+    int n = data_dirs_count(dirs);
+    struct shard_disks *disks = mem_zalloc(sizeof *disks);
+    disks->all = mem_zalloc((size_t)n * sizeof *disks->all);
+    for (int i = 0; i < n; i++) {
+        struct shard_disk *disk = &disks->all[i];
+        disk->shard = s;
+        disk->dir = i;
+        disk->raft = (struct raft_disk){.dir = data_dir(dirs, i)->path,
+                                        .space = data_dir(dirs, i)->space,
+                                        .failed = disk_failed,
+                                        .arg = disk};
+    }
+    env_timer_init(s->env, &disks->timer, take_out_all, s);
+    s->disks = disks;
+    watch_begin(s);
+}
+
+void shard_disks_stop(struct broker_shard *s)
+{
+    watch_end(s);
+    env_timer_stop(&s->disks->timer);
+}
+
+void shard_disks_free(struct broker_shard *s)
+{
+    struct shard_disks *disks = s->disks;
+    struct shard_offline *one, *next;
+    if (disks == NULL) {
+        return;
+    }
+    watch_end(s);
+    if (disks->watch != NULL) {
+        disks->watch->disks = NULL;
+    }
+    env_timer_stop(&disks->timer);
+    HASH_ITER(hh, disks->offline, one, next)
+    {
+        HASH_DEL(disks->offline, one);
+        mem_free(one);
+    }
+    struct shard_moved *moved, *after;
+    HASH_ITER(hh, disks->moved, moved, after)
+    {
+        HASH_DEL(disks->moved, moved);
+        mem_free(moved);
+    }
+    mem_free(disks->all);
+    mem_free(disks);
+    s->disks = NULL;
+}

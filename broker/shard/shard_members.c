@@ -1,0 +1,448 @@
+/* Replicas that come and go: what the metadata wants of each partition is told
+ * to the replicas here, and what a group has come to, by its leader, to the
+ * metadata. */
+#include "base/assert.h"
+#include "base/mem.h"
+#include "broker/broker_impl.h"
+#include "broker/shard/copy_rate.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/image/config_effective.h"
+#include "metadata/controller/dedicated_controllers.h"
+#include "metadata/placement/drain.h"
+#include "metadata/member/replica_reports.h"
+#include "metadata/image/pending_reassignments.h"
+#include "metadata/placement/replace_disk.h"
+#include "metadata/placement/replica_policy.h"
+#include "raft/membership/force_recover.h"
+
+/* Groups that change are looked at so often. */
+#define LOOK_MS 200
+/* And so often at those without a leader. */
+#define LOOK_UNLED_MS 1000
+/* A majority that is there has somebody lead, whom we hear within this time. */
+#define LISTEN_MS 5000
+
+/* Not what was on a disk that is lost: who began that again, empty, could vote
+ * twice. */
+static replica_id replica_on(const struct broker_shard *s,
+                             const struct group_replica *replicas, int n,
+                             node_id node)
+{
+    for (int i = 0; i < n; i++) {
+        if (replicas[i].node == node &&
+            !image_is_lost(s->image, &replicas[i])) {
+            return replicas[i].id;
+        }
+    }
+    return 0;
+}
+
+/* One that is not wanted is not made either, but may be there. */
+static replica_id unwanted_on(const struct broker_shard *s,
+                              const struct partition_id *id,
+                              const struct image_partition *p,
+                              const struct image_move *move, node_id node)
+{
+    replica_id had = 0;
+    (void)raft_host_has(s->host, id, &had);
+    return had != 0 &&
+                   (had == replica_on(s, p->replicas, p->n_replicas, node) ||
+                    had == replica_on(s, move->given, move->n_given, node))
+               ? had
+               : 0;
+}
+
+/* The group may have a replica of which the metadata has not heard, or which it
+ * does not want any more; perhaps nobody else has what is in it. It stays until
+ * a newer configuration without it is recorded. */
+replica_id shard_own_replica(const struct broker_shard *s,
+                             const struct partition_id *id,
+                             const struct image_partition *p)
+{
+    const struct image_move *move = image_move(s->image, id);
+    node_id self = broker_node(s->broker);
+    replica_id own =
+        raft_host_counts(s->host, id, (raft_term_t){(uint64_t)p->members_term},
+                         (log_index){p->members_index});
+    if (own == 0) {
+        own = move == NULL ? replica_on(s, p->replicas, p->n_replicas, self)
+                           : replica_on(s, move->target, move->n_target, self);
+    }
+    return own != 0 || move == NULL ? own : unwanted_on(s, id, p, move, self);
+}
+
+bool shard_has_replica(const struct broker_shard *s,
+                       const struct partition_id *id, replica_id replica,
+                       node_id *node)
+{
+    const struct image_topic *topic = image_topic_by_id(s->image, &id->topic);
+    const struct image_move *move = image_move(s->image, id);
+    if (topic == NULL || id->partition >= topic->n_partitions) {
+        return false;
+    }
+    const struct image_partition *p = &topic->partitions[id->partition];
+    for (int i = 0; i < p->n_replicas; i++) {
+        if (p->replicas[i].id == replica) {
+            *node = p->replicas[i].node;
+            return true;
+        }
+    }
+    for (int i = 0; move != NULL && i < move->n_target; i++) {
+        if (move->target[i].id == replica) {
+            *node = move->target[i].node;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- what is wanted ------------------------------------------------------ */
+/* Its log knows of members that the metadata has not heard of. */
+static bool is_unheard(const struct broker_shard *s,
+                       const struct partition_id *id,
+                       const struct image_partition *p)
+{
+    return raft_host_counts(s->host, id,
+                            (raft_term_t){(uint64_t)p->members_term},
+                            (log_index){p->members_index}) != 0;
+}
+
+/* The move wants somebody of whom the metadata, as far as they are known here,
+ * have not heard that the group has let go of him. */
+static bool is_outdated(const struct group *group,
+                        const struct image_move *move,
+                        const struct image_partition *p)
+{
+    for (int i = 0; i < move->n_target; i++) {
+        for (int k = 0; k < p->n_replicas; k++) {
+            if (p->replicas[k].id == move->target[i].id &&
+                group_has_dropped(group, move->target[i].id,
+                                  (log_index){p->members_index})) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+void shard_partition_want(struct broker_shard *s, struct partition *p,
+                          const struct image_partition *ip,
+                          const struct partition_id *id)
+{
+    const struct image_move *move = image_move(s->image, id);
+    if (!s->caught_up || (move == NULL && ip->members_index == 0) ||
+        partition_group(p) == NULL) {
+        return; /* not known yet; those it was made with; it is closed */
+    }
+    if (move == NULL ? is_unheard(s, id, ip)
+                     : is_outdated(partition_group(p), move, ip)) {
+        return; /* its leader tells who they are first */
+    }
+    enum err e = move != NULL ? group_want(partition_group(p), move->target,
+                                           move->n_target, move->n_target)
+                              : group_want(partition_group(p), ip->replicas,
+                                           ip->n_replicas, ip->n_replicas);
+    ASSERT(e == ERR_OK); /* the record was checked */
+}
+
+void shard_members_wish(struct shard_partition *sp)
+{
+    const struct image_topic *topic =
+        image_topic_by_id(sp->shard->image, &sp->id.topic);
+    const struct group *g = partition_group(sp->partition);
+    if (g != NULL && !group_has_wish(g) && topic != NULL &&
+        sp->id.partition < topic->n_partitions) {
+        shard_partition_want(sp->shard, sp->partition,
+                             &topic->partitions[sp->id.partition], &sp->id);
+    }
+}
+
+void shard_partition_members(struct broker_shard *s,
+                             const struct image_topic *topic, int32_t partition)
+{
+    const struct partition_id id = {.topic = topic->id, .partition = partition};
+    const struct image_partition *ip = &topic->partitions[partition];
+    if (s->closing || shard_owner(s, &id) != s) {
+        return;
+    }
+    struct shard_partition *sp = NULL;
+    HASH_FIND(hh, s->partitions, &id, sizeof id, sp);
+    replica_id self = shard_own_replica(s, &id, ip);
+    /* others have the place of one whose directory has failed */
+    bool replaced = sp == NULL && self == 0 && shard_is_offline(s, &id);
+    if (replaced || (sp != NULL && sp->replica != self)) {
+        if (!s->caught_up) {
+            return; /* nothing is given up for what may be long over */
+        }
+        shard_partition_delete(s, &id);
+        sp = NULL;
+    }
+    if (sp != NULL) {
+        shard_partition_want(s, sp->partition, ip, &id);
+    } else if (self != 0) {
+        shard_partition_open(s, topic, partition);
+    }
+    const struct image_move *const *moves = NULL;
+    if (image_moves(s->image, &moves) > 0 &&
+        !env_timer_running(&s->members_timer)) {
+        env_timer_start(&s->members_timer, LOOK_MS);
+    }
+}
+
+void shard_members_caught_up(struct broker_shard *s)
+{
+    struct shard_partition *sp, *next;
+    HASH_ITER(hh, s->partitions, sp, next)
+    {
+        const struct image_topic *topic =
+            image_topic_by_id(s->image, &sp->id.topic);
+        if (topic != NULL && sp->id.partition < topic->n_partitions) {
+            shard_partition_members(s, topic, sp->id.partition);
+        }
+    }
+    HASH_ITER(hh, s->partitions, sp, next)
+    {
+        shard_members_tell(sp);
+    }
+}
+
+/* As Kafka's tools set it while they move replicas, by who sends, and by who
+ * receives; as is set for all that moves; or as producers bear it. */
+void shard_limit_newcomers(struct broker_shard *s)
+{
+    const struct image_broker *const *brokers = NULL;
+    const struct broker_config *config = broker_current_config(s->broker);
+    node_id self = broker_node(s->broker);
+    if (s->host == NULL || s->closing) {
+        return;
+    }
+    bool paused = upkeep_read(s->image, config, self).paused;
+    raft_host_pause_newcomers(s->host, paused);
+    if (paused) {
+        raft_host_limit_newcomers(s->host, 0);
+        return;
+    }
+    int n = image_brokers(s->image, &brokers);
+    int64_t least = config_broker_effective_int(
+        s->image, config, self, "follower.replication.throttled.rate");
+    int64_t set = config_broker_effective_int(s->image, config, self,
+                                              "moves.bytes.per.second");
+    for (int i = 0; i < n; i++) {
+        int64_t rate =
+            config_broker_effective_int(s->image, config, brokers[i]->node,
+                                        "leader.replication.throttled.rate");
+        least = rate < least ? rate : least;
+    }
+    unsigned n_shards = s->broker->options.n_shards;
+    raft_host_throttle(s->host, (uint64_t)least / n_shards);
+    raft_host_limit_newcomers(
+        s->host, set > 0 ? (uint64_t)set / n_shards : pace_rate(s));
+}
+
+/* Brokers that are to lead nothing: they are drained, or their disk is full and
+ * others may take the records. */
+void shard_relieve(struct broker_shard *s)
+{
+    const struct image_broker *const *brokers = NULL;
+    int n = image_brokers(s->image, &brokers), n_relieved = 0;
+    node_id *nodes = mem_alloc((size_t)(n + 1) * sizeof *nodes);
+    for (int i = 0; i < n; i++) {
+        if (image_drain(s->image, brokers[i]->node) != DRAIN_NONE ||
+            is_dedicated_controller(brokers[i]) ||
+            standing_is_full(s->standing, brokers[i]->node)) {
+            nodes[n_relieved++] = brokers[i]->node;
+        }
+    }
+    raft_host_relieve(s->host, nodes, n_relieved);
+    mem_free(nodes);
+}
+
+/* ---- what has come of it ------------------------------------------------- */
+struct members_news {
+    struct env_post post;
+    struct broker *broker;
+    struct membership_report report;
+};
+
+static void news_arrived(struct env_post *post)
+{
+    struct members_news *news = post->arg;
+    if (news->broker->metadata != NULL) {
+        metadata_report_members(news->broker->metadata, &news->report);
+    }
+    mem_free(news);
+}
+
+/* Those wanted are told when the move is over: some may have no vote yet, or
+ * others be on their way. All else once. */
+static bool is_to_tell(const struct broker_shard *s, const struct group *group,
+                       const struct image_move *move,
+                       const struct membership_report *report)
+{
+    const struct image_partition *p =
+        &image_topic_by_id(s->image, &report->id.topic)
+             ->partitions[report->id.partition];
+    if (move == NULL) {
+        return is_unheard(s, &report->id, p);
+    }
+    if (moves_same(move->target, move->n_target, report->replicas,
+                   report->n_replicas)) {
+        return group_change(group).done;
+    }
+    /* to clients nothing changes while a lost replica gets a successor */
+    return (!image_is_restoring(s->image, move) ||
+            is_outdated(group, move, p)) &&
+           (report->term != p->members_term ||
+            report->index != p->members_index);
+}
+
+static void tell(const struct broker_shard *s,
+                 const struct membership_report *report)
+{
+    struct members_news *news = mem_zalloc(sizeof *news);
+    news->post = (struct env_post){.cb = news_arrived, .arg = news};
+    news->broker = s->broker;
+    news->report = *report;
+    env_post(broker_shard(s->broker, 0)->env, &news->post);
+}
+
+/* False: there is no list that could be told. */
+static bool read_members(const struct shard_partition *sp,
+                         struct membership_report *out)
+{
+    struct group_seat seats[GROUP_MEMBERS_MAX];
+    const struct group *g = partition_group(sp->partition); /* NULL: closed */
+    log_index index = {0};
+    int n = g == NULL ? 0 : group_seats(g, &index, seats);
+    if (n == 0 || n > GROUP_REPLICAS_MAX) {
+        return false;
+    }
+    *out = (struct membership_report){
+        .id = sp->id, .index = index.v, .n_replicas = n};
+    for (int i = 0; i < n; i++) {
+        out->replicas[i] = (struct group_replica){seats[i].id, seats[i].node};
+    }
+    return true;
+}
+
+static void report(struct broker_shard *s, const struct shard_partition *sp,
+                   const struct image_move *move)
+{
+    struct group_role role = partition_role(sp->partition);
+    struct membership_report now;
+    if (!s->caught_up || !role.is_leader || !role.ready ||
+        !read_members(sp, &now)) {
+        return;
+    }
+    now.term = (int32_t)role.term.v;
+    if (is_to_tell(s, partition_group(sp->partition), move, &now)) {
+        tell(s, &now);
+    }
+}
+
+/* ---- partitions without a leader ----------------------------------------- */
+/* Metadata that went on from an old copy may not know who could go on there:
+ * when no leader does, each replica tells, now and then. True: nobody leads
+ * it. */
+static bool tell_unled(const struct broker_shard *s, struct shard_partition *sp)
+{
+    struct membership_report now;
+    uint64_t now_ms = env_now_ms(s->env);
+    if (image_move(s->image, &sp->id) != NULL) {
+        return false; /* see go_alone */
+    }
+    if (partition_role(sp->partition).leader >= 0) {
+        sp->unled_ms = 0;
+        return false;
+    }
+    sp->unled_ms = sp->unled_ms == 0 ? now_ms : sp->unled_ms;
+    if (s->caught_up && now_ms - sp->unled_ms >= LISTEN_MS &&
+        image_topic_by_id(s->image, &sp->id.topic) != NULL &&
+        read_members(sp, &now)) {
+        sp->unled_ms = now_ms;
+        now.term = (int32_t)group_seats_term(partition_group(sp->partition)).v;
+        tell(s, &now);
+    }
+    return true;
+}
+
+static bool tell_all_unled(struct broker_shard *s)
+{
+    struct shard_partition *sp, *next;
+    bool any = false;
+    HASH_ITER(hh, s->partitions, sp, next)
+    {
+        any = (sp->partition != NULL && tell_unled(s, sp)) || any;
+    }
+    return any;
+}
+
+/* Metadata that went on from an old copy know nothing of moves that were over
+ * when their majority was lost. */
+void shard_members_tell(struct shard_partition *sp)
+{
+    struct broker_shard *s = sp->shard;
+    if (image_topic_by_id(s->image, &sp->id.topic) != NULL &&
+        image_move(s->image, &sp->id) == NULL) {
+        report(s, sp, NULL);
+    }
+    if (partition_role(sp->partition).leader < 0 && !s->closing &&
+        !env_timer_running(&s->members_timer)) {
+        env_timer_start(&s->members_timer, LOOK_UNLED_MS);
+    }
+}
+
+/* Most replicas are lost, as far as the metadata know, and this one is to go
+ * on. The group may have got others since: while one of those leads, what they
+ * have acknowledged is given up by nobody. */
+static void go_alone(const struct broker_shard *s, struct shard_partition *sp,
+                     const struct image_move *move)
+{
+    struct group_role role = partition_role(sp->partition);
+    uint64_t now_ms = env_now_ms(s->env);
+    if (partition_group(sp->partition) == NULL) {
+        return;
+    }
+    if (role.leader >= 0 && !role.is_leader &&
+        !image_has_lost(s->image, &sp->id, role.leader)) {
+        sp->unled_ms = 0;
+        return;
+    }
+    sp->unled_ms = sp->unled_ms == 0 ? now_ms : sp->unled_ms;
+    if (now_ms - sp->unled_ms >= LISTEN_MS) {
+        /* not open yet: the next time */
+        (void)!group_go_alone(partition_group(sp->partition),
+                              (raft_term_t){(uint64_t)move->alone_term});
+    }
+}
+
+static void look(struct env_timer *timer)
+{
+    struct broker_shard *s = timer->arg;
+    const struct image_move *const *moves = NULL;
+    int n = image_moves(s->image, &moves);
+    for (int i = 0; i < n; i++) {
+        struct shard_partition *sp = NULL;
+        HASH_FIND(hh, s->partitions, &moves[i]->id, sizeof moves[i]->id, sp);
+        if (sp != NULL && sp->partition != NULL &&
+            sp->replica == moves[i]->alone && s->caught_up) {
+            go_alone(s, sp, moves[i]);
+        }
+        if (sp != NULL && sp->partition != NULL) {
+            report(s, sp, moves[i]);
+        }
+    }
+    if (tell_all_unled(s) || n > 0) {
+        env_timer_start(timer, n > 0 ? LOOK_MS : LOOK_UNLED_MS);
+    }
+}
+
+void shard_members_init(struct broker_shard *s)
+{
+    env_timer_init(s->env, &s->members_timer, look, s);
+}
+
+void shard_members_stop(struct broker_shard *s)
+{
+    env_timer_stop(&s->members_timer);
+}

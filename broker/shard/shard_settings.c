@@ -1,0 +1,120 @@
+/* A topic's settings as its partitions use them here. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "metadata/image/config_effective.h"
+#include "base/assert.h"
+#include "base/limits.h"
+#include "broker/broker_impl.h"
+
+static const char *effective(struct broker_shard *s,
+                             const struct image_topic *topic, const char *name)
+{
+    int source = 0;
+    const struct config_key *key = config_key_find(CONFIG_TOPIC, name);
+    ASSERT(key != NULL);
+    return config_topic_effective(s->image, topic,
+                                  broker_current_config(s->broker),
+                                  broker_node(s->broker), key, &source);
+}
+
+static bool is_set(struct broker_shard *s, const struct image_topic *topic,
+                   const char *name)
+{
+    const char *v = effective(s, topic, name);
+    return v != NULL && v[0] != '\0';
+}
+
+static int64_t effective_int(struct broker_shard *s,
+                             const struct image_topic *topic, const char *name)
+{
+    const char *v = effective(s, topic, name);
+    return v == NULL ? -1 : strtoll(v, NULL, 10);
+}
+
+static double effective_double(struct broker_shard *s,
+                               const struct image_topic *topic,
+                               const char *name)
+{
+    const char *v = effective(s, topic, name);
+    return v == NULL ? 0 : strtod(v, NULL);
+}
+
+static int32_t effective_i32(struct broker_shard *s,
+                             const struct image_topic *topic, const char *name)
+{
+    int64_t v = effective_int(s, topic, name);
+    return v > INT32_MAX ? INT32_MAX : v < -1 ? -1 : (int32_t)v;
+}
+
+/* What batches are stored in, if the topic says more than "producer". */
+static void set_codec(struct broker_shard *s, const struct image_topic *t,
+                      struct partition_config *c)
+{
+    static const char *const levels[] = {
+        [CODEC_GZIP] = "compression.gzip.level",
+        [CODEC_LZ4] = "compression.lz4.level",
+        [CODEC_ZSTD] = "compression.zstd.level",
+    };
+    const char *name = effective(s, t, "compression.type");
+    if (name == NULL || t->internal) {
+        return;
+    }
+    for (int codec = CODEC_NONE; codec <= CODEC_ZSTD; codec++) {
+        if (strcmp(name, codec == CODEC_NONE ? "uncompressed"
+                                             : compress_name(codec)) == 0) {
+            c->packs = true;
+            c->codec = (enum batch_codec)codec;
+            if (levels[codec] != NULL) {
+                c->codec_level = (int)effective_int(s, t, levels[codec]);
+            }
+        }
+    }
+}
+
+struct partition_config shard_topic_settings(struct broker_shard *s,
+                                             const struct image_topic *t)
+{
+    const char *policy = effective(s, t, "cleanup.policy");
+    const char *stamp = effective(s, t, "message.timestamp.type");
+    struct partition_config c = {
+        .cleanup_delete = policy != NULL && strstr(policy, "delete") != NULL,
+        .cleanup_compact = policy != NULL && strstr(policy, "compact") != NULL,
+        .retention_ms = effective_int(s, t, "retention.ms"),
+        .retention_bytes = effective_int(s, t, "retention.bytes"),
+        .segment_bytes = effective_i32(s, t, "segment.bytes"),
+        .segment_ms = effective_int(s, t, "segment.ms"),
+        .segment_jitter_ms = effective_int(s, t, "segment.jitter.ms"),
+        .max_message_bytes = effective_i32(s, t, "max.message.bytes"),
+        .timestamp_type = stamp != NULL && strcmp(stamp, "LogAppendTime") == 0
+                              ? TIMESTAMP_APPEND
+                              : TIMESTAMP_CREATE,
+        .timestamp_before_max_ms =
+            effective_int(s, t, "message.timestamp.before.max.ms"),
+        .timestamp_after_max_ms =
+            effective_int(s, t, "message.timestamp.after.max.ms"),
+        .min_insync_replicas = effective_i32(s, t, "min.insync.replicas"),
+        .producer_id_expiration_ms = config_broker_effective_int(
+            s->image, broker_current_config(s->broker), broker_node(s->broker),
+            "producer.id.expiration.ms"),
+        .compaction_off =
+            !broker_config_bool(s->broker->config, "log.cleaner.enable"),
+        .min_cleanable_dirty_ratio =
+            effective_double(s, t, "min.cleanable.dirty.ratio"),
+        .delete_retention_ms = effective_int(s, t, "delete.retention.ms"),
+        .min_compaction_lag_ms = effective_int(s, t, "min.compaction.lag.ms"),
+        .max_compaction_lag_ms = effective_int(s, t, "max.compaction.lag.ms"),
+        .throttled = is_set(s, t, "leader.replication.throttled.replicas") ||
+                     is_set(s, t, "follower.replication.throttled.replicas"),
+    };
+    if ((strcmp(t->name, OFFSETS_TOPIC) == 0 ||
+         strcmp(t->name, TRANSACTIONS_TOPIC) == 0) &&
+        c.segment_bytes > LIMIT_OFFSETS_SEGMENT) {
+        c.segment_bytes = LIMIT_OFFSETS_SEGMENT;
+    }
+    if (c.max_message_bytes > (int32_t)LIMIT_ENTRY_BYTES) {
+        c.max_message_bytes = (int32_t)LIMIT_ENTRY_BYTES;
+    }
+    set_codec(s, t, &c);
+    return c;
+}

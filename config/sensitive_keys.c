@@ -1,0 +1,33 @@
+#include "config/sensitive_keys.h"
+
+#include <string.h>
+
+#include "config/keys.h"
+
+bool config_is_secret_key(const char *name)
+{
+    static const char *const ends[] = {
+        "delegation.token.secret.key", "sasl.jaas.config", "ssl.key.password",
+        "ssl.keystore.key", "ssl.keystore.password"};
+    size_t size = strlen(name);
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        size_t n = strlen(ends[i]);
+        if (size >= n && strcmp(name + size - n, ends[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool config_is_security_key(const char *name)
+{
+    /* most of Kafka's keys of SASL are for clients, and mean nothing here */
+    const char *sasl = strstr(name, "sasl.");
+    return strncmp(name, "ssl.", 4) == 0 ||
+           (sasl != NULL && strncmp(sasl, "sasl.mechanism.", 15) != 0 &&
+            config_key_is_slip(sasl)) ||
+           strstr(name, "sasl.server.callback.handler.class") != NULL ||
+           strstr(name, ".max.reauth.ms") != NULL ||
+           (strncmp(name, "listener.name.", 14) == 0 &&
+            strstr(name + 14, ".ssl.") != NULL);
+}

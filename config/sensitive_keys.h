@@ -1,0 +1,14 @@
+/* Recognizes the configuration keys that need care, by name. */
+#ifndef CONFIG_SENSITIVE_KEYS_H
+#define CONFIG_SENSITIVE_KEYS_H
+
+#include <stdbool.h>
+
+/* Whether a key that is not in the table asks for protection. Ignoring such a
+ * key would leave the broker less secure than its operator believes. */
+bool config_is_security_key(const char *name);
+/* Whether the value may hold a password or a private key. The key may have a
+ * listener's prefix. */
+bool config_is_secret_key(const char *name);
+
+#endif

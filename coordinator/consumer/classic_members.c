@@ -1,0 +1,375 @@
+/* Members of the classic protocol in a group of the newer one: so applications
+ * go from the one to the other, one process after the other.
+ *
+ *   JoinGroup  is a heartbeat of the newer protocol that joins or goes on: its
+ *              subscription says what the member has
+ *   SyncGroup  says what it has now
+ *   Heartbeat  REBALANCE_IN_PROGRESS while there is another plan than its own:
+ *              it gives up what it must, and joins again
+ *
+ * Nobody leads: the coordinator makes the plan, as for all. A generation is the
+ * member's epoch. Sources: KIP-848, Kafka's answers. */
+#include "base/assert.h"
+#include "base/limits.h"
+#include "coordinator/consumer/consumer.h"
+
+bool mixed_is(const struct classic_group *g)
+{
+    return g != NULL && g->consumer != NULL && g->consumer->members != NULL &&
+           g->state == GROUP_EMPTY;
+}
+
+/* NULL: it does not know it. */
+static const struct coordinator_protocol *protocol_of(
+    const struct consumer_member *m, struct wire_str name)
+{
+    const struct consumer_subscription *s = &m->subscription;
+    for (int i = 0; i < s->n_protocols; i++) {
+        if (text_equal(s->protocols[i].name, name)) {
+            return &s->protocols[i];
+        }
+    }
+    return NULL;
+}
+
+bool mixed_supports(const struct consumer_group *cg,
+                    const struct coordinator_join *req,
+                    const struct consumer_member *but)
+{
+    for (int i = 0; i < req->n_protocols; i++) {
+        const struct consumer_member *m = cg->members;
+        while (m != NULL && (m == but || !consumer_is_classic(m) ||
+                             protocol_of(m, req->protocols[i].name) != NULL)) {
+            m = m->hh.next;
+        }
+        if (m == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A member of either protocol. */
+static enum kafka_error find_any(const struct consumer_group *cg,
+                                 struct wire_str id, struct wire_str instance,
+                                 struct consumer_member **out)
+{
+    struct consumer_member *m = consumer_find(cg, id);
+    if (instance.n >= 0) {
+        const struct consumer_member *same =
+            consumer_by_instance(cg, instance, m);
+        if (same != NULL && same != m) {
+            return KAFKA_FENCED_INSTANCE_ID;
+        }
+        m = same == NULL ? NULL : m;
+    }
+    *out = m;
+    return m == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
+}
+
+/* The classic member that asks. */
+static enum kafka_error find(const struct consumer_group *cg,
+                             struct wire_str id, struct wire_str instance,
+                             struct consumer_member **out)
+{
+    enum kafka_error e = find_any(cg, id, instance, out);
+    return e == KAFKA_NONE && !consumer_is_classic(*out)
+               ? KAFKA_UNKNOWN_MEMBER_ID
+               : e;
+}
+
+/* ---- JoinGroup ----------------------------------------------------------- */
+struct joining {
+    struct coordinator_consumer_heartbeat beat;
+    struct coordinator_join *req;
+    struct arena memory;
+};
+
+static void joined(struct coordinator_consumer_heartbeat *beat)
+{
+    struct joining *j = beat->arg;
+    struct coordinator_join *req = j->req;
+    bool ok = beat->error == KAFKA_NONE;
+    req->error = beat->error == KAFKA_GROUP_ID_NOT_FOUND
+                     ? KAFKA_REBALANCE_IN_PROGRESS /* it is classic again */
+                     : beat->error;
+    req->generation_id = ok ? beat->out_epoch : -1;
+    req->out_protocol_type = ok ? TEXT("consumer") : WIRE_NULL_STR;
+    req->protocol_name = ok ? req->protocols[0].name : WIRE_NULL_STR;
+    req->leader = TEXT("");
+    req->out_member_id = ok ? beat->out_member_id : req->member_id;
+    req->skip_assignment = false;
+    req->n_members = 0;
+    req->cb(req);
+    arena_free(&j->memory);
+    mem_free(j);
+}
+
+void mixed_join(struct classic_group *g, struct coordinator_join *req)
+{
+    ASSERT(mixed_is(g) && req->n_protocols > 0);
+    struct coordinator *c = g->owner->c;
+    struct joining *j = mem_zalloc(sizeof *j);
+    struct classic_subscription s;
+    arena_init(&j->memory, 0);
+    j->req = req;
+    enum kafka_error e =
+        !wire_str_is(req->protocol_type, "consumer") ||
+                !migrate_read_subscription(&j->memory, c->options.image,
+                                           req->protocols[0].metadata, &s)
+            ? KAFKA_INCONSISTENT_GROUP_PROTOCOL
+            : KAFKA_NONE;
+    if (e == KAFKA_NONE && req->member_id.n <= 0 && req->instance_id.n < 0 &&
+        req->api_version >= 4) {
+        char id[40];
+        consumer_make_id(c, id);
+        join_error(c, req, KAFKA_MEMBER_ID_REQUIRED, wire_str_of(id));
+    } else if (e != KAFKA_NONE) {
+        join_error(c, req, e, req->member_id);
+    } else {
+        j->beat = (struct coordinator_consumer_heartbeat){
+            .index = req->index,
+            .api_version = 1,
+            .group_id = req->group_id,
+            .member_id = req->member_id,
+            .instance_id = req->instance_id,
+            .rack_id = s.rack_id,
+            .client_id = req->client_id,
+            .client_host = req->client_host,
+            .regex = TEXT(""), /* none */
+            .assignor = WIRE_NULL_STR,
+            .rebalance_timeout_ms = req->rebalance_timeout_ms,
+            .n_topics = s.n_topics,
+            .topics = s.topics,
+            .n_owned = s.owned.n,
+            .owned = arena_copy(&j->memory, s.owned.list,
+                                (size_t)s.owned.n * sizeof *s.owned.list),
+            .user = req->user,
+            .sees = req->sees,
+            .sees_arg = req->sees_arg,
+            .classic = req,
+            .cb = joined,
+            .arg = j,
+        };
+        consumer_ask(c, &j->beat);
+        return;
+    }
+    arena_free(&j->memory);
+    mem_free(j);
+}
+
+/* ---- SyncGroup ----------------------------------------------------------- */
+/* Told when what it is told is committed. */
+struct syncing {
+    struct replicated_write write;
+    struct coordinator_sync *req;
+    struct arena memory;
+};
+
+static enum kafka_error sync_decide(struct replicated_write *w,
+                                    const void *state)
+{
+    struct syncing *s = w->arg;
+    struct coordinator_sync *req = s->req;
+    const struct group_partition *gp = state;
+    const struct classic_group *g = classic_group_find(gp, req->group_id);
+    struct consumer_member *m = NULL;
+    if (!mixed_is(g)) {
+        return KAFKA_REBALANCE_IN_PROGRESS;
+    }
+    enum kafka_error e =
+        find(g->consumer, req->member_id, req->instance_id, &m);
+    if (e != KAFKA_NONE) {
+        return e;
+    }
+    if (req->generation_id != m->current.epoch) {
+        return KAFKA_ILLEGAL_GENERATION;
+    }
+    /* any that it knows: it may have joined when the group was classic */
+    const struct coordinator_protocol *p =
+        req->protocol_name.n < 0 ? &m->subscription.protocols[0]
+                                 : protocol_of(m, req->protocol_name);
+    if ((req->protocol_type.n >= 0 &&
+         !wire_str_is(req->protocol_type, "consumer")) ||
+        p == NULL) {
+        return KAFKA_INCONSISTENT_GROUP_PROTOCOL;
+    }
+    req->out_protocol_type = TEXT("consumer");
+    req->out_protocol_name = (struct wire_str){
+        .p = arena_copy(&s->memory, p->name.n > 0 ? p->name.p : "",
+                        (size_t)p->name.n),
+        .n = p->name.n};
+    req->assignment = migrate_assignment(&s->memory, gp->c->options.image, m);
+    return KAFKA_NONE;
+}
+
+static void sync_done(struct replicated_write *w, void *state)
+{
+    struct syncing *s = w->arg;
+    struct coordinator_sync *req = s->req;
+    const struct classic_group *g =
+        state == NULL ? NULL : classic_group_find(state, req->group_id);
+    struct consumer_member *m =
+        mixed_is(g) ? consumer_find(g->consumer, req->member_id) : NULL;
+    req->error = w->error;
+    if (w->error != KAFKA_NONE) {
+        req->out_protocol_type = req->out_protocol_name = WIRE_NULL_STR;
+        req->assignment = (struct wire_bytes){0};
+    } else if (m != NULL) {
+        env_timer_stop(&m->revocation);
+        consumer_touch(m);
+    }
+    req->cb(req);
+    arena_free(&s->memory);
+    mem_free(s);
+}
+
+void mixed_sync(struct classic_group *g, struct coordinator_sync *req)
+{
+    struct syncing *s = mem_zalloc(sizeof *s);
+    arena_init(&s->memory, 0);
+    s->req = req;
+    s->write = (struct replicated_write){
+        .decide = sync_decide, .done = sync_done, .arg = s};
+    replicated_write(g->owner->c->log, req->index, &s->write);
+}
+
+/* ---- Heartbeat ----------------------------------------------------------- */
+/* Something that it waits for is free. */
+static bool may_have_more(const struct consumer_member *m)
+{
+    for (int i = 0; i < m->target.n; i++) {
+        const struct share *one = &m->target.list[i];
+        if (!shares_have(m->current.assigned, one) &&
+            !consumer_others_have(m->group, m, one)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum kafka_error mixed_heartbeat(struct classic_group *g, struct wire_str id,
+                                 struct wire_str instance, int32_t generation)
+{
+    struct consumer_group *cg = g->consumer;
+    struct consumer_member *m = NULL;
+    enum kafka_error e = find(cg, id, instance, &m);
+    if (e != KAFKA_NONE) {
+        return e;
+    }
+    if (generation != m->current.epoch) {
+        return KAFKA_ILLEGAL_GENERATION;
+    }
+    consumer_touch(m);
+    if (m->current.epoch == cg->epoch && m->current.phase != CONSUMER_REVOKES &&
+        (m->current.phase != CONSUMER_WAITS || !may_have_more(m))) {
+        return KAFKA_NONE;
+    }
+    if (!env_timer_running(&m->revocation)) { /* it is to join again */
+        env_timer_start(&m->revocation,
+                        (uint64_t)m->subscription.rebalance_timeout_ms);
+    }
+    return KAFKA_REBALANCE_IN_PROGRESS;
+}
+
+/* ---- LeaveGroup ---------------------------------------------------------- */
+struct leaving {
+    struct replicated_write write;
+    struct coordinator_leave *req;
+};
+
+/* A request may name a member again and again. */
+struct left {
+    const struct consumer_member *member; /* key */
+    UT_hash_handle hh;
+};
+
+static bool leaves_first(struct left **all, const struct consumer_member *m)
+{
+    struct left *one = NULL;
+    HASH_FIND_PTR(*all, &m, one);
+    if (one != NULL) {
+        return false;
+    }
+    one = mem_zalloc(sizeof *one);
+    one->member = m;
+    HASH_ADD_PTR(*all, member, one);
+    return true;
+}
+
+static void left_free(struct left *all)
+{
+    struct left *one = all, *next;
+    HASH_CLEAR(hh, all);
+    for (; one != NULL; one = next) {
+        next = one->hh.next;
+        mem_free(one);
+    }
+}
+
+static enum kafka_error leave_one(struct replicated_write *w,
+                                  const struct classic_group *g,
+                                  const struct coordinator_leaving *who,
+                                  struct left **left)
+{
+    const struct consumer_member *m = NULL;
+    struct consumer_member *own = NULL;
+    enum kafka_error e = KAFKA_NONE;
+    if (who->member_id.n > 0) { /* itself, or an administrator */
+        e = find_any(g->consumer, who->member_id, who->instance_id, &own);
+        m = own;
+    } else { /* an administrator names the instance only, of either protocol */
+        m = consumer_by_instance(g->consumer, who->instance_id, NULL);
+        e = m == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
+    }
+    if (e == KAFKA_NONE && leaves_first(left, m)) {
+        consumer_forget_member(replicated_records(w),
+                               env_wall_ms(classic_group_env(g)),
+                               bytes_text(&g->id), bytes_text(&m->id));
+    }
+    return e;
+}
+
+static enum kafka_error leave_decide(struct replicated_write *w,
+                                     const void *state)
+{
+    const struct group_partition *gp = state;
+    struct coordinator_leave *req = ((struct leaving *)w->arg)->req;
+    const struct classic_group *g = classic_group_find(gp, req->group_id);
+    struct left *left = NULL;
+    for (int i = 0; i < req->n_members; i++) {
+        req->member_errors[i] = mixed_is(g)
+                                    ? leave_one(w, g, &req->members[i], &left)
+                                    : KAFKA_UNKNOWN_MEMBER_ID;
+    }
+    if (left != NULL) {
+        consumer_put_group(replicated_records(w),
+                           env_wall_ms(gp->c->options.env), req->group_id,
+                           g->consumer->epoch + 1, g->consumer->topics_hash);
+    }
+    left_free(left);
+    return KAFKA_NONE;
+}
+
+static void leave_done(struct replicated_write *w, void *state)
+{
+    struct leaving *l = w->arg;
+    struct coordinator_leave *req = l->req;
+    struct classic_group *g =
+        state == NULL ? NULL : classic_group_find(state, req->group_id);
+    req->error = w->error;
+    if (g != NULL) {
+        migrate_down(g);
+    }
+    req->cb(req);
+    mem_free(l);
+}
+
+void mixed_leave(struct classic_group *g, struct coordinator_leave *req)
+{
+    struct leaving *l = mem_zalloc(sizeof *l);
+    l->req = req;
+    l->write = (struct replicated_write){
+        .decide = leave_decide, .done = leave_done, .arg = l};
+    replicated_write(g->owner->c->log, req->index, &l->write);
+}

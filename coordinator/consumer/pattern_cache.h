@@ -1,0 +1,46 @@
+/* Which topic names match the regular expressions that members subscribe to.
+ *
+ * Each expression is matched against each name once, whichever members and
+ * groups use it. The work is done in slices between which the event loop serves
+ * other requests; an assignment that needs an unfinished result is put off. */
+#ifndef COORDINATOR_CONSUMER_PATTERN_CACHE_H
+#define COORDINATOR_CONSUMER_PATTERN_CACHE_H
+
+#include "base/env/env.h"
+#include "base/codec/wire.h"
+#include "metadata/image/image.h"
+
+struct pattern_cache;
+struct cached_pattern;
+
+struct pattern_cache *pattern_cache_new(struct env *env,
+                                        const struct image *image);
+/* Every pattern must have been released. */
+void pattern_cache_free(struct pattern_cache *cache);
+
+/* Counts a reference to a non-empty expression, and starts matching it. */
+struct cached_pattern *pattern_cache_acquire(struct pattern_cache *cache,
+                                             struct wire_str regex);
+/* `pattern` may be NULL. */
+void pattern_cache_release(struct pattern_cache *cache,
+                           struct cached_pattern *pattern);
+/* NULL: no member uses it. */
+const struct cached_pattern *pattern_cache_find(
+    const struct pattern_cache *cache, struct wire_str regex);
+
+/* Takes note of new topics. True if any pattern has names left to match. */
+bool pattern_cache_refresh(struct pattern_cache *cache);
+/* Matches ahead of the background work, until `*work` has reached one slice. */
+void pattern_cache_advance(struct pattern_cache *cache,
+                           struct cached_pattern *pattern, uint64_t *work);
+
+/* Has it been matched against every topic of the current image? */
+bool pattern_cache_is_ready(const struct pattern_cache *cache,
+                            const struct cached_pattern *pattern);
+/* Iterates over the matching topics of a pattern that is ready. `*cursor`
+ * starts at 0. NULL at the end. */
+const struct image_topic *pattern_cache_next(
+    const struct pattern_cache *cache, const struct cached_pattern *pattern,
+    size_t *cursor);
+
+#endif

@@ -1,0 +1,38 @@
+/* Regular expressions over topic names, as members of consumer groups subscribe
+ * by them (KIP-848): RE2's syntax, and the whole name must match.
+ *
+ * Names are ASCII (topic_name_is_valid), so a set of characters is 128 bits,
+ * and a summary of the rest for transactional ids, which are UTF-8. Matching
+ * takes time in proportion to the name times the expression, whatever that
+ * says. Pure. */
+#ifndef COORDINATOR_CONSUMER_TOPIC_PATTERN_H
+#define COORDINATOR_CONSUMER_TOPIC_PATTERN_H
+
+#include <stdbool.h>
+
+#include "base/codec/wire.h"
+
+struct topic_pattern;
+/* NULL: `text` is no expression, or a larger one than RE2 takes. */
+struct topic_pattern *topic_pattern_new(struct wire_str text);
+/* Why topic_pattern_new rejected `text`, as a clause. */
+void topic_pattern_explain(struct wire_str text, char *why, size_t why_size);
+void topic_pattern_free(struct topic_pattern *p);
+/* `*work` grows by the steps that it took. */
+bool topic_pattern_matches(const struct topic_pattern *p, const char *name,
+                           size_t size, uint64_t *work);
+
+enum pattern_verdict {
+    PATTERN_DIFFERS,
+    PATTERN_MATCHES,
+    PATTERN_TOO_COSTLY, /* `*work` passed `work_max` */
+    /* A character beyond ASCII met a Unicode class, a range or list of such
+     * characters, or one of them that ignores case. */
+    PATTERN_NEEDS_UNICODE
+};
+/* The same for UTF-8 text of any length. */
+enum pattern_verdict topic_pattern_test(const struct topic_pattern *p,
+                                        const char *name, size_t size,
+                                        uint64_t *work, uint64_t work_max);
+
+#endif

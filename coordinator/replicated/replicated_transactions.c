@@ -1,0 +1,222 @@
+/* Records that belong to a transaction: they are no part of the state until its
+ * marker commits them. Their batches are kept as they are, and replayed then;
+ * what key they will change is known meanwhile. */
+#include "coordinator/replicated/replicated_impl.h"
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+
+/* Batches of one producer's open transaction. */
+struct replicated_open {
+    int64_t producer_id; /* key */
+    struct buffer batches;
+    bool full_told;
+    struct replicated_open *next; /* of those that ended with one marker */
+    UT_hash_handle hh;
+};
+
+/* A key that some of them change. Of what was written to it the record with the
+ * greatest offset counts, also when its transaction ends before another: as
+ * when compaction has left that alone. */
+struct replicated_pending {
+    UT_hash_handle hh;
+    uint32_t n;
+    kafka_offset newest; /* that is in the state */
+    size_t size;
+    uint8_t key[];
+};
+
+static void pending_add(struct replicated *r, const uint8_t *key, size_t size,
+                        int32_t more)
+{
+    struct replicated_pending *p = NULL;
+    HASH_FIND(hh, r->pending, key, size, p);
+    if (p == NULL) {
+        ASSERT(more > 0);
+        p = mem_zalloc(sizeof *p + size);
+        memcpy(p->key, key, size);
+        p->size = size;
+        r->open_bytes += sizeof *p + size;
+        HASH_ADD_KEYPTR(hh, r->pending, p->key, size, p);
+    }
+    p->n += (uint32_t)more;
+    if (p->n == 0) {
+        r->open_bytes -= sizeof *p + size;
+        HASH_DEL(r->pending, p);
+        mem_free(p);
+    }
+}
+
+bool replicated_is_pending(const struct replicated *r, const void *key,
+                           size_t size)
+{
+    struct replicated_pending *p = NULL;
+    HASH_FIND(hh, r->pending, key, size, p);
+    return p != NULL;
+}
+
+bool replicated_is_newest(struct replicated *r, const void *key, size_t size,
+                          kafka_offset offset)
+{
+    struct replicated_pending *p = NULL;
+    HASH_FIND(hh, r->pending, key, size, p);
+    if (p == NULL) {
+        return true;
+    }
+    bool newest = offset.v >= p->newest.v;
+    p->newest = newest ? offset : p->newest;
+    return newest;
+}
+
+static void count_keys(struct replicated *r, const uint8_t *batch, size_t size,
+                       int32_t more)
+{
+    struct batch_records records;
+    struct batch_record record;
+    if (batch_records_open(&records, batch, size, LIMIT_REQUEST_DECODED) ==
+        ERR_OK) {
+        while (batch_records_next(&records, &record)) {
+            if (record.key_size > 0) {
+                pending_add(r, record.key, (size_t)record.key_size, more);
+            }
+        }
+    }
+    batch_records_close(&records);
+}
+
+/* Calls `each` for every batch of it. */
+static void each_batch(struct replicated *r, const struct replicated_open *o,
+                       struct replicated_tail *tail,
+                       void (*each)(struct replicated *r, const uint8_t *batch,
+                                    size_t size, struct replicated_tail *tail))
+{
+    struct batch_header h;
+    for (size_t at = 0; at < o->batches.size; at += batch_size(&h)) {
+        enum err status =
+            batch_header_read(o->batches.data + at, o->batches.size - at, &h);
+        ASSERT(status == ERR_OK); /* it was read when it came */
+        each(r, o->batches.data + at, batch_size(&h), tail);
+    }
+}
+
+static void uncount(struct replicated *r, const uint8_t *batch, size_t size,
+                    struct replicated_tail *tail)
+{
+    (void)tail;
+    count_keys(r, batch, size, -1);
+}
+
+void replicated_open_end(struct replicated *r, struct replicated_open *ended)
+{
+    while (ended != NULL) {
+        struct replicated_open *o = ended;
+        ended = o->next;
+        each_batch(r, o, NULL, uncount);
+        ASSERT(r->open_bytes >= o->batches.size);
+        r->open_bytes -= o->batches.size;
+        buffer_free(&o->batches);
+        mem_free(o);
+    }
+}
+
+void replicated_open_check(const struct replicated *r)
+{
+    size_t bytes = 0;
+    for (const struct replicated_open *o = r->open; o != NULL; o = o->hh.next) {
+        ASSERT(o->batches.size > 0 && o->next == NULL);
+        bytes += o->batches.size;
+    }
+    for (const struct replicated_tail *t = r->tail; t != NULL; t = t->next) {
+        for (const struct replicated_open *o = t->ended; o != NULL;
+             o = o->next) {
+            bytes += o->batches.size;
+        }
+    }
+    for (const struct replicated_pending *p = r->pending; p != NULL;
+         p = p->hh.next) {
+        ASSERT(p->n > 0);
+        bytes += sizeof *p + p->size;
+    }
+    ASSERT(r->open_bytes == bytes);
+}
+
+void replicated_open_free(struct replicated *r)
+{
+    while (r->open != NULL) {
+        struct replicated_open *o = r->open;
+        HASH_DEL(r->open, o);
+        replicated_open_end(r, o);
+    }
+    ASSERT(r->pending == NULL && r->open_bytes == 0);
+}
+
+static void keep(struct replicated *r, const struct batch_header *h,
+                 const uint8_t *batch, size_t size)
+{
+    struct replicated_open *o = NULL;
+    HASH_FIND(hh, r->open, &h->producer_id, sizeof h->producer_id, o);
+    if (o == NULL) {
+        o = mem_zalloc(sizeof *o);
+        o->producer_id = h->producer_id;
+        HASH_ADD(hh, r->open, producer_id, sizeof o->producer_id, o);
+    }
+    buffer_append(&o->batches, batch, size);
+    r->open_bytes += size;
+    count_keys(r, batch, size, 1);
+}
+
+/* What the log has is kept, however much: so it is asked before a write, and
+ * the last one may go beyond the limit. */
+enum kafka_error replicated_transaction_check(struct replicated *r,
+                                              int64_t producer_id)
+{
+    struct replicated_open *o = NULL;
+    HASH_FIND(hh, r->open, &producer_id, sizeof producer_id, o);
+    if (o != NULL && o->batches.size >= LIMIT_TRANSACTION_OFFSETS) {
+        if (!o->full_told) {
+            o->full_told = true;
+            log_warn(
+                "coordinator",
+                "the transaction of producer %lld has %zu bytes of records "
+                "in %s partition %d, which is the most: it can only be "
+                "ended",
+                (long long)producer_id, o->batches.size, r->topic->name,
+                (int)r->index);
+        }
+        return KAFKA_TRANSACTION_ABORTABLE;
+    }
+    return r->open_bytes >= LIMIT_PENDING_OFFSETS
+               ? KAFKA_COORDINATOR_NOT_AVAILABLE
+               : KAFKA_NONE;
+}
+
+bool replicated_transaction(struct replicated *r, const struct batch_header *h,
+                            const uint8_t *batch, size_t size,
+                            struct replicated_tail *tail)
+{
+    struct control_batch control;
+    if ((h->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == 0) {
+        return false;
+    }
+    if ((h->attributes & BATCH_CONTROL) == 0) {
+        keep(r, h, batch, size);
+        return true;
+    }
+    struct replicated_open *o = NULL;
+    HASH_FIND(hh, r->open, &h->producer_id, sizeof h->producer_id, o);
+    if (o == NULL || control_batch_read(batch, size, h, &control) != ERR_OK) {
+        return true;
+    }
+    HASH_DEL(r->open, o);
+    if (control.type == CONTROL_COMMIT) {
+        each_batch(r, o, tail, replicated_replay_batch);
+    }
+    if (tail == NULL) {
+        replicated_open_end(r, o);
+    } else { /* its keys are unstable until the marker is committed */
+        o->next = tail->ended;
+        tail->ended = o;
+    }
+    return true;
+}

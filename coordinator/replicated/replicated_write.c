@@ -1,0 +1,373 @@
+/* Decisions on a replicated state: made when their records can be in the log,
+ * answered when these are committed. */
+#include <utlist.h>
+
+#include "coordinator/replicated/replicated_impl.h"
+
+#include "base/assert.h"
+#include "base/limits.h"
+
+/* One batch of a decision. */
+struct replicated_batch {
+    struct replicated_write *write;
+    struct replicated_batch *next;
+    struct batch_builder records;
+    struct partition_produce produce;
+};
+
+/* ---- answers ------------------------------------------------------------- */
+/* The state that was decided on, if it is there still. */
+static void *state_of(const struct replicated *r, uint64_t era)
+{
+    return r != NULL && r->phase == REPLICATED_LIVE && r->era == era ? r->state
+                                                                     : NULL;
+}
+
+static void write_end(struct replicated_write *w)
+{
+    struct replicated *r = w->r;
+    void *state = state_of(r, w->era);
+    ASSERT(w->batches == NULL && w->n_under_way == 0);
+    w->done(w, state);
+    if (r != NULL) {
+        replicated_unref(r);
+    }
+}
+
+static void write_end_later(struct env_deferred *d)
+{
+    write_end(d->arg);
+}
+
+static void write_answer(struct env *env, struct replicated_write *w,
+                         enum kafka_error error)
+{
+    w->error = error;
+    w->deferred = (struct env_deferred){.cb = write_end_later, .arg = w};
+    env_defer(env, &w->deferred);
+}
+
+/* ---- records ------------------------------------------------------------- */
+static struct batch_builder *batch_begin(struct replicated_write *w)
+{
+    struct replicated_batch *b = mem_zalloc(sizeof *b);
+    b->write = w;
+    batch_builder_init(&b->records, CODEC_NONE);
+    LL_PREPEND(w->batches, b); /* turned round when they are written */
+    return &b->records;
+}
+
+struct batch_builder *replicated_records(struct replicated_write *w)
+{
+    return w->batches != NULL ? &w->batches->records : batch_begin(w);
+}
+
+struct batch_builder *replicated_more_records(struct replicated_write *w)
+{
+    struct batch_builder *b = replicated_records(w);
+    return batch_builder_bytes(b) < LIMIT_REPLICATED_BATCH ? b : batch_begin(w);
+}
+
+static void batch_free(struct replicated_batch *b)
+{
+    batch_builder_free(&b->records);
+    mem_free(b);
+}
+
+static void batches_free(struct replicated_batch *batches)
+{
+    struct replicated_batch *b = NULL;
+    struct replicated_batch *next = NULL;
+    LL_FOREACH_SAFE(batches, b, next)
+    {
+        batch_free(b);
+    }
+}
+
+/* ---- appending ----------------------------------------------------------- */
+static enum kafka_error error_of(enum kafka_error e)
+{
+    switch ((int)e) {
+        case KAFKA_NONE:
+            return e;
+        case KAFKA_NOT_LEADER_OR_FOLLOWER:
+        case KAFKA_KAFKA_STORAGE_ERROR:
+            return KAFKA_NOT_COORDINATOR;
+        case KAFKA_MESSAGE_TOO_LARGE:
+        case KAFKA_RECORD_LIST_TOO_LARGE:
+            return KAFKA_MESSAGE_TOO_LARGE;
+        default:
+            return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
+}
+
+/* Committed, or refused, or lost with the leadership. */
+static void batch_ended(struct partition_produce *p)
+{
+    struct replicated_batch *b = p->arg;
+    struct replicated_write *w = b->write;
+    struct replicated *r = w->r;
+    if (w->error == KAFKA_NONE) {
+        w->error = error_of(p->error);
+    }
+    if (r->waiting == w) {
+        replicated_turn_later(r);
+    }
+    LL_DELETE(w->batches, b);
+    batch_free(b);
+    ASSERT(w->n_under_way > 0);
+    if (--w->n_under_way == 0) {
+        r->waiting = r->waiting == w ? NULL : r->waiting;
+        write_end(w);
+    }
+}
+
+/* Compressed when the topic does not let it in else: what groups say of
+ * themselves (the same topics for each member) becomes small, and every reader
+ * of the topic knows compressed batches. */
+static void batch_fit(const struct replicated *r, struct batch_builder *b)
+{
+    if (BATCH_HEADER_SIZE + batch_builder_bytes(b) >
+        replicated_batch_bytes_max(r)) {
+        b->codec = CODEC_ZSTD;
+    }
+}
+
+static void batch_append(struct replicated *r, struct replicated_batch *b)
+{
+    const uint8_t *batch = NULL;
+    size_t size = 0;
+    batch_fit(r, &b->records);
+    ASSERT(batch_builder_finish(&b->records, &batch, &size) == ERR_OK);
+    b->produce = (struct partition_produce){
+        .batch = batch,
+        .size = (uint32_t)size,
+        .acks = -1,
+        .own = true,
+        .api_version = 9,
+        .asked_ms = b->write->asked_ms,
+        .cb = batch_ended,
+        .arg = b,
+    };
+    if (b->write->bytes < size) {
+        b->write->bytes = (uint32_t)size;
+    }
+    partition_produce(r->partition, &b->produce);
+    if (!b->produce.keeps) {
+        batch_builder_free(&b->records);
+    }
+}
+
+/* Handed to the partition, and neither in the log nor refused. */
+static bool waits_for_room(const struct replicated_write *w)
+{
+    const struct replicated_batch *b = NULL;
+    LL_FOREACH(w->batches, b)
+    {
+        if (b->produce.keeps && b->produce.base_offset.v < 0 &&
+            b->produce.error == KAFKA_NONE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void write_append(struct replicated *r, struct replicated_write *w)
+{
+    ASSERT(w->batches != NULL && w->n_under_way == 0);
+    struct replicated_batch *b = NULL;
+    struct replicated_batch *next = NULL;
+    struct replicated_batch *batches = w->batches;
+    w->batches = NULL;
+    LL_FOREACH_SAFE(batches, b, next)
+    {
+        LL_PREPEND(w->batches, b); /* the first one first */
+        w->n_under_way++;
+    }
+    LL_FOREACH(w->batches, b)
+    {
+        batch_append(r, b);
+    }
+    if (waits_for_room(w)) {
+        r->waiting = w;
+    }
+}
+
+/* ---- deciding ------------------------------------------------------------ */
+static void write_confirmed(struct group_read *barrier, enum err status)
+{
+    struct replicated_write *w = barrier->arg;
+    if (status != ERR_OK) {
+        w->error = KAFKA_NOT_COORDINATOR;
+    }
+    write_end(w);
+}
+
+/* What was decided is in w->error, and all that it saw is committed. */
+static void write_nothing(struct replicated *r, struct replicated_write *w)
+{
+    ASSERT(w->batches == NULL && w->n_under_way == 0);
+    if (w->confirms) {
+        w->barrier = (struct group_read){.cb = write_confirmed, .arg = w};
+        group_read_barrier(partition_group(r->partition), &w->barrier);
+    } else {
+        write_answer(r->env, w, w->error);
+    }
+}
+
+static void write_decide(struct replicated *r, struct replicated_write *w)
+{
+    ASSERT(r->phase == REPLICATED_LIVE && r->waiting == NULL);
+    ASSERT(w->r == r && w->batches == NULL);
+    w->era = r->era;
+    enum kafka_error e = w->decide(w, r->state);
+    if (e == KAFKA_NONE && w->batches != NULL) {
+        write_append(r, w);
+        return;
+    }
+    batches_free(w->batches);
+    w->batches = NULL;
+    w->error = e;
+    if (r->tail == NULL || (e != KAFKA_NONE && !w->confirms)) {
+        write_nothing(r, w);
+    } else { /* it saw what could still be lost */
+        w->after = r->replayed;
+        DL_APPEND(r->parked, w);
+    }
+}
+
+void replicated_write(struct replicated_topic *t, int32_t index,
+                      struct replicated_write *w)
+{
+    struct replicated *r = replicated_find(t, index);
+    enum kafka_error e = replicated_check(r);
+    w->error = KAFKA_NONE;
+    w->bytes = 0;
+    w->batches = NULL;
+    w->n_under_way = 0;
+    w->r = r;
+    if (r != NULL) {
+        replicated_ref(r);
+    }
+    if (e == KAFKA_NONE && r->n_queue == LIMIT_REPLICATED_WAITING) {
+        e = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
+    if (e != KAFKA_NONE) {
+        write_answer(t->env, w, e);
+    } else if (r->waiting != NULL || r->queue != NULL) {
+        DL_APPEND(r->queue, w);
+        r->n_queue++;
+    } else {
+        write_decide(r, w);
+    }
+}
+
+/* ---- the end of a turn --------------------------------------------------- */
+static void queue_go_on(struct replicated *r)
+{
+    if (r->waiting != NULL && !waits_for_room(r->waiting)) {
+        r->waiting = NULL;
+    }
+    while (r->queue != NULL && r->waiting == NULL) {
+        struct replicated_write *w = r->queue;
+        ASSERT(r->n_queue > 0);
+        DL_DELETE(r->queue, w);
+        r->n_queue--;
+        write_decide(r, w);
+    }
+}
+
+static void parked_go_on(struct replicated *r)
+{
+    while (r->parked != NULL &&
+           (r->tail == NULL || r->parked->after.v <= r->tail->base.v)) {
+        struct replicated_write *w = r->parked;
+        DL_DELETE(r->parked, w);
+        write_nothing(r, w);
+    }
+}
+
+void replicated_turn(struct env_deferred *d)
+{
+    struct replicated *r = d->arg;
+    if (r->phase == REPLICATED_LIVE) {
+        queue_go_on(r);
+        parked_go_on(r);
+    }
+    replicated_check_all(r);
+    replicated_unref(r);
+}
+
+void replicated_turn_later(struct replicated *r)
+{
+    if (!r->turn.queued) {
+        replicated_ref(r);
+        env_defer(r->env, &r->turn);
+    }
+}
+
+static void refuse_all(struct replicated *r, struct replicated_write **list)
+{
+    while (*list != NULL) {
+        struct replicated_write *w = *list;
+        DL_DELETE(*list, w);
+        write_answer(r->env, w, KAFKA_NOT_COORDINATOR);
+    }
+}
+
+void replicated_writes_leave(struct replicated *r)
+{
+    refuse_all(r, &r->queue);
+    refuse_all(r, &r->parked);
+    r->n_queue = 0;
+    r->waiting = NULL; /* the partition answers it */
+}
+
+/* ---- reading ------------------------------------------------------------- */
+static void read_end(struct replicated_read *read)
+{
+    struct replicated *r = read->r;
+    const void *state = NULL;
+    if (read->error == KAFKA_NONE) {
+        state = state_of(r, read->era);
+        read->error = state == NULL ? KAFKA_NOT_COORDINATOR : KAFKA_NONE;
+    }
+    read->cb(read, state);
+    if (r != NULL) {
+        replicated_unref(r);
+    }
+}
+
+static void read_end_later(struct env_deferred *d)
+{
+    read_end(d->arg);
+}
+
+static void read_confirmed(struct group_read *barrier, enum err status)
+{
+    struct replicated_read *read = barrier->arg;
+    if (status != ERR_OK) {
+        read->error = KAFKA_NOT_COORDINATOR;
+    }
+    read_end(read);
+}
+
+void replicated_read(struct replicated_topic *t, int32_t index,
+                     struct replicated_read *read)
+{
+    struct replicated *r = replicated_find(t, index);
+    read->error = replicated_check(r);
+    read->r = r;
+    if (r != NULL) {
+        replicated_ref(r);
+        read->era = r->era;
+    }
+    if (read->error != KAFKA_NONE) {
+        read->deferred =
+            (struct env_deferred){.cb = read_end_later, .arg = read};
+        env_defer(t->env, &read->deferred);
+        return;
+    }
+    read->barrier = (struct group_read){.cb = read_confirmed, .arg = read};
+    group_read_barrier(partition_group(r->partition), &read->barrier);
+}

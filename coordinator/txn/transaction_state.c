@@ -1,0 +1,266 @@
+#include "coordinator/txn/transaction_state.h"
+
+#include "base/assert.h"
+
+const struct transaction_state transaction_new = {
+    .producer = {-1, -1},
+    .before = {-1, -1},
+    .next_producer_id = -1,
+    .started_ms = -1,
+};
+
+const char *transaction_phase_name(enum transaction_phase phase)
+{
+    static const char *const names[] = {"Empty",          "Ongoing",
+                                        "PrepareCommit",  "PrepareAbort",
+                                        "CompleteCommit", "CompleteAbort"};
+    ASSERT(phase < TRANSACTION_PHASES);
+    return names[phase];
+}
+
+static bool same(struct producer_identity a, struct producer_identity b)
+{
+    return a.id == b.id && a.epoch == b.epoch;
+}
+
+/* ---- epochs -------------------------------------------------------------- */
+/* Who follows this producer; an id of -1: a spare one is needed. */
+static struct producer_identity follower(struct producer_identity p,
+                                         int64_t spare)
+{
+    return p.id < 0 || p.epoch >= TRANSACTION_EPOCH_LAST
+               ? (struct producer_identity){spare, 0}
+               : (struct producer_identity){p.id, (int16_t)(p.epoch + 1)};
+}
+
+struct producer_identity transaction_next(const struct transaction_state *s)
+{
+    return s->next_producer_id >= 0
+               ? (struct producer_identity){s->next_producer_id, 0}
+               : s->producer;
+}
+
+/* Is it the present producer? One beyond the last epoch is nobody. */
+static enum kafka_error check_producer(const struct transaction_state *s,
+                                       struct producer_identity producer)
+{
+    if (s->producer.id < 0 || s->producer.id != producer.id) {
+        return KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    }
+    return s->producer.epoch == producer.epoch &&
+                   producer.epoch <= TRANSACTION_EPOCH_LAST
+               ? KAFKA_NONE
+               : KAFKA_PRODUCER_FENCED;
+}
+
+/* ---- begin --------------------------------------------------------------- */
+struct producer_identity transaction_claimed(struct producer_identity sent)
+{
+    return sent.id == 0 && sent.epoch == 0 ? transaction_new.producer : sent;
+}
+
+/* Was `older` issued for this transactional id before `newer`? The id changes
+ * only after the last epoch, or after the one before it if that was fenced. */
+static bool precedes(struct producer_identity older,
+                     struct producer_identity newer)
+{
+    return older.id == newer.id
+               ? older.epoch < newer.epoch
+               : older.id >= 0 && older.epoch >= TRANSACTION_EPOCH_LAST - 1;
+}
+
+static bool may_begin(const struct transaction_state *s,
+                      struct producer_identity expected)
+{
+    return expected.id < 0 || s->producer.id < 0 ||
+           same(expected, s->producer) || same(expected, s->before);
+}
+
+enum kafka_error transaction_begin(const struct transaction_state *s,
+                                   struct producer_identity expected,
+                                   int32_t timeout_ms, int64_t spare,
+                                   int64_t now_ms,
+                                   struct transaction_state *out)
+{
+    *out = *s;
+    if (!may_begin(s, expected)) {
+        return KAFKA_PRODUCER_FENCED;
+    }
+    if (transaction_is_ending(s)) {
+        return KAFKA_CONCURRENT_TRANSACTIONS;
+    }
+    if (s->phase == TRANSACTION_ONGOING) {
+        *out = transaction_fence(s, now_ms);
+        if (expected.id >= 0) {
+            out->before = expected; /* it comes again, and is welcome */
+        }
+        return KAFKA_CONCURRENT_TRANSACTIONS;
+    }
+    /* An identity from elsewhere does not prove that this is a retry: two
+     * producers may both send it, so each gets an epoch of its own. */
+    if (s->phase == TRANSACTION_EMPTY && s->producer.id >= 0 &&
+        precedes(expected, s->producer)) {
+        return KAFKA_NONE; /* the answer was lost: the same one again */
+    }
+    ASSERT(transaction_is_over(s));
+    struct producer_identity next = follower(s->producer, spare);
+    if (next.id < 0) {
+        return TRANSACTION_NEEDS_ID;
+    }
+    *out = (struct transaction_state){
+        .phase = TRANSACTION_EMPTY,
+        .producer = next,
+        .before =
+            expected.id >= 0 ? expected : (struct producer_identity){-1, -1},
+        .next_producer_id = -1,
+        .bumps = s->bumps,
+        .timeout_ms = timeout_ms,
+        .started_ms = -1,
+        .updated_ms = now_ms,
+    };
+    return KAFKA_NONE;
+}
+
+/* ---- add ----------------------------------------------------------------- */
+enum kafka_error transaction_add(const struct transaction_state *s,
+                                 struct producer_identity producer, bool bumps,
+                                 int64_t now_ms, struct transaction_state *out)
+{
+    *out = *s;
+    /* A client that was told its next epoch may be faster than the markers. */
+    if (transaction_is_ending(s) &&
+        (same(producer, transaction_next(s)) ||
+         check_producer(s, producer) == KAFKA_NONE)) {
+        return KAFKA_CONCURRENT_TRANSACTIONS;
+    }
+    enum kafka_error error = check_producer(s, producer);
+    if (error != KAFKA_NONE || s->phase == TRANSACTION_ONGOING) {
+        return error;
+    }
+    ASSERT(transaction_is_over(s));
+    out->phase = TRANSACTION_ONGOING;
+    out->bumps = bumps;
+    out->started_ms = out->updated_ms = now_ms;
+    return KAFKA_NONE;
+}
+
+/* ---- end ----------------------------------------------------------------- */
+static enum kafka_error prepare(const struct transaction_state *s, bool commits,
+                                int64_t spare, int64_t now_ms,
+                                struct transaction_state *out)
+{
+    ASSERT(!transaction_is_ending(s));
+    ASSERT(s->producer.epoch <= TRANSACTION_EPOCH_LAST);
+    out->phase =
+        commits ? TRANSACTION_PREPARE_COMMIT : TRANSACTION_PREPARE_ABORT;
+    out->updated_ms = now_ms;
+    if (!out->bumps) {
+        return KAFKA_NONE;
+    }
+    struct producer_identity next = follower(s->producer, spare);
+    if (next.id < 0) {
+        *out = *s;
+        return TRANSACTION_NEEDS_ID;
+    }
+    out->before = s->producer;
+    out->producer.epoch++;
+    out->next_producer_id = next.id == s->producer.id ? -1 : next.id;
+    return KAFKA_NONE;
+}
+
+/* Of a producer that has ended this one already, or has the same epoch for
+ * good. */
+static enum kafka_error end_again(const struct transaction_state *s,
+                                  bool commits)
+{
+    bool committed = s->phase == TRANSACTION_PREPARE_COMMIT ||
+                     s->phase == TRANSACTION_COMPLETE_COMMIT;
+    if (s->phase == TRANSACTION_EMPTY || committed != commits) {
+        return KAFKA_INVALID_TXN_STATE;
+    }
+    return transaction_is_ending(s) ? KAFKA_CONCURRENT_TRANSACTIONS
+                                    : KAFKA_NONE;
+}
+
+/* Its last epoch was fenced: there is none to go on with but another id's. */
+static enum kafka_error renew(int64_t spare, int64_t now_ms,
+                              struct transaction_state *out)
+{
+    if (spare < 0) {
+        return TRANSACTION_NEEDS_ID;
+    }
+    out->phase = TRANSACTION_PREPARE_ABORT;
+    out->next_producer_id = spare;
+    out->updated_ms = now_ms;
+    return KAFKA_NONE;
+}
+
+enum kafka_error transaction_end(const struct transaction_state *s,
+                                 struct producer_identity producer,
+                                 bool commits, bool bumps, int64_t spare,
+                                 int64_t now_ms, struct transaction_state *out)
+{
+    *out = *s;
+    if (bumps && s->phase != TRANSACTION_ONGOING && s->before.id >= 0 &&
+        same(producer, s->before)) {
+        enum kafka_error again = end_again(s, commits);
+        if (commits && again == KAFKA_INVALID_TXN_STATE) {
+            return KAFKA_PRODUCER_FENCED; /* it was aborted over its head */
+        }
+        return again == KAFKA_NONE &&
+                       transaction_next(s).epoch > TRANSACTION_EPOCH_LAST
+                   ? renew(spare, now_ms, out)
+                   : again;
+    }
+    if (bumps && s->bumps && transaction_is_ending(s) &&
+        same(producer, transaction_next(s))) {
+        return KAFKA_CONCURRENT_TRANSACTIONS; /* the next one, and empty */
+    }
+    enum kafka_error error = check_producer(s, producer);
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    if (bumps && commits && transaction_is_over(s)) {
+        return KAFKA_INVALID_TXN_STATE; /* an abort may be of nothing */
+    }
+    if (s->phase != TRANSACTION_ONGOING && !(bumps && transaction_is_over(s))) {
+        return end_again(s, commits);
+    }
+    out->bumps = bumps;
+    return prepare(s, commits, spare, now_ms, out);
+}
+
+/* ---- without the client -------------------------------------------------- */
+bool transaction_is_late(const struct transaction_state *s, int64_t now_ms)
+{
+    return s->phase == TRANSACTION_ONGOING &&
+           now_ms - s->started_ms >= s->timeout_ms;
+}
+
+struct transaction_state transaction_fence(const struct transaction_state *s,
+                                           int64_t now_ms)
+{
+    struct transaction_state out = *s;
+    ASSERT(s->phase == TRANSACTION_ONGOING);
+    ASSERT(s->producer.epoch <= TRANSACTION_EPOCH_LAST);
+    out.phase = TRANSACTION_PREPARE_ABORT;
+    out.producer.epoch++;
+    out.before = (struct producer_identity){-1, -1};
+    out.updated_ms = now_ms;
+    return out;
+}
+
+struct transaction_state transaction_complete(const struct transaction_state *s,
+                                              int64_t now_ms)
+{
+    struct transaction_state out = *s;
+    ASSERT(transaction_is_ending(s));
+    out.phase = s->phase == TRANSACTION_PREPARE_COMMIT
+                    ? TRANSACTION_COMPLETE_COMMIT
+                    : TRANSACTION_COMPLETE_ABORT;
+    out.producer = transaction_next(s);
+    out.next_producer_id = -1;
+    out.started_ms = -1;
+    out.updated_ms = now_ms;
+    return out;
+}

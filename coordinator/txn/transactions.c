@@ -1,0 +1,956 @@
+#include "coordinator/txn/transactions.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "coordinator/txn/transaction_record.h"
+
+/* How often it is looked for what is late: well within the second in which a
+ * transaction is to be aborted whose time is up. */
+#define TICK_MS 100
+/* A marker that could not be written is tried again after this time. */
+#define MARK_AGAIN_MS 50
+#define FORGET_MS 600000
+/* Markers of one transaction that are written at once. Sending all of them, or
+ * handling all their results, would stall the event loop. */
+#define MARKERS_IN_FLIGHT_MAX 500
+
+struct transactions {
+    struct transactions_options options;
+    struct replicated_topic *log;
+    struct env_timer tick;
+    uint64_t forget_ms; /* when ids are looked for that nobody uses */
+};
+
+struct transaction {
+    struct id_partition *owner;
+    char *id;
+    int32_t id_size;
+    struct transaction_state state;
+    struct end_guard guard; /* while it is ongoing */
+    uint64_t ongoing_ms;    /* since when that is known here, by env_now_ms */
+    struct transaction_partition *partitions; /* with topics of their own */
+    int n_partitions;
+    struct transaction_ending *ending;   /* markers are being written */
+    struct transaction_request *waiting; /* until it has ended */
+    bool active;                         /* in owner->active */
+    struct transaction *prev_active, *next_active;
+    UT_hash_handle hh;
+};
+
+/* The state of one partition of __transaction_state. */
+struct id_partition {
+    struct transactions *ts;
+    struct replicated *log;
+    bool live;
+    struct transaction *ids;    /* uthash */
+    struct transaction *active; /* ongoing or ending */
+};
+
+/* A prepared end: until all markers are written, and that is in the log. */
+struct transaction_ending {
+    struct transaction *transaction; /* NULL: the leadership was lost */
+    struct transactions *ts;
+    int n, left, under_way;
+    int cursor, unvisited; /* of the current round over the markers */
+    struct replicated_write write;
+    bool writing;
+    struct arena names; /* of topics */
+    struct transaction_marker markers[];
+};
+
+/* ---- ids ----------------------------------------------------------------- */
+static struct transaction *id_find(const struct id_partition *ip,
+                                   struct wire_str id)
+{
+    struct transaction *t = NULL;
+    if (id.n > 0) {
+        HASH_FIND(hh, ip->ids, id.p, (size_t)id.n, t);
+    }
+    return t;
+}
+
+static struct transaction *id_make(struct id_partition *ip, struct wire_str id)
+{
+    ASSERT(id.n > 0);
+    struct transaction *t = id_find(ip, id);
+    if (t == NULL) {
+        t = mem_zalloc(sizeof *t);
+        t->owner = ip;
+        t->id = mem_alloc((size_t)id.n);
+        memcpy(t->id, id.p, (size_t)id.n);
+        t->id_size = id.n;
+        t->state = transaction_new;
+        HASH_ADD_KEYPTR(hh, ip->ids, t->id, (size_t)t->id_size, t);
+    }
+    return t;
+}
+
+static struct wire_str id_text(const struct transaction *t)
+{
+    return (struct wire_str){.p = t->id, .n = t->id_size};
+}
+
+static void partitions_free(struct transaction *t)
+{
+    for (int i = 0; i < t->n_partitions; i++) {
+        mem_free((void *)(uintptr_t)t->partitions[i].topic.p);
+    }
+    mem_free(t->partitions);
+    t->partitions = NULL;
+    t->n_partitions = 0;
+}
+
+/* With a NUL behind each topic's name. */
+static void partitions_set(struct transaction *t,
+                           const struct transaction_partition *from, int n)
+{
+    struct transaction_partition *to = mem_alloc((size_t)(n + 1) * sizeof *to);
+    for (int i = 0; i < n; i++) {
+        char *topic = mem_zalloc((size_t)from[i].topic.n + 1);
+        if (from[i].topic.n > 0) {
+            memcpy(topic, from[i].topic.p, (size_t)from[i].topic.n);
+        }
+        to[i].topic = (struct wire_str){.p = topic, .n = from[i].topic.n};
+        to[i].partition = from[i].partition;
+    }
+    partitions_free(t);
+    t->partitions = to;
+    t->n_partitions = n;
+}
+
+static void set_active(struct transaction *t)
+{
+    bool active = !transaction_is_over(&t->state);
+    if (active && !t->active) {
+        DL_APPEND2(t->owner->active, t, prev_active, next_active);
+    } else if (!active && t->active) {
+        DL_DELETE2(t->owner->active, t, prev_active, next_active);
+    }
+    t->active = active;
+}
+
+static void ending_free(struct transaction_ending *e)
+{
+    ASSERT(e->under_way == 0 && !e->writing);
+    arena_free(&e->names);
+    mem_free(e);
+}
+
+static void ending_leave(struct transaction_ending *e)
+{
+    ASSERT(e->transaction->ending == e);
+    e->transaction->ending = NULL;
+    e->transaction = NULL;
+    if (e->under_way == 0 && !e->writing) {
+        ending_free(e);
+    }
+}
+
+static void answer(struct transaction_request *req, enum kafka_error error);
+
+static void id_free(struct transaction *t)
+{
+    while (t->waiting != NULL) {
+        struct transaction_request *req = t->waiting;
+        DL_DELETE2(t->waiting, req, prev_waiting, next_waiting);
+        answer(req, KAFKA_NOT_COORDINATOR);
+    }
+    if (t->ending != NULL) {
+        ending_leave(t->ending);
+    }
+    if (t->active) {
+        DL_DELETE2(t->owner->active, t, prev_active, next_active);
+    }
+    HASH_DEL(t->owner->ids, t);
+    partitions_free(t);
+    mem_free(t->id);
+    mem_free(t);
+}
+
+/* ---- the log ------------------------------------------------------------- */
+static void *begin(void *arg, struct replicated *log)
+{
+    struct id_partition *ip = mem_zalloc(sizeof *ip);
+    ip->ts = arg;
+    ip->log = log;
+    return ip;
+}
+
+static bool is_same(struct producer_identity a, struct producer_identity b)
+{
+    return a.id == b.id && a.epoch == b.epoch;
+}
+
+/* The first transaction of an epoch needs no guard. A compacted log does not
+ * show which one that is. */
+static void note_ongoing(struct transaction *t, enum transaction_phase before)
+{
+    const struct id_partition *ip = t->owner;
+    bool first = ip->live && before == TRANSACTION_EMPTY;
+    t->ongoing_ms = env_now_ms(ip->ts->options.env);
+    t->guard = (struct end_guard){.since_ms = first ? 0 : t->ongoing_ms};
+}
+
+static enum err replay(void *state, const struct batch_record *record,
+                       void **before)
+{
+    struct id_partition *ip = state;
+    struct transaction_record r;
+    struct arena a;
+    (void)before; /* nothing is shown that is not committed but by writes */
+    arena_init(&a, LIMIT_REQUEST_DECODED);
+    enum err status = transaction_record_read(record, &a, &r);
+    if (status == ERR_OK && r.tombstone) {
+        struct transaction *t = id_find(ip, r.id);
+        if (t != NULL) {
+            id_free(t);
+        }
+    } else if (status == ERR_OK && r.id.n > 0) {
+        struct transaction *t = id_make(ip, r.id);
+        struct transaction_state was = t->state;
+        t->state = r.state;
+        if (r.state.before.id < 0 && is_same(was.producer, r.state.producer)) {
+            t->state.before = was.before; /* the log has no room for it */
+        }
+        if (r.state.phase == TRANSACTION_ONGOING &&
+            was.phase != TRANSACTION_ONGOING) {
+            note_ongoing(t, was.phase);
+        }
+        partitions_set(t, r.partitions, r.n_partitions);
+        set_active(t);
+    }
+    arena_free(&a);
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
+static void forget(void *before)
+{
+    (void)before;
+}
+
+static void end_begin(struct transaction *t);
+
+static void live(void *state)
+{
+    struct id_partition *ip = state;
+    ip->live = true;
+    struct transaction *t, *next;
+    DL_FOREACH_SAFE2(ip->active, t, next, next_active)
+    {
+        if (transaction_is_ending(&t->state)) {
+            end_begin(t);
+        }
+    }
+}
+
+static void end(void *state)
+{
+    struct id_partition *ip = state;
+    while (ip->ids != NULL) {
+        id_free(ip->ids);
+    }
+    mem_free(ip);
+}
+
+static void check_ending(const struct transaction *t)
+{
+    const struct transaction_ending *e = t->ending;
+    int under_way = 0, left = 0;
+    for (int i = 0; i < e->n; i++) {
+        const struct transaction_marker *m = &e->markers[i];
+        ASSERT(m->ending == e && !(m->done && m->under_way));
+        under_way += m->under_way;
+        left += !m->done;
+    }
+    ASSERT(e->transaction == t);
+    ASSERT(e->under_way == under_way && e->left == left);
+    ASSERT(IMPLIES(e->writing, e->left == 0));
+}
+
+static void check(const void *state)
+{
+    const struct id_partition *ip = state;
+    for (const struct transaction *t = ip->ids; t != NULL; t = t->hh.next) {
+        const struct transaction_state *s = &t->state;
+        ASSERT(t->owner == ip && id_find(ip, id_text(t)) == t);
+        ASSERT(t->active == !transaction_is_over(s));
+        ASSERT(s->phase < TRANSACTION_PHASES);
+        ASSERT(t->n_partitions >= 0);
+        ASSERT(IMPLIES(t->ending != NULL, ip->live));
+        for (const struct transaction_request *req = t->waiting; req != NULL;
+             req = req->next_waiting) {
+            ASSERT(req->owner == ip->ts);
+        }
+        if (t->ending != NULL) {
+            check_ending(t);
+        }
+    }
+}
+
+static const struct replicated_ops ops = {.begin = begin,
+                                          .replay = replay,
+                                          .forget = forget,
+                                          .live = live,
+                                          .end = end,
+                                          .check = check};
+
+static void put_record(struct replicated_write *w, const struct transaction *t,
+                       struct wire_str id, const struct transaction_state *next,
+                       const struct transaction_partition *partitions, int n,
+                       int64_t now_ms)
+{
+    struct transaction_record r = {
+        .id = t == NULL ? id : id_text(t),
+        .state = *next,
+        .n_partitions = n,
+        .partitions = partitions,
+    };
+    transaction_record_add(replicated_records(w), now_ms, &r);
+}
+
+/* ---- the end of a transaction -------------------------------------------- */
+static void request_go(struct transactions *ts,
+                       struct transaction_request *req);
+
+static void waiting_go(struct transaction *t)
+{
+    struct transactions *ts = t->owner->ts;
+    struct transaction_request *list = t->waiting, *req, *next;
+    t->waiting = NULL;
+    DL_FOREACH_SAFE2(list, req, next, next_waiting)
+    {
+        req->prev_waiting = req->next_waiting = NULL;
+        request_go(ts, req);
+    }
+}
+
+static enum kafka_error complete_decide(struct replicated_write *w,
+                                        const void *state)
+{
+    const struct transaction_ending *e = w->arg;
+    const struct transaction *t = e->transaction;
+    const struct id_partition *ip = state;
+    int64_t now_ms = env_wall_ms(ip->ts->options.env);
+    if (t == NULL) {
+        return KAFKA_NOT_COORDINATOR;
+    }
+    if (!transaction_is_ending(&t->state)) {
+        return KAFKA_NONE; /* an administrator has written another state */
+    }
+    struct transaction_state next = transaction_complete(&t->state, now_ms);
+    put_record(w, t, id_text(t), &next, NULL, 0, now_ms);
+    return KAFKA_NONE;
+}
+
+static void complete_write(struct transaction_ending *e);
+
+static void complete_done(struct replicated_write *w, void *state)
+{
+    struct transaction_ending *e = w->arg;
+    struct transaction *t = e->transaction;
+    ASSERT(e->writing && e->left == 0);
+    (void)state; /* not told where too many wait; `t` is there as long as it */
+    e->writing = false;
+    if (t == NULL) {
+        ending_free(e);
+    } else if (w->error != KAFKA_NONE) {
+        e->markers[0].again_ms =
+            env_now_ms(e->ts->options.env) + MARK_AGAIN_MS; /* by the tick */
+    } else {
+        t->ending = NULL;
+        ending_free(e);
+        waiting_go(t);
+    }
+}
+
+/* What waits for the end is decided as soon as that is in the log: its records
+ * stand behind it, and one sync does for both. */
+static void complete_write(struct transaction_ending *e)
+{
+    struct transaction *t = e->transaction;
+    ASSERT(e->left == 0 && !e->writing && t != NULL);
+    struct replicated *log = t->owner->log;
+    e->writing = true;
+    e->write = (struct replicated_write){
+        .decide = complete_decide, .done = complete_done, .arg = e};
+    replicated_write(e->ts->log, replicated_index(log), &e->write);
+    if (!transaction_is_ending(&t->state)) {
+        waiting_go(t);
+    }
+}
+
+static void mark(struct transaction_ending *e, struct transaction_marker *m)
+{
+    ASSERT(!m->under_way && !m->done);
+    ASSERT(e->transaction != NULL && e->left > 0);
+    m->under_way = true;
+    e->under_way++;
+    e->ts->options.mark(e->ts->options.arg, m);
+}
+
+/* Continues the round: sends the markers that are due, while there is room. */
+static void mark_more(struct transaction_ending *e)
+{
+    uint64_t now_ms = env_now_ms(e->ts->options.env);
+    while (e->unvisited > 0 && e->under_way < MARKERS_IN_FLIGHT_MAX) {
+        struct transaction_marker *m = &e->markers[e->cursor];
+        e->cursor = (e->cursor + 1) % e->n;
+        e->unvisited--;
+        if (!m->done && !m->under_way && now_ms >= m->again_ms) {
+            mark(e, m);
+        }
+    }
+}
+
+/* There is one marker at least, so that its time may stand for the whole. */
+static void end_begin(struct transaction *t)
+{
+    int n = t->n_partitions;
+    struct transactions *ts = t->owner->ts;
+    ASSERT(transaction_is_ending(&t->state));
+    if (t->ending != NULL) {
+        return;
+    }
+    struct transaction_ending *e =
+        mem_zalloc(sizeof *e + ((size_t)n + 1) * sizeof e->markers[0]);
+    t->ending = e;
+    e->transaction = t;
+    e->ts = ts;
+    e->n = e->left = n;
+    arena_init(&e->names, 0);
+    for (int i = 0; i < n; i++) {
+        e->markers[i] = (struct transaction_marker){
+            .topic = arena_strdup(&e->names, t->partitions[i].topic.p),
+            .partition = t->partitions[i].partition,
+            .producer = t->state.producer,
+            .coordinator_epoch = replicated_epoch(t->owner->log),
+            .commits = t->state.phase == TRANSACTION_PREPARE_COMMIT,
+            .bumps = t->state.bumps,
+            .ending = e,
+        };
+    }
+    if (n == 0) {
+        complete_write(e);
+        return;
+    }
+    e->unvisited = n;
+    mark_more(e);
+}
+
+static bool is_marked(enum kafka_error error)
+{
+    return error == KAFKA_NONE || error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+           error == KAFKA_INVALID_PRODUCER_EPOCH ||
+           error == KAFKA_TRANSACTION_COORDINATOR_FENCED;
+}
+
+void transactions_marked(struct transaction_marker *m, enum kafka_error error)
+{
+    struct transaction_ending *e = m->ending;
+    ASSERT(m->under_way && e->under_way > 0);
+    m->under_way = false;
+    e->under_way--;
+    if (e->transaction == NULL) {
+        if (e->under_way == 0 && !e->writing) {
+            ending_free(e);
+        }
+        return;
+    }
+    ASSERT(e->transaction->ending == e);
+    if (!is_marked(error)) {
+        m->again_ms = env_now_ms(e->ts->options.env) + MARK_AGAIN_MS;
+        mark_more(e);
+        return;
+    }
+    m->done = true;
+    if (--e->left == 0) {
+        complete_write(e);
+    } else {
+        mark_more(e);
+    }
+}
+
+/* What could not be written is tried again. */
+static void end_go_on(struct transaction_ending *e, uint64_t now_ms)
+{
+    if (e->left == 0) {
+        if (!e->writing && now_ms >= e->markers[0].again_ms) {
+            complete_write(e);
+        }
+        return;
+    }
+    e->unvisited = e->n;
+    mark_more(e);
+}
+
+/* ---- requests ------------------------------------------------------------ */
+static void answer_now(struct env_deferred *d)
+{
+    struct transaction_request *req = d->arg;
+    req->cb(req);
+}
+
+static void answer(struct transaction_request *req, enum kafka_error error)
+{
+    req->error = error;
+    req->deferred = (struct env_deferred){.cb = answer_now, .arg = req};
+    env_defer(req->owner->options.env, &req->deferred);
+}
+
+static int by_topic(const void *a, const void *b)
+{
+    const struct transaction_partition *x = a, *y = b;
+    int32_t n = x->topic.n < y->topic.n ? x->topic.n : y->topic.n;
+    int order = n > 0 ? memcmp(x->topic.p, y->topic.p, (size_t)n) : 0;
+    if (order == 0) {
+        order = (x->topic.n > y->topic.n) - (x->topic.n < y->topic.n);
+    }
+    return order != 0
+               ? order
+               : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static bool has_partition(const struct transaction *t,
+                          const struct transaction_partition *p)
+{
+    return t->n_partitions > 0 &&
+           bsearch(p, t->partitions, (size_t)t->n_partitions,
+                   sizeof *t->partitions, by_topic) != NULL;
+}
+
+/* Those of the transaction and of the request, each once, in order. */
+static enum kafka_error put_union(struct replicated_write *w,
+                                  const struct transaction *t,
+                                  const struct transaction_state *next,
+                                  const struct transaction_request *req,
+                                  int64_t now_ms)
+{
+    bool fresh = t->state.phase != TRANSACTION_ONGOING;
+    size_t have = fresh ? 0 : (size_t)t->n_partitions, n = have, kept = 0;
+    struct transaction_partition *all =
+        mem_alloc((have + (size_t)req->n_partitions + 1) * sizeof *all);
+    if (have > 0) {
+        memcpy(all, t->partitions, have * sizeof *all);
+    }
+    for (int i = 0; i < req->n_partitions; i++) {
+        if (fresh || !has_partition(t, &req->partitions[i])) {
+            all[n++] = req->partitions[i];
+        }
+    }
+    if (n > LIMIT_TRANSACTION_PARTITIONS) {
+        mem_free(all);
+        return KAFKA_INVALID_REQUEST;
+    }
+    if (fresh || n > have) {
+        qsort(all, n, sizeof *all, by_topic);
+        for (size_t i = 0; i < n; i++) {
+            if (kept == 0 || by_topic(&all[kept - 1], &all[i]) != 0) {
+                all[kept++] = all[i];
+            }
+        }
+        put_record(w, t, id_text(t), next, all, (int)kept, now_ms);
+    }
+    mem_free(all);
+    return KAFKA_NONE;
+}
+
+/* Is its newest record in the log, but not committed? */
+static bool is_under_way(const struct transaction *t)
+{
+    struct arena a;
+    arena_init(&a, 0);
+    struct wire_bytes key = transaction_record_key(&a, id_text(t));
+    bool under_way = replicated_committed(t->owner->log, key.p, (size_t)key.n,
+                                          t) != t; /* `replay` keeps nothing */
+    arena_free(&a);
+    return under_way;
+}
+
+static enum kafka_error decide_begin(struct replicated_write *w,
+                                     const struct transaction *t,
+                                     struct transaction_request *req,
+                                     int64_t now_ms)
+{
+    const struct transaction_state *s =
+        t == NULL ? &transaction_new : &t->state;
+    struct transaction_state next;
+    if (req->timeout_ms <= 0 ||
+        req->timeout_ms > req->owner->options.timeout_max_ms) {
+        return KAFKA_INVALID_TRANSACTION_TIMEOUT;
+    }
+    enum kafka_error error = transaction_begin(
+        s, req->producer, req->timeout_ms, req->spare_id, now_ms, &next);
+    req->next = next.producer;
+    if (error == KAFKA_CONCURRENT_TRANSACTIONS &&
+        s->phase == TRANSACTION_ONGOING) {
+        req->fenced = req->ends = true;
+        put_record(w, t, req->transactional_id, &next, t->partitions,
+                   t->n_partitions, now_ms);
+        return KAFKA_NONE;
+    }
+    if (error == KAFKA_PRODUCER_FENCED && t != NULL && is_under_way(t)) {
+        return KAFKA_CONCURRENT_TRANSACTIONS; /* by itself, it may turn out */
+    }
+    if (error == KAFKA_NONE && !is_same(next.producer, s->producer)) {
+        put_record(w, t, req->transactional_id, &next, NULL, 0, now_ms);
+    }
+    return error;
+}
+
+static enum kafka_error decide_verify(const struct transaction *t,
+                                      const struct transaction_request *req)
+{
+    struct transaction_state next;
+    enum kafka_error error =
+        transaction_add(&t->state, req->producer, false, 0, &next);
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    for (int i = 0; i < req->n_partitions; i++) {
+        bool missing = t->state.phase != TRANSACTION_ONGOING ||
+                       !has_partition(t, &req->partitions[i]);
+        if (req->missing != NULL) {
+            req->missing[i] = missing;
+        }
+        error = missing ? KAFKA_INVALID_TXN_STATE : error;
+    }
+    return error;
+}
+
+static enum kafka_error decide_end(struct replicated_write *w,
+                                   const struct transaction *t,
+                                   struct transaction_request *req,
+                                   int64_t now_ms)
+{
+    struct transaction_state next;
+    enum kafka_error error =
+        transaction_end(&t->state, req->producer, req->commits, req->bumps,
+                        req->spare_id, now_ms, &next);
+    req->next = transaction_next(&next);
+    if (error == KAFKA_NONE && next.phase != t->state.phase) {
+        bool wrote = t->state.phase == TRANSACTION_ONGOING;
+        if (wrote && !req->bumps && !end_guard_admits(&t->guard, req->origin)) {
+            req->doubted = true;
+            return KAFKA_CONCURRENT_TRANSACTIONS; /* a live client asks again */
+        }
+        req->ends = true;
+        put_record(w, t, id_text(t), &next, wrote ? t->partitions : NULL,
+                   wrote ? t->n_partitions : 0, now_ms);
+    }
+    return error;
+}
+
+static enum kafka_error decide(struct replicated_write *w, const void *state)
+{
+    const struct id_partition *ip = state;
+    struct transaction_request *req = w->arg;
+    const struct transaction *t = id_find(ip, req->transactional_id);
+    int64_t now_ms = env_wall_ms(ip->ts->options.env);
+    struct transaction_state next;
+    req->fenced = req->ends = req->doubted = false;
+    if (atomic_load_explicit(&req->gone, memory_order_relaxed)) {
+        return KAFKA_REQUEST_TIMED_OUT;
+    }
+    if (req->kind == TRANSACTION_BEGIN) {
+        return decide_begin(w, t, req, now_ms);
+    }
+    if (t == NULL) {
+        return req->transactional_id.n <= 0 ? KAFKA_INVALID_REQUEST
+                                            : KAFKA_INVALID_PRODUCER_ID_MAPPING;
+    }
+    if (req->kind == TRANSACTION_VERIFY) {
+        return decide_verify(t, req);
+    }
+    if (req->kind == TRANSACTION_END) {
+        return decide_end(w, t, req, now_ms);
+    }
+    enum kafka_error error =
+        transaction_add(&t->state, req->producer, req->bumps, now_ms, &next);
+    return error == KAFKA_NONE ? put_union(w, t, &next, req, now_ms) : error;
+}
+
+static void decided(struct replicated_write *w, void *state)
+{
+    struct transaction_request *req = w->arg;
+    struct transaction *t =
+        state == NULL ? NULL : id_find(state, req->transactional_id);
+    bool ending = t != NULL && transaction_is_ending(&t->state);
+    /* MESSAGE_TOO_LARGE would make a producer split its batch and retry. */
+    enum kafka_error error = w->error == KAFKA_MESSAGE_TOO_LARGE
+                                 ? KAFKA_UNKNOWN_SERVER_ERROR
+                                 : w->error;
+    if (ending && error == KAFKA_NONE && req->ends) {
+        end_begin(t);
+    }
+    if (req->kind == TRANSACTION_BEGIN && error == KAFKA_NONE && t != NULL &&
+        is_same(t->state.producer, req->next)) {
+        t->state.before = req->producer; /* may come again: see replay */
+    }
+    if (req->fenced && error == KAFKA_NONE) {
+        req->aborted = true;
+        error = state == NULL ? KAFKA_NOT_COORDINATOR
+                              : KAFKA_CONCURRENT_TRANSACTIONS;
+    }
+    bool added = req->kind == TRANSACTION_ADD && error == KAFKA_NONE;
+    if (t != NULL && !req->bumps && (added || req->doubted)) {
+        end_guard_answered(&t->guard, req->origin);
+    }
+    if (error == KAFKA_CONCURRENT_TRANSACTIONS && t != NULL && !req->doubted &&
+        env_now_ms(req->owner->options.env) < req->deadline_ms) {
+        if (ending) {
+            DL_APPEND2(t->waiting, req, prev_waiting, next_waiting);
+        } else {
+            request_go(req->owner, req);
+        }
+        return;
+    }
+    req->error = error;
+    req->cb(req);
+}
+
+static void request_go(struct transactions *ts, struct transaction_request *req)
+{
+    req->write = (struct replicated_write){
+        .decide = decide, .done = decided, .arg = req, .confirms = true};
+    replicated_write(ts->log, req->index, &req->write);
+}
+
+void transactions_request(struct transactions *ts,
+                          struct transaction_request *req)
+{
+    req->owner = ts;
+    req->next = (struct producer_identity){-1, -1};
+    req->deadline_ms = env_now_ms(ts->options.env) + LIMIT_TRANSACTION_WAIT_MS;
+    request_go(ts, req);
+}
+
+/* ---- time ---------------------------------------------------------------- */
+/* A decision of the coordinator's own. */
+struct own_write {
+    struct replicated_write write;
+    struct wire_str id;
+    char text[];
+};
+
+static void own_write(struct id_partition *ip, const struct transaction *t,
+                      enum kafka_error (*decides)(struct replicated_write *w,
+                                                  const void *state),
+                      void (*done)(struct replicated_write *w, void *state))
+{
+    ASSERT(ip->live && t->owner == ip);
+    struct own_write *own = mem_zalloc(sizeof *own + (size_t)t->id_size);
+    memcpy(own->text, t->id, (size_t)t->id_size);
+    own->id = (struct wire_str){.p = own->text, .n = t->id_size};
+    own->write =
+        (struct replicated_write){.decide = decides, .done = done, .arg = own};
+    replicated_write(ip->ts->log, replicated_index(ip->log), &own->write);
+}
+
+/* By either clock: its start may have been written by a wall clock that was
+ * ahead, and readers would wait for as long. */
+static bool is_late(const struct transaction *t, int64_t wall_ms)
+{
+    uint64_t known_ms = env_now_ms(t->owner->ts->options.env) - t->ongoing_ms;
+    return transaction_is_late(&t->state, wall_ms) ||
+           (t->state.phase == TRANSACTION_ONGOING &&
+            (int64_t)known_ms >= t->state.timeout_ms);
+}
+
+static enum kafka_error late_decide(struct replicated_write *w,
+                                    const void *state)
+{
+    const struct id_partition *ip = state;
+    const struct own_write *own = w->arg;
+    const struct transaction *t = id_find(ip, own->id);
+    int64_t now_ms = env_wall_ms(ip->ts->options.env);
+    if (t != NULL && is_late(t, now_ms)) {
+        struct transaction_state next = transaction_fence(&t->state, now_ms);
+        put_record(w, t, own->id, &next, t->partitions, t->n_partitions,
+                   now_ms);
+    }
+    return KAFKA_NONE;
+}
+
+static void late_done(struct replicated_write *w, void *state)
+{
+    struct own_write *own = w->arg;
+    struct transaction *t = state == NULL ? NULL : id_find(state, own->id);
+    if (w->error == KAFKA_NONE && t != NULL &&
+        transaction_is_ending(&t->state)) {
+        log_info("coordinator",
+                 "the transaction of %.*s has taken longer than its time-out "
+                 "and is aborted",
+                 (int)own->id.n, own->id.p);
+        end_begin(t);
+    }
+    mem_free(own);
+}
+
+static void waiting_late(struct transaction *t, uint64_t now_ms)
+{
+    struct transaction_request *req, *next;
+    DL_FOREACH_SAFE2(t->waiting, req, next, next_waiting)
+    {
+        if (now_ms >= req->deadline_ms) {
+            DL_DELETE2(t->waiting, req, prev_waiting, next_waiting);
+            answer(req, KAFKA_CONCURRENT_TRANSACTIONS);
+        }
+    }
+}
+
+static void look(void *arg, void *state)
+{
+    struct id_partition *ip = state;
+    struct transactions *ts = arg;
+    uint64_t now_ms = env_now_ms(ts->options.env);
+    int64_t wall_ms = env_wall_ms(ts->options.env);
+    struct transaction *t, *next;
+    DL_FOREACH_SAFE2(ip->active, t, next, next_active)
+    {
+        waiting_late(t, now_ms);
+        if (t->ending != NULL) {
+            end_go_on(t->ending, now_ms);
+        } else if (is_late(t, wall_ms)) {
+            own_write(ip, t, late_decide, late_done);
+        }
+    }
+}
+
+static bool is_unused(const struct id_partition *ip,
+                      const struct transaction *t, int64_t now_ms)
+{
+    return transaction_is_over(&t->state) && t->ending == NULL &&
+           t->waiting == NULL &&
+           now_ms - t->state.updated_ms > ip->ts->options.id_expiration_ms;
+}
+
+static enum kafka_error forget_decide(struct replicated_write *w,
+                                      const void *state)
+{
+    const struct id_partition *ip = state;
+    const struct own_write *own = w->arg;
+    const struct transaction *t = id_find(ip, own->id);
+    int64_t now_ms = env_wall_ms(ip->ts->options.env);
+    if (t != NULL && is_unused(ip, t, now_ms)) {
+        struct transaction_record r = {.id = own->id, .tombstone = true};
+        transaction_record_add(replicated_records(w), now_ms, &r);
+    }
+    return KAFKA_NONE;
+}
+
+static void forget_done(struct replicated_write *w, void *state)
+{
+    (void)state;
+    mem_free(w->arg);
+}
+
+static void look_for_unused(void *arg, void *state)
+{
+    struct id_partition *ip = state;
+    int64_t now_ms = env_wall_ms(ip->ts->options.env);
+    (void)arg;
+    struct transaction *t, *next;
+    int n = 0;
+    HASH_ITER(hh, ip->ids, t, next)
+    {
+        if (is_unused(ip, t, now_ms) && n++ < LIMIT_REPLICATED_WAITING) {
+            own_write(ip, t, forget_decide, forget_done);
+        }
+    }
+}
+
+static void tick(struct env_timer *timer)
+{
+    struct transactions *ts = timer->arg;
+    (void)replicated_each(ts->log, look, ts);
+    if (env_now_ms(ts->options.env) >= ts->forget_ms) {
+        ts->forget_ms = env_now_ms(ts->options.env) + FORGET_MS;
+        (void)replicated_each(ts->log, look_for_unused, ts);
+    }
+    env_timer_start(&ts->tick, TICK_MS);
+}
+
+/* ---- for people ---------------------------------------------------------- */
+struct viewing {
+    void (*each)(void *arg, const struct transaction_view *view);
+    void *arg;
+};
+
+static void view_one(const struct viewing *v, const struct transaction *t)
+{
+    struct transaction_view view = {id_text(t), &t->state, t->n_partitions,
+                                    t->partitions};
+    v->each(v->arg, &view);
+}
+
+static void view_all(void *arg, void *state)
+{
+    const struct id_partition *ip = state;
+    for (const struct transaction *t = ip->ids; t != NULL; t = t->hh.next) {
+        view_one(arg, t);
+    }
+}
+
+enum kafka_error transactions_each(
+    struct transactions *ts,
+    void (*each)(void *arg, const struct transaction_view *view), void *arg)
+{
+    struct viewing v = {each, arg};
+    return replicated_each(ts->log, view_all, &v);
+}
+
+enum kafka_error transactions_describe(
+    struct transactions *ts, int32_t index, struct wire_str transactional_id,
+    void (*each)(void *arg, const struct transaction_view *view), void *arg)
+{
+    struct viewing v = {each, arg};
+    void *state;
+    enum kafka_error error = replicated_state(ts->log, index, &state);
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    const struct transaction *t = id_find(state, transactional_id);
+    if (t == NULL) {
+        return transactional_id.n <= 0 ? KAFKA_INVALID_REQUEST
+                                       : KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
+    }
+    view_one(&v, t);
+    return KAFKA_NONE;
+}
+
+/* ---- the whole ----------------------------------------------------------- */
+struct transactions *transactions_new(
+    const struct transactions_options *options)
+{
+    struct transactions *ts = mem_zalloc(sizeof *ts);
+    ts->options = *options;
+    ts->log = replicated_topic_new(options->env, TRANSACTIONS_TOPIC, &ops, ts);
+    ts->forget_ms = env_now_ms(options->env) + FORGET_MS;
+    env_timer_init(options->env, &ts->tick, tick, ts);
+    env_timer_start(&ts->tick, TICK_MS);
+    return ts;
+}
+
+struct replicated_topic *transactions_log(struct transactions *ts)
+{
+    return ts->log;
+}
+
+void transactions_stop(struct transactions *ts)
+{
+    env_timer_stop(&ts->tick);
+    replicated_topic_stop(ts->log);
+}
+
+void transactions_free(struct transactions *ts)
+{
+    transactions_stop(ts);
+    replicated_topic_free(ts->log);
+    mem_free(ts);
+}

@@ -1,0 +1,75 @@
+/* Brokers: who is registered, and the blocks of producer ids they take. */
+#include <stdio.h>
+
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+#include "metadata/placement/replace_disk.h"
+
+void decide_register(struct decide *d, const struct change *change)
+{
+    node_id node = change->u.broker.node;
+    const struct image_broker *known = image_broker(d->image, node);
+    const struct image_joined *joined = image_joined(d->image, node);
+    const struct uuid *its = known != NULL    ? &known->directory
+                             : joined != NULL ? &joined->directory
+                                              : NULL;
+    if (its != NULL && !uuid_equal(its, &change->u.broker.directory)) {
+        char directory[UUID_TEXT_SIZE];
+        uuid_format(its, directory);
+        snprintf(d->answer.sentence, sizeof d->answer.sentence,
+                 "node id %d belongs to another data directory (%s): start "
+                 "this broker with that directory, or give it a node id of "
+                 "its own",
+                 node, directory);
+        d->answer.error = KAFKA_INVALID_REQUEST;
+        return;
+    }
+    if (d->sender_level < image_level(d->image)) {
+        snprintf(d->answer.sentence, sizeof d->answer.sentence,
+                 "the cluster is at level %u, this broker supports levels up "
+                 "to %u: start it with a newer release",
+                 image_level(d->image), d->sender_level);
+        d->answer.error = KAFKA_INVALID_REQUEST;
+        return;
+    }
+    replace_is_over(d->image, node, decide_records(d));
+    struct image_broker broker = change->u.broker;
+    broker.live = true;
+    broker.epoch = 0; /* the entry's index */
+    record_put_broker(decide_records(d), &broker);
+    if (broker.listeners != NULL) {
+        record_put_broker_listeners(decide_records(d), &broker);
+    }
+    if (broker.dirs != NULL && image_level(d->image) >= LEVEL_DIRECTORIES) {
+        record_put_broker_dirs(decide_records(d), &broker);
+    }
+}
+
+void decide_unregister(struct decide *d, const struct change *change)
+{
+    node_id node = change->u.unregister;
+    const struct image_broker *known = image_broker(d->image, node);
+    if (known == NULL) {
+        snprintf(d->answer.sentence, sizeof d->answer.sentence,
+                 "Broker ID %d is not currently registered", node);
+        d->answer.error = KAFKA_BROKER_ID_NOT_REGISTERED;
+    } else if (known->live) {
+        snprintf(d->answer.sentence, sizeof d->answer.sentence,
+                 "Broker %d is running: stop it first", node);
+        d->answer.error = KAFKA_INVALID_REQUEST;
+    } else {
+        record_put_broker_gone(decide_records(d), node, known->epoch);
+    }
+}
+
+void decide_producer_ids(struct decide *d, const struct change *change)
+{
+    int64_t first = image_next_producer_id(d->image);
+    if (first > INT64_MAX - change->u.producer_ids) {
+        d->answer.error = KAFKA_UNKNOWN_SERVER_ERROR;
+        return;
+    }
+    d->answer.first_id = first;
+    record_put_counters(decide_records(d), 0,
+                        (uint64_t)(first + change->u.producer_ids));
+}

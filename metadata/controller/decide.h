@@ -1,0 +1,131 @@
+/* What only the metadata leader decides. Each function is pure: from the image
+ * and a change it makes the records that carry the change out and the answer
+ * for each item; nothing is changed before the records are committed and
+ * applied. An item that is refused adds no records and hinders no other. */
+#ifndef METADATA_CONTROLLER_DECIDE_H
+#define METADATA_CONTROLLER_DECIDE_H
+
+#include "base/prng.h"
+#include "metadata/change.h"
+#include "metadata/image/features.h"
+#include "metadata/placement/placement.h"
+
+struct decide {
+    /* in */
+    const struct image *image;
+    const struct broker_config *config; /* the controller's; NULL: defaults */
+    struct prng *random;                /* ids of new topics */
+    int32_t num_partitions;             /* where a topic says -1 */
+    int16_t replication_factor;
+    /* Registered brokers, sorted by node, with what they hold (placement);
+     * NULL when no change so far needed them. Owned, decide_free. */
+    struct placement_broker *brokers;
+    int n_brokers;
+    bool (*usable)(void *arg, const struct image_broker *broker);
+    levels_told_fn levels;
+    /* It has been down for so long that its replicas are made anew elsewhere;
+     * NULL: none is. */
+    bool (*dead)(void *arg, const struct image_broker *broker);
+    /* Its heartbeats have ceased, though it may still count as live; NULL:
+     * nobody's have. */
+    bool (*silent)(void *arg, const struct image_broker *broker);
+    /* It is down, but not for long yet: what is on its way there waits. NULL:
+     * nothing does. */
+    bool (*awaited)(void *arg, const struct image_broker *broker);
+    void *usable_arg; /* of all five */
+    bool paused;      /* nothing begins to move by itself */
+    bool evens;       /* balance.h, without being asked */
+    /* broker.disk.replace=auto in the controller's own configuration. */
+    bool replaces_disks;
+    /* The newest level that who sent the change supports. */
+    unsigned sender_level;
+    int64_t wall_ms;  /* for who reads of the change */
+    int64_t rises_ms; /* until the cluster rises by itself; -1: it does not */
+    const struct feature *features;
+    int n_features;
+    int n_new_resources; /* groups and clients new in this change */
+    int n_new_acls;
+    int n_new_tokens;
+    /* out */
+    struct buffer records; /* a batch; empty: nothing changes */
+    struct change_answer answer;
+    replica_id next_replica;
+};
+
+/* Zeroes `d` but for what is given; free with decide_free. */
+void decide_init(struct decide *d, const struct image *image,
+                 struct prng *random);
+void decide_free(struct decide *d);
+/* Any change but CHANGE_SYNC, by its kind. */
+void decide_change(struct decide *d, const struct change *change);
+/* Says what is wrong with an item. */
+void decide_refuse(struct metadata_topic_result *result, enum kafka_error error,
+                   const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* The batch to add records to: begun when it is empty. */
+struct buffer *decide_records(struct decide *d);
+
+bool decide_is_dead(const struct decide *d, const struct image_broker *broker);
+/* Fills d->brokers from the image, unless a change before needed them: who is
+ * registered, and what each holds, or will hold when all moves are over. */
+void decide_load_brokers(struct decide *d);
+/* For new partitions: where only cordoned brokers are reached, and no majority,
+ * who decides may be cut off itself, and takes all for usable. */
+void decide_doubt_reach(struct decide *d);
+/* True: who sent the change names a broker for a new replica that is to get
+ * none. */
+bool decide_refuse_cordoned(const struct decide *d, node_id node,
+                            struct metadata_topic_result *result);
+
+/* topic.c */
+void decide_create_topics(struct decide *d, const struct change *change);
+void decide_delete_topics(struct decide *d, const struct change *change);
+void decide_create_partitions(struct decide *d, const struct change *change);
+/* reassign.c */
+void decide_moves(struct decide *d, const struct change *change);
+/* One of them, of a partition that is there. */
+void decide_move(struct decide *d, const struct image_topic *topic,
+                 const struct metadata_move *move,
+                 struct metadata_topic_result *result);
+/* The partition's replica on a broker that is to have one: who has it, or may
+ * have got it already, keeps its id; `now` may be NULL. */
+replica_id decide_replica_on(struct decide *d, const struct image_partition *p,
+                             const struct image_move *now, node_id node);
+/* What the cluster moves by itself. Can the partition's group take steps? Most
+ * of its replicas must be there. */
+bool decide_can_move(const struct decide *d, const struct image_partition *p);
+/* What the partitions of a topic have, or are about to have; the caller frees
+ * it. */
+struct image_partition *decide_wanted(const struct decide *d,
+                                      const struct image_topic *topic);
+/* Partition `at` gets the brokers that `to` has. */
+void decide_move_to(struct decide *d, const struct image_topic *topic,
+                    int32_t at, const struct image_partition *to);
+/* config.c */
+void decide_alter_configs(struct decide *d, const struct change *change);
+/* Checks overrides of a topic that is to be made. ERR_INVALID: `result` says
+ * why. */
+MUST_USE enum err decide_check_topic_configs(
+    const struct decide *d, const struct image_config *configs, int n,
+    struct metadata_topic_result *result);
+/* acl_change.c */
+void decide_acls(struct decide *d, const struct change *change);
+/* audit_change.c: to what is decided already. `change`: NULL of what the
+ * cluster does by itself. */
+void decide_audit(struct decide *d, const struct change *change);
+void decide_deeds(struct decide *d, const struct change *change);
+/* token_change.c */
+void decide_tokens(struct decide *d, const struct change *change);
+/* Those that expired long ago go. */
+void decide_old_tokens(struct decide *d);
+/* features.c */
+void decide_features(struct decide *d, const struct change *change);
+/* broker.c */
+void decide_register(struct decide *d, const struct change *change);
+void decide_unregister(struct decide *d, const struct change *change);
+/* join.c */
+void decide_join(struct decide *d, const struct change *change);
+/* producer ids, broker.c */
+void decide_producer_ids(struct decide *d, const struct change *change);
+
+#endif

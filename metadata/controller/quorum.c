@@ -1,0 +1,208 @@
+/* Who belongs to the metadata's own group: the brokers that the cluster was
+ * formed of and those that joined, but for those that were taken out of it.
+ * Each member tells its group so, by its own image; whoever leads takes the
+ * steps there. One that was taken out is not heard, until that is taken back:
+ * then its replica, whose log it still has, joins again. */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "metadata/controller/dedicated_controllers.h"
+#include "metadata/placement/drain.h"
+#include "metadata/metadata_impl.h"
+#include "metadata/controller/voters.h"
+
+#define BEHIND_MS 10000
+/* A voter that is silent for so long is exchanged, at the latest. */
+#define EXCHANGE_MS 300000
+
+struct candidates {
+    struct voter_candidate list[LIMIT_BROKERS];
+    int n;
+    struct group_seat seats[GROUP_MEMBERS_MAX]; /* as committed */
+    int n_seats;
+};
+
+/* A broker that is down gets no vote, but keeps the one it has through a
+ * restart. Only the leader knows for how long it has been down. */
+static bool is_absent(struct metadata *m, const struct candidates *all,
+                      struct group_replica replica)
+{
+    const struct image_broker *broker = image_broker(m->image, replica.node);
+    if (broker != NULL && broker->live) {
+        return false;
+    }
+    for (int i = 0; i < all->n_seats; i++) {
+        if (all->seats[i].id == replica.id && all->seats[i].votes) {
+            return controller_misses(m, replica.node, EXCHANGE_MS);
+        }
+    }
+    return true;
+}
+
+static void add(struct candidates *all, struct metadata *m,
+                struct group_replica replica, bool joined)
+{
+    const struct image_broker *broker = image_broker(m->image, replica.node);
+    if (image_is_removed(m->image, replica.node) || all->n == LIMIT_BROKERS) {
+        return;
+    }
+    all->list[all->n] = (struct voter_candidate){
+        .replica = replica,
+        .rack = broker != NULL ? broker->rack : NULL,
+        .setting = image_voter_setting(m->image, replica.node),
+        .dedicated = is_dedicated_controller(broker),
+        .is_new = joined && broker == NULL,
+        .drained = image_drain(m->image, replica.node) >= DRAIN_REPLICAS,
+        .absent = is_absent(m, all, replica)};
+    all->n++;
+}
+
+static void find_candidates(struct metadata *m, struct candidates *all)
+{
+    const struct image_joined *joined;
+    log_index index;
+    int n = image_all_joined(m->image, &joined);
+    all->n = 0;
+    all->n_seats = group_seats(m->group, &index, all->seats);
+    for (int i = 0; i < m->identity.n_members; i++) {
+        node_id node = m->identity.members[i].node;
+        if (image_joined(m->image, node) == NULL) { /* else with a new disk */
+            add(all, m, (struct group_replica){(replica_id)(i + 1), node},
+                false);
+        }
+    }
+    for (int i = 0; i < n; i++) {
+        add(all, m, (struct group_replica){joined[i].replica, joined[i].node},
+            true);
+    }
+}
+
+/* Nobody came, went, has another disk, or was told not to vote. */
+static bool is_as_formed(const struct metadata *m, const struct candidates *all)
+{
+    bool same = all->n == m->identity.n_members;
+    for (int i = 0; i < all->n; i++) {
+        same = same && all->list[i].replica.id <= LIMIT_SEEDS &&
+               !all->list[i].is_new && all->list[i].setting != VOTER_NEVER;
+    }
+    return same;
+}
+
+/* Voters first, and of them those that are drained last: the first one leads.
+ */
+static void put_in_order(const struct candidates *all, struct quorum_wish *w)
+{
+    for (int turn = 0; turn < 3; turn++) {
+        for (int i = 0; i < all->n; i++) {
+            const struct voter_candidate *c = &all->list[i];
+            if ((!c->chosen ? 2 : c->drained ? 1 : 0) == turn) {
+                w->list[w->n++] = c->replica;
+            }
+        }
+    }
+}
+
+static bool has_all_votes(const struct metadata *m)
+{
+    struct group_seat seats[GROUP_MEMBERS_MAX];
+    log_index index;
+    int n = group_seats(m->group, &index, seats), n_votes = 0;
+    for (int i = 0; i < n; i++) {
+        n_votes += seats[i].votes;
+    }
+    return n == m->identity.n_members && n_votes == n;
+}
+
+/* False: there is nothing to tell the group. Two that formed a cluster both
+ * keep their votes, so that each has all that is committed. */
+static bool find_wish(struct metadata *m, struct quorum_wish *w)
+{
+    struct candidates all;
+    if (m->group == NULL) {
+        return false;
+    }
+    ASSERT(m->identity.n_members > 0);
+    find_candidates(m, &all);
+    bool as_formed = is_as_formed(m, &all);
+    bool all_vote =
+        as_formed && (all.n == 2 || image_level(m->image) < LEVEL_MEMBERS);
+    w->n = 0;
+    w->n_voters = all_vote ? all.n : voters_count(all.list, all.n);
+    if (all.n < w->n_voters || (as_formed && w->n_voters == all.n &&
+                                m->quorum_told.n == 0 && has_all_votes(m))) {
+        return false;
+    }
+    voters_choose(all.list, all.n, w->n_voters);
+    put_in_order(&all, w);
+    return true;
+}
+
+static void tell(struct metadata *m, const struct quorum_wish *w)
+{
+    m->quorum_told = *w;
+    enum err e = group_want(m->group, w->list, w->n, w->n_voters);
+    ASSERT(e == ERR_OK);
+}
+
+void quorum_follow(struct metadata *m)
+{
+    struct quorum_wish w = {.n = 0};
+    if (find_wish(m, &w)) {
+        tell(m, &w);
+    }
+}
+
+void quorum_review(struct metadata *m)
+{
+    const struct quorum_wish *told = &m->quorum_told;
+    struct quorum_wish w = {.n = 0};
+    if (!find_wish(m, &w)) {
+        return;
+    }
+    bool same = w.n == told->n && w.n_voters == told->n_voters;
+    for (int i = 0; i < w.n && same; i++) {
+        same = w.list[i].id == told->list[i].id;
+    }
+    if (!same) {
+        tell(m, &w);
+    }
+}
+
+bool metadata_knows_replica(const struct metadata *m, replica_id replica,
+                            node_id node)
+{
+    const struct image_joined *joined = image_joined(m->image, node);
+    if (image_version(m->image).v == 0 || m->role.leader < 0 || m->behind) {
+        return true; /* who leads may have joined since it last heard of any */
+    }
+    return joined != NULL ? joined->replica == replica
+                          : (replica >= 1 &&
+                             replica <= (replica_id)m->identity.n_members &&
+                             m->identity.members[replica - 1].node == node);
+}
+
+/* No leader has answered for long: a broker that was removed, or had another
+ * disk, when this one last heard of it may be a member again, even the leader
+ * that would tell so. Once a leader answers, all are judged by what it told. */
+void quorum_check_behind(struct metadata *m)
+{
+    uint64_t heard = m->heard_ms > m->begun_ms ? m->heard_ms : m->begun_ms;
+    bool was_behind = m->behind;
+    m->behind = env_now_ms(m->env) - heard >= BEHIND_MS;
+    if (was_behind && !m->behind) {
+        transport_judge_anew(m->options.transport);
+    }
+}
+
+bool quorum_refuses(const struct metadata *m, node_id node, char *why,
+                    size_t why_size)
+{
+    if (!image_is_removed(m->image, node) || node == m->role.leader) {
+        return false;
+    }
+    snprintf(why, why_size,
+             "broker %d was removed from the cluster: `flotilla node undrain "
+             "%d` lets it come back",
+             node, node);
+    return true;
+}

@@ -1,0 +1,253 @@
+/* Which features there are, and how they are changed: all that a request names
+ * or nothing, as in Kafka. */
+#include "metadata/image/features.h"
+
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+
+static const struct feature features[] = {
+    {.name = FEATURE_LEVEL,
+     .min = LEVEL_OLDEST,
+     .max = LEVEL_NEWEST,
+     .at = {LEVEL_NONE, LEVEL_FEATURES, LEVEL_LARGE, LEVEL_MEMBERS,
+            LEVEL_SECURITY, LEVEL_TRANSACTIONS, LEVEL_DISKS, LEVEL_ACLS,
+            LEVEL_GROUPS, LEVEL_AUDIT, LEVEL_DIRECTORIES, LEVEL_APART,
+            LEVEL_HISTORY, LEVEL_ROLES},
+     .rises_only = true},
+    /* 1: groups may have the newer protocol (KIP-848). */
+    {.name = FEATURE_GROUPS,
+     .max = 1,
+     .at = {[LEVEL_GROUPS] = 1, 1, 1, 1, 1, 1}},
+    /* What Kafka 4.3 calls the newest of its metadata. */
+    {.name = FEATURE_METADATA,
+     .min = 7,
+     .max = 30,
+     .at = {30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30},
+     .rises_only = true},
+    /* 2: producers have another epoch after each transaction (KIP-890). */
+    {.name = "transaction.version",
+     .max = 2,
+     .at = {0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
+};
+#define N_FEATURES ((int)(sizeof features / sizeof *features))
+
+int features_known(const struct feature **out)
+{
+    *out = features;
+    return N_FEATURES;
+}
+
+const struct feature *feature_find(const struct feature *among, int n,
+                                   const char *name)
+{
+    for (int i = 0; i < n; i++) {
+        if (strcmp(among[i].name, name) == 0) {
+            return &among[i];
+        }
+    }
+    return NULL;
+}
+
+uint16_t feature_version(const struct image *image,
+                         const struct feature *feature, uint64_t *epoch)
+{
+    const struct image_feature *set;
+    int n = image_features(image, &set);
+    unsigned level = image_level(image);
+    ASSERT(level <= LEVEL_NEWEST); /* else it would not have been applied */
+    for (int i = 0; i < n; i++) {
+        if (strcmp(set[i].name, feature->name) == 0) {
+            if (epoch != NULL) {
+                *epoch = set[i].epoch;
+            }
+            return set[i].version;
+        }
+    }
+    if (epoch != NULL) {
+        *epoch = 0;
+    }
+    return feature->at[level];
+}
+
+bool features_have_groups(const struct image *image)
+{
+    const struct feature *f =
+        feature_find(features, N_FEATURES, FEATURE_GROUPS);
+    return feature_version(image, f, NULL) > 0;
+}
+
+/* ---- the level ----------------------------------------------------------- */
+/* What keeps this broker from a level; false: nothing. */
+static bool holds_back(const struct image_broker *broker, unsigned level,
+                       levels_told_fn told, void *arg, char *why, size_t size)
+{
+    struct levels levels = {0};
+    switch (told(arg, broker, &levels)) {
+        case LEVELS_DOWN:
+            snprintf(why, size, "broker %d is down", broker->node);
+            return true;
+        case LEVELS_NOT_TOLD:
+            snprintf(why, size, "broker %d runs an older release",
+                     broker->node);
+            return true;
+        case LEVELS_TOLD:
+            break;
+    }
+    snprintf(why, size, "broker %d supports levels %u to %u", broker->node,
+             levels.oldest, levels.newest);
+    return !levels_include(levels, level);
+}
+
+bool features_level_is_free(const struct image *image, unsigned level,
+                            levels_told_fn told, void *arg, char *why,
+                            size_t why_size)
+{
+    ASSERT(why_size > 0);
+    const struct image_broker *const *brokers;
+    int n = image_brokers(image, &brokers);
+    size_t used = 0;
+    why[0] = '\0';
+    for (int i = 0; i < n; i++) {
+        char one[80];
+        if (holds_back(brokers[i], level, told, arg, one, sizeof one) &&
+            used < why_size) {
+            used += (size_t)snprintf(why + used, why_size - used, "%s%s",
+                                     used > 0 ? ", " : "", one);
+        }
+    }
+    return used == 0;
+}
+
+/* ---- deciding ------------------------------------------------------------ */
+/* The level that the cluster has when all of the request is done. */
+static unsigned level_wanted(const struct decide *d,
+                             const struct change *change)
+{
+    unsigned level = image_level(d->image);
+    for (int i = 0; i < change->n; i++) {
+        const struct metadata_feature_change *c = &change->u.features[i];
+        if (strcmp(c->name, FEATURE_LEVEL) == 0 && c->version > level) {
+            level = c->version;
+        }
+        if (strcmp(c->name, FEATURE_METADATA) == 0 &&
+            c->how == FEATURE_UPGRADE && level < LEVEL_NEWEST) {
+            level = LEVEL_NEWEST;
+        }
+    }
+    return level;
+}
+
+/* Kafka's words where it has some: tools print them. False: refused. */
+static bool check_one(const struct decide *d,
+                      const struct metadata_feature_change *c, unsigned level,
+                      struct metadata_topic_result *result)
+{
+    const enum kafka_error wrong = KAFKA_INVALID_UPDATE_VERSION;
+    const struct feature *f = feature_find(d->features, d->n_features, c->name);
+    if (f == NULL) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %.100s. The "
+                      "cluster does not support this feature.",
+                      c->version, c->name);
+        return false;
+    }
+    uint16_t now = feature_version(d->image, f, NULL);
+    if (c->version < f->min || c->version > f->max) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %s. The cluster "
+                      "only supports versions %u-%u",
+                      c->version, f->name, f->min, f->max);
+    } else if (c->version < now && c->how == FEATURE_UPGRADE) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %s. Can't "
+                      "downgrade the version of this feature without setting "
+                      "the upgrade type to either safe or unsafe downgrade.",
+                      c->version, f->name);
+    } else if (c->version < now && f->rises_only) {
+        decide_refuse(result, wrong,
+                      "Unsupported %s downgrade from %u to %u. What was "
+                      "written since could not be read.",
+                      f->name, now, c->version);
+    } else if (c->version > now && c->how != FEATURE_UPGRADE) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %s. Can't "
+                      "downgrade to a newer version.",
+                      c->version, f->name);
+    } else if (c->version != now && level < LEVEL_FEATURES) {
+        decide_refuse(result, wrong,
+                      "%s can be changed once the cluster is at level %d: "
+                      "`flotilla cluster finalize`.",
+                      f->name, LEVEL_FEATURES);
+    }
+    return result->error == KAFKA_NONE;
+}
+
+static bool check_level(struct decide *d, unsigned level)
+{
+    ASSERT(level >= image_level(d->image));
+    char why[160];
+    if (level == image_level(d->image) ||
+        features_level_is_free(d->image, level, d->levels, d->usable_arg, why,
+                               sizeof why)) {
+        return true;
+    }
+    for (int i = 0; i < d->answer.n_results; i++) {
+        decide_refuse(&d->answer.results[i], KAFKA_INVALID_UPDATE_VERSION,
+                      "The cluster cannot rise to level %u yet: %s.", level,
+                      why);
+    }
+    return false;
+}
+
+/* For who only asks. */
+static void tell_rise(struct decide *d, unsigned level)
+{
+    char when[64] = "";
+    long long minutes = (d->rises_ms + 59999) / 60000;
+    if (level == image_level(d->image)) {
+        return;
+    }
+    if (d->rises_ms >= 0) {
+        snprintf(when, sizeof when, "by itself in %lld h %lld min, or ",
+                 minutes / 60, minutes % 60);
+    }
+    snprintf(d->answer.sentence, sizeof d->answer.sentence,
+             "The cluster can rise to level %u: %sby `flotilla cluster "
+             "finalize`.",
+             level, when);
+}
+
+void decide_features(struct decide *d, const struct change *change)
+{
+    unsigned level = level_wanted(d, change);
+    bool fine = true;
+    for (int i = 0; i < change->n; i++) {
+        fine = check_one(d, &change->u.features[i], level,
+                         &d->answer.results[i]) &&
+               fine;
+    }
+    if (!fine || !check_level(d, level)) {
+        return;
+    }
+    if (change->validate_only) {
+        tell_rise(d, level);
+        return;
+    }
+    if (level > image_level(d->image)) {
+        record_put_feature(decide_records(d), FEATURE_LEVEL, (uint16_t)level,
+                           0);
+    }
+    for (int i = 0; i < change->n; i++) {
+        const struct metadata_feature_change *c = &change->u.features[i];
+        const struct feature *f =
+            feature_find(d->features, d->n_features, c->name);
+        ASSERT(f != NULL); /* it was checked */
+        if (strcmp(c->name, FEATURE_LEVEL) != 0 &&
+            c->version != feature_version(d->image, f, NULL)) {
+            record_put_feature(decide_records(d), c->name, c->version, 0);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+/* The inside of the image, shared by its files: image.c (what it is and how it
+ * is read), image_apply.c, image_dump.c, image_invariants.c. */
+#ifndef METADATA_IMAGE_IMAGE_IMPL_H
+#define METADATA_IMAGE_IMAGE_IMPL_H
+
+#include "base/hash.h"
+#include "metadata/image/image.h"
+#include "metadata/image/pending_reassignments.h"
+#include "metadata/image/record.h"
+
+/* A topic with its place in the tables; `topic` first, so that a pointer to
+ * one is a pointer to the other. */
+struct topic_node {
+    struct image_topic topic;
+    bool stale; /* not named yet by the dump being loaded */
+    UT_hash_handle by_name;
+    UT_hash_handle by_id;
+};
+
+struct broker_node {
+    struct image_broker broker;
+    bool stale;
+    UT_hash_handle hh;
+};
+
+struct node_configs { /* of one broker, or of all (-1) */
+    node_id node;
+    int n_configs;
+    struct image_config *configs;
+};
+
+struct image_answer {
+    struct uuid id;
+    log_index index;
+    uint8_t *answer;
+    uint32_t size;
+    UT_hash_handle hh; /* in order of insertion, as uthash keeps it */
+};
+
+struct image {
+    log_index version;
+    struct uuid cluster;
+    struct topic_node *by_name;
+    struct topic_node *by_id;
+    const struct image_topic **topics; /* sorted by name */
+    int n_topics, topics_capacity;
+    struct broker_node *brokers_by_node;
+    const struct image_broker **brokers; /* sorted by node */
+    int n_brokers, brokers_capacity;
+    struct node_configs *configs; /* sorted by node */
+    int n_configs;
+    struct image_resource *resources; /* sorted by scope and name */
+    int n_resources;
+    struct acls acls;
+    struct audit audit;
+    struct tokens tokens;
+    struct moves moves;
+    bool loading;                /* between the ends of a dump */
+    struct image_joined *joined; /* by replica */
+    int n_joined;
+    struct image_feature *features; /* sorted by name */
+    int n_features;
+    unsigned level;       /* one of them */
+    struct levels levels; /* that this broker supports */
+    uint64_t next_replica;
+    uint64_t next_producer;
+    struct image_answer *requests;
+    size_t request_bytes;
+};
+
+/* ---- finding; NULL: it is not there ---- */
+struct broker_node *image_find_broker(const struct image *image, node_id node);
+struct topic_node *image_find_topic(const struct image *image, const char *name,
+                                    size_t n);
+struct topic_node *image_find_topic_by_id(const struct image *image,
+                                          const struct uuid *id);
+struct node_configs *image_find_configs(const struct image *image,
+                                        node_id node);
+/* Place in what is sorted, or where it belongs; *found tells. */
+int image_config_place(const struct image_config *configs, int n,
+                       struct text name, bool *found);
+int image_resource_place(const struct image *image, enum config_scope scope,
+                         struct text name, bool *found);
+int image_feature_place(const struct image *image, struct text name,
+                        bool *found);
+
+/* Forgets what a dump names as a whole: all but topics, brokers and moves. */
+void image_clear_lists(struct image *image);
+void image_configs_free(struct image_config *configs, int n);
+void image_topic_free(struct topic_node *node);
+void image_broker_free_texts(struct image_broker *broker);
+
+/* image_invariants.c: what is always true of an image. */
+void image_check(const struct image *image);
+
+#endif

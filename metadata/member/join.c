@@ -1,0 +1,197 @@
+/* A broker that comes to a cluster which has formed without it.
+ *
+ * It asks any member that its seeds name; that one has the metadata leader give
+ * the newcomer a replica of the metadata (JOINED), which learns first, and
+ * votes if it is needed (quorum.c). With the id of that replica the newcomer
+ * begins its metadata group and waits for the leader; all else is as at any
+ * start. Asked twice, the leader gives the same replica.
+ *
+ * question: u8 format (1), i32 node, uuid directory, text peer address
+ * answer: u8 format (1), u64 replica (0: refused; 2^64 - 1: it may ask again,
+ * from LEVEL_DISKS on), text why; format 2, with 2^64 - 2, where its node id's
+ * broker runs: older releases do not understand that, and ask again */
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/log/log.h"
+#include "metadata/controller/decide.h"
+#include "metadata/placement/drain.h"
+#include "metadata/metadata_impl.h"
+#include "metadata/image/record.h"
+#include "metadata/placement/replace_disk.h"
+
+#define JOIN_FORMAT 1
+#define JOIN_FORMAT_TAKEN 2
+#define JOIN_TIMEOUT_MS 5000
+
+/* ---- the leader decides -------------------------------------------------- */
+static void refuse(struct decide *d, const char *why)
+{
+    snprintf(d->answer.sentence, sizeof d->answer.sentence, "%s", why);
+    d->answer.error = KAFKA_INVALID_REQUEST;
+}
+
+static bool has_too_many_joined(const struct image *image)
+{
+    const struct image_joined *all;
+    return image_all_joined(image, &all) == LIMIT_JOINED;
+}
+
+static bool is_full(const struct image *image)
+{
+    const struct image_joined *all;
+    int n = image_all_joined(image, &all), members = LIMIT_SEEDS;
+    for (int i = 0; i < n; i++) {
+        members += !image_is_removed(image, all[i].node);
+    }
+    return has_too_many_joined(image) || members >= LIMIT_BROKERS;
+}
+
+/* It comes with an empty directory, and what it had before under this id is
+ * still counted on: perhaps it was unregistered meanwhile. */
+static bool had_another_disk(const struct image *image,
+                             const struct image_broker *new)
+{
+    const struct image_broker *known = image_broker(image, new->node);
+    const struct image_joined *joined = image_joined(image, new->node);
+    const struct uuid *directory = joined != NULL  ? &joined->directory
+                                   : known != NULL ? &known->directory
+                                                   : NULL;
+    return directory != NULL ? !uuid_equal(directory, &new->directory)
+                             : image_has_replica_on(image, new->node);
+}
+
+void decide_join(struct decide *d, const struct change *change)
+{
+    const struct image_broker *new = &change->u.broker;
+    const struct image_joined *joined = image_joined(d->image, new->node);
+    bool other = had_another_disk(d->image, new);
+    if (other && image_level(d->image) >= LEVEL_DISKS &&
+        (joined != NULL || !has_too_many_joined(d->image))) {
+        decide_replace(d, new);
+    } else if (other) {
+        refuse(d,
+               "its node id belongs to another data directory: start it with "
+               "that directory, or give it a node id of its own");
+    } else if (image_level(d->image) < LEVEL_MEMBERS) {
+        refuse(d,
+               "the cluster takes no more brokers before every one runs a "
+               "release that can: see `flotilla cluster status`, then "
+               "`flotilla cluster finalize`");
+    } else if (joined != NULL) {
+        d->answer.first_id = (int64_t)joined->replica;
+    } else if (is_full(d->image)) {
+        refuse(d, "the cluster has as many brokers as it can have");
+    } else {
+        /* ids up to LIMIT_SEEDS are of those that formed the cluster */
+        replica_id id =
+            d->next_replica > LIMIT_SEEDS ? d->next_replica : LIMIT_SEEDS + 1;
+        const struct image_joined record = {.node = new->node,
+                                            .directory = new->directory,
+                                            .replica = id,
+                                            .address = new->peer_address};
+        d->next_replica = id + 1;
+        d->answer.first_id = (int64_t)id;
+        record_put_joined(decide_records(d), &record);
+    }
+}
+
+/* ---- a member is asked --------------------------------------------------- */
+static uint8_t format_of(replica_id replica)
+{
+    return replica == JOIN_TAKEN ? JOIN_FORMAT_TAKEN : JOIN_FORMAT;
+}
+
+static void answer(struct rpc_request *request, replica_id replica,
+                   const char *why)
+{
+    struct buffer b = {0};
+    codec_put_u8(&b, format_of(replica));
+    codec_put_u64(&b, replica);
+    codec_put_text(&b, why);
+    rpc_respond(request, ERR_OK, b.data, b.size);
+    buffer_free(&b);
+}
+
+static void decided(struct call *call)
+{
+    ASSERT(call->joiner != NULL);
+    const struct change_answer *a = &call->answer;
+    if (a->error == KAFKA_NONE && a->first_id > 0) {
+        answer(call->joiner, (replica_id)a->first_id, "");
+    } else if (a->error == KAFKA_REQUEST_TIMED_OUT) {
+        rpc_respond(call->joiner, ERR_NOT_READY, NULL, 0);
+    } else {
+        answer(call->joiner,
+               a->error == KAFKA_DUPLICATE_RESOURCE              ? JOIN_LATER
+               : a->error == KAFKA_DUPLICATE_BROKER_REGISTRATION ? JOIN_TAKEN
+                                                                 : 0,
+               a->sentence);
+    }
+}
+
+void join_serve(void *arg, struct rpc_request *request, node_id from,
+                const uint8_t *body, size_t size)
+{
+    struct metadata *m = arg;
+    struct reader r = codec_reader(body, size);
+    char address[LIMIT_ADDRESS] = "";
+    static char none[] = "";
+    uint8_t format = codec_get_u8(&r);
+    struct change change = {.kind = CHANGE_JOIN,
+                            .u.broker = {.node = codec_get_i32(&r)}};
+    change.u.broker.directory = codec_get_uuid(&r);
+    struct text text = codec_get_text(&r);
+    if (!codec_done(&r) || format != JOIN_FORMAT ||
+        change.u.broker.node != from || text.size >= sizeof address) {
+        rpc_respond(request, ERR_INVALID, NULL, 0);
+        return;
+    }
+    /* a new cluster has no feature level until its first entry is applied */
+    if (m->group == NULL || m->refused || m->n_calls >= LIMIT_METADATA_CALLS ||
+        uuid_is_zero(image_cluster_id(m->image))) {
+        rpc_respond(request, ERR_NOT_READY, NULL, 0);
+        return;
+    }
+    if (transport_peer_level(m->options.transport, from) <
+        image_level(m->image)) {
+        answer(request, 0,
+               "the cluster is at a newer level than this release supports: "
+               "start it with a newer one");
+        return;
+    }
+    memcpy(address, text.s, text.size);
+    change.u.broker.host = none;
+    change.u.broker.peer_address = address;
+    const struct uuid id = call_request_id(m);
+    struct call *call = call_new(m, &change, &id, JOIN_TIMEOUT_MS);
+    call->done = decided;
+    call->joiner = request;
+}
+
+/* ---- the newcomer asks --------------------------------------------------- */
+void join_ask(struct metadata *m, const char *seed, struct rpc_call *rpc)
+{
+    struct buffer b = {0};
+    codec_put_u8(&b, JOIN_FORMAT);
+    codec_put_i32(&b, m->options.node);
+    codec_put_uuid(&b, &m->options.directory);
+    codec_put_text(&b, m->options.peer_address);
+    transport_call_seed(m->options.transport, seed, RPC_JOIN, b.data, b.size,
+                        JOIN_TIMEOUT_MS + 1000, rpc);
+    buffer_free(&b);
+}
+
+bool join_read(const uint8_t *body, size_t size, replica_id *replica, char *why,
+               size_t why_size)
+{
+    struct reader r = codec_reader(body, size);
+    uint8_t format = codec_get_u8(&r);
+    *replica = codec_get_u64(&r);
+    struct text text = codec_get_text(&r);
+    if (!codec_done(&r) || format != format_of(*replica)) {
+        return false;
+    }
+    snprintf(why, why_size, "%.*s", (int)text.size, text.s);
+    return true;
+}

@@ -1,0 +1,172 @@
+#include "metadata/member/quorum_recovery.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "metadata/metadata_impl.h"
+#include "metadata/image/record.h"
+#include "raft/membership/force_recover.h"
+
+/* Beyond any term that the others can have had. */
+#define TERMS_LATER 1000
+/* Beyond any id that they can have given to producers, a thousand at a time. */
+#define PRODUCERS_LATER 1000000000
+#define TEXT_MAX 32
+/* A majority that is there has somebody lead, whom we hear within this time. */
+#define LISTEN_MS 5000
+
+static char *path_of(const char *dir)
+{
+    size_t size = strlen(dir) + sizeof "/" ALONE_FILE;
+    char *path = mem_alloc(size);
+    snprintf(path, size, "%s/%s", dir, ALONE_FILE);
+    return path;
+}
+
+void alone_read(struct metadata *m)
+{
+    ASSERT(m->group != NULL && m->alone_term == 0);
+    void *data = NULL;
+    size_t size = 0;
+    char *path = path_of(m->options.dir);
+    enum err e = env_file_read_whole(m->env, path, TEXT_MAX, &data, &size);
+    if (e == ERR_OK) {
+        char text[TEXT_MAX + 1] = "";
+        memcpy(text, data, size);
+        m->alone_term = strtoull(text, NULL, 10);
+    }
+    if (e == ERR_OK && m->alone_term == 0) {
+        char chosen[TEXT_MAX];
+        uint64_t term = group_role(m->group).term.v + TERMS_LATER;
+        int n =
+            snprintf(chosen, sizeof chosen, "%llu\n", (unsigned long long)term);
+        e = env_file_write_whole(m->env, path, chosen, (size_t)n);
+        m->alone_term = e == ERR_OK ? term : 0;
+    }
+    if (e != ERR_OK && e != ERR_NOT_FOUND) {
+        log_error("metadata", "%s: %s", path, err_text(e));
+    }
+    if (m->alone_term != 0) {
+        log_warn("metadata",
+                 "the majority was declared lost: this broker's copy of the "
+                 "metadata goes on alone");
+    }
+    mem_free(data);
+    mem_free(path);
+}
+
+struct removal {
+    struct env_work work;
+    struct metadata *m;
+    char *path;
+    enum err e;
+};
+
+static void remove_run(struct env_work *work)
+{
+    struct removal *r = work->arg;
+    r->e = env_file_unlink(work->env, r->path);
+}
+
+static void remove_done(struct env_work *work)
+{
+    struct removal *r = work->arg;
+    if (r->e != ERR_OK) { /* harmless: the term is reached */
+        log_warn("metadata", "%s is not removed: %s", r->path, err_text(r->e));
+    }
+    (void)metadata_work_end(r->m);
+    mem_free(r->path);
+    mem_free(r);
+}
+
+/* More than are ever given out in one. */
+#define ERA_BITS 40
+
+bool replica_was_given(replica_id next, replica_id id)
+{
+    return id != 0 && id < next && id >> ERA_BITS == next >> ERA_BITS;
+}
+
+replica_id replica_next_era(replica_id next)
+{
+    return ((next >> ERA_BITS) + 1) << ERA_BITS;
+}
+
+bool alone_ids_are_new(struct metadata *m, struct buffer *records)
+{
+    replica_id next = image_next_replica(m->image);
+    ASSERT(m->controller.active && records->size == 0);
+    if (m->alone_term == 0) {
+        return true;
+    }
+    if (m->alone_ids == 0) {
+        m->alone_ids = replica_next_era(next);
+    }
+    if (next >= m->alone_ids) {
+        return true;
+    }
+    record_batch_begin(records);
+    record_put_counters(
+        records, m->alone_ids,
+        (uint64_t)image_next_producer_id(m->image) + PRODUCERS_LATER);
+    return false;
+}
+
+static void file_remove(struct metadata *m)
+{
+    ASSERT(m->alone_term != 0);
+    struct removal *r = mem_zalloc(sizeof *r);
+    r->m = m;
+    r->path = path_of(m->options.dir);
+    r->work.run = remove_run;
+    r->work.done = remove_done;
+    r->work.arg = r;
+    m->alone_term = 0;
+    metadata_work_begin(m);
+    env_work_submit(m->env, ENV_POOL_IO, &r->work);
+}
+
+void alone_step(struct metadata *m)
+{
+    bool reached = m->role.term.v >= m->alone_term;
+    if (m->group != NULL && group_is_contradicted(m->group)) {
+        metadata_refuse(
+            m,
+            "the cluster went on from a copy of the metadata that is older "
+            "than "
+            "this broker's: recover it from this one instead (stop the others; "
+            "flotilla cluster force-recover), or give up what only this one "
+            "has (an empty directory, and flotilla node replace-disk %d)",
+            m->options.node);
+        return;
+    }
+    if (m->alone_term == 0 || m->group == NULL) {
+        return;
+    }
+    node_id more = group_who_has_more(m->group);
+    if (m->role.leader >= 0 && !reached) {
+        log_error("metadata",
+                  "broker %d leads the metadata: the majority is not lost, and "
+                  "this broker stays with it",
+                  m->role.leader);
+        file_remove(m);
+    } else if (!reached && more >= 0) {
+        log_error(
+            "metadata",
+            "broker %d has a newer copy of the metadata: this broker does "
+            "not go on alone; recover the cluster from that one",
+            more);
+        file_remove(m);
+    } else if (!m->role.is_leader || !m->role.ready) {
+        if (reached || env_now_ms(m->env) - m->begun_ms >= LISTEN_MS) {
+            (void)!group_go_alone(m->group, (raft_term_t){m->alone_term});
+        }
+    } else if (m->alone_ids != 0 &&
+               image_next_replica(m->image) >= m->alone_ids) {
+        file_remove(m); /* else the leader is about to see to that */
+    }
+}

@@ -1,0 +1,178 @@
+#include "metadata/member/replica_reports.h"
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/limits.h"
+#include "metadata/image/pending_reassignments.h"
+#include "metadata/image/record.h"
+
+/* A report sent is repeated after this long; it may have been lost with the
+ * metadata leader it went to. */
+#define REPEAT_MS 1000
+
+struct pending {
+    struct membership_report report;
+    uint64_t sent_ms;
+    bool sent;
+    UT_hash_handle hh;
+};
+
+struct membership {
+    struct pending *pending; /* by report.id */
+};
+
+struct membership *membership_new(void)
+{
+    return mem_zalloc(sizeof(struct membership));
+}
+
+static void pending_drop(struct membership *m, struct pending *p)
+{
+    HASH_DEL(m->pending, p);
+    mem_free(p);
+}
+
+void membership_free(struct membership *m)
+{
+    struct pending *p, *next;
+    HASH_ITER(hh, m->pending, p, next)
+    {
+        pending_drop(m, p);
+    }
+    mem_free(m);
+}
+
+/* In any order. */
+static bool same_members(const struct membership_report *report,
+                         const struct image_partition *p)
+{
+    int n = 0;
+    for (int i = 0; i < report->n_replicas; i++) {
+        for (int k = 0; k < p->n_replicas; k++) {
+            n += report->replicas[i].id == p->replicas[k].id;
+        }
+    }
+    return n == report->n_replicas && n == p->n_replicas;
+}
+
+/* Does it tell anything? Of a partition whose replicas are to change, that they
+ * are those wanted now; else that they are others than recorded. */
+static bool is_news(const struct image *image,
+                    const struct membership_report *report)
+{
+    const struct image_topic *topic =
+        image_topic_by_id(image, &report->id.topic);
+    if (topic == NULL || report->id.partition >= topic->n_partitions) {
+        return false; /* deleted */
+    }
+    const struct image_partition *p = &topic->partitions[report->id.partition];
+    const struct image_move *move = image_move(image, &report->id);
+    if (report->term < p->members_term ||
+        (report->term == p->members_term && report->index < p->members_index)) {
+        return false;
+    }
+    return !same_members(report, p) ||
+           (move != NULL && moves_same(move->target, move->n_target,
+                                       report->replicas, report->n_replicas));
+}
+
+bool membership_add(struct membership *m, const struct image *image,
+                    const struct membership_report *report)
+{
+    struct pending *p;
+    ASSERT(report->n_replicas <= GROUP_REPLICAS_MAX);
+    ASSERT(report->n_replicas > 0 && report->id.partition >= 0);
+    if (!is_news(image, report)) {
+        return false;
+    }
+    HASH_FIND(hh, m->pending, &report->id, sizeof report->id, p);
+    if (p != NULL && p->report.term == report->term &&
+        p->report.index == report->index) {
+        return false;
+    }
+    if (p == NULL) {
+        p = mem_zalloc(sizeof *p);
+        p->report.id = report->id;
+        HASH_ADD(hh, m->pending, report.id, sizeof p->report.id, p);
+    }
+    p->report = *report;
+    p->sent = false;
+    return true;
+}
+
+static void put_report(struct buffer *b, const struct membership_report *report)
+{
+    struct image_partition p = {.n_replicas = report->n_replicas,
+                                .members_term = report->term,
+                                .members_index = report->index};
+    memcpy(p.replicas, report->replicas, sizeof p.replicas);
+    record_put_members(b, &report->id, &p);
+}
+
+void membership_write(struct membership *m, const struct image *image,
+                      uint64_t now_ms, struct buffer *out)
+{
+    struct pending *p, *next;
+    struct buffer batch = {0};
+    int n = 0;
+    record_batch_begin(&batch);
+    HASH_ITER(hh, m->pending, p, next)
+    {
+        ASSERT(!p->sent || p->sent_ms <= now_ms);
+        if (!is_news(image, &p->report)) {
+            pending_drop(m, p);
+            continue;
+        }
+        bool due = !p->sent || now_ms - p->sent_ms >= REPEAT_MS;
+        if (due && n < LIMIT_LEADER_REPORTS) {
+            put_report(&batch, &p->report);
+            p->sent = true;
+            p->sent_ms = now_ms;
+            n++;
+        }
+    }
+    codec_put_blob(out, batch.data, (uint32_t)batch.size);
+    buffer_free(&batch);
+}
+
+void membership_repeat(struct membership *m)
+{
+    struct pending *p, *next;
+    HASH_ITER(hh, m->pending, p, next)
+    {
+        p->sent = false;
+    }
+}
+
+bool membership_read(struct reader *r, const struct image *image,
+                     void (*each)(void *arg,
+                                  const struct membership_report *report),
+                     void *arg)
+{
+    uint32_t size;
+    struct reader batch;
+    const uint8_t *bytes = codec_get_blob(r, &size);
+    if (!codec_ok(r) || record_batch_open(&batch, bytes, size) != ERR_OK) {
+        return false;
+    }
+    while (batch.left > 0) {
+        struct record record;
+        if (record_next(&batch, &record) != ERR_OK) {
+            return false;
+        }
+        if (record.type != RECORD_MEMBERS) {
+            record_free(&record);
+            return false;
+        }
+        struct membership_report report = {.id = record.u.members.id,
+                                           .term = record.u.members.term,
+                                           .index = record.u.members.index,
+                                           .n_replicas = record.u.members.n};
+        memcpy(report.replicas, record.u.members.replicas,
+               sizeof report.replicas);
+        if (is_news(image, &report)) {
+            each(arg, &report);
+        }
+    }
+    return true;
+}

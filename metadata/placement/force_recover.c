@@ -1,0 +1,213 @@
+/* A partition most of whose replicas were on disks that are lost for good goes
+ * on from one that is left, which takes part in no majority and may lack
+ * what was acknowledged last. So it is done only when somebody asks for it, and
+ * when the cluster knows each missing replica to be lost (replace_disk.h): one
+ * that is only down may come back, and two groups would acknowledge. */
+#include "metadata/placement/force_recover.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+#include "metadata/placement/replace_disk.h"
+
+/* Beyond any term that the group can have had while nobody told of it. */
+#define TERMS_LATER 1000
+
+static void add_survivors(const struct image *image,
+                          const struct group_replica *replicas, int n,
+                          struct group_replica out[SURVIVORS_MAX], int *n_out)
+{
+    for (int i = 0; i < n; i++) {
+        bool known = image_is_lost(image, &replicas[i]);
+        for (int k = 0; k < *n_out && !known; k++) {
+            known = out[k].id == replicas[i].id;
+        }
+        if (!known) {
+            ASSERT(*n_out < SURVIVORS_MAX);
+            out[(*n_out)++] = replicas[i];
+        }
+    }
+}
+
+int image_survivors(const struct image *image, const struct partition_id *id,
+                    struct group_replica out[SURVIVORS_MAX])
+{
+    const struct image_topic *topic = image_topic_by_id(image, &id->topic);
+    const struct image_move *now = image_move(image, id);
+    ASSERT(topic != NULL && id->partition < topic->n_partitions);
+    const struct image_partition *p = &topic->partitions[id->partition];
+    int n = 0;
+    add_survivors(image, p->replicas, p->n_replicas, out, &n);
+    if (now != NULL) { /* its group may have taken these in */
+        add_survivors(image, now->target, now->n_target, out, &n);
+        add_survivors(image, now->given, now->n_given, out, &n);
+    }
+    return n;
+}
+
+static int count_lost(const struct image *image,
+                      const struct group_replica *replicas, int n)
+{
+    int lost = 0;
+    for (int i = 0; i < n; i++) {
+        lost += image_is_lost(image, &replicas[i]);
+    }
+    return lost;
+}
+
+bool image_has_any_lost(const struct image *image,
+                        const struct partition_id *id)
+{
+    const struct image_topic *topic = image_topic_by_id(image, &id->topic);
+    const struct image_move *now = image_move(image, id);
+    ASSERT(topic != NULL && id->partition < topic->n_partitions);
+    const struct image_partition *p = &topic->partitions[id->partition];
+    return count_lost(image, p->replicas, p->n_replicas) > 0 ||
+           (now != NULL && (count_lost(image, now->target, now->n_target) > 0 ||
+                            count_lost(image, now->given, now->n_given) > 0));
+}
+
+enum majority image_majority(const struct image *image,
+                             const struct group_replica *voters, int n)
+{
+    if (n == 0) {
+        return MAJORITY_UNKNOWN;
+    }
+    return n - count_lost(image, voters, n) > n / 2 ? MAJORITY_LEFT
+                                                    : MAJORITY_LOST;
+}
+
+enum majority majority_read(int number)
+{
+    return number == MAJORITY_LEFT || number == MAJORITY_LOST
+               ? (enum majority)number
+               : MAJORITY_UNKNOWN;
+}
+
+/* One that went on alone may be lost too, before others had what it had. */
+static bool goes_on(const struct decide *d, const struct image_partition *p,
+                    const struct image_move *now)
+{
+    for (int i = 0; now->alone != 0 && i < p->n_replicas; i++) {
+        if (p->replicas[i].id == now->alone) {
+            return !image_is_lost(d->image, &p->replicas[i]);
+        }
+    }
+    for (int i = 0; now->alone != 0 && i < now->n_target; i++) {
+        if (now->target[i].id == now->alone) {
+            return !image_is_lost(d->image, &now->target[i]);
+        }
+    }
+    return now->alone != 0;
+}
+
+static int32_t term_beyond(const struct image_partition *p,
+                           const struct image_move *now)
+{
+    int32_t known =
+        p->leader_epoch > p->members_term ? p->leader_epoch : p->members_term;
+    return TERMS_LATER +
+           (now != NULL && now->alone_term > known ? now->alone_term : known);
+}
+
+static bool has_told(const struct metadata_move *move, node_id node)
+{
+    for (int i = 0; i < move->n_told; i++) {
+        if (move->nodes[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The replica that goes on; NULL: `result` says why none may. */
+static const struct group_replica *choose(const struct decide *d,
+                                          const struct group_replica *left,
+                                          int n,
+                                          const struct metadata_move *move,
+                                          struct metadata_topic_result *result)
+{
+    const struct group_replica *chosen = n == 1 ? left : NULL;
+    if (n == 0) {
+        decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                      "No replica is left: delete the topic and make it anew.");
+    }
+    for (int i = 0; i < n; i++) {
+        node_id node = left[i].node;
+        const struct image_broker *b = image_broker(d->image, node);
+        if (b == NULL ||
+            !(d->usable == NULL ? b->live : d->usable(d->usable_arg, b))) {
+            decide_refuse(
+                result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                "No replica may lead: most of them are away. Start "
+                "broker %d; if its disk is lost, with an empty directory, "
+                "and say so: `flotilla node replace-disk %d`.",
+                node, node);
+            return NULL;
+        }
+        if (n > 1 && !has_told(move, node)) {
+            decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                          "%d replicas are left, and that on broker %d does "
+                          "not say how much it has: try again when it runs "
+                          "this release.",
+                          n, node);
+            return NULL;
+        }
+        if (n > 1 && node == move->nodes[0]) {
+            chosen = &left[i];
+        }
+    }
+    if (chosen == NULL && n > 0) { /* who asked knew another list */
+        decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                      "Its replicas have changed: ask again.");
+    }
+    return chosen;
+}
+
+void decide_recover(struct decide *d, const struct image_topic *topic,
+                    const struct metadata_move *move,
+                    struct metadata_topic_result *result)
+{
+    ASSERT(move->partition >= 0 && move->partition < topic->n_partitions);
+    const struct image_partition *p = &topic->partitions[move->partition];
+    const struct partition_id id = {.topic = topic->id,
+                                    .partition = move->partition};
+    const struct image_move *now = image_move(d->image, &id);
+    struct group_replica left[SURVIVORS_MAX];
+    if (now != NULL && goes_on(d, p, now)) {
+        return; /* it does already */
+    }
+    if (decide_can_move(d, p) && move->majority != MAJORITY_LOST) {
+        decide_refuse(result, KAFKA_ELECTION_NOT_NEEDED,
+                      "Most of its replicas are there. If nobody leads it, "
+                      "ask again in ten seconds: after `flotilla cluster "
+                      "force-recover` its replicas tell first who they are.");
+        return;
+    }
+    int n = image_survivors(d->image, &id, left);
+    const struct group_replica *one = choose(d, left, n, move, result);
+    if (one == NULL) {
+        return;
+    }
+    if (move->majority == MAJORITY_LEFT) {
+        decide_refuse(
+            result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+            "Its replicas say that most of them have their disks: they elect a "
+            "leader when they reach each other. If not, ask again.");
+        return;
+    }
+    ASSERT(one->id != 0 && term_beyond(p, now) > p->leader_epoch);
+    struct image_move next = {.id = id,
+                              .n_target = p->n_replicas,
+                              .n_origin = p->n_replicas,
+                              .alone = one->id,
+                              .alone_term = term_beyond(p, now)};
+    memcpy(next.origin, p->replicas, sizeof next.origin);
+    for (int i = 0; i < p->n_replicas; i++) {
+        next.target[i].node = p->replicas[i].node;
+        next.target[i].id = decide_replica_on(d, p, now, p->replicas[i].node);
+    }
+    record_put_move(decide_records(d), &next);
+}

@@ -1,0 +1,309 @@
+#include "metadata/placement/replace_disk.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "metadata/controller/decide.h"
+#include "metadata/placement/drain.h"
+#include "metadata/image/record.h"
+
+const char REPLACE_KEY[] = "broker.disk.replace";
+
+bool image_is_lost(const struct image *image,
+                   const struct group_replica *replica)
+{
+    const struct image_joined *joined = image_joined(image, replica->node);
+    return joined != NULL && joined->replaced && replica->id < joined->replica;
+}
+
+bool image_has_lost(const struct image *image, const struct partition_id *id,
+                    node_id node)
+{
+    const struct image_joined *joined = image_joined(image, node);
+    const struct image_topic *topic = joined != NULL && joined->replaced
+                                          ? image_topic_by_id(image, &id->topic)
+                                          : NULL;
+    if (topic == NULL || id->partition >= topic->n_partitions) {
+        return false;
+    }
+    const struct image_partition *p = &topic->partitions[id->partition];
+    for (int k = 0; k < p->n_replicas; k++) {
+        if (p->replicas[k].node == node) {
+            return image_is_lost(image, &p->replicas[k]);
+        }
+    }
+    return false;
+}
+
+static bool is_among(const struct group_replica *replicas, int n, node_id node)
+{
+    for (int i = 0; i < n; i++) {
+        if (replicas[i].node == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_replica(const struct image_partition *p, node_id node)
+{
+    return is_among(p->replicas, p->n_replicas, node);
+}
+
+bool image_has_replica_on(const struct image *image, node_id node)
+{
+    const struct image_topic *const *topics;
+    const struct image_move *const *moves;
+    int n = image_topics(image, &topics), n_moves = image_moves(image, &moves);
+    for (int t = 0; t < n; t++) {
+        for (int32_t i = 0; i < topics[t]->n_partitions; i++) {
+            if (has_replica(&topics[t]->partitions[i], node)) {
+                return true;
+            }
+        }
+    }
+    for (int i = 0; i < n_moves; i++) {
+        if (is_among(moves[i]->target, moves[i]->n_target, node) ||
+            is_among(moves[i]->given, moves[i]->n_given, node)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool image_is_restoring(const struct image *image,
+                        const struct image_move *move)
+{
+    bool lost = false;
+    for (int k = 0; k < move->n_origin; k++) {
+        if (move->n_origin != move->n_target ||
+            move->origin[k].node != move->target[k].node) {
+            return false;
+        }
+        lost = lost || image_is_lost(image, &move->origin[k]);
+    }
+    return lost;
+}
+
+/* ---- may it have a new disk? --------------------------------------------- */
+static void wait_for(struct decide *d, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+static void wait_for(struct decide *d, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(d->answer.sentence, sizeof d->answer.sentence, format, args);
+    va_end(args);
+    d->answer.error = KAFKA_DUPLICATE_RESOURCE; /* it may ask again */
+}
+
+/* Partitions that have no majority without the broker, which is down. */
+static int n_needing(const struct decide *d, node_id node)
+{
+    const struct image_topic *const *topics;
+    int n = image_topics(d->image, &topics), count = 0;
+    for (int t = 0; t < n; t++) {
+        for (int32_t i = 0; i < topics[t]->n_partitions; i++) {
+            const struct image_partition *p = &topics[t]->partitions[i];
+            count += has_replica(p, node) && !decide_can_move(d, p);
+        }
+    }
+    return count;
+}
+
+static const char *replacing(const struct decide *d, node_id node)
+{
+    const char *set = image_broker_config(d->image, node, REPLACE_KEY);
+    set = set != NULL ? set : image_broker_config(d->image, -1, REPLACE_KEY);
+    return set != NULL ? set : d->replaces_disks ? "auto" : "ask";
+}
+
+/* Just now, and to this controller: each new one grants a dead broker another
+ * session. */
+static bool has_spoken(const struct decide *d, const struct image_broker *b)
+{
+    struct levels levels;
+    if (d->silent != NULL && d->silent(d->usable_arg, b)) {
+        return false;
+    }
+    return d->levels == NULL ||
+           d->levels(d->usable_arg, b, &levels) == LEVELS_TOLD;
+}
+
+static bool may_replace(struct decide *d, const struct image_broker *known)
+{
+    char directory[UUID_TEXT_SIZE];
+    uuid_format(&known->directory, directory);
+    const char *set = replacing(d, known->node);
+    if (known->live && !has_spoken(d, known)) {
+        wait_for(
+            d,
+            "broker %d was there with another data directory (%s) a moment ago",
+            known->node, directory);
+        return false;
+    }
+    if (known->live) {
+        wait_for(d,
+                 "broker %d runs with another data directory (%s): each broker "
+                 "needs a node.id of its own",
+                 known->node, directory);
+        d->answer.error = KAFKA_DUPLICATE_BROKER_REGISTRATION;
+        return false;
+    }
+    if (strcmp(set, "once") == 0) {
+        return true;
+    }
+    int needing = n_needing(d, known->node);
+    if (strcmp(set, "auto") == 0 && needing == 0) {
+        return true;
+    }
+    char lost[80] = "";
+    if (needing > 0) {
+        snprintf(lost, sizeof lost, ", and %d partitions need it", needing);
+    }
+    wait_for(d,
+             "broker %d is known with another data directory (%s)%s: start it "
+             "with that, or, if its disk is lost: `flotilla node replace-disk "
+             "%d`",
+             known->node, directory, lost, known->node);
+    return false;
+}
+
+/* Who unregistered it has given up its disk, but for what nobody else has. */
+static bool may_return(struct decide *d, node_id node)
+{
+    int needing =
+        strcmp(replacing(d, node), "once") == 0 ? 0 : n_needing(d, node);
+    if (needing > 0) {
+        wait_for(d,
+                 "broker %d was unregistered, and %d partitions need what it "
+                 "had: start it with its data directory, or, if its disk is "
+                 "lost: `flotilla node replace-disk %d`",
+                 node, needing, node);
+    }
+    return needing == 0;
+}
+
+void decide_replace(struct decide *d, const struct image_broker *new)
+{
+    const struct image_broker *known = image_broker(d->image, new->node);
+    if (known != NULL ? !may_replace(d, known) : !may_return(d, new->node)) {
+        return;
+    }
+    const struct image_joined joined = {.node = new->node,
+                                        .directory = new->directory,
+                                        .replica = d->next_replica > LIMIT_SEEDS
+                                                       ? d->next_replica
+                                                       : LIMIT_SEEDS + 1,
+                                        .address = new->peer_address};
+    d->next_replica = joined.replica + 1;
+    d->answer.first_id = (int64_t)joined.replica;
+    record_put_replaced(decide_records(d), &joined);
+    if (known != NULL) {
+        struct image_broker broker = *known;
+        broker.directory = new->directory;
+        broker.peer_address = new->peer_address;
+        broker.live = false;
+        broker.epoch = 0; /* the entry's index */
+        record_put_broker(decide_records(d), &broker);
+        if (broker.listeners != NULL) {
+            record_put_broker_listeners(decide_records(d), &broker);
+        }
+        if (broker.dirs != NULL) {
+            record_put_broker_dirs(decide_records(d), &broker);
+        }
+    }
+    replace_is_over(d->image, new->node, decide_records(d));
+}
+
+void replace_is_over(const struct image *image, node_id node,
+                     struct buffer *records)
+{
+    const char *set = image_broker_config(image, node, REPLACE_KEY);
+    if (set != NULL && strcmp(set, "once") == 0) {
+        record_put_broker_config(records, node, REPLACE_KEY, NULL);
+    }
+}
+
+/* ---- new replicas -------------------------------------------------------- */
+/* Those on brokers that are there again; who is drained gets none. */
+static bool is_to_restore(const struct decide *d,
+                          const struct image_partition *wanted)
+{
+    for (int k = 0; k < wanted->n_replicas; k++) {
+        const struct group_replica *r = &wanted->replicas[k];
+        const struct image_broker *b = image_broker(d->image, r->node);
+        if (image_is_lost(d->image, r) && b != NULL && b->live &&
+            image_drain(d->image, r->node) < DRAIN_REPLICAS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int under_way(const struct decide *d)
+{
+    const struct image_move *const *moves;
+    int n = image_moves(d->image, &moves), count = 0;
+    for (int i = 0; i < n; i++) {
+        const struct image_topic *topic =
+            image_topic_by_id(d->image, &moves[i]->id.topic);
+        ASSERT(topic != NULL); /* a move ends with its topic */
+        count += decide_can_move(d, &topic->partitions[moves[i]->id.partition]);
+    }
+    return count;
+}
+
+static int restore_topic(struct decide *d, const struct image_topic *topic,
+                         int room)
+{
+    struct image_partition *wanted = decide_wanted(d, topic);
+    int n = 0;
+    for (int32_t i = 0; i < topic->n_partitions && n < room; i++) {
+        const struct partition_id id = {.topic = topic->id, .partition = i};
+        /* While it moves, not all on its list vote: it may have a majority. */
+        if (is_to_restore(d, &wanted[i]) &&
+            (image_move(d->image, &id) != NULL ||
+             decide_can_move(d, &topic->partitions[i]))) {
+            decide_move_to(d, topic, i, &wanted[i]);
+            n++;
+        }
+    }
+    mem_free(wanted);
+    return n;
+}
+
+static bool any_replaced(const struct image *image)
+{
+    const struct image_joined *joined;
+    int n = image_all_joined(image, &joined);
+    for (int i = 0; i < n; i++) {
+        if (joined[i].replaced) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Consumers wait for the offsets of their groups: internal topics are first. */
+void decide_restore(struct decide *d)
+{
+    const struct image_topic *const *topics;
+    int n = image_topics(d->image, &topics);
+    if (image_level(d->image) < LEVEL_DISKS || d->paused ||
+        !any_replaced(d->image)) {
+        return;
+    }
+    int room = LIMIT_DRAIN_MOVES - under_way(d);
+    for (int pass = 0; pass < 2; pass++) {
+        for (int i = 0; i < n && room > 0; i++) {
+            if (topics[i]->internal == (pass == 0)) {
+                room -= restore_topic(d, topics[i], room);
+            }
+        }
+    }
+}

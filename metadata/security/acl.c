@@ -1,0 +1,478 @@
+#include "metadata/security/acl.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/mem.h"
+
+#define ADDRESS_BITS 128
+
+/* ---- hosts --------------------------------------------------------------- */
+bool acl_network_read(const char *host, struct acl_network *out)
+{
+    char text[80];
+    size_t n = strcspn(host, "/");
+    bool v4 = strchr(host, ':') == NULL;
+    if (n > 64 || (v4 && strchr(host, '.') == NULL)) {
+        return false; /* "a" would be taken for the end of an IPv6 address */
+    }
+    snprintf(text, sizeof text, "%s%.*s", v4 ? "::ffff:" : "", (int)n, host);
+    if (inet_pton(AF_INET6, text, &out->address) != 1) {
+        return false;
+    }
+    out->bits = ADDRESS_BITS;
+    if (host[n] == '\0') {
+        return true;
+    }
+    const char *digits = host + n + 1;
+    size_t n_digits = strspn(digits, "0123456789");
+    unsigned long bits = strtoul(digits, NULL, 10);
+    if (n_digits == 0 || n_digits > 3 || digits[n_digits] != '\0' ||
+        bits > (v4 ? 32 : ADDRESS_BITS)) {
+        return false;
+    }
+    out->bits = (unsigned)bits + (v4 ? ADDRESS_BITS - 32 : 0);
+    return true;
+}
+
+static bool network_has(const struct acl_network *network,
+                        const struct in6_addr *address)
+{
+    ASSERT(network->bits <= ADDRESS_BITS);
+    unsigned whole = network->bits / 8, rest = network->bits % 8;
+    const uint8_t *a = network->address.s6_addr, *b = address->s6_addr;
+    return memcmp(a, b, whole) == 0 &&
+           (rest == 0 || ((a[whole] ^ b[whole]) >> (8 - rest)) == 0);
+}
+
+/* ---- words --------------------------------------------------------------- */
+const struct acl_word acl_operations[] = {
+    {"all", ACL_ALL},
+    {"read", ACL_READ},
+    {"write", ACL_WRITE},
+    {"create", ACL_CREATE},
+    {"delete", ACL_DELETE},
+    {"alter", ACL_ALTER},
+    {"describe", ACL_DESCRIBE},
+    {"cluster-action", ACL_CLUSTER_ACTION},
+    {"describe-configs", ACL_DESCRIBE_CONFIGS},
+    {"alter-configs", ACL_ALTER_CONFIGS},
+    {"idempotent-write", ACL_IDEMPOTENT_WRITE},
+    {"create-tokens", ACL_CREATE_TOKENS},
+    {"describe-tokens", ACL_DESCRIBE_TOKENS},
+    {"two-phase-commit", ACL_TWO_PHASE_COMMIT},
+    {0}};
+const struct acl_word acl_resources[] = {
+    {"topic", ACL_TOPIC},
+    {"group", ACL_GROUP},
+    {"cluster", ACL_CLUSTER},
+    {"transactional-id", ACL_TRANSACTIONAL_ID},
+    {"delegation-token", ACL_DELEGATION_TOKEN},
+    {"user", ACL_USER},
+    {0}};
+
+const char *acl_word(const struct acl_word *words, int number)
+{
+    while (words->text != NULL && words->number != number) {
+        words++;
+    }
+    return words->text == NULL ? "unknown" : words->text;
+}
+
+bool acl_is_whole(const struct acl *acl)
+{
+    return acl->resource >= ACL_TOPIC && acl->resource <= ACL_USER &&
+           (acl->pattern == ACL_LITERAL || acl->pattern == ACL_PREFIXED) &&
+           acl->operation >= ACL_ALL &&
+           acl->operation <= ACL_TWO_PHASE_COMMIT &&
+           (acl->permission == ACL_DENY || acl->permission == ACL_ALLOW);
+}
+
+/* ---- the set ------------------------------------------------------------- */
+/* Which ACLs: those of a kind and pattern with this name. */
+struct section {
+    uint8_t resource, pattern;
+    struct wire_str name;
+};
+
+static int name_order(const char *a, struct wire_str b)
+{
+    size_t n_a = strlen(a), n_b = (size_t)b.n;
+    int r = memcmp(a, b.p, n_a < n_b ? n_a : n_b);
+    return r != 0 ? r : (n_a > n_b) - (n_a < n_b);
+}
+
+static int section_order(const struct acl *acl, const struct section *s)
+{
+    return acl->resource != s->resource ? acl->resource - s->resource
+           : acl->pattern != s->pattern ? acl->pattern - s->pattern
+                                        : name_order(acl->name, s->name);
+}
+
+static int acl_order(const struct acl *a, const struct acl *b)
+{
+    const struct section s = {b->resource, b->pattern, wire_str_of(b->name)};
+    int r = section_order(a, &s);
+    r = r != 0 ? r : strcmp(a->principal, b->principal);
+    r = r != 0 ? r : strcmp(a->host, b->host);
+    r = r != 0 ? r : a->operation - b->operation;
+    return r != 0 ? r : a->permission - b->permission;
+}
+
+static int place(const struct acls *acls, const struct acl *acl, bool *found)
+{
+    int low = 0, high = acls->n;
+    *found = false;
+    while (low < high && !*found) {
+        int mid = low + (high - low) / 2;
+        int r = acl_order(&acls->list[mid], acl);
+        *found = r == 0;
+        low = r < 0 ? mid + 1 : *found ? mid : low;
+        high = r > 0 ? mid : high;
+    }
+    return low;
+}
+
+static void texts_free(struct acl *acl)
+{
+    mem_free(acl->name);
+    mem_free(acl->principal);
+    mem_free(acl->host);
+}
+
+void acls_clear(struct acls *acls)
+{
+    for (int i = 0; i < acls->n; i++) {
+        texts_free(&acls->list[i]);
+    }
+    mem_free(acls->list);
+    *acls = (struct acls){0};
+}
+
+bool acls_have(const struct acls *acls, const struct acl *acl)
+{
+    bool found;
+    place(acls, acl, &found);
+    return found;
+}
+
+bool acls_add(struct acls *acls, const struct acl *acl)
+{
+    ASSERT(acl->name != NULL && acl->principal != NULL && acl->host != NULL);
+    bool found;
+    int at = place(acls, acl, &found);
+    ASSERT(at <= acls->n && acls->n <= acls->capacity);
+    if (found || acls->n >= LIMIT_ACLS) {
+        return false;
+    }
+    if (acls->n == acls->capacity) {
+        acls->capacity = acls->capacity == 0 ? 8 : acls->capacity * 2;
+        acls->list = mem_realloc(acls->list,
+                                 (size_t)acls->capacity * sizeof *acls->list);
+    }
+    struct acl *to = &acls->list[at];
+    memmove(to + 1, to, (size_t)(acls->n - at) * sizeof *to);
+    acls->n++;
+    *to = *acl;
+    to->name = mem_strdup(acl->name);
+    to->principal = mem_strdup(acl->principal);
+    to->host = mem_strdup(acl->host);
+    to->any_host = strcmp(acl->host, "*") == 0;
+    to->no_host = !to->any_host && !acl_network_read(acl->host, &to->network);
+    return true;
+}
+
+bool acls_remove(struct acls *acls, const struct acl *acl)
+{
+    bool found;
+    int at = place(acls, acl, &found);
+    if (found) {
+        struct acl *gone = &acls->list[at];
+        texts_free(gone);
+        acls->n--;
+        memmove(gone, gone + 1, (size_t)(acls->n - at) * sizeof *gone);
+    }
+    return found;
+}
+
+void acls_check(const struct acls *acls)
+{
+    ASSERT(acls->n >= 0 && acls->n <= acls->capacity);
+    for (int i = 0; i < acls->n; i++) {
+        const struct acl *acl = &acls->list[i];
+        ASSERT(i == 0 || acl_order(&acl[-1], acl) < 0);
+        ASSERT(acl_is_whole(acl));
+        ASSERT(!acl->any_host || !acl->no_host);
+        ASSERT(acl->any_host == (strcmp(acl->host, "*") == 0));
+    }
+}
+
+/* ---- the decision -------------------------------------------------------- */
+/* A question on its way through the ACLs. */
+struct asking {
+    const struct acls *acls;
+    const struct acl_question *q;
+    struct in6_addr address;
+    bool has_address;
+    struct acl_decision out;
+    bool denied;
+};
+
+static struct asking asking_begin(const struct acls *acls,
+                                  const struct acl_question *q)
+{
+    struct acl_network own;
+    struct asking a = {.acls = acls, .q = q};
+    a.has_address = acl_network_read(q->host, &own);
+    if (a.has_address) {
+        a.address = own.address;
+    }
+    return a;
+}
+
+static bool is_of_user(const struct acl *acl, struct wire_str user)
+{
+    return strncmp(acl->principal, "User:", 5) == 0 &&
+           (strcmp(acl->principal + 5, "*") == 0 ||
+            wire_str_is(user, acl->principal + 5));
+}
+
+static bool is_of_host(const struct asking *a, const struct acl *acl)
+{
+    return acl->any_host || (!acl->no_host && a->has_address &&
+                             network_has(&acl->network, &a->address));
+}
+
+static bool is_of_client(const struct asking *a, const struct acl *acl)
+{
+    return is_of_host(a, acl) && is_of_user(acl, a->q->user);
+}
+
+/* Who may do some things may also know of the resource, or its configuration;
+ * who may not do them may still. */
+static bool is_of_operation(const struct acl *acl, enum acl_operation operation)
+{
+    uint8_t of = acl->operation;
+    if (of == ACL_ALL || of == operation) {
+        return true;
+    }
+    if (acl->permission != ACL_ALLOW) {
+        return false;
+    }
+    return operation == ACL_DESCRIBE
+               ? of == ACL_READ || of == ACL_WRITE || of == ACL_DELETE ||
+                     of == ACL_ALTER
+               : operation == ACL_DESCRIBE_CONFIGS && of == ACL_ALTER_CONFIGS;
+}
+
+/* `acl` is for the user, or for all users. */
+static void weigh(struct asking *a, const struct acl *acl)
+{
+    ASSERT(acl->resource == a->q->resource);
+    if (a->denied || !is_of_operation(acl, a->q->operation) ||
+        !is_of_host(a, acl)) {
+        return;
+    }
+    a->denied = acl->permission == ACL_DENY;
+    if (a->denied || a->out.by == NULL) {
+        a->out.by = acl;
+    }
+}
+
+/* The first behind all of the section and those in front of it. */
+static int section_end(const struct acls *acls, const struct section *s)
+{
+    int low = 0, high = acls->n;
+    while (low < high) {
+        int mid = low + (high - low) / 2;
+        if (section_order(&acls->list[mid], s) <= 0) {
+            low = mid + 1;
+        } else {
+            high = mid;
+        }
+    }
+    return low;
+}
+
+/* Compares with the principal "User:" `user`, in the order of acl_order. */
+static int user_order(const struct acl *acl, const struct section *s,
+                      struct wire_str user)
+{
+    int r = section_order(acl, s);
+    r = r != 0 ? r : strncmp(acl->principal, "User:", 5);
+    return r != 0 ? r : name_order(acl->principal + 5, user);
+}
+
+/* The first ACL before `end` whose user_order is at least `order`. */
+static int user_bound(const struct acls *acls, const struct section *s,
+                      struct wire_str user, int order, int end)
+{
+    int low = 0, high = end;
+    while (low < high) {
+        int mid = low + (high - low) / 2;
+        if (user_order(&acls->list[mid], s, user) < order) {
+            low = mid + 1;
+        } else {
+            high = mid;
+        }
+    }
+    return low;
+}
+
+static void weigh_user(struct asking *a, const struct section *s,
+                       struct wire_str user, int end)
+{
+    int at = user_bound(a->acls, s, user, 1, end);
+    int begin = user_bound(a->acls, s, user, 0, at);
+    while (at > begin) {
+        weigh(a, &a->acls->list[--at]);
+    }
+}
+
+/* Weighs the section that ends at `end`, from its last ACL to its first. Those
+ * of other users are not visited, so their number costs next to nothing. */
+static void weigh_section(struct asking *a, const struct section *s, int end)
+{
+    const struct wire_str all = WIRE_STR("*");
+    const struct wire_str user = a->q->user.n >= 0 ? a->q->user : all;
+    if (end == 0 || section_order(&a->acls->list[end - 1], s) != 0) {
+        return;
+    }
+    a->out.about = true;
+    bool all_is_later = name_order("*", user) > 0;
+    weigh_user(a, s, all_is_later ? all : user, end);
+    weigh_user(a, s, all_is_later ? user : all, end);
+}
+
+static void weigh_literal(struct asking *a, struct wire_str name)
+{
+    const struct section s = {(uint8_t)a->q->resource, ACL_LITERAL, name};
+    weigh_section(a, &s, section_end(a->acls, &s));
+}
+
+static int32_t common(const char *a, struct wire_str b)
+{
+    int32_t n = 0;
+    while (n < b.n && a[n] != '\0' && a[n] == b.p[n]) {
+        n++;
+    }
+    return n;
+}
+
+/* The last ACL that is not behind the name is of a prefix of it, or tells how
+ * long other prefixes are at most. */
+static void weigh_prefixed(struct asking *a)
+{
+    struct section s = {(uint8_t)a->q->resource, ACL_PREFIXED, a->q->name};
+    while (s.name.n > 0) {
+        int end = section_end(a->acls, &s);
+        const struct acl *last = end == 0 ? NULL : &a->acls->list[end - 1];
+        if (last == NULL || last->resource != s.resource ||
+            last->pattern != s.pattern) {
+            return;
+        }
+        s.name.n = common(last->name, s.name);
+        if (last->name[s.name.n] == '\0') {
+            weigh_section(a, &s, end);
+            s.name.n--;
+        }
+    }
+}
+
+struct acl_decision acls_decide(const struct acls *acls,
+                                const struct acl_question *q)
+{
+    struct asking a = asking_begin(acls, q);
+    if (acls->n > 0 && q->name.n >= 0) {
+        weigh_literal(&a, q->name);
+        weigh_prefixed(&a);
+        if (!wire_str_is(q->name, "*")) {
+            weigh_literal(&a, WIRE_STR("*"));
+        }
+    }
+    ASSERT(IMPLIES(a.denied, a.out.by != NULL && a.out.about));
+    ASSERT(a.out.by == NULL || a.denied == (a.out.by->permission == ACL_DENY));
+    a.out.allowed =
+        a.out.by != NULL ? !a.denied : !a.out.about && q->allow_without;
+    return a.out;
+}
+
+/* ---- any resource of a kind ---------------------------------------------- */
+/* As Kafka has it, implied operations do not count here. */
+static bool counts(const struct asking *a, const struct acl *acl,
+                   enum acl_permission permission)
+{
+    return acl->resource == a->q->resource && acl->permission == permission &&
+           (acl->operation == ACL_ALL || acl->operation == a->q->operation) &&
+           is_of_client(a, acl);
+}
+
+static bool is_all(const struct acl *acl)
+{
+    return acl->pattern == ACL_LITERAL && strcmp(acl->name, "*") == 0;
+}
+
+/* Is everything that `allow` is about denied by another? */
+static bool is_overruled(const struct asking *a, const struct acl *allow)
+{
+    ASSERT(allow->permission == ACL_ALLOW && !a->denied);
+    struct acl_question q = *a->q;
+    q.name = wire_str_of(allow->name);
+    struct asking own = *a;
+    own.q = &q;
+    if (allow->pattern == ACL_LITERAL) {
+        weigh_literal(&own, q.name);
+    }
+    weigh_prefixed(&own);
+    return own.denied;
+}
+
+bool acls_allow_any(const struct acls *acls, const struct acl_question *q)
+{
+    const struct asking a = asking_begin(acls, q);
+    bool all = false;
+    for (int i = 0; i < acls->n; i++) {
+        if (is_all(&acls->list[i]) && counts(&a, &acls->list[i], ACL_DENY)) {
+            return false;
+        }
+        all = all ||
+              (is_all(&acls->list[i]) && counts(&a, &acls->list[i], ACL_ALLOW));
+    }
+    for (int i = 0; !all && i < acls->n; i++) {
+        all = counts(&a, &acls->list[i], ACL_ALLOW) &&
+              !is_overruled(&a, &acls->list[i]);
+    }
+    return all;
+}
+
+/* ---- filters ------------------------------------------------------------- */
+static bool takes_text(struct wire_str wanted, const char *text)
+{
+    return wanted.n < 0 || wire_str_is(wanted, text);
+}
+
+static bool takes_name(const struct acl_filter *f, const struct acl *acl)
+{
+    bool covers =
+        is_all(acl) || (acl->pattern == ACL_PREFIXED &&
+                        acl->name[common(acl->name, f->name)] == '\0');
+    return takes_text(f->name, acl->name) ||
+           (f->pattern == ACL_MATCH && covers);
+}
+
+bool acl_filter_takes(const struct acl_filter *f, const struct acl *acl)
+{
+    return (f->resource == ACL_RESOURCE_ANY || f->resource == acl->resource) &&
+           (f->pattern == ACL_PATTERN_ANY || f->pattern == ACL_MATCH ||
+            f->pattern == acl->pattern) &&
+           (f->operation == ACL_OPERATION_ANY ||
+            f->operation == acl->operation) &&
+           (f->permission == ACL_PERMISSION_ANY ||
+            f->permission == acl->permission) &&
+           takes_text(f->principal, acl->principal) &&
+           takes_text(f->host, acl->host) && takes_name(f, acl);
+}

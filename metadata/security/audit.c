@@ -1,0 +1,187 @@
+#include "metadata/security/audit.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/log/log_quote.h"
+#include "base/mem.h"
+
+const char *const audit_deeds[DEED_END] = {
+    [DEED_TRIM] = "trim",
+    [DEED_DELETE_GROUP] = "delete-group",
+    [DEED_DELETE_OFFSETS] = "delete-offsets",
+    [DEED_ABORT] = "abort-txn",
+    [DEED_COMMIT] = "commit-txn",
+    [DEED_ELECT] = "elect",
+    [DEED_MOVE_DIR] = "move-dir"};
+
+static size_t text_bytes(const char *text)
+{
+    return text == NULL ? 0 : strlen(text) + 1;
+}
+
+/* Into the memory behind the event. */
+static const char *text_keep(char **to, const char *text)
+{
+    size_t n = text_bytes(text);
+    char *at = *to;
+    if (n == 0) {
+        return NULL;
+    }
+    memcpy(at, text, n);
+    *to += n;
+    return at;
+}
+
+static void drop(struct audit *audit, struct audit_event *e)
+{
+    ASSERT(audit->n > 0 && audit->bytes >= e->bytes);
+    if (e->prev_deed != NULL) {
+        DL_DELETE2(audit->deeds, e, prev_deed, next_deed);
+        audit->n_deeds--;
+        audit->deeds_bytes -= e->bytes;
+    }
+    DL_DELETE(audit->list, e);
+    audit->n--;
+    audit->bytes -= e->bytes;
+    mem_free(e);
+}
+
+void audit_drop_oldest(struct audit *audit)
+{
+    drop(audit, audit->list);
+}
+
+static bool is_deed(const char *action)
+{
+    for (int i = 0; i < DEED_END; i++) {
+        if (strcmp(action, audit_deeds[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool repeats(const struct audit_texts *a, const struct audit_texts *b)
+{
+    return strcmp(a->resource, b->resource) == 0 &&
+           strcmp(a->action, b->action) == 0 && a->user != NULL &&
+           b->user != NULL && strcmp(a->user, b->user) == 0;
+}
+
+/* Kafka Streams trims its topics twice a minute: that shall push out neither
+ * other changes, nor what somebody did once. */
+static void deed_add(struct audit *audit, struct audit_event *deed)
+{
+    struct audit_event *e;
+    DL_FOREACH2(audit->deeds, e, next_deed)
+    {
+        e->n_repeated += repeats(&e->texts, &deed->texts);
+    }
+    DL_APPEND2(audit->deeds, deed, prev_deed, next_deed);
+    audit->n_deeds++;
+    audit->deeds_bytes += deed->bytes;
+    while (audit->n_deeds > LIMIT_AUDIT_DEEDS ||
+           audit->deeds_bytes > LIMIT_AUDIT_DEEDS_BYTES) {
+        struct audit_event *most = audit->deeds;
+        DL_FOREACH2(audit->deeds, e, next_deed)
+        {
+            most = e->n_repeated > most->n_repeated ? e : most;
+        }
+        drop(audit, most);
+    }
+}
+
+void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
+               const struct audit_texts *t)
+{
+    ASSERT(t->action != NULL && t->resource != NULL && t->detail != NULL);
+    size_t bytes = sizeof(struct audit_event) + text_bytes(t->user) +
+                   text_bytes(t->address) + text_bytes(t->action) +
+                   text_bytes(t->resource) + text_bytes(t->detail);
+    struct audit_event *e = mem_zalloc(bytes);
+    char *to = (char *)(e + 1);
+    e->index = index;
+    e->at_ms = at_ms;
+    e->bytes = bytes;
+    e->texts = (struct audit_texts){.user = text_keep(&to, t->user),
+                                    .address = text_keep(&to, t->address),
+                                    .action = text_keep(&to, t->action),
+                                    .resource = text_keep(&to, t->resource),
+                                    .detail = text_keep(&to, t->detail)};
+    ASSERT(to == (char *)e + bytes);
+    DL_APPEND(audit->list, e);
+    audit->n++;
+    audit->bytes += bytes;
+    if (is_deed(t->action)) {
+        deed_add(audit, e);
+    }
+    while (audit->n > LIMIT_AUDIT_EVENTS ||
+           (audit->bytes > LIMIT_AUDIT_BYTES && audit->n > 1)) {
+        audit_drop_oldest(audit);
+    }
+}
+
+void audit_clear(struct audit *audit)
+{
+    while (audit->list != NULL) {
+        audit_drop_oldest(audit);
+    }
+    ASSERT(audit->n == 0 && audit->bytes == 0);
+}
+
+void audit_end_whole(char *text)
+{
+    size_t n = strlen(text);
+    if (n < LIMIT_AUDIT_TEXT) {
+        return;
+    }
+    while (n > 0 && ((unsigned char)text[n - 1] & 0xc0) == 0x80) {
+        n--;
+    }
+    if (n > 0 && (unsigned char)text[n - 1] >= 0xc0) {
+        n--;
+    }
+    text[n] = '\0';
+}
+
+/* ---- the log ------------------------------------------------------------- */
+void audit_quote(const char *text, size_t size, char out[AUDIT_QUOTED])
+{
+    log_quote(text, size, out, AUDIT_QUOTED);
+}
+
+static void quote(const char *text, char out[AUDIT_QUOTED])
+{
+    audit_quote(text, text == NULL ? 0 : strlen(text), out);
+}
+
+void audit_log_one(const char *what, const struct audit_texts *t)
+{
+    char user[AUDIT_QUOTED], resource[AUDIT_QUOTED], detail[AUDIT_QUOTED];
+    quote(t->user, user);
+    quote(t->resource, resource);
+    quote(t->detail, detail);
+    log_info("audit", "%s%s resource=%s detail=%s user=%s from=%s", what,
+             t->action, resource, detail, user,
+             t->address == NULL ? "-" : t->address);
+}
+
+void audit_log(const struct audit *audit, uint64_t index)
+{
+    const struct audit_event *e =
+        audit->list == NULL ? NULL : audit->list->prev;
+    while (e != NULL && e->index == index && e != audit->list) {
+        e = e->prev;
+    }
+    if (e != NULL && e->index != index) {
+        e = e->next;
+    }
+    for (; e != NULL; e = e->next) {
+        audit_log_one("", &e->texts);
+    }
+}

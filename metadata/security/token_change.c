@@ -1,0 +1,104 @@
+/* Delegation tokens that come, are renewed and go: what the leader decides, by
+ * its clock, with Kafka's codes. */
+#include "base/assert.h"
+#include "base/limits.h"
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+
+static int64_t sooner(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Where that is beyond all times: the last one. */
+static int64_t later(const struct decide *d, int64_t ms)
+{
+    return ms < INT64_MAX - d->wall_ms ? d->wall_ms + ms : INT64_MAX;
+}
+
+/* A copy of the record with another end. */
+static int64_t put_end(struct decide *d, const struct token *token,
+                       int64_t expires_ms)
+{
+    ASSERT(image_level(d->image) >= LEVEL_AUDIT); /* all know its record */
+    struct token changed = *token;                /* which is only read */
+    changed.expires_ms = sooner(expires_ms, token->max_ms);
+    record_put_token(decide_records(d), &changed);
+    return changed.expires_ms;
+}
+
+static int64_t create(struct decide *d, const struct token *wanted,
+                      struct metadata_topic_result *result)
+{
+    const struct tokens *tokens = image_tokens(d->image);
+    if (tokens->n + d->n_new_tokens >= LIMIT_TOKENS) {
+        decide_refuse(result, KAFKA_POLICY_VIOLATION,
+                      "There are at most %d delegation tokens.", LIMIT_TOKENS);
+        return 0;
+    }
+    if (tokens->bytes + token_bytes(wanted) > LIMIT_TOKENS_BYTES) {
+        decide_refuse(result, KAFKA_POLICY_VIOLATION,
+                      "Delegation tokens and the names of who may renew them "
+                      "take up at most %d MiB.",
+                      (int)(LIMIT_TOKENS_BYTES >> 20));
+        return 0;
+    }
+    d->n_new_tokens++;
+    struct token token = *wanted;
+    token.issued_ms = d->wall_ms;
+    token.max_ms = later(d, wanted->max_ms);
+    return put_end(d, &token, later(d, wanted->expires_ms));
+}
+
+static int64_t change(struct decide *d, const struct token *wanted,
+                      enum token_wish wish, const char *user,
+                      struct metadata_topic_result *result)
+{
+    const struct token *token = tokens_find(image_tokens(d->image), wanted->id);
+    bool now = wish == TOKEN_EXPIRE && wanted->expires_ms < 0;
+    if (token == NULL) {
+        decide_refuse(result, KAFKA_DELEGATION_TOKEN_NOT_FOUND,
+                      "There is no such delegation token.");
+    } else if (user == NULL || !token_is_for(token, user)) {
+        decide_refuse(result, KAFKA_DELEGATION_TOKEN_OWNER_MISMATCH,
+                      "The delegation token is of somebody else.");
+    } else if (now) {
+        record_put_token_gone(decide_records(d), token->id);
+        return d->wall_ms;
+    } else if (token->expires_ms < d->wall_ms) {
+        decide_refuse(result, KAFKA_DELEGATION_TOKEN_EXPIRED,
+                      "The delegation token has expired.");
+    } else {
+        return put_end(d, token, later(d, wanted->expires_ms));
+    }
+    return 0;
+}
+
+void decide_tokens(struct decide *d, const struct change *c)
+{
+    for (int i = 0; i < c->n; i++) {
+        const struct metadata_token_change *item = &c->u.tokens[i];
+        struct metadata_topic_result *result = &d->answer.results[i];
+        if (image_level(d->image) < LEVEL_AUDIT) {
+            decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
+                          "There are delegation tokens once the upgrade of the "
+                          "cluster is finalized (flotilla cluster finalize).");
+        } else if (item->wish == TOKEN_CREATE) {
+            d->answer.first_id = create(d, &item->token, result);
+        } else {
+            d->answer.first_id =
+                change(d, &item->token, item->wish, c->by.user, result);
+        }
+    }
+}
+
+/* They are told of a while after they ended. */
+void decide_old_tokens(struct decide *d)
+{
+    const struct tokens *tokens = image_tokens(d->image);
+    for (int i = 0; i < tokens->n; i++) {
+        if (tokens->list[i].expires_ms < d->wall_ms - LIMIT_TOKEN_KEPT_MS) {
+            record_put_token_gone(decide_records(d), tokens->list[i].id);
+        }
+    }
+}

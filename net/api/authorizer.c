@@ -1,0 +1,74 @@
+#include "net/api/authorizer.h"
+
+#include "base/mem.h"
+
+struct authorizer {
+    char *super_users;
+    bool allow_without;
+};
+
+struct authorizer *authorizer_new(const struct broker_config *config)
+{
+    const char *class = broker_config_get(config, "authorizer.class.name");
+    if (class == NULL || class[0] == '\0') {
+        return NULL;
+    }
+    struct authorizer *a = mem_zalloc(sizeof *a);
+    const char *users = broker_config_get(config, "super.users");
+    a->super_users = mem_strdup(users == NULL ? "" : users);
+    a->allow_without =
+        broker_config_bool(config, "allow.everyone.if.no.acl.found");
+    return a;
+}
+
+void authorizer_free(struct authorizer *a)
+{
+    if (a != NULL) {
+        mem_free(a->super_users);
+        mem_free(a);
+    }
+}
+
+static bool is_blank(char c)
+{
+    return (unsigned char)c <= ' ';
+}
+
+bool authorizer_is_super(const char *super_users, struct wire_str user)
+{
+    const char *at = super_users;
+    while (*at != '\0') {
+        const char *end = at + strcspn(at, ";");
+        const char *next = *end == ';' ? end + 1 : end;
+        while (at < end && is_blank(*at)) {
+            at++;
+        }
+        while (at < end && is_blank(end[-1])) {
+            end--;
+        }
+        if (end - at >= 5 && memcmp(at, "User:", 5) == 0 &&
+            wire_str_equal(
+                user, (struct wire_str){at + 5, (int32_t)(end - at) - 5})) {
+            return true;
+        }
+        at = next;
+    }
+    return false;
+}
+
+bool authorizer_allows(const struct authorizer *a, const struct acls *acls,
+                       struct acl_question *q)
+{
+    q->allow_without = a->allow_without;
+    return authorizer_is_super(a->super_users, q->user) ||
+           acls_decide(acls, q).allowed;
+}
+
+/* Kafka asks for a name that nobody has first, which lets super users pass, and
+ * everybody where no ACL is needed. */
+bool authorizer_allows_any(const struct authorizer *a, const struct acls *acls,
+                           struct acl_question *q)
+{
+    q->name = WIRE_STR("hardcode");
+    return authorizer_allows(a, acls, q) || acls_allow_any(acls, q);
+}

@@ -1,0 +1,152 @@
+/* AlterReplicaLogDirs: replicas of this broker go to another of its data
+ * directories. Answered when that has begun; DescribeLogDirs tells how far it
+ * is. */
+#include "broker/disk/relocations.h"
+#include "net/api/audit_event.h"
+#include "net/route/group_api.h"
+#include "schema/alter_replica_log_dirs.h"
+
+/* One replica; the shard that has it decides. */
+struct move_part {
+    struct partition_id id;
+    struct wire_str topic;
+    int dir;
+    int16_t *error;
+};
+
+struct move_call {
+    struct group_step step;
+    struct request *rq;
+    struct alter_replica_log_dirs_request in;
+    struct alter_replica_log_dirs_response out;
+    struct move_part *parts;
+    size_t n_parts;
+    struct deeds_done deeds;
+    unsigned at; /* the shard that is asked */
+};
+
+static void shard_begin(struct group_step *step, struct coordinator *c)
+{
+    struct move_call *call = (struct move_call *)step;
+    struct broker_shard *s = step->task.to;
+    (void)c;
+    for (size_t i = 0; i < call->n_parts; i++) {
+        struct move_part *part = &call->parts[i];
+        if (shard_owner(s, &part->id) == s) {
+            *part->error = (int16_t)relocation_ask(s, &part->id, part->dir);
+        }
+    }
+    shard_task_end(&step->task);
+}
+
+/* One shard after the other. */
+static void shard_back(struct group_step *step)
+{
+    struct move_call *call = (struct move_call *)step;
+    const struct broker *b = call->rq->shard->broker;
+    if (++call->at < broker_n_shards(b)) {
+        group_api_begin(call->rq, step, broker_shard(b, call->at));
+        return;
+    }
+    for (size_t i = 0; i < call->n_parts; i++) {
+        const struct move_part *part = &call->parts[i];
+        if (*part->error == KAFKA_NONE) {
+            deeds_note(call->rq, &call->deeds, DEED_MOVE_DIR, ACL_TOPIC,
+                       part->topic, "%d>%d:%s", (int)part->id.partition,
+                       broker_node(b),
+                       data_dir(broker_data_dirs(b), part->dir)->path);
+        }
+    }
+    deeds_respond(call->rq, &call->deeds,
+                  &alter_replica_log_dirs_response_message, &call->out);
+}
+
+static bool is_here(const struct image_partition *p, node_id self)
+{
+    for (int i = 0; i < p->n_replicas; i++) {
+        if (p->replicas[i].node == self) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What can be said without the replica; NONE: it is to be asked. */
+static enum kafka_error part_error(struct request *rq, int dir,
+                                   const struct image_topic *topic,
+                                   int32_t index)
+{
+    const struct broker *b = rq->shard->broker;
+    enum kafka_error e = access_cluster(rq, ACCESS_ALTER);
+    if (e != KAFKA_NONE) {
+        return e;
+    }
+    if (dir < 0) {
+        return KAFKA_LOG_DIR_NOT_FOUND;
+    }
+    if (atomic_load(&data_dir(broker_data_dirs(b), dir)->failed)) {
+        return KAFKA_KAFKA_STORAGE_ERROR;
+    }
+    return topic == NULL || index < 0 || index >= topic->n_partitions ||
+                   !is_here(&topic->partitions[index], broker_node(b))
+               ? KAFKA_REPLICA_NOT_AVAILABLE
+               : KAFKA_NONE;
+}
+
+static void move_topic(struct move_call *call, int dir,
+                       const struct alter_replica_log_dirs_request_topic *in,
+                       struct alter_replica_log_dirs_response_result *out)
+{
+    struct request *rq = call->rq;
+    const struct image_topic *topic = NULL;
+    (void)access_topic(rq, ACCESS_GRANTED, in->name, NULL, &topic);
+    out->topic_name = in->name;
+    out->partitions =
+        api_alloc(rq, (size_t)in->n_partitions, sizeof *out->partitions);
+    out->n_partitions = in->n_partitions;
+    for (int i = 0; i < in->n_partitions; i++) {
+        int32_t index = in->partitions[i];
+        enum kafka_error e = part_error(rq, dir, topic, index);
+        out->partitions[i].partition_index = index;
+        out->partitions[i].error_code = (int16_t)e;
+        if (e == KAFKA_NONE) {
+            call->parts[call->n_parts++] =
+                (struct move_part){.id = {topic->id, index},
+                                   .topic = in->name,
+                                   .dir = dir,
+                                   .error = &out->partitions[i].error_code};
+        }
+    }
+}
+
+void api_alter_replica_log_dirs(struct request *rq)
+{
+    struct move_call *call = api_alloc(rq, 1, sizeof *call);
+    size_t n_topics = 0, n_parts = 0;
+    if (!request_decode(rq, &alter_replica_log_dirs_request_message,
+                        &call->in)) {
+        return;
+    }
+    for (int d = 0; d < call->in.n_dirs; d++) {
+        n_topics += (size_t)call->in.dirs[d].n_topics;
+        for (int t = 0; t < call->in.dirs[d].n_topics; t++) {
+            n_parts += (size_t)call->in.dirs[d].topics[t].n_partitions;
+        }
+    }
+    call->rq = rq;
+    call->parts = api_alloc(rq, n_parts, sizeof *call->parts);
+    alter_replica_log_dirs_response_init(&call->out);
+    call->out.results = api_alloc(rq, n_topics, sizeof *call->out.results);
+    for (int d = 0; d < call->in.n_dirs; d++) {
+        struct wire_str path = call->in.dirs[d].path;
+        int dir = data_dirs_find(broker_data_dirs(rq->shard->broker), path.p,
+                                 (size_t)path.n);
+        for (int t = 0; t < call->in.dirs[d].n_topics; t++) {
+            move_topic(call, dir, &call->in.dirs[d].topics[t],
+                       &call->out.results[call->out.n_results++]);
+        }
+    }
+    call->step.start = shard_begin;
+    call->step.back = shard_back;
+    group_api_begin(rq, &call->step, broker_shard(rq->shard->broker, 0));
+}

@@ -1,0 +1,198 @@
+/* FindCoordinator: the leader of the group's partition of __consumer_offsets,
+ * or of the transactional id's of __transaction_state; the topic is made at the
+ * first need. Share groups are not offered yet: refused for good. */
+#include <stdio.h>
+
+#include "metadata/controller/dedicated_controllers.h"
+#include "net/api/api.h"
+#include "net/api/walk.h"
+#include "schema/find_coordinator.h"
+
+#define CREATE_WAIT_MS 5000
+#define KEY_GROUP 0
+#define KEY_TRANSACTION 1
+
+struct find_call {
+    struct request *rq;
+    struct find_coordinator_request in;
+    struct api_metadata_step step;
+    struct metadata_new_topic topic;
+    bool created;
+    struct find_coordinator_response out;
+    struct api_walk walk;
+};
+
+static const struct image_topic *topic_of(const struct request *rq, int8_t type)
+{
+    return type == KEY_TRANSACTION ? access_transactions_topic(rq)
+                                   : access_offsets_topic(rq);
+}
+
+static void find_one(struct request *rq, int8_t type, struct wire_str key,
+                     struct find_coordinator_response_coordinator *out)
+{
+    struct broker_shard *s = rq->shard;
+    out->key = key;
+    out->node_id = -1;
+    out->host = WIRE_STR("");
+    out->port = -1;
+    out->error_message = WIRE_NULL_STR;
+    if (type != KEY_GROUP && type != KEY_TRANSACTION) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        out->error_message =
+            WIRE_STR("This kind of coordinator is not supported.");
+        return;
+    }
+    const struct image_topic *topic = topic_of(rq, type);
+    enum kafka_error e = type == KEY_TRANSACTION
+                             ? access_transactional_id(rq, ACCESS_DESCRIBE, key)
+                             : access_group(rq, ACCESS_DESCRIBE, key);
+    if (type == KEY_TRANSACTION && image_level(s->image) < LEVEL_TRANSACTIONS) {
+        /* of the errors a producer takes for final, this is the one */
+        e = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+        out->error_message = WIRE_STR(
+            "There are no transactions until an upgrade of the "
+            "cluster is finalized.");
+    }
+    if (e != KAFKA_NONE) {
+        out->error_code = (int16_t)e;
+        return;
+    }
+    if (topic == NULL) {
+        out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        return;
+    }
+    int32_t index =
+        coordinator_partition_of(api_text(key), topic->n_partitions);
+    node_id leader = -1;
+    int32_t epoch = -1;
+    shard_leader_of(s, topic, index, &leader, &epoch);
+    const struct image_broker *b = NULL;
+    if (leader < 0 || !api_endpoint(s, leader, &b)) {
+        out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        return;
+    }
+    out->node_id = leader;
+    struct api_address address = api_address_of(rq, b);
+    out->host = address.host;
+    out->port = address.port;
+}
+
+static int find_next(struct api_walk *walk)
+{
+    struct find_call *call = walk->rq->handler_data;
+    int i = call->out.n_coordinators;
+    if (i >= call->in.n_coordinator_keys) {
+        return 0;
+    }
+    find_one(walk->rq, call->in.key_type, call->in.coordinator_keys[i],
+             &call->out.coordinators[i]);
+    call->out.n_coordinators++;
+    return 1;
+}
+
+static void respond(struct api_walk *walk)
+{
+    struct find_call *call = walk->rq->handler_data;
+    request_respond(walk->rq, &find_coordinator_response_message, &call->out);
+}
+
+static void answer(struct find_call *call)
+{
+    struct request *rq = call->rq;
+    const struct find_coordinator_request *in = &call->in;
+    struct find_coordinator_response *out = &call->out;
+    find_coordinator_response_init(out);
+    if (rq->api_version >= 4) {
+        out->coordinators = api_alloc(rq, (size_t)in->n_coordinator_keys,
+                                      sizeof *out->coordinators);
+        out->n_coordinators = 0;
+        api_walk_begin(&call->walk, rq, find_next, respond);
+        return;
+    }
+    struct find_coordinator_response_coordinator one = {0};
+    find_one(rq, in->key_type, in->key, &one);
+    out->error_code = one.error_code;
+    out->error_message = one.error_message;
+    out->node_id = one.node_id;
+    out->host = one.host;
+    out->port = one.port;
+    request_respond(rq, &find_coordinator_response_message, out);
+}
+
+static void create_back(struct api_metadata_step *step)
+{
+    answer(step->rq->handler_data);
+}
+
+static void create_start(struct api_metadata_step *step, struct metadata *m)
+{
+    struct find_call *call = step->rq->handler_data;
+    metadata_create_topics(m, &call->topic, 1, false, CREATE_WAIT_MS,
+                           &step->call);
+}
+
+/* As many replicas as configured, fewer on a smaller cluster. With dedicated
+ * controllers, brokers join one by one, so the topic waits for enough of them,
+ * as in Kafka. */
+static int16_t replicas_of(const struct broker_shard *s, const char *key)
+{
+    const struct image_broker *const *brokers = NULL;
+    int n = image_brokers(s->image, &brokers);
+    int64_t wanted = broker_config_int(broker_static_config(s->broker), key);
+    return (int16_t)(wanted < n || image_count_controllers(s->image) > 0
+                         ? wanted
+                         : n);
+}
+
+/* Where the topic of a kind of coordinator is configured. */
+static const struct {
+    const char *topic, *partitions, *replicas, *segment_bytes;
+} topics[] = {
+    [KEY_GROUP] = {OFFSETS_TOPIC, "offsets.topic.num.partitions",
+                   "offsets.topic.replication.factor",
+                   "offsets.topic.segment.bytes"},
+    [KEY_TRANSACTION] = {TRANSACTIONS_TOPIC,
+                         "transaction.state.log.num.partitions",
+                         "transaction.state.log.replication.factor",
+                         "transaction.state.log.segment.bytes"},
+};
+
+void api_find_coordinator(struct request *rq)
+{
+    struct find_call *call = api_alloc(rq, 1, sizeof *call);
+    call->rq = rq;
+    rq->handler_data = call;
+    if (!request_decode(rq, &find_coordinator_request_message, &call->in)) {
+        return;
+    }
+    struct broker_shard *s = rq->shard;
+    int8_t type = call->in.key_type;
+    if ((type != KEY_GROUP && type != KEY_TRANSACTION) ||
+        topic_of(rq, type) != NULL ||
+        (type == KEY_TRANSACTION &&
+         image_level(s->image) < LEVEL_TRANSACTIONS)) {
+        answer(call);
+        return;
+    }
+    const struct broker_config *c = broker_static_config(s->broker);
+    struct image_config *configs = api_alloc(rq, 2, sizeof *configs);
+    configs[0].name = api_cstr(rq, WIRE_STR("cleanup.policy"));
+    configs[0].value = api_cstr(rq, WIRE_STR("compact"));
+    configs[1].name = api_cstr(rq, WIRE_STR("segment.bytes"));
+    char bytes[24];
+    snprintf(bytes, sizeof bytes, "%lld",
+             (long long)broker_config_int(c, topics[type].segment_bytes));
+    configs[1].value = arena_strdup(&rq->arena, bytes);
+    call->topic = (struct metadata_new_topic){
+        .name = topics[type].topic,
+        .n_partitions = (int32_t)broker_config_int(c, topics[type].partitions),
+        .replication_factor = replicas_of(s, topics[type].replicas),
+        .n_configs = 2,
+        .configs = configs,
+        .internal = true,
+    };
+    call->step.then = create_start;
+    call->step.back = create_back;
+    api_metadata_begin(rq, &call->step);
+}

@@ -1,0 +1,325 @@
+/* SaslHandshake and SaslAuthenticate: the messages of auth/sasl.h on the wire.
+ */
+#include "auth/sasl.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "net/api/api.h"
+#include "net/wire/connection.h"
+#include "net/front.h"
+#include "schema/sasl_authenticate.h"
+#include "schema/sasl_handshake.h"
+
+static const char refused[] = "it is not let in by SASL";
+
+void api_sasl_handshake(struct request *rq)
+{
+    struct sasl *sasl = rq->client->sasl;
+    struct sasl_handshake_request in;
+    struct sasl_handshake_response out;
+    const char *names[SASL_MECHANISMS];
+    if (!request_decode(rq, &sasl_handshake_request_message, &in)) {
+        return;
+    }
+    sasl_handshake_response_init(&out);
+    if (sasl == NULL || (sasl->state == SASL_DONE &&
+                         !sasl_begin_again(sasl, env_now_ms(rq->shard->env)))) {
+        out.error_code = KAFKA_ILLEGAL_SASL_STATE;
+        request_respond(rq, &sasl_handshake_response_message, &out);
+        return;
+    }
+    out.n_mechanisms = sasl_rules_mechanisms(sasl->rules, names);
+    out.mechanisms = api_alloc(rq, SASL_MECHANISMS, sizeof *out.mechanisms);
+    for (int i = 0; i < out.n_mechanisms; i++) {
+        out.mechanisms[i] = wire_str_of(names[i]);
+    }
+    if (!sasl_choose(sasl, in.mechanism.p, (size_t)in.mechanism.n)) {
+        out.error_code = KAFKA_UNSUPPORTED_SASL_MECHANISM;
+        rq->closes = refused;
+    }
+    sasl->raw = rq->api_version == 0;
+    request_respond(rq, &sasl_handshake_response_message, &out);
+}
+
+/* ---- authentication ------------------------------------------------------ */
+/* Of who does not exist; made in any case, so that it takes the same time. */
+static void pretend(const struct request *rq, enum scram_mechanism m,
+                    const char *user, struct scram_credential *out)
+{
+    struct wire_str secret = access_secret(rq);
+    struct scram_credential real;
+    const char *like = access_credential_like(
+        rq, scram_name(m),
+        scram_pretend_seed(m, user, secret.p, (size_t)secret.n));
+    bool any = like != NULL && scram_credential_read(&real, m, like);
+    scram_credential_pretend(out, m, user,
+                             any ? real.iterations : SCRAM_ITERATIONS_MIN,
+                             secret.p, (size_t)secret.n);
+}
+
+static void find(void *arg, enum scram_mechanism m, const char *user,
+                 struct scram_credential *out)
+{
+    const struct request *rq = arg;
+    const char *text = access_credential(rq, user, scram_name(m));
+    struct scram_credential real;
+    pretend(rq, m, user, out);
+    if (text != NULL && scram_credential_read(&real, m, text)) {
+        *out = real;
+    }
+}
+
+static bool is_token(void *arg, enum scram_mechanism m, const char *name)
+{
+    const struct request *rq = arg;
+    return access_credential(rq, name, scram_name(m)) == NULL &&
+           tokens_find(access_tokens(rq), name) != NULL;
+}
+
+/* Expired ones are there for a while, and let nobody in. */
+static void find_token(void *arg, enum scram_mechanism m, const char *id,
+                       struct scram_credential *out,
+                       char owner[SCRAM_USER_MAX + 1], int64_t *expires_ms)
+{
+    const struct request *rq = arg;
+    const struct token *t = tokens_find(access_tokens(rq), id);
+    struct scram_credential real;
+    pretend(rq, m, id, out);
+    owner[0] = '\0';
+    if (t == NULL || t->expires_ms <= env_wall_ms(rq->shard->env)) {
+        return;
+    }
+    const char *text =
+        api_token_credential(rq, id, t->scram[m - SCRAM_SHA_256]);
+    if (text != NULL && scram_credential_read(&real, m, text)) {
+        *out = real;
+        *expires_ms = t->expires_ms;
+        snprintf(owner, SCRAM_USER_MAX + 1, "%s", t->owner);
+    }
+}
+
+static struct sasl_world world_of(struct request *rq)
+{
+    return (struct sasl_world){.find = find,
+                               .is_token = is_token,
+                               .find_token = find_token,
+                               .arg = rq,
+                               .now_ms = env_now_ms(rq->shard->env),
+                               .wall_ms = env_wall_ms(rq->shard->env)};
+}
+
+/* What a client is told that is not let in waits a moment, so that nobody tries
+ * many passwords. */
+struct refusal {
+    struct request *rq;
+    struct env_timer timer;
+    struct sasl_authenticate_response out;
+};
+
+static void refuse_now(struct env_timer *timer)
+{
+    struct refusal *r = timer->arg;
+    if (r->rq->raw) {
+        request_close(r->rq, refused);
+        return;
+    }
+    r->rq->closes = refused;
+    request_respond(r->rq, &sasl_authenticate_response_message, &r->out);
+}
+
+static void refuse(struct request *rq, enum kafka_error error, const char *why)
+{
+    struct refusal *r = api_alloc(rq, 1, sizeof *r);
+    r->rq = rq;
+    sasl_authenticate_response_init(&r->out);
+    r->out.error_code = (int16_t)error;
+    r->out.error_message = api_copy(rq, why);
+    env_timer_init(rq->shard->env, &r->timer, refuse_now, r);
+    env_timer_start(&r->timer, LIMIT_REFUSAL_MS);
+}
+
+/* The message alone, and the answer alone. Kafka has none to the last message
+ * of Kerberos, and clients take what comes for that to their next request. */
+static void answer_raw(struct request *rq, enum sasl_state state,
+                       const struct buffer *answer)
+{
+    struct wire_writer w;
+    if (state == SASL_DONE &&
+        strcmp(rq->client->sasl->mechanism, "GSSAPI") == 0) {
+        rq->deliver(rq, NULL, NULL);
+        return;
+    }
+    wire_writer_init(&w, 0);
+    wire_write_i32(&w, (int32_t)answer->size);
+    wire_write_raw(&w, answer->data, answer->size);
+    rq->deliver(rq, &w, NULL);
+}
+
+/* What a message has come to is told. */
+static void answer(struct request *rq, enum sasl_state state,
+                   const struct buffer *said)
+{
+    const struct sasl *sasl = rq->client->sasl;
+    struct sasl_authenticate_response out;
+    char why[160];
+    if (state != SASL_DONE && sasl->refusal != NULL &&
+        connections_may_complain(rq->shard->clients->connections)) {
+        log_warn("net", "a %s is refused: %s client=%s",
+                 sasl->kerberos != NULL ? "ticket" : "token", sasl->refusal,
+                 rq->client->host);
+    }
+    if (state == SASL_REFUSED) {
+        sasl_why(sasl, why, sizeof why);
+        refuse(rq,
+               sasl->mechanism == NULL ? KAFKA_ILLEGAL_SASL_STATE
+                                       : KAFKA_SASL_AUTHENTICATION_FAILED,
+               why);
+        return;
+    }
+    if (rq->raw) {
+        answer_raw(rq, state, said);
+        return;
+    }
+    sasl_authenticate_response_init(&out);
+    uint8_t *bytes = api_alloc(rq, said->size + 1, 1);
+    if (said->size > 0) {
+        memcpy(bytes, said->data, said->size);
+    }
+    out.auth_bytes = (struct wire_bytes){bytes, (int32_t)said->size};
+    if (state == SASL_DONE) {
+        out.session_lifetime_ms = (int64_t)sasl->lifetime_ms;
+    }
+    request_respond(rq, &sasl_authenticate_response_message, &out);
+}
+
+/* ---- messages that take long --------------------------------------------- */
+/* One after the other on each shard, so that whoever tries many leaves the
+ * threads to those who read files; and addresses take turns, so that he keeps
+ * nobody waiting who comes from elsewhere. */
+struct login {
+    struct env_work work;
+    struct request *rq;
+    const void *message;
+    size_t size;
+    struct buffer answer;
+    bool gone;     /* its client is */
+    uint64_t turn; /* the list is sorted by it; an address has each once */
+    struct login *next;
+};
+
+static void begin_next(struct broker_shard *shard);
+
+static void work(struct env_work *w)
+{
+    struct login *l = w->arg;
+    if (!l->gone) {
+        sasl_work(l->rq->client->sasl, l->message, l->size, &l->answer);
+    }
+}
+
+static void worked(struct env_work *w)
+{
+    struct login *l = w->arg;
+    struct request *rq = l->rq;
+    struct broker_shard *shard = rq->shard;
+    struct buffer said = l->answer;
+    struct sasl_world world = world_of(rq);
+    shard->clients->logins = l->next;
+    rq->abandoned = NULL;
+    request_in_pieces(rq, false);
+    if (l->gone) {
+        request_close(rq, refused);
+    } else {
+        answer(rq, sasl_worked(rq->client->sasl, &world), &said);
+    }
+    buffer_free(&said);
+    begin_next(shard);
+}
+
+static void begin_next(struct broker_shard *shard)
+{
+    if (shard->clients->logins != NULL) {
+        env_work_submit(shard->env, ENV_POOL_IO, &shard->clients->logins->work);
+    }
+}
+
+static void abandoned(struct request *rq)
+{
+    struct login *l = rq->handler_data;
+    l->gone = l != rq->shard->clients->logins; /* else a thread has it */
+}
+
+/* Behind all of its address, and behind the first, which a thread has. */
+static void line_up(struct login **at, struct login *l)
+{
+    l->turn = *at == NULL ? 0 : (*at)->turn + 1;
+    for (const struct login *other = *at; other != NULL; other = other->next) {
+        if (strcmp(other->rq->client->host, l->rq->client->host) == 0) {
+            l->turn = other->turn + 1;
+        }
+    }
+    while (*at != NULL && (*at)->turn <= l->turn) {
+        at = &(*at)->next;
+    }
+    l->next = *at;
+    *at = l;
+}
+
+static void work_later(struct request *rq, const void *message, size_t size)
+{
+    struct login **first = &rq->shard->clients->logins;
+    struct login *l = api_alloc(rq, 1, sizeof *l);
+    *l = (struct login){.work = {.run = work, .done = worked, .arg = l},
+                        .rq = rq,
+                        .message = message,
+                        .size = size};
+    rq->handler_data = l;
+    rq->abandoned = abandoned;
+    request_in_pieces(rq, true); /* what comes behind it waits */
+    line_up(first, l);
+    if (*first == l) {
+        begin_next(rq->shard);
+    }
+}
+
+/* ---- any ----------------------------------------------------------------- */
+void api_sasl_authenticate(struct request *rq)
+{
+    struct sasl *sasl = rq->client->sasl;
+    struct sasl_authenticate_request in = {
+        .auth_bytes = {rq->body, (int32_t)rq->body_size}};
+    struct sasl_authenticate_response out;
+    struct buffer said = {0};
+    if (!rq->raw &&
+        !request_decode(rq, &sasl_authenticate_request_message, &in)) {
+        return;
+    }
+    if (sasl == NULL || sasl->state == SASL_DONE) {
+        sasl_authenticate_response_init(&out);
+        out.error_code = KAFKA_ILLEGAL_SASL_STATE;
+        out.error_message = WIRE_STR(
+            "SaslAuthenticate request received after successful "
+            "authentication");
+        request_respond(rq, &sasl_authenticate_response_message, &out);
+        return;
+    }
+    if (sasl_lacks_keys(sasl)) {
+        /* Java retries after a disconnect, but not after a failed login */
+        request_close(rq, "the listener has no OAuth keys yet");
+        return;
+    }
+    const void *message = in.auth_bytes.p;
+    size_t size = (size_t)in.auth_bytes.n;
+    struct sasl_world world = world_of(rq);
+    enum sasl_state state = sasl_step(sasl, message, size, &world, &said);
+    if (state == SASL_WORKS) {
+        work_later(rq, message, size);
+    } else {
+        answer(rq, state, &said);
+    }
+    buffer_free(&said);
+}

@@ -1,0 +1,58 @@
+#include "net/route/transaction_api.h"
+#include "schema/end_txn.h"
+
+#define FENCED_VERSION 2
+/* From this version on clients go on as the producer that the answer names. */
+#define BUMPS_VERSION 5
+
+static void ended(struct transaction_step *step)
+{
+    struct request *rq = step->rq;
+    struct end_txn_response out;
+    end_txn_response_init(&out);
+    out.error_code = transaction_api_error(rq, step->req.error, FENCED_VERSION);
+    if (step->req.error == KAFKA_NONE) {
+        out.producer_id = step->req.next.id;
+        out.producer_epoch = step->req.next.epoch;
+    }
+    request_respond(rq, &end_txn_response_message, &out);
+}
+
+static void end(struct request *rq, enum kafka_error error, int64_t id)
+{
+    struct transaction_step *step = rq->handler_data;
+    step->req.spare_id = id;
+    step->req.error = error;
+    if (error != KAFKA_NONE) {
+        ended(step);
+        return;
+    }
+    transaction_api_run(rq, step, ACCESS_WRITE);
+}
+
+void api_end_txn(struct request *rq)
+{
+    struct end_txn_request in;
+    if (!request_decode(rq, &end_txn_request_message, &in)) {
+        return;
+    }
+    struct transaction_step *step = api_alloc(rq, 1, sizeof *step);
+    step->req = (struct transaction_request){
+        .kind = TRANSACTION_END,
+        .transactional_id = in.transactional_id,
+        .producer = {in.producer_id, in.producer_epoch},
+        .commits = in.committed,
+        .bumps = rq->api_version >= BUMPS_VERSION,
+    };
+    step->back = ended;
+    step->rq = rq;
+    rq->handler_data = step;
+    if (!step->req.bumps) { /* else a late one is known by its epoch */
+        transaction_api_guard(rq, step);
+    }
+    if (step->req.bumps && in.producer_epoch >= TRANSACTION_EPOCH_LAST) {
+        api_producer_id(rq, end); /* its epochs are used up */
+    } else {
+        end(rq, KAFKA_NONE, -1);
+    }
+}

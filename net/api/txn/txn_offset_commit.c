@@ -1,0 +1,163 @@
+/* TxnOffsetCommit: offsets that count when the producer's transaction commits.
+ * Its coordinator is asked first whether the group's partition is part of that;
+ * newer clients leave it to us to make it so. */
+#include "broker/peers/transaction_calls.h"
+#include "net/api/compatible_error.h"
+#include "net/route/group_api.h"
+#include "schema/txn_offset_commit.h"
+
+#define ADDS_VERSION 5
+#define ABORTS_VERSION 4 /* clients know an error that only aborts */
+#define ASK_MS 5000
+
+struct commit_call {
+    struct group_step step;
+    struct txn_offset_commit_request in;
+    struct coordinator_commit commit;
+    struct transaction_ask ask;
+    bool refused; /* for transactional id or group, whatever the topics */
+};
+
+static void respond(struct group_step *step)
+{
+    struct commit_call *call = (struct commit_call *)step;
+    struct request *rq = step->rq;
+    const struct coordinator_commit *commit = &call->commit;
+    struct txn_offset_commit_response out;
+    txn_offset_commit_response_init(&out);
+    out.topics = api_alloc(rq, (size_t)call->in.n_topics, sizeof *out.topics);
+    out.n_topics = call->in.n_topics;
+    int k = 0;
+    for (int t = 0; t < call->in.n_topics; t++) {
+        const struct txn_offset_commit_request_topic *ti = &call->in.topics[t];
+        struct txn_offset_commit_response_topic *to = &out.topics[t];
+        to->name = ti->name;
+        to->topic_id = ti->topic_id;
+        to->partitions =
+            api_alloc(rq, (size_t)ti->n_partitions, sizeof *to->partitions);
+        to->n_partitions = ti->n_partitions;
+        for (int p = 0; p < ti->n_partitions; p++, k++) {
+            to->partitions[p].partition_index =
+                ti->partitions[p].partition_index;
+            enum kafka_error own = commit->offsets[k].error;
+            to->partitions[p].error_code = api_compatible_error(
+                rq, commit->error != KAFKA_NONE &&
+                            (call->refused || own == KAFKA_NONE)
+                        ? commit->error
+                        : own);
+        }
+    }
+    request_respond(rq, &txn_offset_commit_response_message, &out);
+}
+
+static void committed(struct coordinator_commit *commit)
+{
+    struct commit_call *call = commit->arg;
+    shard_task_end(&call->step.task);
+}
+
+static void commit_start(struct group_step *step, struct coordinator *c)
+{
+    struct commit_call *call = (struct commit_call *)step;
+    coordinator_commit(c, &call->commit);
+}
+
+static void fill_offsets(struct commit_call *call, struct request *rq)
+{
+    const struct txn_offset_commit_request *in = &call->in;
+    size_t n = 0;
+    for (int t = 0; t < in->n_topics; t++) {
+        n += (size_t)in->topics[t].n_partitions;
+    }
+    struct coordinator_commit_offset *o = api_alloc(rq, n, sizeof *o);
+    call->commit.offsets = o;
+    call->commit.n_offsets = (int)n;
+    for (int t = 0; t < in->n_topics; t++) {
+        const struct txn_offset_commit_request_topic *ti = &in->topics[t];
+        for (int p = 0; p < ti->n_partitions; p++, o++) {
+            const struct txn_offset_commit_request_partition *pi =
+                &ti->partitions[p];
+            const struct image_topic *topic = NULL;
+            o->error =
+                access_partition(rq, ACCESS_READ, ti->name, &ti->topic_id,
+                                 pi->partition_index, &topic);
+            o->topic = api_text(ti->name);
+            if (topic != NULL) { /* the image may change meanwhile */
+                o->topic = api_text(api_copy(rq, topic->name));
+                o->topic_id = topic->id;
+            }
+            o->partition = pi->partition_index;
+            o->offset.v = pi->committed_offset;
+            o->leader_epoch = pi->committed_leader_epoch;
+            o->metadata = api_text(pi->committed_metadata);
+        }
+    }
+}
+
+static void asked(struct transaction_ask *ask)
+{
+    struct commit_call *call = ask->arg;
+    if (ask->error != KAFKA_NONE) {
+        call->commit.error = ask->error;
+        respond(&call->step);
+        return;
+    }
+    group_api_run(call->step.rq, &call->step, ACCESS_READ, call->in.group_id,
+                  &call->commit.index, &call->commit.error);
+}
+
+void api_txn_offset_commit(struct request *rq)
+{
+    struct commit_call *call = api_alloc(rq, 1, sizeof *call);
+    struct broker_shard *owner = NULL;
+    if (!request_decode(rq, &txn_offset_commit_request_message, &call->in)) {
+        return;
+    }
+    const struct txn_offset_commit_request *in = &call->in;
+    call->commit = (struct coordinator_commit){
+        .api_version = rq->api_version,
+        .group_id = api_text(in->group_id),
+        .member_id = api_text(in->member_id),
+        .instance_id = api_text(in->group_instance_id),
+        .generation_id = in->generation_id_or_member_epoch,
+        .retention_ms = -1,
+        .transactional = true,
+        .aborts = rq->api_version >= ABORTS_VERSION,
+        .producer_id = in->producer_id,
+        .producer_epoch = in->producer_epoch,
+        .asked_ms =
+            rq->api_version < ADDS_VERSION ? env_now_ms(rq->shard->env) : 0,
+        .cb = committed,
+        .arg = call,
+    };
+    fill_offsets(call, rq);
+    call->step.rq = rq;
+    call->step.start = commit_start;
+    call->step.back = respond;
+    call->commit.error =
+        access_transactional_id(rq, ACCESS_WRITE, in->transactional_id);
+    if (call->commit.error == KAFKA_NONE) {
+        call->commit.error = group_api_locate(rq, ACCESS_READ, in->group_id,
+                                              &call->commit.index, &owner);
+    }
+    if (call->commit.error == KAFKA_NONE && in->group_id.n <= 0) {
+        call->commit.error = KAFKA_INVALID_GROUP_ID;
+    }
+    if (call->commit.error != KAFKA_NONE) {
+        call->refused = true;
+        respond(&call->step);
+        return;
+    }
+    call->ask = (struct transaction_ask){
+        .transactional_id = in->transactional_id,
+        .producer = {in->producer_id, in->producer_epoch},
+        .topic = WIRE_STR(OFFSETS_TOPIC),
+        .partition = call->commit.index,
+        .adds = rq->api_version >= ADDS_VERSION,
+        .aborts = call->commit.aborts,
+        .timeout_ms = ASK_MS,
+        .cb = asked,
+        .arg = call,
+    };
+    transaction_ask(rq->shard, &call->ask);
+}

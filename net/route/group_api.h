@@ -1,0 +1,59 @@
+/* What the handlers of group requests share: finding the coordinator's shard
+ * and carrying one request to it. */
+#ifndef NET_ROUTE_GROUP_API_H
+#define NET_ROUTE_GROUP_API_H
+
+#include "net/api/api.h"
+
+/* The partition of __consumer_offsets that the group belongs to and the shard
+ * that owns it. NONE, GROUP_AUTHORIZATION_FAILED (the client may not do `op`
+ * to it), or COORDINATOR_NOT_AVAILABLE (no such topic yet). */
+enum kafka_error group_api_locate(struct request *rq, enum access op,
+                                  struct wire_str group, int32_t *index,
+                                  struct broker_shard **owner);
+
+/* One group request under way: `start` runs at the coordinator's shard and
+ * must end with shard_task_end(&step->task), `back` runs at home. */
+struct group_step {
+    struct shard_task task;
+    struct request *rq;
+    struct arena arena; /* of what `start` and its callbacks allocate: the
+                         * request's own stays with its shard */
+    void (*start)(struct group_step *step, struct coordinator *c);
+    void (*back)(struct group_step *step);
+};
+void group_api_begin(struct request *rq, struct group_step *step,
+                     struct broker_shard *owner);
+/* A request about one group: finds its coordinator (`index`, as
+ * group_api_locate tells it) and carries the request there; `error` and at once
+ * `back` if there is none. */
+void group_api_run(struct request *rq, struct group_step *step, enum access op,
+                   struct wire_str group, int32_t *index,
+                   enum kafka_error *error);
+
+/* A coordinator decides and replays a write in one go. So very many offsets go
+ * to it in pieces, each a write of its own, the next when the last has ended.
+ * Requests behind it on the connection wait until the last one is on its way.
+ */
+struct group_pieces {
+    struct request *rq;
+    void (*run)(struct group_pieces *pieces); /* sends one */
+    int first, n;                             /* its offsets */
+    int total;
+    struct env_timer timer;
+};
+/* Runs the first piece, at once; also where there are no offsets. */
+void group_pieces_begin(struct group_pieces *pieces, struct request *rq,
+                        int total, void (*run)(struct group_pieces *pieces));
+/* A piece has ended. True: the next is run in a later turn. False: it was the
+ * last or has `failed` as a whole, and the request is to be answered. */
+bool group_pieces_next(struct group_pieces *pieces, bool failed);
+
+/* For the coordinator's shard: zeroed memory that lives as long as the request,
+ * and copies of what the coordinator shows during its callback. */
+void *group_api_alloc(struct group_step *step, size_t count, size_t size);
+struct wire_str group_api_keep(struct group_step *step, struct wire_str t);
+struct wire_bytes group_api_keep_bytes(struct group_step *step,
+                                       struct wire_bytes b);
+
+#endif

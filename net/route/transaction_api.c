@@ -1,0 +1,105 @@
+#include "net/route/transaction_api.h"
+
+enum kafka_error transaction_api_locate(const struct request *rq,
+                                        struct wire_str id, int32_t *index,
+                                        struct broker_shard **owner)
+{
+    const struct image_topic *topic = access_transactions_topic(rq);
+    if (topic == NULL) {
+        return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    }
+    *index = coordinator_partition_of(api_text(id), topic->n_partitions);
+    struct partition_id partition = {.topic = topic->id, .partition = *index};
+    *owner = shard_owner(rq->shard, &partition);
+    return KAFKA_NONE;
+}
+
+static void decided(struct transaction_request *req)
+{
+    struct transaction_step *step = req->arg;
+    shard_task_end(&step->task);
+}
+
+static void start(struct shard_task *task)
+{
+    struct transaction_step *step = task->arg;
+    transactions_request(task->to->transactions, &step->req);
+}
+
+static void finish(struct shard_task *task)
+{
+    struct transaction_step *step = task->arg;
+    step->back(step);
+}
+
+/* ---- requests that come late --------------------------------------------- */
+static void abandoned(struct request *rq)
+{
+    struct transaction_step *step = rq->handler_data;
+    atomic_store_explicit(&step->req.gone, true, memory_order_relaxed);
+}
+
+void transaction_api_guard(struct request *rq, struct transaction_step *step)
+{
+    step->rq = rq;
+    rq->handler_data = step;
+    rq->abandoned = abandoned;
+}
+
+static void turn_over(struct env_deferred *d)
+{
+    struct transaction_step *step = d->arg;
+    if (atomic_load_explicit(&step->req.gone, memory_order_relaxed)) {
+        step->req.error = KAFKA_REQUEST_TIMED_OUT; /* nobody reads it */
+        step->back(step);
+        return;
+    }
+    shard_task_begin(&step->task, step->rq->shard, step->owner);
+}
+
+/* In the next turn of the loop all has been read that had come with the
+ * request: its end, too, if its client had closed the connection. */
+static void turn_begun(struct env_post *post)
+{
+    struct transaction_step *step = post->arg;
+    step->turn = (struct env_deferred){.cb = turn_over, .arg = step};
+    env_defer(step->rq->shard->env, &step->turn);
+}
+
+void transaction_api_run(struct request *rq, struct transaction_step *step,
+                         enum access op)
+{
+    struct transaction_request *req = &step->req;
+    struct broker_shard *owner = NULL;
+    step->rq = rq;
+    req->error = access_transactional_id(rq, op, req->transactional_id);
+    if (req->error == KAFKA_NONE) {
+        req->error = transaction_api_locate(rq, req->transactional_id,
+                                            &req->index, &owner);
+    }
+    if (req->error != KAFKA_NONE) {
+        step->back(step);
+        return;
+    }
+    req->origin = (struct end_guard_origin){rq->client->connection,
+                                            rq->client->opened_ms};
+    req->cb = decided;
+    req->arg = step;
+    step->task =
+        (struct shard_task){.start = start, .finish = finish, .arg = step};
+    if (rq->abandoned == abandoned) {
+        step->owner = owner;
+        step->post = (struct env_post){.cb = turn_begun, .arg = step};
+        env_post(rq->shard->env, &step->post);
+    } else {
+        shard_task_begin(&step->task, rq->shard, owner);
+    }
+}
+
+int16_t transaction_api_error(const struct request *rq, enum kafka_error error,
+                              int16_t version)
+{
+    return (int16_t)(error == KAFKA_PRODUCER_FENCED && rq->api_version < version
+                         ? KAFKA_INVALID_PRODUCER_EPOCH
+                         : error);
+}

@@ -1,0 +1,206 @@
+/* Only shard 0 makes and frees places, and only it raises their numbers; the
+ * shard of a connection lowers them. So a place at zero is nobody's, and no
+ * lock is needed. */
+#include "net/wire/admission.h"
+
+#include <inttypes.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/hash.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "config/listeners.h"
+
+#define HOST_SIZE 64
+/* Between two lines about one limit. */
+#define TELL_MS 30000
+/* Empty places that are kept at least: most clients come again. */
+#define PLACES_KEPT 64
+
+struct admission_place {
+    struct address *address;
+};
+
+struct address {
+    char host[HOST_SIZE];
+    struct admission *of;
+    atomic_uint n;
+    struct admission_place by_listener[1 + CONFIG_LISTENERS_MAX];
+    UT_hash_handle hh;
+};
+
+struct refusals {
+    uint64_t told_ms; /* 0: never */
+    unsigned n;       /* since then */
+};
+
+struct admission {
+    struct address *places;
+    atomic_uint n;
+    atomic_uint by_listener[1 + CONFIG_LISTENERS_MAX];
+    struct refusals all, per_address, per_listener;
+    struct admission_pace pace;
+};
+
+struct admission *admission_new(void)
+{
+    return mem_zalloc(sizeof(struct admission));
+}
+
+static void place_free(struct admission *a, struct address *place)
+{
+    HASH_DEL(a->places, place);
+    mem_free(place);
+}
+
+void admission_free(struct admission *a)
+{
+    struct address *place, *next;
+    HASH_ITER(hh, a->places, place, next)
+    {
+        place_free(a, place);
+    }
+    mem_free(a);
+}
+
+/* Each time as many as there are connections may have become empty, so that an
+ * entry costs little. */
+static void sweep(struct admission *a, unsigned n)
+{
+    struct address *place, *next;
+    if (HASH_COUNT(a->places) < 2 * n + PLACES_KEPT) {
+        return;
+    }
+    HASH_ITER(hh, a->places, place, next)
+    {
+        if (atomic_load(&place->n) == 0) {
+            place_free(a, place);
+        }
+    }
+}
+
+static struct address *place_of(struct admission *a, const char *host)
+{
+    struct address *place;
+    HASH_FIND_STR(a->places, host, place);
+    if (place == NULL) {
+        place = mem_zalloc(sizeof *place);
+        snprintf(place->host, sizeof place->host, "%s", host);
+        place->of = a;
+        for (int i = 0; i <= CONFIG_LISTENERS_MAX; i++) {
+            place->by_listener[i].address = place;
+        }
+        HASH_ADD_STR(a->places, host, place);
+    }
+    return place;
+}
+
+static int64_t limit_of(const struct admission_limits *limits, const char *host)
+{
+    struct config_override o;
+    const char *list = limits->overrides;
+    while (config_override_next(&list, &o)) {
+        if (config_same_address(o.host, host)) {
+            return o.most;
+        }
+    }
+    return limits->per_address;
+}
+
+/* Counts one; now and then it is told, with those before. */
+static void refuse(struct refusals *r, uint64_t now_ms, const char *key,
+                   int64_t limit, const char *host)
+{
+    r->n++;
+    if (r->told_ms != 0 && now_ms - r->told_ms < TELL_MS) {
+        return;
+    }
+    log_warn("net",
+             "connections refused, as many are open as are allowed; raise the "
+             "limit, or let clients share connections %s=%" PRId64
+             " refused=%u newest=%s",
+             key, limit, r->n, host);
+    r->told_ms = now_ms > 0 ? now_ms : 1;
+    r->n = 0;
+}
+
+struct admission_place *admission_enter(struct admission *a,
+                                        const struct admission_limits *limits,
+                                        const char *host, uint64_t now_ms)
+{
+    unsigned n = atomic_load(&a->n);
+    if (n >= limits->all) {
+        refuse(&a->all, now_ms, "max.connections", limits->all, host);
+        return NULL;
+    }
+    int by = limits->listener;
+    ASSERT(by >= 0 && by <= CONFIG_LISTENERS_MAX);
+    if (by > 0 && atomic_load(&a->by_listener[by]) >= limits->per_listener) {
+        refuse(&a->per_listener, now_ms, "listener.name.NAME.max.connections",
+               limits->per_listener, host);
+        return NULL;
+    }
+    sweep(a, n);
+    struct address *place = place_of(a, host);
+    int64_t most = limit_of(limits, host);
+    if (atomic_load(&place->n) >= most) {
+        refuse(&a->per_address, now_ms, "max.connections.per.ip", most, host);
+        return NULL;
+    }
+    atomic_fetch_add(&place->n, 1);
+    atomic_fetch_add(&a->n, 1);
+    atomic_fetch_add(&a->by_listener[by], 1);
+    return &place->by_listener[by];
+}
+
+void admission_leave(struct admission_place *place)
+{
+    struct address *address = place->address;
+    struct admission *a = address->of;
+    atomic_fetch_sub(&a->by_listener[place - address->by_listener], 1);
+    unsigned before = atomic_fetch_sub(&a->n, 1);
+    ASSERT(before > 0);
+    before = atomic_fetch_sub(&address->n, 1); /* nor is it ours from here */
+    ASSERT(before > 0);
+}
+
+unsigned admission_places(const struct admission *a)
+{
+    return HASH_COUNT(a->places);
+}
+
+/* ---- rates --------------------------------------------------------------- */
+#define NS_PER_MS UINT64_C(1000000)
+#define NS_PER_S (1000 * NS_PER_MS)
+
+/* Each connection uses up its part of a second. */
+static uint64_t used_with_one(const struct admission_pace *pace, int64_t rate,
+                              uint64_t now_ms)
+{
+    uint64_t now = now_ms * NS_PER_MS;
+    return (pace->used_until_ns > now ? pace->used_until_ns : now) +
+           NS_PER_S / (uint64_t)rate;
+}
+
+uint64_t admission_wait_ms(const struct admission_pace *pace, int64_t rate,
+                           uint64_t now_ms)
+{
+    if (rate < 1 || rate == INT32_MAX) {
+        return 0;
+    }
+    uint64_t ahead_ms = used_with_one(pace, rate, now_ms) / NS_PER_MS - now_ms;
+    return ahead_ms > 1000 ? ahead_ms - 1000 : 0;
+}
+
+void admission_count(struct admission_pace *pace, int64_t rate, uint64_t now_ms)
+{
+    pace->used_until_ns = rate < 1 ? 0 : used_with_one(pace, rate, now_ms);
+}
+
+struct admission_pace *admission_pace(struct admission *a)
+{
+    return &a->pace;
+}

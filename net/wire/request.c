@@ -1,0 +1,115 @@
+#include "net/wire/request.h"
+
+#include "net/wire/stats.h"
+#include "base/limits.h"
+#include "broker/shard/shard.h"
+#include "net/quota/throttle.h"
+
+/* An answer that takes more than a turn of the loop to write. */
+struct long_answer {
+    struct request *rq;
+    struct codec_encoding encoding;
+    const void *in;
+    struct wire_writer w;
+    struct env_timer timer;
+};
+
+static void answer_written(struct request *rq,
+                           const struct codec_message *message, const void *in,
+                           struct wire_writer *w)
+{
+    wire_patch_i32(w, 0, (int32_t)(w->size - 4));
+    if (!throttle_answer(rq, message, in, w)) {
+        rq->deliver(rq, w, NULL);
+    }
+}
+
+static void write_on(struct env_timer *timer)
+{
+    struct long_answer *a = timer->arg;
+    struct request *rq = a->rq;
+    throttle_begin(rq);
+    if (codec_encode_some(&a->encoding, &a->w, LIMIT_TURN_STRUCTS)) {
+        throttle_end(rq);
+        env_timer_start(timer, 0);
+        return;
+    }
+    answer_written(rq, a->encoding.message, a->in, &a->w);
+}
+
+static void write_later(struct request *rq, const struct codec_encoding *e,
+                        const void *in, struct wire_writer *w)
+{
+    struct long_answer *a = arena_zalloc(&rq->arena, sizeof *a);
+    a->rq = rq;
+    a->in = arena_copy(&rq->arena, in, e->message->body->size);
+    a->encoding = *e;
+    codec_encode_moved(&a->encoding, a->in);
+    a->w = *w;
+    rq->abandoned = NULL; /* the handler has done its part */
+    env_timer_init(rq->shard->env, &a->timer, write_on, a);
+    env_timer_start(&a->timer, 0);
+}
+
+void request_respond(struct request *rq, const struct codec_message *message,
+                     const void *in)
+{
+    const struct codec_api *api = codec_api_find(rq->api_key);
+    struct codec_encoding e;
+    struct wire_writer w;
+    if (rq->numbers != NULL) {
+        api_numbers_errors(rq->numbers, message, in, rq->api_version);
+    }
+    wire_writer_init(&w, 0);
+    wire_write_i32(&w, 0); /* size, known at the end */
+    wire_write_i32(&w, rq->correlation_id);
+    if (codec_response_header(api, rq->api_version) == 1) {
+        wire_write_uvarint(&w, 0); /* no tagged fields */
+    }
+    codec_encode_begin(&e, message, in, rq->api_version);
+    if (codec_encode_some(&e, &w, LIMIT_TURN_STRUCTS)) {
+        write_later(rq, &e, in, &w);
+    } else {
+        answer_written(rq, message, in, &w);
+    }
+}
+
+bool request_may_gather(struct request *rq, size_t more,
+                        void (*resume)(void *arg), void *arg)
+{
+    return rq->may_gather == NULL || rq->may_gather(rq, more, resume, arg);
+}
+
+void request_in_pieces(struct request *rq, bool in_pieces)
+{
+    bool ends = rq->in_pieces && !in_pieces;
+    rq->in_pieces = in_pieces;
+    if (ends) {
+        rq->begun(rq);
+    }
+}
+
+bool request_decode(struct request *rq, const struct codec_message *message,
+                    void *out)
+{
+    struct wire_reader r;
+    wire_reader_init(&r, rq->body, rq->body_size);
+    codec_decode(message, &r, rq->api_version, &rq->arena, out);
+    if (r.err != ERR_OK) {
+        request_close(rq, "malformed request body");
+        return false;
+    }
+    return true;
+}
+
+void request_no_response(struct request *rq)
+{
+    if (!throttle_answer(rq, NULL, NULL, NULL)) {
+        rq->deliver(rq, NULL, NULL);
+    }
+}
+
+void request_close(struct request *rq, const char *why)
+{
+    rq->deliver(rq, NULL, why);
+}

@@ -1,0 +1,115 @@
+/* One request of a client on its way through the handlers. Made by a
+ * connection, answered exactly once.
+ * Everything happens on the shard of the connection. */
+#ifndef NET_WIRE_REQUEST_H
+#define NET_WIRE_REQUEST_H
+
+#include <stdatomic.h>
+
+#include "base/arena.h"
+#include "base/codec/codec.h"
+#include "base/codec/wire.h"
+
+struct broker_shard;
+
+/* Who asks; lives as long as its connection. */
+struct request_client {
+    struct wire_str principal; /* of a user, without "User:" */
+    char host[64];             /* its IP address */
+    const char *listener;      /* name of the listener it came by */
+    struct sasl *sasl;   /* auth/sasl.h; NULL: the listener asks for none */
+    uint64_t connection; /* no two of a broker have the same */
+    uint64_t opened_ms;  /* of the connection, by env_now_ms */
+};
+/* Who has not proved to be anybody. */
+#define CLIENT_ANONYMOUS WIRE_STR("ANONYMOUS")
+
+struct request {
+    struct broker_shard *shard;
+    const struct request_client *client;
+    struct arena arena; /* decoded structs and the answer's parts; lives
+                         * until the response is written */
+    int16_t api_key;
+    int16_t api_version;
+    int32_t correlation_id;
+    struct wire_str client_id; /* views into the frame, like the body */
+    const uint8_t *body;       /* without header */
+    size_t body_size;
+
+    bool raw; /* a message of SASL without header; so is its answer */
+    /* It would wait for other clients, and such requests hold too much memory:
+     * its handler refuses it. */
+    bool must_not_wait;
+    /* Set before it answers: the connection is closed once that is taken,
+     * because of this (static). */
+    const char *closes;
+
+    struct api_numbers *numbers; /* of its API (net/wire/stats.h), or NULL */
+
+    /* What quotas need (net/quota/throttle.h). */
+    uint64_t begun_ns;    /* since its handler runs; 0: it has returned */
+    uint64_t spent_ns;    /* what handlers and answering took */
+    uint32_t throttle_ms; /* the client is to wait: its connection is not read
+                           * for as long once it is answered; set before
+                           * `deliver` */
+    bool counted;         /* quotas know of it */
+
+    /* Set by the handler before it answers; called once when the bytes of the
+     * response are written or dropped (pins of fetched data). May be NULL. */
+    void (*release)(struct request *rq);
+    void *handler_data; /* the handler's */
+    /* Its handler is still at the beginning of it, in pieces: requests behind
+     * it on its connection wait, and `begun` is called when they need not. */
+    bool in_pieces;
+    void (*begun)(struct request *rq); /* of the maker */
+    /* Called when the connection is gone before the answer: the handler may
+     * give up waiting, but must still answer (it is thrown away). May be
+     * NULL. */
+    void (*abandoned)(struct request *rq);
+    atomic_bool client_gone; /* set at the same time, for other shards */
+
+    /* Of the maker, for request_may_gather; NULL: there is no limit. */
+    bool (*may_gather)(struct request *rq, size_t more,
+                       void (*resume)(void *arg), void *arg);
+    bool unwanted; /* request_may_gather found its connection closed */
+
+    /* Set by who made the request (a connection): takes the frame
+     * (NULL: nothing is answered), or closes the connection because of `why`;
+     * then calls `release` when the bytes are gone, and frees the request. */
+    void (*deliver)(struct request *rq, struct wire_writer *frame,
+                    const char *why);
+    void *origin;         /* of the maker */
+    struct request *next; /* of the maker */
+};
+
+/* Reads the body into a struct of the generated codec (`fetch_request_message`
+ * and so on). False when it is malformed: the request was then closed. */
+bool request_decode(struct request *rq, const struct codec_message *message,
+                    void *out);
+/* Answers with a struct of the generated codec: frame, header, body. Nothing
+ * of rq may be touched afterwards. A long answer is written in pieces, between
+ * which the loop does other work: what `in` points to lives as long as the
+ * request, and nothing of it is the metadata's. */
+void request_respond(struct request *rq, const struct codec_message *message,
+                     const void *in);
+/* For a handler whose response can be much larger than its request, before each
+ * part that it adds to the arena; `more` is the size of that part if it is
+ * known, else 0. False: too much memory is in use for such responses, and the
+ * handler must pause until `resume` is called. */
+bool request_may_gather(struct request *rq, size_t more,
+                        void (*resume)(void *arg), void *arg);
+/* See `in_pieces`. */
+void request_in_pieces(struct request *rq, bool in_pieces);
+/* Answers with nothing (acks=0). */
+void request_no_response(struct request *rq);
+/* The request cannot be understood or must not be answered: closes the
+ * connection; `why` (static) is logged. */
+void request_close(struct request *rq, const char *why);
+
+/* Hands the request to the handler of its API (net/api/dispatch.c has the
+ * table). Key and version were checked against what we offer and serve. */
+void request_dispatch(struct request *rq);
+/* Whether an API has a handler: only those are offered. */
+bool request_has_handler(int16_t api_key);
+
+#endif

@@ -1,0 +1,73 @@
+#include "net/wire/stats.h"
+
+#include "base/mem.h"
+
+struct net_numbers *net_numbers_new(void)
+{
+    struct net_numbers *n = NULL;
+    return mem_zalloc(sizeof *n + (size_t)codec_n_apis * sizeof n->apis[0]);
+}
+
+void net_numbers_free(struct net_numbers *n)
+{
+    for (int i = 0; i < codec_n_apis; i++) {
+        mem_free(n->apis[i]);
+    }
+    mem_free(n);
+}
+
+static struct api_numbers *api_get(struct net_numbers *n, ptrdiff_t i)
+{
+    if (n->apis[i] == NULL) {
+        n->apis[i] = mem_zalloc(sizeof *n->apis[i]);
+    }
+    return n->apis[i];
+}
+
+struct api_numbers *net_numbers_of(struct net_numbers *n, int16_t api_key)
+{
+    const struct codec_api *api = codec_api_find(api_key);
+    return api == NULL ? NULL : api_get(n, api - codec_apis);
+}
+
+static void api_sum(struct api_numbers *a, const struct api_numbers *more)
+{
+    histogram_sum(&a->seconds, &more->seconds);
+    a->n_errors += more->n_errors;
+    for (int i = 0; more->n_errors > 0 && i < NUMBERS_ERRORS; i++) {
+        a->errors[i] += more->errors[i];
+    }
+}
+
+void net_numbers_sum(struct net_numbers *n, const struct net_numbers *more)
+{
+    n->connections += more->connections;
+    n->opened += more->opened;
+    n->bytes_in += more->bytes_in;
+    n->bytes_out += more->bytes_out;
+    n->memory += more->memory;
+    n->memory_max += more->memory_max;
+    n->throttled += more->throttled;
+    n->throttled_ms += more->throttled_ms;
+    n->faults += more->faults;
+    for (int i = 0; i < codec_n_apis; i++) {
+        if (more->apis[i] != NULL) {
+            api_sum(api_get(n, i), more->apis[i]);
+        }
+    }
+}
+
+static void count_error(void *arg, int16_t code)
+{
+    struct api_numbers *a = arg;
+    int at = code - NUMBERS_ERROR_FIRST;
+    a->errors[at >= 0 && at < NUMBERS_ERRORS ? at : 0]++;
+    a->n_errors++;
+}
+
+void api_numbers_errors(struct api_numbers *a,
+                        const struct codec_message *message, const void *in,
+                        int version)
+{
+    codec_errors(message, in, version, count_error, a);
+}

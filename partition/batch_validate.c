@@ -1,0 +1,198 @@
+/* Produced batches are checked before anything else is decided about them, and
+ * where the topic names a codec, packed in it.
+ *
+ * Happy path: what is small is looked at at once, within a share of the loop's
+ * turn. What is large, is beyond that share or has to be packed anew is given
+ * to a worker. Then the batches that come to this partition behind it wait too:
+ * the sequences of an idempotent producer have to arrive in order.
+ *
+ * Failure modes: a client that gives up while a worker has its batch is
+ * answered when the worker is done; batches packed anew beyond what they may
+ * take of memory are turned away, to be sent again. */
+#include "base/assert.h"
+#include "base/feature_level.h"
+#include "base/mem.h"
+#include "partition/partition_impl.h"
+
+/* ---- what the topic wants ------------------------------------------------ */
+static enum batch_codec codec_of(const struct partition_produce *req)
+{
+    return (enum batch_codec)batch_codec_claimed(req->batch, req->size);
+}
+
+/* Has the batch to be stored in another form than it came in? What lz4 blocks
+ * say of those before them is not read by every client. */
+static bool wants_packing(const struct partition_produce *req,
+                          enum batch_codec codec)
+{
+    return (req->packs && req->codec != codec) ||
+           (codec == CODEC_LZ4 &&
+            compress_is_linked(codec, req->batch + BATCH_HEADER_SIZE,
+                               req->size - BATCH_HEADER_SIZE));
+}
+
+static struct batch_limits limits_of(const struct partition *p,
+                                     const struct partition_produce *req)
+{
+    const struct partition_config *c = &p->config;
+    return (struct batch_limits){
+        .max_message_bytes = c->max_message_bytes,
+        .segment_bytes = c->segment_bytes,
+        .needs_keys = c->cleanup_compact,
+        .append_time = c->timestamp_type == TIMESTAMP_APPEND,
+        .timestamp_before_max_ms = c->timestamp_before_max_ms,
+        .timestamp_after_max_ms = c->timestamp_after_max_ms,
+        .now_ms = env_wall_ms(p->env),
+        .api_version = req->api_version,
+        .transactions = group_level(p->group) >= LEVEL_TRANSACTIONS,
+        .own = req->own,
+    };
+}
+
+/* ---- at once ------------------------------------------------------------- */
+/* Bytes that may still be unpacked in this turn of the loop, or in those of the
+ * same millisecond. */
+static size_t turn_budget(struct partition_shard *shard)
+{
+    uint64_t now_ms = env_now_ms(shard->options.env);
+    if (shard->check_ms != now_ms) {
+        shard->check_ms = now_ms;
+        shard->checked_bytes = 0;
+    }
+    return shard->checked_bytes < LIMIT_CHECK_TURN_BYTES
+               ? LIMIT_CHECK_TURN_BYTES - shard->checked_bytes
+               : 0;
+}
+
+/* False: a worker has to do it. */
+static bool check_here(struct partition *p, struct partition_produce *req)
+{
+    struct partition_shard *shard = p->shard;
+    enum batch_codec codec = codec_of(req);
+    size_t plain_max = LIMIT_BATCH_CHECKED;
+    if (wants_packing(req, codec)) {
+        return false;
+    }
+    if (codec != CODEC_NONE) {
+        plain_max = turn_budget(shard);
+        if (req->size > plain_max / 2) {
+            return false;
+        }
+    }
+    bool decided = batch_validate(req->batch, req->size, &req->limits,
+                                  plain_max, &shard->window, &req->verdict);
+    shard->checked_bytes += req->verdict.plain_bytes;
+    return decided;
+}
+
+/* ---- on a worker --------------------------------------------------------- */
+static void refuse_packed(struct partition_produce *req, const char *message)
+{
+    req->verdict.error = KAFKA_MESSAGE_TOO_LARGE;
+    req->verdict.message = message;
+    buffer_free(&req->packed);
+}
+
+static void pack(struct partition_produce *req, enum batch_codec codec)
+{
+    int level = compress_level(codec);
+    if (req->packs) {
+        codec = req->codec;
+        level = req->codec_level;
+    }
+    enum err status =
+        batch_repack(req->batch, req->size, codec, level, &req->packed);
+    if (status != ERR_OK) {
+        refuse_packed(req,
+                      "Decompressed records are too large to be "
+                      "compressed as the topic's compression.type says");
+    } else if (req->packed.size > (size_t)req->limits.max_message_bytes ||
+               req->packed.size > (size_t)req->limits.segment_bytes) {
+        refuse_packed(req,
+                      "Compressed as the topic's compression.type says, "
+                      "the record batch is larger than "
+                      "max.message.bytes or segment.bytes");
+    }
+}
+
+static void check_run(struct env_work *work)
+{
+    struct partition_produce *req = work->arg;
+    struct buffer window = {0};
+    enum batch_codec codec = codec_of(req);
+    bool decided = batch_validate(req->batch, req->size, &req->limits,
+                                  LIMIT_BATCH_CHECKED, &window, &req->verdict);
+    ASSERT(decided); /* there is no larger bound */
+    buffer_free(&window);
+    if (req->verdict.error == KAFKA_NONE && wants_packing(req, codec)) {
+        pack(req, codec);
+    }
+}
+
+/* What was decided is told in the order in which the batches came. */
+static void checks_drain(struct partition *p)
+{
+    while (!list_empty(&p->checks)) {
+        struct partition_produce *req =
+            LINK_OF(struct partition_produce, link, p->checks.next);
+        if (!req->checked) {
+            return;
+        }
+        link_remove(&req->link);
+        produce_checked(p, req);
+    }
+}
+
+/* Memory of what was packed: it is there beside the request itself. */
+static void count_packed(struct partition_produce *req)
+{
+    struct partition_shard *shard = req->partition->shard;
+    if (shard->packed_bytes + req->packed.capacity > LIMIT_PACKED_BYTES) {
+        buffer_free(&req->packed);
+        req->verdict.error = KAFKA_REQUEST_TIMED_OUT;
+        req->verdict.message = "Too many record batches are being compressed";
+    }
+    shard->packed_bytes += req->packed.capacity;
+}
+
+static void check_done(struct env_work *work)
+{
+    struct partition_produce *req = work->arg;
+    struct partition *p = req->partition;
+    ASSERT(req->on_worker && !req->checked);
+    req->checked = true;
+    req->on_worker = false;
+    count_packed(req);
+    checks_drain(p);
+    partition_unref(p);
+}
+
+/* ---- from outside -------------------------------------------------------- */
+void check_begin(struct partition *p, struct partition_produce *req)
+{
+    ASSERT(!req->keeps && req->link.next == NULL);
+    req->limits = limits_of(p, req);
+    req->packs = p->config.packs;
+    req->codec = p->config.codec;
+    req->codec_level = p->config.codec_level;
+    req->checked = check_here(p, req);
+    if (req->checked && list_empty(&p->checks)) {
+        produce_checked(p, req);
+        return;
+    }
+    req->keeps = true;
+    link_add(&p->checks, &req->link);
+    if (!req->checked) {
+        req->on_worker = true;
+        partition_ref(p);
+        partition_work(p->env, &req->work, check_run, check_done, req);
+    }
+}
+
+void check_forget_packed(struct partition_produce *req)
+{
+    struct partition_shard *shard = req->partition->shard;
+    ASSERT(shard->packed_bytes >= req->packed.capacity);
+    shard->packed_bytes -= req->packed.capacity;
+    buffer_free(&req->packed);
+}

@@ -1,0 +1,312 @@
+#include "partition/storage/relocate.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "partition/partition_impl.h"
+
+/* Behind all others in the order of names: it goes last with its directory. */
+#define MOVED_AWAY "~moved-away"
+#define INCOMPLETE "~incomplete"
+#define PIECE ((size_t)1 << 20)
+
+/* ---- the plan ------------------------------------------------------------ */
+static struct stable_file file_of(const struct segment *s, const char *suffix,
+                                  uint64_t bytes, kafka_offset end)
+{
+    struct stable_file f = {.bytes = bytes, .end = end};
+    char path[LIMIT_PATH];
+    segment_file(path, "", s, suffix);
+    ASSERT(strlen(path + 1) < sizeof f.name);
+    strcpy(f.name, path + 1);
+    return f;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct stable_file *x = a, *y = b;
+    return strcmp(x->name, y->name);
+}
+
+static struct stable_file *done_find(const struct relocation *r,
+                                     const char *name)
+{
+    struct stable_file key = {.bytes = 0};
+    snprintf(key.name, sizeof key.name, "%.*s", (int)sizeof key.name - 1, name);
+    return r->n_done == 0
+               ? NULL
+               : bsearch(&key, r->done, r->n_done, sizeof key, by_name);
+}
+
+static uint64_t done_bytes(const struct relocation *r, const char *name)
+{
+    const struct stable_file *done = done_find(r, name);
+    return done == NULL ? 0 : done->bytes;
+}
+
+uint64_t relocation_plan(struct relocation *r, const struct partition *p)
+{
+    size_t n = partition_segment_count(p);
+    uint64_t left = 0;
+    mem_free(r->files);
+    r->files = mem_alloc((2 * n + 1) * sizeof *r->files);
+    r->n_files = r->at = 0;
+    for (size_t i = 0; i < n; i++) {
+        struct segment s = partition_segment_at(p, i);
+        bool closed = i < p->n_closed_segments;
+        /* the last block of the active one is written again */
+        uint64_t bytes =
+            closed ? s.bytes : s.bytes / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;
+        if (closed) {
+            r->files[r->n_files++] =
+                file_of(&s, "side", side_offset(s.slots), s.base);
+        }
+        r->files[r->n_files++] =
+            file_of(&s, "log", bytes, closed ? s.end : s.base);
+    }
+    for (size_t i = 0; i < r->n_files; i++) {
+        const struct stable_file *f = &r->files[i];
+        uint64_t done = done_bytes(r, f->name);
+        left += f->bytes > done ? f->bytes - done : 0;
+    }
+    return left;
+}
+
+/* ---- copying ------------------------------------------------------------- */
+struct copy {
+    struct env_file *from, *to;
+};
+
+static void copy_close(struct copy *c)
+{
+    if (c->from != NULL) {
+        env_file_close(c->from);
+    }
+    if (c->to != NULL) {
+        env_file_close(c->to);
+    }
+}
+
+static enum err copy_open(const struct relocation *r, const char *name,
+                          struct copy *c)
+{
+    char path[LIMIT_PATH];
+    *c = (struct copy){NULL, NULL};
+    snprintf(path, sizeof path, "%s/%s", r->from, name);
+    enum err e = env_file_open(r->env, path, ENV_FILE_READ, &c->from);
+    if (e == ERR_OK) {
+        snprintf(path, sizeof path, "%s/%s", r->to, name);
+        e = env_file_open(r->env, path,
+                          ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE,
+                          &c->to);
+    }
+    return e;
+}
+
+/* Bytes from `at` to `end`, or less where the file has no more. */
+static enum err copy_bytes(struct relocation *r, const struct copy *c,
+                           uint64_t at, uint64_t end)
+{
+    uint8_t *piece = mem_alloc(PIECE);
+    enum err e = ERR_OK;
+    while (at < end && e == ERR_OK) {
+        size_t got = 0, want = end - at < PIECE ? (size_t)(end - at) : PIECE;
+        e = env_file_pread(c->from, piece, want, at, &got);
+        if (e == ERR_OK && got > 0) {
+            struct iovec iov = {piece, got};
+            e = env_file_pwritev(c->to, &iov, 1, at, false);
+        }
+        at += got;
+        r->bytes += got;
+        if (got < want) {
+            break;
+        }
+    }
+    mem_free(piece);
+    return e;
+}
+
+static void note_done(struct relocation *r, const struct stable_file *f,
+                      uint64_t bytes)
+{
+    struct stable_file *done = done_find(r, f->name);
+    if (done != NULL) {
+        done->bytes = bytes;
+        return;
+    }
+    r->done = mem_realloc(r->done, (r->n_done + 1) * sizeof *r->done);
+    r->done[r->n_done] = *f;
+    r->done[r->n_done++].bytes = bytes;
+    qsort(r->done, r->n_done, sizeof *r->done, by_name);
+}
+
+enum err relocation_copy(struct relocation *r, uint64_t most)
+{
+    while (r->at < r->n_files && most > 0) {
+        const struct stable_file *f = &r->files[r->at];
+        uint64_t at = done_bytes(r, f->name);
+        uint64_t end = f->bytes > at + most ? at + most : f->bytes;
+        struct copy c;
+        enum err e = at < end ? copy_open(r, f->name, &c) : ERR_OK;
+        if (at < end) {
+            if (e == ERR_OK) {
+                e = copy_bytes(r, &c, at, end);
+            }
+            copy_close(&c);
+            if (e != ERR_OK && e != ERR_NOT_FOUND) { /* removed since */
+                return e;
+            }
+            note_done(r, f, end);
+            most -= end - at;
+        }
+        if (end == f->bytes) {
+            r->at++;
+            r->reached = f->end.v;
+        }
+    }
+    return ERR_OK;
+}
+
+/* ---- marks --------------------------------------------------------------- */
+static enum err mark(struct env *env, const char *dir, const char *name)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    return env_file_write_whole(env, path, "", 0);
+}
+
+/* One that could not be synced may be there all the same. */
+static void unmark(struct env *env, const char *dir, const char *name)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s/%s", dir, name);
+    (void)!env_file_unlink(env, path);
+    (void)!env_dir_sync(env, dir);
+}
+
+static void look_at(void *arg, const char *name)
+{
+    enum relocation_state *state = arg;
+    if (strcmp(name, MOVED_AWAY) == 0) { /* behind all others */
+        *state = RELOCATION_MOVED_AWAY;
+    } else if (strcmp(name, INCOMPLETE) == 0) {
+        *state = RELOCATION_INCOMPLETE;
+    } else if (name[0] != '~' && *state == RELOCATION_EMPTY) {
+        *state = RELOCATION_NONE;
+    }
+}
+
+enum relocation_state relocation_look(struct env *env, const char *dir)
+{
+    enum relocation_state state = RELOCATION_EMPTY;
+    enum err e = env_dir_list(env, dir, look_at, &state);
+    return e == ERR_OK ? state : RELOCATION_INCOMPLETE;
+}
+
+enum err relocation_complete(struct env *env, const char *dir)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s/" INCOMPLETE, dir);
+    enum err e = env_file_unlink(env, path);
+    return e == ERR_OK || e == ERR_NOT_FOUND ? env_dir_sync(env, dir) : e;
+}
+
+/* ---- from beginning to end ----------------------------------------------- */
+static enum err remove_dir(struct env *env, const char *dir)
+{
+    enum err e = env_dir_remove(env, dir);
+    return e == ERR_NOT_FOUND ? ERR_OK : e;
+}
+
+enum err relocation_begin(struct relocation *r)
+{
+    enum err e = remove_dir(r->env, r->to);
+    if (e == ERR_OK) {
+        e = env_dir_make(r->env, r->to);
+    }
+    return e == ERR_OK ? mark(r->env, r->to, INCOMPLETE) : e;
+}
+
+struct finishing {
+    struct relocation *r;
+    enum err status;
+};
+
+/* What was copied earlier of a file may have been cut since. */
+static void finish_one(void *arg, const char *name)
+{
+    struct finishing *f = arg;
+    struct copy c;
+    uint64_t size = 0;
+    int64_t ms = 0;
+    if (f->status != ERR_OK || name[0] == '~') {
+        return;
+    }
+    uint64_t done = done_bytes(f->r, name);
+    enum err e = copy_open(f->r, name, &c);
+    if (e == ERR_OK) {
+        e = env_file_size(c.from, &size);
+    }
+    if (e == ERR_OK && done > size) {
+        done = 0;
+        e = env_file_truncate(c.to, 0);
+    }
+    if (e == ERR_OK) {
+        e = copy_bytes(f->r, &c, done, size);
+    }
+    if (e == ERR_OK) { /* retention may go by it */
+        e = env_file_time(c.from, &ms);
+    }
+    if (e == ERR_OK) {
+        e = env_file_set_time(c.to, ms);
+    }
+    copy_close(&c);
+    f->status = e;
+}
+
+enum err relocation_finish(struct relocation *r)
+{
+    struct finishing f = {.r = r};
+    enum err e = env_dir_list(r->env, r->from, finish_one, &f);
+    bool empty = e == ERR_NOT_FOUND; /* nothing was ever settled */
+    e = e == ERR_OK || empty ? f.status : e;
+    if (e == ERR_OK) {
+        e = env_fs_sync(r->env, r->root);
+    }
+    if (e == ERR_OK && !empty) {
+        e = mark(r->env, r->from, MOVED_AWAY);
+        if (e != ERR_OK) { /* else the next start would remove all of it */
+            unmark(r->env, r->from, MOVED_AWAY);
+        }
+    }
+    if (e != ERR_OK) {
+        return e;
+    }
+    r->counts = true;
+    e = relocation_complete(r->env, r->to);
+    r->is_told = e == ERR_OK;
+    return e;
+}
+
+enum err relocation_clean(struct relocation *r)
+{
+    enum err e = ERR_OK;
+    if (r->counts &&
+        !r->is_told) { /* the old one says what the copy does not */
+        e = relocation_complete(r->env, r->to);
+    }
+    return e == ERR_OK ? remove_dir(r->env, r->counts ? r->from : r->to) : e;
+}
+
+void relocation_free(struct relocation *r)
+{
+    mem_free(r->from);
+    mem_free(r->to);
+    mem_free(r->root);
+    mem_free(r->files);
+    mem_free(r->done);
+    mem_free(r);
+}

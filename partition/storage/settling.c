@@ -1,0 +1,815 @@
+/* Settling and coming back: what is applied goes into segments; the shard's
+ * checkpoint names what is there; a start reads the checkpoint and what came
+ * after the last snapshot of producer state, nothing else.
+ *
+ * The blob in the checkpoint, big-endian:
+ *    0 u16 version 1         2 u16 number of epochs   4 u32 tail area
+ *    8 i64 log start        16 i64 next offset       24 u64 bytes ever
+ *   32 u64 chain            40 i64 active base       48 u64 its .log bytes
+ *   56 u64 its side slots   64 i64 its running maximum timestamp
+ *   72 i64 its first timestamp
+ *   80 u64 snapshot index   88 u64 snapshot slot    96 u64 its bytes
+ *  104 per epoch: i32 epoch, u64 first index, i64 first offset */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/assert.h"
+#include "base/feature_level.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "partition/record/bytes.h"
+#include "partition/partition_impl.h"
+#include "partition/storage/tail.h"
+
+#define BLOB_VERSION 1
+#define BLOB_HEAD 104
+#define BLOB_EPOCH 20
+_Static_assert(BLOB_HEAD + LIMIT_EPOCHS * BLOB_EPOCH <= SETTLE_BLOB_MAX,
+               "epochs fit the checkpoint");
+
+/* ---- the blob ------------------------------------------------------------ */
+uint32_t settled_encode(const struct log_state *s, kafka_offset log_start,
+                        const struct epochs *epochs,
+                        uint8_t blob[SETTLE_BLOB_MAX])
+{
+    uint16_t n = 0;
+    uint8_t *to = blob + BLOB_HEAD;
+    memset(blob, 0, BLOB_HEAD);
+    for (uint32_t i = 0; i < epochs->count; i++) {
+        const struct epoch_start *e = &epochs->starts[i];
+        if (e->index.v > s->index.v) {
+            break;
+        }
+        put_i32(to, e->epoch);
+        put_u64(to + 4, e->index.v);
+        put_i64(to + 12, e->offset.v);
+        to += BLOB_EPOCH;
+        n++;
+    }
+    put_u16(blob, BLOB_VERSION);
+    put_u16(blob + 2, n);
+    put_u32(blob + 4, s->tail_area ? 1 : 0);
+    put_i64(blob + 8, log_start.v);
+    put_i64(blob + 16, s->next.v);
+    put_u64(blob + 24, s->bytes);
+    put_u64(blob + 32, s->chain);
+    put_i64(blob + 40, s->base.v);
+    put_u64(blob + 48, s->position);
+    put_u64(blob + 56, s->slots);
+    put_i64(blob + 64, s->running_max);
+    put_i64(blob + 72, s->first_timestamp);
+    put_u64(blob + 80, s->snapshot_index.v);
+    put_u64(blob + 88, s->snapshot_slot);
+    put_u64(blob + 96, s->snapshot_bytes);
+    return (uint32_t)(to - blob);
+}
+
+/* The table of epochs as it can be of a log that ends at (s->index, term). */
+static bool epochs_fit(const struct log_state *s, raft_term_t term,
+                       const struct epochs *epochs)
+{
+    for (uint32_t i = 0; i < epochs->count; i++) {
+        const struct epoch_start *e = &epochs->starts[i];
+        uint64_t index = i > 0 ? e[-1].index.v : 0;
+        int64_t offset = i > 0 ? e[-1].offset.v : 0;
+        if ((uint64_t)e->epoch > term.v || e->index.v <= index ||
+            e->index.v > s->index.v || e->offset.v < offset ||
+            e->offset.v > s->next.v) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum err settled_decode(const uint8_t *blob, uint32_t size, raft_term_t term,
+                        struct log_state *s, kafka_offset *log_start,
+                        struct epochs *epochs)
+{
+    if (size < BLOB_HEAD) {
+        return ERR_CORRUPT;
+    }
+    if (get_u16(blob) != BLOB_VERSION) {
+        return ERR_UNSUPPORTED;
+    }
+    uint16_t n = get_u16(blob + 2);
+    if (size != (uint32_t)BLOB_HEAD + (uint32_t)n * BLOB_EPOCH) {
+        return ERR_CORRUPT;
+    }
+    s->tail_area = get_u32(blob + 4) != 0;
+    log_start->v = get_i64(blob + 8);
+    s->next.v = get_i64(blob + 16);
+    s->bytes = get_u64(blob + 24);
+    s->chain = get_u64(blob + 32);
+    s->base.v = get_i64(blob + 40);
+    s->position = get_u64(blob + 48);
+    s->slots = get_u64(blob + 56);
+    s->running_max = get_i64(blob + 64);
+    s->first_timestamp = get_i64(blob + 72);
+    s->snapshot_index.v = get_u64(blob + 80);
+    s->snapshot_slot = get_u64(blob + 88);
+    s->snapshot_bytes = get_u64(blob + 96);
+    int32_t newest = -1;
+    for (const uint8_t *at = blob + BLOB_HEAD; n > 0; n--, at += BLOB_EPOCH) {
+        if (get_i32(at) <= newest) {
+            return ERR_CORRUPT;
+        }
+        newest = get_i32(at);
+        epochs_append(epochs, newest, (log_index){get_u64(at + 4)},
+                      (kafka_offset){get_i64(at + 12)});
+    }
+    if (log_start->v < 0 || s->next.v < log_start->v || s->base.v < 0 ||
+        s->base.v > s->next.v || s->snapshot_slot > s->slots ||
+        s->snapshot_index.v > s->index.v ||
+        (s->slots == 0 && (s->next.v > log_start->v || s->position > 0)) ||
+        !epochs_fit(s, term, epochs)) {
+        return ERR_CORRUPT;
+    }
+    return ERR_OK;
+}
+
+bool partition_has_files(const struct partition_shard *shard,
+                         const struct partition_id *id)
+{
+    uint32_t size;
+    const uint8_t *blob = raft_host_settled(shard->options.host, id, &size);
+    return size >= BLOB_HEAD && (get_u64(blob + 56) > 0 || /* side slots */
+                                 get_u64(blob + 80) > 0);  /* a snapshot */
+}
+
+/* ---- restore ------------------------------------------------------------- */
+/* Removes what the checkpoint does not name: left over by a settling or a
+ * removal that did not come to its end. */
+static void remove_leftover(void *arg, const char *name)
+{
+    struct partition *p = arg;
+    int64_t number;
+    uint32_t generation;
+    char suffix[SEGMENT_SUFFIX_MAX];
+    bool wanted = false;
+    if (!segment_name_parse(name, &number, &generation, suffix)) {
+        return;
+    }
+    if (strcmp(suffix, "producers") == 0) {
+        wanted = (uint64_t)number == p->settled.snapshot_index.v;
+    } else {
+        for (size_t i = 0; i < partition_segment_count(p) && !wanted; i++) {
+            struct segment s = partition_segment_at(p, i);
+            wanted = s.base.v == number && s.generation == generation;
+        }
+    }
+    if (!wanted) {
+        char path[LIMIT_PATH];
+        struct segment s = {.base = {number}, .generation = generation};
+        segment_file(path, p->dir, &s, suffix);
+        (void)!env_file_unlink(p->env, path);
+    }
+}
+
+static enum err remove_leftovers(struct partition *p)
+{
+    enum err status = env_dir_list(p->env, p->dir, remove_leftover, p);
+    return status == ERR_NOT_FOUND && p->settled.slots == 0 ? ERR_OK : status;
+}
+
+/* The active segment's end must be what the checkpoint says. */
+static enum err check_active(struct partition *p)
+{
+    struct segment_view v = {
+        .env = p->env,
+        .dir = p->dir,
+        .segment = partition_segment_at(p, p->n_closed_segments)};
+    uint64_t log_size, side_size;
+    struct side_head head;
+    enum err status = segment_view_open(&v, true);
+    if (status == ERR_OK) {
+        status = env_file_size(v.log.file, &log_size);
+    }
+    if (status == ERR_OK) {
+        status = env_file_size(v.side.file, &side_size);
+    }
+    p->apart.file_bytes = status == ERR_OK ? log_size : 0;
+    if (status == ERR_OK && (log_size < p->settled.position ||
+                             side_slots_in(side_size) < p->settled.slots)) {
+        status = ERR_CORRUPT;
+    }
+    /* Slots behind it are of batches that may not have been written: who reads
+     * the files without the checkpoint would take those for damaged. */
+    if (status == ERR_OK && side_size > side_offset(p->settled.slots)) {
+        status = env_file_truncate(v.side.file, side_offset(p->settled.slots));
+    }
+    if (status == ERR_OK) {
+        status = tail_repair(v.log.file, v.side.file, &p->settled, p->name);
+    }
+    if (status == ERR_OK) {
+        status = segment_read_head(&v, &head);
+    }
+    if (status == ERR_OK && !partition_id_equal(&head.group, &p->id)) {
+        status = ERR_CORRUPT;
+    }
+    if (status == ERR_OK && v.segment.slots > 1) {
+        struct side_entry last;
+        uint64_t slot = v.segment.slots - 1;
+        status = segment_read_entry(&v, &slot, &last);
+        p->settled.aborted_slot = side_newest_aborted(&last, slot);
+    }
+    segment_view_close(&v);
+    return status;
+}
+
+static enum err load_snapshot(struct partition *p)
+{
+    char path[LIMIT_PATH];
+    void *data;
+    size_t size;
+    if (p->settled.snapshot_index.v == 0) {
+        return ERR_OK;
+    }
+    segment_path(path, p->dir, (int64_t)p->settled.snapshot_index.v,
+                 "producers");
+    enum err status =
+        env_file_read_whole(p->env, path, LIMIT_PRODUCERS_BYTES, &data, &size);
+    if (status == ERR_OK) {
+        status = producers_load(p->producers, data, size, env_now_ms(p->env));
+        mem_free(data);
+    }
+    return status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
+}
+
+/* Producers since the snapshot, from the side file, expiry included. */
+static enum err load_producers(struct partition *p)
+{
+    struct segment_view v = {.env = p->env, .dir = p->dir};
+    struct side_cursor c = {.next = p->settled.snapshot_slot};
+    struct side_entry e;
+    enum err status = load_snapshot(p);
+    if (p->settled.slots == 0) {
+        return status;
+    }
+    if (status == ERR_OK) {
+        v.segment = partition_segment_at(p, p->n_closed_segments);
+        status = segment_view_open(&v, false);
+    }
+    while (status == ERR_OK) {
+        status = side_cursor_next(&v, &c, &e);
+        if (status == ERR_OK && e.type == ENTRY_DATA) {
+            struct batch_header h;
+            struct control_batch control = side_entry_control(&e);
+            side_entry_header(&e, &h);
+            producers_apply(p->producers, &h, &control, env_now_ms(p->env));
+        } else if (status == ERR_OK && e.type == ENTRY_CONTROL) {
+            uint8_t *payload;
+            status = segment_read_payload(
+                &v, c.next - side_slots(e.type, e.size), &e, &payload);
+            if (status == ERR_OK) {
+                control_apply(p, payload, e.size);
+                mem_free(payload);
+            }
+        }
+    }
+    side_cursor_free(&c);
+    segment_view_close(&v);
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
+/* When a segment was written whose records have no time. What cannot be asked
+ * now is not known until the next start, and does not grow old until then. */
+static int64_t file_time(const struct partition *p, const struct segment *s)
+{
+    char path[LIMIT_PATH];
+    struct env_file *file;
+    int64_t ms = 0;
+    if (s->max_timestamp >= 0 || s->bytes == 0) {
+        return 0;
+    }
+    segment_file(path, p->dir, s, "log");
+    if (env_file_open(p->env, path, ENV_FILE_READ, &file) == ERR_OK) {
+        if (env_file_time(file, &ms) != ERR_OK) {
+            ms = 0;
+        }
+        env_file_close(file);
+    }
+    return ms;
+}
+
+static void learn_times(struct partition *p)
+{
+    for (size_t i = 0; i < p->n_closed_segments; i++) {
+        struct segment *s = &p->closed_segments[i];
+        s->written_ms = file_time(p, s);
+    }
+    struct segment active = partition_segment_at(p, p->n_closed_segments);
+    p->settled.written_ms = file_time(p, &active);
+}
+
+static enum err restore_files(struct partition *p)
+{
+    enum err status;
+    if (p->settled.slots == 0) {
+        return remove_leftovers(p);
+    }
+    p->dir_made = true; /* also if it cannot be read now */
+    status =
+        manifest_load(p->env, p->dir, p->settled.base, &p->closed_segments,
+                      &p->n_closed_segments, &p->compacted, &p->frames_good);
+    if (status != ERR_OK) {
+        return status;
+    }
+    for (size_t i = 0; i < p->n_closed_segments; i++) {
+        const struct segment *s = &p->closed_segments[i];
+        if (s->generation >= p->next_generation) {
+            p->next_generation = s->generation + 1;
+        }
+        /* The list may be that of a transfer which came to nothing: what never
+         * was compacted is looked at again. */
+        if (s->compaction == 0 && s->base.v < p->compacted.v) {
+            p->compacted = s->base;
+        }
+    }
+    if (p->compacted.v > p->settled.base.v) {
+        p->compacted = p->settled.base;
+    }
+    if (partition_segment_at(p, 0).base.v > p->log_start.v) {
+        return ERR_CORRUPT; /* a segment is missing */
+    }
+    /* Closed segments below the log start are gone or about to. */
+    size_t n = 0;
+    while (n < p->n_closed_segments &&
+           partition_segment_at(p, n + 1).base.v <= p->log_start.v) {
+        n++;
+    }
+    closed_segments_drop(p, n);
+    learn_times(p); /* before anything is written to them */
+    status = remove_leftovers(p);
+    if (status == ERR_OK) {
+        status = check_active(p);
+    }
+    return status;
+}
+
+/* Forgets everything: a new state is about to be restored. */
+static void reset(struct partition *p)
+{
+    repair_stop(p);
+    refetch_stop(p);
+    compaction_stop(p);
+    while (p->ring.count > 0) {
+        ring_pop_back(&p->ring);
+    }
+    epochs_free(&p->epochs);
+    producers_free(p->producers);
+    p->producers = producers_new();
+    aborted_free(&p->aborted);
+    mem_free(p->closed_segments);
+    p->closed_segments = NULL;
+    p->n_closed_segments = 0;
+    file_cache_forget(p->shard->files, p->number, -1);
+    p->compacted.v = 0;
+    p->frames_good = true;
+    memset(&p->settled, 0, sizeof p->settled);
+    p->settled.running_max = p->settled.first_timestamp = -1;
+    memset(&p->apart, 0, sizeof p->apart);
+    p->dir_made = false;
+    p->log_start.v = 0;
+}
+
+static enum err restore(struct partition *p, log_index settled,
+                        raft_term_t term, const uint8_t *blob, uint32_t size)
+{
+    enum err status = ERR_OK;
+    reset(p);
+    p->settled.index = settled;
+    if (size > 0) {
+        status = settled_decode(blob, size, term, &p->settled, &p->log_start,
+                                &p->epochs);
+    }
+    if (status == ERR_OK) {
+        status = restore_files(p);
+    }
+    p->settled_log_start = p->log_start;
+    p->last = p->applied = settled;
+    p->end = p->high_watermark = p->settled.next;
+    p->end_bytes = p->applied_bytes = p->settled.bytes;
+    if (status == ERR_OK) {
+        status = load_producers(p);
+    }
+    p->settled.stable = partition_last_stable(p);
+    return status;
+}
+
+enum err settled_restore(void *sm, log_index settled, raft_term_t term,
+                         const uint8_t *blob, uint32_t size)
+{
+    struct partition *p = sm;
+    enum err status = restore(p, settled, term, blob, size);
+    if (status == ERR_CORRUPT) { /* one wrong read shall not cost a replica */
+        status = restore(p, settled, term, blob, size);
+    }
+    if (err_is_shortage(status)) {
+        /* What could not be opened may be whole: it is tried again. */
+        file_cache_close_unused(p->shard->files);
+    } else if (status != ERR_OK) {
+        log_error("partition", "%s: the settled log in %s cannot be used: %s",
+                  p->name, p->dir, err_text(status));
+        status = status == ERR_IO ? ERR_IO : ERR_CORRUPT;
+    }
+    return status;
+}
+
+/* ---- settle -------------------------------------------------------------- */
+struct settle_context {
+    struct settle settle;
+    struct partition *partition;
+    kafka_offset log_start; /* at the job's end */
+    struct epochs epochs;   /* a copy, for the worker */
+};
+
+/* How old a segment may become, by its records' timestamps. The jitter is the
+ * same on every replica. */
+static int64_t segment_age_max(const struct partition *p, kafka_offset base)
+{
+    const struct partition_config *c = &p->config;
+    int64_t age = c->segment_ms;
+    if (c->cleanup_compact && c->max_compaction_lag_ms > 0 &&
+        c->max_compaction_lag_ms < age) {
+        age = c->max_compaction_lag_ms;
+    }
+    int64_t jitter = c->segment_jitter_ms < age ? c->segment_jitter_ms : age;
+    if (jitter > 0) {
+        uint64_t seed = side_chain((uint64_t)base.v, (log_index){1},
+                                   (raft_term_t){(uint64_t)p->id.partition},
+                                   ENTRY_NOOP, p->id.topic.b[0], 0);
+        age -= (int64_t)(seed % (uint64_t)jitter);
+    }
+    return age;
+}
+
+/* What has no time is as old as its place in the files. */
+static int64_t batch_time(const struct log_entry *e, const struct settle *s)
+{
+    return e->max_timestamp >= 0 ? e->max_timestamp : s->now_ms;
+}
+
+/* What lies below the log's start as a whole goes at once, also when nothing
+ * new comes, and what has not been written yet never is: a disk that is full
+ * has no room for it. Not while a peer reads the old segments, and not where
+ * what follows needs more than one: the list of segments would have to be
+ * written before the checkpoint that makes it true.
+ *
+ * Segments of one name must begin with the same entry on every replica
+ * (catchup.c): but for the log's first, which begins with the first entry, that
+ * is a batch. While there is none there are no files; releases that know no
+ * levels could not tell their followers. */
+static void plan_anew(struct partition *p, struct settle *s)
+{
+    if (p->apart.last.v > p->applied.v) {
+        return; /* more than this job has is in the old segment alone */
+    }
+    bool no_files = s->from.slots == 0 && s->from.next.v > 0;
+    uint64_t rest = 0;
+    size_t first = s->n_entries;
+    bool gone = false; /* something that is not written yet */
+    if (!no_files && (p->log_start.v < s->from.next.v || p->leased ||
+                      p->compaction != NULL)) {
+        return;
+    }
+    for (size_t i = 0; i < s->n_entries; i++) {
+        const struct log_entry *e =
+            ring_at(&p->ring, ring_find(&p->ring, s->entries[i].index));
+        if (e->type != ENTRY_DATA) {
+            continue;
+        }
+        if (e->base_offset.v + e->last_delta < p->log_start.v) {
+            gone = true;
+        } else {
+            first = i < first ? i : first;
+            rest += e->size;
+        }
+    }
+    if (!no_files &&
+        (rest > (uint64_t)p->config.segment_bytes ||
+         (!gone && s->from.position == 0) ||
+         (first == s->n_entries && group_level(p->group) < LEVEL_FEATURES))) {
+        return;
+    }
+    s->anew = true;
+    s->n_gone = first;
+    for (size_t i = first; i < s->n_entries; i++) {
+        s->entries[i].apart = APART_NOT; /* there, and not in the new one */
+    }
+}
+
+bool settle_would_roll(const struct partition *p, const struct log_entry *e,
+                       uint64_t position)
+{
+    int64_t now = env_wall_ms(p->env);
+    int64_t time = e->max_timestamp >= 0 ? e->max_timestamp : now;
+    int64_t first = p->settled.first_timestamp;
+    return position + e->size > (uint64_t)p->config.segment_bytes ||
+           time - (first >= 0 ? first : now) >
+               segment_age_max(p, p->settled.base);
+}
+
+/* Where segments begin: decided here, so that the worker only writes. */
+static void plan_rolls(struct partition *p, struct settle *s)
+{
+    ASSERT(s->n_gone <= s->n_entries);
+    uint64_t position = s->anew ? 0 : s->from.position;
+    int64_t first = s->from.first_timestamp;
+    /* All that is there goes: closed, if it cannot go at once. */
+    bool gone = position > 0 && p->log_start.v >= s->from.next.v;
+    bool one = s->anew && s->from.slots > 0;
+    int64_t age_max = segment_age_max(p, s->from.base);
+    uint64_t before = s->from.position - s->from.bytes; /* may wrap */
+    for (size_t i = s->n_gone; i < s->n_entries; i++) {
+        struct settle_entry *e = &s->entries[i];
+        const struct log_entry *in =
+            ring_at(&p->ring, ring_find(&p->ring, e->index));
+        if (e->type != ENTRY_DATA) {
+            continue;
+        }
+        bool full = position + e->size > (uint64_t)p->config.segment_bytes;
+        bool old = batch_time(in, s) - first > age_max;
+        ASSERT(!e->apart || position == before + in->bytes);
+        if (position > 0 && (full || old || gone) && !one &&
+            e->index.v > p->apart.last.v) {
+            e->roll = true;
+            gone = false;
+            position = 0;
+            s->n_closed++; /* room for it */
+        }
+        if (position == 0) {
+            first = batch_time(in, s);
+            age_max = segment_age_max(p, in->base_offset);
+        }
+        position += e->size;
+    }
+}
+
+/* Of a marker that aborted something: where that began; else -1. */
+static kafka_offset aborted_from(const struct partition *p,
+                                 const struct log_entry *e)
+{
+    const struct aborted_transaction *t =
+        p->aborted.count == 0 || e->type != ENTRY_DATA
+            ? NULL
+            : aborted_at(&p->aborted, e->base_offset);
+    return t == NULL ? (kafka_offset){-1} : t->first;
+}
+
+static void plan_entries(struct partition *p, struct settle *s)
+{
+    s->n_entries = (size_t)(p->applied.v - p->settled.index.v);
+    s->entries = mem_zalloc(s->n_entries * sizeof *s->entries);
+    for (size_t i = 0; i < s->n_entries; i++) {
+        log_index index = {p->settled.index.v + 1 + i};
+        uint32_t at = ring_find(&p->ring, index);
+        ASSERT(at < p->ring.count); /* not settled: in memory */
+        const struct log_entry *e = ring_at(&p->ring, at);
+        struct group_entry view = ring_view(p, at);
+        s->entries[i] = (struct settle_entry){
+            .index = index,
+            .term = e->term,
+            .type = e->type,
+            .size = e->size,
+            .crc = e->crc,
+            .payload = view.payload,
+            .chunk = view.chunk,
+            .aborted_from = aborted_from(p, e),
+            .apart = e->apart,
+        };
+        if (view.chunk != NULL) {
+            log_chunk_ref(view.chunk);
+        }
+    }
+}
+
+static void plan_snapshot(struct partition *p, struct settle *s)
+{
+    bool rolls = s->n_closed > s->n_closed_before;
+    uint64_t slots = s->from.slots + s->n_entries;
+    bool bad =
+        p->bad_snapshot.v != 0 && p->bad_snapshot.v == s->from.snapshot_index.v;
+    if (!rolls && !bad && !s->anew && s->from.slots > 0 &&
+        slots - s->from.snapshot_slot < LIMIT_PRODUCER_SLOTS) {
+        return;
+    }
+    s->snapshot_due = true;
+    if (producers_count(p->producers) > 0) {
+        producers_save(p->producers, &s->snapshot);
+    }
+}
+
+/* A segment begins with two files, the list of them and a snapshot. */
+#define ROLL_BYTES (128 << 10)
+
+static void plan_costs(const struct partition *p, const struct settle *s,
+                       struct settle_job *job)
+{
+    job->bytes = ROLL_BYTES + s->snapshot.size;
+    for (size_t i = s->n_gone; i < s->n_entries; i++) {
+        const struct settle_entry *e = &s->entries[i];
+        uint64_t shared = (uint64_t)2 * ENV_BLOCK_SIZE;
+        job->bytes += SIDE_SLOT + (e->apart == APART_THERE ? shared : e->size);
+    }
+    job->frees =
+        s->anew || (p->n_closed_segments > 0 &&
+                    partition_segment_at(p, 1).base.v <= p->log_start.v);
+}
+
+static enum err settle_run(struct settle_job *job)
+{
+    struct settle_context *c = job->arg;
+    struct settle *s = &c->settle;
+    s->scratch = job->scratch;
+    enum err status = settle_write(s);
+    if (status != ERR_OK) {
+        return status;
+    }
+    job->n_files = job->n_dirs = 0;
+    if (s->to.slots > 0) {
+        job->files[job->n_files++] =
+            s->new_log != NULL ? s->new_log : s->log.file;
+        job->files[job->n_files++] =
+            s->new_side != NULL ? s->new_side : s->side.file;
+    }
+    if (s->created || s->make_dir) {
+        job->dirs[job->n_dirs++] = s->dir;
+    }
+    job->blob_size =
+        settled_encode(&s->to, c->log_start, &c->epochs, job->blob);
+    return ERR_OK;
+}
+
+bool settle_begin(void *sm, struct settle_job *job)
+{
+    struct partition *p = sm;
+    ASSERT(p->transfer == NULL); /* files are being received */
+    if (p->settling || p->switching || p->applied.v == p->settled.index.v) {
+        return false;
+    }
+    struct settle_context *c = mem_zalloc(sizeof *c);
+    struct settle *s = &c->settle;
+    c->partition = p;
+    c->log_start = p->log_start;
+    s->env = p->env;
+    s->dir = p->dir;
+    s->group = p->id;
+    s->make_dir = !p->dir_made;
+    s->now_ms = env_wall_ms(p->env);
+    s->from = p->settled;
+    if (s->from.first_timestamp < 0) { /* an older release settled it */
+        s->from.first_timestamp = s->now_ms;
+    }
+    s->stable = partition_last_stable(p);
+    s->tells_stable = group_level(p->group) >= LEVEL_TRANSACTIONS;
+    plan_entries(p, s);
+    s->n_closed = s->n_closed_before = p->n_closed_segments;
+    s->compacted = p->compacted;
+    s->frames_good = p->frames_good;
+    plan_anew(p, s);
+    plan_rolls(p, s);
+    plan_snapshot(p, s);
+    s->closed = mem_alloc((s->n_closed + 1) * sizeof *s->closed);
+    for (size_t i = 0; i < s->n_closed_before; i++) {
+        s->closed[i] = p->closed_segments[i];
+    }
+    for (uint32_t i = 0; i < p->epochs.count; i++) {
+        epochs_append(&c->epochs, p->epochs.starts[i].epoch,
+                      p->epochs.starts[i].index, p->epochs.starts[i].offset);
+    }
+    if (s->from.slots > 0 && !s->anew) {
+        struct file_key key = {p->number, s->from.base.v, FILE_LOG_DIRECT, 0};
+        file_cache_take(p->shard->files, &key, &s->log);
+        key.kind = FILE_SIDE;
+        file_cache_take(p->shard->files, &key, &s->side);
+    }
+    job->upto = p->applied;
+    ASSERT(job->upto.v > p->settled.index.v);
+    plan_costs(p, s, job);
+    job->run = settle_run;
+    job->arg = c;
+    s->may_cut = !p->apart.wanted;
+    s->needed = apart_any(p) ? p->apart.end : s->from.position;
+    p->apart.wanted = false;
+    p->apart.held = s->may_cut || s->anew || s->n_closed > s->n_closed_before;
+    p->settling = true;
+    partition_ref(p);
+    return true;
+}
+
+/* Files that a roll made go to the cache under their own segment. */
+static void keep_new_files(struct partition *p, struct settle *s)
+{
+    struct file_key key = {p->number, s->to.base.v, FILE_LOG_DIRECT, 0};
+    struct file_use use;
+    if (s->new_log == NULL) {
+        return;
+    }
+    file_cache_take(p->shard->files, &key, &use);
+    use.file = s->new_log;
+    file_cache_give(p->shard->files, &use);
+    key.kind = FILE_SIDE;
+    file_cache_take(p->shard->files, &key, &use);
+    use.file = s->new_side;
+    file_cache_give(p->shard->files, &use);
+}
+
+/* The snapshot that the new checkpoint does not name any more. */
+struct old_snapshot {
+    struct env_work work;
+    struct env *env;
+    char path[LIMIT_PATH];
+};
+
+static void old_snapshot_run(struct env_work *work)
+{
+    struct old_snapshot *o = work->arg;
+    (void)!env_file_unlink(o->env, o->path);
+}
+
+static void old_snapshot_done(struct env_work *work)
+{
+    mem_free(work->arg);
+}
+
+static void remove_old_snapshot(struct partition *p, log_index old)
+{
+    /* One that a replica may be reading goes at the next start. */
+    if (old.v == 0 || old.v == p->settled.snapshot_index.v || p->leased) {
+        return;
+    }
+    struct old_snapshot *o = mem_zalloc(sizeof *o);
+    o->env = p->env;
+    segment_path(o->path, p->dir, (int64_t)old.v, "producers");
+    partition_work(p->env, &o->work, old_snapshot_run, old_snapshot_done, o);
+}
+
+/* None of what was settled before counts any more. */
+static void remove_all(struct partition *p)
+{
+    size_t n = partition_segment_count(p);
+    if (n == 0) {
+        return;
+    }
+    struct segment *gone = mem_alloc(n * sizeof *gone);
+    for (size_t i = 0; i < n; i++) {
+        gone[i] = partition_segment_at(p, i);
+    }
+    closed_segments_drop(p, p->n_closed_segments);
+    segments_remove(p, gone, n);
+    mem_free(gone);
+}
+
+static void settle_adopt(struct partition *p, struct settle_context *c)
+{
+    struct settle *s = &c->settle;
+    log_index old = p->settled.snapshot_index;
+    /* nobody else settles, and neither goes back */
+    ASSERT(s->from.index.v == p->settled.index.v &&
+           s->to.index.v > p->settled.index.v);
+    ASSERT(c->log_start.v >= p->settled_log_start.v);
+    if (s->anew) {
+        remove_all(p);
+    }
+    p->settled = s->to;
+    p->settled_log_start = c->log_start;
+    p->dir_made = true;
+    if (s->n_closed > s->n_closed_before) {
+        mem_free(p->closed_segments);
+        p->closed_segments = s->closed;
+        p->n_closed_segments = s->n_closed;
+        s->closed = NULL;
+    }
+    keep_new_files(p, s);
+    remove_old_snapshot(p, old);
+    retention_remove(p);
+}
+
+void settle_end(void *sm, struct settle_job *job)
+{
+    struct partition *p = sm;
+    struct settle_context *c = job->arg;
+    ASSERT(p->settling && p->transfer == NULL);
+    struct settle *s = &c->settle;
+    file_cache_give(p->shard->files, &s->log);
+    file_cache_give(p->shard->files, &s->side);
+    if (job->status == ERR_OK) {
+        settle_adopt(p, c);
+    } else if (s->new_log != NULL) { /* written, but no checkpoint names it */
+        env_file_close(s->new_log);
+        env_file_close(s->new_side);
+    }
+    for (size_t i = 0; i < s->n_entries; i++) {
+        if (s->entries[i].chunk != NULL) {
+            log_chunk_unref(s->entries[i].chunk);
+        }
+    }
+    mem_free(s->entries);
+    mem_free(s->closed);
+    buffer_free(&s->snapshot);
+    epochs_free(&c->epochs);
+    mem_free(c);
+    p->settling = p->apart.held = false;
+    compaction_poll(p);
+    partition_unref(p);
+}

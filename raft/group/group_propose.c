@@ -1,0 +1,131 @@
+/* Entries of this replica's own, as leader, and what bounds them. */
+#include "raft/group/group_impl.h"
+
+#include "base/assert.h"
+#include "base/env/disk_space.h"
+#include "raft/host/host_store.h"
+#include "raft/group/rest.h"
+
+static void apply_done(struct raft_apply *req, int status, void *result)
+{
+    (void)status, (void)result; /* commit and role are watched instead */
+    mem_free(req);
+}
+
+void group_note_uncommitted(struct group *g)
+{
+    const struct raft *r = &g->raft;
+    uint64_t bytes =
+        g->life == GROUP_OPEN
+            ? entry_table_bytes(&g->table, r->commit_index, group_last(g))
+            : 0;
+
+    if (bytes < g->uncommitted && g->host->room_head != NULL) {
+        g->host->room_due = true;
+        raft_host_want_turn(g->host);
+    }
+    ASSERT(g->host->uncommitted >= g->uncommitted);
+    g->host->uncommitted += bytes - g->uncommitted;
+    g->uncommitted = bytes;
+}
+
+/* What fills disks and logs; the rest is little, and may be what makes room. */
+static bool is_records(const struct group *g, enum entry_type type)
+{
+    return type == ENTRY_DATA &&
+           !partition_id_equal(&g->creation.id, &GROUP_METADATA);
+}
+
+/* Records that do not commit are bounded, for each group and for all of them: a
+ * leader must leave room in its log for what it follows, or brokers that lead
+ * different groups could wait for each other. One entry is always allowed. */
+static bool uncommitted_allowed(struct group *g, uint64_t size)
+{
+    uint64_t all = host_store_uncommitted_max(g->host);
+
+    if (g->uncommitted > 0 &&
+        g->uncommitted + size > LIMIT_RAFT_UNCOMMITTED_BYTES)
+        return false;
+    return g->host->uncommitted == 0 || g->host->uncommitted + size <= all;
+}
+
+bool group_disk_is_full(const struct group *g, enum entry_type type)
+{
+    return is_records(g, type) &&
+           (disk_space_level(g->host->options.space) == DISK_FULL ||
+            disk_space_level(group_space(g)) == DISK_FULL);
+}
+
+uint32_t raft_host_entry_max(const struct raft_host *host, unsigned level)
+{
+    bool before =
+        level < LEVEL_LARGE && host->entry_bytes_max > LIMIT_ENTRY_BYTES_BEFORE;
+    return before ? LIMIT_ENTRY_BYTES_BEFORE : host->entry_bytes_max;
+}
+
+static enum err propose_allowed(struct group *g, enum entry_type type,
+                                uint64_t size)
+{
+    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
+        return ERR_NOT_LEADER;
+    if (!g->role.ready || g->role.term.v != g->raft.current_term ||
+        g->handover.to != 0)
+        return ERR_NOT_READY;
+    if (size > raft_host_entry_max(g->host, g->host->level))
+        return ERR_TOO_LARGE;
+    if (size > raft_host_entry_max(g->host, g->host->level_saved))
+        return ERR_BUSY; /* until the next checkpoint */
+    if (group_disk_is_full(g, type))
+        return ERR_NOSPACE;
+    if (group_last(g) >= g->settled + LIMIT_RAFT_ENTRIES) {
+        g->wanted = g->host->settle.wanted = true;
+        return ERR_BUSY;
+    }
+    if (g->table.count >= LIMIT_RAFT_ENTRIES)
+        return ERR_BUSY; /* held by a follower */
+    if (is_records(g, type) &&
+        (settle_is_late(g) || !uncommitted_allowed(g, size)))
+        return ERR_BUSY;
+    return g->host->backend.reserve(g->host->backend_arg, size, 1) ? ERR_OK
+                                                                   : ERR_BUSY;
+}
+
+enum err group_propose(struct group *g, enum entry_type type,
+                       const struct iovec *payload, int n_payload,
+                       log_index *out)
+{
+    struct raft_buffer buf = {.len = sizeof(struct handle)};
+    struct raft_apply *req;
+    struct handle *handle;
+    uint64_t size = 0;
+    enum err e;
+    int rv;
+
+    ASSERT(type == ENTRY_DATA || type == ENTRY_CONTROL);
+    ASSERT(g->in_core == 0 && g->propose_iov == NULL);
+    for (int i = 0; i < n_payload; i++)
+        size += payload[i].iov_len;
+    e = propose_allowed(g, type, size);
+    if (e != ERR_OK)
+        return e;
+    rest_wake(g);
+    handle = raft_calloc(1, sizeof *handle);
+    handle->size = (uint32_t)size;
+    handle->type = (uint8_t)type;
+    buf.base = handle;
+    req = mem_alloc(sizeof *req);
+    g->propose_iov = payload;
+    g->propose_n = n_payload;
+    g->reserved_bytes = size;
+    g->reserved_records = 1;
+    g->in_core++;
+    rv = raft_apply(&g->raft, req, &buf, 1, apply_done);
+    g->in_core--;
+    ASSERT(rv == 0 && g->reserved_records == 0);
+    g->propose_iov = NULL;
+    out->v = group_last(g);
+    group_note_uncommitted(g);
+    group_notify_log(g);
+    group_run_later(g);
+    return ERR_OK;
+}

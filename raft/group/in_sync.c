@@ -1,0 +1,145 @@
+#include "raft/group/in_sync.h"
+
+#include "base/assert.h"
+
+/* A follower that is this far behind the high watermark has reached it: under
+ * load it moves on while the answer travels. */
+#define NEAR_MS 1000
+/* Who led goes on telling what it knew, until the next leader is heard of. */
+#define PARTING_MS 1000
+
+/* Kafka's default; tests do not say. */
+#define LAG_MS 30000
+
+static uint64_t lag_ms(const struct group *g)
+{
+    uint64_t ms = g->host->options.lag_ms;
+
+    return ms != 0 ? ms : LAG_MS;
+}
+
+void in_sync_acked(struct group *g, struct group_peer *peer, uint64_t index)
+{
+    uint64_t now = group_now(g), commit = g->raft.commit_index;
+
+    ASSERT(g->raft.state == RAFT_LEADER);
+    if (index < peer->goal)
+        return;
+    if (!peer->in_sync && (index >= commit || now - peer->goal_ms <= NEAR_MS)) {
+        peer->in_sync = true;
+        peer->caught_up_ms = now;
+        in_sync_look(g);
+    }
+    peer->goal = commit > peer->goal ? commit : peer->goal;
+    peer->goal_ms = now;
+}
+
+/* Nothing was in the log when this leadership began, but what the creation
+ * says: a replica that is not there yet lacks nothing. */
+static bool lacks_nothing(const struct group *g, const struct group_peer *peer)
+{
+    return peer->heard_ms == 0 && peer->goal <= 1 &&
+           group_now(g) - g->leader_since_ms < lag_ms(g);
+}
+
+bool in_sync_is(const struct group *g, const struct group_peer *peer)
+{
+    if (raft_host_is_down(g->host, peer->node))
+        return false;
+    if (!peer->in_sync)
+        return lacks_nothing(g, peer);
+    return g->resting || peer->match >= group_last(g) ||
+           group_now(g) - peer->caught_up_ms < lag_ms(g);
+}
+
+/* Bit i: peers[i] is not in sync. */
+static uint64_t lagging_now(struct group *g)
+{
+    uint64_t lagging = 0;
+
+    ASSERT(g->n_peers <= 64);
+    for (int i = 0; i < g->n_peers; i++)
+        if (!in_sync_is(g, &g->peers[i]))
+            lagging |= (uint64_t)1 << i;
+    return lagging;
+}
+
+static void set_lagging(struct group *g, uint64_t lagging)
+{
+    struct raft_host *host = g->host;
+
+    if (lagging == g->lagging)
+        return;
+    if (g->lagging == 0)
+        group_list_add(g, LIST_LAGGING);
+    g->lagging = lagging;
+    host->lagging_version++;
+}
+
+void in_sync_look(struct group *g)
+{
+    uint64_t now = group_now(g);
+
+    if (g->life != GROUP_OPEN)
+        return;
+    if (g->raft.state == RAFT_LEADER) {
+        g->led_ms = now;
+        set_lagging(g, lagging_now(g));
+    } else if (g->lagging != 0 && now - g->led_ms > PARTING_MS) {
+        set_lagging(g, 0);
+    }
+}
+
+void in_sync_lost(struct group *g, struct group_peer *peer)
+{
+    ASSERT(g->raft.state == RAFT_LEADER);
+    peer->in_sync = false;
+    in_sync_look(g);
+}
+
+void in_sync_peer_down(struct group *g, node_id node)
+{
+    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
+        return;
+    for (int i = 0; i < g->n_peers; i++)
+        if (g->peers[i].node == node)
+            in_sync_lost(g, &g->peers[i]);
+}
+
+uint64_t raft_host_lagging_version(const struct raft_host *host)
+{
+    return host->lagging_version;
+}
+
+static int lagging_nodes(const struct group *g,
+                         node_id nodes[GROUP_MEMBERS_MAX])
+{
+    int n = 0;
+
+    for (int i = 0; i < g->n_peers; i++)
+        if ((g->lagging >> i & 1) != 0)
+            nodes[n++] = g->peers[i].node;
+    return n;
+}
+
+static bool stays_lagging(struct group *g)
+{
+    return g->lagging != 0;
+}
+
+void raft_host_each_lagging(struct raft_host *host,
+                            void (*each)(void *arg,
+                                         const struct partition_id *group,
+                                         const node_id *nodes, int n),
+                            void *arg)
+{
+    const struct group_list *lagging = &host->lists[LIST_LAGGING];
+
+    group_list_sift(host, LIST_LAGGING, stays_lagging);
+    for (uint32_t i = 0; i < lagging->n; i++) {
+        const struct group *g = lagging->groups[i];
+        node_id nodes[GROUP_MEMBERS_MAX];
+
+        each(arg, &g->creation.id, nodes, lagging_nodes(g, nodes));
+    }
+}

@@ -1,0 +1,141 @@
+#include "raft/host/disk.h"
+
+#include "base/assert.h"
+#include "raft/group/group_impl.h"
+#include "raft/recovery/rollback.h"
+
+void raft_disk_fail(struct raft_disk *disk, enum err status)
+{
+    if (disk->is_dead)
+        return;
+    disk->is_dead = true;
+    disk->failed(disk, status);
+}
+
+void group_set_disk(struct group *group, struct raft_disk *disk)
+{
+    struct raft_host *host = group->host;
+    struct raft_disk *known = host->disks;
+
+    ASSERT(!group->settling);
+    group->disk = disk;
+    while (known != NULL && known != disk)
+        known = known->next;
+    if (disk != NULL && known == NULL) {
+        settle_lane_add(disk);
+        disk->next = host->disks;
+        host->disks = disk;
+    }
+}
+
+struct disk_space *group_space(const struct group *group)
+{
+    return group->disk != NULL ? group->disk->space
+                               : group->host->options.space;
+}
+
+/* A group in the state in which recovery finds it. */
+static struct group *as_found(struct group *g)
+{
+    struct group *found = group_new(g->host, &g->creation);
+    const struct group_found state = {.term = g->term,
+                                      .vote = g->vote,
+                                      .settled = g->settled,
+                                      .settled_term = g->settled_term,
+                                      .config = g->config,
+                                      .blob = g->blob,
+                                      .blob_size = g->blob_size};
+
+    group_recover(found, &state);
+    for (uint64_t i = g->settled + 1; i <= group_last(g); i++) {
+        const struct entry_slot *slot = entry_table_at(&g->table, i);
+        struct wal_place place = slot->place;
+        bool fits;
+
+        if (place.chunk != NULL)
+            log_chunk_ref(place.chunk);
+        fits = group_recover_entry(found, i, slot->term,
+                                   (enum entry_type)slot->type, &place);
+        ASSERT(fits);
+    }
+    members_follow(found);
+    found->found_position =
+        g->host->wal == NULL ? 0 : wal_position(g->host->wal);
+    found->proof.state = g->proof.state;
+    found->proof.term = g->proof.term;
+    found->proof.index = g->proof.index;
+    found->proof.own_term = g->proof.own_term;
+    if (g->rollback != NULL)
+        rollback_mark(found);
+    return found;
+}
+
+bool raft_host_may_open(struct raft_host *host, const struct partition_id *id)
+{
+    const struct group *g = raft_host_find(host, id);
+
+    return g != NULL && g->life == GROUP_FOUND &&
+           g->found_position <= host->durable;
+}
+
+/* No entry below this ever lay apart, whatever was configured when it came. */
+#define APART_LEAST (2 * ENV_BLOCK_SIZE)
+
+/* What lies apart from the log may be where the group's files are taken from:
+ * it is logged whole. On other disks than the log's nothing does. False: there
+ * is no room just now. */
+static bool log_whole(struct group *g)
+{
+    struct wal *wal = g->host->wal;
+    uint64_t bytes = 0;
+    uint32_t n = 0;
+
+    if (wal == NULL || g->disk != NULL)
+        return true;
+    for (uint64_t i = g->settled + 1; i <= group_last(g); i++) {
+        const struct entry_slot *slot = entry_table_at(&g->table, i);
+
+        if (slot->type == ENTRY_DATA && slot->place.size >= APART_LEAST) {
+            bytes += slot->place.size;
+            n++;
+        }
+    }
+    if (n > 0 && !wal_reserve(wal, bytes, n))
+        return false;
+    for (uint64_t i = g->settled + 1; n > 0 && i <= group_last(g); i++) {
+        const struct entry_slot *slot = entry_table_at(&g->table, i);
+        union {
+            const void *in;
+            void *out;
+        } p = {slot->place.payload};
+        struct iovec iov = {p.out, slot->place.size};
+
+        if (slot->type == ENTRY_DATA && slot->place.size >= APART_LEAST)
+            (void)wal_append_entry(wal, &g->creation.id, (log_index){i},
+                                   (raft_term_t){slot->term}, ENTRY_DATA, &iov,
+                                   1, NULL);
+    }
+    return true;
+}
+
+void group_shelve(struct group *g)
+{
+    struct raft_host *host = g->host;
+    struct group *found = as_found(g);
+
+    raft_host_close_group(host, g);
+    raft_host_add(host, found);
+}
+
+bool raft_host_shelve(struct raft_host *host, struct group *g)
+{
+    ASSERT(g->host == host && g->in_core == 0);
+    if (g->life != GROUP_OPEN || host->life >= HOST_CLOSING)
+        return true; /* it is closed by whoever does that */
+    /* A round on a dead disk may never end: it has the old group, and what it
+     * settles counts for nobody. */
+    if ((g->settling && !settle_is_held(g)) || !log_whole(g))
+        return false;
+    group_shelve(g);
+    return true;
+}

@@ -1,0 +1,990 @@
+/* Settling (rules of the store 1, 5 and 8): applied entries go into the state
+ * machines' own files, in rounds over many groups of one disk. A round:
+ *
+ *   begin       each due group's ops->settle_begin gives a job
+ *   run         the jobs run on workers, a few at a time
+ *   sync        their files, when all are written, so that the first sync
+ *               commits the file system's journal for all: each by itself when
+ *               they are few, else the file system as a whole
+ *   checkpoint  one file for the whole shard, durable, with what the rounds of
+ *               all disks have synced by then
+ *   over        settled moves, the log may be recycled, ops->settled
+ *
+ * Each disk has its own round, so that one that is slow or hangs keeps nobody
+ * else from settling. A shortage (a full disk, no descriptor) is no failure:
+ * the round is over without effect and is tried again. Any other error ends the
+ * process, but for one of a disk besides the log's: that costs the groups on it
+ * (disk.h), and so does a disk where nothing ends any more. */
+#include <stdatomic.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/env/disk_space.h"
+#include "base/log/log.h"
+#include "raft/recovery/catchup_impl.h"
+#include "raft/host/host_store.h"
+#include "raft/core/io.h"
+
+/* Rounds follow each other at this distance at least, so that they gather. */
+#define ROUND_GAP_MS 50
+#define ROUND_GROUPS_MAX 256
+/* A checkpoint names all groups: where they are many, so are a round's; but
+ * it begins in one turn of the loop, and ends in one. */
+#define ROUND_PART 4
+#define ROUND_GROUPS_TURN 1500
+/* Up to so many files are synced one by one. */
+#define SYNC_EACH_MAX 16
+#define SHORT_RETRY_MS 1000
+/* Rounds of up to so many bytes in a few groups, as a moderate load makes them,
+ * run one job after the other if nobody waits for them: several at once gain
+ * little time, and the log's writes, which clients do wait for, queue behind
+ * them. */
+#define ROUND_GENTLE_BYTES ((uint64_t)48 << 20)
+
+struct settle_item {
+    struct settle_round *round;
+    struct group *group;
+    struct settle_job job;
+    struct env_work work;
+    enum err status;
+    bool transferred; /* a finished transfer, not settle_begin's */
+    uint32_t slot;    /* which piece of scratch it has, while it runs */
+    /* of the group at job.upto, taken when the job began */
+    uint64_t term;
+    struct group_config config;
+};
+
+/* Only goes on. */
+enum round_stage {
+    ROUND_RUNS,
+    ROUND_SYNCS,
+    ROUND_SYNCED, /* waits for a checkpoint that can take it */
+    ROUND_SAVED   /* is in the checkpoint that is being written */
+};
+
+struct settle_round {
+    struct raft_host *host;
+    struct raft_disk *disk; /* NULL: that of the log */
+    struct settle_item *items;
+    uint32_t n, next, running;
+    uint64_t bytes; /* of its groups' entries */
+    uint32_t width; /* jobs that run side by side */
+    enum round_stage stage;
+    bool whole_fs;
+    struct env_work sync; /* of the file system as a whole */
+    enum err sync_status;
+    uint64_t begun_ms, moved_ms; /* moved: something of it began or ended */
+    atomic_uint taken;           /* of its works, by workers */
+    bool told;                   /* that it hangs */
+};
+
+struct settle_checkpoint {
+    struct raft_host *host;
+    struct env_work work;
+    enum err status;
+    uint64_t seq;
+    unsigned level; /* that it names */
+    void *bytes;
+    size_t size;
+    uint32_t n_deleted; /* not in it */
+};
+
+/* ---- each disk has its lane ---------------------------------------------- */
+
+static struct settle_lane *lane_of(struct raft_host *host,
+                                   const struct raft_disk *disk)
+{
+    return disk != NULL ? disk->lane : &host->settle.lane;
+}
+
+bool settle_busy(const struct raft_host *host)
+{
+    bool busy = host->settle.lane.round != NULL;
+
+    for (const struct raft_disk *d = host->disks; d != NULL && !busy;
+         d = d->next)
+        busy = d->lane->round != NULL;
+    return busy;
+}
+
+bool settle_is_under_way(const struct group *g)
+{
+    return lane_of(g->host, g->disk)->round != NULL;
+}
+
+bool settle_is_held(const struct group *g)
+{
+    const struct settle_round *round = lane_of(g->host, g->disk)->round;
+
+    return raft_disk_is_dead(g->disk) && round != NULL &&
+           round->stage < ROUND_SYNCED;
+}
+
+void settle_lane_add(struct raft_disk *disk)
+{
+    disk->lane = mem_zalloc(sizeof *disk->lane);
+}
+
+_Static_assert(SETTLE_RUNNING_MAX *SETTLE_SCRATCH == MEM_HUGE_PAGE,
+               "a lane's scratch is one huge page");
+
+static void scratch_free(struct settle_lane *lane)
+{
+    if (lane->scratch_huge)
+        mem_free_huge(lane->scratch, MEM_HUGE_PAGE);
+    else
+        mem_free_aligned(lane->scratch);
+}
+
+/* Before a round of so many bytes. A huge page is resident as a whole, so it is
+ * taken by the first round that would fill it. */
+static void scratch_prepare(struct settle_lane *lane, uint64_t bytes)
+{
+    uint8_t *page =
+        !lane->scratch_huge && bytes >= MEM_HUGE_PAGE ? mem_alloc_huge() : NULL;
+
+    if (page != NULL) {
+        scratch_free(lane);
+        lane->scratch = page;
+        lane->scratch_huge = true;
+    } else if (lane->scratch == NULL) {
+        lane->scratch = mem_alloc_aligned(ENV_BLOCK_SIZE, MEM_HUGE_PAGE);
+    }
+}
+
+void settle_free(struct raft_host *host)
+{
+    scratch_free(&host->settle.lane);
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next) {
+        scratch_free(d->lane);
+        mem_free(d->lane);
+        d->lane = NULL;
+    }
+}
+
+/* ---- a disk that hangs --------------------------------------------------- */
+/* Groups there take no more records when what they are owed fills the log
+ * buffer, which is everybody's. */
+#define LATE_MS 2000
+#define LATE_PART 8
+/* Nothing has ended there for so long: it is told, and then given up. */
+#define HANGS_TOLD_MS 5000
+/* This process did, after so long without a look: no disk is to blame. */
+#define STOOD_STILL_MS 2000
+
+bool settle_is_late(const struct group *g)
+{
+    const struct raft_disk *disk = g->disk;
+    struct raft_host *host = g->host;
+
+    return disk != NULL && host->wal != NULL && disk->lane->round != NULL &&
+           env_now_ms(host->env) - disk->lane->round->begun_ms > LATE_MS &&
+           disk->owed > wal_buffer_bytes_max(host->wal) / LATE_PART;
+}
+
+/* Works for which no worker is free wait for other disks. */
+static void look_whether_it_hangs(struct raft_host *host,
+                                  struct raft_disk *disk, bool stood_still)
+{
+    struct settle_round *round = disk->lane->round;
+    uint64_t ms;
+
+    if (disk->is_dead || round == NULL || round->running == 0)
+        return;
+    if (stood_still || atomic_load(&round->taken) == 0)
+        round->moved_ms = env_now_ms(host->env);
+    ms = env_now_ms(host->env) - round->moved_ms;
+    if (ms >= LIMIT_DISK_HANGS_MS) {
+        raft_disk_fail(disk, ERR_TIMEOUT);
+    } else if (ms >= HANGS_TOLD_MS && !round->told) {
+        round->told = true;
+        log_warn("disk",
+                 "%s does not answer: partitions there wait, and it is given "
+                 "up after %d s without an answer",
+                 disk->dir, LIMIT_DISK_HANGS_MS / 1000);
+    }
+}
+
+static void look_at_disks(struct raft_host *host)
+{
+    uint64_t now = env_now_ms(host->env);
+    bool stood_still = now - host->settle.looked_ms > STOOD_STILL_MS;
+
+    host->settle.looked_ms = now;
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
+        look_whether_it_hangs(host, d, stood_still);
+}
+
+/* ---- what is due --------------------------------------------------------- */
+
+/* Groups wait for more bytes the longer the fewer they are: what waits is held
+ * in the log buffer. */
+#define UNSETTLED_BYTES ((uint64_t)32 << 20)
+#define UNSETTLED_LEAST ((uint64_t)64 << 10)
+/* Beyond so much for each, all together wait for this part of the buffer at
+ * most: producers go on while a round is written. */
+#define UNSETTLED_PLAIN ((uint64_t)1 << 20)
+#define UNSETTLED_PART 8
+/* With this many more the time is doubled, tripled, up to the most. */
+#define MANY_DIRTY 512
+#define SETTLE_MS_MANY 30000
+#define MANY_TICKS 5
+
+static uint64_t due_bytes(const struct raft_host *host)
+{
+    uint64_t most = host->options.settle_bytes;
+    uint64_t n = host->lists[LIST_DIRTY].n + 1u, share = UNSETTLED_BYTES / n;
+
+    if (share > UNSETTLED_PLAIN && host->wal != NULL) {
+        uint64_t part = wal_buffer_bytes_max(host->wal) / UNSETTLED_PART / n;
+
+        part = part > UNSETTLED_PLAIN ? part : UNSETTLED_PLAIN;
+        share = part < share ? part : share;
+    }
+    share = share < UNSETTLED_LEAST ? UNSETTLED_LEAST : share;
+    return share < most ? share : most;
+}
+
+/* And longer: a partition costs a round the same for one record or a thousand.
+ */
+static uint64_t due_ms(const struct raft_host *host)
+{
+    uint64_t ms = host->options.settle_ms;
+    uint64_t more = ms * host->lists[LIST_DIRTY].n / MANY_DIRTY;
+    uint64_t most = ms > SETTLE_MS_MANY ? ms : SETTLE_MS_MANY;
+
+    return ms + more < most ? ms + more : most;
+}
+
+static uint64_t unsettled_bytes(const struct group *g)
+{
+    return entry_table_bytes(&g->table, g->settled, g->applied);
+}
+
+/* Entries without content (no-ops of elections) are worth no file: they settle
+ * with what follows them, or when the log wants its file back. */
+static bool has_content(const struct group *g)
+{
+    return unsettled_bytes(g) > 0;
+}
+
+static void due_push(struct group *g)
+{
+    if (!g->settling && g->life == GROUP_OPEN)
+        group_list_add(g, LIST_DUE);
+}
+
+static void dirty_since(struct group *g, uint64_t ms)
+{
+    g->dirty_ms = ms;
+    if (g->life == GROUP_OPEN)
+        group_list_add(g, LIST_DIRTY);
+}
+
+void settle_check(struct group *g)
+{
+    if (catchup_ready(g)) {
+        due_push(g);
+        return;
+    }
+    if (g->applied <= g->settled || catchup_holds_files(g))
+        return;
+    if (g->wanted || unsettled_bytes(g) >= due_bytes(g->host) ||
+        g->applied - g->settled >= LIMIT_RAFT_ENTRIES / 8 ||
+        (has_content(g) && g->dirty_ms != 0 &&
+         group_now(g) - g->dirty_ms >= due_ms(g->host)))
+        due_push(g);
+}
+
+void settle_mark(struct group *g)
+{
+    if (g->dirty_ms == 0 && has_content(g))
+        dirty_since(g, group_now(g));
+    settle_check(g);
+}
+
+/* What settling all that this group's log holds will write. */
+static uint64_t owed_bytes(const struct group *g)
+{
+    uint64_t last = group_last(g);
+
+    return last <= g->settled ? 0
+                              : entry_table_bytes(&g->table, g->settled, last) +
+                                    (last - g->settled) * SETTLE_ENTRY_BYTES;
+}
+
+static bool stays_dirty(struct group *g)
+{
+    return g->dirty_ms != 0;
+}
+
+void settle_tick(struct raft_host *host)
+{
+    const struct group_list *dirty = &host->lists[LIST_DIRTY];
+    uint64_t owed = host->uncommitted;
+
+    look_at_disks(host);
+    /* Time passes slowly for many; who wants to be settled does not wait. */
+    if (dirty->n > MANY_DIRTY && !host->settle.wanted &&
+        ++host->settle.ticks % MANY_TICKS != 0)
+        return;
+    host->settle.wanted = false;
+    group_list_sift(host, LIST_DIRTY, stays_dirty);
+    host->settle.owed = owed;
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
+        d->owed = 0;
+    for (uint32_t i = 0; i < dirty->n; i++) {
+        struct group *g = dirty->groups[i];
+
+        host->settle.owed += owed_bytes(g);
+        *(g->disk != NULL ? &g->disk->owed : &owed) += owed_bytes(g);
+        settle_check(g);
+    }
+    owed += catchup_owed(host);
+    disk_space_owed(host->options.space, host->options.shard, owed);
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
+        disk_space_owed(d->space, host->options.shard, d->owed);
+}
+
+/* A round takes along who would soon be due: fewer rounds. */
+static void gather_due(struct raft_host *host)
+{
+    uint64_t bytes = due_bytes(host) / 4;
+    uint64_t half = due_ms(host) / 2;
+    const struct group_list *dirty = &host->lists[LIST_DIRTY];
+
+    for (uint32_t i = 0; i < dirty->n; i++) {
+        struct group *g = dirty->groups[i];
+
+        if (g->applied > g->settled && !catchup_holds_files(g) &&
+            (unsettled_bytes(g) >= bytes ||
+             (has_content(g) && g->dirty_ms != 0 &&
+              group_now(g) - g->dirty_ms >= half)))
+            due_push(g);
+    }
+}
+
+/* ---- the round ----------------------------------------------------------- */
+
+static void item_run(struct env_work *work)
+{
+    struct settle_item *item = work->arg;
+    struct settle_job *job = &item->job;
+
+    atomic_fetch_add(&item->round->taken, 1);
+    job->status = job->run != NULL ? job->run(job) : ERR_OK;
+    item->status = job->status;
+}
+
+static void item_sync(struct env_work *work)
+{
+    struct settle_item *item = work->arg;
+    struct settle_job *job = &item->job;
+    enum err e = ERR_OK;
+
+    atomic_fetch_add(&item->round->taken, 1);
+    for (int i = 0; i < job->n_files && e == ERR_OK; i++)
+        e = env_file_sync(job->files[i]);
+    for (int i = 0; i < job->n_dirs && e == ERR_OK; i++)
+        e = env_dir_sync(item->round->host->env, job->dirs[i]);
+    item->status = e;
+}
+
+static void round_moved(struct settle_round *round)
+{
+    round->moved_ms = env_now_ms(round->host->env);
+}
+
+static void round_next(struct settle_round *round);
+
+/* Nobody can go on without the log's disk. */
+static void disk_failed(struct raft_host *host, struct raft_disk *disk,
+                        const char *what, enum err status)
+{
+    if (disk == NULL)
+        env_fatal(host->env, "%s %s: %s", what, host->dir, err_text(status));
+    raft_disk_fail(disk, status);
+}
+
+static void item_done(struct env_work *work)
+{
+    struct settle_item *item = work->arg;
+
+    ASSERT(item->round->running > 0);
+    ASSERT(item->job.blob_size <= SETTLE_BLOB_MAX);
+    item->round->running--;
+    atomic_fetch_sub(&item->round->taken, 1);
+    round_moved(item->round);
+    lane_of(item->round->host, item->round->disk)->scratch_used[item->slot] =
+        false;
+    if (item->status != ERR_OK && !err_is_shortage(item->status) &&
+        !(item->transferred && item->status == item->job.status))
+        disk_failed(item->round->host, item->round->disk,
+                    "settling failed, log in", item->status);
+    round_next(item->round);
+}
+
+static void transferred_over(struct settle_item *item, bool durable)
+{
+    struct group *g = item->group;
+
+    mem_free(item->config.data);
+    if (!durable && item->job.status == ERR_OK)
+        item->job.status = ERR_NOSPACE;
+    if (durable && g->life == GROUP_OPEN) {
+        catchup_switch(g, &item->job);
+        wal_settled(g->host->wal, &g->creation.id, item->job.upto);
+        g->wanted = false;
+        g->dirty_ms = 0;
+    } else {
+        catchup_settle_failed(g, &item->job);
+    }
+}
+
+static void item_over(struct settle_item *item, bool durable)
+{
+    struct group *g = item->group;
+
+    ASSERT(g->settling);
+    g->settling = false;
+    if (item->transferred) {
+        transferred_over(item, durable);
+        return;
+    }
+    /* Taken out while its disk hung: no checkpoint names what came of this, and
+     * what the last one names must stay. */
+    if (g->life != GROUP_OPEN && raft_disk_is_dead(g->disk))
+        durable = false;
+    if (!durable && item->job.status == ERR_OK)
+        item->job.status = ERR_NOSPACE;
+    if (durable) {
+        ASSERT(item->job.upto.v >= g->settled);
+        ASSERT(item->job.upto.v <= g->applied);
+        g->settled = item->job.upto.v;
+        g->settled_term = item->term;
+        mem_free(g->config.data);
+        g->config = item->config;
+        item->config.data = NULL;
+        mem_free(g->blob);
+        g->blob_size = item->job.blob_size;
+        g->blob = mem_alloc(g->blob_size);
+        memcpy(g->blob, item->job.blob, g->blob_size);
+        g->wanted = false;
+        g->dirty_ms = 0;
+        if (g->applied > g->settled)
+            dirty_since(g, group_now(g));
+        if (g->life == GROUP_OPEN)
+            wal_settled(g->host->wal, &g->creation.id, item->job.upto);
+    }
+    mem_free(item->config.data);
+    g->ops->settled(g->sm, &item->job);
+    catchup_round_over(g);
+    if (g->life == GROUP_OPEN)
+        settle_check(g);
+}
+
+/* `status`: of the checkpoint. */
+static void round_over(struct settle_round *round, enum err status)
+{
+    struct raft_host *host = round->host;
+    struct settle_lane *lane = lane_of(host, round->disk);
+    enum err lacks = status;
+    const char *dir = round->disk != NULL ? round->disk->dir : host->dir;
+
+    ASSERT(lane->round == round && round->running == 0);
+    lane->round = NULL;
+    lane->next_ms = env_now_ms(host->env) + ROUND_GAP_MS;
+    for (uint32_t i = 0; i < round->n; i++) {
+        struct settle_item *item = &round->items[i];
+
+        if (lacks == ERR_OK && err_is_shortage(item->status))
+            lacks = item->status;
+        if (item->status == ERR_NOSPACE)
+            disk_space_ran_out(group_space(item->group));
+        item_over(item, status == ERR_OK && item->status == ERR_OK);
+    }
+    if (lacks != ERR_OK && lane->lacks != lacks)
+        log_warn("raft", "settling waits: %s dir=%s", err_text(lacks),
+                 LOG_VALUE(dir));
+    if (lacks == ERR_OK && lane->lacks != ERR_OK)
+        log_info("raft", "settling goes on dir=%s", LOG_VALUE(dir));
+    lane->lacks = lacks;
+    if (lacks != ERR_OK)
+        lane->next_ms = env_now_ms(host->env) + SHORT_RETRY_MS;
+    mem_free(round->items);
+    mem_free(round);
+}
+
+/* ---- the checkpoint ------------------------------------------------------ */
+
+static void checkpoint_next(struct raft_host *host);
+
+static void checkpoint_run(struct env_work *work)
+{
+    struct settle_checkpoint *c = work->arg;
+
+    c->status =
+        checkpoint_save(c->host->env, c->host->dir, c->seq, c->bytes, c->size);
+}
+
+static void lane_saved(struct settle_lane *lane, enum err status)
+{
+    if (lane->round != NULL && lane->round->stage == ROUND_SAVED)
+        round_over(lane->round, status);
+}
+
+static void checkpoint_done(struct env_work *work)
+{
+    struct settle_checkpoint *c = work->arg;
+    struct raft_host *host = c->host;
+    enum err status = c->status;
+
+    ASSERT(host->settle.checkpoint == c);
+    if (status != ERR_OK && !err_is_shortage(status))
+        env_fatal(host->env, "cannot write the checkpoint in %s: %s", host->dir,
+                  err_text(status));
+    if (status == ERR_OK) {
+        host->checkpoint_seq = c->seq;
+        host->level_saved = c->level;
+        wal_checkpointed(host->wal, c->seq);
+        host_store_forget_deleted(host, c->n_deleted);
+    }
+    if (status == ERR_NOSPACE)
+        disk_space_ran_out(host->options.space);
+    lane_saved(&host->settle.lane, status);
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
+        lane_saved(d->lane, status);
+    host->settle.checkpoint = NULL; /* not before: another would take these */
+    mem_free(c->bytes);
+    mem_free(c);
+    checkpoint_next(host);
+    raft_host_room(host);
+    raft_host_want_turn(host); /* groups closed meanwhile */
+    host_store_round_over(host);
+}
+
+/* What the checkpoint that is made says of it anew; NULL: what the last one
+ * said. */
+static struct settle_item *item_of(const struct group *g)
+{
+    struct settle_round *round;
+
+    if (!g->settling)
+        return NULL;
+    round = lane_of(g->host, g->disk)->round;
+    ASSERT(round != NULL && g->settle_at < round->n);
+    ASSERT(round->items[g->settle_at].group == g);
+    return round->stage == ROUND_SAVED ? &round->items[g->settle_at] : NULL;
+}
+
+static void checkpoint_fill(const struct group *g, struct checkpoint_group *out)
+{
+    const struct settle_item *item = item_of(g);
+    const struct group_config *config = &g->config;
+
+    out->creation = g->creation;
+    out->term.v = g->term;
+    out->vote = g->vote;
+    out->settled.v = g->settled;
+    out->settled_term.v = g->settled_term;
+    out->blob = g->blob;
+    out->blob_size = g->blob_size;
+    out->unproven = g->proof.state != PROOF_HELD;
+    if (item != NULL && item->status == ERR_OK) {
+        out->settled = item->job.upto;
+        out->settled_term.v = item->term;
+        out->blob = item->job.blob;
+        out->blob_size = item->job.blob_size;
+        config = &item->config;
+    }
+    out->config_index.v = config->index;
+    out->config = config->data;
+    out->config_size = config->size;
+}
+
+static void *checkpoint_bytes(struct raft_host *host, size_t *size)
+{
+    struct checkpoint c = {
+        .seq = host->checkpoint_seq + 1,
+        .log_id = wal_log_id(host->wal),
+        .position = wal_durable_position(host->wal),
+        .level = host->level,
+        .n_groups = host->n_groups,
+    };
+    void *bytes;
+
+    c.groups = mem_zalloc(c.n_groups * sizeof *c.groups);
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        checkpoint_fill(host->groups[i], &c.groups[i]);
+    bytes = checkpoint_encode(&c, size);
+    mem_free(c.groups);
+    return bytes;
+}
+
+enum err settle_checkpoint_again(struct raft_host *host)
+{
+    size_t size;
+    void *bytes = checkpoint_bytes(host, &size);
+    enum err e = checkpoint_save(host->env, host->dir, host->checkpoint_seq + 1,
+                                 bytes, size);
+
+    mem_free(bytes);
+    if (err_is_shortage(e))
+        return ERR_OK; /* the one that was read is there */
+    if (e == ERR_OK)
+        wal_checkpointed(host->wal, ++host->checkpoint_seq);
+    return e;
+}
+
+static void lane_save(struct settle_lane *lane, bool *any)
+{
+    if (lane->round == NULL || lane->round->stage != ROUND_SYNCED)
+        return;
+    lane->round->stage = ROUND_SAVED;
+    *any = true;
+}
+
+/* Begins one if a round waits for it. A checkpoint without a group must not be
+ * durable before the record of its deletion: the log would then show a group
+ * whose older entries are gone. */
+static void checkpoint_next(struct raft_host *host)
+{
+    struct settle_checkpoint *c;
+    bool any = false;
+
+    if (host->settle.checkpoint != NULL ||
+        wal_durable_position(host->wal) < host->deleted_position)
+        return;
+    lane_save(&host->settle.lane, &any);
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
+        lane_save(d->lane, &any);
+    if (!any)
+        return;
+    c = mem_zalloc(sizeof *c);
+    c->host = host;
+    c->seq = host->checkpoint_seq + 1;
+    c->level = host->level;
+    c->n_deleted = host->n_deleted;
+    c->bytes = checkpoint_bytes(host, &c->size);
+    c->work = (struct env_work){
+        .run = checkpoint_run, .done = checkpoint_done, .arg = c};
+    host->settle.checkpoint = c;
+    env_work_submit(host->env, ENV_POOL_IO, &c->work);
+}
+
+void settle_durable(struct raft_host *host)
+{
+    if (host->wal != NULL) /* else it is being closed */
+        checkpoint_next(host);
+}
+
+/* ---- a round's steps ----------------------------------------------------- */
+
+static void round_synced(struct settle_round *round)
+{
+    round->stage = ROUND_SYNCED;
+    checkpoint_next(round->host);
+}
+
+static void sync_run(struct env_work *work)
+{
+    struct settle_round *round = work->arg;
+    const struct raft_host *host = round->host;
+
+    atomic_fetch_add(&round->taken, 1);
+    round->sync_status = env_fs_sync(
+        host->env, round->disk != NULL ? round->disk->dir : host->dir);
+}
+
+static void sync_done(struct env_work *work)
+{
+    struct settle_round *round = work->arg;
+    enum err status = round->sync_status;
+
+    round->running--;
+    atomic_fetch_sub(&round->taken, 1);
+    for (uint32_t i = 0; i < round->n && status != ERR_OK; i++)
+        round->items[i].status = status;
+    if (status != ERR_OK && !err_is_shortage(status))
+        disk_failed(round->host, round->disk, "cannot sync", status);
+    round_synced(round);
+}
+
+static bool has_written(const struct settle_round *round)
+{
+    for (uint32_t i = 0; i < round->n; i++)
+        if (round->items[i].status == ERR_OK)
+            return true;
+    return false;
+}
+
+static void sync_whole(struct settle_round *round)
+{
+    if (!has_written(round)) {
+        round_synced(round);
+        return;
+    }
+    round->running = 1;
+    round->sync =
+        (struct env_work){.run = sync_run, .done = sync_done, .arg = round};
+    env_work_submit(round->host->env, ENV_POOL_IO, &round->sync);
+}
+
+/* Gives the item one of the pieces of scratch and sends it to a worker. */
+static void item_submit(struct settle_round *round, struct settle_item *item)
+{
+    struct settle_lane *lane = lane_of(round->host, round->disk);
+    uint32_t slot = 0;
+
+    while (lane->scratch_used[slot])
+        slot++;
+    ASSERT(slot < SETTLE_RUNNING_MAX);
+    lane->scratch_used[slot] = true;
+    item->slot = slot;
+    item->job.scratch = lane->scratch + slot * SETTLE_SCRATCH;
+    item->work.run = round->stage == ROUND_SYNCS ? item_sync : item_run;
+    env_work_submit(round->host->env, ENV_POOL_IO, &item->work);
+}
+
+static void round_next(struct settle_round *round)
+{
+    round_moved(round);
+    while (round->next < round->n && round->running < round->width) {
+        struct settle_item *item = &round->items[round->next++];
+
+        if (round->stage == ROUND_SYNCS && item->status != ERR_OK)
+            continue;
+        round->running++;
+        item_submit(round, item);
+    }
+    if (round->running > 0)
+        return;
+    if (round->stage == ROUND_SYNCS) {
+        round_synced(round);
+        return;
+    }
+    round->stage = ROUND_SYNCS;
+    if (round->whole_fs) {
+        sync_whole(round);
+        return;
+    }
+    round->next = 0;
+    round_next(round);
+}
+
+static void item_config(struct settle_item *item,
+                        const struct group_config *config)
+{
+    item->config = *config;
+    item->config.data = mem_alloc(config->size);
+    memcpy(item->config.data, config->data, config->size);
+}
+
+static void item_init(struct settle_round *round, struct settle_item *item,
+                      struct group *g)
+{
+    struct group_config config;
+
+    ASSERT(!g->settling && g->life == GROUP_OPEN);
+    item->round = round;
+    item->group = g;
+    item->status = ERR_OK;
+    item->work = (struct env_work){.done = item_done, .arg = item};
+    if (item->transferred) {
+        catchup_settle_state(g, &item->term, &config);
+    } else {
+        item->term = group_term_at(g, item->job.upto.v);
+        group_config_at(g, item->job.upto.v, &config);
+    }
+    item_config(item, &config);
+    g->settling = true;
+    g->settle_at = (uint32_t)(item - round->items);
+}
+
+/* Though nothing is to be settled. */
+static bool needs_checkpoint(const struct raft_host *host)
+{
+    return host->n_deleted > 0 || host->level != host->level_saved;
+}
+
+/* On a full disk nothing is begun that will not fit, so that what makes room
+ * finds some. */
+static bool item_fits(struct group *g, const struct settle_job *job,
+                      uint64_t *spent)
+{
+    struct disk_space *space = group_space(g);
+    uint64_t spare = disk_space_spare(space, job->frees);
+
+    if (lane_of(g->host, g->disk)->lacks != ERR_NOSPACE &&
+        disk_space_level(space) != DISK_FULL)
+        return true;
+    if (*spent + job->bytes > spare) {
+        if (job->frees)
+            disk_space_ran_out(space);
+        return false;
+    }
+    *spent += job->bytes;
+    return true;
+}
+
+static void item_refused(struct raft_host *host, struct group *g,
+                         struct settle_job *job)
+{
+    job->status = ERR_NOSPACE;
+    lane_of(host, g->disk)->next_ms = env_now_ms(host->env) + SHORT_RETRY_MS;
+    g->ops->settled(g->sm, job);
+}
+
+/* What becomes of a group that was due. */
+enum taken { TAKEN, LEFT_OUT, REFUSED };
+
+static enum taken item_take(struct group *g, struct settle_item *item,
+                            uint64_t *spent)
+{
+    item->job.upto.v = g->applied;
+    if (catchup_ready(g)) {
+        item->transferred = true;
+        catchup_settle_begin(g, &item->job);
+        return TAKEN;
+    }
+    if (catchup_holds_files(g))
+        return LEFT_OUT; /* until the transfer is over */
+    if (g->applied <= g->settled || raft_disk_is_dead(g->disk) ||
+        !g->ops->settle_begin(g->sm, &item->job)) {
+        g->wanted = false;
+        g->dirty_ms = 0;
+        return LEFT_OUT;
+    }
+    return item_fits(g, &item->job, spent) ? TAKEN : REFUSED;
+}
+
+/* Its groups among those that are due; the others stay there. */
+static void round_take(struct settle_round *round, uint32_t max)
+{
+    struct raft_host *host = round->host;
+    struct group_list *due = &host->lists[LIST_DUE];
+    uint32_t left = 0;
+    uint64_t bytes = 0, spent = 0;
+    bool waited_for = false;
+
+    for (uint32_t i = 0; i < due->n; i++) {
+        struct group *g = due->groups[i];
+        struct settle_item *item = &round->items[round->n];
+        enum taken taken;
+
+        if (g->disk != round->disk || round->n == max) {
+            due->groups[left++] = g;
+            continue;
+        }
+        g->listed &= ~LISTED(LIST_DUE);
+        taken = item_take(g, item, &spent);
+        if (taken == REFUSED)
+            item_refused(host, g, &item->job);
+        if (taken != TAKEN) {
+            memset(item, 0, sizeof *item);
+            continue;
+        }
+        bytes += unsettled_bytes(g);
+        waited_for = waited_for || item->transferred || g->wanted;
+        item_init(round, item, g);
+        round->n++;
+    }
+    due->n = left;
+    round->bytes = bytes;
+    round->whole_fs = round->n > SYNC_EACH_MAX;
+    round->width = waited_for || round->whole_fs || bytes > ROUND_GENTLE_BYTES
+                       ? SETTLE_RUNNING_MAX
+                       : 1;
+}
+
+static uint32_t n_due_on(const struct raft_host *host,
+                         const struct raft_disk *disk)
+{
+    const struct group_list *due = &host->lists[LIST_DUE];
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < due->n; i++)
+        n += due->groups[i]->disk == disk;
+    return n;
+}
+
+static void round_begin(struct raft_host *host, struct raft_disk *disk)
+{
+    struct settle_lane *lane = lane_of(host, disk);
+    struct settle_round *round;
+    uint32_t due = n_due_on(host, disk);
+    uint32_t max = host->n_groups / ROUND_PART;
+
+    ASSERT(lane->round == NULL && host->life < HOST_CLOSING);
+    if (due == 0 && (disk != NULL || !needs_checkpoint(host))) {
+        lane->next_ms = env_now_ms(host->env) + ROUND_GAP_MS;
+        return; /* what is due is on other disks */
+    }
+    round = mem_zalloc(sizeof *round);
+    max = max > ROUND_GROUPS_MAX ? max : ROUND_GROUPS_MAX;
+    max = max < ROUND_GROUPS_TURN ? max : ROUND_GROUPS_TURN;
+    max = due < max ? due : max;
+    round->host = host;
+    round->disk = disk;
+    round->begun_ms = env_now_ms(host->env);
+    round->items = mem_zalloc((max + (size_t)1) * sizeof *round->items);
+    round_take(round, max);
+    if (round->n == 0 && (disk != NULL || !needs_checkpoint(host))) {
+        mem_free(round->items);
+        mem_free(round);
+        return;
+    }
+    scratch_prepare(lane, round->bytes);
+    lane->round = round;
+    round_next(round);
+}
+
+/* ---- when ---------------------------------------------------------------- */
+
+static void lane_poll(struct raft_host *host, struct raft_disk *disk, bool now)
+{
+    const struct settle_lane *lane = lane_of(host, disk);
+
+    if (lane->round == NULL && (now || env_now_ms(host->env) >= lane->next_ms))
+        round_begin(host, disk);
+}
+
+static bool any_lane_is_free(const struct raft_host *host)
+{
+    uint64_t now = env_now_ms(host->env);
+    const struct settle_lane *lane = &host->settle.lane;
+    bool is_free = lane->round == NULL && now >= lane->next_ms;
+
+    for (const struct raft_disk *d = host->disks; d != NULL && !is_free;
+         d = d->next)
+        is_free = d->lane->round == NULL && now >= d->lane->next_ms;
+    return is_free;
+}
+
+static void lanes_poll(struct raft_host *host, bool now)
+{
+    gather_due(host);
+    lane_poll(host, NULL, now);
+    for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
+        lane_poll(host, d, now);
+}
+
+void settle_poll(struct raft_host *host)
+{
+    /* One that stops waits until no disk has a round: no new ones then. */
+    if (host->wal == NULL || host->life != HOST_RUNNING ||
+        (host->lists[LIST_DUE].n == 0 && host->level == host->level_saved) ||
+        !any_lane_is_free(host))
+        return;
+    lanes_poll(host, false);
+}
+
+void settle_now(struct raft_host *host)
+{
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        if (has_content(host->groups[i]))
+            due_push(host->groups[i]);
+    if (host->wal != NULL &&
+        (host->lists[LIST_DUE].n > 0 || needs_checkpoint(host)))
+        lanes_poll(host, true);
+}

@@ -1,0 +1,108 @@
+#include "raft/host/stats.h"
+
+#include "base/env/disk_space.h"
+#include "raft/group/group_impl.h"
+
+#define GROUPS_AT_ONCE 3000 /* a millisecond of work */
+
+static struct raft_peer_numbers *peer_get(struct raft_numbers *sum,
+                                          node_id node)
+{
+    for (int i = 0; i < sum->n_peers; i++) {
+        if (sum->peers[i].node == node) {
+            return &sum->peers[i];
+        }
+    }
+    if (sum->n_peers == LIMIT_PEERS) {
+        return NULL;
+    }
+    sum->peers[sum->n_peers] = (struct raft_peer_numbers){.node = node};
+    return &sum->peers[sum->n_peers++];
+}
+
+/* The connections of all shards together; up: by any of them. */
+static void add_peers(const struct transport *t, struct raft_numbers *sum)
+{
+    struct transport_peer_stats *stats = mem_alloc(LIMIT_PEERS * sizeof *stats);
+    size_t n = transport_stats(t, stats, LIMIT_PEERS);
+    for (size_t i = 0; i < n && i < LIMIT_PEERS; i++) {
+        struct raft_peer_numbers *p =
+            stats[i].node < 0 ? NULL : peer_get(sum, stats[i].node);
+        if (p != NULL) {
+            p->up = p->up || stats[i].up;
+            p->sent += stats[i].bytes_sent;
+            p->received += stats[i].bytes_received;
+            p->rtt_us =
+                stats[i].rtt_us > p->rtt_us ? stats[i].rtt_us : p->rtt_us;
+        }
+    }
+    mem_free(stats);
+}
+
+/* As configured, or less on a small disk; a log keeps the files that it has. */
+static uint64_t log_bytes_max(const struct raft_host *host, uint64_t has)
+{
+    uint64_t share = disk_space_log_share(host->options.space);
+    uint64_t most = host->options.wal_bytes_max;
+    most = share < most ? share : most;
+    return has > most ? has : most;
+}
+
+/* Fewer replicas are in sync than it is to have: while one copies to take the
+ * place of another that is still there, nothing is missing. */
+static bool is_under_replicated(const struct group *g)
+{
+    int in_sync = g->members.n;
+    for (uint64_t bits = g->lagging; bits != 0; bits &= bits - 1)
+        in_sync--;
+    return g->lagging != 0 && (!group_has_wish(g) || in_sync < g->plan.n);
+}
+
+void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum)
+{
+    struct wal_stats log;
+    wal_stats(host->wal, &log);
+    sum->groups += host->n_groups;
+    sum->elections += host->n_elections;
+    sum->terms += host->n_terms;
+    const struct group_list *lagging = &host->lists[LIST_LAGGING];
+    for (uint32_t i = 0; i < lagging->n; i++) {
+        const struct group *g = lagging->groups[i];
+        sum->lagging += is_under_replicated(g) &&
+                        g->raft.state == RAFT_LEADER &&
+                        !partition_id_equal(&g->creation.id, &GROUP_METADATA);
+    }
+    histogram_sum(&sum->flush, &log.flush);
+    sum->log_written += log.bytes_written;
+    sum->log_files += log.files;
+    sum->log_bytes += log.file_bytes;
+    sum->log_bytes_max += log_bytes_max(host, log.file_bytes);
+    sum->buffer_bytes += log.bytes_buffered;
+    sum->buffer_bytes_max += wal_buffer_bytes_max(host->wal);
+    add_peers(host->options.transport, sum);
+}
+
+uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
+                       struct raft_numbers *sum)
+{
+    uint32_t end = host->n_groups - at > GROUPS_AT_ONCE ? at + GROUPS_AT_ONCE
+                                                        : host->n_groups;
+    for (; at < end; at++) {
+        const struct group *g = host->groups[at];
+        if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER) {
+            continue;
+        }
+        uint64_t last = group_last(g);
+        sum->leaders++;
+        for (int i = 0; i < g->n_peers; i++) {
+            const struct group_peer *peer = &g->peers[i];
+            struct raft_peer_numbers *p = peer_get(sum, peer->node);
+            /* of one not heard yet: what came since this leadership began */
+            uint64_t has = peer->heard_ms == 0 ? peer->target : peer->match;
+            if (p != NULL && has < last) {
+                p->lag += last - has;
+            }
+        }
+    }
+    return end < host->n_groups ? end : 0;
+}

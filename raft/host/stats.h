@@ -1,0 +1,34 @@
+/* What a shard's groups and their log count, for who watches the broker. */
+#ifndef RAFT_HOST_STATS_H
+#define RAFT_HOST_STATS_H
+
+#include "base/histogram.h"
+#include "base/limits.h"
+#include "raft/group.h"
+
+struct raft_numbers {
+    uint64_t groups, leaders;  /* now; leaders: of those with other members */
+    uint64_t elections, terms; /* won here; entered by groups here */
+    uint64_t lagging;          /* led here, with a replica not in sync */
+    /* the write-ahead log */
+    struct histogram flush; /* from the write's beginning until it is durable */
+    uint64_t log_written, log_files, log_bytes, log_bytes_max;
+    uint64_t buffer_bytes, buffer_bytes_max;
+    /* other brokers */
+    int n_peers;
+    struct raft_peer_numbers {
+        node_id node;
+        bool up;
+        uint64_t sent, received; /* bytes */
+        uint64_t lag; /* entries that its replicas of groups led here lack */
+        uint32_t rtt_us;
+    } peers[LIMIT_PEERS];
+};
+/* Adds this shard's, but for `leaders` and the peers' `lag`. */
+void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum);
+/* And these, from a few groups after the other, since there may be many: those
+ * from `at` on. Gives where to go on; 0: that was all. */
+uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
+                       struct raft_numbers *sum);
+
+#endif

@@ -1,0 +1,130 @@
+/* A group whose majority is lost for good goes on from one replica. That one
+ * takes an entry as if from a leader of a later term than any there was: a
+ * configuration in which it alone votes, though it may have been a learner.
+ * With that it elects itself, commits what it has, and leads as ever; others
+ * are added as to any group. */
+#include "raft/membership/force_recover.h"
+#include "raft/group/group_impl.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "raft/core/guard.h"
+#include "raft/recovery/rollback.h"
+
+#define MORE_MS 10000
+
+void group_alone_note(struct group *g, node_id from, const struct message *m)
+{
+    uint64_t last = group_last(g), term = group_term_at(g, last);
+
+    if (m->type == MESSAGE_VOTE && g->raft.state != RAFT_LEADER &&
+        (m->last_term > term ||
+         (m->last_term == term && m->last_index > last))) {
+        g->more_node = from;
+        g->more_ms = group_now(g);
+    }
+}
+
+static bool is_other(const struct group *g, uint64_t index, uint64_t term)
+{
+    uint64_t ours = index <= g->raft.commit_index ? group_term_at(g, index) : 0;
+
+    return ours != 0 && term != 0 && ours != term;
+}
+
+bool group_alone_contradicts(struct group *g, const struct message *m,
+                             const struct message_entry *entries)
+{
+    if (m->type != MESSAGE_APPEND || m->term < g->raft.current_term)
+        return false;
+    g->contradicted |= is_other(g, m->prev_index, m->prev_term);
+    for (uint32_t i = 0;
+         i < m->n_entries && m->prev_index + 1 + i <= g->raft.commit_index; i++)
+        g->contradicted |= is_other(g, m->prev_index + 1 + i, entries[i].term);
+    return g->contradicted;
+}
+
+node_id group_who_has_more(const struct group *g)
+{
+    return g->more_ms != 0 && group_now(g) - g->more_ms < MORE_MS ? g->more_node
+                                                                  : -1;
+}
+
+bool group_is_contradicted(const struct group *g)
+{
+    return g->contradicted;
+}
+
+int group_electors(const struct group *g,
+                   struct group_replica out[GROUP_MEMBERS_MAX])
+{
+    const struct group_member *self = members_find(g, g->creation.self);
+    int n = 0;
+
+    if (self == NULL || self->role != MEMBER_VOTER)
+        return 0;
+    for (int i = 0; i < g->members.n; i++) {
+        const struct group_member *m = &g->members.list[i];
+
+        if (m->role == MEMBER_VOTER)
+            out[n++] = (struct group_replica){m->id, m->node};
+    }
+    return n;
+}
+
+static replica_id any_other(const struct group *g)
+{
+    for (int i = 0; i < g->members.n; i++)
+        if (g->members.list[i].id != g->creation.self &&
+            g->members.list[i].node >= 0)
+            return g->members.list[i].id;
+    return 0;
+}
+
+enum err group_go_alone(struct group *g, raft_term_t term)
+{
+    const struct group_member *member = members_find(g, g->creation.self);
+    struct group_member self = {.role = MEMBER_VOTER};
+    replica_id other = any_other(g);
+    uint8_t *body, *config;
+    uint32_t config_size;
+    size_t size;
+    struct message m = {.type = MESSAGE_APPEND,
+                        .from = other,
+                        .to = g->creation.self,
+                        .term = term.v,
+                        .prev_index = group_last(g),
+                        .prev_term = group_term_at(g, group_last(g)),
+                        .commit = group_commit_index(g).v,
+                        .n_entries = 1};
+    struct message_entry e = {.term = term.v, .type = ENTRY_CONFIG};
+
+    if (g->life != GROUP_OPEN || member == NULL)
+        return ERR_NOT_READY;
+    self.id = member->id;
+    self.node = member->node;
+    if (g->raft.current_term >= term.v || other == 0)
+        return ERR_OK; /* done before, or not needed */
+    if (g->host->level_saved < LEVEL_MEMBERS) {
+        /* The cluster may never have come to it. From here on this broker does
+         * not go back to a release that could not read its log. */
+        raft_host_set_level(g->host, LEVEL_MEMBERS);
+        return ERR_NOT_READY;
+    }
+    rollback_clear(g); /* the operator accepts the loss */
+    config = members_alone(&self, &config_size);
+    e.payload = config;
+    e.size = config_size;
+    e.crc = crc32c(0, config, config_size);
+    body = mem_alloc(MESSAGE_HEAD_MAX + MESSAGE_ENTRY_SIZE + config_size);
+    size = message_encode(&m, body);
+    message_encode_entry(&e, body + size);
+    size += MESSAGE_ENTRY_SIZE;
+    memcpy(body + size, config, config_size);
+    group_receive(g, group_node_of(g, other), body, size + config_size);
+    mem_free(body);
+    mem_free(config);
+    return ERR_OK;
+}

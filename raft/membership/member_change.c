@@ -1,0 +1,336 @@
+/* Members that come and go: the leader looks at them, asks next_step, and logs
+ * the configuration that the step makes. Nothing of it is kept but in the log.
+ */
+#include "raft/membership/force_recover.h"
+#include "raft/group/group_impl.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "raft/core/guard.h"
+#include "raft/group/in_sync.h"
+#include "raft/core/io.h"
+#include "raft/membership/next_step.h"
+#include "raft/group/rest.h"
+
+/* Who does not answer within this time is dead. */
+#define ANSWER_MS 1000
+/* Between two looks at what is waited for; who waits for long looks less often:
+ * thousands of groups may wait for one broker. */
+#define AGAIN_MS 250
+#define AGAIN_MS_MAX 2000
+
+/* ---- what is wanted ------------------------------------------------------ */
+
+/* A step may need room for one more. */
+static bool is_list_sane(const struct group_replica *list, int n, int n_voters)
+{
+    if (n_voters <= 0 || n_voters > n || n_voters > GROUP_REPLICAS_MAX ||
+        n >= GROUP_MEMBERS_MAX)
+        return false;
+    for (int i = 0; i < n; i++) {
+        if (list[i].id == 0 || list[i].node < 0)
+            return false;
+        for (int j = 0; j < i; j++)
+            if (list[j].id == list[i].id)
+                return false;
+    }
+    return true;
+}
+
+enum err group_want(struct group *g, const struct group_replica *wanted, int n,
+                    int n_voters)
+{
+    struct members_plan *p = &g->plan;
+
+    if (!is_list_sane(wanted, n, n_voters))
+        return ERR_INVALID;
+    mem_free(p->list);
+    *p = (struct members_plan){
+        .list = mem_alloc((size_t)n * sizeof *p->list),
+        .n = n,
+        .n_voters = n_voters,
+        .now = {.wait = GROUP_WAIT_LEADER},
+    };
+    memcpy(p->list, wanted, (size_t)n * sizeof *p->list);
+    if (g->life == GROUP_OPEN && g->raft.state == RAFT_LEADER)
+        group_want_turn(g);
+    return ERR_OK;
+}
+
+bool group_has_wish(const struct group *g)
+{
+    return g->plan.n > 0;
+}
+
+bool group_has_dropped(const struct group *g, replica_id id, log_index as_of)
+{
+    return g->members.index > as_of.v && members_rank(g, id) == g->members.n;
+}
+
+/* Who was let go by another leader, whom newer wishes had reached, is deleted:
+ * by an older wish it would come back empty, under an id that had promised
+ * something. */
+void group_wish_follow(struct group *g, const struct group_member *had, int n)
+{
+    for (int i = 0; i < n && g->plan.n > 0; i++) {
+        if (group_wants(g, had[i].id) &&
+            members_rank(g, had[i].id) == g->members.n) {
+            mem_free(g->plan.list);
+            g->plan = (struct members_plan){.now = {.wait = GROUP_WAIT_LEADER}};
+        }
+    }
+}
+
+bool group_wants(const struct group *g, replica_id id)
+{
+    for (int i = 0; i < g->plan.n; i++)
+        if (g->plan.list[i].id == id)
+            return true;
+    return g->plan.n == 0;
+}
+
+bool group_is_changing(const struct group *g)
+{
+    return g->plan.n > 0 && g->plan.reached != g->members.index;
+}
+
+struct group_change group_change(const struct group *g)
+{
+    struct group_change now = g->plan.now;
+    const struct group_peer *peer =
+        group_peer((struct group *)(uintptr_t)g, now.who);
+
+    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
+        return (struct group_change){.wait = GROUP_WAIT_LEADER};
+    now.done = group_has_wish(g) && !group_is_changing(g);
+    if (peer != NULL)
+        now.left = group_last(g) - peer->match;
+    return now;
+}
+
+int group_seats(const struct group *g, log_index *index,
+                struct group_seat out[GROUP_MEMBERS_MAX])
+{
+    struct group_config config;
+    struct group_member list[GROUP_MEMBERS_MAX];
+    int n;
+
+    group_config_at(g, group_commit_index(g).v, &config);
+    n = members_read(g, &config, list);
+    for (int i = 0; i < n; i++)
+        out[i] = (struct group_seat){list[i].id, list[i].node,
+                                     list[i].role == MEMBER_VOTER};
+    index->v = config.index;
+    return n;
+}
+
+raft_term_t group_seats_term(const struct group *g)
+{
+    struct group_config config;
+
+    group_config_at(g, group_commit_index(g).v, &config);
+    return (raft_term_t){config.term};
+}
+
+/* ---- G13 ----------------------------------------------------------------- */
+
+/* One change at a time, and none before an entry of the own term is committed:
+ * else two majorities could come to be that do not know of each other. */
+static enum group_wait may_change(const struct group *g)
+{
+    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
+        return GROUP_WAIT_LEADER;
+    if (!guard_on(g, GUARD_CHANGE))
+        return GROUP_WAIT_NONE;
+    if (!g->role.ready || g->role.term.v != g->raft.current_term)
+        return GROUP_WAIT_LEADER;
+    return g->members.index > g->raft.commit_index ? GROUP_WAIT_COMMIT
+                                                   : GROUP_WAIT_NONE;
+}
+
+enum err group_log_members(struct group *g, const struct group_member *list,
+                           int n)
+{
+    struct raft *r = &g->raft;
+    enum group_wait wait = may_change(g);
+    struct raft_configuration c;
+    int rv;
+
+    ASSERT(g->in_core == 0);
+    if (wait != GROUP_WAIT_NONE || g->handover.to != 0)
+        return wait == GROUP_WAIT_LEADER ? ERR_NOT_READY : ERR_BUSY;
+    rest_wake(g);
+    members_configuration(list, n, &c);
+    /* As the core's own raft_add and raft_assign do, which know no order and no
+     * learners to begin with, and promote only who has the very last entry. */
+    g->in_core++;
+    rv = logAppendConfiguration(&r->log, r->current_term, &c);
+    ASSERT(rv == 0);
+    rv = progressRebuildArray(r, &c);
+    ASSERT(rv == 0);
+    raft_configuration_close(&r->configuration);
+    r->configuration = c;
+    rv = replicationTrigger(r, entry_table_next(&g->table));
+    g->in_core--;
+    ASSERT(rv == 0 && g->members.index == group_last(g));
+    group_note_uncommitted(g);
+    group_notify_log(g);
+    group_run_later(g);
+    return ERR_OK;
+}
+
+/* ---- steps --------------------------------------------------------------- */
+
+/* Who answered a while ago may be dead by now, and a configuration that needs
+ * it would stop the group: each is asked anew before each step. */
+static void ask_all(struct group *g)
+{
+    rest_wake(g);
+    g->plan.round = ++g->round;
+    g->plan.asked_ms = group_now(g);
+    for (int i = 0; i < g->n_peers; i++)
+        io_send_empty(g, &g->peers[i], false);
+}
+
+static bool answered(const struct group *g, const struct group_peer *peer)
+{
+    return peer->ack_round >= g->plan.round &&
+           !raft_host_is_down(g->host, peer->node);
+}
+
+/* All that live have answered. */
+static bool all_answered(const struct group *g)
+{
+    if (group_now(g) - g->plan.asked_ms >= ANSWER_MS)
+        return true;
+    for (int i = 0; i < g->n_peers; i++)
+        if (!answered(g, &g->peers[i]) &&
+            !raft_host_is_down(g->host, g->peers[i].node))
+            return false;
+    return true;
+}
+
+static struct step_member seen(const struct group *g,
+                               const struct group_member *m)
+{
+    const struct group_peer *peer =
+        group_peer((struct group *)(uintptr_t)g, m->id);
+    struct step_member s = {.m = *m};
+
+    if (peer == NULL) {
+        s.lives = s.ready = s.knows = true; /* the leader itself */
+        return s;
+    }
+    s.lives = answered(g, peer);
+    s.ready = !peer->behind && in_sync_is(g, peer) &&
+              entry_table_bytes(&g->table, peer->match, group_last(g)) <=
+                  LIMIT_RAFT_APPEND_BYTES;
+    s.knows = peer->match >= g->members.index;
+    return s;
+}
+
+static void take(struct group *g, const struct step *step,
+                 const struct step_member *members)
+{
+    struct group_member after[GROUP_MEMBERS_MAX];
+    const struct members_plan *p = &g->plan;
+    int n = step_members(step, members, g->members.n, p->list, p->n, after);
+
+    if (group_log_members(g, after, n) != ERR_OK)
+        UNREACHABLE("it was asked before the step");
+}
+
+/* The limit holds back files only: a log that is all in memory would get
+ * through. */
+static bool is_paused(const struct group *g)
+{
+    return g->host->paused &&
+           !partition_id_equal(&g->creation.id, &GROUP_METADATA);
+}
+
+static struct step decide(const struct group *g,
+                          struct step_member members[GROUP_MEMBERS_MAX])
+{
+    for (int i = 0; i < g->members.n; i++)
+        members[i] = seen(g, &g->members.list[i]);
+    struct step step = next_step(members, g->members.n, g->creation.self,
+                                 g->plan.list, g->plan.n, g->plan.n_voters);
+
+    if (step.kind == STEP_ADD && is_paused(g))
+        return (struct step){STEP_WAIT, step.who, GROUP_WAIT_PAUSE};
+    return step;
+}
+
+static uint64_t pause_ms(const struct group *g)
+{
+    uint64_t ms = (group_now(g) - g->plan.since_ms) / 4;
+
+    return ms < AGAIN_MS ? AGAIN_MS : ms < AGAIN_MS_MAX ? ms : AGAIN_MS_MAX;
+}
+
+static void act(struct group *g)
+{
+    struct members_plan *p = &g->plan;
+    struct step_member members[GROUP_MEMBERS_MAX];
+    struct step step = decide(g, members);
+
+    p->now = (struct group_change){.wait = step.why, .who = step.who};
+    if (step.kind != STEP_WAIT || p->since_ms == 0)
+        p->since_ms = group_now(g);
+    switch (step.kind) {
+        case STEP_NONE:
+            p->reached = g->members.index;
+            break;
+        case STEP_WAIT:
+            p->again_ms = group_now(g) + pause_ms(g);
+            break;
+        case STEP_HAND_OVER:
+            if (group_transfer(g, group_node_of(g, step.who)) != ERR_OK)
+                p->now.wait = GROUP_WAIT_SUCCESSOR;
+            break;
+        case STEP_ADD:
+        case STEP_PROMOTE:
+        case STEP_DEMOTE:
+        case STEP_REMOVE:
+        case STEP_ORDER:
+            take(g, &step, members);
+    }
+}
+
+/* The member whose log was waited for has everything now. */
+static bool wait_is_over(const struct group *g)
+{
+    if (g->plan.now.wait != GROUP_WAIT_LOG)
+        return false;
+    int rank = members_rank(g, g->plan.now.who);
+    if (rank == g->members.n)
+        return false;
+    struct step_member s = seen(g, &g->members.list[rank]);
+    return s.ready && s.knows;
+}
+
+void group_change_step(struct group *g)
+{
+    struct members_plan *p = &g->plan;
+    enum group_wait wait;
+
+    if (!group_is_changing(g) || g->raft.state != RAFT_LEADER ||
+        g->handover.to != 0)
+        return;
+    if (group_now(g) < p->again_ms && !wait_is_over(g))
+        return;
+    p->again_ms = 0;
+    wait =
+        g->host->level_saved < LEVEL_MEMBERS ? GROUP_WAIT_LEVEL : may_change(g);
+    if (wait != GROUP_WAIT_NONE) {
+        p->now = (struct group_change){.wait = wait};
+        return;
+    }
+    if (p->round == 0)
+        ask_all(g);
+    if (!all_answered(g))
+        return;
+    act(g);
+    p->round = 0;
+}

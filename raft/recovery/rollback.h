@@ -1,0 +1,37 @@
+/* Replicas of a data directory that was rolled back
+ * (broker/peers/peer_history.h). Unlike a corrupt replica (proof.h), such a
+ * replica has also forgotten terms and votes. Guard G15 keeps it out of its
+ * Raft group until it has polled the other voters for their terms and log ends.
+ *
+ * A poll is conclusive when every other voter has answered. It also is when a
+ * leader has, no answer has a higher term, and the voters that have not
+ * answered, this one included, are no majority: they could have deposed that
+ * leader without its knowledge. The replica then takes the highest term and
+ * gives no vote in it. It follows a leader, but votes only for a candidate
+ * whose log reaches as far as the longest that was reported, and does not
+ * campaign until its own log does.
+ *
+ * Every entry that was committed with this replica's help is on another voter,
+ * so such a candidate has it. And when several directories were restored from
+ * backups of different ages, the newest still wins an election. */
+#ifndef RAFT_RECOVERY_ROLLBACK_H
+#define RAFT_RECOVERY_ROLLBACK_H
+
+#include "raft/group/group_impl.h"
+
+/* Does nothing to a replica that is its Raft group's only voter. */
+void rollback_mark(struct group *group);
+/* The replica is trusted again, or is being freed. */
+void rollback_clear(struct group *group);
+/* The Raft group is closing: no callback may follow. */
+void rollback_cancel(struct group *group);
+/* Polls when that is due; called at every tick. */
+void rollback_tick(struct group *group);
+/* Clears the mark when the durable log reaches far enough. */
+void rollback_check(struct group *group);
+/* Whether a message may reach the core. */
+bool rollback_admits(struct group *group, const struct message *message);
+/* Answers another replica's poll. */
+void rollback_serve(struct group *group, struct rpc_request *request);
+
+#endif

@@ -1,0 +1,352 @@
+/* Tokens of who logs in by OAUTHBEARER: their signatures, what they must say,
+ * and the message that brings them. */
+#include <check.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "auth/oauth/jwt.h"
+#include "auth/oauth/oauthbearer.h"
+#include "tests/unit/support/jwt_maker.h"
+
+#define NOW_S INT64_C(1800000000)
+
+static const char *const algorithms[] = {"RS256", "RS384", "RS512", "PS256",
+                                         "PS384", "PS512", "ES256", "ES384",
+                                         "ES512", "EdDSA"};
+#define N_ALGORITHMS (int)(sizeof algorithms / sizeof *algorithms)
+
+static char user_claim[] = "sub", scope_claim[] = "scope";
+static struct jwt_rules rules;
+static struct jwt_key key; /* ES256, "one" */
+static struct jws_keys *published;
+
+static struct jws_keys *publish(const struct jwt_key *keys, int n)
+{
+    struct buffer b = {0};
+    char why[100] = "";
+    jwt_put_keys(&b, keys, n);
+    struct jws_keys *read =
+        jws_keys_read((const char *)b.data, b.size, why, sizeof why);
+    ck_assert_msg(read != NULL, "%s", why);
+    buffer_free(&b);
+    return read;
+}
+
+static void setup(void)
+{
+    rules = (struct jwt_rules){
+        .user_claim = user_claim, .scope_claim = scope_claim, .skew_ms = 30000};
+    key = jwt_key_new("ES256", "one");
+    published = publish(&key, 1);
+}
+
+static void teardown(void)
+{
+    jwt_key_free(&key);
+    jws_keys_free(published);
+}
+
+static struct jwt token;
+static bool missed;
+
+/* NULL: believed. */
+static const char *check(const struct jws_keys *keys, const char *text,
+                         size_t size)
+{
+    const char *why;
+    char *exact = mem_alloc(size + 1);
+    memcpy(exact, text, size);
+    bool right = jwt_check(&rules, keys, exact, size, NOW_S * 1000, &token,
+                           &why, &missed);
+    mem_free(exact);
+    ck_assert(right == (why == NULL));
+    return why;
+}
+
+/* A phrase, or "": it is believed. */
+static const char *says(const char *header, const char *claims)
+{
+    struct buffer b = {0};
+    jwt_put_token(&b, &key, header, claims);
+    const char *why = check(published, (const char *)b.data, b.size);
+    buffer_free(&b);
+    return why == NULL ? "" : why;
+}
+
+#define TIMES "\"iat\":1799999990,\"exp\":1800000600"
+#define GOOD "{\"sub\":\"alice\"," TIMES "}"
+
+START_TEST(test_algorithms)
+{
+    struct jwt_key keys[N_ALGORITHMS];
+    char ids[N_ALGORITHMS][8];
+    for (int i = 0; i < N_ALGORITHMS; i++) {
+        snprintf(ids[i], sizeof ids[i], "k%d", i);
+        keys[i] = jwt_key_new(algorithms[i], ids[i]);
+    }
+    struct jws_keys *all = publish(keys, N_ALGORITHMS);
+    ck_assert_int_eq(jws_keys_count(all), N_ALGORITHMS);
+    for (int i = 0; i < N_ALGORITHMS; i++) {
+        struct buffer b = {0};
+        jwt_put_token(&b, &keys[i], NULL, GOOD);
+        const char *why = check(all, (const char *)b.data, b.size);
+        ck_assert_msg(why == NULL, "%s: %s", algorithms[i], why);
+        ck_assert_str_eq(token.user, "alice");
+        ck_assert_int_eq(token.expires_ms, INT64_C(1800000600000));
+        /* any letter changed, somewhere in the signature or what it is of */
+        for (size_t at = 0; at < b.size; at += 1 + b.size / 41) {
+            uint8_t before = b.data[at];
+            b.data[at] = before == 'A' ? 'B' : 'A';
+            why = check(all, (const char *)b.data, b.size);
+            ck_assert_msg(why != NULL, "%s: changed at %zu", algorithms[i], at);
+            b.data[at] = before;
+        }
+        buffer_free(&b);
+    }
+    jws_keys_free(all);
+    for (int i = 0; i < N_ALGORITHMS; i++) {
+        jwt_key_free(&keys[i]);
+    }
+}
+END_TEST
+
+/* Who has no private key cannot make one believe otherwise. */
+START_TEST(test_headers)
+{
+    ck_assert_str_eq(says(NULL, GOOD), "");
+    ck_assert_str_eq(says("{\"alg\":\"ES256\"}", GOOD), "");
+    ck_assert_str_eq(says("{\"alg\":\"none\"}", GOOD),
+                     "its algorithm is none that is believed");
+    ck_assert_str_eq(says("{\"alg\":\"HS256\",\"kid\":\"one\"}", GOOD),
+                     "its algorithm is none that is believed");
+    ck_assert(!missed);
+    ck_assert_str_eq(says("{\"alg\":\"ES256\",\"kid\":\"two\"}", GOOD),
+                     "it is signed by a key that nobody published");
+    ck_assert(missed);
+    ck_assert_str_eq(says("{\"alg\":\"RS256\",\"kid\":\"one\"}", GOOD),
+                     "it is signed by a key that nobody published");
+    ck_assert_str_eq(says("{\"alg\":\"ES256\",\"crit\":[\"b64\"]}", GOOD),
+                     "its header is not one that is known here");
+    ck_assert_str_eq(says("{}", GOOD),
+                     "its header is not one that is known here");
+    ck_assert_str_eq(says("[]", GOOD), "it is no signed token");
+}
+END_TEST
+
+START_TEST(test_claims)
+{
+    static const struct {
+        const char *claims, *why; /* part of it; "": believed */
+    } cases[] = {
+        {"{\"sub\":\"alice\",\"iat\":1.5,\"exp\":1799999970.5}", ""},
+        {"{\"sub\":\"alice\",\"iat\":1,\"exp\":1799999970}", "expired"},
+        {"{\"sub\":\"alice\",\"iat\":1}", "(exp)"},
+        {"{\"sub\":\"alice\",\"exp\":1800000600}", "(iat)"},
+        {"{\"sub\":\"alice\",\"iat\":1,\"exp\":\"1800000600\"}", "(exp)"},
+        {"{\"sub\":\"alice\",\"iat\":1,\"exp\":1e300}", "(exp)"},
+        {"{\"sub\":\"alice\",\"iat\":1,\"exp\":-1}", "(exp)"},
+        {"{\"sub\":\"alice\",\"iat\":1800000700,\"exp\":1800000600}", "before"},
+        {"{\"sub\":\"alice\",\"nbf\":1800000030," TIMES "}", ""},
+        {"{\"sub\":\"alice\",\"nbf\":1800000031," TIMES "}", "(nbf)"},
+        {"{\"sub\":\"alice\",\"nbf\":\"x\"," TIMES "}", "(nbf)"},
+        {"{" TIMES "}", "who it is of"},
+        {"{\"sub\":\"\"," TIMES "}", "who it is of"},
+        {"{\"sub\":\" \"," TIMES "}", "who it is of"},
+        {"{\"sub\":7," TIMES "}", "who it is of"},
+        {"{\"sub\":\"a\\u0000b\"," TIMES "}", "it says nothing"},
+        {"{\"sub\":\"a\",\"sub\":\"b\"," TIMES "}", "it says nothing"},
+        {"{\"sub\":\"a\",\"scope\":\"x y\"," TIMES "}", ""},
+        {"{\"sub\":\"a\",\"scope\":[\"x\"]," TIMES "}", ""},
+        {"{\"sub\":\"a\",\"scope\":7," TIMES "}", "its scope"},
+        {"\"alice\"", "it says nothing"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const char *why = says(NULL, cases[i].claims);
+        ck_assert_msg(cases[i].why[0] == '\0'
+                          ? why[0] == '\0'
+                          : strstr(why, cases[i].why) != NULL,
+                      "%s: %s", cases[i].claims, why);
+    }
+}
+END_TEST
+
+START_TEST(test_expected)
+{
+    char audiences[] = "kafka, other", issuer[] = "https://id.example";
+    char name[] = "preferred_username";
+    rules.audiences = audiences;
+    ck_assert_str_eq(says(NULL, "{\"sub\":\"a\",\"aud\":\"kafka\"," TIMES "}"),
+                     "");
+    ck_assert_str_eq(
+        says(NULL, "{\"sub\":\"a\",\"aud\":[\"x\",\"other\"]," TIMES "}"), "");
+    ck_assert_ptr_nonnull(
+        strstr(says(NULL, "{\"sub\":\"a\",\"aud\":\"kafk\"," TIMES "}"),
+               "expected.audience"));
+    ck_assert_ptr_nonnull(strstr(says(NULL, GOOD), "expected.audience"));
+    rules.audiences = NULL;
+    ck_assert_str_eq(says(NULL, GOOD), "");
+    ck_assert_ptr_nonnull(
+        strstr(says(NULL, "{\"sub\":\"a\",\"aud\":\"shop\"," TIMES "}"),
+               "expected.audience"));
+    rules.issuer = issuer;
+    ck_assert_str_eq(
+        says(NULL, "{\"sub\":\"a\",\"iss\":\"https://id.example\"," TIMES "}"),
+        "");
+    ck_assert_ptr_nonnull(
+        strstr(says(NULL, "{\"sub\":\"a\",\"iss\":\"eve\"," TIMES "}"),
+               "expected.issuer"));
+    ck_assert_ptr_nonnull(strstr(says(NULL, GOOD), "expected.issuer"));
+    rules.issuer = NULL;
+    rules.user_claim = name;
+    ck_assert_str_eq(says(NULL, "{\"preferred_username\":\"bob\"," TIMES "}"),
+                     "");
+    ck_assert_str_eq(token.user, "bob");
+}
+END_TEST
+
+/* Where there are no keys yet, and bytes that are no token. */
+START_TEST(test_no_tokens)
+{
+    static const char *const texts[] = {"",    ".",    "..",     "...",
+                                        "a.b", "a.b.", "{}.{}.", "e30.e30.e30"};
+    struct buffer b = {0};
+    jwt_put_token(&b, &key, NULL, GOOD);
+    ck_assert_ptr_nonnull(check(NULL, (const char *)b.data, b.size));
+    ck_assert(missed);
+    for (size_t n = 0; n < b.size; n++) {
+        ck_assert_ptr_nonnull(check(published, (const char *)b.data, n));
+    }
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        ck_assert_ptr_nonnull(check(published, texts[i], strlen(texts[i])));
+    }
+    buffer_free(&b);
+}
+END_TEST
+
+static const char *unread(const char *json)
+{
+    static char why[100];
+    why[0] = '\0';
+    struct jws_keys *keys = jws_keys_read(json, strlen(json), why, sizeof why);
+    jws_keys_free(keys);
+    return keys == NULL ? why : NULL;
+}
+
+START_TEST(test_keys__that_are_none)
+{
+    ck_assert_str_eq(unread("nonsense"), "it is no JSON");
+    ck_assert_str_eq(unread("{}"), "it is no set of keys (JWKS)");
+    ck_assert_str_eq(unread("{\"keys\":[]}"),
+                     "it has no key that signs tokens");
+    /* known to who makes tokens and who checks them alike */
+    ck_assert_str_eq(unread("{\"keys\":[{\"kty\":\"oct\",\"k\":\"YWJj\"}]}"),
+                     "it has no key that signs tokens");
+    /* no point of the curve; a modulus of 8 bits */
+    ck_assert_str_eq(
+        unread("{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\","
+               "\"x\":\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\","
+               "\"y\":\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"}"
+               "]}"),
+        "it has no key that signs tokens");
+    ck_assert_str_eq(
+        unread("{\"keys\":[{\"kty\":\"RSA\",\"n\":\"_w\",\"e\":\"AQAB\"}]}"),
+        "it has no key that signs tokens");
+    struct buffer b = {0};
+    jwt_put_key(&b, &key);
+    char *text = strstr((char *)b.data, "\"sig\"");
+    memcpy(text, "\"enc\"", 5);
+    char whole[1000];
+    snprintf(whole, sizeof whole, "{\"keys\":[%s]}", (const char *)b.data);
+    ck_assert_str_eq(unread(whole), "it has no key that signs tokens");
+    buffer_free(&b);
+}
+END_TEST
+
+/* ---- the message --------------------------------------------------------- */
+static struct oauthbearer shown;
+
+static bool reads(const char *message)
+{
+    return oauthbearer_read(message, strlen(message), &shown);
+}
+
+START_TEST(test_message)
+{
+    ck_assert(
+        reads("n,,\x01"
+              "auth=Bearer a.b-c_D\x01\x01"));
+    ck_assert_int_eq((int)shown.n_token, 7);
+    ck_assert_int_eq(memcmp(shown.token, "a.b-c_D", 7), 0);
+    ck_assert(oauthbearer_is_user(&shown, "anybody"));
+    ck_assert(
+        reads("n,a=al=2Cice=3D,\x01"
+              "x=1 2\x01"
+              "auth=bearer  t\x01\x01"));
+    ck_assert(oauthbearer_is_user(&shown, "al,ice="));
+    ck_assert(!oauthbearer_is_user(&shown, "al,ice"));
+    ck_assert(!oauthbearer_is_user(&shown, "al,ice=="));
+    ck_assert(!oauthbearer_is_user(&shown, ""));
+    static const char *const wrong[] = {
+        "",
+        "n",
+        "n,,",
+        "n,,\x01",
+        "n,,\x01\x01",
+        "n,,\x01"
+        "auth=Bearer t\x01",
+        "n,,\x01"
+        "auth=Bearer t",
+        "n,,\x01"
+        "auth=Bearer t\x01\x01\x01",
+        "n,,\x01"
+        "auth=Bearer \x01\x01",
+        "n,,\x01"
+        "auth=Basic t\x01\x01",
+        "n,,\x01"
+        "auth=Bearer t!\x01\x01",
+        "n,,\x01"
+        "auth=Bearer t\x01"
+        "auth=Bearer u\x01\x01",
+        "n,,\x01"
+        "=x\x01"
+        "auth=Bearer t\x01\x01",
+        "n,,\x01"
+        "a1=x\x01"
+        "auth=Bearer t\x01\x01",
+        "n,,\x01"
+        "a=\x01"
+        "auth=Bearer t\x01\x01",
+        "p=x,,\x01"
+        "auth=Bearer t\x01\x01",
+        "n,a=,\x01"
+        "auth=Bearer t\x01\x01",
+        "n,x,\x01"
+        "auth=Bearer t\x01\x01",
+    };
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        ck_assert_msg(!reads(wrong[i]), "%zu: %s", i, wrong[i]);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("jwt");
+    TCase *t = tcase_create("jwt");
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_set_timeout(t, 60);
+    tcase_add_test(t, test_algorithms);
+    tcase_add_test(t, test_headers);
+    tcase_add_test(t, test_claims);
+    tcase_add_test(t, test_expected);
+    tcase_add_test(t, test_no_tokens);
+    tcase_add_test(t, test_keys__that_are_none);
+    tcase_add_test(t, test_message);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_ENV);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed != 0;
+}

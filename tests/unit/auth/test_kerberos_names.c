@@ -1,0 +1,108 @@
+/* Names of Kerberos become users as by Kafka's rules: what is expected here is
+ * what the KerberosShortNamer of Kafka 4.3.1 says. */
+#include <check.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "auth/principal/kerberos_names.h"
+
+START_TEST(test_rules__names)
+{
+    static const struct {
+        const char *rules, *principal, *user; /* NULL: nobody */
+    } cases[] = {
+        {"DEFAULT", "alice@EXAMPLE.COM", "alice"},
+        {"DEFAULT", "kafka/host1@EXAMPLE.COM", "kafka"},
+        {"DEFAULT", "alice@OTHER.COM", NULL},
+        {"RULE:[1:$1@$0](.*@OTHER.COM)s/@.*//,DEFAULT", "alice@OTHER.COM",
+         "alice"},
+        {"RULE:[1:$1@$0](.*@OTHER.COM)s/@.*//,DEFAULT", "bob@EXAMPLE.COM",
+         "bob"},
+        {"RULE:[2:$1-$2]", "kafka/host1@EXAMPLE.COM", "kafka-host1"},
+        {"RULE:[2:$1-$2]", "alice@EXAMPLE.COM", NULL},
+        {"RULE:[1:$1]/U", "alice@EXAMPLE.COM", "ALICE"},
+        {"RULE:[1:$1]L", "AlIce@EXAMPLE.COM", "alice"},
+        {"RULE:[1:$1]s/a/o/", "alabama@EXAMPLE.COM", "olabama"},
+        {"RULE:[1:$1]s/a/o/g", "alabama@EXAMPLE.COM", "olobomo"},
+        {"RULE:[1:$1]s/a/o/g/U", "alabama@EXAMPLE.COM", "OLOBOMO"},
+        {"RULE:[1:$1]s/(.)(.*)/$2$1/", "alice@EXAMPLE.COM", "licea"},
+        {"RULE:[1:$1](al.*)s/al//", "alice@EXAMPLE.COM", "ice"},
+        {"RULE:[1:$1](al)", "alice@EXAMPLE.COM", NULL},
+        {"RULE:[1:$1@$0],DEFAULT", "alice@EXAMPLE.COM", NULL},
+        {"RULE:[1:$1@$0](x.*),DEFAULT", "alice@EXAMPLE.COM", "alice"},
+        {"RULE:[3:$1],DEFAULT", "a/b/c@EXAMPLE.COM", NULL},
+        {"DEFAULT", "a/b@c@EXAMPLE.COM", NULL},
+        {"RULE:[2:$1;$2](^.*;admin$)s/;admin$//", "alice/admin@EXAMPLE.COM",
+         "alice"},
+        {" RULE:[2:$1] , DEFAULT ", "alice/admin@OTHER", "alice"},
+        {"RULE:[1:x$1y$0]s/y.*//", "alice@EXAMPLE.COM", "xalice"},
+        {"RULE:[1:me]", "alice@EXAMPLE.COM", "me"},
+        {"RULE:[1:$1]s/x*/-/g", "axb@EXAMPLE.COM", "-a--b-"},
+        /* takes for ever: nobody, whatever comes behind it */
+        {"RULE:[1:$1]s/(a+)+c/x/,DEFAULT",
+         "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaabc@EXAMPLE.COM", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char why[512] = "";
+        struct kerberos_names *r =
+            kerberos_names_new(cases[i].rules, why, sizeof why);
+        ck_assert_msg(r != NULL, "%s: %s", cases[i].rules, why);
+        char *user = kerberos_names_user(r, cases[i].principal, "EXAMPLE.COM");
+        ck_assert_msg((user == NULL) == (cases[i].user == NULL) &&
+                          (user == NULL || strcmp(user, cases[i].user) == 0),
+                      "%s: %s: %s", cases[i].rules, cases[i].principal,
+                      user == NULL ? "nobody" : user);
+        mem_free(user);
+        kerberos_names_free(r);
+    }
+}
+END_TEST
+
+START_TEST(test_rules__invalid)
+{
+    static const struct {
+        const char *rules, *why;
+    } cases[] = {
+        {"", "no rule"},
+        {" , ", "no rule"},
+        {"DEFAULTS", "neither RULE"},
+        {"RULE:1:$1", "neither RULE"},
+        {"RULE:[:$1]", "does not begin like"},
+        {"RULE:[1:$1", "does not begin like"},
+        {"RULE:[1:$2]", "asks for a part"},
+        {"RULE:[1:$]", "asks for a part"},
+        {"RULE:[1:$99999999999999999999]", "asks for a part"},
+        {"RULE:[1:$1](.*", "ends too early"},
+        {"RULE:[1:$1]([a)", "character"},
+        {"RULE:[1:$1]s/a", "ends too early"},
+        {"RULE:[1:$1]s/a/b", "ends too early"},
+        {"RULE:[1:$1]s/a/$1/", "names a group"},
+        {"RULE:[1:$1]s/a/\\/", "names a group"},
+        {"RULE:[1:$1]s/a/b/gg", "more stands behind"},
+        {"RULE:[1:$1]/LU", "more stands behind"},
+        {"DEFAULT,RULE:[1:$1]x", "more stands behind"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char why[512] = "";
+        struct kerberos_names *r =
+            kerberos_names_new(cases[i].rules, why, sizeof why);
+        ck_assert_msg(r == NULL && strstr(why, cases[i].why) != NULL, "%s: %s",
+                      cases[i].rules, why);
+        kerberos_names_free(r);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    TCase *t = tcase_create("names");
+    tcase_add_test(t, test_rules__names);
+    tcase_add_test(t, test_rules__invalid);
+    Suite *s = suite_create("kerberos_names");
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? 0 : 1;
+}

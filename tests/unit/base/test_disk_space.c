@@ -1,0 +1,211 @@
+/* What is kept of a disk, on the simulated one. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/env/disk_space.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "tests/sim/sim_env.h"
+
+#define MIB ((uint64_t)1 << 20)
+#define DISK (320 * MIB) /* 10 MiB of it are no client's, 10 are held */
+#define PART (DISK / LIMIT_DISK_PART)
+
+static struct sim *sim;
+static struct sim_node *node;
+static struct disk_space *space;
+static struct env_file *file;
+
+static void boot(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert_int_eq(env_dir_make(env, "/data"), ERR_OK);
+    space = disk_space_new(env, "/data", 2);
+}
+
+static void do_fill(struct env *env, void *arg)
+{
+    const uint64_t *bytes = arg;
+    if (file == NULL) {
+        ck_assert_int_eq(env_file_open(env, "/other",
+                                       ENV_FILE_WRITE | ENV_FILE_CREATE, &file),
+                         ERR_OK);
+    }
+    ck_assert_int_eq(env_file_truncate(file, *bytes), ERR_OK);
+}
+
+/* Others have so much of the disk. */
+static void fill(uint64_t bytes)
+{
+    sim_node_call(node, 0, do_fill, &bytes);
+    sim_run_for(sim, 1500 * SIM_MS);
+}
+
+static void setup(void)
+{
+    sim = sim_new(1);
+    file = NULL;
+    node = sim_node_add(sim, "a", 1);
+    sim_disk_capacity(node, DISK);
+    sim_node_start(node, boot, NULL);
+    sim_run_for(sim, 2 * SIM_S);
+}
+
+static void teardown(void)
+{
+    sim_free(sim);
+}
+
+START_TEST(test_disk_space__what_is_taken_needs_room)
+{
+    ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+    fill(DISK - 2 * PART - 5 * MIB);
+    ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+    disk_space_take(space, 1, 4 * MIB);
+    ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+    disk_space_take(space, 1, 1 * MIB); /* at once, without a look */
+    ck_assert_int_eq(disk_space_level(space), DISK_LOW);
+    disk_space_take(space, 0, PART / 2);
+    ck_assert_int_eq(disk_space_level(space), DISK_FULL);
+    sim_run_for(sim, SIM_S); /* it is owed still */
+    ck_assert_int_eq(disk_space_level(space), DISK_FULL);
+    disk_space_owed(space, 0, 0);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(disk_space_level(space), DISK_LOW);
+    disk_space_owed(space, 1, 0);
+    sim_run_for(sim, SIM_S); /* not for a little that comes and goes */
+    ck_assert_int_eq(disk_space_level(space), DISK_LOW);
+    fill(DISK - 4 * PART - MIB);
+    ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+}
+END_TEST
+
+static unsigned long long needed; /* as the log told */
+
+static void hear(void *arg, enum log_level level, const char *component,
+                 const char *message)
+{
+    (void)arg;
+    (void)level;
+    (void)component;
+    const char *at = strstr(message, "bytes_needed=");
+    needed = at != NULL ? strtoull(at + 13, NULL, 10) : needed;
+}
+
+/* Who makes as much room as was asked for has done enough, and not before. */
+START_TEST(test_disk_space__says_how_much_room_it_needs)
+{
+    log_set_sink(hear, NULL);
+    fill(DISK - PART);
+    ck_assert_int_ne(disk_space_level(space), DISK_ROOM);
+    ck_assert_uint_gt(needed, 0);
+    fill(DISK - PART - needed + MIB / 2);
+    ck_assert_int_ne(disk_space_level(space), DISK_ROOM);
+    fill(DISK - PART - needed - MIB / 2);
+    ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+}
+END_TEST
+
+START_TEST(test_disk_space__others_do_not_get_what_is_held)
+{
+    fill(DISK - PART); /* all that was left */
+    ck_assert_int_eq(disk_space_level(space), DISK_FULL);
+    ck_assert_uint_eq(disk_space_spare(space, true), 0);
+    disk_space_ran_out(space);
+    sim_run_for(sim, 200 * SIM_MS);
+    ck_assert_int_eq(disk_space_level(space), DISK_LOW);
+    uint64_t spare = disk_space_spare(space, true);
+    ck_assert_uint_gt(spare, PART / 2); /* given back */
+    ck_assert_uint_lt(spare, PART);
+    ck_assert_uint_eq(disk_space_spare(space, false), 0);
+    ck_assert(disk_space_fits(space, MIB));
+    ck_assert(!disk_space_fits(space, 2 * MIB));
+    /* a start on a full disk has it too */
+    sim_node_crash(node, SIM_KILL);
+    file = NULL;
+    sim_node_start(node, boot, NULL);
+    sim_run_for(sim, SIM_MS);
+    ck_assert_int_eq(disk_space_level(space), DISK_LOW);
+    ck_assert_uint_eq(disk_space_spare(space, true), spare);
+    fill(0); /* there is room, and so much is held again */
+    ck_assert_int_eq(disk_space_level(space), DISK_ROOM);
+    fill(DISK - PART);
+    ck_assert_uint_eq(disk_space_spare(space, true), 0);
+}
+END_TEST
+
+static void do_write(struct env *env, void *arg)
+{
+    struct env_file *some;
+    ck_assert_int_eq(env_file_open(env, "/data/some",
+                                   ENV_FILE_WRITE | ENV_FILE_CREATE, &some),
+                     ERR_OK);
+    *(enum err *)arg = env_file_truncate(some, 65536);
+    env_file_close(some);
+}
+
+/* What comes of writing a few blocks. */
+static enum err write_some(void)
+{
+    enum err e = ERR_OK;
+    sim_node_call(node, 0, do_write, &e);
+    return e;
+}
+
+START_TEST(test_disk_space__some_blocks_are_for_a_start)
+{
+    fill(DISK - PART);
+    disk_space_ran_out(space);
+    sim_run_for(sim, 200 * SIM_MS);
+    fill(DISK - PART / 16); /* what was given back is taken by others, too */
+    disk_space_ran_out(space);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(write_some(), ERR_NOSPACE);
+    sim_node_crash(node, SIM_KILL);
+    file = NULL;
+    sim_node_start(node, boot, NULL);
+    sim_run_for(sim, SIM_MS);
+    ck_assert_int_eq(write_some(), ERR_OK);
+}
+END_TEST
+
+START_TEST(test_disk_space__logs_leave_most_to_others)
+{
+    uint64_t share = DISK / LIMIT_DISK_LOGS_PART / 2;
+    ck_assert(disk_space_for_log(space, share / 2, share / 2));
+    ck_assert(!disk_space_for_log(space, share / 2, share / 2 + 1));
+    fill(DISK - 2 * PART - share);
+    ck_assert(!disk_space_for_log(space, 0, share));
+    ck_assert(disk_space_for_log(space, 0, share / 2));
+}
+END_TEST
+
+START_TEST(test_disk_space__none_is_without_end)
+{
+    disk_space_take(NULL, 0, UINT64_MAX);
+    ck_assert_int_eq(disk_space_level(NULL), DISK_ROOM);
+    ck_assert(disk_space_fits(NULL, UINT64_MAX));
+    ck_assert(disk_space_for_log(NULL, 0, UINT64_MAX));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("disk_space");
+    TCase *tc = tcase_create("disk_space");
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_test(tc, test_disk_space__what_is_taken_needs_room);
+    tcase_add_test(tc, test_disk_space__says_how_much_room_it_needs);
+    tcase_add_test(tc, test_disk_space__others_do_not_get_what_is_held);
+    tcase_add_test(tc, test_disk_space__some_blocks_are_for_a_start);
+    tcase_add_test(tc, test_disk_space__logs_leave_most_to_others);
+    tcase_add_test(tc, test_disk_space__none_is_without_end);
+    suite_add_tcase(s, tc);
+    SRunner *sr = srunner_create(s);
+    srunner_run_all(sr, CK_NORMAL);
+    int failed = srunner_ntests_failed(sr);
+    srunner_free(sr);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,138 @@
+/* Three brokers come back after kill -9, all of them or one: how soon their
+ * partitions are led, and that nobody loses a leadership by it. */
+#include <check.h>
+#include <stdio.h>
+
+#include "broker/shard/shard.h"
+#include "raft/host/stats.h"
+#include "tests/unit/support/unit_broker.h"
+
+#define BROKERS 3
+#define PARTITIONS 150
+/* From the start of all of them, in a world where only waiting takes time. */
+#define SOON (500 * SIM_MS)
+
+static struct sim *sim;
+static struct unit_broker units[BROKERS];
+static char properties[BROKERS][256];
+
+static bool all_ready(void *arg)
+{
+    bool ready = true;
+    (void)arg;
+    for (int i = 0; i < BROKERS; i++) {
+        ready = ready && units[i].ready;
+    }
+    return ready;
+}
+
+/* Partitions whose leader serves. */
+static int n_led(void)
+{
+    int n = 0;
+    for (int i = 0; i < BROKERS; i++) {
+        const struct broker_shard *s =
+            units[i].ready ? broker_shard(units[i].broker, 0) : NULL;
+        const struct shard_partition *sp = s == NULL ? NULL : s->partitions;
+        for (; sp != NULL; sp = sp->hh.next) {
+            struct group_role role = partition_role(sp->partition);
+            n += role.is_leader && role.ready;
+        }
+    }
+    return n;
+}
+
+static bool all_led(void *arg)
+{
+    (void)arg;
+    return n_led() >= PARTITIONS;
+}
+
+static void begin(uint64_t seed)
+{
+    sim = sim_new(seed);
+    for (int i = 0; i < BROKERS; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(properties[i], sizeof properties[i],
+                 "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+                 "peer.listener=b%d:9093\nlog.dirs=/data\nshards=1\n"
+                 "seeds=b0:9093,b1:9093,b2:9093\n",
+                 i + 1, i, i);
+        units[i] = (struct unit_broker){.properties = properties[i]};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    unit_broker_create(sim, &units[0], "t", PARTITIONS);
+    ck_assert(sim_run_while_not(sim, all_led, NULL, 20 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S);
+}
+
+static void kill_one(struct unit_broker *b)
+{
+    sim_node_crash(b->node, SIM_KILL);
+    b->ready = false;
+}
+
+START_TEST(test_broker_start__all_come_back)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        begin(seed);
+        for (int i = 0; i < BROKERS; i++) {
+            kill_one(&units[i]);
+        }
+        for (int i = 0; i < BROKERS; i++) {
+            sim_node_start(units[i].node, unit_broker_boot, &units[i]);
+        }
+        uint64_t begun = sim_now_ns(sim);
+        ck_assert(sim_run_while_not(sim, all_led, NULL, 30 * SIM_S));
+        ck_assert_uint_le(sim_now_ns(sim) - begun, SOON);
+        sim_free(sim);
+    }
+}
+END_TEST
+
+/* Leaderships won and terms entered by the brokers that stayed. */
+static uint64_t n_changes(void)
+{
+    struct raft_numbers sum = {0};
+    for (int i = 1; i < BROKERS; i++) {
+        raft_host_numbers(broker_shard(units[i].broker, 0)->host, &sum);
+    }
+    return sum.elections + sum.terms;
+}
+
+/* It asks whether somebody leads, and takes nothing from who does. (Later it
+ * gets back what is its own.) */
+START_TEST(test_broker_start__one_comes_back)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        begin(seed);
+        kill_one(&units[0]);
+        sim_run_for(sim, 10 * SIM_S);
+        ck_assert_int_eq(n_led(), PARTITIONS);
+        uint64_t before = n_changes();
+        sim_node_start(units[0].node, unit_broker_boot, &units[0]);
+        sim_run_for(sim, 2 * SIM_S);
+        ck_assert(units[0].ready);
+        ck_assert_uint_eq(n_changes(), before);
+        ck_assert_int_eq(n_led(), PARTITIONS);
+        sim_free(sim);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("broker_start");
+    TCase *c = tcase_create("broker_start");
+    tcase_set_timeout(c, 300);
+    tcase_add_test(c, test_broker_start__all_come_back);
+    tcase_add_test(c, test_broker_start__one_comes_back);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,798 @@
+/* Brokers with two directories on disks of their own: replicas are spread over
+ * them and found again; a disk that fails or is not mounted costs what it has,
+ * and not the broker. */
+#include <check.h>
+#include <stdio.h>
+
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "broker/broker_impl.h"
+#include "broker/disk/relocations.h"
+#include "metadata/placement/drain.h"
+#include "raft/group/group_impl.h"
+#include "tests/unit/support/unit_broker.h"
+
+#define BROKERS 3
+/* So many that a round syncs file systems, not files. */
+#define PARTITIONS 40
+
+static struct sim *sim;
+static struct unit_broker units[BROKERS];
+static char properties[BROKERS][256];
+static const char *more = ""; /* properties of all */
+
+static bool all_ready(void *arg)
+{
+    bool ready = true;
+    (void)arg;
+    for (int i = 0; i < BROKERS; i++) {
+        ready = ready && units[i].ready;
+    }
+    return ready;
+}
+
+static void configure(int i, const char *dirs)
+{
+    snprintf(properties[i], sizeof properties[i],
+             "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+             "peer.listener=b%d:9093\nlog.dirs=%s\nshards=1\n"
+             "seeds=b0:9093,b1:9093,b2:9093\n%s",
+             i + 1, i, i, dirs, more);
+}
+
+static struct broker_shard *shard(int i)
+{
+    return broker_shard(units[i].broker, 0);
+}
+
+static struct partition_id id_of(int i, int32_t partition)
+{
+    const struct image_topic *t = image_topic(shard(i)->image, "t", 1);
+    struct partition_id id;
+    ck_assert(t != NULL);
+    memset(&id, 0, sizeof id);
+    id.topic = t->id;
+    id.partition = partition;
+    return id;
+}
+
+static struct shard_partition *replica(int i, int32_t partition)
+{
+    struct partition_id id = id_of(i, partition);
+    struct shard_partition *sp = NULL;
+    HASH_FIND(hh, shard(i)->partitions, &id, sizeof id, sp);
+    return sp;
+}
+
+/* ---- records ------------------------------------------------------------- */
+struct produce {
+    struct partition *partition;
+    struct partition_produce req;
+    struct batch_builder builder;
+    bool done;
+};
+
+static int n_records;
+static int64_t producer = -1; /* who writes them */
+
+static void on_produced(struct partition_produce *req)
+{
+    struct produce *p = req->arg;
+    p->done = true;
+}
+
+static void call_produce(struct env *env, void *arg)
+{
+    struct produce *p = arg;
+    static const uint8_t value[900];
+    const uint8_t *batch;
+    size_t size;
+    batch_builder_init(&p->builder, CODEC_NONE);
+    if (producer >= 0) {
+        p->builder.producer_id = producer;
+        p->builder.producer_epoch = 0;
+        p->builder.base_sequence = n_records;
+    }
+    batch_builder_add(&p->builder, env_wall_ms(env), NULL, -1, value,
+                      sizeof value, NULL, 0);
+    ck_assert_int_eq(batch_builder_finish(&p->builder, &batch, &size), ERR_OK);
+    p->req = (struct partition_produce){.batch = batch,
+                                        .size = (uint32_t)size,
+                                        .acks = -1,
+                                        .api_version = 9,
+                                        .cb = on_produced,
+                                        .arg = p};
+    partition_produce(p->partition, &p->req);
+}
+
+static bool is_produced(void *arg)
+{
+    return ((struct produce *)arg)->done;
+}
+
+/* Who leads it and serves; -1: nobody. */
+static int leader_of(int32_t partition)
+{
+    for (int i = 0; i < BROKERS; i++) {
+        const struct shard_partition *sp =
+            units[i].ready ? replica(i, partition) : NULL;
+        if (sp != NULL && partition_role(sp->partition).is_leader &&
+            partition_role(sp->partition).ready &&
+            !group_is_handing_over(partition_group(sp->partition))) {
+            return i;
+        }
+    }
+    return -1;
+}
+
+static bool all_led(void *arg)
+{
+    (void)arg;
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        if (leader_of(p) < 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* One record for each partition. */
+static void produce_all(void)
+{
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        struct produce one = {0};
+        ck_assert(sim_run_while_not(sim, all_led, NULL, 20 * SIM_S));
+        int leader = leader_of(p);
+        one.partition = replica(leader, p)->partition;
+        sim_node_call(units[leader].node, 0, call_produce, &one);
+        ck_assert(sim_run_while_not(sim, is_produced, &one, 20 * SIM_S));
+        ck_assert_int_eq(one.req.error, KAFKA_NONE);
+        batch_builder_free(&one.builder);
+    }
+}
+
+/* All replicas are open again and have all records. */
+static bool all_have_all(void *arg)
+{
+    (void)arg;
+    for (int i = 0; i < BROKERS; i++) {
+        for (int32_t p = 0; p < PARTITIONS; p++) {
+            const struct shard_partition *sp =
+                units[i].ready ? replica(i, p) : NULL;
+            if (sp == NULL ||
+                partition_high_watermark(sp->partition).v != n_records) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* A replica whose files are not what the checkpoint names gets all from the
+ * others: nobody would notice. */
+static void watch_log(void *arg, enum log_level level, const char *component,
+                      const char *line)
+{
+    (void)arg, (void)level, (void)component;
+    if (strstr(line, "cannot be used: damaged") != NULL) {
+        ck_abort_msg("%s", line);
+    }
+}
+
+/* ---- the world ----------------------------------------------------------- */
+static void begin(uint64_t seed)
+{
+    sim = sim_new(seed);
+    log_set_sink(watch_log, NULL);
+    for (int i = 0; i < BROKERS; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        configure(i, "/data,/b");
+        units[i] = (struct unit_broker){.properties = properties[i]};
+        units[i].node = sim_node_add(sim, name, 1);
+        sim_disk_mount(units[i].node, "/b");
+        sim_node_start(units[i].node, unit_broker_boot, &units[i]);
+    }
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    unit_broker_create(sim, &units[0], "t", PARTITIONS);
+    produce_all();
+    n_records = 1;
+    sim_run_for(sim, 5 * SIM_S); /* it settles */
+    ck_assert(all_have_all(NULL));
+}
+
+static void stop_at_once(int i, enum sim_crash how)
+{
+    sim_node_crash(units[i].node, how);
+    units[i].ready = false;
+}
+
+static void start(int i)
+{
+    sim_node_start(units[i].node, unit_broker_boot, &units[i]);
+}
+
+START_TEST(test_data_dirs__replicas_are_spread_and_found_again)
+{
+    int places[BROKERS][PARTITIONS], n[2] = {0};
+    begin(1);
+    for (int i = 0; i < BROKERS; i++) {
+        for (int32_t p = 0; p < PARTITIONS; p++) {
+            places[i][p] = replica(i, p)->dir;
+            n[places[i][p]]++;
+        }
+        ck_assert_int_eq(n[0], n[1]); /* of this broker, and all before it */
+    }
+    for (int i = 0; i < BROKERS; i++) {
+        stop_at_once(i, SIM_DROP_ALL);
+    }
+    for (int i = 0; i < BROKERS; i++) {
+        start(i);
+    }
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    for (int i = 0; i < BROKERS; i++) {
+        for (int32_t p = 0; p < PARTITIONS; p++) {
+            ck_assert_int_eq(replica(i, p)->dir, places[i][p]);
+        }
+    }
+    sim_free(sim);
+}
+END_TEST
+
+/* Replicas of the first broker that are open in this directory. */
+static int n_open(int dir)
+{
+    int n = 0;
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        n += replica(0, p) != NULL && replica(0, p)->dir == dir;
+    }
+    return n;
+}
+
+static bool is_out(void *arg)
+{
+    (void)arg;
+    return n_open(1) == 0;
+}
+
+START_TEST(test_data_dirs__a_disk_that_fails_costs_its_replicas)
+{
+    begin(2);
+    sim_disk_break(units[0].node, true);
+    produce_all();
+    ck_assert(sim_run_while_not(sim, is_out, NULL, 20 * SIM_S));
+    ck_assert(sim_node_up(units[0].node));
+    ck_assert_int_eq(n_open(0), PARTITIONS / 2);
+    produce_all(); /* others lead */
+    n_records = 3;
+    /* it can be started with the disk as it is */
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_ready, &units[0], 60 * SIM_S));
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(n_open(1), 0);
+    ck_assert_int_eq(n_open(0), PARTITIONS / 2);
+    /* and has everything once it works */
+    sim_disk_break(units[0].node, false);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+static char sentence[1024];
+
+static void on_failed(struct unit_broker *b, const char *text)
+{
+    (void)b;
+    snprintf(sentence, sizeof sentence, "%s", text);
+}
+
+static bool is_told(void *arg)
+{
+    (void)arg;
+    return sentence[0] != '\0';
+}
+
+START_TEST(test_data_dirs__one_is_not_named_any_more)
+{
+    begin(3);
+    stop_at_once(0, SIM_KILL);
+    configure(0, "/data");
+    start(0);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_ready, &units[0], 60 * SIM_S));
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(n_open(0), PARTITIONS / 2);
+    produce_all();
+    n_records++;
+    stop_at_once(0, SIM_KILL);
+    configure(0, "/data,/b");
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+/* Nobody leads them and could object: the metadata still name who led last. */
+START_TEST(test_data_dirs__what_is_mostly_offline_has_no_leader)
+{
+    int n_unled = 0;
+    begin(14);
+    for (int i = 0; i < BROKERS; i++) {
+        stop_at_once(i, SIM_KILL);
+        configure(i, i == 0 ? "/data,/b" : "/data");
+        start(i);
+    }
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    sim_run_for(sim, 10 * SIM_S);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        for (int i = 0; i < BROKERS; i++) {
+            node_id leader;
+            int32_t epoch;
+            shard_leader_of(shard(i), image_topic(shard(i)->image, "t", 1), p,
+                            &leader, &epoch);
+            ck_assert_int_eq(leader < 0, leader_of(p) < 0);
+        }
+        n_unled += leader_of(p) < 0;
+    }
+    ck_assert_int_gt(n_unled, 0);
+    sim_free(sim);
+}
+END_TEST
+
+static void call_leave_first_file(struct env *env, void *arg)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "/b%s", (const char *)arg + strlen("/data"));
+    ck_assert_int_eq(env_dir_make(env, path), ERR_OK);
+    size_t n = strlen(path);
+    snprintf(path + n, sizeof path - n, "/00000000000000000000.log");
+    ck_assert_int_eq(env_file_write_whole(env, path, "", 0), ERR_OK);
+}
+
+/* As a disk that was away has it of a replica that began anew elsewhere. */
+START_TEST(test_data_dirs__a_stale_copy_does_not_count)
+{
+    char dir[LIMIT_PATH / 2];
+    int32_t p = 0;
+    begin(13);
+    while (replica(0, p)->dir != 0) {
+        p++;
+    }
+    snprintf(dir, sizeof dir, "%s", partition_dir(replica(0, p)->partition));
+    sim_node_call(units[0].node, 0, call_leave_first_file, dir);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    ck_assert_int_eq(replica(0, p)->dir, 0);
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_data_dirs__the_first_is_another_one)
+{
+    static const char *const wrong[] = {"/b,/data", "/b", "/new,/b",
+                                        "/new,/data"};
+    begin(4);
+    units[0].failed = on_failed;
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        stop_at_once(0, SIM_KILL);
+        configure(0, wrong[i]);
+        sentence[0] = '\0';
+        start(0);
+        ck_assert(sim_run_while_not(sim, is_told, NULL, 10 * SIM_S));
+        ck_assert_ptr_nonnull(strstr(sentence, "nothing was changed"));
+    }
+    units[0].failed = NULL;
+    stop_at_once(0, SIM_KILL);
+    configure(0, "/data,/b");
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+/* ---- a disk that is lost ------------------------------------------------- */
+struct wish {
+    int32_t partition;
+    int n;
+    const node_id *nodes;
+    struct metadata_call call;
+    enum kafka_error error;
+    bool done;
+};
+
+static void on_wished(struct metadata_call *call)
+{
+    struct wish *w = call->arg;
+    w->error = call->n_results == 1 ? call->results[0].error : call->error;
+    w->done = true;
+}
+
+static void call_wish(struct env *env, void *arg)
+{
+    struct wish *w = arg;
+    const struct metadata_move move = {.topic = "t",
+                                       .partition = w->partition,
+                                       .n_nodes = w->n,
+                                       .nodes = w->nodes};
+    (void)env;
+    w->call = (struct metadata_call){.cb = on_wished, .arg = w};
+    metadata_move(broker_metadata(units[1].broker), &move, 1, 20000, &w->call);
+}
+
+static bool is_wished(void *arg)
+{
+    return ((struct wish *)arg)->done;
+}
+
+static bool no_moves(void *arg)
+{
+    const struct image_move *const *moves = NULL;
+    (void)arg;
+    return image_moves(shard(1)->image, &moves) == 0;
+}
+
+static void move_to(int32_t partition, int n, const node_id *nodes)
+{
+    struct wish w = {.partition = partition, .n = n, .nodes = nodes};
+    sim_node_call(units[1].node, 0, call_wish, &w);
+    ck_assert(sim_run_while_not(sim, is_wished, &w, 20 * SIM_S));
+    ck_assert_int_eq(w.error, KAFKA_NONE);
+    sim_run_for(sim, SIM_S);
+    ck_assert(sim_run_while_not(sim, no_moves, NULL, 60 * SIM_S));
+}
+
+/* Off the broker and back: new replicas, where there is a disk. */
+START_TEST(test_data_dirs__lost_replicas_are_made_anew)
+{
+    static const node_id others[] = {2, 3}, all[] = {2, 3, 1};
+    begin(9);
+    sim_disk_break(units[0].node, true);
+    ck_assert(sim_run_while_not(sim, is_out, NULL, 20 * SIM_S));
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        if (replica(0, p) == NULL) {
+            struct partition_id id = id_of(0, p);
+            ck_assert(shard_is_offline(shard(0), &id));
+            move_to(p, 2, others);
+            sim_run_for(sim, SIM_S);
+            ck_assert(!shard_is_offline(shard(0), &id));
+            move_to(p, 3, all);
+        }
+    }
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    ck_assert_int_eq(n_open(0), PARTITIONS);
+    sim_free(sim);
+}
+END_TEST
+
+static bool is_forgotten(void *arg)
+{
+    void *list = NULL;
+    (void)arg;
+    int64_t size = sim_disk_durable(units[0].node, "/data/directories", &list);
+    bool named = size > 0 && memmem(list, (size_t)size, "/b\n", 3) != NULL;
+    mem_free(list);
+    return size > 0 && !named;
+}
+
+START_TEST(test_data_dirs__an_empty_one_is_taken_out)
+{
+    sim = sim_new(7);
+    for (int i = 0; i < BROKERS; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        configure(i, "/data,/b");
+        units[i] = (struct unit_broker){.properties = properties[i]};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert(!is_forgotten(NULL));
+    stop_at_once(0, SIM_KILL);
+    configure(0, "/data");
+    start(0);
+    ck_assert(sim_run_while_not(sim, is_forgotten, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+/* ---- cordons ------------------------------------------------------------- */
+struct cordon {
+    char name[32], dirs[32];
+    struct image_config config;
+    struct metadata_config_change what;
+    struct metadata_call call;
+    bool done;
+};
+
+static void on_cordoned(struct metadata_call *call)
+{
+    struct cordon *c = call->arg;
+    c->done = true;
+}
+
+static void call_cordon(struct env *env, void *arg)
+{
+    struct cordon *c = arg;
+    (void)env;
+    c->config = (struct image_config){c->name, c->dirs};
+    c->what = (struct metadata_config_change){
+        .node = 1, .n_configs = 1, .configs = &c->config};
+    c->call = (struct metadata_call){.cb = on_cordoned, .arg = c};
+    metadata_alter_configs(broker_metadata(units[0].broker), &c->what, 1, false,
+                           10000, &c->call);
+}
+
+static bool is_cordoned(void *arg)
+{
+    return ((struct cordon *)arg)->done;
+}
+
+static void cordon(const char *dirs)
+{
+    struct cordon c = {.name = "cordoned.log.dirs"};
+    snprintf(c.dirs, sizeof c.dirs, "%s", dirs);
+    sim_node_call(units[0].node, 0, call_cordon, &c);
+    ck_assert(sim_run_while_not(sim, is_cordoned, &c, 20 * SIM_S));
+    sim_run_for(sim, SIM_S);
+}
+
+START_TEST(test_data_dirs__cordoned_ones_get_nothing)
+{
+    begin(8);
+    int before[2] = {data_dir(units[0].broker->dirs, 0)->n_replicas,
+                     data_dir(units[0].broker->dirs, 1)->n_replicas};
+    ck_assert_int_eq(before[0], before[1]);
+    cordon("/b");
+    ck_assert(!image_is_cordoned(shard(1)->image, 1));
+    unit_broker_create(sim, &units[0], "u", 10);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(data_dir(units[0].broker->dirs, 0)->n_replicas,
+                     before[0] + 10);
+    ck_assert_int_eq(data_dir(units[0].broker->dirs, 1)->n_replicas, before[1]);
+    cordon("/b,/data");
+    ck_assert(image_is_cordoned(shard(1)->image, 1));
+    sim_free(sim);
+}
+END_TEST
+
+/* ---- moves --------------------------------------------------------------- */
+static void call_move(struct env *env, void *arg)
+{
+    int32_t p = *(int32_t *)arg;
+    const struct shard_partition *sp = replica(0, p);
+    struct partition_id id = sp->id;
+    int to = 1 - sp->dir;
+    (void)env;
+    ck_assert_int_eq(relocation_ask(shard(0), &id, to), KAFKA_NONE);
+    ck_assert_int_eq(relocation_ask(shard(0), &id, to), KAFKA_NONE);
+}
+
+/* Sends all replicas of the first broker to the other directory. */
+static void move_all(void)
+{
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        sim_node_call(units[0].node, 0, call_move, &p);
+    }
+}
+
+static int was[PARTITIONS];
+
+static void remember(void)
+{
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        was[p] = replica(0, p)->dir;
+    }
+}
+
+static bool all_moved(void *arg)
+{
+    (void)arg;
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        if (replica(0, p) == NULL || replica(0, p)->dir == was[p]) {
+            return false;
+        }
+    }
+    return shard(0)->relocating == NULL;
+}
+
+START_TEST(test_data_dirs__replicas_move)
+{
+    begin(5);
+    remember();
+    move_all();
+    produce_all();
+    n_records++;
+    ck_assert(sim_run_while_not(sim, all_moved, NULL, 120 * SIM_S));
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 20 * SIM_S));
+    produce_all();
+    n_records++;
+    sim_run_for(sim, 5 * SIM_S);
+    stop_at_once(0, SIM_DROP_ALL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    ck_assert(all_moved(NULL));
+    sim_free(sim);
+}
+END_TEST
+
+struct change {
+    struct metadata_call call;
+    bool done;
+};
+
+static void on_changed(struct metadata_call *call)
+{
+    struct change *change = call->arg;
+    ck_assert_int_eq(call->n_results, 1);
+    ck_assert_int_eq(call->results[0].error, KAFKA_NONE);
+    change->done = true;
+}
+
+static bool is_changed(void *arg)
+{
+    return ((struct change *)arg)->done;
+}
+
+/* The first partition is the others' from now on. */
+static void call_give_away(struct env *env, void *arg)
+{
+    static const node_id others[] = {2, 3};
+    const struct metadata_move move = {
+        .topic = "t", .n_nodes = 2, .nodes = others};
+    struct change *change = arg;
+    (void)env;
+    change->call = (struct metadata_call){.cb = on_changed, .arg = change};
+    metadata_move(broker_metadata(units[0].broker), &move, 1, 20000,
+                  &change->call);
+}
+
+static bool is_held(void *arg)
+{
+    return relocation_holds(shard(0), arg);
+}
+
+static int n_files;
+
+static void count_file(void *arg, const char *path, uint64_t size)
+{
+    (void)size;
+    n_files += strstr(path, arg) != NULL;
+}
+
+static bool is_all_gone(void *arg)
+{
+    struct partition_id id = id_of(0, 0);
+    n_files = 0;
+    sim_disk_list(units[0].node, count_file, arg);
+    return n_files == 0 && raft_host_find(shard(0)->host, &id) == NULL &&
+           shard(0)->relocating == NULL;
+}
+
+/* It is closed, and its last bytes are copied, when others get its place. */
+START_TEST(test_data_dirs__one_that_moves_is_given_away)
+{
+    struct change change = {0};
+    char name[64];
+    int32_t first = 0;
+    begin(11);
+    struct partition_id id = id_of(0, 0);
+    snprintf(name, sizeof name, ".%llu/",
+             (unsigned long long)replica(0, 0)->replica);
+    ck_assert(!is_all_gone(name));
+    sim_node_call(units[0].node, 0, call_move, &first);
+    ck_assert(sim_run_while_not(sim, is_held, &id, 20 * SIM_S));
+    sim_disk_hang(units[0].node, sim_now_ns(sim) + 15 * SIM_S);
+    sim_node_call(units[0].node, 0, call_give_away, &change);
+    ck_assert(sim_run_while_not(sim, is_changed, &change, 20 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert(is_held(&id));
+    ck_assert(sim_run_while_not(sim, is_all_gone, name, 30 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+/* One directory hangs: who is in the other one settles, and who is in it is
+ * offline after a while. What ends there later, here with new segments and what
+ * is known of producers, takes nothing away that the next start needs. */
+START_TEST(test_data_dirs__one_that_hangs_holds_nobody_else)
+{
+    more = "log.roll.ms=1000\n";
+    producer = 77;
+    n_records = 0;
+    begin(12);
+    sim_disk_hang(units[0].node, sim_now_ns(sim) + 120 * SIM_S);
+    for (int i = 0; i < 4; i++) {
+        produce_all();
+        n_records++;
+        sim_run_for(sim, 5 * SIM_S);
+    }
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        const struct shard_partition *sp = replica(0, p);
+        struct group *g = partition_group(sp->partition);
+        bool all = g->settled == group_commit_index(g).v;
+        ck_assert_int_eq(all, sp->dir == 0);
+    }
+    sim_run_for(sim, 2 * LIMIT_DISK_HANGS_MS * SIM_MS);
+    for (int32_t p = 0; p < PARTITIONS; p++) {
+        ck_assert(replica(0, p) == NULL || replica(0, p)->dir == 0);
+    }
+    ck_assert_int_eq(n_open(0), PARTITIONS / 2);
+    produce_all();
+    n_records++;
+    sim_disk_hang(units[0].node, 0);
+    sim_run_for(sim, 5 * SIM_S);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+    more = "";
+    producer = -1;
+}
+END_TEST
+
+/* No worker is at files of a broker that says it has stopped. */
+START_TEST(test_data_dirs__a_broker_stops_while_they_move)
+{
+    begin(10);
+    move_all();
+    sim_run_for(sim, 50 * SIM_MS);
+    unit_broker_stop(&units[0]);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &units[0], 60 * SIM_S));
+    ck_assert(shard(0)->relocating == NULL);
+    stop_at_once(0, SIM_KILL);
+    start(0);
+    ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+/* Wherever it is cut off, each replica is whole in one directory. */
+START_TEST(test_data_dirs__power_fails_while_they_move)
+{
+    begin(6);
+    for (int round = 0; round < 25; round++) {
+        move_all();
+        produce_all();
+        n_records++;
+        sim_run_for(sim, prng_below(sim_prng(sim), 400) * SIM_MS);
+        stop_at_once(0, round % 2 == 0 ? SIM_RANDOM : SIM_DROP_ALL);
+        start(0);
+        ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+        ck_assert_int_eq(n_open(0) + n_open(1), PARTITIONS);
+    }
+    sim_free(sim);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("data_dirs");
+    TCase *c = tcase_create("data_dirs");
+    tcase_set_timeout(c, 120);
+    tcase_add_test(c, test_data_dirs__replicas_are_spread_and_found_again);
+    tcase_add_test(c, test_data_dirs__a_disk_that_fails_costs_its_replicas);
+    tcase_add_test(c, test_data_dirs__one_is_not_named_any_more);
+    tcase_add_test(c, test_data_dirs__a_stale_copy_does_not_count);
+    tcase_add_test(c, test_data_dirs__what_is_mostly_offline_has_no_leader);
+    tcase_add_test(c, test_data_dirs__the_first_is_another_one);
+    tcase_add_test(c, test_data_dirs__lost_replicas_are_made_anew);
+    tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);
+    tcase_add_test(c, test_data_dirs__cordoned_ones_get_nothing);
+    tcase_add_test(c, test_data_dirs__replicas_move);
+    tcase_add_test(c, test_data_dirs__one_that_moves_is_given_away);
+    tcase_add_test(c, test_data_dirs__one_that_hangs_holds_nobody_else);
+    tcase_add_test(c, test_data_dirs__a_broker_stops_while_they_move);
+    tcase_add_test(c, test_data_dirs__power_fails_while_they_move);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,185 @@
+/* What Metadata tells of a broker that was killed: who names topics finds it
+ * listed for two more seconds, as leader of nothing; nobody else does. */
+#include <check.h>
+#include <stdio.h>
+
+#include "schema/apis.h"
+#include "schema/metadata.h"
+#include "tests/unit/support/unit_broker.h"
+#include "tests/unit/support/unit_client.h"
+
+#define BROKERS 3
+#define SHARDS 2
+#define PARTITIONS 6
+#define DEAD 3 /* its node id */
+#define LISTED_FOR (2 * SIM_S)
+#define MOMENT (SIM_S / 10)
+
+static struct sim *sim;
+static struct unit_broker units[BROKERS];
+static char properties[BROKERS][256];
+static struct unit_client clients[SHARDS]; /* of broker 1 */
+static struct arena arena;
+
+static void begin(uint64_t seed)
+{
+    sim = sim_new(seed);
+    arena_init(&arena, 0);
+    for (int i = 0; i < BROKERS; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(properties[i], sizeof properties[i],
+                 "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+                 "peer.listener=b%d:9093\nlog.dirs=/data\nshards=%d\n"
+                 "seeds=b0:9093,b1:9093,b2:9093\n",
+                 i + 1, i, i, SHARDS);
+        units[i] = (struct unit_broker){.properties = properties[i],
+                                        .n_shards = SHARDS};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    for (int i = 0; i < BROKERS; i++) {
+        ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[i],
+                                    60 * SIM_S));
+    }
+    unit_broker_create(sim, &units[0], "t", PARTITIONS);
+    struct sim_node *host = sim_node_add(sim, "host", 1);
+    sim_node_start(host, NULL, NULL);
+    for (int i = 0; i < SHARDS; i++) {
+        unit_client_connect(&clients[i], sim, host, "b0:9092", &arena);
+    }
+}
+
+static void end(void)
+{
+    for (int i = 0; i < SHARDS; i++) {
+        unit_client_close(&clients[i]);
+    }
+    sim_free(sim);
+    arena_free(&arena);
+}
+
+enum asked { ALL = -1, NONE = 0, NAMED = 1 }; /* how many topics */
+struct told {
+    bool listed;
+    int leads, in_sync; /* partitions */
+};
+
+static struct told ask(struct unit_client *c, enum asked asked)
+{
+    struct metadata_request_topic topic = {.name = WIRE_STR("t")};
+    struct metadata_request q = {.topics = &topic, .n_topics = asked};
+    struct metadata_response a;
+    struct told told = {0};
+    unit_client_ask(c, API_METADATA, 9, &q, &a);
+    for (int i = 0; i < a.n_brokers; i++) {
+        told.listed = told.listed || a.brokers[i].node_id == DEAD;
+    }
+    ck_assert_int_eq(a.n_brokers, BROKERS - !told.listed);
+    ck_assert_int_eq(a.n_topics, asked != NONE);
+    for (int i = 0; a.n_topics > 0 && i < a.topics[0].n_partitions; i++) {
+        const struct metadata_response_partition *p =
+            &a.topics[0].partitions[i];
+        told.leads += p->leader_id == DEAD;
+        for (int k = 0; k < p->n_isr_nodes; k++) {
+            told.in_sync += p->isr_nodes[k] == DEAD;
+        }
+    }
+    return told;
+}
+
+static void expect_dead(bool listed)
+{
+    for (int i = 0; i < SHARDS; i++) {
+        struct told named = ask(&clients[i], NAMED);
+        ck_assert(named.listed == listed);
+        ck_assert(named.leads == 0 && named.in_sync == 0);
+        ck_assert(!ask(&clients[i], ALL).listed);
+        ck_assert(!ask(&clients[i], NONE).listed);
+    }
+}
+
+START_TEST(test_failover__listed_to_who_names_topics)
+{
+    begin((uint64_t)_i);
+    ck_assert_int_gt(ask(&clients[0], NAMED).leads, 0);
+    uint64_t killed = sim_now_ns(sim);
+    sim_node_crash(units[DEAD - 1].node, SIM_KILL);
+    for (int i = 0; i < SHARDS; i++) {
+        while (ask(&clients[i], ALL).listed) {
+            ck_assert_uint_lt(sim_now_ns(sim), killed + LISTED_FOR / 2);
+            sim_run_for(sim, MOMENT / 10);
+        }
+    }
+    while (sim_now_ns(sim) < killed + LISTED_FOR - MOMENT) {
+        expect_dead(true);
+        sim_run_for(sim, MOMENT / 2);
+    }
+    sim_run_for(sim, 2 * MOMENT);
+    /* also when its session ends, and while it is dialled in vain */
+    while (sim_now_ns(sim) < killed + 5 * LISTED_FOR) {
+        expect_dead(false);
+        sim_run_for(sim, MOMENT);
+    }
+    end();
+}
+END_TEST
+
+/* How many partitions one response shows without a leader. */
+static int leaderless(struct unit_client *c)
+{
+    struct metadata_request_topic topic = {.name = WIRE_STR("t")};
+    struct metadata_request q = {.topics = &topic, .n_topics = 1};
+    struct metadata_response a;
+    int n = 0;
+    unit_client_ask(c, API_METADATA, 9, &q, &a);
+    ck_assert_int_eq(a.topics[0].n_partitions, PARTITIONS);
+    for (int i = 0; i < PARTITIONS; i++) {
+        n += a.topics[0].partitions[i].leader_id < 0;
+    }
+    return n;
+}
+
+START_TEST(test_failover__a_short_election_is_never_shown)
+{
+    begin((uint64_t)_i);
+    ck_assert_int_gt(ask(&clients[0], NAMED).leads, 0);
+    uint64_t until = sim_now_ns(sim) + LISTED_FOR;
+    sim_node_crash(units[DEAD - 1].node, SIM_KILL);
+    while (sim_now_ns(sim) < until) {
+        ck_assert_int_eq(leaderless(&clients[_i % SHARDS]), 0);
+        sim_run_for(sim, SIM_MS);
+    }
+    ck_assert_int_eq(ask(&clients[0], NAMED).leads, 0);
+    end();
+}
+END_TEST
+
+START_TEST(test_failover__a_lost_majority_is_shown_at_once)
+{
+    begin(1);
+    sim_node_crash(units[1].node, SIM_KILL);
+    sim_node_crash(units[2].node, SIM_KILL);
+    sim_run_for(sim, SIM_S);
+    uint64_t asked = sim_now_ns(sim);
+    ck_assert_int_gt(leaderless(&clients[0]), 0);
+    ck_assert_uint_lt(sim_now_ns(sim) - asked, MOMENT);
+    end();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("failover");
+    TCase *c = tcase_create("failover");
+    tcase_set_timeout(c, 300);
+    tcase_add_loop_test(c, test_failover__listed_to_who_names_topics, 1, 6);
+    tcase_add_loop_test(c, test_failover__a_short_election_is_never_shown, 1,
+                        5);
+    tcase_add_test(c, test_failover__a_lost_majority_is_shown_at_once);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

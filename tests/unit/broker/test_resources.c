@@ -1,0 +1,700 @@
+/* The libuv environment where the machine does not give what it usually does:
+ * name servers that do not answer, no descriptors, a log that nobody reads. */
+#include <check.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/uio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/env/env.h"
+#include "base/env/env_uv.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "broker/resources.h"
+#include "broker/memory.h"
+
+static struct env *env;
+
+static void setup(void)
+{
+    env = env_uv_new(NULL);
+}
+
+static void teardown(void)
+{
+    env_uv_free(env);
+}
+
+/* ---- name servers -------------------------------------------------------- */
+/* Instead of the C library's: "silent..." is never answered; every other name
+ * has the last address told, and is counted. */
+static pthread_mutex_t names = PTHREAD_MUTEX_INITIALIZER;
+static uint32_t answer = INADDR_LOOPBACK;
+static bool silent;
+static int n_asked;
+
+int getaddrinfo(const char *host, const char *service,
+                const struct addrinfo *hints, struct addrinfo **list)
+{
+    struct {
+        struct addrinfo info;
+        struct sockaddr_in sa;
+    } *found = calloc(1, sizeof *found);
+    (void)service;
+    (void)hints;
+    pthread_mutex_lock(&names);
+    volatile bool never = silent || strncmp(host, "silent", 6) == 0;
+    n_asked++;
+    found->sa.sin_addr.s_addr = htonl(answer);
+    pthread_mutex_unlock(&names);
+    while (never) {
+        pause();
+    }
+    found->sa.sin_family = AF_INET;
+    found->info = (struct addrinfo){.ai_family = AF_INET,
+                                    .ai_addr = (struct sockaddr *)&found->sa,
+                                    .ai_addrlen = sizeof found->sa};
+    *list = &found->info;
+    return 0;
+}
+
+void freeaddrinfo(struct addrinfo *list)
+{
+    free(list);
+}
+
+/* ---- connections --------------------------------------------------------- */
+static char accepted_at[LIMIT_ADDRESS];
+static int n_accepted;
+
+static void on_accept(void *arg, struct env_stream *stream)
+{
+    struct env_listener **listener = arg;
+    snprintf(accepted_at, sizeof accepted_at, "%s",
+             env_listener_address(*listener));
+    n_accepted++;
+    env_stream_close(stream);
+    env_uv_stop(env);
+}
+
+static void on_connected(struct env_stream *stream, enum err status)
+{
+    (void)stream;
+    (void)status;
+}
+
+static struct iovec no_room(struct env_stream *stream)
+{
+    (void)stream;
+    return (struct iovec){NULL, 0};
+}
+
+static void on_read(struct env_stream *stream, size_t size, enum err status)
+{
+    (void)size;
+    (void)status;
+    env_stream_close(stream);
+}
+
+static void on_closed(struct env_stream *stream)
+{
+    (void)stream;
+}
+
+static const struct env_stream_ops ops = {
+    .connected = on_connected,
+    .alloc = no_room,
+    .read = on_read,
+    .closed = on_closed,
+};
+
+static struct env_listener *listen_at(const char *address,
+                                      struct env_listener **listener)
+{
+    ck_assert_int_eq(env_listen(env, address, on_accept, listener, listener),
+                     ERR_OK);
+    return *listener;
+}
+
+static struct env_stream *connect_to(const char *host,
+                                     const struct env_listener *listener)
+{
+    char address[LIMIT_ADDRESS];
+    const char *port = strrchr(env_listener_address(listener), ':');
+    snprintf(address, sizeof address, "%s%s", host, port);
+    return env_stream_connect(env, address, &ops, NULL);
+}
+
+/* Names that nobody answers for, as many as half of the threads and more, do
+ * not keep another waiting; nor do they hold up the end. */
+START_TEST(test_names__the_silent_hold_nobody_up)
+{
+    struct env_listener *listener;
+    struct env_stream *waiting[LIMIT_LOOKUP_THREADS / 2 + 4];
+    const int n = sizeof waiting / sizeof *waiting;
+    listen_at("127.0.0.1:0", &listener);
+    for (int i = 0; i < n; i++) {
+        char host[32];
+        snprintf(host, sizeof host, "silent-%d", i);
+        waiting[i] = connect_to(host, listener);
+    }
+    connect_to("healthy", listener);
+    env_uv_run(env);
+    ck_assert_int_eq(n_accepted, 1);
+    env_stream_close(waiting[0]);
+}
+END_TEST
+
+/* In containers another address stands behind a name every day. */
+START_TEST(test_names__are_asked_for_again)
+{
+    struct env_listener *first, *second;
+    char there[LIMIT_ADDRESS];
+    listen_at("127.0.0.1:0", &first);
+    snprintf(there, sizeof there, "127.0.0.2%s",
+             strrchr(env_listener_address(first), ':'));
+    listen_at(there, &second);
+    connect_to("moves", first);
+    env_uv_run(env);
+    ck_assert_str_eq(accepted_at, env_listener_address(first));
+    answer = INADDR_LOOPBACK + 1;
+    connect_to("moves", first);
+    env_uv_run(env);
+    ck_assert_str_eq(accepted_at, there);
+    silent = true; /* the last address may still be right */
+    connect_to("moves", first);
+    env_uv_run(env);
+    ck_assert_str_eq(accepted_at, there);
+    ck_assert_int_eq(n_accepted, 3);
+}
+END_TEST
+
+START_TEST(test_names__known_ones_do_not_delay_listening)
+{
+    struct env_listener *first, *second;
+    env_uv_know("here");
+    env_uv_know("127.0.0.1");
+    env_uv_know("");
+    ck_assert_int_eq(n_asked, 1);
+    silent = true;
+    listen_at("here:0", &first);
+    listen_at("here:0", &second);
+}
+END_TEST
+
+/* ---- descriptors --------------------------------------------------------- */
+static int taken[256], n_taken;
+
+static void take_descriptors(int but)
+{
+    struct rlimit limit;
+    getrlimit(RLIMIT_NOFILE, &limit);
+    limit.rlim_cur = sizeof taken / sizeof taken[0];
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    for (n_taken = 0; (taken[n_taken] = dup(0)) >= 0; n_taken++) {
+    }
+    while (but-- > 0) {
+        close(taken[--n_taken]);
+    }
+}
+
+static void give_descriptors(void)
+{
+    while (n_taken > 0) {
+        close(taken[--n_taken]);
+    }
+}
+
+/* A client without the environment; its socket was made before. */
+static void dial(int fd, const struct env_listener *listener)
+{
+    const char *port = strrchr(env_listener_address(listener), ':') + 1;
+    struct sockaddr_in sa = {.sin_family = AF_INET,
+                             .sin_port = htons((uint16_t)atoi(port)),
+                             .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    ck_assert_int_eq(connect(fd, (struct sockaddr *)&sa, sizeof sa), 0);
+}
+
+static void stop_timer(struct env_timer *timer)
+{
+    (void)timer;
+    env_uv_stop(env);
+}
+
+static void run_for(uint64_t ms)
+{
+    struct env_timer timer;
+    env_timer_init(env, &timer, stop_timer, NULL);
+    env_timer_start(&timer, ms);
+    env_uv_run(env);
+    env_timer_stop(&timer);
+}
+
+/* Runs until the other side has closed it. */
+static void run_until_closed(int fd)
+{
+    char byte;
+    while (recv(fd, &byte, 1, MSG_DONTWAIT) < 0) {
+        run_for(5);
+    }
+}
+
+static double cpu_seconds(void)
+{
+    struct timespec used;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (double)used.tv_sec + (double)used.tv_nsec / 1e9;
+}
+
+START_TEST(test_accept__without_descriptors_clients_hear_at_once)
+{
+    struct env_listener *listener;
+    int clients[4];
+    listen_at("127.0.0.1:0", &listener);
+    for (int i = 0; i < 4; i++) {
+        clients[i] = socket(AF_INET, SOCK_STREAM, 0);
+    }
+    take_descriptors(0);
+    for (int i = 0; i < 3; i++) {
+        dial(clients[i], listener);
+    }
+    for (int i = 0; i < 3; i++) {
+        run_until_closed(clients[i]);
+    }
+    ck_assert_int_eq(n_accepted, 0);
+    give_descriptors();
+    dial(clients[3], listener);
+    env_uv_run(env);
+    ck_assert_int_eq(n_accepted, 1);
+}
+END_TEST
+
+/* Another thread took the spare one, too: nobody can be told anything. */
+START_TEST(test_accept__never_spins)
+{
+    struct env_listener *listener;
+    int client = socket(AF_INET, SOCK_STREAM, 0);
+    take_descriptors(1);
+    listen_at("127.0.0.1:0", &listener);
+    dial(client, listener);
+    double before = cpu_seconds();
+    run_for(400);
+    ck_assert_double_lt(cpu_seconds() - before, 0.1);
+    ck_assert_int_eq(n_accepted, 0);
+    give_descriptors();
+    env_uv_run(env);
+    ck_assert_int_eq(n_accepted, 1);
+}
+END_TEST
+
+static void keep(void *arg, struct env_stream *stream)
+{
+    (void)arg;
+    env_stream_start(stream, &ops, NULL);
+    n_accepted++;
+    env_uv_stop(env);
+}
+
+/* Clients are refused before files and other brokers go short. */
+START_TEST(test_accept__who_yields_leaves_the_rest)
+{
+    struct env_listener *clients, *peers;
+    int fds[4];
+    ck_assert_int_eq(env_listen(env, "127.0.0.1:0", keep, NULL, &clients),
+                     ERR_OK);
+    ck_assert_int_eq(env_listen(env, "127.0.0.1:0", keep, NULL, &peers),
+                     ERR_OK);
+    env_listener_yield(clients);
+    ck_assert(!env_is_crowded(env));
+    env_uv_streams_max(2, "no more than two");
+    for (int i = 0; i < 4; i++) {
+        fds[i] = socket(AF_INET, SOCK_STREAM, 0);
+        dial(fds[i], i < 3 ? clients : peers);
+        if (i == 2) {
+            run_until_closed(fds[i]);
+        } else {
+            env_uv_run(env);
+        }
+    }
+    ck_assert_int_eq(n_accepted, 3);
+    ck_assert(env_is_crowded(env));
+}
+END_TEST
+
+START_TEST(test_descriptors__the_soft_limit_becomes_the_hard_one)
+{
+    struct rlimit limit;
+    getrlimit(RLIMIT_NOFILE, &limit);
+    limit.rlim_cur = 64;
+    ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    ck_assert_uint_eq(env_uv_machine("").descriptors, limit.rlim_max);
+    getrlimit(RLIMIT_NOFILE, &limit);
+    ck_assert_uint_eq(limit.rlim_cur, limit.rlim_max);
+}
+END_TEST
+
+/* ---- disks --------------------------------------------------------------- */
+static int synced = -1;
+
+int syncfs(int fd)
+{
+    synced = fd;
+    return 0;
+}
+
+/* What failed to be written is told once to each descriptor that was open, and
+ * to a new one perhaps not at all. */
+START_TEST(test_sync__is_asked_on_a_descriptor_kept_open)
+{
+    char dir[] = "/tmp/flotilla-test-XXXXXX";
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    int next = dup(0);
+    close(next);
+    ck_assert_int_eq(env_dir_lock(env, dir), ERR_OK);
+    int later = dup(0);
+    ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
+    ck_assert(synced >= next && synced < later);
+    int first = synced;
+    dup(0);
+    ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
+    ck_assert_int_eq(synced, first);
+    ck_assert_int_eq(env_dir_remove(env, dir), ERR_OK);
+}
+END_TEST
+
+/* A disk with blocks of 8 KiB, as direct I/O meets it. */
+static int n_refused;
+
+ssize_t pwritev2(int fd, const struct iovec *iov, int n_iov, off_t offset,
+                 int flags)
+{
+    bool direct = (fcntl(fd, F_GETFL) & O_DIRECT) != 0;
+    if (direct && (offset % 8192 != 0 || iov[0].iov_len % 8192 != 0)) {
+        n_refused++;
+        errno = EINVAL;
+        return -1;
+    }
+    (void)flags;
+    return pwritev(fd, iov, n_iov, offset);
+}
+
+START_TEST(test_disk__with_large_blocks_is_written_through_the_cache)
+{
+    char dir[] = "/var/tmp/flotilla-test-XXXXXX", path[64];
+    struct env_file *file;
+    size_t got;
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+    snprintf(path, sizeof path, "%s/log", dir);
+    ck_assert_int_eq(env_file_open(env, path,
+                                   ENV_FILE_READ | ENV_FILE_WRITE |
+                                       ENV_FILE_CREATE | ENV_FILE_DIRECT,
+                                   &file),
+                     ERR_OK);
+    char *block = mem_alloc_aligned(ENV_BLOCK_SIZE, ENV_BLOCK_SIZE);
+    struct iovec iov = {block, ENV_BLOCK_SIZE};
+    for (int i = 0; i < 3; i++) {
+        memset(block, 'a' + i, ENV_BLOCK_SIZE);
+        ck_assert_int_eq(
+            env_file_pwritev(file, &iov, 1, (uint64_t)i * ENV_BLOCK_SIZE, true),
+            ERR_OK);
+    }
+    ck_assert_int_le(n_refused, 1); /* none where all I/O is buffered */
+    ck_assert_int_eq(
+        env_file_pread(file, block, ENV_BLOCK_SIZE, ENV_BLOCK_SIZE, &got),
+        ERR_OK);
+    ck_assert_int_eq(block[0], 'b');
+    mem_free_aligned(block);
+    env_file_close(file);
+    ck_assert_int_eq(env_dir_remove(env, dir), ERR_OK);
+}
+END_TEST
+
+/* ---- control groups ------------------------------------------------------ */
+static char root[] = "/tmp/flotilla-test-XXXXXX";
+
+/* Writes a file of a machine that is not this one. */
+static void put(const char *path, const char *text)
+{
+    char name[512];
+    snprintf(name, sizeof name, "%s%s", root, path);
+    *strrchr(name, '/') = '\0';
+    ck_assert_int_eq(env_dir_make(env, name), ERR_OK);
+    name[strlen(name)] = '/';
+    ck_assert_int_eq(env_file_write_whole(env, name, text, strlen(text)),
+                     ERR_OK);
+}
+
+static struct env_uv_machine here, there;
+
+static void machine_begin(const char *mounts, const char *groups)
+{
+    memcpy(root + sizeof root - 7, "XXXXXX", 6);
+    ck_assert_ptr_nonnull(mkdtemp(root));
+    here = env_uv_machine(root); /* without groups */
+    put("/proc/self/mountinfo", mounts);
+    put("/proc/self/cgroup", groups);
+}
+
+static void machine_end(void)
+{
+    there = env_uv_machine(root);
+    ck_assert_int_eq(env_dir_remove(env, root), ERR_OK);
+}
+
+/* The least of a group and all above it; "max" is none. */
+START_TEST(test_machine__nested_groups_of_version_2)
+{
+    machine_begin(
+        "30 24 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 "
+        "cgroup2 rw,nsdelegate\n",
+        "0::/a.slice/b.service\n");
+    put("/sys/fs/cgroup/a.slice/b.service/memory.max", "max\n");
+    put("/sys/fs/cgroup/a.slice/b.service/memory.high", "67108864\n");
+    put("/sys/fs/cgroup/a.slice/b.service/cpu.max", "max 100000\n");
+    put("/sys/fs/cgroup/a.slice/memory.max", "33554432\n");
+    put("/sys/fs/cgroup/a.slice/cpu.max", "50000 100000\n");
+    machine_end();
+    ck_assert_uint_eq(there.memory, 33554432);
+    ck_assert_uint_eq(there.processors, 1);
+}
+END_TEST
+
+/* As a container sees them that has no namespace for them: its group is the
+ * top, and what is above only the kernel knows. */
+START_TEST(test_machine__a_container_of_version_1)
+{
+    machine_begin(
+        "34 30 0:29 /docker/c1 /sys/fs/cgroup/memory ro master:11 - "
+        "cgroup cgroup rw,memory\n"
+        "35 30 0:30 /docker/c1 /sys/fs/cgroup/cpu,cpuacct ro - "
+        "cgroup cgroup rw,cpu,cpuacct\n",
+        "4:memory:/docker/c1\n3:cpu,cpuacct:/docker/c1\n"
+        "1:name=systemd:/docker/c1\n");
+    put("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+    put("/sys/fs/cgroup/memory/memory.stat",
+        "cache 0\nhierarchical_memory_limit 50331648\ntotal_rss 1\n");
+    put("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "10000\n");
+    put("/sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "100000\n");
+    machine_end();
+    ck_assert_uint_eq(there.memory, 50331648);
+    ck_assert_uint_eq(there.processors, 1);
+}
+END_TEST
+
+START_TEST(test_machine__without_bounds_it_is_the_machine)
+{
+    machine_begin(
+        "34 30 0:29 / /sys/fs/cgroup/memory rw - cgroup cgroup "
+        "rw,memory\n"
+        "35 30 0:30 / /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n"
+        "36 30 0:31 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n",
+        "4:memory:/x/y\n3:cpu:/\n0::/../outside\n");
+    put("/sys/fs/cgroup/memory/x/y/memory.limit_in_bytes",
+        "9223372036854771712\n");
+    put("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
+    put("/sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000\n");
+    machine_end();
+    ck_assert_uint_gt(here.memory, 0);
+    ck_assert_uint_eq(there.memory, here.memory);
+    ck_assert_uint_eq(there.processors, here.processors);
+}
+END_TEST
+
+START_TEST(test_machine__threads_that_it_may_have)
+{
+    struct rlimit before;
+    ck_assert_int_eq(getrlimit(RLIMIT_NPROC, &before), 0);
+    struct rlimit none = {0, before.rlim_max};
+    bool is_root = geteuid() == 0;
+    ck_assert(env_uv_threads_possible(8));
+    ck_assert(env_uv_threads_possible(0));
+    if (is_root) { /* the limit is not for root */
+        ck_assert_int_eq(setresuid(65534, 65534, 0), 0);
+    }
+    ck_assert_int_eq(setrlimit(RLIMIT_NPROC, &none), 0);
+    ck_assert(!env_uv_threads_possible(8));
+    /* LeakSanitizer needs a thread when the process exits. */
+    ck_assert_int_eq(setrlimit(RLIMIT_NPROC, &before), 0);
+    ck_assert(!is_root || setresuid(0, 0, 0) == 0);
+}
+END_TEST
+
+/* ---- bounds that fit ----------------------------------------------------- */
+static struct broker_config *config_with(const char *key, const char *value)
+{
+    char why[256];
+    struct broker_config *c = broker_config_new();
+    ck_assert_int_eq(
+        broker_config_set(c, key, value, "test", NULL, why, sizeof why),
+        ERR_OK);
+    return c;
+}
+
+/* What a broker may take is below what it has, in every size of container that
+ * is of use; a large machine changes nothing. */
+START_TEST(test_fit__bounds_follow_the_memory)
+{
+    struct machine m = {.processors = 2, .descriptors = 1 << 20};
+    struct broker_config *c;
+    for (m.memory = (uint64_t)400 << 20; m.memory < (uint64_t)8 << 30;
+         m.memory += m.memory / 8) {
+        c = config_with("seeds", "a:1,b:1,c:1");
+        machine_fit(&m, c, 1);
+        ck_assert_uint_lt(memory_bound(c, 1, 2, 0, 0), m.memory / 8 * 5);
+        ck_assert_int_ge(broker_config_int(c, "log.buffer.bytes"), 32 << 20);
+        broker_config_free(c);
+    }
+    c = config_with("log.buffer.bytes", "200000000");
+    machine_fit(&m, c, 1);
+    ck_assert_int_eq(broker_config_int(c, "request.memory.bytes"), 128 << 20);
+    m.memory = (uint64_t)1 << 30;
+    machine_fit(&m, c, 1);
+    ck_assert_int_lt(broker_config_int(c, "request.memory.bytes"), 128 << 20);
+    ck_assert_int_eq(broker_config_int(c, "log.buffer.bytes"), 200000000);
+    broker_config_free(c);
+}
+END_TEST
+
+START_TEST(test_fit__descriptors_are_for_files_first)
+{
+    struct machine m = {
+        .processors = 2, .memory = (uint64_t)16 << 30, .descriptors = 1024};
+    struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
+    const char *why;
+    machine_fit(&m, c, 1);
+    ck_assert_int_eq(broker_config_int(c, "open.files.max"), 256);
+    uint64_t streams = machine_streams(&m, c, 1, &why);
+    ck_assert_uint_gt(streams, 512);
+    ck_assert_uint_lt(streams, 1024 - 256 - 64);
+    m.descriptors = 64; /* something must work */
+    ck_assert_uint_gt(machine_streams(&m, c, 1, &why), 16);
+    broker_config_free(c);
+}
+END_TEST
+
+START_TEST(test_fit__shards)
+{
+    struct machine m = {.processors = 1, .memory = (uint64_t)512 << 20};
+    struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
+    ck_assert_uint_eq(machine_shards(&m, c, 0), 1);
+    ck_assert_uint_eq(machine_shards(&m, c, 2), 1); /* no memory for both */
+    m.memory = (uint64_t)16 << 30;
+    ck_assert_uint_eq(machine_shards(&m, c, 2), 2);
+    m.processors = 9;
+    ck_assert_uint_eq(machine_shards(&m, c, 0), 4);
+    /* a pod whose memory is limited, on a large machine */
+    m = (struct machine){64, (uint64_t)2 << 30, 1 << 20};
+    ck_assert_uint_eq(machine_shards(&m, c, 0), 7);
+    ck_assert_uint_eq(machine_shards(&m, c, 7), 7);
+    machine_fit(&m, c, 7);
+    ck_assert_uint_le(memory_bound(c, 7, 2, 0, 0), m.memory / 8 * 5);
+    broker_config_free(c);
+    c = config_with("shards", "3");
+    ck_assert_uint_eq(machine_shards(&m, c, 2), 3);
+    broker_config_free(c);
+}
+END_TEST
+
+/* ---- the log ------------------------------------------------------------- */
+enum { LINES = 3000 };
+
+/* Standard error is a pipe; gives its other end. */
+static int stderr_is_a_pipe(void)
+{
+    int ends[2];
+    ck_assert_int_eq(pipe(ends), 0);
+    ck_assert_int_ge(dup2(ends[1], STDERR_FILENO), 0);
+    close(ends[1]);
+    return ends[0];
+}
+
+/* Reads lines until all are there or told lost; gives the latter. */
+static unsigned long read_lines(int from, unsigned long all)
+{
+    static const char told[] = "lines of the log were lost";
+    unsigned long n = 0, lost = 0;
+    char line[4096];
+    FILE *f = fdopen(from, "r");
+    while (n + lost < all && fgets(line, sizeof line, f) != NULL) {
+        const char *number = strstr(line, " lines=");
+        if (strstr(line, told) != NULL) {
+            ck_assert_ptr_nonnull(number);
+            lost += strtoul(number + 7, NULL, 10);
+        } else {
+            n++;
+        }
+    }
+    ck_assert_uint_eq(n + lost, all);
+    ck_assert_uint_gt(n, 0);
+    return lost;
+}
+
+START_TEST(test_log__a_full_pipe_loses_lines_and_says_how_many)
+{
+    char text[600];
+    int from = stderr_is_a_pipe();
+    memset(text, 'x', sizeof text - 1);
+    text[sizeof text - 1] = '\0';
+    env_uv_log_begin();
+    for (int i = 0; i < LINES; i++) { /* five times what there is room for */
+        env_uv_log_sink(NULL, LOG_INFO, "test", text);
+    }
+    ck_assert_uint_gt(read_lines(from, LINES), LINES / 2);
+}
+END_TEST
+
+START_TEST(test_log__a_closed_pipe_ends_nobody)
+{
+    close(stderr_is_a_pipe());
+    env_uv_log_begin();
+    for (int i = 0; i < 7; i++) {
+        env_uv_log_sink(NULL, LOG_INFO, "test", "nobody hears this");
+    }
+    env_uv_log_flush();
+    int from = stderr_is_a_pipe();
+    env_uv_log_sink(NULL, LOG_INFO, "test", "somebody is there again");
+    ck_assert_uint_eq(read_lines(from, 8), 7);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("surroundings");
+    TCase *tc = tcase_create("surroundings");
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_set_timeout(tc, 20);
+    tcase_add_test(tc, test_names__the_silent_hold_nobody_up);
+    tcase_add_test(tc, test_names__are_asked_for_again);
+    tcase_add_test(tc, test_names__known_ones_do_not_delay_listening);
+    tcase_add_test(tc, test_accept__without_descriptors_clients_hear_at_once);
+    tcase_add_test(tc, test_accept__never_spins);
+    tcase_add_test(tc, test_accept__who_yields_leaves_the_rest);
+    tcase_add_test(tc, test_descriptors__the_soft_limit_becomes_the_hard_one);
+    tcase_add_test(tc, test_sync__is_asked_on_a_descriptor_kept_open);
+    tcase_add_test(tc,
+                   test_disk__with_large_blocks_is_written_through_the_cache);
+    tcase_add_test(tc, test_machine__nested_groups_of_version_2);
+    tcase_add_test(tc, test_machine__a_container_of_version_1);
+    tcase_add_test(tc, test_machine__without_bounds_it_is_the_machine);
+    tcase_add_test(tc, test_machine__threads_that_it_may_have);
+    tcase_add_test(tc, test_fit__bounds_follow_the_memory);
+    tcase_add_test(tc, test_fit__descriptors_are_for_files_first);
+    tcase_add_test(tc, test_fit__shards);
+    tcase_add_test(tc, test_log__a_full_pipe_loses_lines_and_says_how_many);
+    tcase_add_test(tc, test_log__a_closed_pipe_ends_nobody);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,421 @@
+/* Five brokers; a partition's replicas move, and the metadata hears late of
+ * what its group has done. */
+#include <check.h>
+#include <stdio.h>
+
+#include "broker/broker_impl.h"
+#include "metadata/member/quorum_recovery.h"
+#include "raft/group.h"
+#include "tests/unit/support/unit_broker.h"
+
+#define BROKERS 5
+
+static struct sim *sim;
+static struct unit_broker units[BROKERS];
+static char properties[BROKERS][256];
+
+static bool all_ready(void *arg)
+{
+    bool ready = true;
+    (void)arg;
+    for (int i = 0; i < BROKERS; i++) {
+        ready = ready && units[i].ready;
+    }
+    return ready;
+}
+
+/* ---- a change of the metadata, asked of its leader ----------------------- */
+static node_id leads, from, to;
+
+struct change {
+    int n_nodes; /* 0: the topic is created */
+    node_id nodes[3];
+    struct metadata_call call;
+    bool done;
+    enum kafka_error error;
+};
+
+static void on_done(struct metadata_call *call)
+{
+    struct change *change = call->arg;
+    change->done = true;
+    change->error = call->n_results == 1 ? call->results[0].error : call->error;
+}
+
+static bool is_done(void *arg)
+{
+    return ((struct change *)arg)->done;
+}
+
+static void call_begin(struct env *env, void *arg)
+{
+    struct change *change = arg;
+    struct metadata *m = broker_metadata(units[leads - 1].broker);
+    const struct metadata_assignment on = {
+        .partition = 0,
+        .n_nodes = change->nodes[2] != 0 ? 3 : 1,
+        .nodes = change->nodes};
+    const struct metadata_new_topic topic = {.name = "t",
+                                             .n_partitions = -1,
+                                             .replication_factor = -1,
+                                             .n_assignments = 1,
+                                             .assignments = &on};
+    const struct metadata_move move = {
+        .topic = "t", .n_nodes = change->n_nodes, .nodes = change->nodes};
+    (void)env;
+    change->call = (struct metadata_call){.cb = on_done, .arg = change};
+    if (change->n_nodes == 0) {
+        metadata_create_topics(m, &topic, 1, false, 20000, &change->call);
+    } else {
+        metadata_move(m, &move, 1, 20000, &change->call);
+    }
+}
+
+static void ask_of_three(int n_nodes, node_id first, node_id second,
+                         node_id third)
+{
+    struct change change = {.n_nodes = n_nodes,
+                            .nodes = {first, second, third}};
+    sim_node_call(units[leads - 1].node, 0, call_begin, &change);
+    ck_assert(sim_run_while_not(sim, is_done, &change, 20 * SIM_S));
+    ck_assert_int_eq(change.error, KAFKA_NONE);
+}
+
+static void ask(int n_nodes, node_id first, node_id second)
+{
+    ask_of_three(n_nodes, first, second, 0);
+}
+
+/* ---- what comes of it ---------------------------------------------------- */
+/* Who leads the partition; 0: nobody. */
+static node_id leader(void)
+{
+    for (node_id node = 1; node <= BROKERS; node++) {
+        struct broker_shard *s = broker_shard(units[node - 1].broker, 0);
+        const struct image_topic *t = image_topic(s->image, "t", 1);
+        struct partition_id id = {.topic = t->id};
+        struct partition *p = shard_find_partition(s, &id);
+        if (p != NULL && partition_role(p).is_leader &&
+            partition_role(p).ready) {
+            return node;
+        }
+    }
+    return 0;
+}
+
+static bool is_at(void *node)
+{
+    return leader() == *(node_id *)node;
+}
+
+static bool is_over(void *arg)
+{
+    const struct image_move *const *moves = NULL;
+    (void)arg;
+    return image_moves(broker_shard(units[0].broker, 0)->image, &moves) == 0;
+}
+
+static void begin(void)
+{
+    sim = sim_new(1);
+    for (int i = 0; i < BROKERS; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(properties[i], sizeof properties[i],
+                 "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
+                 "peer.listener=b%d:9093\nlog.dirs=/data\n"
+                 "seeds=b0:9093,b1:9093,b2:9093,b3:9093,b4:9093\n",
+                 i + 1, i, i);
+        units[i] = (struct unit_broker){.properties = properties[i]};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S); /* the level rises */
+    leads = metadata_leader(broker_metadata(units[0].broker));
+    from = leads % BROKERS + 1;
+    to = from % BROKERS + 1;
+}
+
+/* The only replica goes from one broker to the other; the metadata's leader
+ * hears of neither until the network heals. */
+static void move_unheard(void)
+{
+    begin();
+    ask(0, from, 0);
+    ck_assert_int_eq(leader(), from);
+    ask(1, to, 0);
+    sim_net_cut_both(sim, units[leads - 1].node, units[from - 1].node);
+    sim_net_cut_both(sim, units[leads - 1].node, units[to - 1].node);
+    ck_assert(sim_run_while_not(sim, is_at, &to, 20 * SIM_S));
+    sim_run_for(sim, SIM_S);
+    leads = metadata_leader(broker_metadata(units[0].broker));
+}
+
+static void hear_and_end_at(node_id node)
+{
+    sim_net_heal_all(sim);
+    ck_assert(sim_run_while_not(sim, is_over, NULL, 60 * SIM_S));
+    ck_assert(sim_run_while_not(sim, is_at, &node, 20 * SIM_S));
+    sim_free(sim);
+}
+
+START_TEST(test_shard_members__a_move_is_taken_back_late)
+{
+    move_unheard();
+    ask(-1, 0, 0);
+    hear_and_end_at(from);
+}
+END_TEST
+
+START_TEST(test_shard_members__a_move_is_wanted_again)
+{
+    move_unheard();
+    ask(-1, 0, 0);
+    ask(1, to, 0);
+    hear_and_end_at(to);
+}
+END_TEST
+
+/* One more replica is not there before it votes. */
+START_TEST(test_shard_members__a_newcomer_is_cut_off)
+{
+    begin();
+    ask(0, from, 0);
+    for (int i = 0; i < BROKERS; i++) {
+        if (i != to - 1) {
+            sim_net_cut_both(sim, units[i].node, units[to - 1].node);
+        }
+    }
+    ask(2, from, to);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert(!is_over(NULL));
+    sim_net_heal_all(sim);
+    ck_assert(sim_run_while_not(sim, is_over, NULL, 60 * SIM_S));
+    ck_assert_int_eq(leader(), from);
+    sim_free(sim);
+}
+END_TEST
+
+static bool given_up, again;
+
+/* Does the metadata name a replica that it had given up? */
+static void watch(void *arg, struct sim_node *n)
+{
+    (void)arg;
+    if (n != units[leads - 1].node) {
+        return;
+    }
+    const struct image *image = broker_shard(units[leads - 1].broker, 0)->image;
+    const struct image_topic *t = image_topic(image, "t", 1);
+    if (t == NULL) {
+        return;
+    }
+    struct partition_id id = {.topic = t->id};
+    const struct image_move *move = image_move(image, &id);
+    bool named = move != NULL && move->target[0].id == 1;
+    for (int i = 0; i < t->partitions[0].n_replicas; i++) {
+        named = named || t->partitions[0].replicas[i].id == 1;
+    }
+    given_up = given_up || !named;
+    again = again || (given_up && named);
+}
+
+/* In the very moment in which the metadata records that it is done: what was
+ * given up then is void. */
+START_TEST(test_shard_members__a_move_is_taken_back_as_it_ends)
+{
+    uint64_t back_in_time = 0, too_late = 2 * SIM_S;
+    while (too_late - back_in_time > 10 * SIM_US) {
+        uint64_t at = (back_in_time + too_late) / 2;
+        given_up = again = false;
+        begin();
+        ask(0, from, 0);
+        ask(1, to, 0);
+        sim_on_event(sim, watch, NULL);
+        sim_run_for(sim, at);
+        struct change back = {.n_nodes = -1};
+        sim_node_call(units[leads - 1].node, 0, call_begin, &back);
+        ck_assert(sim_run_while_not(sim, is_done, &back, 20 * SIM_S));
+        ck_assert(sim_run_while_not(sim, is_over, NULL, 60 * SIM_S));
+        ck_assert(!again);
+        if (back.error == KAFKA_NONE) {
+            back_in_time = at;
+        } else {
+            ck_assert_int_eq(back.error, KAFKA_NO_REASSIGNMENT_IN_PROGRESS);
+            too_late = at;
+        }
+        sim_free(sim);
+    }
+}
+END_TEST
+
+/* ---- metadata that know less than a group -------------------------------- */
+/* Two that do not hear the metadata's leader. */
+static node_id away[2];
+
+static const struct image_partition *partition_at(node_id node)
+{
+    const struct image *image = broker_shard(units[node - 1].broker, 0)->image;
+    return &image_topic(image, "t", 1)->partitions[0];
+}
+
+/* Both are in the group with `to` in place of `from`. */
+static bool has_changed(void *arg)
+{
+    struct broker_shard *s = broker_shard(units[away[0] - 1].broker, 0);
+    struct partition_id id = {.topic = image_topic(s->image, "t", 1)->id};
+    struct partition *p = shard_find_partition(s, &id);
+    struct group_seat seats[GROUP_MEMBERS_MAX];
+    log_index index;
+    int n = group_seats(partition_group(p), &index, seats);
+    bool there = false;
+    (void)arg;
+    for (int i = 0; i < n; i++) {
+        if (seats[i].node == from) {
+            return false;
+        }
+        there = there || (seats[i].node == to && seats[i].votes);
+    }
+    return there && n == 3;
+}
+
+static void go_alone(struct env *env, void *arg)
+{
+    ck_assert_int_eq(env_file_write_whole(env, "/data/" ALONE_FILE, "0\n", 2),
+                     ERR_OK);
+    unit_broker_boot(env, arg);
+}
+
+static bool is_known(void *arg)
+{
+    const struct image_partition *p = partition_at(away[0]);
+    bool there = false;
+    (void)arg;
+    for (int i = 0; i < p->n_replicas; i++) {
+        if (p->replicas[i].node == from) {
+            return false;
+        }
+        there = there || p->replicas[i].node == to;
+    }
+    return there && is_over(NULL);
+}
+
+/* A move began and ended while two brokers did not hear of it from the
+ * metadata. Then the others lose their disks, and one of the two goes on with
+ * what it knows of the metadata: the partition's leader tells the rest. */
+START_TEST(test_shard_members__of_a_move_that_nobody_knows)
+{
+    int n = 0;
+    begin();
+    for (node_id node = 1; node <= BROKERS; node++) {
+        if (node != leads && node != from && node != to) {
+            away[n++] = node;
+        }
+    }
+    ask_of_three(0, from, away[0], away[1]);
+    sim_run_for(sim, SIM_S);
+    for (int i = 0; i < 2; i++) {
+        sim_net_cut_both(sim, units[leads - 1].node, units[away[i] - 1].node);
+    }
+    ask_of_three(3, to, away[0], away[1]);
+    ck_assert(sim_run_while_not(sim, has_changed, NULL, 60 * SIM_S));
+    ck_assert_uint_eq(partition_at(away[0])->members_index, 0);
+    for (int i = 0; i < BROKERS; i++) {
+        sim_node_crash(units[i].node, SIM_DROP_ALL);
+    }
+    sim_net_heal_all(sim);
+    sim_node_start(units[away[0] - 1].node, go_alone, &units[away[0] - 1]);
+    sim_node_restart(units[away[1] - 1].node);
+    sim_run_for(sim, SIM_MS); /* both have begun */
+    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[away[0] - 1],
+                                60 * SIM_S));
+    units[0].broker = units[away[0] - 1].broker; /* is_over asks it */
+    ck_assert(sim_run_while_not(sim, is_known, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+/* Of the others the second one away alone is left in the group. */
+static bool has_moved_on(void *arg)
+{
+    struct broker_shard *s = broker_shard(units[away[1] - 1].broker, 0);
+    struct partition_id id = {.topic = image_topic(s->image, "t", 1)->id};
+    struct partition *p = shard_find_partition(s, &id);
+    struct group_seat seats[GROUP_MEMBERS_MAX];
+    log_index index;
+    int n = p == NULL ? 0 : group_seats(partition_group(p), &index, seats);
+    int there = 0;
+    (void)arg;
+    for (int i = 0; i < n; i++) {
+        there +=
+            seats[i].votes && (seats[i].node == to || seats[i].node == leads);
+    }
+    return there == 2 && n == 3;
+}
+
+static bool tells_them(void *arg)
+{
+    const struct image_partition *p = partition_at(away[0]);
+    int there = 0;
+    (void)arg;
+    for (int i = 0; i < p->n_replicas; i++) {
+        there += p->replicas[i].node == to || p->replicas[i].node == leads;
+    }
+    return there == 2;
+}
+
+/* As above, but most of those that the group has now are lost, too: nobody can
+ * lead it, while the metadata that went on believe that most are there. The one
+ * that is left tells. */
+START_TEST(test_shard_members__of_a_lost_majority_that_nobody_knows)
+{
+    int n = 0;
+    begin();
+    for (node_id node = 1; node <= BROKERS; node++) {
+        if (node != leads && node != from && node != to) {
+            away[n++] = node;
+        }
+    }
+    ask_of_three(0, from, away[0], away[1]);
+    sim_run_for(sim, SIM_S);
+    for (int i = 0; i < 2; i++) {
+        sim_net_cut_both(sim, units[leads - 1].node, units[away[i] - 1].node);
+    }
+    ask_of_three(3, to, leads, away[1]);
+    ck_assert(sim_run_while_not(sim, has_moved_on, NULL, 60 * SIM_S));
+    sim_run_for(sim, 5 * SIM_S); /* it settles */
+    ck_assert_uint_eq(partition_at(away[0])->members_index, 0);
+    for (int i = 0; i < BROKERS; i++) {
+        sim_node_crash(units[i].node, SIM_DROP_ALL);
+    }
+    sim_net_heal_all(sim);
+    sim_node_start(units[away[0] - 1].node, go_alone, &units[away[0] - 1]);
+    sim_node_restart(units[away[1] - 1].node);
+    sim_run_for(sim, SIM_MS); /* both have begun */
+    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[away[0] - 1],
+                                60 * SIM_S));
+    ck_assert(sim_run_while_not(sim, tells_them, NULL, 60 * SIM_S));
+    sim_free(sim);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("shard_members");
+    TCase *c = tcase_create("shard_members");
+    SRunner *runner;
+    int failed;
+    tcase_set_timeout(c, 120);
+    tcase_add_test(c, test_shard_members__a_move_is_taken_back_late);
+    tcase_add_test(c, test_shard_members__a_move_is_wanted_again);
+    tcase_add_test(c, test_shard_members__a_newcomer_is_cut_off);
+    tcase_add_test(c, test_shard_members__a_move_is_taken_back_as_it_ends);
+    tcase_add_test(c, test_shard_members__of_a_move_that_nobody_knows);
+    tcase_add_test(c, test_shard_members__of_a_lost_majority_that_nobody_knows);
+    suite_add_tcase(suite, c);
+    runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

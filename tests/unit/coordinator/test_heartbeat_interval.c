@@ -1,0 +1,49 @@
+/* How often members of consumer groups are heard: as often as a shard bears,
+ * and never less often than the operator says. */
+#include <check.h>
+#include <stdlib.h>
+
+#include "base/limits.h"
+#include "coordinator/consumer/heartbeat_interval.h"
+
+#define PER_S LIMIT_BEATS_PER_SECOND
+
+static const struct {
+    uint32_t members, least_ms, most_ms, told_ms;
+} table[] = {
+    {0, 1000, 5000, 1000}, /* the first one joins */
+    {1, 1000, 5000, 1000},
+    {PER_S, 1000, 5000, 1000},
+    {PER_S + 1, 1000, 5000, 2000},
+    {2 * PER_S, 1000, 5000, 2000},
+    {4 * PER_S, 1000, 5000, 4000},
+    {4 * PER_S + 1, 1000, 5000, 5000},
+    {100 * PER_S, 1000, 5000, 5000}, /* Kafka's default is the longest */
+    {UINT32_MAX, 1000, 5000, 5000},
+    {0, 5000, 5000, 5000}, /* what an operator says is what they are told */
+    {100 * PER_S, 500, 500, 500},
+    {1, 1000, 300, 300},
+    {100 * PER_S, 60000, 60000, 60000},
+};
+
+START_TEST(test_beat_interval__fits_the_load_of_a_shard)
+{
+    ck_assert_uint_eq(beat_interval_ms(table[_i].members, table[_i].least_ms,
+                                       table[_i].most_ms),
+                      table[_i].told_ms);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("beat_interval");
+    TCase *t = tcase_create("all");
+    tcase_add_loop_test(t, test_beat_interval__fits_the_load_of_a_shard, 0,
+                        (int)(sizeof table / sizeof table[0]));
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_ENV);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

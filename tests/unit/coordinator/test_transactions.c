@@ -1,0 +1,916 @@
+/* The transaction coordinator over one partition in the simulated environment:
+ * markers, waiting, time-outs, and the next leader. Tests are named after the
+ * bug of others that they keep away, where there is one. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "coordinator/txn/transaction_record.h"
+#include "tests/sim/sim_env.h"
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wunused-function"
+#include "tests/unit/support/fake_group.h"
+#pragma GCC diagnostic pop
+
+#define INDEX 3
+#define MARKERS_MAX 500 /* in flight */
+#define TIMEOUT_MS 20000
+
+static struct {
+    struct sim *sim;
+    struct sim_node *node;
+    struct raft_host *host;
+    struct partition_shard *shard;
+    struct partition *p;
+    struct transactions *ts;
+    bool hold_markers;
+    struct end_guard_origin by; /* the connection that asks */
+    /* on their way */
+    struct transaction_marker *markers[MARKERS_MAX];
+    int n_markers;
+    int n_commits, n_aborts; /* told so far */
+    struct env_deferred turn;
+} w;
+
+static void marked(enum kafka_error error)
+{
+    while (w.n_markers > 0) {
+        transactions_marked(w.markers[--w.n_markers], error);
+    }
+}
+
+static void marked_later(struct env_deferred *d)
+{
+    (void)d;
+    marked(KAFKA_NONE);
+}
+
+static void on_mark(void *arg, struct transaction_marker *m)
+{
+    (void)arg;
+    ck_assert_int_lt(w.n_markers, MARKERS_MAX);
+    ck_assert_int_eq(m->partition, (int32_t)strlen(m->topic));
+    w.markers[w.n_markers++] = m;
+    w.n_commits += m->commits;
+    w.n_aborts += !m->commits;
+    if (!w.hold_markers) {
+        env_defer(w.host->env, &w.turn);
+    }
+}
+
+static void told_role(void *arg, struct partition *p,
+                      const struct group_role *role)
+{
+    (void)arg;
+    replicated_role_changed(transactions_log(w.ts), p, INDEX, role);
+}
+
+static void told_appended(void *arg, struct partition *p, kafka_offset base,
+                          const uint8_t *batch, uint32_t size)
+{
+    (void)arg, (void)p;
+    replicated_appended(transactions_log(w.ts), INDEX, base, batch, size);
+}
+
+static void told_applied(void *arg, struct partition *p, kafka_offset base)
+{
+    (void)arg, (void)p;
+    replicated_applied(transactions_log(w.ts), INDEX, base);
+}
+
+static void boot(struct env *env, void *arg)
+{
+    struct raft_host_options raft = {.env = env, .dir = "/data/raft"};
+    struct partition_shard_options options = {.env = env,
+                                              .dir = "/data/topics",
+                                              .open_files_max = 8,
+                                              .read_bytes_max = 1 << 20};
+    struct group_creation creation = {.id = {{{7}}, INDEX}, .self = 5};
+    struct partition_ops ops = {.role_changed = told_role,
+                                .appended = told_appended,
+                                .applied = told_applied};
+    struct partition_config config = {
+        .cleanup_compact = true,
+        .retention_ms = -1,
+        .retention_bytes = -1,
+        .segment_bytes = 1 << 20,
+        .segment_ms = INT64_MAX,
+        .max_message_bytes = 1 << 20,
+        .timestamp_before_max_ms = INT64_MAX,
+        .timestamp_after_max_ms = INT64_MAX,
+        .min_insync_replicas = 1,
+        .producer_id_expiration_ms = 86400000,
+    };
+    struct transactions_options to = {.env = env,
+                                      .mark = on_mark,
+                                      .timeout_max_ms = 900000,
+                                      .id_expiration_ms = 3600000};
+    (void)arg;
+    w.turn = (struct env_deferred){.cb = marked_later};
+    w.n_markers = 0;
+    ck_assert_int_eq(raft_host_new(&raft, &w.host), ERR_OK);
+    options.host = w.host;
+    w.ts = transactions_new(&to);
+    w.shard = partition_shard_new(&options);
+    ck_assert_int_eq(
+        partition_open(w.shard, NULL, &creation, "__transaction_state-3",
+                       &config, &ops, NULL, &w.p),
+        ERR_OK);
+    fake_lead(w.host, true);
+}
+
+static void run_ms(uint64_t ms)
+{
+    sim_run_for(w.sim, ms * SIM_MS);
+}
+
+static void world_begin(uint64_t seed)
+{
+    memset(&w, 0, sizeof w);
+    fake_level = LEVEL_NEWEST;
+    w.sim = sim_new(seed);
+    w.node = sim_node_add(w.sim, "a", 1);
+    sim_node_start(w.node, boot, NULL);
+    run_ms(100);
+}
+
+static void call_stop(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    transactions_stop(w.ts);
+}
+
+static void world_end(void)
+{
+    sim_node_call(w.node, 0, call_stop, NULL);
+    run_ms(10);
+    sim_free(w.sim);
+}
+
+static void restart(void)
+{
+    sim_node_crash(w.node, SIM_KILL);
+    sim_node_restart(w.node);
+    run_ms(100);
+}
+
+/* ---- asking -------------------------------------------------------------- */
+struct asked {
+    struct transaction_request req;
+    struct transaction_partition partitions[2];
+    bool in_call;
+    int done;
+};
+
+static void asked_cb(struct transaction_request *req)
+{
+    struct asked *a = req->arg;
+    ck_assert(!a->in_call);
+    a->done++;
+}
+
+static void call_ask(struct env *env, void *arg)
+{
+    struct asked *a = arg;
+    (void)env;
+    a->in_call = true;
+    transactions_request(w.ts, &a->req);
+    a->in_call = false;
+}
+
+static struct asked *ask_of(struct wire_str id,
+                            enum transaction_request_kind kind,
+                            struct producer_identity producer, bool commits,
+                            bool bumps)
+{
+    struct asked *a = calloc(1, sizeof *a);
+    a->partitions[0] = (struct transaction_partition){WIRE_STR("aa"), 2};
+    a->partitions[1] = (struct transaction_partition){WIRE_STR("b"), 1};
+    a->req = (struct transaction_request){.kind = kind,
+                                          .index = INDEX,
+                                          .transactional_id = id,
+                                          .producer = producer,
+                                          .timeout_ms = TIMEOUT_MS,
+                                          .spare_id = 70,
+                                          .commits = commits,
+                                          .bumps = bumps,
+                                          .origin = w.by,
+                                          .n_partitions = 2,
+                                          .partitions = a->partitions,
+                                          .cb = asked_cb,
+                                          .arg = a};
+    sim_node_call(w.node, 0, call_ask, a);
+    run_ms(20);
+    return a;
+}
+
+static struct asked *ask(enum transaction_request_kind kind,
+                         struct producer_identity producer, bool commits,
+                         bool bumps)
+{
+    return ask_of(WIRE_STR("pays"), kind, producer, commits, bumps);
+}
+
+static struct producer_identity told(struct asked *a, enum kafka_error error)
+{
+    struct producer_identity next = a->req.next;
+    ck_assert_int_eq(a->done, 1);
+    ck_assert_int_eq(a->req.error, error);
+    free(a);
+    return next;
+}
+
+static struct producer_identity begun(void)
+{
+    struct producer_identity none = {-1, -1};
+    return told(ask(TRANSACTION_BEGIN, none, false, false), KAFKA_NONE);
+}
+
+static void added(struct producer_identity me, bool bumps)
+{
+    told(ask(TRANSACTION_ADD, me, false, bumps), KAFKA_NONE);
+}
+
+static enum transaction_phase phase;
+static int n_partitions;
+
+static void view(void *arg, const struct transaction_view *v)
+{
+    (void)arg;
+    phase = v->state->phase;
+    n_partitions = v->n_partitions;
+}
+
+static enum transaction_phase phase_now(void)
+{
+    ck_assert_int_eq(
+        transactions_describe(w.ts, INDEX, WIRE_STR("pays"), view, NULL),
+        KAFKA_NONE);
+    return phase;
+}
+
+static void call_marked(struct env *env, void *arg)
+{
+    (void)env;
+    marked(*(enum kafka_error *)arg);
+}
+
+static void write_markers(enum kafka_error error)
+{
+    sim_node_call(w.node, 0, call_marked, &error);
+    run_ms(20);
+}
+
+static void call_release(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    fake_release(w.host);
+}
+
+/* ---- tests --------------------------------------------------------------- */
+START_TEST(test_transactions__one_after_the_other)
+{
+    world_begin(1);
+    struct producer_identity me = begun();
+    ck_assert_int_eq(me.id, 70);
+    ck_assert_int_eq(me.epoch, 0);
+    for (int i = 0; i < 4; i++) {
+        bool commits = i % 2 == 0, bumps = i >= 2;
+        added(me, bumps);
+        ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+        ck_assert_int_eq(n_partitions, 2);
+        me = told(ask(TRANSACTION_END, me, commits, bumps), KAFKA_NONE);
+        ck_assert_int_eq(me.epoch, i < 2 ? 0 : i - 1);
+        ck_assert_int_eq(phase_now(), commits ? TRANSACTION_COMPLETE_COMMIT
+                                              : TRANSACTION_COMPLETE_ABORT);
+    }
+    ck_assert_int_eq(w.n_commits, 4);
+    ck_assert_int_eq(w.n_aborts, 4);
+    restart();
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    world_end();
+}
+END_TEST
+
+/* No marker before the decision is committed: it could still be another. */
+START_TEST(test_transactions__decided_before_marked)
+{
+    world_begin(2);
+    struct producer_identity me = begun();
+    added(me, false);
+    w.host->hold_commit = true;
+    struct asked *end = ask(TRANSACTION_END, me, true, false);
+    run_ms(1000);
+    ck_assert_int_eq(end->done, 0);
+    ck_assert_int_eq(w.n_commits, 0);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    told(end, KAFKA_NONE);
+    ck_assert_int_eq(w.n_commits, 2);
+    world_end();
+}
+END_TEST
+
+/* KAFKA-19999: the next coordinator writes the markers again, and what could
+ * not be written is tried again. */
+START_TEST(test_transactions__markers_survive_their_coordinator)
+{
+    world_begin(3);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    struct producer_identity next =
+        told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    ck_assert_int_eq(w.n_markers, 2);
+    restart();
+    ck_assert_int_eq(w.n_markers, 2);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
+    run_ms(300);
+    ck_assert_int_eq(w.n_markers, 2);
+    /* KAFKA-18575: the next transaction begins as soon as they are there. */
+    struct asked *add = ask(TRANSACTION_ADD, next, false, true);
+    struct asked *again = ask(TRANSACTION_END, me, true, true);
+    ck_assert_int_eq(add->done, 0);
+    ck_assert_int_eq(again->done, 0);
+    write_markers(KAFKA_NONE);
+    told(add, KAFKA_NONE);
+    ck_assert_int_eq(again->done, 1);
+    free(again);
+    ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+    ck_assert_int_eq(w.n_aborts, 0);
+    world_end();
+}
+END_TEST
+
+/* The next one costs no sync more for having waited. */
+START_TEST(test_transactions__next_one_stands_behind_the_end)
+{
+    world_begin(5);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    struct asked *add = ask(TRANSACTION_ADD, me, false, true);
+    w.host->hold_commit = true;
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+    ck_assert_int_eq(add->done, 0);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    told(add, KAFKA_NONE);
+    /* Its own end comes to its markers. */
+    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    ck_assert_int_eq(w.n_markers, 2);
+    /* One that begins meanwhile ends what the first one waits to write. */
+    add = ask(TRANSACTION_ADD, me, false, true);
+    struct asked *begin =
+        ask(TRANSACTION_BEGIN, (struct producer_identity){-1, -1}, false, true);
+    w.host->hold_commit = true;
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    told(add, KAFKA_NONE);
+    write_markers(KAFKA_NONE);
+    told(begin, KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_EMPTY);
+    ck_assert_int_eq(w.n_aborts, 2);
+    world_end();
+}
+END_TEST
+
+/* librdkafka 3928: asked once, answered once, also while a transaction of the
+ * producer before has to be aborted. */
+START_TEST(test_transactions__begin_waits_for_the_end_librdkafka_3928)
+{
+    world_begin(4);
+    struct producer_identity old = begun(), none = {-1, -1};
+    added(old, false);
+    w.hold_markers = true;
+    struct asked *begin = ask(TRANSACTION_BEGIN, none, false, false);
+    ck_assert_int_eq(begin->done, 0);
+    ck_assert_int_eq(w.n_aborts, 2);
+    told(ask(TRANSACTION_END, old, true, false), KAFKA_PRODUCER_FENCED);
+    write_markers(KAFKA_NONE);
+    struct producer_identity me = told(begin, KAFKA_NONE);
+    ck_assert_int_eq(me.id, old.id);
+    ck_assert_int_gt(me.epoch, old.epoch);
+    told(ask(TRANSACTION_ADD, old, false, false), KAFKA_PRODUCER_FENCED);
+    added(me, false);
+    /* Not for ever. */
+    begin = ask(TRANSACTION_BEGIN, none, false, false);
+    run_ms(LIMIT_TRANSACTION_WAIT_MS + 200);
+    told(begin, KAFKA_CONCURRENT_TRANSACTIONS);
+    world_end();
+}
+END_TEST
+
+/* KAFKA-9666: whoever fences while the log commits nothing takes one epoch, not
+ * one a try. */
+START_TEST(test_transactions__fence_that_is_not_durable_yet_kafka_9666)
+{
+    struct asked *tries[10];
+    const size_t n = sizeof tries / sizeof *tries;
+    struct producer_identity none = {-1, -1};
+    world_begin(6);
+    struct producer_identity old = begun(), me;
+    added(old, true);
+    w.host->hold_commit = true;
+    for (size_t i = 0; i < n; i++) {
+        tries[i] = ask(TRANSACTION_BEGIN, none, false, true);
+        ck_assert_int_eq(tries[i]->done, 0);
+    }
+    run_ms(LIMIT_TRANSACTION_WAIT_MS);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(200);
+    for (size_t i = 0; i < n; i++) {
+        told(tries[i], KAFKA_CONCURRENT_TRANSACTIONS);
+    }
+    me = begun();
+    ck_assert_int_eq(me.id, old.id);
+    ck_assert_int_eq(me.epoch, old.epoch + 2); /* the fence, and this one */
+    world_end();
+}
+END_TEST
+
+/* A client that lost its connection asks again before its first request is
+ * committed: it is not fenced by itself. */
+START_TEST(test_transactions__begin_is_repeated)
+{
+    world_begin(10);
+    struct producer_identity old = begun(), me;
+    w.host->hold_commit = true;
+    struct asked *first = ask(TRANSACTION_BEGIN, old, false, false);
+    struct asked *again = ask(TRANSACTION_BEGIN, old, false, false);
+    ck_assert_int_eq(first->done, 0);
+    ck_assert_int_eq(again->done, 0);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    me = told(first, KAFKA_NONE);
+    ck_assert_int_eq(me.epoch, old.epoch + 1);
+    ck_assert_int_eq(told(again, KAFKA_NONE).epoch, me.epoch);
+    /* Not for ever; and another one is fenced, but not before that is sure. */
+    w.host->hold_commit = true;
+    first = ask(TRANSACTION_BEGIN, me, false, false);
+    again = ask(TRANSACTION_BEGIN, me, false, false);
+    struct asked *other = ask(TRANSACTION_BEGIN, old, false, false);
+    run_ms(LIMIT_TRANSACTION_WAIT_MS);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    told(first, KAFKA_NONE);
+    told(again, KAFKA_CONCURRENT_TRANSACTIONS);
+    told(other, KAFKA_CONCURRENT_TRANSACTIONS);
+    told(ask(TRANSACTION_BEGIN, old, false, false), KAFKA_PRODUCER_FENCED);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__aborted_when_time_is_up)
+{
+    world_begin(5);
+    struct producer_identity me = begun();
+    added(me, false);
+    run_ms(TIMEOUT_MS - 1000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+    run_ms(2000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    ck_assert_int_eq(w.n_aborts, 2);
+    told(ask(TRANSACTION_END, me, true, false), KAFKA_PRODUCER_FENCED);
+    run_ms(3600000 + 700000); /* nobody uses it any more */
+    ck_assert_int_eq(
+        transactions_describe(w.ts, INDEX, WIRE_STR("pays"), view, NULL),
+        KAFKA_TRANSACTIONAL_ID_NOT_FOUND);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__commit_after_the_time_out_kafka_20785)
+{
+    world_begin(16);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    run_ms(TIMEOUT_MS + 1000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    restart();
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_PRODUCER_FENCED);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__is_it_part_of_it)
+{
+    world_begin(6);
+    struct producer_identity me = begun();
+    told(ask(TRANSACTION_VERIFY, me, false, false), KAFKA_INVALID_TXN_STATE);
+    added(me, false);
+    told(ask(TRANSACTION_VERIFY, me, false, false), KAFKA_NONE);
+    told(ask(TRANSACTION_END, me, false, false), KAFKA_NONE);
+    told(ask(TRANSACTION_VERIFY, me, false, false), KAFKA_INVALID_TXN_STATE);
+    world_end();
+}
+END_TEST
+
+static void call_depose(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    fake_lead(w.host, false);
+}
+
+/* KAFKA-7519: nothing stays behind of what was under way. */
+START_TEST(test_transactions__leadership_is_lost_kafka_7519)
+{
+    world_begin(7);
+    struct producer_identity me = begun(), none = {-1, -1};
+    added(me, false);
+    w.hold_markers = true;
+    told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    struct asked *begin = ask(TRANSACTION_BEGIN, none, false, false);
+    sim_node_call(w.node, 0, call_depose, NULL);
+    run_ms(20);
+    told(begin, KAFKA_NOT_COORDINATOR);
+    told(ask(TRANSACTION_ADD, me, false, false), KAFKA_NOT_COORDINATOR);
+    write_markers(KAFKA_NONE); /* late */
+    world_end();
+}
+END_TEST
+
+/* An administrator may write to the topic. */
+struct written {
+    struct partition_produce req;
+    struct batch_builder builder;
+    bool done;
+};
+
+static void on_written(struct partition_produce *req)
+{
+    struct written *d = req->arg;
+    ck_assert_int_eq(req->error, KAFKA_NONE);
+    batch_builder_free(&d->builder);
+    d->done = true;
+}
+
+static void call_write(struct env *env, void *arg)
+{
+    struct written *d = arg;
+    (void)env;
+    partition_produce(w.p, &d->req);
+}
+
+static void write_state(const struct transaction_state *state)
+{
+    struct written d = {.req = {.acks = -1, .api_version = 9, .own = true}};
+    const struct transaction_record r = {.id = WIRE_STR("pays"),
+                                         .state = *state};
+    size_t size;
+    batch_builder_init(&d.builder, CODEC_NONE);
+    transaction_record_add(&d.builder, 1, &r);
+    ck_assert_int_eq(batch_builder_finish(&d.builder, &d.req.batch, &size),
+                     ERR_OK);
+    d.req.size = (uint32_t)size;
+    d.req.cb = on_written;
+    d.req.arg = &d;
+    sim_node_call(w.node, 0, call_write, &d);
+    run_ms(20);
+    ck_assert(d.done);
+}
+
+START_TEST(test_transactions__somebody_else_writes)
+{
+    world_begin(9);
+    struct producer_identity me = begun();
+    struct transaction_state state = {.phase = TRANSACTION_COMPLETE_COMMIT,
+                                      .producer = me,
+                                      .before = {-1, -1},
+                                      .next_producer_id = -1,
+                                      .timeout_ms = TIMEOUT_MS,
+                                      .started_ms = -1};
+    added(me, false);
+    w.hold_markers = true;
+    told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    write_state(&state);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    added(me, false);
+    told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    /* An epoch that nobody is given. */
+    state.phase = TRANSACTION_ONGOING;
+    state.producer.epoch = INT16_MAX;
+    write_state(&state);
+    run_ms(2 * TIMEOUT_MS);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    world_end();
+}
+END_TEST
+
+/* KAFKA-18660: where its epochs end, the answer names the producer that the
+ * client goes on as. */
+START_TEST(test_transactions__end_of_epochs_names_the_next_producer_kafka_18660)
+{
+    world_begin(11);
+    struct producer_identity me = {7, TRANSACTION_EPOCH_LAST};
+    const struct transaction_state state = {
+        .phase = TRANSACTION_COMPLETE_COMMIT,
+        .producer = me,
+        .before = {-1, -1},
+        .next_producer_id = -1,
+        .bumps = true,
+        .timeout_ms = TIMEOUT_MS,
+        .started_ms = -1};
+    write_state(&state);
+    added(me, true);
+    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    ck_assert_int_eq(me.id, 70);
+    ck_assert_int_eq(me.epoch, 0);
+    added(me, true);
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    world_end();
+}
+END_TEST
+
+static void call_room(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    w.host->busy = false;
+    fake_give_room(w.host);
+}
+
+/* The log has no room, and as many requests wait for it as may. */
+START_TEST(test_transactions__end_is_written_when_there_is_room)
+{
+    struct asked *others[LIMIT_REPLICATED_WAITING + 1];
+    struct producer_identity none = {-1, -1};
+    world_begin(8);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    w.host->busy = true;
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        others[i] =
+            ask_of(WIRE_STR("others"), TRANSACTION_BEGIN, none, false, false);
+        ck_assert_int_eq(others[i]->done, 0);
+    }
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
+    sim_node_call(w.node, 0, call_room, NULL);
+    run_ms(500);
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        told(others[i], KAFKA_NONE);
+    }
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    world_end();
+}
+END_TEST
+
+static void call_lead(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    fake_lead(w.host, true);
+}
+
+static void lead_anew(void)
+{
+    sim_node_call(w.node, 0, call_depose, NULL);
+    run_ms(20);
+    sim_node_call(w.node, 0, call_lead, NULL);
+    run_ms(100);
+}
+
+/* Answers to an earlier leadership's markers complete nothing of this one. */
+START_TEST(test_transactions__late_markers_count_for_nobody_kafka_16352)
+{
+    world_begin(12);
+    struct producer_identity me = begun();
+    added(me, true);
+    w.hold_markers = true;
+    me = told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    struct transaction_marker *late[2] = {w.markers[0], w.markers[1]};
+    w.n_markers = 0;
+    lead_anew();
+    write_markers(KAFKA_NONE);
+    added(me, true);
+    told(ask(TRANSACTION_END, me, false, true), KAFKA_NONE);
+    struct transaction_marker *own[2] = {w.markers[0], w.markers[1]};
+    memcpy(w.markers, late, sizeof late);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    memcpy(w.markers, own, sizeof own);
+    w.n_markers = 2;
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    world_end();
+}
+END_TEST
+
+/* Fails those of the topics that begin with "a", which come first. */
+static void call_marked_but_first(struct env *env, void *arg)
+{
+    int *n_written = arg;
+    (void)env;
+    while (w.n_markers > 0) {
+        struct transaction_marker *m = w.markers[--w.n_markers];
+        bool fails = m->topic[0] == 'a';
+        *n_written += !fails;
+        transactions_marked(m, fails ? KAFKA_NOT_COORDINATOR : KAFKA_NONE);
+    }
+}
+
+/* on_mark checks how many are in flight. */
+START_TEST(test_transactions__many_markers_are_written_in_slices)
+{
+    enum { N = 4 * MARKERS_MAX };
+    static struct transaction_partition partitions[N];
+    static char names[N][8];
+    int n_written = 0;
+    world_begin(14);
+    struct producer_identity me = begun();
+    for (int i = 0; i < N; i++) {
+        snprintf(names[i], sizeof names[i], "%c%04d", i < N / 2 ? 'a' : 'b', i);
+        partitions[i] =
+            (struct transaction_partition){wire_str_of(names[i]), 5};
+    }
+    struct asked *add = ask(TRANSACTION_VERIFY, me, false, true);
+    add->done = 0;
+    add->req.kind = TRANSACTION_ADD;
+    add->req.n_partitions = N;
+    add->req.partitions = partitions;
+    sim_node_call(w.node, 0, call_ask, add);
+    run_ms(20);
+    told(add, KAFKA_NONE);
+    w.hold_markers = true;
+    told(ask(TRANSACTION_END, me, true, true), KAFKA_NONE);
+    write_markers(KAFKA_NOT_COORDINATOR);
+    run_ms(200);
+    sim_node_call(w.node, 0, call_marked_but_first, &n_written);
+    run_ms(200);
+    ck_assert_int_eq(n_written, N / 2);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_COMMIT);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_COMMIT);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__verified_while_it_is_added_kafka_14904)
+{
+    world_begin(13);
+    struct producer_identity me = begun();
+    w.host->hold_commit = true;
+    struct asked *add = ask(TRANSACTION_ADD, me, false, false);
+    struct asked *verify = ask(TRANSACTION_VERIFY, me, false, false);
+    ck_assert_int_eq(verify->done, 0);
+    sim_node_call(w.node, 0, call_release, NULL);
+    run_ms(20);
+    told(add, KAFKA_NONE);
+    told(verify, KAFKA_NONE);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__expires_while_leaders_move_redpanda_8566)
+{
+    world_begin(14);
+    added(begun(), false);
+    w.hold_markers = true;
+    run_ms(TIMEOUT_MS + 1000);
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    restart();
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_ms(300);
+    ck_assert_int_eq(phase_now(), TRANSACTION_PREPARE_ABORT);
+    write_markers(KAFKA_NONE);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    ck_assert_int_eq(w.n_commits, 0);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__expires_though_begun_by_a_clock_ahead)
+{
+    world_begin(15);
+    write_state(&(struct transaction_state){
+        .phase = TRANSACTION_ONGOING,
+        .producer = {7, 0},
+        .before = {-1, -1},
+        .next_producer_id = -1,
+        .timeout_ms = TIMEOUT_MS,
+        .started_ms = env_wall_ms(w.host->env) + 86400000});
+    run_ms(TIMEOUT_MS - 1000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+    run_ms(2000);
+    ck_assert_int_eq(phase_now(), TRANSACTION_COMPLETE_ABORT);
+    world_end();
+}
+END_TEST
+
+/* ---- delayed requests of producers that keep their epoch ----------------- */
+static struct end_guard_origin connect_as(uint64_t number)
+{
+    w.by = (struct end_guard_origin){number, env_now_ms(w.host->env)};
+    run_ms(5);
+    return w.by;
+}
+
+/* Of a commit and of an abort; with one leadership, and with another. */
+START_TEST(test_transactions__delayed_end_jepsen_bufstream)
+{
+    world_begin(16);
+    struct producer_identity me = begun();
+    for (uint64_t i = 0; i < 4; i++) {
+        bool commits = i % 2 == 0;
+        struct end_guard_origin given_up = connect_as(3 * i);
+        added(me, false);
+        struct end_guard_origin retry = connect_as(3 * i + 1);
+        told(ask(TRANSACTION_END, me, commits, false), KAFKA_NONE);
+        added(me, false);
+        if (i >= 2) {
+            lead_anew();
+            retry = connect_as(3 * i + 2);
+        }
+        w.by = given_up;
+        told(ask(TRANSACTION_END, me, commits, false),
+             KAFKA_CONCURRENT_TRANSACTIONS);
+        ck_assert_int_eq(phase_now(), TRANSACTION_ONGOING);
+        w.by = retry;
+        told(ask(TRANSACTION_END, me, !commits, false), KAFKA_NONE);
+        ck_assert_int_eq(phase_now(), commits ? TRANSACTION_COMPLETE_ABORT
+                                              : TRANSACTION_COMPLETE_COMMIT);
+    }
+    world_end();
+}
+END_TEST
+
+/* A client that adds by one connection and ends by another. */
+START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
+{
+    world_begin(17);
+    struct end_guard_origin adds = connect_as(1), ends = connect_as(2);
+    struct producer_identity me = begun();
+    for (int i = 0; i < 3; i++) {
+        w.by = adds;
+        added(me, false);
+        w.by = ends;
+        if (i > 0) { /* nothing comes before the first of an epoch */
+            told(ask(TRANSACTION_END, me, true, false),
+                 KAFKA_CONCURRENT_TRANSACTIONS);
+        }
+        told(ask(TRANSACTION_END, me, true, false), KAFKA_NONE);
+    }
+    ck_assert_int_eq(w.n_commits, 6);
+    world_end();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("transactions");
+    TCase *tc = tcase_create("all");
+    tcase_set_timeout(tc, 60);
+    tcase_add_test(tc, test_transactions__one_after_the_other);
+    tcase_add_test(tc, test_transactions__decided_before_marked);
+    tcase_add_test(tc, test_transactions__markers_survive_their_coordinator);
+    tcase_add_test(tc, test_transactions__next_one_stands_behind_the_end);
+    tcase_add_test(tc,
+                   test_transactions__begin_waits_for_the_end_librdkafka_3928);
+    tcase_add_test(tc,
+                   test_transactions__fence_that_is_not_durable_yet_kafka_9666);
+    tcase_add_test(tc, test_transactions__begin_is_repeated);
+    tcase_add_test(tc, test_transactions__aborted_when_time_is_up);
+    tcase_add_test(tc,
+                   test_transactions__commit_after_the_time_out_kafka_20785);
+    tcase_add_test(tc, test_transactions__is_it_part_of_it);
+    tcase_add_test(tc, test_transactions__leadership_is_lost_kafka_7519);
+    tcase_add_test(tc, test_transactions__end_is_written_when_there_is_room);
+    tcase_add_test(tc, test_transactions__somebody_else_writes);
+    tcase_add_test(
+        tc,
+        test_transactions__end_of_epochs_names_the_next_producer_kafka_18660);
+    tcase_add_test(
+        tc, test_transactions__late_markers_count_for_nobody_kafka_16352);
+    tcase_add_test(tc,
+                   test_transactions__verified_while_it_is_added_kafka_14904);
+    tcase_add_test(tc,
+                   test_transactions__expires_while_leaders_move_redpanda_8566);
+    tcase_add_test(tc,
+                   test_transactions__expires_though_begun_by_a_clock_ahead);
+    tcase_add_test(tc, test_transactions__delayed_end_jepsen_bufstream);
+    tcase_add_test(tc, test_transactions__doubted_end_is_taken_when_repeated);
+    tcase_add_test(tc, test_transactions__many_markers_are_written_in_slices);
+    suite_add_tcase(s, tc);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,567 @@
+/* ACLs: who may do what, by tables; hosts, filters, and what the image keeps.
+ */
+#include <check.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+#include "net/api/authorizer.h"
+
+static struct acls acls;
+
+/* "allow write topic orders* User:alice 10.0.0.0/8"; a name with * at its end
+ * is a prefix, "*" alone all. */
+static struct acl acl_of(const char *line, char name[64], char principal[64],
+                         char host[64])
+{
+    static const char *const kinds[] = {"topic", "group", "cluster", "txn"};
+    static const char *const operations[] = {
+        "all",       "read",     "write",   "create",           "delete",
+        "alter",     "describe", "cluster", "describe_configs", "alter_configs",
+        "idempotent"};
+    char permission[16], operation[32], kind[16];
+    struct acl acl = {.name = name, .principal = principal, .host = host};
+    int n = sscanf(line, "%15s %31s %15s %63s %63s %63s", permission, operation,
+                   kind, name, principal, host);
+    ck_assert_int_ge(n, 5);
+    if (n == 5) {
+        snprintf(host, 64, "*");
+    }
+    acl.permission = strcmp(permission, "deny") == 0 ? ACL_DENY : ACL_ALLOW;
+    for (int i = 0; i < 11; i++) {
+        if (strcmp(operations[i], operation) == 0) {
+            acl.operation = (uint8_t)(ACL_ALL + i);
+        }
+    }
+    for (int i = 0; i < 4; i++) {
+        if (strcmp(kinds[i], kind) == 0) {
+            acl.resource = (uint8_t)(ACL_TOPIC + i);
+        }
+    }
+    size_t size = strlen(name);
+    acl.pattern = ACL_LITERAL;
+    if (size > 1 && name[size - 1] == '*') {
+        name[size - 1] = '\0';
+        acl.pattern = ACL_PREFIXED;
+    }
+    ck_assert(acl_is_whole(&acl));
+    return acl;
+}
+
+static void add(const char *line)
+{
+    char name[64], principal[64], host[64];
+    const struct acl acl = acl_of(line, name, principal, host);
+    ck_assert(acls_add(&acls, &acl));
+    ck_assert(!acls_add(&acls, &acl)); /* once */
+    ck_assert(acls_have(&acls, &acl));
+}
+
+/* Lines up to the first NULL. */
+static void set(const char *const *lines)
+{
+    acls_clear(&acls);
+    for (; *lines != NULL; lines++) {
+        add(*lines);
+    }
+}
+
+/* "write topic orders alice 10.1.2.3" */
+static struct acl_question question(const char *line, char name[64],
+                                    char user[64], char host[64])
+{
+    char whole[256];
+    snprintf(whole, sizeof whole, "allow %s", line);
+    const struct acl acl = acl_of(whole, name, user, host);
+    return (struct acl_question){.user = wire_str_of(user),
+                                 .host = host,
+                                 .operation = (enum acl_operation)acl.operation,
+                                 .resource = (enum acl_resource)acl.resource,
+                                 .name = wire_str_of(name)};
+}
+
+static bool may(const char *line)
+{
+    char name[64], user[64], host[64];
+    const struct acl_question q = question(line, name, user, host);
+    return acls_decide(&acls, &q).allowed;
+}
+
+START_TEST(test_decision__table)
+{
+    static const struct {
+        const char *acls[6];
+        const char *question;
+        bool allowed;
+    } table[] = {
+        {{NULL}, "read topic a alice 1.1.1.1", false},
+        {{"allow read topic a User:alice"}, "read topic a alice 1.1.1.1", true},
+        {{"allow read topic a User:alice"}, "read topic a bob 1.1.1.1", false},
+        {{"allow read topic a User:alice"},
+         "read topic ab alice 1.1.1.1",
+         false},
+        {{"allow read topic a User:alice"},
+         "read group a alice 1.1.1.1",
+         false},
+        {{"allow read topic a User:*"}, "read topic a bob 1.1.1.1", true},
+        {{"allow read topic a Group:bob"}, "read topic a bob 1.1.1.1", false},
+        {{"allow read topic * User:bob"}, "read topic any bob 1.1.1.1", true},
+        {{"allow read topic or* User:bob"}, "read topic or bob 1.1.1.1", true},
+        {{"allow read topic or* User:bob"},
+         "read topic orders bob 1.1.1.1",
+         true},
+        {{"allow read topic or* User:bob"}, "read topic o bob 1.1.1.1", false},
+        /* others in between, and behind */
+        {{"allow read topic or* User:bob", "allow read topic ora* User:eve",
+          "allow read topic ord* User:eve", "allow read topic orders User:eve",
+          "allow read topic os* User:eve"},
+         "read topic orders bob 1.1.1.1",
+         true},
+        {{"allow read topic o* User:bob", "allow read topic orb* User:eve",
+          "allow read topic or* User:eve"},
+         "read topic orders bob 1.1.1.1",
+         true},
+        /* deny is first, wherever it stands */
+        {{"allow all topic a User:bob", "deny read topic * User:bob"},
+         "read topic a bob 1.1.1.1",
+         false},
+        {{"allow all topic * User:bob", "deny read topic a* User:*"},
+         "read topic abc bob 1.1.1.1",
+         false},
+        {{"allow all topic * User:bob", "deny read topic a* User:*"},
+         "write topic abc bob 1.1.1.1",
+         true},
+        /* what is implied, and only when it is allowed */
+        {{"allow read topic a User:bob"}, "describe topic a bob 1.1.1.1", true},
+        {{"allow write topic a User:bob"},
+         "describe topic a bob 1.1.1.1",
+         true},
+        {{"allow delete topic a User:bob"},
+         "describe topic a bob 1.1.1.1",
+         true},
+        {{"allow alter topic a User:bob"},
+         "describe topic a bob 1.1.1.1",
+         true},
+        {{"allow create topic a User:bob"},
+         "describe topic a bob 1.1.1.1",
+         false},
+        {{"allow alter_configs topic a User:bob"},
+         "describe_configs topic a bob 1.1.1.1",
+         true},
+        {{"allow alter_configs topic a User:bob"},
+         "describe topic a bob 1.1.1.1",
+         false},
+        {{"allow describe topic a User:bob"},
+         "read topic a bob 1.1.1.1",
+         false},
+        {{"allow describe topic a User:bob", "deny read topic a User:bob"},
+         "describe topic a bob 1.1.1.1",
+         true},
+        {{"allow read topic a User:bob", "deny all topic a User:bob"},
+         "describe topic a bob 1.1.1.1",
+         false},
+        /* hosts */
+        {{"allow read topic a User:bob 10.0.0.1"},
+         "read topic a bob 10.0.0.1",
+         true},
+        {{"allow read topic a User:bob 10.0.0.1"},
+         "read topic a bob 10.0.0.2",
+         false},
+        {{"allow read topic a User:bob 10.4.0.0/14"},
+         "read topic a bob 10.7.255.9",
+         true},
+        {{"allow read topic a User:bob 10.4.0.0/14"},
+         "read topic a bob 10.8.0.0",
+         false},
+        {{"allow read topic a User:bob 0.0.0.0/0"},
+         "read topic a bob 9.8.7.6",
+         true},
+        {{"allow read topic a User:bob 0.0.0.0/0"},
+         "read topic a bob fd00::1",
+         false},
+        {{"allow read topic a User:bob fd00::/8"},
+         "read topic a bob fd01::1",
+         true},
+        {{"allow read topic a User:bob 0:0:0:0:0:0:0:1"},
+         "read topic a bob ::1",
+         true},
+        {{"allow read topic a User:bob example.org"},
+         "read topic a bob 1.1.1.1",
+         false},
+        {{"allow all topic a User:bob", "deny all topic a User:* 10.0.0.0/8"},
+         "read topic a bob 10.0.0.1",
+         false},
+    };
+    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+        set(table[i].acls);
+        ck_assert_msg(may(table[i].question) == table[i].allowed,
+                      "case %zu: %s", i, table[i].question);
+    }
+    acls_clear(&acls);
+}
+END_TEST
+
+START_TEST(test_decision__without_acls)
+{
+    static const char *const some[] = {"allow read topic a User:eve",
+                                       "allow read topic or* User:eve", NULL};
+    static const char *const any[] = {"allow read topic * User:eve", NULL};
+    char name[64], user[64], host[64];
+    struct acl_question q =
+        question("read topic b bob 1.1.1.1", name, user, host);
+    q.allow_without = true;
+    set(some);
+    ck_assert(acls_decide(&acls, &q).allowed);
+    q.name = WIRE_STR("a");
+    ck_assert(!acls_decide(&acls, &q).allowed);
+    q.name = WIRE_STR("orders");
+    ck_assert(!acls_decide(&acls, &q).allowed);
+    set(any);
+    q.name = WIRE_STR("b");
+    ck_assert(!acls_decide(&acls, &q).allowed);
+    acls_clear(&acls);
+}
+END_TEST
+
+START_TEST(test_any_resource)
+{
+    static const struct {
+        const char *acls[5];
+        bool allowed;
+    } table[] = {
+        {{NULL}, false},
+        {{"allow write topic a User:bob"}, true},
+        {{"allow read topic a User:bob"}, false},
+        {{"allow write group a User:bob"}, false},
+        {{"allow write topic a User:eve"}, false},
+        {{"allow all topic a* User:bob"}, true},
+        {{"allow write topic a User:bob", "deny write topic a User:bob"},
+         false},
+        {{"allow write topic a User:bob", "deny write topic * User:bob"},
+         false},
+        {{"allow write topic ab User:bob", "deny all topic a* User:*"}, false},
+        {{"allow write topic a* User:bob", "deny all topic ab* User:*"}, true},
+        {{"allow write topic a* User:bob", "deny write topic a User:*"}, true},
+        {{"allow write topic a* User:bob", "deny write topic a* User:*"},
+         false},
+        {{"allow write topic * User:bob", "deny write topic a* User:*"}, true},
+    };
+    char name[64], user[64], host[64];
+    const struct acl_question q =
+        question("write topic x bob 1.1.1.1", name, user, host);
+    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+        set(table[i].acls);
+        ck_assert_msg(acls_allow_any(&acls, &q) == table[i].allowed, "case %zu",
+                      i);
+    }
+    acls_clear(&acls);
+}
+END_TEST
+
+/* Every ACL looked at, one after the other. */
+static bool may_slowly(const struct acl_question *q)
+{
+    bool allowed = false;
+    const char *name = q->name.p;
+    for (int i = 0; i < acls.n; i++) {
+        const struct acl *a = &acls.list[i];
+        bool about =
+            a->pattern == ACL_PREFIXED
+                ? strncmp(name, a->name, strlen(a->name)) == 0
+                : strcmp(a->name, "*") == 0 || strcmp(a->name, name) == 0;
+        if (about && a->permission == ACL_DENY) {
+            return false;
+        }
+        allowed = allowed || about;
+    }
+    return allowed;
+}
+
+static void random_name(struct prng *random, char out[8])
+{
+    size_t n = 1 + prng_below(random, 4);
+    for (size_t i = 0; i < n; i++) {
+        out[i] = (char)('a' + prng_below(random, 2));
+    }
+    out[n] = '\0';
+}
+
+START_TEST(test_decision__as_one_by_one)
+{
+    struct prng random;
+    int n_allowed = 0;
+    prng_seed(&random, 1);
+    for (int round = 0; round < 2000; round++) {
+        char name[8], principal[] = "User:bob", host[] = "*";
+        for (uint64_t i = prng_below(&random, 8); i > 0; i--) {
+            random_name(&random, name);
+            struct acl acl = {.resource = ACL_TOPIC,
+                              .operation = ACL_READ,
+                              .name = name,
+                              .principal = principal,
+                              .host = host};
+            acl.pattern = prng_below(&random, 2) ? ACL_LITERAL : ACL_PREFIXED;
+            acl.permission = prng_below(&random, 4) ? ACL_ALLOW : ACL_DENY;
+            acls_add(&acls, &acl);
+        }
+        for (int i = 0; i < 10; i++) {
+            random_name(&random, name);
+            const struct acl_question q = {.user = WIRE_STR("bob"),
+                                           .host = "1.1.1.1",
+                                           .operation = ACL_READ,
+                                           .resource = ACL_TOPIC,
+                                           .name = wire_str_of(name)};
+            bool allowed = acls_decide(&acls, &q).allowed;
+            ck_assert(allowed == may_slowly(&q));
+            n_allowed += allowed;
+        }
+        acls_clear(&acls);
+    }
+    ck_assert_int_gt(n_allowed, 1000);
+    ck_assert_int_lt(n_allowed, 19000);
+}
+END_TEST
+
+/* Principals that sort around "User:*" and around each other. */
+START_TEST(test_decision__finds_its_user_among_others)
+{
+    static const char *const principals[] = {
+        "Group:a", "User",    "User:",  "User:!",        "User:*", "User:*a",
+        "User:a",  "User:aa", "User:b", "User:\xc3\xa4", "Users:a"};
+    enum { N = sizeof principals / sizeof *principals };
+    struct prng random;
+    prng_seed(&random, 2);
+    for (int round = 0; round < 500; round++) {
+        uint64_t kinds[N]; /* 0: allow, 1: deny, else no ACL */
+        char line[128];
+        add("allow read topic s User:*");
+        add("allow read topic u User:*");
+        for (int i = 0; i < N; i++) {
+            kinds[i] = prng_below(&random, 4);
+            snprintf(line, sizeof line, "%s read topic t %s",
+                     kinds[i] == 0 ? "allow" : "deny", principals[i]);
+            if (kinds[i] < 2) {
+                add(line);
+            }
+        }
+        for (int i = 3; i < N - 1; i++) {
+            snprintf(line, sizeof line, "read topic t %s 1.1.1.1",
+                     principals[i] + 5);
+            ck_assert_msg(may(line) == (kinds[i] != 1 && kinds[4] != 1 &&
+                                        (kinds[i] == 0 || kinds[4] == 0)),
+                          "%s", line);
+        }
+        acls_clear(&acls);
+    }
+}
+END_TEST
+
+/* CPU time of 2,000 decisions with so many users' ACLs on one topic. */
+static clock_t decision_cost(int n_users)
+{
+    char line[128], name[64], user[64], host[64];
+    int allowed = 0;
+    acls_clear(&acls);
+    for (int i = 0; i < n_users; i++) {
+        snprintf(line, sizeof line, "allow write topic t User:u%05d", i);
+        const struct acl acl = acl_of(line, name, user, host);
+        (void)acls_add(&acls, &acl);
+    }
+    const struct acl_question q =
+        question("write topic t u00007 1.1.1.1", name, user, host);
+    clock_t begun = clock();
+    for (int i = 0; i < 2000; i++) {
+        allowed += acls_decide(&acls, &q).allowed;
+    }
+    clock_t cost = clock() - begun;
+    ck_assert_int_eq(allowed, 2000);
+    return cost;
+}
+
+START_TEST(test_decision__cost_does_not_grow_with_other_users)
+{
+    clock_t few = decision_cost(20);
+    ck_assert_int_lt(decision_cost(20000), 30 * (few + 1));
+}
+END_TEST
+
+START_TEST(test_super_users)
+{
+    const char *users = "User:admin; User:CN=a b,O=x ;Group:eve;User:";
+    ck_assert(authorizer_is_super(users, WIRE_STR("admin")));
+    ck_assert(authorizer_is_super(users, WIRE_STR("CN=a b,O=x")));
+    ck_assert(authorizer_is_super(users, WIRE_STR("")));
+    ck_assert(!authorizer_is_super(users, WIRE_STR("eve")));
+    ck_assert(!authorizer_is_super(users, WIRE_STR("adm")));
+    ck_assert(!authorizer_is_super(users, WIRE_STR("admin2")));
+    ck_assert(!authorizer_is_super("", WIRE_STR("")));
+}
+END_TEST
+
+START_TEST(test_networks)
+{
+    static const char *const bad[] = {
+        "",       "a",         "1.2.3",   "1.2.3.4/", "1.2.3.4/33",
+        "::/129", "1.2.3.4/x", "::1/1/1", "/8",       "1.2.3.4/-1"};
+    struct acl_network n;
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        ck_assert_msg(!acl_network_read(bad[i], &n), "%s", bad[i]);
+    }
+    ck_assert(acl_network_read("::/0", &n));
+    ck_assert_uint_eq(n.bits, 0);
+    ck_assert(acl_network_read("1.2.3.4/32", &n));
+    ck_assert_uint_eq(n.bits, 128);
+}
+END_TEST
+
+static int taken(struct acl_filter f)
+{
+    int n = 0;
+    for (int i = 0; i < acls.n; i++) {
+        n += acl_filter_takes(&f, &acls.list[i]);
+    }
+    return n;
+}
+
+START_TEST(test_filters)
+{
+    static const char *const lines[] = {"allow read topic orders User:bob",
+                                        "deny write topic or* User:eve",
+                                        "allow all topic * User:bob 1.1.1.1",
+                                        "allow read group orders User:bob",
+                                        "allow read topic other User:bob",
+                                        NULL};
+    struct acl_filter f = {ACL_RESOURCE_ANY,  ACL_PATTERN_ANY,
+                           ACL_OPERATION_ANY, ACL_PERMISSION_ANY,
+                           WIRE_NULL_STR,     WIRE_NULL_STR,
+                           WIRE_NULL_STR};
+    set(lines);
+    ck_assert_int_eq(taken(f), 5);
+    f.resource = ACL_TOPIC;
+    ck_assert_int_eq(taken(f), 4);
+    f.name = WIRE_STR("orders");
+    ck_assert_int_eq(taken(f), 1);
+    f.pattern = ACL_MATCH;
+    ck_assert_int_eq(taken(f), 3);
+    f.pattern = ACL_PREFIXED;
+    ck_assert_int_eq(taken(f), 0);
+    f.name = WIRE_STR("or");
+    ck_assert_int_eq(taken(f), 1);
+    f.name = WIRE_NULL_STR;
+    f.pattern = ACL_PATTERN_ANY;
+    f.principal = WIRE_STR("User:bob");
+    ck_assert_int_eq(taken(f), 3);
+    f.host = WIRE_STR("1.1.1.1");
+    ck_assert_int_eq(taken(f), 1);
+    f.permission = ACL_DENY;
+    ck_assert_int_eq(taken(f), 0);
+    acls_clear(&acls);
+}
+END_TEST
+
+/* ---- in the metadata ----------------------------------------------------- */
+static struct image *image;
+static uint64_t version;
+
+static void apply(const uint8_t *record, size_t size)
+{
+    ck_assert_int_eq(
+        image_apply(image, (log_index){++version}, record, size, NULL, NULL),
+        ERR_OK);
+}
+
+static void rise(unsigned level)
+{
+    struct buffer b;
+    buffer_init(&b);
+    record_batch_begin(&b);
+    record_put_feature(&b, FEATURE_LEVEL, (uint16_t)level, 0);
+    apply(b.data, b.size);
+    buffer_free(&b);
+}
+
+static struct metadata_topic_result change(const char *line, bool there)
+{
+    char name[64], principal[64], host[64];
+    const struct metadata_acl_change item = {
+        .there = there, .acl = acl_of(line, name, principal, host)};
+    const struct change c = {.kind = CHANGE_ACLS, .n = 1, .u.acls = &item};
+    struct buffer bytes;
+    struct change back;
+    buffer_init(&bytes);
+    change_encode(&bytes, &c);
+    ck_assert_int_eq(change_decode(bytes.data, bytes.size, &back), ERR_OK);
+    buffer_free(&bytes);
+    struct prng random = {0};
+    struct decide d;
+    decide_init(&d, image, &random);
+    decide_change(&d, &back);
+    if (d.records.size > 0) {
+        apply(d.records.data, d.records.size);
+    }
+    const struct metadata_topic_result result = d.answer.results[0];
+    change_free(&back);
+    decide_free(&d);
+    return result;
+}
+
+static void copy_record(void *arg, const uint8_t *record, size_t size)
+{
+    struct image *to = arg;
+    ck_assert_int_eq(
+        image_apply(to, (log_index){version}, record, size, NULL, NULL),
+        ERR_OK);
+}
+
+START_TEST(test_metadata__keep_them)
+{
+    const char *line = "allow read topic orders User:bob";
+    image = image_new();
+    rise(LEVEL_ACLS - 1);
+    ck_assert_int_eq(change(line, true).error, KAFKA_UNSUPPORTED_VERSION);
+    ck_assert_int_eq(image_acls(image)->n, 0);
+    rise(LEVEL_ACLS);
+    ck_assert_int_eq(change(line, true).error, KAFKA_NONE);
+    ck_assert_int_eq(change(line, true).error, KAFKA_NONE);
+    ck_assert_int_eq(change("deny all group g* User:eve 1.0.0.0/8", true).error,
+                     KAFKA_NONE);
+    ck_assert_int_eq(change("allow read topic orders bob", true).error,
+                     KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(change("allow alter cluster mine User:bob", true).error,
+                     KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(image_acls(image)->n, 2);
+    struct image *copy = image_new();
+    image_dump(image, copy_record, copy);
+    ck_assert_int_eq(image_acls(copy)->n, 2);
+    image_free(copy);
+    ck_assert_int_eq(change(line, false).error, KAFKA_NONE);
+    ck_assert_int_eq(change(line, false).error, KAFKA_NONE);
+    ck_assert_int_eq(image_acls(image)->n, 1);
+    ck_assert_str_eq(image_acls(image)->list[0].name, "g");
+    image_free(image);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("acl");
+    TCase *t = tcase_create("acl");
+    tcase_add_test(t, test_decision__table);
+    tcase_add_test(t, test_decision__without_acls);
+    tcase_add_test(t, test_decision__as_one_by_one);
+    tcase_add_test(t, test_decision__finds_its_user_among_others);
+    tcase_add_test(t, test_decision__cost_does_not_grow_with_other_users);
+    tcase_add_test(t, test_any_resource);
+    tcase_add_test(t, test_super_users);
+    tcase_add_test(t, test_networks);
+    tcase_add_test(t, test_filters);
+    tcase_add_test(t, test_metadata__keep_them);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,599 @@
+/* Brokers that are to be empty: which replicas move, where to and how many at a
+ * time, and when a broker is forgotten. The groups' part is played here: a move
+ * that was begun is over when the test says so. */
+#include <check.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "metadata/placement/balance.h"
+#include "metadata/controller/decide.h"
+#include "metadata/placement/drain.h"
+#include "metadata/image/record.h"
+
+#define N_BROKERS 7
+#define N_TOPICS 4
+
+static struct image *image;
+static struct prng prng;
+static uint64_t version;
+static unsigned down;  /* by node */
+static int moves_most; /* at a time */
+/* upkeep.h; `dead` by node */
+static unsigned dead;
+static bool evens, paused;
+
+static void apply(struct buffer *b)
+{
+    ck_assert_int_eq(image_apply(image, (log_index){++version}, b->data,
+                                 b->size, NULL, NULL),
+                     ERR_OK);
+    buffer_clear(b);
+    record_batch_begin(b);
+}
+
+static bool is_usable(void *arg, const struct image_broker *broker)
+{
+    (void)arg;
+    return (down >> broker->node & 1) == 0;
+}
+
+static bool is_dead(void *arg, const struct image_broker *broker)
+{
+    (void)arg;
+    return (dead >> broker->node & 1) != 0;
+}
+
+/* ---- a cluster ----------------------------------------------------------- */
+static void put_broker(struct buffer *b, node_id node, int n_racks)
+{
+    char host[] = "localhost", peer[] = "localhost:9095", rack[8];
+    snprintf(rack, sizeof rack, "r%d", n_racks == 0 ? 0 : node % n_racks);
+    struct image_broker broker = {.node = node,
+                                  .directory = {{(uint8_t)node}},
+                                  .host = host,
+                                  .port = 9092,
+                                  .peer_address = peer,
+                                  .rack = n_racks == 0 ? NULL : rack,
+                                  .live = true};
+    record_put_broker(b, &broker);
+}
+
+static void setup(void)
+{
+    image = image_new();
+    version = 0;
+    down = dead = 0;
+    evens = paused = false;
+    moves_most = LIMIT_DRAIN_MOVES;
+    prng_seed(&prng, 1);
+}
+
+static void teardown(void)
+{
+    image_free(image);
+}
+
+static void make_brokers(int n, int n_racks)
+{
+    struct buffer b = {0};
+    record_batch_begin(&b);
+    record_put_feature(&b, FEATURE_LEVEL, LEVEL_MEMBERS, 0);
+    for (node_id node = 1; node <= n; node++) {
+        put_broker(&b, node, n_racks);
+    }
+    apply(&b);
+    buffer_free(&b);
+}
+
+static enum kafka_error decide(const struct change *change)
+{
+    struct decide d;
+    decide_init(&d, image, &prng);
+    d.usable = is_usable;
+    decide_change(&d, change);
+    enum kafka_error e = d.answer.results[0].error;
+    ck_assert_int_eq(e == KAFKA_NONE, d.answer.results[0].message[0] == '\0');
+    if (d.records.size > 0) {
+        apply(&d.records);
+    }
+    decide_free(&d);
+    return e;
+}
+
+static enum kafka_error create(const char *name, int32_t n_partitions,
+                               int16_t factor)
+{
+    const struct metadata_new_topic t = {.name = name,
+                                         .n_partitions = n_partitions,
+                                         .replication_factor = factor};
+    const struct change change = {
+        .kind = CHANGE_CREATE_TOPICS, .n = 1, .u.create = &t};
+    return decide(&change);
+}
+
+/* NULL: not set any more. */
+static enum kafka_error set(node_id node, const char *key, const char *value)
+{
+    char name[32], text[32];
+    snprintf(name, sizeof name, "%s", key);
+    snprintf(text, sizeof text, "%s", value == NULL ? "" : value);
+    const struct image_config config = {name, value == NULL ? NULL : text};
+    const struct metadata_config_change c = {
+        .node = node, .n_configs = 1, .configs = &config};
+    const struct change change = {
+        .kind = CHANGE_ALTER_CONFIGS, .n = 1, .u.configs = &c};
+    return decide(&change);
+}
+
+/* ---- moves --------------------------------------------------------------- */
+/* What the leader decides now; whether that was anything. */
+static bool restarting; /* who is down has not been for long */
+
+static bool is_awaited(void *arg, const struct image_broker *broker)
+{
+    (void)arg, (void)broker;
+    return restarting;
+}
+
+static bool drain(void)
+{
+    struct decide d;
+    decide_init(&d, image, &prng);
+    d.usable = is_usable;
+    d.dead = is_dead;
+    d.awaited = is_awaited;
+    d.evens = evens;
+    d.paused = paused;
+    decide_drains(&d);
+    if (d.records.size == 0) {
+        decide_balance(&d);
+    }
+    bool any = d.records.size > 0;
+    if (any) {
+        apply(&d.records);
+    }
+    decide_free(&d);
+    return any;
+}
+
+/* The partition's group has what is wanted of it. */
+static void finish(const struct image_move *move)
+{
+    struct buffer b = {0};
+    const struct image_topic *t = image_topic_by_id(image, &move->id.topic);
+    struct image_partition p = t->partitions[move->id.partition];
+    p.n_replicas = move->n_target;
+    memcpy(p.replicas, move->target, sizeof p.replicas);
+    p.members_term = 1;
+    p.members_index++;
+    record_batch_begin(&b);
+    record_put_members(&b, &move->id, &p);
+    apply(&b);
+    buffer_free(&b);
+}
+
+static int n_moves(void)
+{
+    const struct image_move *const *moves;
+    return image_moves(image, &moves);
+}
+
+static void finish_some(void)
+{
+    const struct image_move *const *moves;
+    int n = image_moves(image, &moves);
+    for (int i = (int)prng_below(&prng, (uint64_t)n + 1); i > 0; i--) {
+        finish(moves[prng_below(&prng, (uint64_t)n_moves())]);
+    }
+}
+
+/* Until nothing is left to be done; how many moves that took. */
+static int drain_all(void)
+{
+    int n = 0, before = 0;
+    for (int i = 0; i < 10000 && (drain() || n_moves() > 0); i++) {
+        ck_assert_int_le(n_moves(), moves_most);
+        n += n_moves() > before ? n_moves() - before : 0;
+        finish_some();
+        before = n_moves();
+    }
+    ck_assert_int_eq(n_moves(), 0);
+    return n;
+}
+
+static int replicas_on(node_id node, const struct image_topic *only)
+{
+    const struct image_topic *const *topics;
+    int n = image_topics(image, &topics), count = 0;
+    for (int i = 0; i < n; i++) {
+        for (int32_t p = 0; p < topics[i]->n_partitions; p++) {
+            const struct image_partition *ip = &topics[i]->partitions[p];
+            for (int k = 0; k < ip->n_replicas; k++) {
+                count += ip->replicas[k].node == node &&
+                         (only == NULL || only == topics[i]);
+            }
+        }
+    }
+    return count;
+}
+
+/* ---- what must hold ------------------------------------------------------ */
+static int racks_of(const struct image_partition *p, int n_racks)
+{
+    unsigned seen = 0;
+    for (int k = 0; k < p->n_replicas; k++) {
+        seen |= 1u << (p->replicas[k].node % n_racks);
+    }
+    return __builtin_popcount(seen);
+}
+
+/* Distinct brokers, and as many racks as there are. */
+static void check_spread(int n_racks, unsigned left)
+{
+    const struct image_topic *const *topics;
+    int n = image_topics(image, &topics);
+    unsigned there = 0;
+    for (node_id node = 1; node <= N_BROKERS; node++) {
+        if ((left >> node & 1) == 0) {
+            there |= 1u << (node % n_racks);
+        }
+    }
+    int most = __builtin_popcount(there);
+    for (int i = 0; i < n; i++) {
+        for (int32_t at = 0; at < topics[i]->n_partitions; at++) {
+            const struct image_partition *p = &topics[i]->partitions[at];
+            for (int k = 0; k < p->n_replicas; k++) {
+                for (int j = 0; j < k; j++) {
+                    ck_assert_int_ne(p->replicas[k].node, p->replicas[j].node);
+                }
+            }
+            int want = p->n_replicas < most ? p->n_replicas : most;
+            ck_assert_int_eq(racks_of(p, n_racks), want);
+        }
+    }
+}
+
+/* Two brokers of seven leave, one after the other or together, in any number of
+ * racks. */
+START_TEST(test_drain__spreads_over_racks)
+{
+    for (uint64_t seed = 1; seed <= 60; seed++) {
+        int n_racks = 1 + (int)(seed % 4);
+        teardown();
+        setup();
+        prng_seed(&prng, seed);
+        make_brokers(N_BROKERS, n_racks);
+        for (int t = 0; t < N_TOPICS; t++) {
+            char name[8];
+            snprintf(name, sizeof name, "t%d", t);
+            ck_assert_int_eq(create(name, (int32_t)prng_between(&prng, 1, 30),
+                                    (int16_t)prng_between(&prng, 1, 4)),
+                             KAFKA_NONE);
+        }
+        node_id a = (node_id)prng_between(&prng, 1, N_BROKERS);
+        node_id b = a % N_BROKERS + 1;
+        ck_assert_int_eq(set(a, DRAIN_KEY, "replicas"), KAFKA_NONE);
+        if (prng_chance(&prng, 1, 2)) {
+            drain_all();
+        } else {
+            drain(); /* the second while replicas are on their way to it */
+        }
+        ck_assert_int_eq(set(b, DRAIN_KEY, "replicas"), KAFKA_NONE);
+        drain_all();
+        ck_assert_int_eq(replicas_on(a, NULL), 0);
+        ck_assert_int_eq(replicas_on(b, NULL), 0);
+        check_spread(n_racks, 1u << a | 1u << b);
+    }
+}
+END_TEST
+
+START_TEST(test_drain__is_even_within_a_topic)
+{
+    make_brokers(6, 0);
+    ck_assert_int_eq(create("a", 60, 3), KAFKA_NONE);
+    ck_assert_int_eq(create("b", 5, 1), KAFKA_NONE);
+    int held = replicas_on(6, NULL);
+    ck_assert_int_eq(set(6, DRAIN_KEY, "replicas"), KAFKA_NONE);
+    ck_assert_int_eq(drain_all(), held); /* and no other replica moves */
+    const struct image_topic *a = image_topic(image, "a", 1);
+    int leads[7] = {0};
+    for (int32_t i = 0; i < a->n_partitions; i++) {
+        leads[a->partitions[i].replicas[0].node]++;
+    }
+    for (node_id node = 1; node <= 5; node++) {
+        ck_assert_int_ge(replicas_on(node, a), 60 * 3 / 5 - 1);
+        ck_assert_int_le(replicas_on(node, a), 60 * 3 / 5 + 1);
+        ck_assert_int_ge(leads[node], 11);
+        ck_assert_int_le(leads[node], 13);
+    }
+}
+END_TEST
+
+/* Nobody can take what is there three times of three brokers; a fourth can. */
+START_TEST(test_drain__waits_for_a_broker)
+{
+    make_brokers(3, 0);
+    ck_assert_int_eq(create("a", 4, 3), KAFKA_NONE);
+    ck_assert_int_eq(set(2, DRAIN_KEY, "replicas"), KAFKA_NONE);
+    ck_assert(!drain());
+    ck_assert_int_eq(replicas_on(2, NULL), 4);
+    make_brokers(4, 0);
+    down = 1u << 4;
+    ck_assert(!drain()); /* not while it is down */
+    down = 0;
+    drain_all();
+    ck_assert_int_eq(replicas_on(2, NULL), 0);
+    ck_assert_int_eq(replicas_on(4, NULL), 4);
+}
+END_TEST
+
+/* A partition that cannot move now does not keep others from it. */
+START_TEST(test_drain__passes_what_stands_still)
+{
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("dead", 2 * LIMIT_DRAIN_MOVES, 1), KAFKA_NONE);
+    ck_assert_int_eq(create("live", 8, 3), KAFKA_NONE);
+    int alone = replicas_on(4, image_topic(image, "dead", 4));
+    ck_assert_int_gt(alone, 0);
+    ck_assert_int_eq(set(4, DRAIN_KEY, "remove"), KAFKA_NONE);
+    down = 1u << 4;
+    drain_all();
+    ck_assert_int_eq(replicas_on(4, image_topic(image, "live", 4)), 0);
+    ck_assert_int_eq(replicas_on(4, NULL), alone); /* the only copies */
+    ck_assert_ptr_nonnull(image_broker(image, 4));
+}
+END_TEST
+
+static void set_live(node_id node, bool live)
+{
+    struct buffer b = {0};
+    record_batch_begin(&b);
+    record_put_broker_live(&b, node, image_broker(image, node)->epoch, live);
+    apply(&b);
+    buffer_free(&b);
+    down ^= 1u << node;
+}
+
+/* Of partitions with two replicas. */
+static int on_their_way_to(node_id node)
+{
+    const struct image_move *const *moves;
+    int n = 0;
+    for (int i = image_moves(image, &moves); i-- > 0;) {
+        for (int k = 0; k < moves[i]->n_target; k++) {
+            n += moves[i]->target[k].node == node &&
+                 moves[i]->origin[0].node != node &&
+                 moves[i]->origin[1].node != node;
+        }
+    }
+    return n;
+}
+
+/* Who is to have them dies on the way: another one gets them, and who is moved
+ * to a broker that is drained then goes on to the next. */
+START_TEST(test_drain__finds_another_heir)
+{
+    make_brokers(5, 0);
+    ck_assert_int_eq(create("a", 3 * LIMIT_DRAIN_MOVES, 2), KAFKA_NONE);
+    ck_assert_int_eq(set(1, DRAIN_KEY, "replicas"), KAFKA_NONE);
+    ck_assert(drain());
+    ck_assert_int_eq(n_moves(), LIMIT_DRAIN_MOVES);
+    ck_assert(!drain());
+    int coming = on_their_way_to(2);
+    ck_assert_int_gt(coming, 0);
+    set_live(2, false);
+    restarting = true;
+    (void)drain(); /* others begin in place of those that stand still */
+    ck_assert_int_eq(on_their_way_to(2), coming);
+    restarting = false;
+    ck_assert(drain());
+    ck_assert(!drain());
+    ck_assert_int_eq(on_their_way_to(2), 0);
+    set_live(2, true);
+    moves_most =
+        2 * LIMIT_DRAIN_MOVES; /* some stood still while others began */
+    ck_assert_int_eq(set(3, DRAIN_KEY, "replicas"), KAFKA_NONE);
+    drain_all();
+    ck_assert_int_eq(replicas_on(1, NULL) + replicas_on(3, NULL), 0);
+}
+END_TEST
+
+START_TEST(test_drain__forgets_a_broker_that_is_down_and_empty)
+{
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("a", 8, 3), KAFKA_NONE);
+    ck_assert_int_eq(set(3, DRAIN_KEY, "replicas"), KAFKA_NONE);
+    ck_assert_int_eq(set(4, DRAIN_KEY, "remove"), KAFKA_NONE);
+    set_live(4, false);
+    drain_all(); /* the two that stay cannot have three replicas */
+    ck_assert_int_gt(replicas_on(4, NULL), 0);
+    ck_assert_int_eq(set(3, DRAIN_KEY, NULL), KAFKA_NONE);
+    ck_assert(drain());
+    ck_assert_ptr_nonnull(image_broker(image, 4)); /* not before it is empty */
+    drain_all();
+    ck_assert_ptr_null(image_broker(image, 4));
+    ck_assert(image_is_removed(image, 4));
+    /* what is set outlives it, until it is taken back */
+    ck_assert_int_eq(set(4, DRAIN_KEY, "none"), KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(set(4, DRAIN_KEY, NULL), KAFKA_NONE);
+    ck_assert(!image_is_removed(image, 4));
+    ck_assert_int_eq(set(4, DRAIN_KEY, NULL), KAFKA_INVALID_REQUEST);
+}
+END_TEST
+
+/* Unregistered by Kafka's tool, with replicas: those of partitions that are
+ * moved anyway go elsewhere too. */
+START_TEST(test_drain__replaces_who_is_unknown)
+{
+    struct buffer b = {0};
+    make_brokers(5, 0);
+    ck_assert_int_eq(create("a", 10, 3), KAFKA_NONE);
+    record_batch_begin(&b);
+    record_put_broker_gone(&b, 5, image_broker(image, 5)->epoch);
+    apply(&b);
+    buffer_free(&b);
+    ck_assert(!drain());
+    ck_assert_int_eq(set(1, DRAIN_KEY, "replicas"), KAFKA_NONE);
+    drain_all();
+    ck_assert_int_eq(replicas_on(1, NULL), 0);
+    const struct image_topic *a = image_topic(image, "a", 1);
+    for (int32_t i = 0; i < a->n_partitions; i++) {
+        ck_assert_int_eq(a->partitions[i].n_replicas, 3);
+    }
+}
+END_TEST
+
+START_TEST(test_cordon__keeps_replicas_away)
+{
+    const node_id to_4[] = {4, 1}, stays[] = {1, 2};
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("old", 4, 3), KAFKA_NONE);
+    int held = replicas_on(4, NULL);
+    ck_assert_int_eq(set(-1, CORDON_KEY, "*"), KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(set(4, CORDON_KEY, "*"), KAFKA_NONE);
+    ck_assert_int_eq(create("four", 1, 4), KAFKA_INVALID_REPLICATION_FACTOR);
+    ck_assert_int_eq(create("new", 12, 3), KAFKA_NONE);
+    ck_assert(!drain());
+    ck_assert_int_eq(replicas_on(4, NULL), held); /* and it keeps what it has */
+    const struct metadata_assignment a = {.n_nodes = 2, .nodes = to_4};
+    const struct metadata_new_topic t = {.name = "there",
+                                         .n_partitions = -1,
+                                         .replication_factor = -1,
+                                         .n_assignments = 1,
+                                         .assignments = &a};
+    const struct change make = {
+        .kind = CHANGE_CREATE_TOPICS, .n = 1, .u.create = &t};
+    ck_assert_int_eq(decide(&make), KAFKA_INVALID_REPLICA_ASSIGNMENT);
+    struct metadata_move m = {.topic = "new", .n_nodes = 2, .nodes = to_4};
+    const struct change move = {.kind = CHANGE_MOVE, .n = 1, .u.moves = &m};
+    ck_assert_int_eq(decide(&move), KAFKA_INVALID_REPLICA_ASSIGNMENT);
+    m.nodes = stays;
+    ck_assert_int_eq(decide(&move), KAFKA_NONE);
+    down = 1u << 1; /* who is left, a majority, may get nothing */
+    ck_assert_int_eq(set(2, CORDON_KEY, "*"), KAFKA_NONE);
+    ck_assert_int_eq(set(3, CORDON_KEY, "*"), KAFKA_NONE);
+    ck_assert_int_eq(create("late", 1, 1), KAFKA_INVALID_REPLICATION_FACTOR);
+}
+END_TEST
+
+/* In the middle of a move the first partition has one replica more. */
+START_TEST(test_drain__new_partitions_have_the_factor_of_the_topic)
+{
+    struct buffer b = {0};
+    const struct image_move *const *moves;
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("t", 1, 3), KAFKA_NONE);
+    struct image_partition p = image_topic(image, "t", 1)->partitions[0];
+    ck_assert_int_eq(set(p.replicas[0].node, DRAIN_KEY, "replicas"),
+                     KAFKA_NONE);
+    ck_assert(drain() && image_moves(image, &moves) == 1);
+    for (int i = 0; i < moves[0]->n_target; i++) {
+        if (replicas_on(moves[0]->target[i].node, NULL) == 0) {
+            p.replicas[p.n_replicas++] = moves[0]->target[i];
+        }
+    }
+    p.members_term = 1;
+    p.members_index++;
+    record_batch_begin(&b);
+    record_put_members(&b, &moves[0]->id, &p);
+    apply(&b);
+    buffer_free(&b);
+    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[0].n_replicas, 4);
+    const struct metadata_more_partitions more = {.name = "t", .count = 2};
+    const struct change grow = {
+        .kind = CHANGE_CREATE_PARTITIONS, .n = 1, .u.more = &more};
+    ck_assert_int_eq(decide(&grow), KAFKA_NONE);
+    ck_assert_int_eq(image_topic(image, "t", 1)->partitions[1].n_replicas, 3);
+}
+END_TEST
+
+/* Two brokers joined: they get their share, some at a time, and then it is
+ * over. */
+START_TEST(test_balance__ends_by_itself)
+{
+    make_brokers(4, 0);
+    ck_assert_int_eq(create("a", 48, 3), KAFKA_NONE);
+    ck_assert_int_eq(create("b", 6, 2), KAFKA_NONE);
+    make_brokers(6, 0);
+    ck_assert(!drain());
+    ck_assert_int_eq(set(2, BALANCE_KEY, "once"), KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(set(-1, BALANCE_KEY, "once"), KAFKA_NONE);
+    int moved = drain_all();
+    ck_assert(!image_is_balancing(image));
+    ck_assert_int_ge(moved, 24); /* of some, two replicas */
+    ck_assert_int_le(moved, 48 + 4);
+    for (node_id node = 1; node <= 6; node++) {
+        ck_assert_int_eq(replicas_on(node, image_topic(image, "a", 1)), 24);
+        ck_assert_int_eq(replicas_on(node, image_topic(image, "b", 1)), 2);
+    }
+    ck_assert_int_eq(set(-1, BALANCE_KEY, "once"), KAFKA_NONE);
+    ck_assert_int_eq(drain_all(), 0);
+    ck_assert(!image_is_balancing(image));
+}
+END_TEST
+
+/* What a dead broker had is made anew, but for what has no majority. It is not
+ * forgotten, and gets nothing back by itself. */
+START_TEST(test_upkeep__repairs)
+{
+    make_brokers(5, 0);
+    ck_assert_int_eq(create("a", 20, 3), KAFKA_NONE);
+    ck_assert_int_eq(create("one", 10, 1), KAFKA_NONE);
+    int alone = replicas_on(4, image_topic(image, "one", 3));
+    set_live(4, false);
+    ck_assert(!drain()); /* not dead yet */
+    dead = 1u << 4;
+    paused = true;
+    ck_assert(!drain());
+    paused = false;
+    ck_assert_int_eq(drain_all(), 12);
+    ck_assert_int_eq(replicas_on(4, NULL), alone);
+    ck_assert_ptr_nonnull(image_broker(image, 4));
+    dead = 0;
+    set_live(4, true);
+    ck_assert(!drain());
+    evens = true;
+    ck_assert_int_gt(drain_all(), 0);
+    ck_assert_int_eq(replicas_on(4, image_topic(image, "a", 1)), 12);
+    ck_assert(!drain());
+}
+END_TEST
+
+/* Nobody is left who could have a third replica. */
+START_TEST(test_upkeep__needs_another_broker)
+{
+    make_brokers(3, 0);
+    ck_assert_int_eq(create("a", 4, 3), KAFKA_NONE);
+    set_live(2, false);
+    dead = 1u << 2;
+    ck_assert(!drain());
+    ck_assert_int_eq(replicas_on(2, NULL), 4);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("drain");
+    TCase *c = tcase_create("drain");
+    tcase_add_checked_fixture(c, setup, teardown);
+    tcase_set_timeout(c, 60);
+    tcase_add_test(c, test_drain__spreads_over_racks);
+    tcase_add_test(c, test_drain__is_even_within_a_topic);
+    tcase_add_test(c, test_drain__waits_for_a_broker);
+    tcase_add_test(c, test_drain__passes_what_stands_still);
+    tcase_add_test(c, test_drain__finds_another_heir);
+    tcase_add_test(c, test_drain__forgets_a_broker_that_is_down_and_empty);
+    tcase_add_test(c, test_drain__replaces_who_is_unknown);
+    tcase_add_test(c, test_balance__ends_by_itself);
+    tcase_add_test(c, test_upkeep__repairs);
+    tcase_add_test(c, test_upkeep__needs_another_broker);
+    tcase_add_test(c, test_drain__new_partitions_have_the_factor_of_the_topic);
+    tcase_add_test(c, test_cordon__keeps_replicas_away);
+    suite_add_tcase(s, c);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? 0 : 1;
+}

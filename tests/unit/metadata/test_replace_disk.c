@@ -1,0 +1,589 @@
+/* A broker that comes back with an empty disk: when it is let in, and which
+ * replicas it gets in place of those it had. */
+#include <check.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits.h"
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+#include "metadata/placement/replace_disk.h"
+
+static struct image *image;
+static struct prng prng;
+static uint64_t version;
+
+static void apply(const struct buffer *b)
+{
+    ck_assert_int_eq(image_apply(image, (log_index){++version}, b->data,
+                                 b->size, NULL, NULL),
+                     ERR_OK);
+}
+
+static void put_broker(node_id node, uint8_t directory, bool live)
+{
+    struct buffer b = {0};
+    char host[] = "h", peer[] = "h:1";
+    const struct image_broker broker = {.node = node,
+                                        .directory = {{directory}},
+                                        .host = host,
+                                        .port = 1,
+                                        .peer_address = peer,
+                                        .live = live};
+    record_batch_begin(&b);
+    record_put_broker(&b, &broker);
+    apply(&b);
+    buffer_free(&b);
+}
+
+static void setup_at(unsigned level)
+{
+    struct buffer b = {0};
+    image = image_new();
+    version = 0;
+    prng_seed(&prng, 1);
+    record_batch_begin(&b);
+    record_put_feature(&b, FEATURE_LEVEL, (uint16_t)level, 0);
+    apply(&b);
+    buffer_free(&b);
+    for (node_id node = 1; node <= 3; node++) {
+        put_broker(node, (uint8_t)node, true);
+    }
+}
+
+static void setup(void)
+{
+    setup_at(LEVEL_NEWEST);
+}
+
+static void teardown(void)
+{
+    image_free(image);
+}
+
+/* ---- changes ------------------------------------------------------------- */
+static struct change_answer answer;
+
+static bool all_silent;
+
+static bool is_silent(void *arg, const struct image_broker *broker)
+{
+    (void)arg;
+    (void)broker;
+    return all_silent;
+}
+
+static void run(const struct change *change)
+{
+    struct decide d;
+    decide_init(&d, image, &prng);
+    d.silent = is_silent;
+    decide_change(&d, change);
+    answer = d.answer;
+    if (d.records.size > 0) {
+        apply(&d.records);
+    }
+    decide_free(&d);
+}
+
+static void create(const char *name, int32_t n_partitions, int16_t factor)
+{
+    const struct metadata_new_topic t = {.name = name,
+                                         .n_partitions = n_partitions,
+                                         .replication_factor = factor};
+    const struct change change = {
+        .kind = CHANGE_CREATE_TOPICS, .n = 1, .u.create = &t};
+    run(&change);
+}
+
+static enum kafka_error set(node_id node, const char *value)
+{
+    char name[32], text[8];
+    struct decide d;
+    snprintf(name, sizeof name, "%s", REPLACE_KEY);
+    snprintf(text, sizeof text, "%s", value);
+    const struct image_config config = {name, text};
+    const struct metadata_config_change c = {
+        .node = node, .n_configs = 1, .configs = &config};
+    const struct change change = {
+        .kind = CHANGE_ALTER_CONFIGS, .n = 1, .u.configs = &c};
+    decide_init(&d, image, &prng);
+    decide_change(&d, &change);
+    enum kafka_error e = d.answer.results[0].error;
+    if (d.records.size > 0) {
+        apply(&d.records);
+    }
+    decide_free(&d);
+    return e;
+}
+
+/* The id of its replica of the metadata's group; 0: it is not let in. */
+static int64_t join(node_id node, uint8_t directory)
+{
+    char host[] = "", peer[] = "new:1";
+    const struct change change = {.kind = CHANGE_JOIN,
+                                  .u.broker = {.node = node,
+                                               .directory = {{directory}},
+                                               .host = host,
+                                               .peer_address = peer}};
+    run(&change);
+    ck_assert_int_eq(answer.first_id > 0, answer.error == KAFKA_NONE);
+    return answer.first_id;
+}
+
+static void restore(void)
+{
+    struct decide d;
+    decide_init(&d, image, &prng);
+    decide_restore(&d);
+    if (d.records.size > 0) {
+        apply(&d.records);
+    }
+    decide_free(&d);
+}
+
+/* ---- tests --------------------------------------------------------------- */
+START_TEST(test_replace__is_asked_for)
+{
+    create("a", 3, 3);
+    ck_assert_int_eq(join(2, 9), 0);
+    ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_BROKER_REGISTRATION);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "runs"));
+    all_silent = true; /* it was killed, and its session is not over yet */
+    ck_assert_int_eq(join(2, 9), 0);
+    all_silent = false;
+    ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_RESOURCE);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "a moment ago"));
+    ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
+    ck_assert_int_eq(join(2, 9), 0); /* nor then */
+    put_broker(2, 2, false);
+    ck_assert_int_eq(set(2, "ask"), KAFKA_NONE);
+    ck_assert_int_eq(join(2, 9), 0);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "node replace-disk 2"));
+    ck_assert_int_eq(set(-1, "once"), KAFKA_INVALID_REQUEST);
+    ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
+
+    int64_t replica = join(2, 9);
+    ck_assert_int_gt(replica, 9); /* of topic a */
+    ck_assert_ptr_null(image_broker_config(image, 2, REPLACE_KEY));
+    ck_assert_uint_eq(image_broker(image, 2)->directory.b[0], 9);
+    ck_assert_str_eq(image_broker(image, 2)->peer_address, "new:1");
+    ck_assert(!image_broker(image, 2)->live);
+    ck_assert_int_eq(join(2, 9), replica); /* asked again */
+    ck_assert_int_eq(join(2, 2), 0);       /* the old disk */
+}
+END_TEST
+
+/* Its disk is there, so it is not lost. */
+START_TEST(test_replace__is_over_when_the_old_disk_comes)
+{
+    char host[] = "h", peer[] = "h:1";
+    const struct change change = {.kind = CHANGE_REGISTER,
+                                  .u.broker = {.node = 2,
+                                               .directory = {{2}},
+                                               .host = host,
+                                               .port = 1,
+                                               .peer_address = peer}};
+    put_broker(2, 2, false);
+    ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
+    run(&change);
+    ck_assert_int_eq(answer.error, KAFKA_NONE);
+    ck_assert_ptr_null(image_broker_config(image, 2, REPLACE_KEY));
+}
+END_TEST
+
+START_TEST(test_replace__by_itself_where_nobody_needs_the_disk)
+{
+    create("a", 3, 3);
+    ck_assert_int_eq(set(-1, "auto"), KAFKA_NONE);
+    put_broker(2, 2, false);
+    put_broker(3, 3, false);
+    ck_assert_int_eq(join(2, 9), 0);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "3 partitions need it"));
+    put_broker(3, 3, true);
+    ck_assert_int_gt(join(2, 9), 0);
+}
+END_TEST
+
+static enum kafka_error enlist(node_id node, uint8_t directory)
+{
+    char host[] = "h", peer[] = "h:1";
+    const struct change change = {.kind = CHANGE_REGISTER,
+                                  .u.broker = {.node = node,
+                                               .directory = {{directory}},
+                                               .host = host,
+                                               .port = 1,
+                                               .peer_address = peer}};
+    run(&change);
+    return answer.error;
+}
+
+static void unregister(node_id node)
+{
+    const struct change change = {.kind = CHANGE_UNREGISTER,
+                                  .u.unregister = node};
+    put_broker(node, image_broker(image, node)->directory.b[0], false);
+    run(&change);
+    ck_assert_int_eq(answer.error, KAFKA_NONE);
+    ck_assert_ptr_null(image_broker(image, node));
+}
+
+static bool has_lost(const char *topic, node_id node)
+{
+    const struct image_topic *t = image_topic(image, topic, strlen(topic));
+    const struct partition_id id = {.topic = t->id};
+    return image_has_lost(image, &id, node);
+}
+
+/* An empty disk has no replica, whatever the cluster was told to forget: with
+ * its old ids it would vote a second time, and know nothing of what it
+ * acknowledged. */
+START_TEST(test_replace__of_who_was_unregistered)
+{
+    create("a", 1, 3);
+    unregister(3);
+    ck_assert_int_gt(join(3, 9), 0);
+    ck_assert(has_lost("a", 3));
+    ck_assert(!has_lost("a", 2));
+    ck_assert_int_eq(enlist(3, 3), KAFKA_INVALID_REQUEST); /* the old disk */
+    ck_assert_int_eq(enlist(3, 9), KAFKA_NONE);
+    restore();
+    const struct image_move *const *moves;
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+
+    unregister(3); /* and once more */
+    ck_assert_int_gt(join(3, 10), 0);
+    ck_assert_int_eq(enlist(3, 10), KAFKA_NONE);
+    for (int k = 0; k < moves[0]->n_target; k++) {
+        ck_assert_int_eq(image_is_lost(image, &moves[0]->target[k]),
+                         moves[0]->target[k].node == 3);
+    }
+}
+END_TEST
+
+START_TEST(test_replace__of_who_was_unregistered_and_is_needed)
+{
+    create("one", 3, 1);
+    unregister(3);
+    ck_assert_int_eq(set(4, "once"), KAFKA_INVALID_REQUEST); /* never there */
+    ck_assert_int_eq(join(3, 9), 0);
+    ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_RESOURCE);
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "1 partitions need"));
+    ck_assert_int_eq(set(3, "once"), KAFKA_NONE);
+    ck_assert_int_gt(join(3, 9), 0);
+    ck_assert_ptr_null(image_broker_config(image, 3, REPLACE_KEY));
+}
+END_TEST
+
+/* Its disk was lost before it had anything, or it was taken out and emptied. */
+START_TEST(test_replace__of_who_joined_and_has_nothing)
+{
+    int64_t first = join(4, 4);
+    ck_assert_int_gt(first, 0);
+    int64_t second = join(4, 5);
+    ck_assert_int_gt(second, first);
+    ck_assert_int_eq(enlist(4, 5), KAFKA_NONE);
+    unregister(4);
+    ck_assert_int_gt(join(4, 6), second);
+    const struct image_joined *joined;
+    ck_assert_int_eq(image_all_joined(image, &joined), 1);
+}
+END_TEST
+
+/* New ids on the same brokers, in the same order; what has no majority stays
+ * as it is. A broker that got no new disk keeps what it has. */
+START_TEST(test_restore__gives_new_ids)
+{
+    create("a", 6, 3);
+    create("one", 3, 1);
+    put_broker(2, 2, false);
+    ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
+    ck_assert_int_gt(join(2, 9), 0);
+    restore();
+    const struct image_move *const *moves;
+    ck_assert_int_eq(image_moves(image, &moves), 0); /* it is not there yet */
+    put_broker(2, 9, true);
+    restore();
+    ck_assert_int_eq(image_moves(image, &moves), 6);
+    for (int i = 0; i < 6; i++) {
+        const struct image_topic *t =
+            image_topic_by_id(image, &moves[i]->id.topic);
+        const struct image_partition *p =
+            &t->partitions[moves[i]->id.partition];
+        ck_assert_str_eq(t->name, "a");
+        ck_assert(image_is_restoring(image, moves[i]));
+        ck_assert(image_has_lost(image, &moves[i]->id, 2));
+        ck_assert(!image_has_lost(image, &moves[i]->id, 1));
+        for (int k = 0; k < 3; k++) {
+            const struct group_replica *to = &moves[i]->target[k];
+            ck_assert_int_eq(to->node, p->replicas[k].node);
+            ck_assert_int_eq(to->id == p->replicas[k].id, to->node != 2);
+            ck_assert(!image_is_lost(image, to));
+        }
+    }
+    restore(); /* nothing new */
+    ck_assert_int_eq(image_moves(image, &moves), 6);
+}
+END_TEST
+
+/* ---- lost majorities ----------------------------------------------------- */
+static enum majority majority; /* as the replicas say */
+
+static enum kafka_error recover_from(const char *topic, const node_id *nodes,
+                                     int n_told)
+{
+    const struct metadata_move move = {.topic = topic,
+                                       .n_nodes = METADATA_RECOVER,
+                                       .nodes = nodes,
+                                       .n_told = n_told,
+                                       .majority = majority};
+    const struct change change = {
+        .kind = CHANGE_MOVE, .n = 1, .u.moves = &move};
+    struct buffer bytes = {0};
+    struct change told;
+    struct decide d;
+    change_encode(&bytes, &change); /* as it comes from another broker */
+    ck_assert_int_eq(change_decode(bytes.data, bytes.size, &told), ERR_OK);
+    decide_init(&d, image, &prng);
+    decide_change(&d, &told);
+    enum kafka_error e = d.answer.results[0].error;
+    if (d.records.size > 0) {
+        apply(&d.records);
+    }
+    decide_free(&d);
+    change_free(&told);
+    buffer_free(&bytes);
+    return e;
+}
+
+static enum kafka_error recover(const char *topic)
+{
+    return recover_from(topic, NULL, 0);
+}
+
+static void lose_disk(node_id node)
+{
+    put_broker(node, (uint8_t)node, false);
+    ck_assert_int_eq(set(node, "once"), KAFKA_NONE);
+    ck_assert_int_gt(join(node, (uint8_t)(node + 10)), 0);
+    put_broker(node, (uint8_t)(node + 10), true);
+}
+
+/* Only when it is certain that nobody else can go on. */
+START_TEST(test_recover__is_refused_while_others_may_come_back)
+{
+    create("a", 1, 3);
+    ck_assert_int_eq(recover("a"), KAFKA_ELECTION_NOT_NEEDED);
+    lose_disk(1);
+    ck_assert_int_eq(recover("a"), KAFKA_ELECTION_NOT_NEEDED);
+    put_broker(2, 2, false); /* its disk may be fine */
+    ck_assert_int_eq(recover("a"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    const struct image_move *const *moves;
+    ck_assert_int_eq(image_moves(image, &moves), 0);
+    lose_disk(2);
+    put_broker(3, 3, false); /* the one that is left is away */
+    ck_assert_int_eq(recover("a"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(image_moves(image, &moves), 0);
+    put_broker(3, 3, true);
+    ck_assert_int_eq(recover("a"), KAFKA_NONE);
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+
+    const struct image_partition *p =
+        &image_topic(image, "a", 1)->partitions[0];
+    for (int k = 0; k < 3; k++) {
+        bool left = p->replicas[k].node == 3;
+        ck_assert_int_eq(moves[0]->target[k].node, p->replicas[k].node);
+        ck_assert_int_eq(moves[0]->target[k].id == p->replicas[k].id, left);
+        ck_assert_int_eq(moves[0]->alone == p->replicas[k].id, left);
+    }
+    ck_assert_int_gt(moves[0]->alone_term, p->leader_epoch);
+    ck_assert_int_eq(recover("a"), KAFKA_NONE); /* it does already */
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+}
+END_TEST
+
+/* The metadata list learners like voters, and hear of changes late. */
+START_TEST(test_recover__replicas_know_who_votes)
+{
+    const node_id left[] = {3, 2};
+    create("a", 1, 3);
+    create("b", 1, 3);
+    lose_disk(1);
+    majority = MAJORITY_LOST;
+    ck_assert_int_eq(recover_from("a", left, 2), KAFKA_NONE);
+    lose_disk(2);
+    majority = MAJORITY_LEFT;
+    ck_assert_int_eq(recover_from("b", left, 1),
+                     KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    majority = MAJORITY_UNKNOWN;
+}
+END_TEST
+
+/* Two of five are left: the one that has more goes on, once both have told how
+ * much that is. The other one keeps its id, and learns from there. */
+START_TEST(test_recover__of_several)
+{
+    put_broker(4, 4, true);
+    put_broker(5, 5, true);
+    create("a", 1, 5);
+    const node_id both[] = {5, 2}, one[] = {5}, others[] = {1, 2, 5};
+    const struct image_move *const *moves;
+    lose_disk(1);
+    lose_disk(3);
+    ck_assert_int_eq(recover_from("a", both, 2), KAFKA_ELECTION_NOT_NEEDED);
+    lose_disk(4);
+    ck_assert_int_eq(recover("a"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(recover_from("a", one, 1),
+                     KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(recover_from("a", others, 3), /* 1 has nothing */
+                     KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    put_broker(2, 2, false);
+    ck_assert_int_eq(recover_from("a", both, 2),
+                     KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(image_moves(image, &moves), 0);
+    put_broker(2, 2, true);
+    ck_assert_int_eq(recover_from("a", both, 2), KAFKA_NONE);
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+
+    const struct image_partition *p =
+        &image_topic(image, "a", 1)->partitions[0];
+    for (int k = 0; k < 5; k++) {
+        node_id node = p->replicas[k].node;
+        ck_assert_int_eq(moves[0]->target[k].node, node);
+        ck_assert_int_eq(moves[0]->target[k].id == p->replicas[k].id,
+                         node == 2 || node == 5);
+        ck_assert_int_eq(moves[0]->alone == p->replicas[k].id, node == 5);
+    }
+}
+END_TEST
+
+START_TEST(test_recover__of_none)
+{
+    create("one", 3, 1);
+    create("two", 1, 2);
+    for (node_id node = 1; node <= 3; node++) {
+        lose_disk(node);
+    }
+    ck_assert_int_eq(recover("one"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(recover("two"), KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE);
+    ck_assert_int_eq(recover("none"), KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+}
+END_TEST
+
+/* The one that went on alone is lost too, before others had all it had. */
+START_TEST(test_recover__once_more)
+{
+    create("a", 1, 2);
+    const struct image_partition *p =
+        &image_topic(image, "a", 1)->partitions[0];
+    const struct image_move *const *moves;
+    node_id first = p->replicas[0].node, second = p->replicas[1].node;
+    lose_disk(first);
+    ck_assert_int_eq(recover("a"), KAFKA_NONE);
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+    ck_assert_uint_eq(moves[0]->alone, p->replicas[1].id);
+    int32_t term = moves[0]->alone_term;
+    replica_id newcomer = moves[0]->target[0].id;
+    put_broker(second, (uint8_t)second, false); /* it may come back */
+    ck_assert_int_eq(recover("a"), KAFKA_NONE);
+    ck_assert_uint_eq(moves[0]->alone, p->replicas[1].id);
+
+    put_broker(second, (uint8_t)second, true);
+    lose_disk(second);
+    ck_assert_int_eq(recover("a"), KAFKA_NONE);
+    ck_assert_int_eq(image_moves(image, &moves), 1);
+    ck_assert_uint_eq(moves[0]->alone, newcomer);
+    ck_assert_int_gt(moves[0]->alone_term, term);
+    for (int k = 0; k < moves[0]->n_target; k++) {
+        ck_assert(!image_is_lost(image, &moves[0]->target[k]));
+    }
+}
+END_TEST
+
+static void collect(void *arg, const uint8_t *record, size_t size)
+{
+    codec_put_blob(arg, record, (uint32_t)size);
+}
+
+static void load_one(void *arg, const uint8_t *record, size_t size)
+{
+    ck_assert_int_eq(
+        image_apply(arg, (log_index){version}, record, size, NULL, NULL),
+        ERR_OK);
+}
+
+/* A snapshot knows what is lost, and a second disk takes the first one's place.
+ */
+START_TEST(test_replace__is_in_the_dump)
+{
+    struct buffer one = {0}, two = {0};
+    create("a", 1, 3);
+    for (uint8_t disk = 8; disk <= 9; disk++) {
+        put_broker(2, disk == 8 ? 2 : 8, false);
+        ck_assert_int_eq(set(2, "once"), KAFKA_NONE);
+        ck_assert_int_gt(join(2, disk), 0);
+    }
+    const struct image_joined *joined;
+    ck_assert_int_eq(image_all_joined(image, &joined), 1);
+    lose_disk(1);
+    ck_assert_int_eq(recover("a"), KAFKA_NONE);
+    struct image *again = image_new();
+    image_dump(image, load_one, again);
+    image_dump(image, collect, &one);
+    image_dump(again, collect, &two);
+    ck_assert_uint_eq(one.size, two.size);
+    ck_assert_mem_eq(one.data, two.data, one.size);
+    const struct image_topic *t = image_topic(again, "a", 1);
+    const struct partition_id id = {.topic = t->id, .partition = 0};
+    ck_assert(image_has_lost(again, &id, 2));
+    ck_assert_int_eq(image_move(again, &id)->alone_term,
+                     image_move(image, &id)->alone_term);
+    ck_assert_uint_ne(image_move(again, &id)->alone, 0);
+    image_free(again);
+    buffer_free(&one);
+    buffer_free(&two);
+}
+END_TEST
+
+/* Older releases among the brokers would not know what it means. */
+START_TEST(test_replace__needs_its_level)
+{
+    teardown();
+    setup_at(LEVEL_DISKS - 1);
+    put_broker(2, 2, false);
+    ck_assert_int_eq(set(2, "once"), KAFKA_UNSUPPORTED_VERSION);
+    ck_assert_int_eq(join(2, 9), 0);
+    ck_assert_int_eq(answer.error, KAFKA_INVALID_REQUEST);
+    create("a", 1, 2);
+    unregister(1);
+    unregister(3);
+    ck_assert_int_eq(join(1, 9) > 0 && join(3, 9) > 0, 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("replace");
+    TCase *t = tcase_create("replace");
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_add_test(t, test_replace__is_asked_for);
+    tcase_add_test(t, test_replace__is_over_when_the_old_disk_comes);
+    tcase_add_test(t, test_replace__by_itself_where_nobody_needs_the_disk);
+    tcase_add_test(t, test_replace__of_who_was_unregistered);
+    tcase_add_test(t, test_replace__of_who_was_unregistered_and_is_needed);
+    tcase_add_test(t, test_replace__of_who_joined_and_has_nothing);
+    tcase_add_test(t, test_restore__gives_new_ids);
+    tcase_add_test(t, test_recover__is_refused_while_others_may_come_back);
+    tcase_add_test(t, test_recover__of_none);
+    tcase_add_test(t, test_recover__of_several);
+    tcase_add_test(t, test_recover__replicas_know_who_votes);
+    tcase_add_test(t, test_recover__once_more);
+    tcase_add_test(t, test_replace__is_in_the_dump);
+    tcase_add_test(t, test_replace__needs_its_level);
+    suite_add_tcase(s, t);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,163 @@
+/* Connections let in, by number and by address. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/log/log.h"
+#include "net/wire/admission.h"
+
+static struct admission *a;
+static struct admission_limits limits;
+static int n_told;
+static char told[1024];
+
+static void sink(void *arg, enum log_level level, const char *component,
+                 const char *line)
+{
+    (void)arg, (void)level, (void)component;
+    n_told++;
+    snprintf(told, sizeof told, "%s", line);
+}
+
+static void setup(void)
+{
+    log_set_sink(sink, NULL);
+    a = admission_new();
+    limits = (struct admission_limits){
+        .all = INT32_MAX, .per_address = INT32_MAX, .overrides = ""};
+}
+
+static void teardown(void)
+{
+    admission_free(a);
+}
+
+static struct admission_place *enter(const char *host)
+{
+    return admission_enter(a, &limits, host, 1000);
+}
+
+START_TEST(test_admission__in_all_and_by_address)
+{
+    limits.all = 3;
+    limits.per_address = 2;
+    struct admission_place *one = enter("10.0.0.1");
+    ck_assert_ptr_nonnull(one);
+    ck_assert_ptr_nonnull(enter("10.0.0.1"));
+    ck_assert_ptr_null(enter("10.0.0.1"));
+    ck_assert_ptr_nonnull(strstr(told, "max.connections.per.ip=2"));
+    struct admission_place *two = enter("10.0.0.2");
+    ck_assert_ptr_nonnull(two);
+    ck_assert_ptr_null(enter("10.0.0.3"));
+    ck_assert_ptr_nonnull(strstr(told, "max.connections=3"));
+    admission_leave(one);
+    ck_assert_ptr_nonnull(enter("10.0.0.1"));
+    ck_assert_ptr_null(enter("10.0.0.1"));
+    /* one that was lowered closes nothing, and lets nobody in */
+    limits.all = 0;
+    admission_leave(two);
+    ck_assert_ptr_null(enter("10.0.0.2"));
+}
+END_TEST
+
+START_TEST(test_admission__overrides)
+{
+    limits.per_address = 0;
+    limits.overrides = "10.0.0.7:1, [::1]:2,2001:db8:0::5:1";
+    ck_assert_ptr_null(enter("10.0.0.1"));
+    ck_assert_ptr_nonnull(enter("10.0.0.7"));
+    ck_assert_ptr_null(enter("10.0.0.7"));
+    ck_assert_ptr_nonnull(enter("::1"));
+    ck_assert_ptr_nonnull(enter("::1"));
+    ck_assert_ptr_null(enter("::1"));
+    ck_assert_ptr_nonnull(enter("2001:db8::5")); /* written otherwise */
+}
+END_TEST
+
+START_TEST(test_admission__told_now_and_then)
+{
+    limits.all = 0;
+    for (uint64_t s = 0; s < 100; s++) {
+        ck_assert_ptr_null(admission_enter(a, &limits, "h", s * 1000));
+    }
+    ck_assert_int_eq(n_told, 4);
+    ck_assert_ptr_nonnull(strstr(told, "refused=30"));
+}
+END_TEST
+
+/* Clients that come once each, from addresses of their own, leave nothing. */
+START_TEST(test_admission__places_are_given_back)
+{
+    struct admission_place *stays = enter("stays");
+    for (int i = 0; i < 100000; i++) {
+        char host[32];
+        snprintf(host, sizeof host, "10.%d.%d.%d", i >> 16, i >> 8 & 255,
+                 i & 255);
+        struct admission_place *place = enter(host);
+        ck_assert_ptr_nonnull(place);
+        admission_leave(place);
+    }
+    ck_assert_uint_lt(admission_places(a), 100);
+    limits.per_address = 1;
+    ck_assert_ptr_null(enter("stays"));
+    admission_leave(stays);
+    ck_assert_ptr_nonnull(enter("stays"));
+}
+END_TEST
+
+START_TEST(test_admission__by_listener)
+{
+    limits.per_address = 2;
+    limits.listener = 1;
+    limits.per_listener = 1;
+    struct admission_place *one = enter("10.0.0.1");
+    ck_assert_ptr_nonnull(one);
+    ck_assert_ptr_null(enter("10.0.0.2"));
+    limits.listener = 2;
+    limits.per_listener = 5;
+    struct admission_place *other = enter("10.0.0.1");
+    ck_assert_ptr_nonnull(other);
+    ck_assert_ptr_null(enter("10.0.0.1")); /* an address counts on all */
+    limits.listener = 1;
+    limits.per_listener = 1;
+    admission_leave(other);
+    ck_assert_ptr_null(enter("10.0.0.2"));
+    admission_leave(one);
+    ck_assert_ptr_nonnull(enter("10.0.0.2"));
+}
+END_TEST
+
+START_TEST(test_admission__turns_by_a_rate)
+{
+    struct admission_pace pace = {0};
+    for (uint64_t now = 5000; now <= 65000; now += 60000) { /* none saved up */
+        for (uint64_t i = 1; i <= 10; i++) {
+            ck_assert_uint_eq(admission_wait_ms(&pace, 4, now),
+                              i <= 4 ? 0 : (i - 4) * 250);
+            admission_count(&pace, 4, now);
+        }
+    }
+    ck_assert_uint_eq(admission_wait_ms(&pace, 0, 65000), 0);
+    ck_assert_uint_eq(admission_wait_ms(&pace, INT32_MAX, 65000), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("admission");
+    TCase *t = tcase_create("admission");
+    tcase_add_checked_fixture(t, setup, teardown);
+    tcase_add_test(t, test_admission__in_all_and_by_address);
+    tcase_add_test(t, test_admission__overrides);
+    tcase_add_test(t, test_admission__told_now_and_then);
+    tcase_add_test(t, test_admission__places_are_given_back);
+    tcase_add_test(t, test_admission__by_listener);
+    tcase_add_test(t, test_admission__turns_by_a_rate);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,14 @@
+/* A stream that wraps another, as one of TLS would: every bit of every byte is
+ * turned over on the wire. It is used through env.h like the one inside. */
+#ifndef TESTS_UNIT_SUPPORT_FLIPPED_STREAM_H
+#define TESTS_UNIT_SUPPORT_FLIPPED_STREAM_H
+
+#include "base/env/env.h"
+
+/* As env_stream_connect. */
+struct env_stream *flipped_connect(struct env *env, const char *address,
+                                   const struct env_stream_ops *ops, void *arg);
+/* Around a stream that a listener gave; to be started, or closed. */
+struct env_stream *flipped_accepted(struct env_stream *inner);
+
+#endif

@@ -1,0 +1,25 @@
+/* Who issues tokens, for tests: keys, made anew each time, and what is signed
+ * by them. */
+#ifndef TESTS_UNIT_SUPPORT_JWT_MAKER_H
+#define TESTS_UNIT_SUPPORT_JWT_MAKER_H
+
+#include <openssl/evp.h>
+
+#include "base/buffer.h"
+
+struct jwt_key {
+    EVP_PKEY *key;
+    const char *algorithm; /* "RS256", "PS384", "ES512", "EdDSA", ... */
+    const char *id;        /* NULL: it has none */
+};
+struct jwt_key jwt_key_new(const char *algorithm, const char *id);
+void jwt_key_free(struct jwt_key *key);
+/* Append text that ends with \0, which is not counted: the key as it is
+ * published, {"keys":[...]} of some, and a token that says this (JSON).
+ * `header`: NULL, what the key gives. */
+void jwt_put_key(struct buffer *out, const struct jwt_key *key);
+void jwt_put_keys(struct buffer *out, const struct jwt_key *keys, int n);
+void jwt_put_token(struct buffer *out, const struct jwt_key *key,
+                   const char *header, const char *claims);
+
+#endif

@@ -1,0 +1,39 @@
+/* A client of TLS on a stream of any environment, by OpenSSL's own buffers. */
+#ifndef TESTS_UNIT_SUPPORT_TLS_CLIENT_H
+#define TESTS_UNIT_SUPPORT_TLS_CLIENT_H
+
+#include <openssl/ssl.h>
+
+#include "base/buffer.h"
+#include "base/env/env.h"
+#include "tests/unit/support/tls_keys.h"
+
+struct tls_client {
+    /* Set before it connects. */
+    const struct tls_pair *trusts; /* NULL: anybody */
+    const struct tls_pair *shows;  /* its own certificate; NULL: none */
+    int version;                   /* 0: any */
+    /* Called when more bytes came, and at the end. May be NULL. */
+    void (*news)(struct tls_client *c);
+    void *arg;
+    bool deaf; /* takes nothing that comes */
+    /* What it has now. */
+    bool shaken, ended;
+    struct buffer in; /* plain */
+    /* private */
+    SSL_CTX *ctx;
+    SSL *ssl;
+    struct env_stream *stream;
+    uint8_t piece[8192];
+};
+
+void tls_client_connect(struct tls_client *c, struct env *env,
+                        const char *address);
+/* After `shaken`. */
+void tls_client_send(struct tls_client *c, const void *p, size_t size);
+/* Wants new keys, and the other side's, so many times (TLS 1.3). */
+void tls_client_renew_keys(struct tls_client *c, int times);
+void tls_client_close(struct tls_client *c);
+void tls_client_free(struct tls_client *c); /* after `ended` */
+
+#endif

@@ -1,0 +1,33 @@
+/* A client's connection in the simulated world: Kafka's requests, and their
+ * answers. Each call lets the world go on; what goes wrong fails the test. */
+#ifndef TESTS_UNIT_SUPPORT_UNIT_CLIENT_H
+#define TESTS_UNIT_SUPPORT_UNIT_CLIENT_H
+
+#include "base/arena.h"
+#include "base/buffer.h"
+#include "tests/sim/sim_env.h"
+
+struct unit_client {
+    struct sim *sim;
+    struct sim_node *host;
+    const char *address;
+    struct arena *arena; /* has what is sent and heard */
+    struct env_stream *stream;
+    bool connected, closed;
+    struct buffer in;
+    uint8_t piece[4096];
+};
+
+void unit_client_connect(struct unit_client *c, struct sim *sim,
+                         struct sim_node *host, const char *address,
+                         struct arena *arena);
+void unit_client_close(struct unit_client *c);
+/* One request at a time: `say` does not wait for its answer, `ask` does. */
+void unit_client_say(struct unit_client *c, int16_t key, int version,
+                     const void *body);
+void unit_client_hear(struct unit_client *c, int16_t key, int version,
+                      void *response);
+void unit_client_ask(struct unit_client *c, int16_t key, int version,
+                     const void *body, void *response);
+
+#endif

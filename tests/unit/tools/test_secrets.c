@@ -1,0 +1,105 @@
+/* What is secret in a configuration is found, and hidden everywhere. */
+#include <check.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tools/commands/debug/secrets.h"
+
+static struct secrets secrets;
+
+static void expect_hidden(const char *text, const char *shown)
+{
+    struct buffer out = {0};
+    secrets_hide(&secrets, text, strlen(text), &out);
+    buffer_append(&out, "", 1);
+    ck_assert_str_eq((const char *)out.data, shown);
+    buffer_free(&out);
+}
+
+START_TEST(test_secrets__names)
+{
+    static const char *const secret[] = {
+        "ssl.keystore.password",
+        "SSL_KEY_PASSWORD",
+        "sasl.jaas.config",
+        "listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config",
+        "delegation.token.secret.key",
+        "ssl.keystore.key",
+        "password.encoder.secret",
+        "sasl.oauthbearer.client.credentials.id"};
+    static const char *const open[] = {"log.dirs", "listeners", "node.id",
+                                       "num.partitions", "broker.rack"};
+    for (size_t i = 0; i < sizeof secret / sizeof *secret; i++) {
+        ck_assert_msg(secrets_is_name(secret[i]), "%s", secret[i]);
+    }
+    for (size_t i = 0; i < sizeof open / sizeof *open; i++) {
+        ck_assert_msg(!secrets_is_name(open[i]), "%s", open[i]);
+    }
+}
+END_TEST
+
+START_TEST(test_secrets__within_values)
+{
+    ck_assert(!secrets_learn(&secrets, "log.dirs", "/var/lib/flotilla"));
+    ck_assert(secrets_learn(&secrets, "x.config",
+                            "a.b.C required username=\"adam\" "
+                            "password=\"open sesame\";"));
+    ck_assert(secrets_learn(&secrets, "plain.sasl.jaas.config",
+                            "a.B required user_adam=\"wonderland\";"));
+    expect_hidden("wonderland", "[hidden]");
+    ck_assert(secrets_learn(&secrets, "proxy", "http://eve:apple@host/a"));
+    ck_assert(!secrets_learn(&secrets, "proxy", "http://host:80/a@b"));
+    ck_assert(secrets_learn(&secrets, "a.password", "abc")); /* in any text */
+    expect_hidden("adam said open sesame, eve apple; abc",
+                  "adam said [hidden], eve [hidden]; abc");
+    expect_hidden("", "");
+    expect_hidden("applepie apple", "[hidden]pie [hidden]");
+    secrets_free(&secrets);
+    expect_hidden("apple", "apple");
+}
+END_TEST
+
+START_TEST(test_secrets__properties)
+{
+    static const char file[] =
+        "# ssl.key.password=in-a-comment\n"
+        "node.id = 7\n"
+        "ssl.keystore.password: long-secret\n"
+        "ssl.truststore.password=long-secret-too\n"
+        "sasl.jaas.config=a.B required \\\n  username=\"me\" \\\n"
+        "  password=\"two-lines\";\n"
+        "seeds=a:1,b:1\n"
+        "lost-continuation\n"
+        "bad=\\u00zz-secret\n";
+    struct buffer out = {0};
+    secrets_properties(&secrets, file, strlen(file), &out);
+    buffer_append(&out, "", 1);
+    ck_assert_str_eq((const char *)out.data,
+                     "node.id=7\n"
+                     "ssl.keystore.password=[hidden]\n"
+                     "ssl.truststore.password=[hidden]\n"
+                     "sasl.jaas.config=[hidden]\n"
+                     "seeds=a:1,b:1\n"
+                     "# not shown: the file line 9\n"
+                     "# not shown: the file line 10\n");
+    /* the longest one that is there */
+    expect_hidden("long-secret-too, two-lines", "[hidden], [hidden]");
+    buffer_free(&out);
+    secrets_free(&secrets);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("secrets");
+    TCase *t = tcase_create("secrets");
+    tcase_add_test(t, test_secrets__names);
+    tcase_add_test(t, test_secrets__within_values);
+    tcase_add_test(t, test_secrets__properties);
+    suite_add_tcase(s, t);
+    SRunner *r = srunner_create(s);
+    srunner_run_all(r, CK_NORMAL);
+    int failed = srunner_ntests_failed(r);
+    srunner_free(r);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,759 @@
+#include "tools/cli/cli.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "tools/cli/interrupt.h"
+#include "tools/version.h"
+#include "tools/commit.h"
+
+/* Options of one call: more than that many values is a slip. */
+#define VALUES_MAX 256
+
+struct cli_given {
+    const char *option;
+    const char *value; /* NULL: a flag */
+    char *copy;        /* of an inserted value, else NULL */
+};
+
+struct cli {
+    const struct command *all;
+    const struct command *command;
+    int n_given;
+    struct cli_given given[VALUES_MAX];
+    int n_arguments;
+    char **arguments;
+};
+
+/* ---- what was given ------------------------------------------------------ */
+
+const struct command *cli_commands(const struct cli *cli)
+{
+    return cli->all;
+}
+
+int cli_n_arguments(const struct cli *cli)
+{
+    return cli->n_arguments;
+}
+
+const char *cli_argument(const struct cli *cli, int i)
+{
+    return i < cli->n_arguments ? cli->arguments[i] : NULL;
+}
+
+struct cli *cli_with_argument(const struct cli *cli, char **argument)
+{
+    struct cli *copy = mem_alloc(sizeof *copy);
+    *copy = *cli;
+    copy->arguments = argument;
+    copy->n_arguments = 1;
+    return copy;
+}
+
+void cli_one_argument_or(const struct cli *cli, const char *option)
+{
+    if (cli->n_arguments != (cli_has(cli, option) ? 0 : 1)) {
+        cli_usage(
+            cli, "Expected %s, %d given.",
+            cli_has(cli, option) ? "no arguments" : cli->command->arguments,
+            cli->n_arguments);
+    }
+}
+
+const char *cli_value_at(const struct cli *cli, const char *option, int i)
+{
+    for (int k = 0; k < cli->n_given; k++) {
+        if (strcmp(cli->given[k].option, option) == 0 && i-- == 0) {
+            return cli->given[k].value != NULL ? cli->given[k].value : "";
+        }
+    }
+    return NULL;
+}
+
+void cli_insert(struct cli *cli, int at, const char *option, const char *value)
+{
+    if (cli->n_given == VALUES_MAX) {
+        cli_usage(cli, "More than %d options.", VALUES_MAX);
+    }
+    ASSERT(at <= cli->n_given);
+    memmove(&cli->given[at + 1], &cli->given[at],
+            (size_t)(cli->n_given - at) * sizeof cli->given[0]);
+    char *copy = mem_strdup(value);
+    cli->given[at] = (struct cli_given){option, copy, copy};
+    cli->n_given++;
+}
+
+bool cli_has(const struct cli *cli, const char *option)
+{
+    return cli_value_at(cli, option, 0) != NULL;
+}
+
+const char *cli_value(const struct cli *cli, const char *option,
+                      const char *otherwise)
+{
+    const char *value;
+    for (int i = 0; (value = cli_value_at(cli, option, i)) != NULL; i++) {
+        otherwise = value;
+    }
+    return otherwise;
+}
+
+void cli_once(const struct cli *cli, const char *option)
+{
+    const char *first = cli_value_at(cli, option, 0);
+    const char *value;
+    for (int i = 1; (value = cli_value_at(cli, option, i)) != NULL; i++) {
+        if (strcmp(value, first) != 0) {
+            cli_usage(cli, "--%s is there twice, with %s and %s; it takes one.",
+                      option, first, value);
+        }
+    }
+}
+
+void cli_tell_twice(const struct cli *cli, const char *option)
+{
+    const char *first = cli_value_at(cli, option, 0);
+    const char *last = cli_value(cli, option, NULL);
+    if (first != NULL && strcmp(first, last) != 0) {
+        cli_fail(cli, EXIT_DONE, "--%s is there twice: %s counts, not %s.",
+                 option, last, first);
+    }
+}
+
+int64_t cli_number(const struct cli *cli, const char *option, int64_t otherwise,
+                   int64_t min, int64_t max)
+{
+    const char *text = cli_value(cli, option, NULL);
+    if (text == NULL) {
+        return otherwise;
+    }
+    char *end;
+    errno = 0;
+    long long v = strtoll(text, &end, 10);
+    if (end == text || *end != '\0' || errno != 0 || v < min || v > max) {
+        cli_usage(cli,
+                  "--%s %s: expected a whole number from %" PRId64
+                  " to %" PRId64 ".",
+                  option, text, min, max);
+    }
+    return v;
+}
+
+const char *cli_key_value(const struct cli *cli, const char *option,
+                          const char *text, char *key, size_t key_size)
+{
+    const char *equals = strchr(text, '=');
+    size_t n = equals != NULL ? (size_t)(equals - text) : 0;
+    if (n == 0 || n >= key_size) {
+        const struct cli_option *o = cli->command->options;
+        while (o->name != NULL && strcmp(o->name, option) != 0) {
+            o++;
+        }
+        cli_usage(cli, "--%s %s: expected %s.", option, text,
+                  o->arg != NULL ? o->arg : "KEY=VALUE");
+    }
+    memcpy(key, text, n);
+    key[n] = '\0';
+    return equals + 1;
+}
+
+size_t cli_escape(const char *text, char *out)
+{
+    static const char letters[] = "ntr0\\";
+    static const char meant[] = "\n\t\r\0\\";
+    const char *letter =
+        text[0] == '\\' && text[1] != '\0' ? strchr(letters, text[1]) : NULL;
+    if (letter != NULL) {
+        *out = meant[letter - letters];
+        return 2;
+    }
+    if (text[0] == '\\' && text[1] == 'x' && isxdigit((unsigned char)text[2]) &&
+        isxdigit((unsigned char)text[3])) {
+        char digits[3] = {text[2], text[3], '\0'};
+        *out = (char)strtol(digits, NULL, 16);
+        return 4;
+    }
+    return 0;
+}
+
+int64_t cli_now_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+}
+
+enum cli_output cli_output(const struct cli *cli)
+{
+    const char *text = cli_value(cli, "output", "table");
+    if (strcmp(text, "json") == 0) {
+        return OUTPUT_JSON;
+    }
+    if (strcmp(text, "wide") == 0) {
+        return OUTPUT_WIDE;
+    }
+    if (strcmp(text, "table") != 0) {
+        cli_usage(cli, "--output %s: expected table, wide or json.", text);
+    }
+    return OUTPUT_TABLE;
+}
+
+/* ---- errors -------------------------------------------------------------- */
+
+static void (*complaints_to)(const char *line);
+
+void cli_complaints_to(void (*to)(const char *line))
+{
+    complaints_to = to;
+}
+
+/* U+0080 to U+009F, which terminals obey as well. */
+static bool is_c1_control(const char *p)
+{
+    return (unsigned char)p[0] == 0xc2 && ((unsigned char)p[1] & 0xe0) == 0x80;
+}
+
+/* Writes out all control characters but those in `kept`. */
+static char *escaped(const char *text, const char *kept)
+{
+    char *out = mem_alloc(4 * strlen(text) + 1), *end = out;
+    for (const char *p = text; *p != '\0'; p++) {
+        unsigned char c = (unsigned char)*p;
+        if (is_c1_control(p)) {
+            end += snprintf(end, 9, "\\xc2\\x%02x", (unsigned char)*++p);
+        } else if ((c >= ' ' && c != 0x7f) || strchr(kept, c) != NULL) {
+            *end++ = *p;
+        } else {
+            end += snprintf(end, 5, c == '\r' ? "\\r" : "\\x%02x", c);
+        }
+    }
+    *end = '\0';
+    return out;
+}
+
+char *cli_plain(const char *text)
+{
+    return escaped(text, "\n\t");
+}
+
+/* mem_free is the caller's. */
+__attribute__((format(printf, 1, 0))) static char *sentence(const char *format,
+                                                            va_list args,
+                                                            const char *kept)
+{
+    va_list again;
+    va_copy(again, args);
+    int size = vsnprintf(NULL, 0, format, again);
+    va_end(again);
+    ASSERT(size >= 0);
+    char *text = mem_alloc((size_t)size + 1);
+    vsnprintf(text, (size_t)size + 1, format, args);
+    char *plain = escaped(text, kept);
+    mem_free(text);
+    return plain;
+}
+
+void cli_print(FILE *to, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    char *text = sentence(format, args, "");
+    va_end(args);
+    fputs(text, to);
+    mem_free(text);
+}
+
+__attribute__((format(printf, 2, 0))) static void complain(
+    const struct cli *cli, const char *format, va_list args)
+{
+    char *text = sentence(format, args, "\n\t");
+    if (complaints_to != NULL) {
+        char line[2 * LIMIT_LOG_LINE];
+        snprintf(line, sizeof line, "flotilla %s: %s", cli->command->name,
+                 text);
+        complaints_to(line);
+    } else {
+        fflush(stdout);
+        fprintf(stderr, "flotilla %s: %s\n", cli->command->name, text);
+    }
+    mem_free(text);
+}
+
+int cli_fail(const struct cli *cli, int status, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    complain(cli, format, args);
+    va_end(args);
+    return status;
+}
+
+noreturn void cli_usage(const struct cli *cli, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    complain(cli, format, args);
+    va_end(args);
+    fprintf(stderr, "`flotilla %s --help` shows how it is used.\n",
+            cli->command->name);
+    exit(EXIT_USAGE);
+}
+
+void cli_distinct(const struct cli *cli)
+{
+    for (int i = 0; i < cli->n_arguments; i++) {
+        for (int k = 0; k < i; k++) {
+            if (strcmp(cli->arguments[i], cli->arguments[k]) == 0) {
+                cli_usage(cli, "%s is named twice.", cli->arguments[i]);
+            }
+        }
+    }
+}
+
+bool cli_confirmed(const struct cli *cli, const char *format, ...)
+{
+    char answer[16] = "";
+    va_list args;
+    if (cli_has(cli, "yes") || cli_has(cli, "dry-run")) {
+        return true;
+    }
+    if (!isatty(STDIN_FILENO)) {
+        cli_fail(cli, EXIT_REFUSED,
+                 "This cannot be undone and nobody can be asked; add --yes, or "
+                 "--dry-run to see what would be done.");
+        return false;
+    }
+    /* beside the output, which may be a file or a pipe */
+    fflush(stdout);
+    va_start(args, format);
+    char *question = sentence(format, args, "");
+    va_end(args);
+    fprintf(stderr, "%s [y/N] ", question);
+    mem_free(question);
+    bool yes = fgets(answer, sizeof answer, stdin) != NULL &&
+               (answer[0] == 'y' || answer[0] == 'Y');
+    if (!yes) {
+        cli_fail(cli, EXIT_REFUSED, "Nothing was done.");
+    }
+    return yes;
+}
+
+/* Why standard output could not be written; the command's, as stdout is. */
+static int output_errno;
+
+bool cli_output_fails(void)
+{
+    int before = ferror(stdout) != 0 ? errno : 0; /* of what failed just now */
+    errno = 0;
+    if (fflush(stdout) == 0 && ferror(stdout) == 0) {
+        return false;
+    }
+    if (output_errno == 0) {
+        output_errno = errno != 0 ? errno : before;
+    }
+    return true;
+}
+
+static bool reader_is_gone(void)
+{
+    struct pollfd fd = {.fd = STDOUT_FILENO, .events = POLLOUT};
+    return output_errno == EPIPE ||
+           (poll(&fd, 1, 0) == 1 && (fd.revents & POLLERR) != 0);
+}
+
+static int output_status(int status)
+{
+    if (!cli_output_fails()) {
+        return status;
+    }
+    if (interrupt_cut_output()) {
+        fprintf(stderr,
+                "flotilla: Interrupted while nobody read what is printed: its "
+                "end is missing.\n");
+        return EXIT_FAILED;
+    }
+    if (reader_is_gone()) { /* `| head` has enough: end as others do */
+        signal(SIGPIPE, SIG_DFL);
+        raise(SIGPIPE);
+    }
+    fprintf(stderr, "flotilla: What is printed cannot be written%s%s.\n",
+            output_errno != 0 ? ": " : "",
+            output_errno != 0 ? strerror(output_errno) : "");
+    return EXIT_FAILED;
+}
+
+const struct cli_status cli_statuses[] = {{EXIT_DONE, "success"},
+                                          {EXIT_FAILED, "failure"},
+                                          {EXIT_USAGE, "invalid usage"},
+                                          {EXIT_NOT_FOUND, "not found"},
+                                          {EXIT_REFUSED, "rejected as unsafe"},
+                                          {EXIT_PARTLY, "partial success"},
+                                          {EXIT_TIMED_OUT, "timeout"},
+                                          {0, NULL}};
+
+/* ---- help ---------------------------------------------------------------- */
+
+#define WIDTH 80
+#define HELP_COLUMN 39 /* where an option's text begins */
+
+/* Goes on in the next line at HELP_COLUMN when the text is too long. */
+static void print_option_help(const char *text)
+{
+    while (strlen(text) > WIDTH - HELP_COLUMN) {
+        size_t n = WIDTH - HELP_COLUMN;
+        while (n > 0 && text[n] != ' ') {
+            n--;
+        }
+        if (n == 0) {
+            break; /* one long word */
+        }
+        printf("%.*s\n%*s", (int)n, text, HELP_COLUMN, "");
+        text += n + 1;
+    }
+    printf("%s\n", text);
+}
+
+static void print_command_help(const struct command *c)
+{
+    printf("Usage: flotilla %s%s%s [options]\n\n%s\n\nOptions:\n", c->name,
+           c->arguments[0] != '\0' ? " " : "", c->arguments, c->summary);
+    for (const struct cli_option *o = c->options; o->name != NULL; o++) {
+        char left[64];
+        char letter[4] = "   ";
+        if (o->letter != 0) {
+            snprintf(letter, sizeof letter, "-%c,", o->letter);
+        }
+        snprintf(left, sizeof left, "%s --%s%s%s", letter, o->name,
+                 o->arg != NULL ? " " : "", o->arg != NULL ? o->arg : "");
+        if (strlen(left) > 36) {
+            printf("  %s\n%*s", left, HELP_COLUMN, "");
+        } else {
+            printf("  %-36s ", left);
+        }
+        print_option_help(o->help);
+    }
+    printf("  -h, --help                           show this help\n");
+    if (c->more != NULL) {
+        printf("\n%s", c->more);
+    }
+}
+
+static void print_help(const struct command *commands)
+{
+    printf(
+        "Usage: flotilla COMMAND [options]\n\n"
+        "A Kafka-compatible event-streaming cluster.\n\nCommands:\n");
+    for (const struct command *c = commands; c->name != NULL; c++) {
+        char left[64];
+        snprintf(left, sizeof left, "%s %s", c->name, c->arguments);
+        printf("  %-29s %s\n", left, c->summary);
+    }
+    printf(
+        "\nSee `flotilla COMMAND --help` for options, and `flotilla "
+        "--version`.\nExit status:");
+    int at = 12;
+    for (const struct cli_status *s = cli_statuses; s->text != NULL; s++) {
+        char text[40];
+        int n = snprintf(text, sizeof text, " %d %s%s", s->status, s->text,
+                         s[1].text != NULL ? "," : ".");
+        if (at + n >= WIDTH) {
+            printf("\n ");
+            at = 1;
+        }
+        printf("%s", text);
+        at += n;
+    }
+    putchar('\n');
+}
+
+/* ---- parsing ------------------------------------------------------------- */
+
+static int n_options(const struct command *c)
+{
+    int n = 0;
+    while (c->options[n].name != NULL) {
+        n++;
+    }
+    return n;
+}
+
+#define SHORT_MAX 160 /* of getopt's string: ":p:..." */
+
+/* What getopt_long knows the options by: their number plus one; --help's is
+ * `n` + 1. */
+static void tell_getopt(const struct cli_option *options, int n,
+                        struct option *longs, char *shorts)
+{
+    *shorts++ = ':'; /* errors are told here */
+    for (int i = 0; i < n; i++) {
+        int arg = options[i].arg != NULL ? required_argument : no_argument;
+        longs[i] = (struct option){options[i].name, arg, NULL, i + 1};
+        if (options[i].letter != 0) {
+            *shorts++ = options[i].letter;
+            *shorts = ':';
+            shorts += arg == required_argument;
+        }
+    }
+    longs[n] = (struct option){"help", no_argument, NULL, n + 1};
+    strcpy(shorts, "h");
+}
+
+/* getopt gives a letter for a short option. */
+static int option_number(const struct cli_option *options, int n, int code)
+{
+    for (int i = 0; i < n; i++) {
+        if (options[i].letter != 0 && options[i].letter == code) {
+            return i;
+        }
+    }
+    return code == 'h' ? n : code - 1;
+}
+
+/* -p=3 is -p 3, as many write it; but the = of -K=> or -K= belongs to what is
+ * meant. */
+static const char *value_of(char **argv)
+{
+    bool attached = optarg != argv[optind - 1];
+    bool dropped = attached && strncmp(argv[optind - 1], "--", 2) != 0 &&
+                   optarg[0] == '=' && strchr("=>", optarg[1]) == NULL;
+    return optarg + dropped;
+}
+
+static noreturn void refuse_option(const struct cli *cli, char **argv, int code)
+{
+    char letter[3] = {'-', (char)optopt, '\0'};
+    bool is_letter = optopt >= '!';
+    cli_usage(cli, "%s: %s.", is_letter ? letter : argv[optind - 1],
+              code == ':'                ? "missing argument"
+              : is_letter || optopt == 0 ? "unknown option"
+                                         : "it takes no value");
+}
+
+/* Kafka's protocol has no room for a longer name; brokers hang up on it. */
+#define WORD_MAX INT16_MAX
+
+static void check_length(const struct cli *cli, const char *word)
+{
+    if (strlen(word) > WORD_MAX) {
+        cli_usage(cli,
+                  "\"%.20s...\" has %zu characters; a name has at most %d.",
+                  word, strlen(word), WORD_MAX);
+    }
+}
+
+/* `topic alter t k=v` */
+static void refuse_bare_setting(const struct cli *cli)
+{
+    int wanted = cli->command->n_arguments;
+    const char *extra = wanted >= 0 ? cli_argument(cli, wanted) : NULL;
+    for (int i = 0; extra != NULL && i < n_options(cli->command); i++) {
+        const struct cli_option *o = &cli->command->options[i];
+        if (o->letter == 'c' && strcmp(o->name, "config") == 0 &&
+            strchr(extra, '=') != NULL) {
+            cli_usage(cli, "A setting goes behind -c: -c %.200s.", extra);
+        }
+    }
+}
+
+static void check_arguments(const struct cli *cli)
+{
+    int wanted = cli->command->n_arguments;
+    refuse_bare_setting(cli);
+    if (wanted == CLI_SOME ? cli->n_arguments == 0
+                           : wanted >= 0 && cli->n_arguments != wanted) {
+        cli_usage(cli, "Expected %s, %d given.",
+                  wanted == 0 ? "no arguments" : cli->command->arguments,
+                  cli->n_arguments);
+    }
+    for (int i = 0; i < cli->n_arguments; i++) {
+        check_length(cli, cli->arguments[i]);
+        if (cli->arguments[i][0] == '\0') {
+            cli_usage(cli, "Expected %s, but one is empty.",
+                      cli->command->arguments);
+        }
+    }
+    check_length(cli, cli_value(cli, "group", ""));
+    check_length(cli, cli_value(cli, "topic", ""));
+}
+
+static void parse(struct cli *cli, int argc, char **argv)
+{
+    const struct cli_option *options = cli->command->options;
+    int n = n_options(cli->command);
+    struct option *longs = mem_zalloc((size_t)(n + 2) * sizeof *longs);
+    char shorts[SHORT_MAX];
+    int code;
+    ASSERT(2 * n + 3 <= SHORT_MAX);
+    tell_getopt(options, n, longs, shorts);
+    optind = 0; /* begins anew */
+    while ((code = getopt_long(argc, argv, shorts, longs, NULL)) != -1) {
+        if (code == '?' || code == ':') {
+            refuse_option(cli, argv, code);
+        }
+        int i = option_number(options, n, code);
+        if (i == n) {
+            print_command_help(cli->command);
+            exit(EXIT_DONE);
+        }
+        if (cli->n_given == VALUES_MAX) {
+            cli_usage(cli, "More than %d options.", VALUES_MAX);
+        }
+        cli->given[cli->n_given++] = (struct cli_given){
+            options[i].name, options[i].arg != NULL ? value_of(argv) : NULL,
+            NULL};
+    }
+    mem_free(longs);
+    cli->arguments = argv + optind;
+    cli->n_arguments = argc - optind;
+    check_arguments(cli);
+}
+
+static int run(const struct command *all, const struct command *command,
+               void (*read_command_config)(struct cli *), int argc, char **argv)
+{
+    struct cli *cli = mem_zalloc(sizeof *cli);
+    cli->all = all;
+    cli->command = command;
+    parse(cli, argc, argv);
+    if (cli_has(cli, "command-config")) {
+        read_command_config(cli);
+    }
+    int status = command->run(cli);
+    for (int i = 0; i < cli->n_given; i++) {
+        mem_free(cli->given[i].copy);
+    }
+    mem_free(cli);
+    return output_status(status);
+}
+
+/* How many words of argv name the command; 0: another command. */
+static int words_match(const char *name, int argc, char **argv)
+{
+    int words = 0;
+    while (*name != '\0') {
+        size_t n = strcspn(name, " ");
+        if (1 + words >= argc || strlen(argv[1 + words]) != n ||
+            memcmp(argv[1 + words], name, n) != 0) {
+            return 0;
+        }
+        words++;
+        name += n + (name[n] == ' ');
+    }
+    return words;
+}
+
+/* Prints the commands that begin with the word; false: there is none. */
+static bool print_verbs(const struct command *commands, const char *noun,
+                        FILE *to)
+{
+    bool any = false;
+    size_t n = strlen(noun);
+    for (const struct command *c = commands; c->name != NULL; c++) {
+        if (strncmp(c->name, noun, n) == 0 && c->name[n] == ' ') {
+            fprintf(to, "%sflotilla %s%s%s\n",
+                    any ? "       " : "Usage: ", c->name,
+                    c->arguments[0] != '\0' ? " " : "", c->arguments);
+            any = true;
+        }
+    }
+    return any;
+}
+
+static int help_about(const struct command *commands, int argc, char **argv)
+{
+    for (const struct command *c = commands; c->name != NULL; c++) {
+        if (words_match(c->name, argc, argv) > 0) {
+            print_command_help(c);
+            return EXIT_DONE;
+        }
+    }
+    if (print_verbs(commands, argv[1], stdout)) {
+        return EXIT_DONE;
+    }
+    fprintf(stderr,
+            "flotilla: there is no command \"%s\".\n`flotilla --help` lists "
+            "them.\n",
+            argv[1]);
+    return EXIT_USAGE;
+}
+
+/* Who closed a standard stream would find its lines in the next file that is
+ * opened. */
+static void keep_standard_streams(void)
+{
+    int fd;
+    do {
+        fd = open("/dev/null", O_RDWR);
+    } while (fd >= 0 && fd <= STDERR_FILENO);
+    close(fd);
+}
+
+const char *cli_commit(void)
+{
+    return FLOTILLA_COMMIT;
+}
+
+int cli_main(const struct command *commands,
+             void (*read_command_config)(struct cli *), int argc, char **argv)
+{
+    keep_standard_streams();
+    const char *first = argc > 1 ? argv[1] : "--help";
+    bool about = strcmp(first, "--help") == 0 || strcmp(first, "-h") == 0 ||
+                 strcmp(first, "help") == 0;
+    if (about && argc > 2) {
+        return help_about(commands, argc - 1, argv + 1);
+    }
+    if (about) {
+        print_help(commands);
+        return argc > 1 ? EXIT_DONE : EXIT_USAGE;
+    }
+    if (strcmp(first, "--version") == 0 || strcmp(first, "version") == 0) {
+        printf("flotilla %s, commit %s\n", FLOTILLA_VERSION, cli_commit());
+        return EXIT_DONE;
+    }
+    for (const struct command *c = commands; c->name != NULL; c++) {
+        int words = words_match(c->name, argc, argv);
+        if (words > 0) {
+            argv[words] = argv[0]; /* getopt skips its first word */
+            return run(commands, c, read_command_config, argc - words,
+                       argv + words);
+        }
+    }
+    if (first[0] == '-') {
+        fprintf(stderr,
+                "flotilla: %s comes before the command; options follow it: "
+                "flotilla COMMAND %s ...\n`flotilla --help` lists the "
+                "commands.\n",
+                first, first);
+        return EXIT_USAGE;
+    }
+    bool help = argc > 2 &&
+                (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0);
+    if (argc > 2 && !help) {
+        fprintf(stderr, "flotilla: there is no command \"%s %s\".\n", first,
+                argv[2]);
+    }
+    if (print_verbs(commands, first, help ? stdout : stderr)) {
+        return help ? EXIT_DONE : EXIT_USAGE;
+    }
+    if (argc <= 2 || help) {
+        fprintf(stderr, "flotilla: there is no command \"%s\".\n", first);
+    }
+    fputs("`flotilla --help` lists them.\n", stderr);
+    return EXIT_USAGE;
+}

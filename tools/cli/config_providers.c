@@ -1,0 +1,335 @@
+#include "tools/cli/config_providers.h"
+
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/buffer.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "config/properties.h"
+#include "tools/cli/input.h"
+
+#define LIST "config.providers"
+#define PART_MAX 256 /* bytes of a provider's name and of a key */
+
+struct property {
+    struct property *next;
+    char *key, *value;
+};
+
+struct providers {
+    struct property *first;
+};
+
+/* `${provider:path:key}`; the path may be missing. */
+struct reference {
+    char provider[PART_MAX], path[LIMIT_PATH], key[PART_MAX];
+};
+
+struct providers *providers_new(void)
+{
+    return mem_zalloc(sizeof(struct providers));
+}
+
+void providers_free(struct providers *p)
+{
+    while (p != NULL && p->first != NULL) {
+        struct property *one = p->first;
+        p->first = one->next;
+        mem_free(one->key);
+        mem_free(one->value);
+        mem_free(one);
+    }
+    mem_free(p);
+}
+
+/* ---- what is known of them ----------------------------------------------- */
+static const char *find(const struct providers *p, const char *key)
+{
+    const struct property *one = p->first;
+    while (one != NULL && strcmp(one->key, key) != 0) {
+        one = one->next;
+    }
+    return one != NULL ? one->value : NULL;
+}
+
+bool providers_take(struct providers *p, const char *key, const char *value)
+{
+    size_t n = sizeof LIST - 1;
+    if (strncmp(key, LIST, n) != 0 || (key[n] != '\0' && key[n] != '.')) {
+        return false;
+    }
+    if (find(p, key) == NULL) {
+        struct property *one = mem_alloc(sizeof *one);
+        *one = (struct property){p->first, mem_strdup(key), mem_strdup(value)};
+        p->first = one;
+    }
+    return true;
+}
+
+/* Of one of them: "class", "param.allowed.paths"; NULL: not set. */
+static const char *setting(const struct providers *p, const char *provider,
+                           const char *name)
+{
+    char key[2 * PART_MAX];
+    snprintf(key, sizeof key, LIST ".%s.%s", provider, name);
+    return find(p, key);
+}
+
+/* The next of a list with commas and blanks between; false: there is none. */
+static bool next_item(const char **list, char *out, size_t size)
+{
+    const char *at = *list + strspn(*list, ", \t");
+    size_t n = strcspn(at, ",");
+    *list = at + n;
+    while (n > 0 && strchr(" \t", at[n - 1]) != NULL) {
+        n--;
+    }
+    snprintf(out, size, "%.*s", (int)n, at);
+    return n > 0;
+}
+
+static bool is_listed(const struct providers *p, const char *provider)
+{
+    const char *list = find(p, LIST);
+    char item[PART_MAX];
+    while (list != NULL && next_item(&list, item, sizeof item)) {
+        if (strcmp(item, provider) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- what they may give -------------------------------------------------- */
+/* Some part of the name matches param.allowlist.pattern. */
+static bool name_is_allowed(const char *pattern, const char *name)
+{
+    int error;
+    PCRE2_SIZE at;
+    if (pattern == NULL) {
+        return true;
+    }
+    pcre2_code *code = pcre2_compile((PCRE2_SPTR)pattern, PCRE2_ZERO_TERMINATED,
+                                     0, &error, &at, NULL);
+    if (code == NULL) {
+        return false;
+    }
+    pcre2_match_data *match = pcre2_match_data_create(1, NULL);
+    bool found = pcre2_match(code, (PCRE2_SPTR)name, PCRE2_ZERO_TERMINATED, 0,
+                             0, match, NULL) >= 0;
+    pcre2_match_data_free(match);
+    pcre2_code_free(code);
+    return found;
+}
+
+/* The path is, or lies below, one of param.allowed.paths, links followed. */
+static bool path_is_allowed(const char *allowed, const char *path)
+{
+    char *real = allowed != NULL ? realpath(path, NULL) : NULL;
+    char item[LIMIT_PATH];
+    bool found = allowed == NULL;
+    while (!found && real != NULL && next_item(&allowed, item, sizeof item)) {
+        char *above = realpath(item, NULL);
+        size_t n = above != NULL ? strlen(above) : 0;
+        n -= n > 0 && above[n - 1] == '/';
+        found = above != NULL && strncmp(real, above, n) == 0 &&
+                (real[n] == '\0' || real[n] == '/');
+        free(above);
+    }
+    free(real);
+    return found;
+}
+
+/* ---- what they give ------------------------------------------------------ */
+/* All of a file as text, however it was saved, without the end of its last
+ * line: nobody means that of a password. NULL: `why`. */
+static char *read_text(const char *path, char *why, size_t why_size)
+{
+    struct input in;
+    struct buffer text;
+    char *line;
+    size_t n;
+    buffer_init(&text);
+    bool ok = input_open(&in, path, NULL);
+    while (ok && text.size <= LIMIT_CONFIG_FILE && input_line(&in, &line, &n)) {
+        buffer_append(&text, "\n", text.size > 0 ? 1 : 0);
+        buffer_append(&text, line, n);
+    }
+    if (text.size > LIMIT_CONFIG_FILE) {
+        snprintf(in.why, sizeof in.why, "it is too large");
+    }
+    snprintf(why, why_size, "%s", in.why);
+    input_close(&in);
+    buffer_append(&text, "", 1);
+    char *out = why[0] == '\0' ? mem_strdup((const char *)text.data) : NULL;
+    buffer_free(&text);
+    return out;
+}
+
+struct looking {
+    const char *key;
+    char *value; /* the last one */
+};
+
+static bool look_at(void *arg, const struct properties_line *line)
+{
+    struct looking *l = arg;
+    if (line->problem == NULL && strcmp(line->key, l->key) == 0) {
+        mem_free(l->value);
+        l->value = mem_strdup(line->value);
+    }
+    return true;
+}
+
+static char *of_file(const struct reference *r, char *why, size_t why_size)
+{
+    struct looking l = {.key = r->key};
+    char *text = read_text(r->path, why, why_size);
+    if (text != NULL) {
+        properties_read(text, strlen(text), r->path, look_at, &l);
+        snprintf(why, why_size, "it has no such key");
+    }
+    mem_free(text);
+    return l.value;
+}
+
+static char *of_directory(const struct reference *r, char *why, size_t why_size)
+{
+    char path[LIMIT_PATH + PART_MAX];
+    snprintf(path, sizeof path, "%s/%s", r->path, r->key);
+    if (strchr(r->key, '/') != NULL) {
+        snprintf(why, why_size, "a file in it is named without its directory");
+        return NULL;
+    }
+    return read_text(path, why, why_size);
+}
+
+static char *of_environment(const struct reference *r, char *why,
+                            size_t why_size)
+{
+    const char *value = getenv(r->key);
+    snprintf(why, why_size, "there is no such variable");
+    return value != NULL ? mem_strdup(value) : NULL;
+}
+
+/* NULL: `why`, a phrase. */
+static char *look_up(const struct providers *p, const struct reference *r,
+                     char *why, size_t why_size)
+{
+    static const struct {
+        const char *name;
+        char *(*get)(const struct reference *r, char *why, size_t why_size);
+        bool path;
+    } classes[] = {{"EnvVarConfigProvider", of_environment, false},
+                   {"FileConfigProvider", of_file, true},
+                   {"DirectoryConfigProvider", of_directory, true}};
+    const char *given = setting(p, r->provider, "class");
+    const char *dot = given != NULL ? strrchr(given, '.') : NULL;
+    const char *class = dot != NULL ? dot + 1 : given;
+    for (size_t i = 0; class != NULL && i < sizeof classes / sizeof *classes;
+         i++) {
+        if (strcmp(class, classes[i].name) != 0) {
+            continue;
+        }
+        if (classes[i].path != (r->path[0] != '\0')) {
+            snprintf(why, why_size, "%s",
+                     classes[i].path ? "a path is missing before the last colon"
+                                     : "a variable has no path");
+            return NULL;
+        }
+        if (classes[i].path
+                ? !path_is_allowed(
+                      setting(p, r->provider, "param.allowed.paths"), r->path)
+                : !name_is_allowed(
+                      setting(p, r->provider, "param.allowlist.pattern"),
+                      r->key)) {
+            snprintf(why, why_size, LIST ".%.100s.param does not allow it",
+                     r->provider);
+            return NULL;
+        }
+        return classes[i].get(r, why, why_size);
+    }
+    snprintf(
+        why, why_size,
+        LIST
+        ".%.100s.class is none of EnvVarConfigProvider, FileConfigProvider "
+        "and DirectoryConfigProvider",
+        r->provider);
+    return NULL;
+}
+
+/* ---- references ---------------------------------------------------------- */
+static bool copy_part(char *out, size_t size, const char *from, const char *to)
+{
+    size_t n = (size_t)(to - from);
+    snprintf(out, size, "%.*s", (int)n, from);
+    return n < size;
+}
+
+/* Of "${" at `at`; the end is behind it. False: it is something else. */
+static bool read_reference(const char *at, struct reference *r,
+                           const char **end)
+{
+    const char *from = at + 2;
+    const char *to = strchr(from, '}');
+    const char *colon =
+        to != NULL ? memchr(from, ':', (size_t)(to - from)) : NULL;
+    if (colon == NULL) {
+        return false;
+    }
+    const char *second = memchr(colon + 1, ':', (size_t)(to - colon - 1));
+    *end = to + 1;
+    r->path[0] = '\0';
+    return copy_part(r->provider, sizeof r->provider, from, colon) &&
+           (second == NULL ||
+            copy_part(r->path, sizeof r->path, colon + 1, second)) &&
+           copy_part(r->key, sizeof r->key,
+                     (second != NULL ? second : colon) + 1, to);
+}
+
+char *providers_fill(const struct providers *p, const char *value, char *why,
+                     size_t why_size)
+{
+    struct buffer out;
+    struct reference r;
+    const char *at = value;
+    const char *next, *end;
+    bool ok = true;
+    why[0] = '\0';
+    buffer_init(&out);
+    while (ok && (next = strstr(at, "${")) != NULL) {
+        char phrase[300];
+        buffer_append(&out, at, (size_t)(next - at));
+        at = next + 2;
+        if (!read_reference(next, &r, &end)) {
+            buffer_append(&out, next, 2);
+            continue;
+        }
+        at = end;
+        if (!is_listed(p, r.provider)) {
+            buffer_append(&out, next, (size_t)(end - next));
+            snprintf(why, why_size,
+                     "%.*s stays as it is written: " LIST
+                     " does not name %.100s.",
+                     (int)(end - next), next, r.provider);
+            continue;
+        }
+        char *found = look_up(p, &r, phrase, sizeof phrase);
+        ok = found != NULL;
+        if (ok) {
+            buffer_append(&out, found, strlen(found));
+        } else {
+            snprintf(why, why_size, "%.*s cannot be read: %s.",
+                     (int)(end - next), next, phrase);
+        }
+        mem_free(found);
+    }
+    buffer_append(&out, at, strlen(at) + 1);
+    char *filled = ok ? mem_strdup((const char *)out.data) : NULL;
+    buffer_free(&out);
+    return filled;
+}

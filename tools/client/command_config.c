@@ -1,0 +1,410 @@
+#include "tools/client/command_config.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <librdkafka/rdkafka.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/buffer.h"
+#include "base/mem.h"
+#include "auth/settings/jaas.h"
+#include "config/properties.h"
+#include "tools/client/bearer.h"
+#include "tools/client/channel.h"
+#include "tools/client/command_config_keys.h"
+#include "tools/client/command_config_stores.h"
+#include "tools/cli/config_providers.h"
+
+#define FILE_MAX ((size_t)1 << 20)
+
+/* What was read, until the process ends. */
+static struct buffer *texts;
+static int n_texts, n_properties;
+
+struct reading {
+    struct cli *cli;
+    rd_kafka_conf_t *known; /* says which names the library has */
+    int n;                  /* properties that were taken */
+    bool pem;               /* ssl.keystore is PEM: certificate and key */
+    const char *keystore;
+    char *truststore_password, *provider_password; /* NULL: not set */
+    struct providers *providers;
+};
+
+static void take(struct reading *r, const char *key, const char *value)
+{
+    size_t size = strlen(key) + strlen(value) + 2;
+    char *text = mem_alloc(size);
+    snprintf(text, size, "%s=%s", key, value);
+    cli_insert(r->cli, r->n++, "property", text);
+    mem_free(text);
+}
+
+/* What a line of JAAS may say, and Java's newer names of the same. */
+static const struct {
+    const char *java, *property;
+} logins[] = {
+    {"username", "sasl.username"},
+    {"password", "sasl.password"},
+    {"keyTab", "sasl.kerberos.keytab"},
+    {"principal", "sasl.kerberos.principal"},
+    {"serviceName", "sasl.kerberos.service.name"},
+    {"clientId", "sasl.oauthbearer.client.id"},
+    {"clientSecret", "sasl.oauthbearer.client.secret"},
+    {"scope", "sasl.oauthbearer.scope"},
+    {"ssl.truststore.location", "https.ca.location"},
+    {"sasl.oauthbearer.client.credentials.client.id",
+     "sasl.oauthbearer.client.id"},
+    {"sasl.oauthbearer.client.credentials.client.secret",
+     "sasl.oauthbearer.client.secret"},
+};
+
+static bool take_named(struct reading *r, const char *java, const char *value)
+{
+    size_t i = 0, n = sizeof logins / sizeof *logins;
+    while (i < n && strcmp(logins[i].java, java) != 0) {
+        i++;
+    }
+    if (i < n) {
+        take(r, logins[i].property, value);
+    }
+    return i < n;
+}
+
+static void keep_password(char **place, const char *value)
+{
+    mem_free(*place);
+    *place = value[0] == '\0' ? NULL : mem_strdup(value);
+}
+
+static void take_login(void *arg, const char *option, const char *value)
+{
+    struct reading *r = arg;
+    if (strcmp(option, "ssl.truststore.password") == 0) {
+        keep_password(&r->provider_password, value);
+    }
+    (void)take_named(r, option, value);
+}
+
+static void check_type(const struct reading *r, const char *key,
+                       const char *value)
+{
+    if (strcasecmp(value, "PEM") != 0 && strcasecmp(value, "PKCS12") != 0 &&
+        strcasecmp(value, "JKS") != 0) {
+        cli_usage(r->cli,
+                  "--command-config: %s=%s cannot be read here: convert it to "
+                  "PEM, PKCS12 or JKS.",
+                  key, value);
+    }
+}
+
+/* As Java's clients do with every value: a blank behind it is not seen. */
+static void cut_blanks(char *value)
+{
+    size_t n = strlen(value);
+    while (n > 0 && isspace((unsigned char)value[n - 1])) {
+        n--;
+    }
+    value[n] = '\0';
+}
+
+/* Who gives values that lie elsewhere is known before they are asked for. */
+static bool learn_line(void *arg, const struct properties_line *line)
+{
+    struct reading *r = arg;
+    if (line->problem == NULL) {
+        (void)providers_take(r->providers, line->key, line->value);
+    }
+    return true;
+}
+
+/* Java finds PEM in any text, also one that a properties file made a single
+ * line of; others want its lines. */
+static void take_pem(struct reading *r, const char *key, const char *value)
+{
+    static const char mark[] = "-----";
+    struct buffer pem = {0};
+    int n_marks = 0, column = 0;
+    for (const char *at = value; *at != '\0';) {
+        bool inside = n_marks % 2 == 1; /* "BEGIN X" */
+        if (strncmp(at, mark, strlen(mark)) == 0) {
+            buffer_append(&pem, "\n", n_marks % 2 == 0 && column > 0);
+            buffer_append(&pem, mark, strlen(mark));
+            buffer_append(&pem, "\n", n_marks % 2 == 1);
+            n_marks++;
+            column = 0;
+            at += strlen(mark);
+        } else {
+            if (inside || (unsigned char)*at > ' ') {
+                buffer_append(&pem, at, 1);
+                column++;
+            }
+            if (!inside && column == 64) {
+                buffer_append(&pem, "\n", 1);
+                column = 0;
+            }
+            at++;
+        }
+    }
+    buffer_append(&pem, "", 1);
+    take(r, key, (const char *)pem.data);
+    buffer_free(&pem);
+}
+
+/* Of Java's classes the first that the library has: it takes no list that
+ * mixes eager and cooperative ones, as Java's default does. */
+static void take_assignor(struct reading *r, const char *key, const char *value)
+{
+    static const struct {
+        const char *java, *name;
+    } assignors[] = {{".RangeAssignor", "range"},
+                     {".RoundRobinAssignor", "roundrobin"},
+                     {".CooperativeStickyAssignor", "cooperative-sticky"}};
+    for (const char *at = value; *at != '\0'; at++) {
+        for (size_t i = 0; i < sizeof assignors / sizeof *assignors; i++) {
+            const char *java = assignors[i].java;
+            if (strncmp(at, java, strlen(java)) == 0) {
+                take(r, key, assignors[i].name);
+                return;
+            }
+        }
+    }
+}
+
+/* Java's names that the library has not, or means something else by. */
+static bool take_java(struct reading *r, const char *key, const char *value)
+{
+    char module[256];
+    if (strcmp(key, "sasl.jaas.config") == 0) {
+        if (!jaas_read(value, module, sizeof module, take_login, r)) {
+            cli_usage(r->cli, "--command-config: cannot read %s.", key);
+        }
+    } else if (strcmp(key, "ssl.truststore.location") == 0) {
+        take(r, "ssl.ca.location", value);
+    } else if (strcmp(key, "ssl.truststore.certificates") == 0) {
+        take_pem(r, "ssl.ca.pem", value);
+    } else if (strcmp(key, "ssl.keystore.certificate.chain") == 0) {
+        take_pem(r, "ssl.certificate.pem", value);
+    } else if (strcmp(key, "ssl.keystore.key") == 0) {
+        take_pem(r, "ssl.key.pem", value);
+    } else if (strcmp(key, "ssl.truststore.type") == 0) {
+        check_type(r, key, value);
+    } else if (strcmp(key, "ssl.truststore.password") == 0) {
+        keep_password(&r->truststore_password, value);
+    } else if (strcmp(key, "ssl.keystore.type") == 0) {
+        check_type(r, key, value);
+        r->pem = strcasecmp(value, "PEM") == 0;
+    } else if (strcmp(key, "ssl.keystore.location") == 0) {
+        r->keystore = mem_strdup(value);
+    } else if (strcmp(key, "ssl.endpoint.identification.algorithm") == 0) {
+        take(r, key, value[0] == '\0' ? "none" : value);
+    } else if (strcmp(key, "partition.assignment.strategy") == 0 &&
+               strchr(value, '.') != NULL) {
+        take_assignor(r, key, value);
+    } else if (strcmp(key, "auto.offset.reset") == 0) {
+        take(r, key, strcmp(value, "none") == 0 ? "error" : value);
+    } else {
+        return strncmp(key, "sasl.", 5) == 0 && take_named(r, key, value);
+    }
+    return true;
+}
+
+/* What only Java has (classes, mostly) means nothing here. */
+static bool has_effect(const struct reading *r, const char *key)
+{
+    size_t n = 0;
+    return strncmp(key, "ssl.", 4) == 0 || strncmp(key, "sasl.", 5) == 0 ||
+           rd_kafka_conf_get(r->known, key, NULL, &n) != RD_KAFKA_CONF_UNKNOWN;
+}
+
+/* The file is often an application's. A command must not commit for that
+ * application's group or fence its producer, and options go before the file. */
+static bool is_overridden(const struct cli *cli, const char *key)
+{
+    static const struct {
+        const char *key, *option; /* NULL: always */
+    } overridden[] = {
+        {"group.id", NULL},
+        {"group.instance.id", NULL},
+        {"transactional.id", NULL},
+        {"enable.auto.commit", NULL},
+        {"enable.auto.offset.store", NULL},
+        {"enable.partition.eof", NULL},
+        {"auto.offset.reset", "offset"},
+        {"acks", "acks"},
+        {"request.required.acks", "acks"},
+        {"enable.idempotence", "acks"},
+        {"compression.type", "compression"},
+        {"compression.codec", "compression"},
+    };
+    for (size_t i = 0; i < sizeof overridden / sizeof *overridden; i++) {
+        if (strcmp(key, overridden[i].key) == 0) {
+            return overridden[i].option == NULL ||
+                   cli_has(cli, overridden[i].option);
+        }
+    }
+    return false;
+}
+
+static bool take_line(void *arg, const struct properties_line *line)
+{
+    struct reading *r = arg;
+    char why[512];
+    if (line->problem != NULL) {
+        cli_usage(r->cli, "--command-config: %s: %s", line->where,
+                  line->problem);
+    }
+    if (is_overridden(r->cli, line->key)) {
+        return true;
+    }
+    char *value = providers_fill(r->providers, line->value, why, sizeof why);
+    if (value == NULL && has_effect(r, line->key)) {
+        cli_usage(r->cli, "--command-config: %s: %s", line->where, why);
+    }
+    if (value == NULL) {
+        return true;
+    }
+    cut_blanks(value);
+    bool used = take_java(r, line->key, value);
+    if (!used && rd_kafka_conf_set(r->known, line->key, value, why,
+                                   sizeof why) != RD_KAFKA_CONF_UNKNOWN) {
+        take(r, line->key, value);
+        used = true;
+    }
+    if (!used) {
+        client_keys_warn_ignored(r->cli, line);
+    } else if (line->doubt != NULL &&
+               strcmp(line->key, "sasl.jaas.config") != 0) {
+        cli_fail(r->cli, EXIT_DONE, "Warning: --command-config: %s: %s",
+                 line->where, line->doubt);
+    }
+    mem_free(value);
+    return true;
+}
+
+static void read_file(const struct cli *cli, const char *path,
+                      struct buffer *out)
+{
+    char piece[4096];
+    size_t n;
+    FILE *f = fopen(path, "r");
+    if (f == NULL) {
+        cli_usage(cli, "--command-config: cannot read %s: %s.", path,
+                  strerror(errno));
+    }
+    while ((n = fread(piece, 1, sizeof piece, f)) > 0 && out->size < FILE_MAX) {
+        buffer_append(out, piece, n);
+    }
+    if (ferror(f) || n > 0) {
+        cli_usage(cli, "--command-config: cannot read %s.", path);
+    }
+    fclose(f);
+}
+
+static bool uses_tls(const struct cli *cli)
+{
+    const char *protocol = channel_property(cli, "security.protocol", "");
+    return strcasestr(protocol, "ssl") != NULL;
+}
+
+static void take_keystore(struct reading *r)
+{
+    const struct cli *cli = r->cli;
+    const char *pem = r->pem ? r->keystore : NULL;
+    if (pem == NULL && uses_tls(cli) &&
+        channel_property(cli, "ssl.keystore.location", NULL) == NULL) {
+        pem = client_store_as_pem(
+            cli, (struct tls_store){.name = r->keystore,
+                                    .password = channel_property(
+                                        cli, "ssl.keystore.password", NULL),
+                                    .key_password = channel_property(
+                                        cli, "ssl.key.password", NULL)});
+    }
+    if (pem != NULL) {
+        take(r, "ssl.certificate.location", pem);
+        take(r, "ssl.key.location", pem);
+    } else {
+        take(r, "ssl.keystore.location", r->keystore);
+    }
+}
+
+/* Points `property` to a PEM copy, unless -X overrides the files. */
+static void convert_truststore(struct reading *r, const char *property,
+                               const char *password)
+{
+    const char *path = channel_property(r->cli, property, NULL), *text;
+    for (int i = r->n; (text = cli_value_at(r->cli, "property", i)) != NULL;
+         i++) {
+        if (strncmp(text, property, strlen(property)) == 0) {
+            return;
+        }
+    }
+    const char *pem = path == NULL
+                          ? NULL
+                          : client_store_as_pem(
+                                r->cli, (struct tls_store){.name = path,
+                                                           .password = password,
+                                                           .truststore = true});
+    if (pem != NULL) {
+        take(r, property, pem);
+    }
+}
+
+static void convert_truststores(struct reading *r)
+{
+    if (uses_tls(r->cli)) {
+        convert_truststore(r, "ssl.ca.location", r->truststore_password);
+    }
+    if (bearer_is_asked_for(r->cli)) {
+        convert_truststore(r, "https.ca.location", r->provider_password);
+    }
+    mem_free(r->truststore_password);
+    mem_free(r->provider_password);
+}
+
+void client_files_read(struct cli *cli)
+{
+    struct reading r = {.cli = cli, .known = rd_kafka_conf_new()};
+    const char *path;
+    for (int i = 0; (path = cli_value_at(cli, "command-config", i)) != NULL;
+         i++) {
+        struct buffer text = {0};
+        read_file(cli, path, &text);
+        r.keystore = NULL;
+        r.pem = false;
+        r.providers = providers_new();
+        properties_read((const char *)text.data, text.size, path, learn_line,
+                        &r);
+        properties_read((const char *)text.data, text.size, path, take_line,
+                        &r);
+        if (r.keystore != NULL) {
+            take_keystore(&r);
+        }
+        providers_free(r.providers);
+        texts = mem_realloc(texts, (size_t)(n_texts + 1) * sizeof *texts);
+        texts[n_texts++] = text;
+    }
+    convert_truststores(&r);
+    n_properties = r.n;
+    rd_kafka_conf_destroy(r.known);
+}
+
+int client_files_properties(void)
+{
+    return n_properties;
+}
+
+int client_files_copy(int i)
+{
+    int fd = i < n_texts ? memfd_create("command-config", 0) : -1;
+    if (fd >= 0 &&
+        write(fd, texts[i].data, texts[i].size) != (ssize_t)texts[i].size) {
+        close(fd);
+        return -1;
+    }
+    return fd;
+}

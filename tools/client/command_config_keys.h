@@ -1,0 +1,13 @@
+/* Finds misspelt keys in --command-config. The file is often an application's,
+ * so a key that is merely unknown is no mistake. */
+#ifndef TOOLS_CLIENT_COMMAND_CONFIG_KEYS_H
+#define TOOLS_CLIENT_COMMAND_CONFIG_KEYS_H
+
+#include "config/properties.h"
+#include "tools/cli/cli.h"
+
+/* For a line whose key the tool ignores: warns if it resembles a known key. */
+void client_keys_warn_ignored(const struct cli *cli,
+                              const struct properties_line *line);
+
+#endif

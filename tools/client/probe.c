@@ -1,0 +1,98 @@
+#include "tools/client/probe.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/describe_log_dirs.h"
+#include "schema/metadata.h"
+#include "tools/client/wire_call.h"
+
+#define PROBE_VERSION 12
+#define PROBE_DISK_VERSION 5
+
+bool probe_broker(const struct cli *cli, const char *address, int timeout_ms,
+                  struct probe *out, char *why, size_t why_size)
+{
+    void *frame;
+    struct arena arena;
+    struct metadata_request request;
+    struct metadata_response response;
+    struct wire_call call = {.cli = cli,
+                             .addresses = address,
+                             .timeout_ms = timeout_ms,
+                             .api = API_METADATA,
+                             .version = PROBE_VERSION};
+    metadata_request_init(&request); /* no topics */
+    request.allow_auto_topic_creation = false;
+    arena_init(&arena, 1 << 20);
+    bool ok =
+        wire_call(&call, &request, &arena, &response, &frame, why, why_size);
+    if (ok) {
+        out->n_brokers = response.n_brokers;
+        out->controller = response.controller_id;
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return ok;
+}
+
+static bool lacks_more(const struct describe_log_dirs_response_result *a,
+                       const struct describe_log_dirs_response_result *b)
+{
+    double has_a = (double)a->usable_bytes * (double)b->total_bytes;
+    double has_b = (double)b->usable_bytes * (double)a->total_bytes;
+    return a->is_cordoned != b->is_cordoned ? a->is_cordoned : has_a < has_b;
+}
+
+static void look(const struct describe_log_dirs_response *told,
+                 struct probe_disk *out)
+{
+    const struct describe_log_dirs_response_result *worst = &told->results[0];
+    out->all_cordoned = true;
+    out->offline[0] = '\0';
+    for (int i = 0; i < told->n_results; i++) {
+        const struct describe_log_dirs_response_result *dir = &told->results[i];
+        if (dir->error_code != 0) {
+            size_t used = strlen(out->offline);
+            snprintf(out->offline + used, sizeof out->offline - used, "%s%.*s",
+                     used > 0 ? ", " : "", (int)dir->log_dir.n, dir->log_dir.p);
+            continue;
+        }
+        out->all_cordoned = out->all_cordoned && dir->is_cordoned;
+        if (worst->error_code != 0 || lacks_more(dir, worst)) {
+            worst = dir;
+        }
+    }
+    out->cordoned = worst->is_cordoned;
+    out->bytes = worst->total_bytes;
+    out->available = worst->usable_bytes;
+}
+
+bool probe_disk(const struct cli *cli, const char *address, int timeout_ms,
+                struct probe_disk *out)
+{
+    void *frame;
+    char why[256];
+    struct arena arena;
+    struct describe_log_dirs_request request;
+    struct describe_log_dirs_response response;
+    struct wire_call call = {.cli = cli,
+                             .addresses = address,
+                             .timeout_ms = timeout_ms,
+                             .api = API_DESCRIBE_LOG_DIRS,
+                             .version = PROBE_DISK_VERSION};
+    describe_log_dirs_request_init(&request);
+    request.n_topics = 0; /* of none: the directories alone */
+    arena_init(&arena, 1 << 20);
+    bool ok = wire_call(&call, &request, &arena, &response, &frame, why,
+                        sizeof why) &&
+              response.n_results > 0;
+    if (ok) {
+        look(&response, out);
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return ok;
+}

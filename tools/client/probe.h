@@ -1,0 +1,33 @@
+/* Asks one broker, over the Kafka wire, what it knows of its cluster, and how
+ * its disk is. */
+#ifndef TOOLS_CLIENT_PROBE_H
+#define TOOLS_CLIENT_PROBE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct cli;
+
+struct probe {
+    int n_brokers;      /* registered and live */
+    int32_t controller; /* -1: not known */
+};
+/* Asks the broker at "host:port", as -X of `cli` has it (NULL: in plain text);
+ * blocks for at most `timeout_ms`. False: no answer, `why` is a phrase. */
+bool probe_broker(const struct cli *cli, const char *address, int timeout_ms,
+                  struct probe *out, char *why, size_t why_size);
+
+/* Of several disks the one that lacks room most. */
+struct probe_disk {
+    bool cordoned; /* it takes no records, for it is full; or it is to get no
+                    * new replicas */
+    bool all_cordoned;        /* and so are the others */
+    int64_t bytes, available; /* -1: not known */
+    char offline[400];        /* directories that have failed, with commas */
+};
+/* False: no answer, or it does not say. */
+bool probe_disk(const struct cli *cli, const char *address, int timeout_ms,
+                struct probe_disk *out);
+
+#endif

@@ -1,0 +1,164 @@
+#include "tools/client/quorum_check.h"
+
+#include <time.h>
+
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/create_topics.h"
+#include "schema/describe_quorum.h"
+#include "tools/client/address.h"
+#include "tools/client/client.h"
+#include "tools/client/probe.h"
+#include "tools/client/wire_call.h"
+
+/* Longer than an election takes with the default raft.election.timeout.ms. */
+#define PATIENCE_MS 6000
+/* Time for one request. It doubles with each pass over the addresses, so that
+ * one hung broker costs little and a slow network still gets through. */
+#define FIRST_REQUEST_MS 1000
+#define LONGEST_REQUEST_MS 4000
+#define PAUSE_MS 100
+#define LAST_TRY_MS 2000
+#define CREATE_TOPICS_VERSION 4
+
+/* Ordered by how much is known. */
+enum verdict { NO_RESPONSE, NO_QUORUM, QUORUM };
+
+/* DescribeQuorum succeeds only after a majority has confirmed the controller.
+ */
+static enum kafka_error describe_quorum(const struct cli *cli,
+                                        const char *address, int timeout_ms)
+{
+    char why[256];
+    void *frame;
+    struct arena arena;
+    struct describe_quorum_request_partition partition = {0};
+    struct describe_quorum_request_topic topic = {
+        .topic_name = wire_str_of("__cluster_metadata"),
+        .partitions = &partition,
+        .n_partitions = 1};
+    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
+    struct describe_quorum_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = address,
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_DESCRIBE_QUORUM};
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    enum kafka_error error =
+        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)
+            ? (enum kafka_error)out.error_code
+            : KAFKA_REQUEST_TIMED_OUT;
+    mem_free(frame);
+    arena_free(&arena);
+    return error;
+}
+
+/* The same for a user who may not describe the cluster. The controller also
+ * confirms its majority for an empty CreateTopics, which needs no permission,
+ * but only after the changes that are queued. False: no response in time. */
+static bool validate_nothing(const struct cli *cli, const char *address,
+                             int timeout_ms)
+{
+    char why[256];
+    void *frame;
+    struct arena arena;
+    struct create_topics_request in = {.timeout_ms = 2 * timeout_ms,
+                                       .validate_only = true};
+    struct create_topics_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = address,
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_CREATE_TOPICS,
+                                   .version = CREATE_TOPICS_VERSION};
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    bool responded =
+        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
+    mem_free(frame);
+    arena_free(&arena);
+    return responded;
+}
+
+static int at_most(int timeout_ms, int64_t end_ms)
+{
+    int64_t left = end_ms - cli_now_ms();
+    return left < 1 ? 1 : left < timeout_ms ? (int)left : timeout_ms;
+}
+
+static enum verdict ask_broker(const struct cli *cli, const char *address,
+                               int timeout_ms, int64_t end_ms)
+{
+    char why[256];
+    struct probe probe;
+    if (!probe_broker(cli, address, at_most(timeout_ms, end_ms), &probe, why,
+                      sizeof why)) {
+        return NO_RESPONSE;
+    }
+    int64_t begun = cli_now_ms();
+    timeout_ms = at_most(timeout_ms, end_ms);
+    enum kafka_error error = describe_quorum(cli, address, timeout_ms);
+    if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED
+            ? validate_nothing(cli, address, timeout_ms)
+            : error != KAFKA_REQUEST_TIMED_OUT) {
+        return QUORUM;
+    }
+    /* a connection that was closed says nothing about the quorum */
+    return cli_now_ms() - begun < timeout_ms / 2 ? NO_RESPONSE : NO_QUORUM;
+}
+
+/* Asks every bootstrap broker, since one may be cut off from the majority. */
+static enum verdict ask_each(const struct cli *cli, int timeout_ms,
+                             int64_t end_ms)
+{
+    enum verdict best = NO_RESPONSE;
+    struct address address;
+    const char *at = client_addresses(cli);
+    while (cli_now_ms() < end_ms && address_next(&at, &address)) {
+        enum verdict verdict =
+            ask_broker(cli, address.text, timeout_ms, end_ms);
+        if (verdict == QUORUM) {
+            wire_prefer(address.text);
+            return QUORUM;
+        }
+        best = verdict > best ? verdict : best;
+    }
+    return best;
+}
+
+static enum verdict await_quorum(const struct cli *cli)
+{
+    static bool confirmed; /* once per command */
+    const struct timespec pause = {0, PAUSE_MS * 1000000L};
+    int64_t deadline = cli_now_ms() + client_timeout_ms(cli);
+    int64_t end = cli_has(cli, "wait") ? deadline : cli_now_ms() + PATIENCE_MS;
+    int timeout_ms = FIRST_REQUEST_MS;
+    /* the first pass reaches every address, however many of them hang */
+    enum verdict verdict =
+        confirmed ? QUORUM : ask_each(cli, timeout_ms, deadline);
+    while (verdict == NO_QUORUM && cli_now_ms() < end) {
+        nanosleep(&pause, NULL);
+        timeout_ms *= timeout_ms < LONGEST_REQUEST_MS ? 2 : 1;
+        verdict = ask_each(cli, timeout_ms, end) == QUORUM ? QUORUM : NO_QUORUM;
+    }
+    confirmed = verdict == QUORUM;
+    return verdict;
+}
+
+bool quorum_require(const struct cli *cli, int *status)
+{
+    /* If no broker responds, the request itself finds out why. */
+    if (await_quorum(cli) != NO_QUORUM) {
+        return true;
+    }
+    client_note_no_quorum(cli, cli_has(cli, "wait") ? -1 : PATIENCE_MS, 0);
+    *status = client_no_answer(
+        cli, "Nothing was changed: no controller was available");
+    return false;
+}
+
+void quorum_shorten_wait(const struct cli *cli)
+{
+    if (!cli_has(cli, "wait") && await_quorum(cli) == NO_QUORUM) {
+        client_note_no_quorum(cli, PATIENCE_MS + LAST_TRY_MS, LAST_TRY_MS);
+    }
+}

@@ -1,0 +1,27 @@
+/* The client's side of SCRAM (auth/scram.h), for requests that the client
+ * library does not speak. */
+#ifndef TOOLS_CLIENT_SCRAM_CLIENT_H
+#define TOOLS_CLIENT_SCRAM_CLIENT_H
+
+#include "auth/scram.h"
+
+struct scram_client {
+    enum scram_mechanism mechanism;
+    const char *user, *password;
+    bool by_token; /* these are a delegation token's id and secret (base64) */
+    /* private */
+    char nonce[32];
+    struct buffer signed_text;
+    uint8_t server_key[DIGEST_MAX];
+};
+/* Each appends a message to `out`. */
+void scram_client_first(struct scram_client *c, struct buffer *out);
+/* False: the server's answer makes no sense. */
+bool scram_client_final(struct scram_client *c, const char *answer, size_t size,
+                        struct buffer *out);
+/* False: the server does not know the password either. */
+bool scram_client_end(const struct scram_client *c, const char *answer,
+                      size_t size);
+void scram_client_free(struct scram_client *c);
+
+#endif

@@ -1,0 +1,136 @@
+#include "tools/commands/cluster/broker_self.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "metadata/placement/force_recover.h"
+#include "schema/apis.h"
+#include "schema/describe_quorum.h"
+#include "tools/client/address.h"
+#include "tools/client/wire_call.h"
+
+#define VERSION 1 /* the first with timestamps */
+#define SKEW_MAX_MS 5000
+#define CLOCK_REQUEST_MS 2000
+
+struct self {
+    int32_t node;
+    /* The broker read its clock at some time during the request, so its offset
+     * from cli_now_ms lies between these. */
+    int64_t least_offset_ms, most_offset_ms;
+};
+
+/* False: no response, an older release, or the user may not describe the
+ * cluster. */
+static bool ask(const struct cli *cli, const char *address, int timeout_ms,
+                struct self *self)
+{
+    char why[256];
+    void *frame;
+    struct arena arena;
+    struct describe_quorum_request_partition partition = {0};
+    struct describe_quorum_request_topic topic = {
+        .topic_name = wire_str_of(DESCRIBE_SELF_TOPIC),
+        .partitions = &partition,
+        .n_partitions = 1};
+    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
+    struct describe_quorum_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = address,
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_DESCRIBE_QUORUM,
+                                   .version = VERSION};
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    int64_t begun = cli_now_ms();
+    bool told =
+        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
+        out.n_topics == 1 && out.topics->n_partitions == 1 &&
+        out.topics->partitions->n_current_voters == 1 &&
+        out.topics->partitions->current_voters->last_fetch_timestamp >= 0;
+    if (told) {
+        const struct describe_quorum_response_replica_state *state =
+            out.topics->partitions->current_voters;
+        *self = (struct self){
+            .node = state->replica_id,
+            .least_offset_ms = state->last_fetch_timestamp - cli_now_ms(),
+            .most_offset_ms = state->last_fetch_timestamp - begun};
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return told;
+}
+
+static int number(const json_t *row, const char *key)
+{
+    return (int)json_integer_value(json_object_get(row, key));
+}
+
+/* Another broker with the same address; -1: none. */
+static int namesake(const json_t *brokers, const json_t *broker)
+{
+    for (size_t i = 0; i < json_array_size(brokers); i++) {
+        const json_t *other = json_array_get(brokers, i);
+        if (other != broker &&
+            number(other, "port") == number(broker, "port") &&
+            json_equal(json_object_get(other, "host"),
+                       json_object_get(broker, "host")) &&
+            json_equal(json_object_get(other, "state"),
+                       json_object_get(broker, "state"))) {
+            return number(other, "node");
+        }
+    }
+    return -1;
+}
+
+bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
+                                const json_t *broker, int timeout_ms, char *why,
+                                size_t why_size)
+{
+    char address[ADDRESS_TEXT_SIZE];
+    struct self self;
+    address_write(json_string_value(json_object_get(broker, "host")),
+                  number(broker, "port"), address);
+    if (ask(cli, address, timeout_ms, &self)) {
+        snprintf(why, why_size, "advertises %s, but broker %d answers there",
+                 address, (int)self.node);
+        return self.node != number(broker, "node");
+    }
+    int other = namesake(brokers, broker);
+    snprintf(why, why_size, "advertises %s, and so does broker %d", address,
+             other);
+    return other >= 0;
+}
+
+void broker_self_check_clocks(const struct health_check *check)
+{
+    struct self behind = {.node = -1}, ahead = {.node = -1};
+    int timeout_ms = check->timeout_ms < CLOCK_REQUEST_MS ? check->timeout_ms
+                                                          : CLOCK_REQUEST_MS;
+    for (int i = 0; i < check->metadata->broker_cnt; i++) {
+        const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
+        char address[ADDRESS_TEXT_SIZE];
+        struct self self;
+        address_write(b->host, b->port, address);
+        if (!ask(check->cli, address, timeout_ms, &self)) {
+            continue;
+        }
+        if (behind.node < 0 || self.most_offset_ms < behind.most_offset_ms) {
+            behind = self;
+        }
+        if (ahead.node < 0 || self.least_offset_ms > ahead.least_offset_ms) {
+            ahead = self;
+        }
+    }
+    /* a lower bound, so that a slow response is never taken for skew */
+    int64_t skew_ms = ahead.least_offset_ms - behind.most_offset_ms;
+    if (skew_ms > SKEW_MAX_MS) {
+        health_warn(check,
+                    "The clock of broker %d is %lld s ahead of the clock of "
+                    "broker %d. Retention, record timestamps and the expiry of "
+                    "offsets and tokens depend on it. Synchronize the clocks "
+                    "(NTP).",
+                    (int)ahead.node, (long long)(skew_ms + 500) / 1000,
+                    (int)behind.node);
+    }
+}

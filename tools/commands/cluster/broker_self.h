@@ -1,0 +1,16 @@
+/* Asks an address which broker is behind it and what time it has there. */
+#ifndef TOOLS_COMMANDS_CLUSTER_BROKER_SELF_H
+#define TOOLS_COMMANDS_CLUSTER_BROKER_SELF_H
+
+#include "tools/commands/cluster/health_warnings.h"
+
+/* Whether clients that are sent to `broker` reach another one. `brokers` are
+ * the rows of `cluster status`, and `broker` is one of them. True: `why` is a
+ * phrase. */
+bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
+                                const json_t *broker, int timeout_ms, char *why,
+                                size_t why_size);
+/* Warns when the brokers' clocks are far apart. */
+void broker_self_check_clocks(const struct health_check *check);
+
+#endif

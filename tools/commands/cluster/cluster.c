@@ -1,0 +1,572 @@
+#include "tools/commands/cluster/cluster.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "tools/client/address.h"
+#include "tools/commands/cluster/broker_self.h"
+#include "tools/client/client.h"
+#include "tools/commands/cluster/cluster_level.h"
+#include "tools/commands/cluster/health_warnings.h"
+#include "tools/commands/cluster/local_health.h"
+#include "tools/commands/cluster/min_isr.h"
+#include "tools/commands/partition/move_state.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/query/nodes.h"
+#include "tools/cli/output.h"
+#include "tools/client/probe.h"
+#include "tools/commands/cluster/unreachable_brokers.h"
+
+#define PROBE_MS 5000 /* a broker that needs longer is not well */
+
+const struct cli_option cluster_status_options[] = {
+    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+
+/* For what is asked beside the rest. */
+static int probe_ms(const struct cli *cli)
+{
+    int left = client_timeout_ms(cli);
+    return left < PROBE_MS ? left : PROBE_MS;
+}
+
+struct totals {
+    int partitions, leaderless, under_replicated, under_min_isr;
+};
+
+/* How many partitions `node` leads and holds; both counted over all topics. */
+static void count_node(const struct rd_kafka_metadata *m, int32_t node,
+                       int *leads, int *replicas)
+{
+    *leads = *replicas = 0;
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+            const struct rd_kafka_metadata_partition *p =
+                &m->topics[t].partitions[i];
+            *leads += p->leader == node;
+            for (int r = 0; r < p->replica_cnt; r++) {
+                *replicas += p->replicas[r] == node;
+            }
+        }
+    }
+}
+
+static struct totals count_all(const struct rd_kafka_metadata *m,
+                               const int *min_isr)
+{
+    struct totals sum = {0, 0, 0, 0};
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+            const struct rd_kafka_metadata_partition *p =
+                &m->topics[t].partitions[i];
+            sum.partitions++;
+            sum.leaderless += p->leader < 0;
+            sum.under_replicated += p->isr_cnt < p->replica_cnt;
+            sum.under_min_isr += min_isr_lacks(min_isr[t], p);
+        }
+    }
+    return sum;
+}
+
+static int compare_brokers(const void *a, const void *b)
+{
+    const struct rd_kafka_metadata_broker *x = a, *y = b;
+    return x->id < y->id ? -1 : x->id > y->id;
+}
+
+static bool is_listed(const struct rd_kafka_metadata *m, json_t *rows,
+                      int32_t node)
+{
+    size_t i;
+    json_t *row;
+    for (int b = 0; b < m->broker_cnt; b++) {
+        if (m->brokers[b].id == node) {
+            return true;
+        }
+    }
+    json_array_foreach(rows, i, row)
+    {
+        if (json_integer_value(json_object_get(row, "node")) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Brokers that nobody knows any more, but that hold replicas. */
+static void add_down(const struct rd_kafka_metadata *m, json_t *rows)
+{
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+            const struct rd_kafka_metadata_partition *p =
+                &m->topics[t].partitions[i];
+            for (int r = 0; r < p->replica_cnt; r++) {
+                int leads, replicas;
+                if (is_listed(m, rows, p->replicas[r])) {
+                    continue;
+                }
+                count_node(m, p->replicas[r], &leads, &replicas);
+                json_array_append_new(
+                    rows, json_pack("{s:i, s:s, s:n, s:n, s:b, s:i, s:i}",
+                                    "node", p->replicas[r], "state", "down",
+                                    "host", "port", "controller", 0, "leads",
+                                    leads, "replicas", replicas));
+            }
+        }
+    }
+}
+
+/* Others that are down have no replicas: new ones, or drained. */
+static void add_registered(const struct cli *cli,
+                           const struct rd_kafka_metadata *m, json_t *rows)
+{
+    char why[256];
+    struct nodes nodes;
+    if (!nodes_ask_brokers(cli, client_addresses(cli), probe_ms(cli), &nodes,
+                           why, sizeof why)) {
+        return;
+    }
+    for (int i = 0; i < nodes.n; i++) {
+        const struct node *n = &nodes.list[i];
+        if (!n->up && !is_listed(m, rows, n->id)) {
+            int leads, replicas;
+            count_node(m, n->id, &leads, &replicas);
+            json_array_append_new(
+                rows,
+                json_pack("{s:i, s:s, s:o, s:i, s:b, s:i, s:i}", "node",
+                          (int)n->id, "state", "down", "host",
+                          output_text(n->host), "port", n->port, "controller",
+                          0, "leads", leads, "replicas", replicas));
+        }
+    }
+    nodes_free(&nodes);
+}
+
+static json_t *broker_rows(const struct cli *cli,
+                           const struct rd_kafka_metadata *m,
+                           int32_t controller)
+{
+    json_t *rows = json_array();
+    qsort(m->brokers, (size_t)m->broker_cnt, sizeof *m->brokers,
+          compare_brokers);
+    for (int i = 0; i < m->broker_cnt; i++) {
+        const struct rd_kafka_metadata_broker *b = &m->brokers[i];
+        int leads, replicas;
+        count_node(m, b->id, &leads, &replicas);
+        json_array_append_new(
+            rows, json_pack("{s:i, s:s, s:o, s:i, s:b, s:i, s:i}", "node",
+                            b->id, "state", "up", "host", output_text(b->host),
+                            "port", b->port, "controller", b->id == controller,
+                            "leads", leads, "replicas", replicas));
+    }
+    add_registered(cli, m, rows);
+    add_down(m, rows);
+    return rows;
+}
+
+static void print_status(const struct cli *cli, json_t *status)
+{
+    static const struct output_column columns[] = {
+        {"NODE", "node", true, false},
+        {"STATE", "state", false, false},
+        {"HOST", "host", false, false},
+        {"PORT", "port", true, false},
+        {"CONTROLLER", "controller", false, false},
+        {"LEADS", "leads", true, false},
+        {"REPLICAS", "replicas", true, false},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(status);
+        return;
+    }
+    const char *id = json_string_value(json_object_get(status, "cluster"));
+    const char *note = json_string_value(json_object_get(status, "level_note"));
+    printf(
+        "cluster %s: %d topics, %d partitions, %d without a leader, %d "
+        "under-replicated, %d below min.insync.replicas\nlevel %d%s%s\n\n",
+        id != NULL ? id : "-",
+        (int)json_integer_value(json_object_get(status, "topics")),
+        (int)json_integer_value(json_object_get(status, "partitions")),
+        (int)json_integer_value(json_object_get(status, "leaderless")),
+        (int)json_integer_value(json_object_get(status, "under_replicated")),
+        (int)json_integer_value(json_object_get(status, "under_min_isr")),
+        (int)json_integer_value(json_object_get(status, "level")),
+        note != NULL ? ": " : "", note != NULL ? note : "");
+    output_table(cli, json_object_get(status, "brokers"), columns);
+}
+
+static json_t *status_json(const struct cli *cli, rd_kafka_t *rk,
+                           const struct rd_kafka_metadata *m,
+                           const int *min_isr, const json_t *dead)
+{
+    char *id = rd_kafka_clusterid(rk, 1000);
+    int32_t controller =
+        json_array_size(dead) > 0 ? -1 : rd_kafka_controllerid(rk, 1000);
+    struct totals sum = count_all(m, min_isr);
+    json_t *all = json_pack(
+        "{s:s?, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster", id,
+        "controller", (int)controller, "topics", m->topic_cnt, "partitions",
+        sum.partitions, "leaderless", sum.leaderless, "under_replicated",
+        sum.under_replicated, "under_min_isr", sum.under_min_isr, "brokers",
+        broker_rows(cli, m, controller));
+    rd_kafka_mem_free(rk, id);
+    return all;
+}
+
+static void add_level(const struct cli *cli, const struct rd_kafka_metadata *m,
+                      json_t *all)
+{
+    struct cluster_level level;
+    cluster_level_ask(cli, m, &level);
+    json_object_set_new(all, "level", json_integer(level.now));
+    json_object_set_new(all, "newest_level", json_integer(level.newest));
+    json_object_set_new(
+        all, "level_note",
+        level.note[0] == '\0' ? json_null() : output_text(level.note));
+}
+
+/* Takes the ids of those that silent_take_out found. */
+static void mark_dead(json_t *all, json_t *ids)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_object_get(all, "brokers"), i, row)
+    {
+        if (move_state_has(ids,
+                           json_integer_value(json_object_get(row, "node")))) {
+            json_object_set_new(row, "state", json_string("down"));
+        }
+    }
+    json_decref(ids);
+}
+
+int cluster_status_run(struct cli *cli)
+{
+    int status = EXIT_FAILED;
+    cli_output(cli);
+    rd_kafka_t *rk = client_admin(cli);
+    const struct rd_kafka_metadata *m =
+        rk != NULL ? move_state_metadata(cli, rk, &status) : NULL;
+    if (m != NULL) {
+        json_t *dead = silent_tell(cli, m);
+        int *min_isr = min_isr_find(cli, rk, m);
+        json_t *all = status_json(cli, rk, m, min_isr, dead);
+        mark_dead(all, dead);
+        add_level(cli, m, all);
+        node_tell_hidden(cli);
+        print_status(cli, all);
+        json_decref(all);
+        mem_free(min_isr);
+        rd_kafka_metadata_destroy(m);
+    }
+    client_free(rk);
+    return status;
+}
+
+/* ---- health -------------------------------------------------------------- */
+
+#define HEALTH_AGAIN_MS 500
+#define NEARLY_FULL 20 /* of so many parts one is free */
+#define EXAMPLES_MAX 3 /* partitions named in a reason */
+
+const struct cli_option cluster_health_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"until-healthy", 0, NULL,
+     "retry until the cluster is healthy or --wait expires"},
+    {"local", 0, NULL, "check only the broker on this machine, for probes"},
+    {"ready", 0, NULL,
+     "with --local: check that its replicas have caught up since it started"},
+    {"config", 0, "FILE", "with --local: server.properties, for log.dirs"},
+    {"define", 'D', "KEY=VALUE", "with --local: log.dirs=DIR"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char cluster_health_more[] =
+    "The cluster is healthy if it has a controller; every broker with\n"
+    "replicas is up, responds at its advertised address and has disk space;\n"
+    "and every partition has a leader and all replicas in sync. The exit\n"
+    "status is 0 if healthy, 1 if not, and 124 if --until-healthy times out.\n"
+    "Between restarts, for example:\n"
+    "  flotilla cluster health --until-healthy --wait 120\n"
+    "--local checks that the broker on this machine serves clients and is in\n"
+    "contact with the controller. With --ready, it checks that the next\n"
+    "broker can be restarted. The data directory is taken from --config,\n"
+    "KAFKA_LOG_DIRS or -D log.dirs=DIR, or else from the usual locations. The\n"
+    "exit status is 0 or 1.\n";
+
+__attribute__((format(printf, 2, 3))) static void add_reason(json_t *reasons,
+                                                             const char *format,
+                                                             ...)
+{
+    char text[600];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    json_array_append_new(reasons, output_text(text));
+}
+
+/* What a partition may lack. */
+enum lack { NO_LEADER, NOT_IN_SYNC, BELOW_MIN_ISR };
+
+static bool lacks(const struct rd_kafka_metadata_partition *p, int min_isr,
+                  enum lack lack)
+{
+    return lack == NO_LEADER     ? p->leader < 0
+           : lack == NOT_IN_SYNC ? p->isr_cnt < p->replica_cnt
+                                 : min_isr_lacks(min_isr, p);
+}
+
+/* "7 partitions have no leader: orders/3, orders/9, ..." */
+static void add_partitions(json_t *reasons, const struct rd_kafka_metadata *m,
+                           const int *min_isr, enum lack lack, const char *what)
+{
+    char names[400] = "";
+    int n = 0;
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+            size_t used = strlen(names);
+            if (!lacks(&m->topics[t].partitions[i], min_isr[t], lack)) {
+                continue;
+            }
+            if (n++ < EXAMPLES_MAX) {
+                snprintf(names + used, sizeof names - used, "%s%.100s/%d",
+                         n > 1 ? ", " : "", m->topics[t].topic,
+                         m->topics[t].partitions[i].id);
+            }
+        }
+    }
+    if (n > 0) {
+        add_reason(reasons, "%d partition%s %s: %s%s", n, n == 1 ? "" : "s",
+                   what, names, n > EXAMPLES_MAX ? ", ..." : "");
+    }
+}
+
+/* A broker that is drained is cordoned with any disk. */
+static bool disk_is_full(const struct cli *cli, const char *address, int node,
+                         int timeout_ms, const struct probe_disk *disk)
+{
+    struct node_settings set;
+    return disk->cordoned &&
+           (!nodes_ask_settings(cli, address, node, timeout_ms, &set) ||
+            !set.cordoned || disk->available < disk->bytes / NEARLY_FULL);
+}
+
+/* The cluster takes a while to see that one is gone; and it does not see
+ * whether clients reach one by the address that it tells them. */
+static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
+                       const json_t *brokers, json_t *broker, int timeout_ms)
+{
+    char address[ADDRESS_TEXT_SIZE], why[512];
+    struct probe probe;
+    const char *host = json_string_value(json_object_get(broker, "host"));
+    address_write(host,
+                  (int)json_integer_value(json_object_get(broker, "port")),
+                  address);
+    int node = (int)json_integer_value(json_object_get(broker, "node"));
+    if (!probe_broker(cli, address, timeout_ms, &probe, why, sizeof why)) {
+        add_reason(reasons, "broker %d does not answer (%s)", node, why);
+        return;
+    }
+    if (broker_self_is_misdirected(cli, brokers, broker, timeout_ms, why,
+                                   sizeof why)) {
+        add_reason(reasons, "broker %d %s: check advertised.listeners", node,
+                   why);
+        return;
+    }
+    struct probe_disk disk;
+    if (!probe_disk(cli, address, timeout_ms, &disk)) {
+        return;
+    }
+    if (disk.offline[0] != '\0') {
+        add_reason(offline, "broker %d has a directory offline: %s", node,
+                   disk.offline);
+    }
+    if (disk_is_full(cli, address, node, timeout_ms, &disk)) {
+        add_reason(reasons,
+                   "broker %d takes no records, its disk is full: %lld of %lld "
+                   "MiB are free (`flotilla topic trim` makes room)%s",
+                   node, (long long)disk.available >> 20,
+                   (long long)disk.bytes >> 20,
+                   disk.available > disk.bytes / 8
+                       ? "; see also `df -i` and `quota` there"
+                       : "");
+    }
+}
+
+static bool is_up(json_t *broker)
+{
+    return strcmp(json_string_value(json_object_get(broker, "state")), "up") ==
+           0;
+}
+
+/* Who was drained of everything may be stopped. */
+static bool is_missed(const struct cli *cli, json_t *broker)
+{
+    struct node_settings set;
+    int node = (int)json_integer_value(json_object_get(broker, "node"));
+    return json_integer_value(json_object_get(broker, "replicas")) > 0 ||
+           !nodes_ask_settings(cli, client_addresses(cli), node, probe_ms(cli),
+                               &set) ||
+           set.drain < DRAIN_REPLICAS;
+}
+
+static json_t *reasons_of(const struct cli *cli,
+                          const struct rd_kafka_metadata *m, const int *min_isr,
+                          json_t *all)
+{
+    json_t *reasons = json_array(), *offline = json_array();
+    size_t i;
+    json_t *row;
+    if (json_integer_value(json_object_get(all, "controller")) < 0) {
+        add_reason(reasons, "there is no controller");
+    }
+    json_array_foreach(json_object_get(all, "brokers"), i, row)
+    {
+        if (is_up(row)) {
+            add_ailing(cli, reasons, offline, json_object_get(all, "brokers"),
+                       row, probe_ms(cli));
+        } else if (is_missed(cli, row)) {
+            add_reason(reasons, "broker %d is down",
+                       (int)json_integer_value(json_object_get(row, "node")));
+        }
+    }
+    add_partitions(reasons, m, min_isr, NO_LEADER, "without a leader");
+    add_partitions(reasons, m, min_isr, NOT_IN_SYNC,
+                   "with replicas that are not in sync");
+    add_partitions(reasons, m, min_isr, BELOW_MIN_ISR,
+                   "below min.insync.replicas, so acks=all is refused");
+    if (json_array_size(reasons) > 0) {
+        json_array_extend(reasons, offline);
+    } else { /* no replica is missed there */
+        json_array_foreach(offline, i, row)
+        {
+            cli_fail(cli, EXIT_DONE, "No replica needs it, but %s.",
+                     json_string_value(row));
+        }
+    }
+    json_decref(offline);
+    return reasons;
+}
+
+static int n_up(json_t *all)
+{
+    int n = 0;
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_object_get(all, "brokers"), i, row)
+    {
+        n += is_up(row);
+    }
+    return n;
+}
+
+static void print_health(const struct cli *cli, json_t *all)
+{
+    size_t i;
+    json_t *reason;
+    json_t *reasons = json_object_get(all, "reasons");
+    if (json_array_size(reasons) == 0) {
+        client_tell_hidden(cli, probe_ms(cli));
+    }
+    health_warnings_print(cli, json_object_get(all, "warnings"));
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(all);
+        return;
+    }
+    if (json_array_size(reasons) == 0) {
+        int n = n_up(all);
+        int parts = (int)json_integer_value(json_object_get(all, "partitions"));
+        printf(
+            "healthy: %d broker%s up, %d partition%s, all replicas in "
+            "sync\n",
+            n, n == 1 ? "" : "s", parts, parts == 1 ? "" : "s");
+    }
+    json_array_foreach(reasons, i, reason)
+    {
+        cli_print(stdout, "not healthy: %s", json_string_value(reason));
+        putchar('\n');
+    }
+}
+
+/* NULL: nobody answers; *status, and a sentence was printed. */
+static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
+{
+    const struct rd_kafka_metadata *m = move_state_metadata(cli, rk, status);
+    if (m == NULL) {
+        return NULL;
+    }
+    json_t *dead = silent_take_out(cli, m);
+    int *min_isr = min_isr_find(cli, rk, m);
+    json_t *all = status_json(cli, rk, m, min_isr, dead);
+    json_t *reasons = reasons_of(cli, m, min_isr, all);
+    mark_dead(all, dead); /* the reasons say how they failed to answer */
+    mem_free(min_isr);
+    bool healthy = json_array_size(reasons) == 0;
+    json_object_set_new(all, "healthy", json_boolean(healthy));
+    json_object_set_new(all, "reasons", reasons);
+    const struct health_check check = {.cli = cli,
+                                       .metadata = m,
+                                       .timeout_ms = probe_ms(cli),
+                                       .warnings = json_array()};
+    if (healthy || !cli_has(cli, "until-healthy")) {
+        health_warnings_find(&check);
+    }
+    json_object_set_new(all, "warnings", check.warnings);
+    *status = healthy ? EXIT_DONE : EXIT_FAILED;
+    rd_kafka_metadata_destroy(m);
+    return all;
+}
+
+/* A cluster that is being started is waited for in silence. */
+static void await_answer(const struct cli *cli, rd_kafka_t *rk)
+{
+    const struct rd_kafka_metadata *m = NULL;
+    while (client_timeout_ms(cli) > HEALTH_AGAIN_MS &&
+           rd_kafka_metadata(rk, 0, NULL, &m, HEALTH_AGAIN_MS) !=
+               RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_poll(rk, HEALTH_AGAIN_MS);
+    }
+    if (m != NULL) {
+        rd_kafka_metadata_destroy(m);
+    }
+}
+
+int cluster_health_run(struct cli *cli)
+{
+    int status = EXIT_FAILED;
+    bool until = cli_has(cli, "until-healthy");
+    if (cli_has(cli, "local")) {
+        return local_health_run(cli);
+    }
+    if (cli_has(cli, "ready")) {
+        cli_usage(cli, "--ready is asked with --local.");
+    }
+    cli_output(cli);
+    rd_kafka_t *rk = client_admin(cli);
+    if (rk == NULL) {
+        return status;
+    }
+    if (until) {
+        await_answer(cli, rk);
+    }
+    json_t *all = health(cli, rk, &status);
+    while (all != NULL && status != EXIT_DONE && until) {
+        /* there is time to wait and to ask once more */
+        if (client_timeout_ms(cli) < 3 * HEALTH_AGAIN_MS) {
+            status = EXIT_TIMED_OUT;
+            break;
+        }
+        rd_kafka_poll(rk, HEALTH_AGAIN_MS);
+        json_decref(all);
+        all = health(cli, rk, &status);
+    }
+    if (all != NULL) {
+        print_health(cli, all);
+        json_decref(all);
+    }
+    client_free(rk);
+    return status;
+}

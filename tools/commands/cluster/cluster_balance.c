@@ -1,0 +1,145 @@
+/* That it shall be even is set in the configuration of all brokers
+ * (BALANCE_KEY); the cluster does it, and takes the key back when it is done.
+ */
+#include "tools/commands/cluster/cluster_balance.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "metadata/placement/balance.h"
+#include "tools/commands/config/broker_config_set.h"
+#include "tools/client/client.h"
+#include "tools/commands/partition/move_watch.h"
+#include "tools/commands/node/node_plan.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/cli/status_line.h"
+#include "tools/client/coordinator_call.h"
+
+#define LOOK_MS 500
+#define CALL_MS 10000
+#define ELECTION_MS 5000
+
+const struct cli_option cluster_balance_options[] = {
+    CLI_CLIENT_OPTIONS,
+    CLI_UNASKED_OPTIONS,
+    {"no-wait", 0, NULL, "do not wait for completion"},
+    {"wait", 0, "SECONDS",
+     "stop waiting after this time; the operation continues"},
+    CLI_OUTPUT_OPTION,
+    {0}};
+const char cluster_balance_more[] =
+    "Evens out replicas and leaders, within each topic first, with as few\n"
+    "moves as possible. Use it after adding or undraining brokers. Clients\n"
+    "keep working. Ctrl-C stops only the progress display. To cancel the\n"
+    "balance:\n"
+    "  flotilla plan cancel balance\n";
+
+/* The cluster takes the key back when no partition moves any more. */
+static json_t *rows_of(const struct nodes *nodes, bool begun)
+{
+    json_t *rows = node_plan_balance(nodes);
+    if (begun) {
+        json_array_extend(rows, nodes->moves);
+    }
+    return rows;
+}
+
+/* Tells how far it is, while the cluster is at it. False: nobody answers. */
+static bool look(const struct cli *cli, struct watch_line *line,
+                 struct move_watch *moves, int total, bool *goes_on)
+{
+    char why[256], text[sizeof line->shown];
+    struct nodes nodes;
+    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes, why,
+                         sizeof why)) {
+        return false;
+    }
+    bool heard =
+        nodes_ask_balancing(cli, client_addresses(cli), CALL_MS, goes_on);
+    if (heard && *goes_on) {
+        json_t *rows = rows_of(&nodes, true);
+        int left = (int)json_array_size(rows);
+        total = left > total ? left : total;
+        move_watch_look(moves, cli, &nodes, rows);
+        snprintf(text, sizeof text, "%d of %d partitions to change", left,
+                 total);
+        move_watch_tell(moves, rows, text, sizeof text);
+        watch_line_show(
+            line, text,
+            move_watch_json(
+                moves, json_pack("{s:i, s:i}", "left", left, "total", total)));
+        json_decref(rows);
+    }
+    nodes_free(&nodes);
+    return heard;
+}
+
+static int watch(const struct cli *cli, int total)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
+                                       : INT64_MAX;
+    struct watch_line line;
+    struct move_watch moves = {0};
+    bool goes_on = true, heard = true;
+    watch_line_begin(&line, cli);
+    while (goes_on && heard && cli_now_ms() < end) {
+        nanosleep(&pause, NULL);
+        heard = look(cli, &line, &moves, total, &goes_on);
+    }
+    watch_line_end(&line, !goes_on);
+    move_watch_free(&moves);
+    return !heard    ? cli_fail(cli, EXIT_TIMED_OUT,
+                                "No broker answers at %s; what was begun goes "
+                                   "on when they are back.",
+                                client_addresses(cli))
+           : goes_on ? cli_fail(cli, EXIT_TIMED_OUT,
+                                "It is not done yet, but goes on: `flotilla "
+                                "plan list` shows how far it is.")
+                     : EXIT_DONE;
+}
+
+/* Without one, what brokers tell is what was known last: the dead lead and look
+ * even. False: *status, and a sentence was printed. */
+static bool has_controller(const struct cli *cli, int *status)
+{
+    int64_t end = cli_now_ms() + ELECTION_MS;
+    do {
+        if (nodes_have_controller(cli)) {
+            return true;
+        }
+    } while (cli_now_ms() < end && coordinator_again(cli));
+    *status = cli_fail(cli, EXIT_TIMED_OUT,
+                       "No controller answers, so nothing can be planned or "
+                       "moved. `flotilla cluster health` says more.");
+    return false;
+}
+
+int cluster_balance_run(struct cli *cli)
+{
+    const struct broker_setting once = {BALANCE_KEY, "once"};
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    cli_output(cli);
+    if (!node_sees_all(cli, &status) || !has_controller(cli, &status) ||
+        !node_ask_moves(cli, &nodes, &status)) {
+        return status;
+    }
+    bool begun = false;
+    (void)nodes_ask_balancing(cli, client_addresses(cli),
+                              client_timeout_ms(cli), &begun);
+    json_t *rows = rows_of(&nodes, begun);
+    nodes_free(&nodes);
+    bool dry = cli_has(cli, "dry-run");
+    if (json_array_size(rows) > 0) {
+        status = broker_set(cli, -1, &once, 1);
+        if (status == EXIT_DONE && !dry && !cli_has(cli, "no-wait")) {
+            status = watch(cli, (int)json_array_size(rows));
+        }
+    }
+    if (dry || status == EXIT_DONE || status == EXIT_TIMED_OUT) {
+        node_plan_print(cli, rows);
+    }
+    json_decref(rows);
+    return status;
+}

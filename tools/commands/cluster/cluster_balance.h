@@ -1,0 +1,11 @@
+/* `flotilla cluster balance`. */
+#ifndef TOOLS_COMMANDS_CLUSTER_CLUSTER_BALANCE_H
+#define TOOLS_COMMANDS_CLUSTER_CLUSTER_BALANCE_H
+
+#include "tools/cli/cli.h"
+
+extern const struct cli_option cluster_balance_options[];
+extern const char cluster_balance_more[];
+int cluster_balance_run(struct cli *cli);
+
+#endif

@@ -1,0 +1,215 @@
+#include "tools/commands/cluster/cluster_level.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "metadata/image/features.h"
+#include "metadata/metadata.h"
+#include "schema/api_versions.h"
+#include "schema/apis.h"
+#include "schema/update_features.h"
+#include "tools/client/change_call.h"
+#include "tools/cli/output.h"
+#include "tools/client/quorum_check.h"
+#include "tools/version.h"
+#include "tools/client/wire_call.h"
+
+#define ASK_MS 2000 /* a broker that needs longer is left out */
+#define ANSWER_BYTES_MAX (1 << 20)
+#define VERSIONS_VERSION 4 /* the first that tells of features from 0 on */
+#define UPDATE_VERSION 2
+
+/* ---- asking one broker --------------------------------------------------- */
+static void take_features(const struct api_versions_response *r,
+                          struct cluster_level *out)
+{
+    for (int i = 0; i < r->n_supported_features; i++) {
+        unsigned newest = (unsigned)r->supported_features[i].max_version;
+        if (wire_str_is(r->supported_features[i].name, FEATURE_LEVEL) &&
+            newest > out->newest) {
+            out->newest = newest;
+        }
+    }
+    for (int i = 0; i < r->n_finalized_features; i++) {
+        unsigned now = (unsigned)r->finalized_features[i].max_version_level;
+        if (wire_str_is(r->finalized_features[i].name, FEATURE_LEVEL) &&
+            now > out->now) {
+            out->now = now;
+        }
+    }
+}
+
+/* Nothing, where it does not answer or is of a release that knows no levels. */
+static void ask_one(const struct cli *cli, const char *address, int timeout_ms,
+                    struct cluster_level *out)
+{
+    void *frame;
+    struct arena arena;
+    char why[256];
+    struct api_versions_response response;
+    struct api_versions_request request;
+    struct wire_call call = {.cli = cli,
+                             .addresses = address,
+                             .timeout_ms = timeout_ms,
+                             .api = API_API_VERSIONS,
+                             .version = VERSIONS_VERSION};
+    api_versions_request_init(&request);
+    request.client_software_name = WIRE_STR("flotilla");
+    request.client_software_version = WIRE_STR(FLOTILLA_RELEASE);
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    if (wire_call(&call, &request, &arena, &response, &frame, why,
+                  sizeof why)) {
+        take_features(&response, out);
+    }
+    mem_free(frame);
+    arena_free(&arena);
+}
+
+/* ---- raising it ---------------------------------------------------------- */
+/* KAFKA_NONE or why not, with a sentence; the sentence is also there when it
+ * was only asked whether it could be. */
+static enum kafka_error raise_level(const struct cli *cli,
+                                    const char *addresses, int timeout_ms,
+                                    unsigned level, bool only_ask, char *why,
+                                    size_t why_size)
+{
+    void *frame;
+    struct arena arena;
+    char text[400] = "";
+    struct update_features_response response;
+    struct update_features_request_feature_update update = {
+        .feature = WIRE_STR(FEATURE_LEVEL),
+        .max_version_level = (int16_t)level,
+        .upgrade_type = FEATURE_UPGRADE};
+    struct update_features_request request = {.timeout_ms = timeout_ms,
+                                              .feature_updates = &update,
+                                              .n_feature_updates = 1,
+                                              .validate_only = only_ask};
+    struct wire_call call = {.cli = cli,
+                             .addresses = addresses,
+                             .timeout_ms = timeout_ms,
+                             .api = API_UPDATE_FEATURES,
+                             .version = UPDATE_VERSION};
+    enum kafka_error error = KAFKA_REQUEST_TIMED_OUT;
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    if (wire_call(&call, &request, &arena, &response, &frame, text,
+                  sizeof text)) {
+        error = (enum kafka_error)response.error_code;
+        snprintf(text, sizeof text, "%.*s",
+                 response.error_message.n > 0 ? response.error_message.n : 0,
+                 response.error_message.p);
+    }
+    size_t begin = strlen(FEATURES_REFUSED);
+    snprintf(why, why_size, "%s",
+             strncmp(text, FEATURES_REFUSED, begin) == 0 ? text + begin : text);
+    mem_free(frame);
+    arena_free(&arena);
+    return error;
+}
+
+void cluster_level_ask(const struct cli *cli,
+                       const struct rd_kafka_metadata *metadata,
+                       struct cluster_level *out)
+{
+    *out = (struct cluster_level){0};
+    for (int i = 0; i < metadata->broker_cnt; i++) {
+        const struct rd_kafka_metadata_broker *b = &metadata->brokers[i];
+        char address[ADDRESS_TEXT_SIZE];
+        unsigned before = out->newest;
+        int left = client_timeout_ms(cli);
+        address_write(b->host, b->port, address);
+        ask_one(cli, address, left < ASK_MS ? left : ASK_MS, out);
+        if (out->newest > before) {
+            memcpy(out->address, address, sizeof out->address);
+        }
+    }
+    if (out->newest > out->now) {
+        int left = client_timeout_ms(cli); /* not all of it without a quorum */
+        (void)raise_level(cli, out->address, left < ASK_MS ? left : ASK_MS,
+                          out->newest, true, out->note, sizeof out->note);
+    }
+}
+
+/* ---- cluster finalize ---------------------------------------------------- */
+const struct cli_option cluster_finalize_options[] = {CLI_CLIENT_OPTIONS,
+                                                      CLI_CONFIRM_OPTIONS,
+                                                      CLI_OUTPUT_OPTION,
+                                                      CLI_WAIT_OPTION,
+                                                      {0}};
+const char cluster_finalize_more[] =
+    "Raises the feature level after all brokers have been upgraded. They then\n"
+    "write formats that older releases cannot read, so a rollback is no\n"
+    "longer possible. By default the cluster finalizes automatically one day\n"
+    "after the last broker started (cluster.finalize.after.ms).\n";
+
+static int tell(const struct cli *cli, unsigned now, unsigned newest,
+                const char *text)
+{
+    if (cli_output(cli) == OUTPUT_JSON) {
+        json_t *all = json_pack("{s:i, s:i, s:s}", "level", (int)now, "newest",
+                                (int)newest, "text", text);
+        output_json(all);
+        json_decref(all);
+    } else {
+        printf("%s\n", text);
+    }
+    return EXIT_DONE;
+}
+
+static int finalize(const struct cli *cli, const struct cluster_level *level)
+{
+    char why[400];
+    if (!cli_confirmed(cli,
+                       "Raise the cluster from level %u to %u? No broker can "
+                       "go back to an older release then.",
+                       level->now, level->newest)) {
+        return EXIT_REFUSED;
+    }
+    int status;
+    if (!quorum_require(cli, &status)) {
+        return status;
+    }
+    bool dry = cli_has(cli, "dry-run");
+    enum kafka_error e =
+        raise_level(cli, level->address, client_timeout_ms(cli), level->newest,
+                    dry, why, sizeof why);
+    if (e == KAFKA_REQUEST_TIMED_OUT) {
+        return change_timed_out(cli, NULL);
+    }
+    if (e != KAFKA_NONE) {
+        return cli_fail(cli, EXIT_REFUSED, "%s", why);
+    }
+    if (!dry) {
+        snprintf(why, sizeof why, "The cluster is at level %u.", level->newest);
+    }
+    return tell(cli, dry ? level->now : level->newest, level->newest, why);
+}
+
+int cluster_finalize_run(struct cli *cli)
+{
+    int status = EXIT_FAILED;
+    struct cluster_level level;
+    cli_output(cli);
+    rd_kafka_t *rk = client_admin(cli);
+    const struct rd_kafka_metadata *m =
+        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+    if (m != NULL) {
+        cluster_level_ask(cli, m, &level);
+        rd_kafka_metadata_destroy(m);
+    }
+    client_free(rk);
+    if (m == NULL) {
+        return status;
+    }
+    if (level.now == level.newest) {
+        char text[128];
+        snprintf(text, sizeof text,
+                 "The cluster is at level %u, the newest that its brokers "
+                 "support.",
+                 level.now);
+        return tell(cli, level.now, level.newest, text);
+    }
+    return finalize(cli, &level);
+}

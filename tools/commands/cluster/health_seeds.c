@@ -1,0 +1,38 @@
+#include "tools/commands/cluster/health_seeds.h"
+
+#include "config/lone_broker.h"
+#include "tools/query/nodes.h"
+
+struct target {
+    const struct cli *cli;
+    char address[ADDRESS_TEXT_SIZE];
+    int32_t node;
+};
+
+/* False also if the broker does not respond or denies the request. */
+static bool has_value(const struct target *t, const char *key,
+                      const char *value)
+{
+    bool equal;
+    return nodes_ask_own_flag(t->cli, t->address, t->node, key, value,
+                              &equal) &&
+           equal;
+}
+
+void seeds_check_health(const struct health_check *check)
+{
+    if (check->metadata->broker_cnt != 1) {
+        return;
+    }
+    const struct rd_kafka_metadata_broker *broker = check->metadata->brokers;
+    struct target t = {.cli = check->cli, .node = broker->id};
+    address_write(broker->host, broker->port, t.address);
+    const char *warning = lone_broker_warning(
+        nodes_has_own_setting(t.cli, t.address, t.node, "zookeeper.connect"),
+        has_value(&t, "process.roles", "broker"));
+    if (warning != NULL && has_value(&t, "seeds", "") &&
+        has_value(&t, "controller.quorum.voters", "") &&
+        has_value(&t, "controller.quorum.bootstrap.servers", "")) {
+        health_warn(check, "%s", warning);
+    }
+}

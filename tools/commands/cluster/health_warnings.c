@@ -1,0 +1,42 @@
+#include "tools/commands/cluster/health_warnings.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "tools/commands/cluster/health_controllers.h"
+#include "tools/commands/cluster/health_seeds.h"
+#include "tools/commands/cluster/broker_self.h"
+#include "tools/cli/output.h"
+#include "tools/commands/cluster/two_replicas.h"
+
+static const health_check_fn checks[] = {
+    controllers_check_health,
+    seeds_check_health,
+    broker_self_check_clocks,
+    two_replicas_check_health,
+};
+
+void health_warnings_find(const struct health_check *check)
+{
+    for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
+        checks[i](check);
+    }
+}
+
+void health_warn(const struct health_check *check, const char *format, ...)
+{
+    char text[1024];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    json_array_append_new(check->warnings, output_text(text));
+}
+
+void health_warnings_print(const struct cli *cli, const json_t *warnings)
+{
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        cli_fail(cli, EXIT_DONE, "Warning: %s",
+                 json_string_value(json_array_get(warnings, i)));
+    }
+}

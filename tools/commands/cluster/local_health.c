@@ -1,0 +1,166 @@
+#include "tools/commands/cluster/local_health.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "admin/admin.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "tools/server/config_load.h"
+#include "tools/cli/output.h"
+
+#define ANSWER_S 3
+#define ANSWER_PIECE 4096
+
+/* Where data is when nobody says so: in our image, in Bitnami's, by our
+ * packages, by Kafka's default. */
+static const char *const usual[] = {
+    "/var/lib/kafka/data", "/bitnami/kafka/data", "/var/lib/flotilla/data",
+    "/tmp/kafka-logs"};
+
+/* -1: errno says why. The kernel takes some hundred bytes of path, so the
+ * directory is named by a descriptor. */
+static int connect_to(const char *data)
+{
+    static const struct timeval most = {.tv_sec = ANSWER_S};
+    struct sockaddr_un sa = {.sun_family = AF_UNIX};
+    int dir = open(data, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0) {
+        return -1;
+    }
+    snprintf(sa.sun_path, sizeof sa.sun_path, "/proc/self/fd/%d/" ADMIN_SOCKET,
+             dir);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 &&
+        (setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most) != 0 ||
+         connect(fd, (const struct sockaddr *)&sa, sizeof sa) != 0)) {
+        int why = errno;
+        close(fd);
+        errno = why;
+        fd = -1;
+    }
+    int why = errno;
+    close(dir);
+    errno = why;
+    return fd;
+}
+
+bool local_ask(const char *data, const char *path, struct buffer *answer)
+{
+    static const char http[] = "HTTP/1.1 ";
+    char request[256];
+    int size =
+        snprintf(request, sizeof request, "GET %s HTTP/1.0\r\n\r\n", path);
+    int fd = connect_to(data);
+    if (fd < 0) {
+        return false;
+    }
+    ssize_t got = send(fd, request, (size_t)size, MSG_NOSIGNAL);
+    while (got > 0) {
+        got = recv(fd, buffer_reserve(answer, ANSWER_PIECE), ANSWER_PIECE, 0);
+        buffer_added(answer, got > 0 ? (size_t)got : 0);
+    }
+    close(fd);
+    buffer_append(answer, "", 1);
+    if (got != 0 ||
+        strncmp((const char *)answer->data, http, strlen(http)) != 0) {
+        return false;
+    }
+    buffer_consume(answer, strlen(http));
+    return true;
+}
+
+/* "[-]registered failed: why" */
+static json_t *reasons_of(char *answer)
+{
+    json_t *reasons = json_array();
+    char *rest = NULL;
+    for (char *line = strtok_r(answer, "\n", &rest); line != NULL;
+         line = strtok_r(NULL, "\n", &rest)) {
+        if (strncmp(line, "[-]", 3) == 0) {
+            json_array_append_new(reasons, output_text(line + 3));
+        }
+    }
+    return reasons;
+}
+
+static int tell(const struct cli *cli, bool ready, bool well, json_t *reasons)
+{
+    const char *what = ready ? "ready" : "healthy";
+    size_t i;
+    json_t *reason;
+    if (cli_output(cli) == OUTPUT_JSON) {
+        json_t *all = json_pack("{s:b, s:O}", what, well, "reasons", reasons);
+        output_json(all);
+        json_decref(all);
+    } else if (well) {
+        printf("%s\n", what);
+    } else {
+        json_array_foreach(reasons, i, reason)
+        {
+            printf("not %s: %s\n", what, json_string_value(reason));
+        }
+    }
+    json_decref(reasons);
+    return well ? EXIT_DONE : EXIT_FAILED;
+}
+
+/* Nobody listens there. */
+static json_t *nobody(const char *data)
+{
+    char why[LIMIT_PATH + 256];
+    snprintf(why, sizeof why,
+             "no broker runs on the data in %.4000s (%s); --config FILE or -D "
+             "log.dirs=DIR says where its data is",
+             data, strerror(errno));
+    json_t *reasons = json_array();
+    json_array_append_new(reasons, output_text(why));
+    return reasons;
+}
+
+bool local_find(const struct cli *cli, char data[LIMIT_PATH])
+{
+    char *told = config_load_data(cli);
+    snprintf(data, LIMIT_PATH, "%s", told != NULL ? told : usual[0]);
+    int fd = connect_to(data);
+    for (size_t i = 1;
+         told == NULL && fd < 0 && i < sizeof usual / sizeof *usual; i++) {
+        fd = connect_to(usual[i]);
+        if (fd >= 0) {
+            snprintf(data, LIMIT_PATH, "%s", usual[i]);
+        }
+    }
+    mem_free(told);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return fd >= 0;
+}
+
+int local_health_run(const struct cli *cli)
+{
+    bool ready = cli_has(cli, "ready");
+    char data[LIMIT_PATH];
+    if (!local_find(cli, data)) {
+        return tell(cli, ready, false, nobody(data));
+    }
+    struct buffer answer = {0};
+    json_t *reasons;
+    bool well = false;
+    if (local_ask(data, ready ? "/readyz?verbose" : "/healthz?verbose",
+                  &answer)) {
+        well = strncmp((const char *)answer.data, "200 ", 4) == 0;
+        reasons = reasons_of((char *)answer.data);
+    } else {
+        reasons = json_array();
+        json_array_append_new(reasons, output_text("the broker is silent"));
+    }
+    buffer_free(&answer);
+    return tell(cli, ready, well, reasons);
+}

@@ -1,0 +1,80 @@
+#include "tools/commands/config/broker_config_set.h"
+
+#include <stdio.h>
+
+#include "base/arena.h"
+#include "base/assert.h"
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/incremental_alter_configs.h"
+#include "tools/client/admin_call.h"
+#include "tools/client/change_call.h"
+#include "tools/client/client.h"
+#include "tools/client/wire_call.h"
+
+#define ALTER_VERSION 1
+#define ANSWER_BYTES_MAX (1 << 20)
+#define SETTINGS_MAX 4
+
+enum { OP_SET = 0, OP_DELETE = 1 };
+enum { RESOURCE_BROKER = 4 }; /* Kafka's */
+
+static int tell_refused(
+    const struct cli *cli, const char *broker,
+    const struct incremental_alter_configs_response_response *r)
+{
+    if (r->error_code == KAFKA_REQUEST_TIMED_OUT) {
+        return change_timed_out(cli, NULL);
+    }
+    struct wire_str why = admin_reason(r->error_code, r->error_message);
+    return cli_fail(cli, EXIT_REFUSED, "%s%s: %.*s (%s, %d).",
+                    broker[0] == '\0' ? "All brokers" : "Broker ", broker,
+                    (int)why.n, why.p, kafka_error_name(r->error_code),
+                    (int)r->error_code);
+}
+
+int broker_set(const struct cli *cli, int broker,
+               const struct broker_setting *settings, int n)
+{
+    char name[16] = "";
+    void *frame;
+    struct arena arena;
+    struct incremental_alter_configs_request_config configs[SETTINGS_MAX];
+    struct incremental_alter_configs_request_resource resource = {
+        .resource_type = RESOURCE_BROKER, .configs = configs, .n_configs = n};
+    struct incremental_alter_configs_request in = {
+        .resources = &resource,
+        .n_resources = 1,
+        .validate_only = cli_has(cli, "dry-run")};
+    struct incremental_alter_configs_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_INCREMENTAL_ALTER_CONFIGS,
+                                   .version = ALTER_VERSION,
+                                   .patient = true};
+    int status = EXIT_DONE;
+    ASSERT(n <= SETTINGS_MAX);
+    for (int i = 0; i < n; i++) {
+        bool gone = settings[i].value == NULL;
+        configs[i] = (struct incremental_alter_configs_request_config){
+            .name = wire_str_of(settings[i].key),
+            .config_operation = gone ? OP_DELETE : OP_SET,
+            .value = gone ? WIRE_NULL_STR : wire_str_of(settings[i].value)};
+    }
+    if (broker >= 0) {
+        snprintf(name, sizeof name, "%d", broker);
+    }
+    resource.resource_name = wire_str_of(name);
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
+    if (answered && out.n_responses != 1) {
+        status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+    } else if (answered && out.responses[0].error_code != 0) {
+        status = tell_refused(cli, name, &out.responses[0]);
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return status;
+}

@@ -1,0 +1,170 @@
+#include "tools/commands/debug/secrets.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "config/keys.h"
+#include "config/properties.h"
+
+#define SHORTEST 4
+
+bool secrets_is_name(const char *name)
+{
+    static const char *const words[] = {"credential", "jaas",   "key",
+                                        "passphrase", "passwd", "password",
+                                        "secret",     "token"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        if (strcasestr(name, words[i]) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void learn(struct secrets *s, const char *text, size_t size)
+{
+    if (size >= SHORTEST) {
+        buffer_append(&s->texts, text, size);
+        buffer_append(&s->texts, "", 1);
+    }
+}
+
+/* `name="text"` or `name=text` within a value, as JAAS has them, the passwords
+ * of a broker's users by `user_NAME`; true: there are such that are secret. */
+static bool learn_inner(struct secrets *s, const char *value)
+{
+    bool any = false;
+    for (const char *at = strchr(value, '='); at != NULL;
+         at = strchr(at + 1, '=')) {
+        char name[64] = "";
+        const char *begin = at;
+        while (begin > value && (isalnum((unsigned char)begin[-1]) ||
+                                 strchr("._-", begin[-1]) != NULL)) {
+            begin--;
+        }
+        snprintf(name, sizeof name, "%.*s", (int)(at - begin), begin);
+        if (secrets_is_name(name) || strncmp(name, "user_", 5) == 0) {
+            const char *text = at + 1;
+            char quote = *text == '"' || *text == '\'' ? *text++ : '\0';
+            char ends[8] = {quote != '\0' ? quote : ' ', '\0'};
+            if (quote == '\0') {
+                memcpy(ends, " ;,&", 5);
+            }
+            learn(s, text, strcspn(text, ends));
+            any = true;
+        }
+    }
+    return any;
+}
+
+/* scheme://user:password@host */
+static bool learn_address(struct secrets *s, const char *value)
+{
+    bool any = false;
+    for (const char *at = strstr(value, "://"); at != NULL;
+         at = strstr(at, "://")) {
+        at += 3;
+        size_t n = strcspn(at, "/?# ,");
+        const char *end = memrchr(at, '@', n);
+        const char *colon = memchr(at, ':', n);
+        if (end != NULL && colon != NULL && colon < end) {
+            learn(s, colon + 1, (size_t)(end - colon - 1));
+            any = true;
+        }
+    }
+    return any;
+}
+
+bool secrets_learn(struct secrets *s, const char *name, const char *value)
+{
+    bool inner = learn_inner(s, value);
+    bool address = learn_address(s, value);
+    if (secrets_is_name(name)) {
+        learn(s, value, strlen(value));
+        return true;
+    }
+    return inner || address;
+}
+
+struct showing {
+    struct secrets *secrets;
+    struct buffer *out;
+};
+
+/* What is no key, like the rest of a line that was broken in two, may be
+ * anything. */
+static bool is_key(const char *name)
+{
+    return config_key_find(CONFIG_BROKER, name) != NULL ||
+           (strchr(name, '.') != NULL &&
+            strspn(name,
+                   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                   "0123456789._-") == strlen(name));
+}
+
+static void append_text(struct buffer *out, const char *text)
+{
+    buffer_append(out, text, strlen(text));
+}
+
+static bool show_line(void *arg, const struct properties_line *line)
+{
+    struct showing *to = arg;
+    bool readable = line->problem == NULL;
+    bool hidden =
+        readable && secrets_learn(to->secrets, line->key, line->value);
+    if (!readable || !is_key(line->key)) {
+        append_text(to->out, "# not shown: ");
+        append_text(to->out, line->where);
+    } else {
+        append_text(to->out, line->key);
+        append_text(to->out, "=");
+        append_text(to->out, hidden ? SECRETS_HIDDEN : line->value);
+    }
+    append_text(to->out, "\n");
+    return true;
+}
+
+void secrets_properties(struct secrets *s, const char *text, size_t size,
+                        struct buffer *out)
+{
+    struct showing to = {s, out};
+    properties_read(text, size, "the file", show_line, &to);
+}
+
+/* The secret that stands at `at`, the longest; 0: none. */
+static size_t found_at(const struct secrets *s, const char *at, size_t left)
+{
+    size_t most = 0;
+    const char *text = (const char *)s->texts.data;
+    const char *end = text + s->texts.size;
+    for (size_t n; text < end; text += n + 1) {
+        n = strlen(text);
+        if (n > most && n <= left && memcmp(text, at, n) == 0) {
+            most = n;
+        }
+    }
+    return most;
+}
+
+void secrets_hide(const struct secrets *s, const void *data, size_t size,
+                  struct buffer *out)
+{
+    const char *at = data;
+    size_t shown = 0;
+    for (size_t i = 0, n; i < size; i += n == 0 ? 1 : n) {
+        n = found_at(s, at + i, size - i);
+        if (n > 0) {
+            buffer_append(out, at + shown, i - shown);
+            append_text(out, SECRETS_HIDDEN);
+            shown = i + n;
+        }
+    }
+    buffer_append(out, at + shown, size - shown);
+}
+
+void secrets_free(struct secrets *s)
+{
+    buffer_free(&s->texts);
+}

@@ -1,0 +1,462 @@
+#include "tools/commands/group/group_change.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "tools/client/client.h"
+#include "tools/commands/group/group_call.h"
+#include "tools/cli/output.h"
+#include "tools/client/quorum_check.h"
+#include "tools/query/where.h"
+#include "tools/commands/group/group_dry_run.h"
+
+/* ---- delete -------------------------------------------------------------- */
+const struct cli_option group_delete_options[] = {CLI_CLIENT_OPTIONS,
+                                                  CLI_CONFIRM_OPTIONS,
+                                                  CLI_OUTPUT_OPTION,
+                                                  CLI_WAIT_OPTION,
+                                                  {0}};
+
+static int delete_groups(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
+{
+    int status = EXIT_DONE;
+    int failed = 0;
+    int n = cli_n_arguments(cli);
+    quorum_shorten_wait(cli);
+    for (int i = 0; i < n; i++) {
+        const struct group_call wanted = {.op = RD_KAFKA_ADMIN_OP_DELETEGROUPS,
+                                          .group = cli_argument(cli, i)};
+        struct client_call call;
+        int one;
+        if (group_call(cli, rk, &wanted, &call, &one)) {
+            output_deleted(rows, "group", wanted.group, true);
+            client_call_end(&call);
+        } else {
+            status = one;
+            failed++;
+        }
+    }
+    return failed > 0 && failed < n ? EXIT_PARTLY : status;
+}
+
+static bool is_listed(const json_t *groups, const char *name)
+{
+    size_t i;
+    const json_t *row;
+    bool listed = false;
+    json_t *wanted = output_text(name);
+    json_array_foreach(groups, i, row)
+    {
+        listed = listed || json_equal(json_object_get(row, "group"), wanted);
+    }
+    json_decref(wanted);
+    return listed;
+}
+
+/* Which of them there are, and without members. */
+static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
+                             json_t *rows)
+{
+    struct gather g;
+    int status;
+    int failed = 0;
+    int n = cli_n_arguments(cli);
+    (void)rk;
+    json_t *groups = group_call_list(cli, &g, &status);
+    if (groups == NULL) {
+        return status;
+    }
+    for (int i = 0; i < n; i++) {
+        const char *name = cli_argument(cli, i);
+        if (!is_listed(groups, name)) {
+            status =
+                g.lacks[0] == '\0'
+                    ? client_no_group(cli, name)
+                    : cli_fail(cli, EXIT_TIMED_OUT,
+                               "Nobody tells whether there is a group %s: %s.",
+                               name, g.lacks);
+            failed++;
+            continue;
+        }
+        int one = group_foresee_delete(cli, name);
+        if (one != EXIT_DONE) {
+            status = one;
+            failed++;
+        } else {
+            output_deleted(rows, "group", name, false);
+        }
+    }
+    json_decref(groups);
+    return failed > 0 && failed < n ? EXIT_PARTLY : status;
+}
+
+int group_delete_run(struct cli *cli)
+{
+    cli_output(cli);
+    cli_distinct(cli);
+    if (!cli_confirmed(cli, "Delete %d group(s) with their offsets?",
+                       cli_n_arguments(cli))) {
+        return EXIT_REFUSED;
+    }
+    return client_delete(cli, "group", dry_delete_groups, delete_groups);
+}
+
+/* ---- delete-offsets ------------------------------------------------------ */
+const struct cli_option group_delete_offsets_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"topic", 't', "TOPIC", "topic whose offsets to delete (may be repeated)"},
+    {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char group_delete_offsets_more[] =
+    "No member may be subscribed to the topic. Consumers then start there\n"
+    "according to their auto.offset.reset.\n"
+    "Examples:\n"
+    "  flotilla group delete-offsets billing --topic orders --dry-run\n"
+    "  flotilla group delete-offsets billing --topic orders -p 3 --yes\n";
+
+static bool is_wanted(const struct cli *cli,
+                      const rd_kafka_topic_partition_t *p, const char *topic)
+{
+    return strcmp(p->topic, topic) == 0 &&
+           where_has_partition(cli, p->partition);
+}
+
+/* Of what the group has committed all that is named. NULL: *status, a sentence
+ * was printed. */
+static rd_kafka_topic_partition_list_t *committed_there(const struct cli *cli,
+                                                        rd_kafka_t *rk,
+                                                        int *status)
+{
+    const char *group = cli_argument(cli, 0);
+    const char *topic;
+    rd_kafka_topic_partition_list_t *all =
+        group_committed(cli, rk, group, status);
+    rd_kafka_topic_partition_list_t *list =
+        all != NULL ? rd_kafka_topic_partition_list_new(0) : NULL;
+    for (int i = 0;
+         list != NULL && (topic = cli_value_at(cli, "topic", i)) != NULL; i++) {
+        int before = list->cnt;
+        for (int k = 0; k < all->cnt; k++) {
+            const rd_kafka_topic_partition_t *p = &all->elems[k];
+            if (is_wanted(cli, p, topic)) {
+                rd_kafka_topic_partition_list_add(list, p->topic, p->partition)
+                    ->offset = p->offset;
+            }
+        }
+        if (list->cnt == before) {
+            *status =
+                cli_fail(cli, EXIT_NOT_FOUND,
+                         "Group %s has committed nothing of that in %s; "
+                         "`flotilla group describe %s` shows what it has.",
+                         group, topic, group);
+            rd_kafka_topic_partition_list_destroy(list);
+            list = NULL;
+        }
+    }
+    if (all != NULL) {
+        rd_kafka_topic_partition_list_destroy(all);
+    }
+    return list;
+}
+
+/* What became of each in the list. */
+static int print_offsets_deleted(const struct cli *cli,
+                                 const rd_kafka_topic_partition_list_t *list)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"COMMITTED", "committed", true, false},
+        {"DELETED", "deleted", false, false},
+        {0}};
+    json_t *rows = json_array();
+    int status = EXIT_DONE;
+    int failed = 0;
+    for (int i = 0; i < list->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+            char what[300];
+            snprintf(what, sizeof what,
+                     "The offset of %.200s/%d was not deleted", p->topic,
+                     (int)p->partition);
+            status = client_fail(cli, p->err, what, NULL);
+            failed++;
+            continue;
+        }
+        json_array_append_new(
+            rows,
+            json_pack("{s:s, s:i, s:I, s:b}", "topic", p->topic, "partition",
+                      (int)p->partition, "committed", (json_int_t)p->offset,
+                      "deleted", !cli_has(cli, "dry-run")));
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (failed < list->cnt) {
+        output_table(cli, rows, columns);
+    }
+    json_decref(rows);
+    return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
+}
+
+static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
+{
+    int status;
+    struct client_call call;
+    rd_kafka_topic_partition_list_t *list = committed_there(cli, rk, &status);
+    const struct group_call wanted = {
+        .op = RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS,
+        .group = cli_argument(cli, 0),
+        .offsets = list};
+    if (list == NULL) {
+        return status;
+    }
+    status = EXIT_DONE;
+    if (cli_has(cli, "dry-run")) {
+        status = group_foresee_offsets(cli, wanted.group, false, list);
+    } else if (group_call(cli, rk, &wanted, &call, &status)) {
+        const rd_kafka_topic_partition_list_t *done =
+            group_call_partitions(&call);
+        for (int i = 0; i < done->cnt; i++) {
+            rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_find(
+                list, done->elems[i].topic, done->elems[i].partition);
+            p->err = done->elems[i].err;
+        }
+        client_call_end(&call);
+    }
+    if (status == EXIT_DONE) {
+        status = print_offsets_deleted(cli, list);
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    return status;
+}
+
+int group_delete_offsets_run(struct cli *cli)
+{
+    int status = EXIT_FAILED;
+    if (!cli_has(cli, "topic")) {
+        cli_usage(cli,
+                  "Expected --topic; `flotilla group delete` deletes all.");
+    }
+    cli_output(cli);
+    if (!cli_confirmed(cli, "Delete offsets that group %s has committed?",
+                       cli_argument(cli, 0))) {
+        return EXIT_REFUSED;
+    }
+    rd_kafka_t *rk = client_admin(cli);
+    if (rk != NULL && client_reach(cli, rk, &status)) {
+        quorum_shorten_wait(cli);
+        status = delete_offsets(cli, rk);
+    }
+    client_free(rk);
+    return status;
+}
+
+/* ---- reset-offsets ------------------------------------------------------- */
+const struct cli_option group_reset_offsets_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"to", 0, "WHERE", WHERE_WORDS},
+    {"shift-by", 0, "COUNT",
+     "add COUNT, which may be negative, to the committed offsets"},
+    {"topic", 't', "TOPIC",
+     "only this topic (default: all with committed offsets)"},
+    {"partition", 'p', "NUMBER",
+     "only this partition of --topic (may be repeated)"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char group_reset_offsets_more[] = WHERE_TIMES WHERE_OFFSETS
+    "The group must have no active members.\n"
+    "Examples:\n"
+    "  flotilla group reset-offsets billing --to beginning --dry-run\n"
+    "  flotilla group reset-offsets billing --topic orders --shift-by -100\n";
+
+/* As the client library sorts them. */
+static int compare_partitions(const void *a, const void *b)
+{
+    const rd_kafka_topic_partition_t *x = a, *y = b;
+    int topics = strcmp(x->topic, y->topic);
+    return topics != 0
+               ? topics
+               : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+/* The list is sorted. */
+static int64_t committed_at(const rd_kafka_topic_partition_list_t *list,
+                            const rd_kafka_topic_partition_t *p)
+{
+    const rd_kafka_topic_partition_t *found =
+        list->cnt == 0 ? NULL
+                       : bsearch(p, list->elems, (size_t)list->cnt, sizeof *p,
+                                 compare_partitions);
+    return found == NULL ? -1 : found->offset;
+}
+
+static int shift(const struct cli *cli, rd_kafka_t *rk,
+                 const rd_kafka_topic_partition_list_t *before,
+                 rd_kafka_topic_partition_list_t *list)
+{
+    int64_t by = cli_number(cli, "shift-by", 0, INT64_MIN, INT64_MAX);
+    int uncommitted = 0;
+    rd_kafka_topic_partition_list_t *highs =
+        rd_kafka_topic_partition_list_copy(list);
+    int status =
+        where_resolve(cli, rk, (struct where){.kind = WHERE_BEGINNING}, list);
+    if (status == EXIT_DONE) {
+        status =
+            where_resolve(cli, rk, (struct where){.kind = WHERE_END}, highs);
+    }
+    for (int i = 0; i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        int64_t low = p->offset;
+        int64_t high = highs->elems[i].offset;
+        int64_t at = committed_at(before, p);
+        int64_t to = at < 0 ? 0 : by > high - at ? high : at + by;
+        p->offset = to < low ? low : to;
+        uncommitted += at < 0 && low < high;
+    }
+    if (status == EXIT_DONE && uncommitted > 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "In %d partition%s with records the group has committed "
+                 "nothing to shift from: there it goes to the beginning. "
+                 "--partition leaves such out.",
+                 uncommitted, uncommitted == 1 ? "" : "s");
+    }
+    rd_kafka_topic_partition_list_destroy(highs);
+    return status;
+}
+
+static int print_reset(const struct cli *cli,
+                       const rd_kafka_topic_partition_list_t *before,
+                       const rd_kafka_topic_partition_list_t *after)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"BEFORE", "before", true, false},
+        {"AFTER", "after", true, false},
+        {0}};
+    json_t *rows = json_array();
+    int status = EXIT_DONE;
+    int failed = 0;
+    for (int i = 0; i < after->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &after->elems[i];
+        int64_t was = committed_at(before, p);
+        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+            char what[300];
+            snprintf(what, sizeof what, "%.200s/%d was not reset", p->topic,
+                     (int)p->partition);
+            status = client_fail(cli, p->err, what, NULL);
+            failed++;
+            continue;
+        }
+        json_array_append_new(
+            rows, json_pack("{s:s, s:i, s:o, s:I}", "topic", p->topic,
+                            "partition", (int)p->partition, "before",
+                            was < 0 ? json_null() : json_integer(was), "after",
+                            (json_int_t)p->offset));
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (failed < after->cnt) {
+        output_table(cli, rows, columns);
+    }
+    json_decref(rows);
+    return failed > 0 && failed < after->cnt ? EXIT_PARTLY : status;
+}
+
+static int alter_offsets(const struct cli *cli, rd_kafka_t *rk,
+                         const rd_kafka_topic_partition_list_t *before,
+                         const rd_kafka_topic_partition_list_t *list)
+{
+    const struct group_call wanted = {
+        .op = RD_KAFKA_ADMIN_OP_ALTERCONSUMERGROUPOFFSETS,
+        .group = cli_argument(cli, 0),
+        .offsets = list};
+    struct client_call call;
+    int status;
+    if (group_call(cli, rk, &wanted, &call, &status)) {
+        status = print_reset(cli, before, group_call_partitions(&call));
+        client_call_end(&call);
+    }
+    return status;
+}
+
+/* Where it would go is shown also while members are in the way. */
+static int dry_reset(const struct cli *cli,
+                     const rd_kafka_topic_partition_list_t *before,
+                     rd_kafka_topic_partition_list_t *list)
+{
+    int refused = group_foresee_offsets(cli, cli_argument(cli, 0), true, list);
+    int status = print_reset(cli, before, list);
+    return refused != EXIT_DONE ? refused : status;
+}
+
+static int reset(const struct cli *cli, rd_kafka_t *rk)
+{
+    int status;
+    rd_kafka_topic_partition_list_t *before =
+        group_committed(cli, rk, cli_argument(cli, 0), &status);
+    if (before == NULL) {
+        return status;
+    }
+    const char *topic = cli_value(cli, "topic", NULL);
+    rd_kafka_topic_partition_list_t *list =
+        topic == NULL ? rd_kafka_topic_partition_list_copy(before)
+                      : where_partitions(cli, rk, topic, &status);
+    if (list != NULL && list->cnt == 0) {
+        status = cli_fail(cli, EXIT_NOT_FOUND,
+                          "Group %s has committed nothing at %s; --topic names "
+                          "where it shall begin.",
+                          cli_argument(cli, 0), client_addresses(cli));
+    } else if (list != NULL) {
+        status =
+            cli_has(cli, "shift-by")
+                ? shift(cli, rk, before, list)
+                : where_resolve(cli, rk, where_option(cli, "to", ""), list);
+        if (status == EXIT_DONE) {
+            status = cli_has(cli, "dry-run")
+                         ? dry_reset(cli, before, list)
+                         : alter_offsets(cli, rk, before, list);
+        }
+    }
+    rd_kafka_topic_partition_list_destroy(before);
+    if (list != NULL) {
+        rd_kafka_topic_partition_list_destroy(list);
+    }
+    return status;
+}
+
+int group_reset_offsets_run(struct cli *cli)
+{
+    int status = EXIT_FAILED;
+    cli_once(cli, "topic");
+    cli_tell_twice(cli, "to");
+    cli_tell_twice(cli, "shift-by");
+    if (cli_has(cli, "to") == cli_has(cli, "shift-by")) {
+        cli_usage(cli, "Expected one of --to and --shift-by.");
+    }
+    if (cli_has(cli, "partition") && !cli_has(cli, "topic")) {
+        cli_usage(cli, "--partition needs --topic.");
+    }
+    if (cli_has(cli, "to")) {
+        where_option(cli, "to", "");
+    }
+    cli_number(cli, "shift-by", 0, INT64_MIN, INT64_MAX);
+    cli_output(cli);
+    if (!cli_confirmed(cli, "Change what group %s has read?",
+                       cli_argument(cli, 0))) {
+        return EXIT_REFUSED;
+    }
+    rd_kafka_t *rk = client_admin(cli);
+    if (rk != NULL && client_reach(cli, rk, &status)) {
+        quorum_shorten_wait(cli);
+        status = reset(cli, rk);
+    }
+    client_free(rk);
+    return status;
+}

@@ -1,0 +1,181 @@
+#include "tools/commands/group/group_dry_run.h"
+
+#include <string.h>
+
+#include "base/kafka_error.h"
+#include "partition/record/bytes.h"
+#include "schema/apis.h"
+#include "schema/consumer_group_describe.h"
+#include "schema/describe_groups.h"
+#include "tools/client/client.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/query/permissions.h"
+
+#define CLASSIC_VERSION 3 /* the first with rights */
+
+/* A group that is not there has no members. */
+struct standing {
+    int32_t operations;
+    bool members;
+    bool unknown;                          /* what they read */
+    rd_kafka_topic_partition_list_t *list; /* or NULL; what they read is marked
+                                            */
+};
+
+static void mark_read(struct standing *s, struct wire_str topic)
+{
+    for (int i = 0; s->list != NULL && i < s->list->cnt; i++) {
+        if (wire_str_is(topic, s->list->elems[i].topic)) {
+            s->list->elems[i].err = RD_KAFKA_RESP_ERR_GROUP_SUBSCRIBED_TO_TOPIC;
+        }
+    }
+}
+
+/* A consumer's subscription begins with a version and its topics. False: this
+ * is none. */
+static bool mark_subscribed(struct standing *s, const uint8_t *at, int32_t left)
+{
+    if (left < 6) {
+        return false;
+    }
+    int32_t topics = get_i32(at + 2);
+    at += 6;
+    left -= 6;
+    for (; topics > 0; topics--) {
+        int32_t n = left < 2 ? -1 : get_i16(at);
+        if (n < 0 || n > left - 2) {
+            return false;
+        }
+        mark_read(s, (struct wire_str){(const char *)at + 2, n});
+        at += 2 + n;
+        left -= 2 + n;
+    }
+    return true;
+}
+
+static int16_t newer_error(const void *response)
+{
+    const struct consumer_group_describe_response *out = response;
+    return out->n_groups == 1 ? out->groups->error_code
+                              : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+/* False: it has the classic protocol, or is not there. */
+static bool ask_newer(const struct cli *cli, const char *group,
+                      struct standing *s)
+{
+    struct wire_str name = wire_str_of(group);
+    const struct consumer_group_describe_request in = {
+        .group_ids = &name,
+        .n_group_ids = 1,
+        .include_authorized_operations = true};
+    struct consumer_group_describe_response out;
+    struct coordinator_call call = {.kind = COORDINATED_GROUP,
+                                    .name = group,
+                                    .api = API_CONSUMER_GROUP_DESCRIBE,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = newer_error};
+    if (!coordinator_try(cli, &call)) {
+        return false;
+    }
+    s->operations = out.groups->authorized_operations;
+    s->members = out.groups->n_members > 0;
+    for (int i = 0; i < out.groups->n_members; i++) {
+        const struct consumer_group_describe_response_member *m =
+            &out.groups->members[i];
+        for (int t = 0; t < m->n_subscribed_topic_names; t++) {
+            mark_read(s, m->subscribed_topic_names[t]);
+        }
+        for (int t = 0; t < m->target_assignment.n_topic_partitions; t++) {
+            mark_read(s, m->target_assignment.topic_partitions[t].topic_name);
+        }
+    }
+    coordinator_call_free(&call);
+    return true;
+}
+
+static int16_t classic_error(const void *response)
+{
+    const struct describe_groups_response *out = response;
+    return out->n_groups == 1 ? out->groups->error_code
+                              : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+/* False: the coordinator does not tell. */
+static bool ask_classic(const struct cli *cli, const char *group,
+                        struct standing *s)
+{
+    struct wire_str name = wire_str_of(group);
+    const struct describe_groups_request in = {
+        .groups = &name, .n_groups = 1, .include_authorized_operations = true};
+    struct describe_groups_response out;
+    struct coordinator_call call = {.kind = COORDINATED_GROUP,
+                                    .name = group,
+                                    .api = API_DESCRIBE_GROUPS,
+                                    .version = CLASSIC_VERSION,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = classic_error};
+    if (!coordinator_ask(cli, &call)) {
+        s->operations =
+            call.error == KAFKA_GROUP_AUTHORIZATION_FAILED ? 0 : INT32_MIN;
+        return !coordinator_error_passes(call.error);
+    }
+    s->operations = out.groups->authorized_operations;
+    s->members = out.groups->n_members > 0;
+    for (int i = 0; i < out.groups->n_members && !s->unknown; i++) {
+        const struct describe_groups_response_member *m =
+            &out.groups->members[i];
+        s->unknown =
+            !wire_str_is(out.groups->protocol_type, "consumer") ||
+            !mark_subscribed(s, m->member_metadata.p, m->member_metadata.n);
+    }
+    coordinator_call_free(&call);
+    return true;
+}
+
+/* Without a list in `s` any member is in the way. */
+static int foresee(const struct cli *cli, const char *group,
+                   enum acl_operation operation, const char *done,
+                   struct standing *s)
+{
+    if (!ask_newer(cli, group, s) && !ask_classic(cli, group, s)) {
+        return client_no_answer(cli, "The group was not described");
+    }
+    if (!rights_allow(s->operations, operation)) {
+        return rights_lacking(cli, EXIT_FAILED, operation, ACL_GROUP, group);
+    }
+    if (s->members && (s->list == NULL || s->unknown ||
+                       s->list->elems->err != RD_KAFKA_RESP_ERR_NO_ERROR)) {
+        return cli_fail(cli, EXIT_FAILED,
+                        "Group %s would not be %s: it has members, which must "
+                        "be stopped before; `flotilla group describe %s` shows "
+                        "them.",
+                        group, done, group);
+    }
+    return EXIT_DONE;
+}
+
+int group_foresee_delete(const struct cli *cli, const char *group)
+{
+    struct standing s = {0};
+    return foresee(cli, group, ACL_DELETE, "deleted", &s);
+}
+
+int group_foresee_offsets(const struct cli *cli, const char *group, bool set,
+                          rd_kafka_topic_partition_list_t *list)
+{
+    struct standing s = {.list = set || list->cnt == 0 ? NULL : list};
+    int status =
+        foresee(cli, group, set ? ACL_READ : ACL_DELETE, "changed", &s);
+    bool reads = true;
+    for (int i = 0; status == EXIT_DONE && i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (i == 0 || strcmp(p->topic, p[-1].topic) != 0) {
+            reads = rights_on_topic(cli, p->topic, ACL_READ);
+        }
+        p->err = reads ? p->err : RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+    }
+    return status;
+}

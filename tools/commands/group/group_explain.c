@@ -1,0 +1,352 @@
+#include "tools/commands/group/group_explain.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "schema/apis.h"
+#include "schema/explain_group.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/commands/group/group_verbs.h"
+#include "tools/cli/output.h"
+#include "tools/commands/txn/txn_hanging.h"
+
+#define STUCK_S 30
+
+const struct cli_option group_explain_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"stuck", 0, "SECONDS",
+     "time without progress after which a partition is stuck (default 30)"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char group_explain_more[] =
+    "The state of each partition is one of:\n"
+    "  read     the group has read everything\n"
+    "  current  the unread records are younger than --stuck\n"
+    "  slow     the group makes progress, but lags\n"
+    "  unknown  there is no committed offset, or the end offset is "
+    "unavailable\n"
+    "  stuck    a member owns the partition, but its offset does not advance\n"
+    "  waits    stuck, and an open transaction blocks read_committed "
+    "consumers\n"
+    "  gone     no member owns the partition\n";
+
+/* ---- what its coordinator knows ------------------------------------------ */
+static int16_t explain_error(const void *response)
+{
+    return ((const struct explain_group_response *)response)->error_code;
+}
+
+/* coordinator_call_free is the caller's when true. */
+static bool ask(const struct cli *cli, const char *group,
+                struct coordinator_call *call,
+                struct explain_group_response *out)
+{
+    struct explain_group_request in = {.group_id = wire_str_of(group)};
+    *call = (struct coordinator_call){.kind = COORDINATED_GROUP,
+                                      .name = group,
+                                      .api = API_EXPLAIN_GROUP,
+                                      .request = &in,
+                                      .response = out,
+                                      .error_of = explain_error};
+    return coordinator_try(cli, call);
+}
+
+static const struct explain_group_response_offset *offset_of(
+    const struct explain_group_response *told, const json_t *row)
+{
+    const char *topic = json_string_value(json_object_get(row, "topic"));
+    json_int_t partition =
+        json_integer_value(json_object_get(row, "partition"));
+    for (int i = 0; i < told->n_offsets; i++) {
+        if (told->offsets[i].partition == partition &&
+            wire_str_is(told->offsets[i].topic, topic)) {
+            return &told->offsets[i];
+        }
+    }
+    return NULL;
+}
+
+static json_t *seconds(int64_t ms)
+{
+    return ms < 0 ? json_null() : json_integer(ms / 1000);
+}
+
+/* Of what is not known there is no number; of what is read none is behind. */
+static json_t *age_of(const struct explain_group_response_offset *o,
+                      const json_t *row)
+{
+    const json_t *lag = json_object_get(row, "lag");
+    return json_is_integer(lag) && json_integer_value(lag) == 0
+               ? json_integer(0)
+               : seconds(o == NULL ? -1 : o->unread_ms);
+}
+
+/* Where the broker knows of a later end than the client library told, that one
+ * counts. */
+static void add_held_back(json_t *group, json_t *row,
+                          const struct explain_group_response_offset *o)
+{
+    const json_t *end = json_object_get(row, "end");
+    int64_t more = o == NULL || !json_is_integer(end)
+                       ? 0
+                       : o->end - json_integer_value(end);
+    if (more > 0) {
+        json_int_t lag = json_integer_value(json_object_get(row, "lag"));
+        json_int_t sum = json_integer_value(json_object_get(group, "lag"));
+        sum += (lag + more > 0 ? lag + more : 0) - (lag > 0 ? lag : 0);
+        json_object_set_new(row, "end", json_integer(o->end));
+        json_object_set_new(row, "lag", json_integer(lag + more));
+        json_object_set_new(group, "lag", json_integer(sum));
+    }
+}
+
+/* With `all` also what only `explain` shows. */
+static void add(const struct explain_group_response *told, json_t *group,
+                bool all)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_object_get(group, "offsets"), i, row)
+    {
+        const struct explain_group_response_offset *o = offset_of(told, row);
+        add_held_back(group, row, o);
+        json_object_set_new(row, "seconds", age_of(o, row));
+        if (all) {
+            json_object_set_new(row, "committed_ago",
+                                seconds(o == NULL ? -1 : o->committed_ms));
+            json_object_set_new(row, "moved_ago",
+                                seconds(o == NULL ? -1 : o->moved_ms));
+        }
+    }
+    json_array_foreach(json_object_get(group, "members"), i, row)
+    {
+        const char *id = json_string_value(json_object_get(row, "member"));
+        for (int k = 0; k < told->n_members && all; k++) {
+            if (wire_str_is(told->members[k].member_id, id)) {
+                json_object_set_new(row, "silent",
+                                    seconds(told->members[k].silent_ms));
+            }
+        }
+    }
+}
+
+static bool explained(const struct cli *cli, json_t *group, bool all)
+{
+    struct explain_group_response out = {0};
+    struct coordinator_call call;
+    bool told = ask(cli, cli_argument(cli, 0), &call, &out);
+    if (!told) {
+        out = (struct explain_group_response){0};
+    }
+    add(&out, group, all);
+    if (told) {
+        coordinator_call_free(&call);
+    }
+    return told;
+}
+
+void group_explained(const struct cli *cli, json_t *group)
+{
+    (void)explained(cli, group, false);
+}
+
+/* ---- why ----------------------------------------------------------------- */
+/* Who has the partition; NULL: nobody. */
+static json_t *member_of(const json_t *group, const json_t *row)
+{
+    char name[300];
+    size_t i, k;
+    json_t *member, *partition;
+    snprintf(name, sizeof name, "%s/%d",
+             json_string_value(json_object_get(row, "topic")),
+             (int)json_integer_value(json_object_get(row, "partition")));
+    json_array_foreach(json_object_get(group, "members"), i, member)
+    {
+        json_array_foreach(json_object_get(member, "partitions"), k, partition)
+        {
+            if (strcmp(json_string_value(partition), name) == 0) {
+                return member;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* The transaction behind which the group cannot read; NULL: there is none. */
+static const json_t *in_the_way(const json_t *open, const json_t *row)
+{
+    size_t i;
+    const json_t *t;
+    json_array_foreach(open, i, t)
+    {
+        if (json_equal(json_object_get(t, "topic"),
+                       json_object_get(row, "topic")) &&
+            json_equal(json_object_get(t, "partition"),
+                       json_object_get(row, "partition")) &&
+            json_integer_value(json_object_get(t, "first")) <=
+                json_integer_value(json_object_get(row, "committed"))) {
+            return t;
+        }
+    }
+    return NULL;
+}
+
+static json_t *way_sentence(const json_t *t)
+{
+    const char *id = json_string_value(json_object_get(t, "transaction"));
+    long long first = json_integer_value(json_object_get(t, "first"));
+    return id != NULL
+               ? json_sprintf("for the transaction of %s that begins at %lld",
+                              id, first)
+               : json_sprintf(
+                     "for a transaction that hangs since %lld: see "
+                     "`flotilla txn list --hanging`",
+                     first);
+}
+
+/* Of a partition that a member has, with nothing in its way. Commits come every
+ * few seconds, so a group that keeps up has a lag most of the time. */
+static const char *judge_pace(const json_t *row, int64_t stuck_s, json_t **why)
+{
+    const json_t *lag = json_object_get(row, "lag");
+    const json_t *age = json_object_get(row, "seconds");
+    if (!json_is_integer(lag)) {
+        *why = json_string(json_is_integer(json_object_get(row, "end"))
+                               ? "its member has committed nothing yet"
+                               : "no leader tells where it ends");
+        return "unknown";
+    }
+    if (!json_is_integer(age)) {
+        *why = json_string("the age of what is left is not known");
+        return "slow";
+    }
+    *why = json_sprintf("the oldest record that is left is %lld s old",
+                        (long long)json_integer_value(age));
+    return json_integer_value(age) < stuck_s ? "current" : "slow";
+}
+
+/* Sets "state" and "why". `open`: transactions in its topic, or NULL. */
+static void judge(const json_t *group, json_t *row, const json_t *open,
+                  int64_t stuck_s)
+{
+    const json_t *lag = json_object_get(row, "lag");
+    const json_t *member = member_of(group, row);
+    const json_t *age = json_object_get(row, "seconds");
+    json_int_t committed =
+        json_integer_value(json_object_get(row, "committed_ago"));
+    json_int_t moved = json_integer_value(json_object_get(row, "moved_ago"));
+    const json_t *way = in_the_way(open, row);
+    const char *state;
+    json_t *why = json_string("");
+    json_object_set(
+        row, "member",
+        member == NULL ? json_null() : json_object_get(member, "client"));
+    if (json_is_integer(lag) && json_integer_value(lag) == 0) {
+        state = "read";
+    } else if (json_integer_value(lag) < 0) {
+        state = member == NULL ? "gone" : "stuck";
+        json_decref(why);
+        why = json_string(
+            "committed beyond the end, as of a topic that was made anew: see "
+            "`flotilla group reset-offsets`");
+    } else if (member == NULL) {
+        state = "gone";
+        json_decref(why);
+        why = json_sprintf("no member has it; committed %lld s ago",
+                           (long long)committed);
+    } else if (way != NULL) {
+        state = "waits";
+        json_decref(why);
+        why = way_sentence(way);
+    } else if (json_is_integer(age) && json_integer_value(age) >= stuck_s &&
+               moved >= stuck_s) {
+        state = "stuck";
+        json_decref(why);
+        why = committed < stuck_s
+                  ? json_sprintf(
+                        "%lld is committed again and again, for %lld s",
+                        json_integer_value(json_object_get(row, "committed")),
+                        (long long)moved)
+                  : json_sprintf(
+                        "nothing is committed for %lld s; heard of "
+                        "%lld s ago",
+                        (long long)committed,
+                        json_integer_value(json_object_get(member, "silent")));
+    } else {
+        json_decref(why);
+        state = judge_pace(row, stuck_s, &why);
+    }
+    json_object_set_new(row, "state", json_string(state));
+    json_object_set_new(row, "why", why);
+}
+
+/* Rows are in the order of topics: each is looked at once. */
+static void judge_all(const struct cli *cli, json_t *group)
+{
+    int64_t stuck_s = cli_number(cli, "stuck", STUCK_S, 0, INT32_MAX);
+    size_t i;
+    json_t *row, *open = NULL;
+    const char *looked = "";
+    json_array_foreach(json_object_get(group, "offsets"), i, row)
+    {
+        const char *topic = json_string_value(json_object_get(row, "topic"));
+        const json_t *lag = json_object_get(row, "lag");
+        if (strcmp(looked, topic) != 0 && json_integer_value(lag) > 0) {
+            json_decref(open);
+            open = txn_open_in(cli, topic);
+            looked = topic;
+        }
+        judge(group, row, open, stuck_s);
+    }
+    json_decref(open);
+}
+
+static void print(const struct cli *cli, json_t *group)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"MEMBER", "member", false, false},
+        {"COMMITTED", "committed", true, false},
+        {"LAG", "lag", true, false},
+        {"SECONDS", "seconds", true, false},
+        {"STATE", "state", false, false},
+        {"WHY", "why", false, false},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(group);
+        return;
+    }
+    cli_print(stdout, "%s", cli_argument(cli, 0));
+    printf(": %s, %zu member%s, lag %lld\n",
+           json_string_value(json_object_get(group, "state")),
+           json_array_size(json_object_get(group, "members")),
+           json_array_size(json_object_get(group, "members")) == 1 ? "" : "s",
+           (long long)json_integer_value(json_object_get(group, "lag")));
+    if (json_array_size(json_object_get(group, "offsets")) > 0) {
+        printf("\n");
+        output_table(cli, json_object_get(group, "offsets"), columns);
+    }
+}
+
+int group_explain_run(struct cli *cli)
+{
+    int status;
+    (void)cli_output(cli);
+    json_t *group = group_told(cli, &status);
+    if (group == NULL) {
+        return status;
+    }
+    if (!explained(cli, group, true)) {
+        json_decref(group);
+        return cli_fail(cli, EXIT_REFUSED,
+                        "The coordinator of %s does not explain: it is of an "
+                        "older release, or another broker takes over.",
+                        cli_argument(cli, 0));
+    }
+    judge_all(cli, group);
+    print(cli, group);
+    json_decref(group);
+    return EXIT_DONE;
+}

@@ -1,0 +1,17 @@
+/* flotilla group list|describe. */
+#ifndef TOOLS_COMMANDS_GROUP_GROUP_VERBS_H
+#define TOOLS_COMMANDS_GROUP_GROUP_VERBS_H
+
+#include <jansson.h>
+
+#include "tools/cli/cli.h"
+
+extern const struct cli_option group_list_options[];
+extern const struct cli_option group_describe_options[];
+int group_list_run(struct cli *cli);
+int group_describe_run(struct cli *cli);
+/* What `group describe` tells of the group that is the first argument. NULL:
+ * *status, and a sentence was printed. */
+json_t *group_told(const struct cli *cli, int *status);
+
+#endif

@@ -1,0 +1,537 @@
+/* What is wanted of a broker is set in its dynamic configuration (DRAIN_KEY);
+ * the rest is the cluster's work. */
+#include "tools/commands/node/node_command.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "tools/commands/config/broker_config_set.h"
+#include "tools/client/client.h"
+#include "tools/commands/node/node_plan.h"
+#include "tools/commands/node/node_watch.h"
+#include "tools/query/nodes.h"
+#include "tools/cli/output.h"
+#include "tools/commands/partition/partition_command.h"
+#include "tools/cli/time_text.h"
+#include "tools/query/permissions.h"
+#include "tools/commands/cluster/two_replicas.h"
+
+#define RIGHTS_MS 2000
+
+#define WATCH_OPTIONS                                               \
+    {"no-wait", 0, NULL, "do not wait for completion"},             \
+    {                                                               \
+        "wait", 0, "SECONDS",                                       \
+            "stop waiting after this time; the operation continues" \
+    }
+
+const struct cli_option node_list_options[] = {
+    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+const char node_list_more[] =
+    "STATE is up, down, draining or drained. BYTES is the size of its\n"
+    "replicas, if known. VOTER says whether it votes in the metadata group.\n";
+
+const struct cli_option node_drain_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"leaders", 0, NULL, "move only leadership (the default)"},
+    {"data", 0, NULL, "move its replicas too"},
+    {"for", 0, "TIME", "undrain after this time: 90s, 10m, 2h, 1d"},
+    CLI_UNASKED_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    WATCH_OPTIONS,
+    {0}};
+const char node_drain_more[] =
+    "Other brokers take over leadership while clients keep working. With\n"
+    "--data, the replicas move too, and the broker gets no new ones. A drain\n"
+    "lasts until `flotilla node undrain`. Ctrl-C stops only the progress\n"
+    "display.\n"
+    "Examples:\n"
+    "  flotilla node drain 2 --for 10m\n"
+    "  flotilla node drain 2 --data --dry-run\n";
+
+const struct cli_option node_undrain_options[] = {CLI_CLIENT_OPTIONS,
+                                                  CLI_UNASKED_OPTIONS,
+                                                  CLI_OUTPUT_OPTION,
+                                                  CLI_WAIT_OPTION,
+                                                  {0}};
+
+const struct cli_option node_remove_options[] = {CLI_CLIENT_OPTIONS,
+                                                 CLI_CONFIRM_OPTIONS,
+                                                 CLI_OUTPUT_OPTION,
+                                                 WATCH_OPTIONS,
+                                                 {0}};
+const char node_remove_more[] =
+    "Drains the broker, and unregisters it once it is empty and stopped. A\n"
+    "dead broker's replicas are copied from the surviving ones. A removed\n"
+    "broker cannot rejoin until `flotilla node undrain`.\n"
+    "Example:\n"
+    "  flotilla node remove 2 --yes --wait 600\n";
+
+const struct cli_option node_succeed_options[] = {
+    CLI_CLIENT_OPTIONS,  {"with", 0, "ID", "the broker that gets its replicas"},
+    CLI_CONFIRM_OPTIONS, CLI_OUTPUT_OPTION,
+    WATCH_OPTIONS,       {0}};
+const char node_succeed_more[] =
+    "Like `flotilla node remove`, but all replicas go to one broker,\n"
+    "regardless of its rack. Where that broker already has a replica, the\n"
+    "cluster picks another.\n"
+    "Example:\n"
+    "  flotilla node replace 2 --with 5 --yes\n";
+
+/* ---- asking -------------------------------------------------------------- */
+static bool ask(const struct cli *cli, bool moves, struct nodes *out,
+                int *status)
+{
+    char why[512];
+    if (!client_meet(cli, status)) {
+        return false;
+    }
+    if ((moves ? nodes_ask_moves : nodes_ask)(cli, client_addresses(cli),
+                                              client_timeout_ms(cli), out, why,
+                                              sizeof why)) {
+        return true;
+    }
+    *status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
+                       client_addresses(cli), why);
+    return false;
+}
+
+bool node_ask(const struct cli *cli, struct nodes *out, int *status)
+{
+    return ask(cli, false, out, status);
+}
+
+bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status)
+{
+    return ask(cli, true, out, status);
+}
+
+bool node_sees_all(const struct cli *cli, int *status)
+{
+    if (!client_meet(cli, status)) {
+        return false;
+    }
+    if (client_sees_some_topics(cli, RIGHTS_MS)) {
+        *status = cli_fail(
+            cli, EXIT_REFUSED,
+            "This user may not see all topics, and so not what brokers have. "
+            "It takes: flotilla acl allow USER describe 'topic:*'");
+        return false;
+    }
+    return true;
+}
+
+void node_tell_hidden(const struct cli *cli)
+{
+    client_tell_hidden(cli, RIGHTS_MS);
+}
+
+int32_t node_given_id(const struct cli *cli)
+{
+    const char *text = cli_argument(cli, 0);
+    char *end;
+    errno = 0;
+    long id = strtol(text, &end, 10);
+    if (end == text || *end != '\0' || errno != 0 || id < 0 || id > INT32_MAX) {
+        cli_usage(cli, "%s: a broker is named by its id, a number.", text);
+    }
+    return (int32_t)id;
+}
+
+int node_unknown(const struct cli *cli, int32_t id)
+{
+    return cli_fail(cli, EXIT_NOT_FOUND,
+                    "There is no broker %d; `flotilla node list` shows those "
+                    "there are.",
+                    (int)id);
+}
+
+bool node_ask_about(const struct cli *cli, int32_t id, struct nodes *out,
+                    int *status)
+{
+    if (!node_ask_moves(cli, out, status)) {
+        return false;
+    }
+    if (nodes_find(out, id) == NULL) {
+        nodes_free(out);
+        *status = node_unknown(cli, id);
+        return false;
+    }
+    return true;
+}
+
+/* ---- node list ----------------------------------------------------------- */
+static const char *state_of(const struct nodes *nodes, const struct node *n)
+{
+    int left = n->settings.drain == DRAIN_LEADERS
+                   ? node_leads_in_vain(nodes, n->id)
+                   : n->replicas;
+    return !n->up                            ? "down"
+           : n->settings.drain == DRAIN_NONE ? "up"
+           : left > 0                        ? "draining"
+                                             : "drained";
+}
+
+static json_t *node_row(const struct nodes *nodes, const struct node *n)
+{
+    enum drain drain = n->settings.drain;
+    return json_pack(
+        "{s:i, s:o, s:i, s:o, s:s, s:s?, s:b, s:b, s:i, s:i, s:o, s:o}", "node",
+        (int)n->id, "host", output_text(n->host), "port", n->port, "rack",
+        n->rack[0] == '\0' ? json_null() : output_text(n->rack), "state",
+        state_of(nodes, n), "drain",
+        drain == DRAIN_NONE ? NULL : drain_name(drain), "cordoned",
+        n->settings.cordoned, "controller",
+        nodes->cluster.controller_id == n->id, "leads", n->leaders, "replicas",
+        n->replicas, "bytes",
+        n->bytes < 0 ? json_null() : json_integer(n->bytes), "voter",
+        n->votes < 0 ? json_null() : json_boolean(n->votes));
+}
+
+static void print_nodes(const struct cli *cli, json_t *rows)
+{
+    static const struct output_column columns[] = {
+        {"ID", "node", true, false},
+        {"HOST", "host", false, false},
+        {"PORT", "port", true, false},
+        {"RACK", "rack", false, false},
+        {"STATE", "state", false, false},
+        {"LEADERS", "leads", true, false},
+        {"REPLICAS", "replicas", true, false},
+        {"BYTES", "bytes", true, false},
+        {"DRAIN", "drain", false, true},
+        {"CORDONED", "cordoned", false, true},
+        {"CONTROLLER", "controller", false, true},
+        {"VOTER", "voter", false, false},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else {
+        output_table(cli, rows, columns);
+    }
+}
+
+int node_list_run(struct cli *cli)
+{
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    cli_output(cli);
+    if (!node_ask(cli, &nodes, &status)) {
+        return status;
+    }
+    json_t *rows = json_array();
+    node_tell_hidden(cli);
+    nodes_ask_controller(cli, &nodes);
+    for (int i = 0; i < nodes.n; i++) {
+        struct node *n = &nodes.list[i];
+        n->bytes = n->up ? nodes_ask_bytes(cli, n, client_timeout_ms(cli)) : -1;
+        json_array_append_new(rows, node_row(&nodes, n));
+    }
+    print_nodes(cli, rows);
+    json_decref(rows);
+    nodes_free(&nodes);
+    return status;
+}
+
+/* ---- what is wanted of it ------------------------------------------------ */
+/* A drain keeps new replicas away by itself: CORDON_KEY is the operator's.
+ * `for_ms` 0: for good. */
+static int want(const struct cli *cli, int32_t id, enum drain drain,
+                int64_t for_ms)
+{
+    char until[24];
+    const struct broker_setting settings[] = {
+        {DRAIN_KEY, drain == DRAIN_NONE ? NULL : drain_name(drain)},
+        {DRAIN_UNTIL_KEY, until}};
+    snprintf(until, sizeof until, "%lld",
+             ((long long)time(NULL) + 1) * 1000 + (long long)for_ms);
+    return broker_set(cli, id, settings, for_ms > 0 ? 2 : 1);
+}
+
+/* How it stands now; without its row where it is gone. */
+static void print_node(const struct cli *cli, int32_t id)
+{
+    struct nodes nodes;
+    char why[512];
+    json_t *rows = json_array();
+    if (nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &nodes, why,
+                  sizeof why)) {
+        struct node *n = nodes_find(&nodes, id);
+        if (n != NULL) {
+            nodes_ask_controller(cli, &nodes);
+            n->bytes = n->up ? nodes_ask_bytes(cli, n, NODE_CALL_MS) : -1;
+            json_array_append_new(rows, node_row(&nodes, n));
+        }
+        nodes_free(&nodes);
+    }
+    if (json_array_size(rows) > 0 || cli_output(cli) == OUTPUT_JSON) {
+        print_nodes(cli, rows);
+    }
+    json_decref(rows);
+}
+
+/* ---- node drain ---------------------------------------------------------- */
+/* What cannot go anywhere is told before anything begins. */
+static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
+{
+    const json_t *first;
+    int n = node_plan_stuck(rows, &first);
+    if (n == 0) {
+        return EXIT_DONE;
+    }
+    char remedy[1024];
+    node_plan_remedy(first, remedy, sizeof remedy);
+    return cli_fail(
+        cli, EXIT_REFUSED,
+        "%d of %d replicas on broker %d cannot go anywhere, first that of "
+        "%s/%d: "
+        "%s. %s%s",
+        n, (int)json_array_size(rows), (int)id,
+        json_string_value(json_object_get(first, "topic")),
+        (int)json_integer_value(json_object_get(first, "partition")),
+        json_string_value(json_object_get(first, "why")), remedy,
+        n > 1 && !cli_has(cli, "dry-run") ? " --dry-run shows all of them."
+                                          : "");
+}
+
+/* Who restarts the broker next must know what it goes on leading. */
+static void tell_kept(const struct cli *cli, int32_t id, const json_t *rows)
+{
+    const json_t *first;
+    int n = node_plan_stuck(rows, &first);
+    if (n > 0) {
+        cli_fail(
+            cli, EXIT_DONE,
+            "Broker %d keeps %d of %d leaderships, first that of %s/%d: no "
+            "other replica is in sync on a broker that is up and not "
+            "drained (`flotilla node list`).",
+            (int)id, n, (int)json_array_size(rows),
+            json_string_value(json_object_get(first, "topic")),
+            (int)json_integer_value(json_object_get(first, "partition")));
+    }
+}
+
+/* Says what is wanted, and watches. */
+static int go(const struct cli *cli, const struct nodes *nodes, int32_t id,
+              enum drain drain, int64_t for_ms)
+{
+    int status = want(cli, id, drain, for_ms);
+    if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
+        status = node_watch(cli, nodes, id, drain);
+    }
+    return status;
+}
+
+/* 0: not given. */
+static int64_t given_span_ms(const struct cli *cli)
+{
+    const char *text = cli_value(cli, "for", NULL);
+    int64_t ms = 0;
+    cli_once(cli, "for");
+    if (text != NULL && (!time_text_span(text, &ms) || ms == 0)) {
+        cli_usage(cli, "--for %s: a time has a unit, as 90s, 10m, 2h or 1d.",
+                  text);
+    }
+    return ms;
+}
+
+int node_drain_run(struct cli *cli)
+{
+    int32_t id = node_given_id(cli);
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    int64_t for_ms = given_span_ms(cli);
+    enum drain drain = cli_has(cli, "data") ? DRAIN_REPLICAS : DRAIN_LEADERS;
+    if (drain == DRAIN_REPLICAS && cli_has(cli, "leaders")) {
+        cli_usage(cli, "--leaders keeps its replicas, --data moves them.");
+    }
+    cli_output(cli);
+    if (!node_sees_all(cli, &status) ||
+        !node_ask_about(cli, id, &nodes, &status)) {
+        return status;
+    }
+    json_t *rows = drain == DRAIN_LEADERS ? node_plan_leaders(&nodes, id)
+                                          : node_plan(&nodes, id);
+    if (cli_has(cli, "dry-run")) {
+        node_plan_print(cli, rows);
+    }
+    if (drain != DRAIN_LEADERS) {
+        status = check_plan(cli, id, rows);
+    } else {
+        tell_kept(cli, id, rows);
+        two_replicas_warn_drain(cli, &nodes, id);
+    }
+    if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
+        status = want(cli, id, drain, for_ms);
+    } else if (status == EXIT_DONE) {
+        status = go(cli, &nodes, id, drain, for_ms);
+        print_node(cli, id);
+    }
+    json_decref(rows);
+    nodes_free(&nodes);
+    return status;
+}
+
+int node_undrain_run(struct cli *cli)
+{
+    int32_t id = node_given_id(cli);
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    cli_output(cli);
+    if (!node_ask(cli, &nodes, &status)) {
+        return status;
+    }
+    const struct node *n = nodes_find(&nodes, id);
+    status = want(cli, id, DRAIN_NONE, 0);
+    if (status != EXIT_DONE) {
+        status = status == EXIT_REFUSED && n == NULL ? EXIT_NOT_FOUND : status;
+    } else if (cli_has(cli, "dry-run") && cli_output(cli) == OUTPUT_JSON) {
+        print_node(cli, id);
+    } else if (cli_has(cli, "dry-run")) {
+        printf(n == NULL ? "Broker %d would be allowed to come back.\n"
+               : n->settings.drain == DRAIN_NONE
+                   ? "Broker %d is not drained.\n"
+                   : "Broker %d would be drained no longer; the replicas "
+                     "that went stay where they are.\n",
+               (int)id);
+    } else if (n != NULL) {
+        print_node(cli, id);
+    } else if (cli_output(cli) != OUTPUT_JSON) {
+        printf("Broker %d may come back: start it.\n", (int)id);
+    }
+    nodes_free(&nodes);
+    return status;
+}
+
+/* ---- node remove --------------------------------------------------------- */
+/* `first`: moves that are asked for before the cluster chooses any. */
+static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id,
+                     json_t *first)
+{
+    const struct node *n = nodes_find(nodes, id);
+    if (!cli_confirmed(cli,
+                       "Remove broker %d, which is %s and has %d replicas, "
+                       "from the cluster?",
+                       (int)id, n->up ? "up" : "down", n->replicas)) {
+        return EXIT_REFUSED;
+    }
+    int status = json_array_size(first) > 0 ? partition_move_begin(cli, first)
+                                            : EXIT_DONE;
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    status = go(cli, nodes, id, DRAIN_REMOVE, 0);
+    if (status == EXIT_DONE && !cli_has(cli, "no-wait") &&
+        cli_output(cli) != OUTPUT_JSON) {
+        printf("Broker %d is removed.\n", (int)id);
+    } else {
+        print_node(cli, id);
+    }
+    return status;
+}
+
+static int check_successor(const struct cli *cli, const struct nodes *nodes,
+                           int32_t id)
+{
+    const struct node *n = nodes_find(nodes, id);
+    if (n == NULL) {
+        return node_unknown(cli, id);
+    }
+    return !n->up || n->settings.cordoned
+               ? cli_fail(cli, EXIT_REFUSED,
+                          "Broker %d takes no replicas: it is %s.", (int)id,
+                          n->up ? "drained or cordoned" : "down")
+               : EXIT_DONE;
+}
+
+/* The cluster does not wait for ever for a successor that is down. */
+static int tell_diverted(const struct cli *cli, int32_t with,
+                         const json_t *given)
+{
+    size_t i;
+    const json_t *row;
+    struct nodes now;
+    char why[512];
+    int diverted = 0;
+    if (!nodes_ask(cli, client_addresses(cli), NODE_CALL_MS, &now, why,
+                   sizeof why)) {
+        return EXIT_DONE;
+    }
+    json_array_foreach(given, i, row)
+    {
+        diverted += nodes_is_without(
+            &now, json_string_value(json_object_get(row, "topic")),
+            (int32_t)json_integer_value(json_object_get(row, "partition")),
+            with);
+    }
+    nodes_free(&now);
+    return diverted == 0
+               ? EXIT_DONE
+               : cli_fail(cli, EXIT_PARTLY,
+                          "%d of %d replicas went to others than broker %d, "
+                          "which was down or drained meanwhile. `flotilla "
+                          "cluster balance` makes that even.",
+                          diverted, (int)json_array_size(given), (int)with);
+}
+
+/* `with`: who gets its replicas; -1: the cluster chooses. */
+static int take_out(struct cli *cli, int32_t id, int32_t with)
+{
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    cli_output(cli);
+    if (!node_sees_all(cli, &status) ||
+        !node_ask_about(cli, id, &nodes, &status)) {
+        return status;
+    }
+    if (with >= 0 &&
+        (status = check_successor(cli, &nodes, with)) != EXIT_DONE) {
+        nodes_free(&nodes);
+        return status;
+    }
+    json_t *rows = node_plan(&nodes, id);
+    json_t *first = with < 0 ? NULL : node_plan_give(rows, id, with);
+    if (cli_has(cli, "dry-run")) {
+        node_plan_print(cli, rows);
+    }
+    status =
+        nodes.n == 1
+            ? cli_fail(cli, EXIT_REFUSED,
+                       "Broker %d is all there is of the cluster.", (int)id)
+            : check_plan(cli, id, rows);
+    if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
+        status = json_array_size(first) > 0 ? rights_to_alter(cli, EXIT_REFUSED)
+                                            : EXIT_DONE;
+        status = status == EXIT_DONE ? want(cli, id, DRAIN_REMOVE, 0) : status;
+    } else if (status == EXIT_DONE) {
+        status = remove_it(cli, &nodes, id, first);
+        if (status == EXIT_DONE && with >= 0 && !cli_has(cli, "no-wait")) {
+            status = tell_diverted(cli, with, first);
+        }
+    }
+    json_decref(first);
+    json_decref(rows);
+    nodes_free(&nodes);
+    return status;
+}
+
+int node_remove_run(struct cli *cli)
+{
+    return take_out(cli, node_given_id(cli), -1);
+}
+
+int node_succeed_run(struct cli *cli)
+{
+    int32_t id = node_given_id(cli);
+    int32_t with = (int32_t)cli_number(cli, "with", -1, 0, INT32_MAX);
+    cli_once(cli, "with");
+    if (with < 0 || with == id) {
+        cli_usage(cli,
+                  "--with names another broker. For a new disk in the same "
+                  "one: `flotilla node replace-disk`.");
+    }
+    return take_out(cli, id, with);
+}

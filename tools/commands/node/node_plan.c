@@ -1,0 +1,446 @@
+#include "tools/commands/node/node_plan.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "metadata/placement/placement.h"
+#include "tools/cli/output.h"
+#include "tools/commands/partition/partition_command.h"
+#include "tools/commands/partition/move_state.h"
+
+#define NO_PLACE "every other broker that takes replicas has one already"
+
+struct planning {
+    const struct nodes *nodes;
+    int32_t id;
+    struct placement_broker *brokers;
+    json_t *rows;
+    bool named; /* the rows are given, and only they are planned */
+    int factor; /* 0: as many replicas as now */
+};
+
+static struct image_partition held_of(
+    const struct metadata_response_partition *p)
+{
+    struct image_partition out = {.leader = p->leader_id};
+    for (int k = 0; k < p->n_replica_nodes && k < GROUP_REPLICAS_MAX; k++) {
+        out.replicas[out.n_replicas++].node = p->replica_nodes[k];
+    }
+    return out;
+}
+
+static struct image_partition listed(const json_t *list, int32_t leader)
+{
+    struct image_partition out = {.leader = leader};
+    for (size_t k = 0; k < json_array_size(list) && k < GROUP_REPLICAS_MAX;
+         k++) {
+        out.replicas[out.n_replicas++].node =
+            (int32_t)json_integer_value(json_array_get(list, k));
+    }
+    return out;
+}
+
+static const json_t *move_of(const struct nodes *nodes,
+                             const struct metadata_response_topic *topic,
+                             int32_t i)
+{
+    return nodes_move_of(nodes, topic->name,
+                         topic->partitions[i].partition_index);
+}
+
+/* What it has when the move that is under way has ended. */
+static struct image_partition wanted_of(
+    const struct nodes *nodes, const struct metadata_response_topic *topic,
+    int32_t i)
+{
+    const json_t *move = move_of(nodes, topic, i);
+    return move == NULL ? held_of(&topic->partitions[i])
+                        : listed(json_object_get(move, "to"),
+                                 topic->partitions[i].leader_id);
+}
+
+static struct placement_broker *brokers_of(const struct nodes *nodes,
+                                           int32_t id)
+{
+    struct placement_broker *brokers =
+        mem_zalloc(((size_t)nodes->n + 1) * sizeof *brokers);
+    for (int i = 0; i < nodes->n; i++) {
+        const struct node *n = &nodes->list[i];
+        bool leaves = n->id == id || n->settings.drain >= DRAIN_REPLICAS;
+        brokers[i] = (struct placement_broker){
+            .node = n->id,
+            .rack = n->rack[0] == '\0' ? NULL : n->rack,
+            .usable = n->up,
+            .cordoned = leaves || n->settings.cordoned,
+            .leaves = leaves};
+    }
+    return brokers;
+}
+
+static bool has_replica(const struct image_partition *p, int32_t id)
+{
+    for (int k = 0; k < p->n_replicas; k++) {
+        if (p->replicas[k].node == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static const char *why_stuck(const struct planning *plan,
+                             const struct image_partition *p)
+{
+    int up = 0;
+    for (int k = 0; k < p->n_replicas; k++) {
+        const struct node *n = nodes_find(plan->nodes, p->replicas[k].node);
+        up += n != NULL && n->up;
+    }
+    return up > p->n_replicas / 2 ? NULL
+           : p->n_replicas == 1   ? "its only copy is on a broker that is down"
+           : up * 2 == p->n_replicas
+               ? "half of its replicas are down, and it needs more than half"
+               : "most of its replicas are down";
+}
+
+static json_t *nodes_json(const struct image_partition *p)
+{
+    json_t *out = json_array();
+    for (int k = 0; k < p->n_replicas; k++) {
+        json_array_append_new(out, json_integer(p->replicas[k].node));
+    }
+    return out;
+}
+
+/* Changes `p` to what it is to be; else says why not. */
+static const char *place(struct planning *plan,
+                         const struct image_partition *held,
+                         struct image_partition *p)
+{
+    const char *why = why_stuck(plan, held);
+    if (why != NULL) {
+        return why;
+    }
+    if (plan->factor > 0 &&
+        !placement_resize(plan->brokers, plan->nodes->n, p, plan->factor)) {
+        return "too few brokers are up and take replicas";
+    }
+    (void)placement_replace(plan->brokers, plan->nodes->n, p, 0);
+    return has_replica(p, plan->id) ? NO_PLACE : NULL;
+}
+
+static void plan_partition(struct planning *plan, const char *topic,
+                           int32_t index, const struct image_partition *wanted,
+                           const json_t *move)
+{
+    struct image_partition to = *wanted;
+    struct image_partition held =
+        move == NULL ? to : listed(json_object_get(move, "from"), to.leader);
+    if (!plan->named && !has_replica(&held, plan->id) &&
+        !has_replica(&to, plan->id)) {
+        return;
+    }
+    json_t *new = json_pack("{s:o, s:i, s:o}", "topic", output_text(topic),
+                            "partition", (int)index, "from", nodes_json(&held));
+    json_t *row = plan->named ? partition_find(plan->rows, new) : new;
+    if (row != NULL) {
+        const char *why = place(plan, &held, &to);
+        json_object_set_new(row, "to",
+                            why != NULL ? json_null() : nodes_json(&to));
+        json_object_set_new(row, "why",
+                            why != NULL ? json_string(why) : json_null());
+    }
+    if (move != NULL) {
+        json_object_set(new, "state", json_object_get(move, "state"));
+    }
+    if (!plan->named) {
+        json_array_append(plan->rows, new);
+    }
+    json_decref(new);
+}
+
+static void topic_text(const struct metadata_response_topic *topic,
+                       char out[TOPIC_NAME_MAX + 1])
+{
+    size_t size = topic->name.n < 0 ? 0 : (size_t)topic->name.n;
+    size = size <= TOPIC_NAME_MAX ? size : TOPIC_NAME_MAX;
+    memcpy(out, topic->name.p, size);
+    out[size] = '\0';
+}
+
+static void plan_topic(struct planning *plan,
+                       const struct metadata_response_topic *topic)
+{
+    char name[TOPIC_NAME_MAX + 1];
+    size_t n = (size_t)topic->n_partitions;
+    struct image_partition *held = mem_zalloc((n + 1) * sizeof *held);
+    topic_text(topic, name);
+    for (size_t i = 0; i < n; i++) {
+        held[i] = wanted_of(plan->nodes, topic, (int32_t)i);
+    }
+    placement_topic(plan->brokers, plan->nodes->n, held, topic->n_partitions);
+    for (size_t i = 0; i < n; i++) {
+        plan_partition(plan, name, topic->partitions[i].partition_index,
+                       &held[i], move_of(plan->nodes, topic, (int32_t)i));
+    }
+    mem_free(held);
+}
+
+static void plan_all(struct planning *plan)
+{
+    const struct metadata_response *m = &plan->nodes->metadata;
+    plan->brokers = brokers_of(plan->nodes, plan->id);
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            struct image_partition held =
+                wanted_of(plan->nodes, &m->topics[t], i);
+            placement_count(plan->brokers, plan->nodes->n, &held);
+        }
+    }
+    for (int t = 0; t < m->n_topics; t++) {
+        plan_topic(plan, &m->topics[t]);
+    }
+    mem_free(plan->brokers);
+}
+
+json_t *node_plan(const struct nodes *nodes, int32_t id)
+{
+    struct planning plan = {.nodes = nodes, .id = id, .rows = json_array()};
+    plan_all(&plan);
+    return plan.rows;
+}
+
+json_t *node_plan_give(json_t *rows, int32_t id, int32_t with)
+{
+    json_t *given = json_array(), *row;
+    size_t i;
+    json_array_foreach(rows, i, row)
+    {
+        const json_t *from = json_object_get(row, "from");
+        if (json_object_get(row, "state") != NULL ||
+            move_state_has(from, with) ||
+            json_is_null(json_object_get(row, "to"))) {
+            continue;
+        }
+        struct image_partition to = listed(from, -1);
+        for (int k = 0; k < to.n_replicas; k++) {
+            to.replicas[k].node =
+                to.replicas[k].node == id ? with : to.replicas[k].node;
+        }
+        json_object_set_new(row, "to", nodes_json(&to));
+        json_array_append(given, row);
+    }
+    return given;
+}
+
+void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
+                     int factor)
+{
+    struct planning plan = {.nodes = nodes,
+                            .id = off,
+                            .rows = rows,
+                            .named = true,
+                            .factor = factor};
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        json_object_set_new(row, "to", json_null());
+        json_object_set_new(row, "why",
+                            json_string("it is named twice, or was deleted"));
+    }
+    plan_all(&plan);
+}
+
+/* ---- evenness ------------------------------------------------------------ */
+struct spread_topic {
+    char name[TOPIC_NAME_MAX + 1];
+    const struct metadata_response_topic *told;
+    struct image_partition *now, *better;
+};
+
+static void spread_begin(struct spread_topic *t, const struct nodes *nodes,
+                         const struct metadata_response_topic *told)
+{
+    size_t n = (size_t)told->n_partitions;
+    t->told = told;
+    topic_text(told, t->name);
+    t->now = mem_zalloc((n + 1) * sizeof *t->now);
+    t->better = mem_zalloc((n + 1) * sizeof *t->better);
+    for (size_t i = 0; i < n; i++) {
+        t->now[i] = t->better[i] = wanted_of(nodes, told, (int32_t)i);
+    }
+}
+
+/* Once over all partitions; whether anything got better. */
+static bool spread_pass(struct placement_broker *brokers,
+                        const struct nodes *nodes, struct spread_topic *topics,
+                        int n)
+{
+    bool any = false;
+    for (int t = 0; t < n; t++) {
+        placement_topic(brokers, nodes->n, topics[t].better,
+                        topics[t].told->n_partitions);
+        for (int32_t i = 0; i < topics[t].told->n_partitions; i++) {
+            while (move_of(nodes, topics[t].told, i) == NULL &&
+                   placement_improve(brokers, nodes->n, &topics[t].better[i])) {
+                any = true;
+            }
+        }
+    }
+    return any;
+}
+
+static void spread_end(struct spread_topic *t, json_t *rows)
+{
+    for (int32_t i = 0; i < t->told->n_partitions; i++) {
+        if (memcmp(t->now[i].replicas, t->better[i].replicas,
+                   sizeof t->now[i].replicas) != 0) {
+            json_array_append_new(
+                rows, json_pack("{s:o, s:i, s:o, s:o, s:n}", "topic",
+                                output_text(t->name), "partition",
+                                (int)t->told->partitions[i].partition_index,
+                                "from", nodes_json(&t->now[i]), "to",
+                                nodes_json(&t->better[i]), "why"));
+        }
+    }
+    mem_free(t->now);
+    mem_free(t->better);
+}
+
+json_t *node_plan_balance(const struct nodes *nodes)
+{
+    const struct metadata_response *m = &nodes->metadata;
+    struct placement_broker *brokers = brokers_of(nodes, -1);
+    struct spread_topic *topics =
+        mem_zalloc(((size_t)m->n_topics + 1) * sizeof *topics);
+    json_t *rows = json_array();
+    for (int t = 0; t < m->n_topics; t++) {
+        spread_begin(&topics[t], nodes, &m->topics[t]);
+        for (int32_t i = 0; i < m->topics[t].n_partitions; i++) {
+            placement_count(brokers, nodes->n, &topics[t].now[i]);
+        }
+    }
+    while (spread_pass(brokers, nodes, topics, m->n_topics)) {
+    }
+    for (int t = 0; t < m->n_topics; t++) {
+        spread_end(&topics[t], rows);
+    }
+    mem_free(topics);
+    mem_free(brokers);
+    return rows;
+}
+
+/* ---- leaderships --------------------------------------------------------- */
+/* The first replica that is in sync, on a broker that may lead; -1: none. */
+int32_t node_plan_successor(const struct nodes *nodes,
+                            const struct metadata_response_partition *p,
+                            int32_t id)
+{
+    for (int k = 0; k < p->n_replica_nodes; k++) {
+        const struct node *n = nodes_find(nodes, p->replica_nodes[k]);
+        bool in_sync = false;
+        for (int i = 0; i < p->n_isr_nodes; i++) {
+            in_sync = in_sync || p->isr_nodes[i] == p->replica_nodes[k];
+        }
+        if (in_sync && n != NULL && n->up && n->id != id &&
+            n->settings.drain == DRAIN_NONE) {
+            return n->id;
+        }
+    }
+    return -1;
+}
+
+json_t *node_plan_leaders(const struct nodes *nodes, int32_t id)
+{
+    const struct metadata_response *m = &nodes->metadata;
+    json_t *rows = json_array();
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
+                &m->topics[t].partitions[i];
+            if (p->leader_id != id) {
+                continue;
+            }
+            int32_t to = node_plan_successor(nodes, p, id);
+            json_array_append_new(
+                rows,
+                json_pack("{s:o, s:i, s:i, s:o, s:s?}", "topic",
+                          output_bytes(m->topics[t].name.p,
+                                       (size_t)m->topics[t].name.n),
+                          "partition", (int)p->partition_index, "from", (int)id,
+                          "to", to < 0 ? json_null() : json_integer(to), "why",
+                          to < 0 ? "no other replica can lead now" : NULL));
+        }
+    }
+    return rows;
+}
+
+int node_plan_stuck(const json_t *rows, const json_t **first)
+{
+    size_t i;
+    int n = 0;
+    json_t *row;
+    *first = NULL;
+    json_array_foreach(rows, i, row)
+    {
+        if (json_is_null(json_object_get(row, "to"))) {
+            *first = n == 0 ? row : *first;
+            n++;
+        }
+    }
+    return n;
+}
+
+void node_plan_remedy(const json_t *row, char *out, size_t size)
+{
+    const char *topic = json_string_value(json_object_get(row, "topic"));
+    const char *why = json_string_value(json_object_get(row, "why"));
+    size_t n = json_array_size(json_object_get(row, "from"));
+    if (strcmp(why, NO_PLACE) == 0 && n == 1) {
+        snprintf(out, size, "Start or undrain another broker.");
+    } else if (strcmp(why, NO_PLACE) == 0) {
+        snprintf(out, size,
+                 "Start or undrain another broker, or do with fewer replicas: "
+                 "`flotilla partition move %s --factor %zu`.",
+                 topic, n - 1);
+    } else if (n == 1) {
+        snprintf(out, size,
+                 "Start that broker again. If its disk is lost for good, save "
+                 "what the other partitions have (`flotilla consume "
+                 "--partition`), then `flotilla topic delete %s`.",
+                 topic);
+    } else {
+        snprintf(
+            out, size,
+            "Start those brokers again. One whose disk is lost for good starts "
+            "with an empty directory; then `flotilla node replace-disk ID "
+            "--lose-data` and `flotilla partition force-recover %s`.",
+            topic);
+    }
+}
+
+void node_plan_print(const struct cli *cli, json_t *rows)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"FROM", "from", false, false},
+        {"TO", "to", false, false},
+        {"WHY NOT", "why", false, false},
+        {0}};
+    bool copies =
+        cli_has(cli, "dry-run") &&
+        json_is_array(json_object_get(json_array_get(rows, 0), "from"));
+    if (copies) {
+        move_state_add(cli, rows);
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (json_array_size(rows) == 0) {
+        printf("There is nothing to move.\n");
+    } else {
+        output_table(cli, rows, columns);
+        if (copies) {
+            move_state_print_sum(cli, rows);
+        }
+    }
+}

@@ -1,0 +1,310 @@
+/* A broker whose disk is lost may come back with an empty one: that is said in
+ * its dynamic configuration (REPLACE_KEY), which the cluster takes back when
+ * the broker has come; then it gets new replicas. */
+#include "tools/commands/node/node_replace.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "metadata/placement/replace_disk.h"
+#include "tools/commands/config/broker_config_set.h"
+#include "tools/client/client.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/commands/partition/move_state.h"
+#include "tools/commands/partition/move_watch.h"
+#include "tools/query/nodes.h"
+#include "tools/cli/output.h"
+#include "tools/commands/partition/partition_target.h"
+#include "tools/commands/plan/plans.h"
+#include "tools/client/probe.h"
+#include "tools/cli/status_line.h"
+
+#define LOOK_MS 500
+#define PROBE_MS 2000
+#define CALL_MS 10000
+
+const struct cli_option node_replace_options[] = {
+    CLI_CLIENT_OPTIONS,
+    CLI_CONFIRM_OPTIONS,
+    {"lose-data", 0, NULL,
+     "proceed even if the disk held the only copy of some data"},
+    CLI_OUTPUT_OPTION,
+    {"no-wait", 0, NULL, "do not wait for completion"},
+    {"wait", 0, "SECONDS",
+     "stop waiting after this time; the operation continues"},
+    {0}};
+const char node_replace_more[] =
+    "Use this when a broker has permanently lost its disk. Started with the\n"
+    "same node.id and an empty directory, the broker waits for this command,\n"
+    "and then copies its replicas from the others. Its old directory is\n"
+    "rejected from then on. If the disk is merely unmounted, mount it\n"
+    "instead.\n"
+    "Example:\n"
+    "  flotilla node replace-disk 2 --yes --wait 600\n";
+
+/* ---- what would be lost -------------------------------------------------- */
+static bool needs(const struct nodes *nodes,
+                  const struct metadata_response_partition *p, int32_t id)
+{
+    int up = 0;
+    for (int k = 0; k < p->n_replica_nodes; k++) {
+        const struct node *n = nodes_find(nodes, p->replica_nodes[k]);
+        up += n != NULL && n->up && n->id != id;
+    }
+    return nodes_among(p->replica_nodes, p->n_replica_nodes, id) &&
+           (up <= p->n_replica_nodes / 2 || p->leader_id < 0 ||
+            p->n_isr_nodes <= p->n_replica_nodes / 2);
+}
+
+/* What was on a broker that is not registered any more. */
+static int n_replicas(const struct nodes *nodes, int32_t id)
+{
+    const struct metadata_response *m = &nodes->metadata;
+    int n = 0;
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
+                &m->topics[t].partitions[i];
+            n += nodes_among(p->replica_nodes, p->n_replica_nodes, id);
+        }
+    }
+    return n;
+}
+
+/* Partitions that have no majority without this broker. */
+static json_t *needing(const struct nodes *nodes, int32_t id)
+{
+    const struct metadata_response *m = &nodes->metadata;
+    json_t *rows = json_array();
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
+                &m->topics[t].partitions[i];
+            if (needs(nodes, p, id)) {
+                json_array_append_new(
+                    rows, json_pack("{s:o, s:i, s:s}", "topic",
+                                    output_bytes(m->topics[t].name.p,
+                                                 (size_t)m->topics[t].name.n),
+                                    "partition", (int)p->partition_index, "why",
+                                    p->n_replica_nodes == 1
+                                        ? "its only copy was there"
+                                        : "most of its replicas are down"));
+            }
+        }
+    }
+    return rows;
+}
+
+static void print_needing(const struct cli *cli, json_t *rows)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"WHY LOST", "why", false, false},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (json_array_size(rows) == 0) {
+        printf("Nothing would be lost: others have all that was there.\n");
+    } else {
+        output_table(cli, rows, columns);
+    }
+}
+
+/* ---- until it is done ---------------------------------------------------- */
+/* Replicas of the broker that are not in sync, of partitions that can be. */
+static json_t *missing(const struct nodes *nodes, int32_t id)
+{
+    json_t *all = plans_behind(nodes, id), *rows = json_array(), *row;
+    size_t i;
+    json_array_foreach(all, i, row)
+    {
+        const struct metadata_response_partition *p =
+            partition_of_row(nodes, row);
+        if (p == NULL || !needs(nodes, p, id)) {
+            json_array_append(rows, row);
+        }
+    }
+    json_decref(all);
+    return rows;
+}
+
+static void show(struct watch_line *line, const struct move_watch *moves,
+                 const struct node *n, const json_t *rows)
+{
+    char text[sizeof line->shown];
+    int left = (int)json_array_size(rows);
+    if (n->up) {
+        snprintf(text, sizeof text, "broker %d: %d of %d replicas left",
+                 (int)n->id, left, n->replicas);
+        move_watch_tell(moves, rows, text, sizeof text);
+    } else {
+        snprintf(text, sizeof text,
+                 "broker %d is not back yet: it is let in once it runs with an "
+                 "empty directory",
+                 (int)n->id);
+    }
+    watch_line_show(
+        line, text,
+        move_watch_json(
+            moves, json_pack("{s:i, s:b, s:i, s:i}", "node", (int)n->id, "up",
+                             n->up, "left", left, "total", n->replicas)));
+}
+
+/* False: not yet. */
+static bool is_done(const struct cli *cli, struct watch_line *line,
+                    struct move_watch *moves, int32_t id)
+{
+    char why[256];
+    struct nodes nodes;
+    if (!nodes_ask_moves(cli, client_addresses(cli), CALL_MS, &nodes, why,
+                         sizeof why)) {
+        return false;
+    }
+    const struct node *n = nodes_find(&nodes, id);
+    json_t *rows = missing(&nodes, id);
+    bool done = n != NULL && n->up && json_array_size(rows) == 0;
+    if (n != NULL && !done && n->up) {
+        move_watch_look(moves, cli, &nodes, rows);
+    }
+    if (n != NULL && !done) {
+        show(line, moves, n, rows);
+    }
+    json_decref(rows);
+    nodes_free(&nodes);
+    return done;
+}
+
+static int watch(const struct cli *cli, int32_t id)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
+                                       : INT64_MAX;
+    struct watch_line line;
+    struct move_watch moves = {0};
+    watch_line_begin(&line, cli);
+    bool done = is_done(cli, &line, &moves, id);
+    while (!done && cli_now_ms() < end) {
+        nanosleep(&pause, NULL);
+        done = is_done(cli, &line, &moves, id);
+    }
+    watch_line_end(&line, done);
+    move_watch_free(&moves);
+    return done ? EXIT_DONE
+                : cli_fail(cli, EXIT_TIMED_OUT,
+                           "It is not done yet, but goes on once broker %d "
+                           "runs with an empty directory: `flotilla plan "
+                           "list` shows how far it is%s.",
+                           (int)id, move_state_pause(cli));
+}
+
+/* ---- the verb ------------------------------------------------------------ */
+/* A broker that has just ended counts as up for some seconds, and so do all
+ * after `cluster force-recover`: that is waited for, within --wait. */
+static bool ask_when_known(const struct cli *cli, int32_t id, struct nodes *out,
+                           int *status)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    while (node_ask(cli, out, status)) {
+        const struct node *n = nodes_find(out, id);
+        if (n == NULL || !n->up || !n->settings.silent ||
+            client_timeout_ms(cli) < 2 * NODE_CALL_MS ||
+            !nodes_have_controller(cli)) {
+            return true;
+        }
+        nodes_free(out);
+        nanosleep(&pause, NULL);
+    }
+    return false;
+}
+
+static int check(const struct cli *cli, const struct node *n,
+                 const json_t *rows)
+{
+    const json_t *first = json_array_get(rows, 0);
+    char why[256];
+    struct probe unused;
+    if (n->up &&
+        !probe_broker(cli, n->address, PROBE_MS, &unused, why, sizeof why)) {
+        return cli_fail(cli, EXIT_REFUSED,
+                        "Broker %d does not answer (%s), but is not yet taken "
+                        "for down. That takes some seconds, and a controller: "
+                        "ask again when `flotilla cluster status` shows it so.",
+                        (int)n->id, why);
+    }
+    if (n->up) {
+        return cli_fail(cli, EXIT_REFUSED,
+                        "Broker %d runs, so its disk is not lost. `flotilla "
+                        "plan list` shows what it has yet to copy.",
+                        (int)n->id);
+    }
+    if (first != NULL && !cli_has(cli, "lose-data")) {
+        return cli_fail(
+            cli, EXIT_REFUSED,
+            "%zu partitions would stay without a leader, first %s/%d: %s. "
+            "Bring "
+            "the disk or the others back, or say --lose-data.",
+            json_array_size(rows),
+            json_string_value(json_object_get(first, "topic")),
+            (int)json_integer_value(json_object_get(first, "partition")),
+            json_string_value(json_object_get(first, "why")));
+    }
+    return EXIT_DONE;
+}
+
+static int replace(struct cli *cli, const struct node *n, size_t n_lost)
+{
+    const struct broker_setting once = {REPLACE_KEY, "once"};
+    if (!cli_confirmed(cli,
+                       "Give up what broker %d had on its disk: %d replicas, "
+                       "%zu of them of partitions that then have no leader any "
+                       "more?",
+                       (int)n->id, n->replicas, n_lost)) {
+        return EXIT_REFUSED;
+    }
+    int status = broker_set(cli, n->id, &once, 1);
+    return status == EXIT_DONE && !cli_has(cli, "no-wait") &&
+                   !cli_has(cli, "dry-run")
+               ? watch(cli, n->id)
+               : status;
+}
+
+int node_replace_run(struct cli *cli)
+{
+    int32_t id = node_given_id(cli);
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    cli_output(cli);
+    if (!node_sees_all(cli, &status) ||
+        !ask_when_known(cli, id, &nodes, &status)) {
+        return status;
+    }
+    const struct node gone = {.id = id, .replicas = n_replicas(&nodes, id)};
+    const struct node *n = nodes_find(&nodes, id);
+    if (n == NULL && gone.replicas == 0) {
+        nodes_free(&nodes);
+        return node_unknown(cli, id);
+    }
+    n = n != NULL ? n : &gone;
+    json_t *rows = needing(&nodes, id);
+    if (cli_has(cli, "dry-run")) {
+        print_needing(cli, rows);
+    }
+    status = check(cli, n, rows);
+    if (status == EXIT_DONE) {
+        status = replace(cli, n, json_array_size(rows));
+        if (status == EXIT_DONE && !cli_has(cli, "dry-run") &&
+            cli_output(cli) != OUTPUT_JSON) {
+            printf(cli_has(cli, "no-wait")
+                       ? "Broker %d may come back with an empty directory.\n"
+                   : json_array_size(rows) > 0
+                       ? "Broker %d is back. What has no leader can go on from "
+                         "what is left: `flotilla partition force-recover`.\n"
+                       : "Broker %d has all its replicas again.\n",
+                   (int)id);
+        }
+    }
+    json_decref(rows);
+    nodes_free(&nodes);
+    return status;
+}

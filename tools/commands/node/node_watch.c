@@ -1,0 +1,214 @@
+#include "tools/commands/node/node_watch.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "tools/client/client.h"
+#include "tools/commands/partition/move_watch.h"
+#include "tools/commands/node/node_plan.h"
+#include "tools/cli/status_line.h"
+
+#define LOOK_MS 500
+#define CALL_MS                                                   \
+    10000 /* a cluster that nobody of answers for so long is gone \
+           */
+#define ADDRESSES_MAX 16384
+#define WAITS_MAX 20 /* told of as JSON */
+
+struct watch {
+    const struct cli *cli;
+    int32_t id;
+    enum drain until;
+    char addresses[ADDRESSES_MAX]; /* of all, for some may go */
+    struct watch_line line;
+    struct move_watch moves;
+    int total;
+    int64_t begun_ms, end_ms;
+    /* now */
+    int left;
+    int64_t bytes;
+    const struct node *node; /* NULL: gone */
+};
+
+/* ---- looking ------------------------------------------------------------- */
+int node_leads_in_vain(const struct nodes *nodes, int32_t id)
+{
+    const struct metadata_response *m = &nodes->metadata;
+    int n = 0;
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
+                &m->topics[t].partitions[i];
+            n += p->leader_id == id && node_plan_successor(nodes, p, id) >= 0;
+        }
+    }
+    return n;
+}
+
+static int n_moving(const json_t *rows)
+{
+    int n = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        n += json_object_get(json_array_get(rows, i), "state") != NULL;
+    }
+    return n;
+}
+
+/* Of these rows the first that stand still, each with "why". */
+static json_t *waits_of(const json_t *rows)
+{
+    json_t *out = json_array(), *row;
+    size_t i;
+    json_array_foreach(rows, i, row)
+    {
+        const char *why = move_watch_why(row);
+        if (why != NULL && json_array_size(out) < WAITS_MAX) {
+            json_object_set_new(row, "why", json_string(why));
+            json_array_append(out, row);
+        }
+    }
+    return out;
+}
+
+/* ---- telling ------------------------------------------------------------- */
+static void describe(const struct watch *w, const json_t *rows, char *text,
+                     size_t size)
+{
+    char bytes[32] = "";
+    if (w->until == DRAIN_REMOVE && w->left == 0) {
+        snprintf(text, size,
+                 w->node->up
+                     ? "broker %d has nothing any more: stop it, then it is "
+                       "forgotten"
+                     : "broker %d has nothing any more, and is forgotten soon",
+                 (int)w->id);
+        return;
+    }
+    if (w->bytes >= 0 && w->until != DRAIN_LEADERS) {
+        snprintf(bytes, sizeof bytes, ", ");
+        watch_line_size(w->bytes, bytes + 2, sizeof bytes - 2);
+    }
+    int used =
+        snprintf(text, size, "broker %d: %d of %d %s left%s", (int)w->id,
+                 w->left, w->total,
+                 w->until == DRAIN_LEADERS ? "leaderships" : "replicas", bytes);
+    if (w->until == DRAIN_LEADERS) {
+        watch_line_left(w->total - w->left, w->total, w->begun_ms, text + used,
+                        size - (size_t)used);
+    } else {
+        snprintf(text + used, size - (size_t)used, ", %d move now",
+                 n_moving(rows));
+        move_watch_tell(&w->moves, rows, text, size);
+    }
+}
+
+static void show(struct watch *w, const json_t *rows)
+{
+    char text[sizeof w->line.shown];
+    describe(w, rows, text, sizeof text);
+    watch_line_show(
+        &w->line, text,
+        move_watch_json(
+            &w->moves,
+            json_pack("{s:i, s:b, s:i, s:i, s:i, s:o, s:o}", "node", (int)w->id,
+                      "up", w->node->up, "left", w->left, "total", w->total,
+                      "moving", n_moving(rows), "bytes",
+                      w->bytes < 0 ? json_null() : json_integer(w->bytes),
+                      "waits", waits_of(rows))));
+}
+
+/* ---- the loop ------------------------------------------------------------ */
+enum look { LOOK_DONE, LOOK_GOES_ON, LOOK_TAKEN_BACK, LOOK_SILENCE };
+
+static enum look look(struct watch *w)
+{
+    char why[256];
+    struct nodes nodes;
+    enum look found = LOOK_GOES_ON;
+    if (!nodes_ask_moves(w->cli, w->addresses, CALL_MS, &nodes, why,
+                         sizeof why)) {
+        return LOOK_SILENCE;
+    }
+    w->node = nodes_find(&nodes, w->id);
+    if (w->node == NULL) {
+        found = LOOK_DONE;
+    } else if (w->node->settings.told && w->node->settings.drain < w->until) {
+        found = LOOK_TAKEN_BACK;
+    } else {
+        w->left = w->until == DRAIN_LEADERS ? node_leads_in_vain(&nodes, w->id)
+                                            : w->node->replicas;
+        if (w->left == 0 && w->until != DRAIN_REMOVE) {
+            found = LOOK_DONE;
+        }
+    }
+    if (found == LOOK_GOES_ON) {
+        w->bytes = w->node->up ? nodes_ask_bytes(w->cli, w->node, CALL_MS) : -1;
+        json_t *rows =
+            w->until == DRAIN_LEADERS ? json_array() : node_plan(&nodes, w->id);
+        move_watch_look(&w->moves, w->cli, &nodes, rows);
+        show(w, rows);
+        json_decref(rows);
+    }
+    w->node = NULL;
+    nodes_free(&nodes);
+    return found;
+}
+
+static void begin(struct watch *w, const struct nodes *nodes)
+{
+    size_t used = (size_t)snprintf(w->addresses, sizeof w->addresses, "%s",
+                                   client_addresses(w->cli));
+    for (int i = 0; i < nodes->n; i++) {
+        const struct node *n = &nodes->list[i];
+        if (n->up && n->id != w->id &&
+            used + sizeof n->address + 1 < sizeof w->addresses) {
+            used +=
+                (size_t)snprintf(w->addresses + used,
+                                 sizeof w->addresses - used, ",%s", n->address);
+        }
+    }
+    const struct node *node = nodes_find(nodes, w->id);
+    w->total = w->until == DRAIN_LEADERS ? node_leads_in_vain(nodes, w->id)
+                                         : node->replicas;
+    watch_line_begin(&w->line, w->cli);
+    w->begun_ms = cli_now_ms();
+    w->end_ms = cli_has(w->cli, "wait")
+                    ? w->begun_ms + client_patience_ms(w->cli)
+                    : INT64_MAX;
+}
+
+int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
+               enum drain until)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    struct watch w = {.cli = cli, .id = id, .until = until};
+    begin(&w, nodes);
+    enum look found = look(&w);
+    while (found == LOOK_GOES_ON && cli_now_ms() < w.end_ms) {
+        nanosleep(&pause, NULL);
+        found = look(&w);
+    }
+    watch_line_end(&w.line, found != LOOK_GOES_ON);
+    move_watch_free(&w.moves);
+    switch (found) {
+        case LOOK_DONE:
+            return EXIT_DONE;
+        case LOOK_TAKEN_BACK:
+            return cli_fail(cli, EXIT_FAILED,
+                            "Somebody has taken it back, or its time was "
+                            "over: broker %d is not drained any more.",
+                            (int)id);
+        case LOOK_SILENCE:
+            return cli_fail(cli, EXIT_TIMED_OUT,
+                            "No broker answers at %s; what was begun goes on "
+                            "when they are back.",
+                            w.addresses);
+        case LOOK_GOES_ON:
+            break;
+    }
+    return cli_fail(cli, EXIT_TIMED_OUT,
+                    "It is not done yet, but goes on: `flotilla %s list` "
+                    "shows how far it is.",
+                    until == DRAIN_LEADERS || w.left == 0 ? "node" : "plan");
+}

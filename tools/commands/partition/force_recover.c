@@ -1,0 +1,259 @@
+#include "tools/commands/partition/force_recover.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/arena.h"
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "metadata/member/quorum_recovery.h"
+#include "schema/apis.h"
+#include "schema/elect_leaders.h"
+#include "tools/client/change_call.h"
+#include "tools/client/client.h"
+#include "tools/server/config_load.h"
+#include "tools/commands/cluster/local_health.h"
+#include "tools/cli/output.h"
+#include "tools/commands/partition/partition_command.h"
+#include "tools/commands/partition/surviving_replicas.h"
+#include "tools/client/wire_call.h"
+
+#define ELECT_VERSION 2
+#define ELECT_UNCLEAN 1
+#define ANSWER_BYTES_MAX (64 << 20)
+
+/* ---- partitions ---------------------------------------------------------- */
+const struct cli_option partition_recover_options[] = {CLI_CLIENT_OPTIONS,
+                                                       CLI_CONFIRM_OPTIONS,
+                                                       CLI_OUTPUT_OPTION,
+                                                       CLI_WAIT_OPTION,
+                                                       {0}};
+const char partition_recover_more[] =
+    "Use this for partitions that have permanently lost a majority of their\n"
+    "replicas. The surviving replica with the latest term, then the longest\n"
+    "log, becomes the leader, and new replicas are copied from it. Records\n"
+    "from its END offset on are lost, even if they were acknowledged. First\n"
+    "declare each lost disk with `flotilla node replace-disk`.\n"
+    "Examples:\n"
+    "  flotilla partition force-recover orders --dry-run\n"
+    "  flotilla partition force-recover orders payments/3 --yes\n";
+
+static void tell(json_t *row,
+                 const struct elect_leaders_response_partition_result *p,
+                 int *status)
+{
+    bool idle = p->error_code == KAFKA_ELECTION_NOT_NEEDED;
+    if (idle && json_is_integer(json_object_get(row, "goes_on"))) {
+        /* its replicas know better than metadata that is behind */
+        *status = EXIT_REFUSED;
+        json_object_set_new(row, "state", json_string("refused"));
+        json_object_set_new(
+            row, "why",
+            json_string("Nobody leads it, but the cluster does not know that "
+                        "yet: ask again in ten seconds."));
+        return;
+    }
+    if (p->error_code == KAFKA_REQUEST_TIMED_OUT) {
+        *status = EXIT_TIMED_OUT;
+        json_object_set_new(row, "state", json_string("unknown"));
+        json_object_set_new(
+            row, "why",
+            json_string("The request timed out, and may still take effect."));
+        return;
+    }
+    if (p->error_code != KAFKA_NONE && !idle) {
+        *status = EXIT_REFUSED;
+    }
+    json_object_set_new(row, "state",
+                        json_string(p->error_code == KAFKA_NONE ? "recovered"
+                                    : idle                      ? "has a leader"
+                                                                : "refused"));
+    json_object_set_new(
+        row, "why",
+        p->error_code == KAFKA_NONE || idle || p->error_message.n <= 0
+            ? json_null()
+            : output_bytes(p->error_message.p, (size_t)p->error_message.n));
+}
+
+/* A topic for each row: the answer is in the same order. */
+static int recover(const struct cli *cli, json_t *rows)
+{
+    void *frame = NULL;
+    struct arena arena;
+    size_t n = json_array_size(rows);
+    struct elect_leaders_request in;
+    struct elect_leaders_response out;
+    struct elect_leaders_request_topic_partition *topics =
+        mem_zalloc((n + 1) * sizeof *topics);
+    int32_t *partitions = mem_zalloc((n + 1) * sizeof *partitions);
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_ELECT_LEADERS,
+                                   .version = ELECT_VERSION};
+    int status = EXIT_DONE;
+    bool some = false; /* went on */
+    elect_leaders_request_init(&in);
+    in.election_type = ELECT_UNCLEAN;
+    in.topic_partitions = topics;
+    in.n_topic_partitions = (int32_t)n;
+    in.timeout_ms = client_timeout_ms(cli);
+    for (size_t i = 0; i < n; i++) {
+        const json_t *row = json_array_get(rows, i);
+        partitions[i] =
+            (int32_t)json_integer_value(json_object_get(row, "partition"));
+        topics[i] = (struct elect_leaders_request_topic_partition){
+            .topic =
+                wire_str_of(json_string_value(json_object_get(row, "topic"))),
+            .partitions = &partitions[i],
+            .n_partitions = 1};
+    }
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
+    if (answered && out.error_code != 0) {
+        status =
+            cli_fail(cli, EXIT_REFUSED, "The cluster refuses that (%s, %d).",
+                     kafka_error_name(out.error_code), out.error_code);
+    } else if (answered) {
+        for (int i = 0; i < out.n_replica_election_results && (size_t)i < n;
+             i++) {
+            if (out.replica_election_results[i].n_partition_result == 1) {
+                tell(json_array_get(rows, (size_t)i),
+                     out.replica_election_results[i].partition_result, &status);
+                some =
+                    some || out.replica_election_results[i]
+                                    .partition_result->error_code == KAFKA_NONE;
+            }
+        }
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    mem_free(topics);
+    mem_free(partitions);
+    return some && status != EXIT_DONE ? EXIT_PARTLY : status;
+}
+
+int partition_recover_run(struct cli *cli)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"REPLICAS", "from", false, false},
+        {"GOES ON", "goes_on", true, false},
+        {"LOST FROM", "lost_from", true, false},
+        {"LOST SINCE", "lost_since", false, false},
+        {"STATE", "state", false, false},
+        {"WHY NOT", "why", false, false},
+        {0}};
+    int status = EXIT_DONE;
+    size_t i;
+    json_t *row;
+    cli_output(cli);
+    json_t *rows = partition_named(cli, &status);
+    if (rows == NULL) {
+        return status;
+    }
+    json_array_foreach(rows, i, row)
+    {
+        json_object_del(row, "whole");
+        json_object_set_new(row, "state", json_string("would be asked for"));
+        json_object_set_new(row, "why", json_null());
+    }
+    survivors_add(cli, rows);
+    if (cli_output(cli) != OUTPUT_JSON) {
+        survivors_print(cli, rows);
+        printf("\n");
+    }
+    if (!cli_has(cli, "dry-run")) {
+        if (!cli_confirmed(cli,
+                           "Let what is left of %zu partitions go on, without "
+                           "what only lost disks had?",
+                           json_array_size(rows))) {
+            json_decref(rows);
+            return EXIT_REFUSED;
+        }
+        status = recover(cli, rows);
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else {
+        output_table(cli, rows, columns);
+    }
+    json_decref(rows);
+    return status;
+}
+
+/* ---- the metadata -------------------------------------------------------- */
+const struct cli_option cluster_recover_options[] = {
+    {"config", 0, "FILE", "server.properties of this machine's broker"},
+    {"define", 'D', "KEY=VALUE", "log.dirs=DIR, if no file sets it"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    {0}};
+const char cluster_recover_more[] =
+    "Use this when a majority of the metadata voters have permanently lost\n"
+    "their disks, so that no controller can be elected. Run it on the machine\n"
+    "of a stopped broker that still has its disk. When restarted, that broker\n"
+    "continues from its own copy of the metadata.\n"
+    "Run it on one broker only, and never if the others can come back with\n"
+    "their data: you would get two clusters. Afterwards, use `flotilla node\n"
+    "replace-disk` to readmit the other brokers, and `flotilla partition\n"
+    "force-recover` to recover the partitions.\n"
+    "Example:\n"
+    "  flotilla cluster force-recover --config "
+    "/etc/flotilla/server.properties\n";
+
+static void tell_alone(struct cli *cli, const char *data, bool alone)
+{
+    if (cli_output(cli) == OUTPUT_JSON) {
+        json_t *rows =
+            json_pack("[{s:o, s:b}]", "log_dir",
+                      output_bytes(data, strlen(data)), "alone", alone);
+        output_json(rows);
+        json_decref(rows);
+    } else if (alone) {
+        printf("Start the broker: it goes on alone.\n");
+    } else {
+        printf("The broker with the data in %s would go on alone.\n", data);
+    }
+}
+
+int cluster_recover_run(struct cli *cli)
+{
+    char running[LIMIT_PATH], path[LIMIT_PATH];
+    char *data = config_load_data(cli);
+    int status = EXIT_DONE;
+    cli_output(cli);
+    if (data == NULL) {
+        cli_usage(cli, "--config or -D log.dirs=DIR says where the data is.");
+    }
+    snprintf(path, sizeof path, "%s/meta.properties", data);
+    if (local_find(cli, running) && strcmp(running, data) == 0) {
+        status =
+            cli_fail(cli, EXIT_REFUSED,
+                     "A broker runs on the data in %s: stop it first.", data);
+    } else if (access(path, R_OK) != 0) {
+        status = cli_fail(cli, EXIT_NOT_FOUND, "No broker's data in %s: %s.",
+                          data, strerror(errno));
+    } else if (cli_has(cli, "dry-run")) {
+        tell_alone(cli, data, false);
+    } else if (!cli_confirmed(cli,
+                              "Are the disks of most other voters lost for "
+                              "good, and shall the broker with the data in %s "
+                              "go on alone?",
+                              data)) {
+        status = EXIT_REFUSED;
+    } else {
+        snprintf(path, sizeof path, "%s/" ALONE_FILE, data);
+        if (file_write_atomic(path, "0\n")) {
+            tell_alone(cli, data, true);
+        } else {
+            status =
+                cli_fail(cli, EXIT_FAILED, "%s: %s.", path, strerror(errno));
+        }
+    }
+    mem_free(data);
+    return status;
+}

@@ -1,0 +1,517 @@
+#include "tools/commands/partition/move_state.h"
+
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "broker/shard/copy_rate.h"
+#include "schema/apis.h"
+#include "schema/describe_log_dirs.h"
+#include "tools/client/client.h"
+#include "tools/query/nodes.h"
+#include "tools/cli/output.h"
+#include "tools/cli/status_line.h"
+#include "metadata/placement/replica_policy.h"
+#include "tools/commands/partition/partition_target.h"
+#include "tools/commands/partition/partition_command.h"
+#include "tools/client/wire_call.h"
+
+#define DIRS_VERSION 4
+#define ANSWER_BYTES_MAX ((size_t)1 << 30)
+
+/* What one broker has on its disk; not asked when it is down. */
+struct disk {
+    const struct node *node;
+    bool told;
+    struct arena arena;
+    void *frame;
+    struct describe_log_dirs_response dirs;
+};
+
+static void disk_ask(const struct cli *cli, struct disk *disk)
+{
+    char why[256];
+    struct describe_log_dirs_request in;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = disk->node->address,
+                                   .timeout_ms = NODE_CALL_MS,
+                                   .api = API_DESCRIBE_LOG_DIRS,
+                                   .version = DIRS_VERSION};
+    describe_log_dirs_request_init(&in);
+    in.n_topics = -1; /* all */
+    arena_init(&disk->arena, ANSWER_BYTES_MAX);
+    disk->told = disk->node->up && !disk->node->settings.silent &&
+                 wire_call(&call, &in, &disk->arena, &disk->dirs, &disk->frame,
+                           why, sizeof why);
+}
+
+static struct disk *disks_ask(const struct cli *cli, const struct nodes *nodes)
+{
+    struct disk *disks = mem_zalloc(((size_t)nodes->n + 1) * sizeof *disks);
+    for (int k = 0; k < nodes->n; k++) {
+        disks[k].node = &nodes->list[k];
+        disk_ask(cli, &disks[k]);
+    }
+    return disks;
+}
+
+static void disks_free(struct disk *disks, int n)
+{
+    for (int k = 0; k < n; k++) {
+        mem_free(disks[k].frame);
+        arena_free(&disks[k].arena);
+    }
+    mem_free(disks);
+}
+
+/* Of a replica; all zero where there is none. */
+struct files {
+    int64_t size;
+    struct wire_str directory;
+};
+
+static struct files files_on(const struct disk *disk, const char *topic,
+                             json_int_t partition)
+{
+    for (int d = 0; disk->told && d < disk->dirs.n_results; d++) {
+        const struct describe_log_dirs_response_result *dir =
+            &disk->dirs.results[d];
+        for (int t = 0; t < dir->n_topics; t++) {
+            for (int i = 0; wire_str_is(dir->topics[t].name, topic) &&
+                            i < dir->topics[t].n_partitions;
+                 i++) {
+                const struct describe_log_dirs_response_partition *p =
+                    &dir->topics[t].partitions[i];
+                if (p->partition_index == partition && !p->is_future_key) {
+                    return (struct files){p->partition_size, dir->log_dir};
+                }
+            }
+        }
+    }
+    return (struct files){0};
+}
+
+static const struct disk *disk_of(const struct disk *disks, int n,
+                                  json_int_t node)
+{
+    for (int i = 0; i < n; i++) {
+        if (disks[i].node->id == node) {
+            return &disks[i];
+        }
+    }
+    return NULL;
+}
+
+/* -1: none of those who have it says. */
+static int64_t bytes_left(const json_t *row, const struct disk *disks, int n)
+{
+    const char *topic = json_string_value(json_object_get(row, "topic"));
+    json_int_t partition =
+        json_integer_value(json_object_get(row, "partition"));
+    int64_t whole = -1, left = 0;
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_object_get(row, "from"), i, node)
+    {
+        const struct disk *disk = disk_of(disks, n, json_integer_value(node));
+        if (disk != NULL && disk->told) {
+            int64_t size = files_on(disk, topic, partition).size;
+            whole = size > whole ? size : whole;
+        }
+    }
+    json_array_foreach(json_object_get(row, "to"), i, node)
+    {
+        const struct disk *disk = disk_of(disks, n, json_integer_value(node));
+        int64_t has = disk == NULL ? 0 : files_on(disk, topic, partition).size;
+        bool stays = move_state_has(json_object_get(row, "from"),
+                                    json_integer_value(node));
+        left += !stays && has < whole ? whole - has : 0;
+    }
+    return whole < 0 ? -1 : left;
+}
+
+static bool is_newcomer(const json_t *row, int32_t id)
+{
+    return move_state_has(json_object_get(row, "to"), id) &&
+           !move_state_has(json_object_get(row, "from"), id);
+}
+
+static struct files files_of(const json_t *row, const struct disk *disk)
+{
+    return files_on(disk, json_string_value(json_object_get(row, "topic")),
+                    json_integer_value(json_object_get(row, "partition")));
+}
+
+static int64_t bytes_copied(const json_t *row, const struct disk *disks, int n)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < n; i++) {
+        sum += is_newcomer(row, disks[i].node->id)
+                   ? files_of(row, &disks[i]).size
+                   : 0;
+    }
+    return sum;
+}
+
+/* The most that one of its directories has free; -1: it does not say. */
+static int64_t room_on(const struct disk *disk)
+{
+    int64_t most = -1;
+    for (int d = 0; disk->told && d < disk->dirs.n_results; d++) {
+        int64_t usable = disk->dirs.results[d].usable_bytes;
+        most = usable > most ? usable : most;
+    }
+    return most;
+}
+
+/* A broker that is to have it, and cannot hold it. */
+static json_t *lacks_room(const json_t *row, const struct disk *disks, int n)
+{
+    size_t i;
+    json_t *node;
+    json_array_foreach(json_object_get(row, "to"), i, node)
+    {
+        const struct disk *disk = disk_of(disks, n, json_integer_value(node));
+        if (disk == NULL || room_on(disk) < 0) {
+            continue;
+        }
+        json_t *alone = json_copy((json_t *)(uintptr_t)row);
+        json_object_set_new(alone, "to", json_pack("[O]", node));
+        int64_t left = bytes_left(alone, disks, n);
+        json_decref(alone);
+        if (left > room_on(disk)) {
+            return json_sprintf("the disk of broker %d has no room for it",
+                                (int)disk->node->id);
+        }
+    }
+    return json_null();
+}
+
+/* Brokers that are to have it, or must agree, and are down. */
+static json_t *lacks_brokers(const json_t *row, const struct disk *disks, int n)
+{
+    char text[256] = "";
+    size_t used = 0;
+    int up = 0, of = 0;
+    for (int i = 0; i < n; i++) {
+        size_t k;
+        json_t *node;
+        bool wanted = false, has = false;
+        json_array_foreach(json_object_get(row, "to"), k, node)
+        {
+            wanted = wanted || json_integer_value(node) == disks[i].node->id;
+        }
+        json_array_foreach(json_object_get(row, "from"), k, node)
+        {
+            has = has || json_integer_value(node) == disks[i].node->id;
+        }
+        of += has;
+        up += has && disks[i].node->up;
+        if (wanted && !has && !disks[i].node->up && used < sizeof text) {
+            used += (size_t)snprintf(
+                text + used, sizeof text - used, "%sbroker %d is down",
+                used > 0 ? ", " : "", (int)disks[i].node->id);
+        }
+    }
+    for (int i = 0; i < n && up <= of / 2; i++) {
+        size_t k;
+        json_t *node;
+        json_array_foreach(json_object_get(row, "from"), k, node)
+        {
+            if (json_integer_value(node) == disks[i].node->id &&
+                !disks[i].node->up && used < sizeof text) {
+                used += (size_t)snprintf(
+                    text + used, sizeof text - used,
+                    "%sbroker %d is down and needed for a majority",
+                    used > 0 ? ", " : "", (int)disks[i].node->id);
+            }
+        }
+    }
+    return used == 0 ? NULL : json_string(text);
+}
+
+/* Of a broker that counts as up, and should have the replica; NULL: nothing. */
+static json_t *trouble_at(const json_t *row, const struct disk *disk)
+{
+    if (disk->node->up && !disk->told) {
+        return json_sprintf("broker %d does not answer", (int)disk->node->id);
+    }
+    bool lacks = disk->told && json_object_get(row, "state") != NULL &&
+                 files_of(row, disk).directory.p == NULL;
+    for (int d = 0; lacks && d < disk->dirs.n_results; d++) {
+        const struct describe_log_dirs_response_result *dir =
+            &disk->dirs.results[d];
+        if (dir->error_code != 0) {
+            json_t *path = output_bytes(dir->log_dir.p, (size_t)dir->log_dir.n);
+            json_t *text =
+                json_sprintf("the directory %s of broker %d has failed",
+                             json_string_value(path), (int)disk->node->id);
+            json_decref(path);
+            return text;
+        }
+    }
+    return NULL;
+}
+
+static json_t *waits_for(const json_t *row, const struct nodes *nodes,
+                         const struct disk *disks)
+{
+    const struct metadata_response_partition *p = partition_of_row(nodes, row);
+    bool led = p == NULL || p->leader_id >= 0;
+    json_t *why = lacks_brokers(row, disks, nodes->n);
+    for (int i = 0; i < nodes->n && why == NULL; i++) {
+        int32_t id = disks[i].node->id;
+        if (is_newcomer(row, id) || (p != NULL && p->leader_id == id) ||
+            (!led && move_state_has(json_object_get(row, "from"), id))) {
+            why = trouble_at(row, &disks[i]);
+        }
+    }
+    if (why == NULL) {
+        why = led ? lacks_room(row, disks, nodes->n)
+                  : json_string("it has no leader");
+    }
+    return json_is_null(why) && nodes->paused &&
+                   json_is_array(json_object_get(row, "to"))
+               ? json_string(MOVE_PAUSED)
+               : why;
+}
+
+void move_state_fill(const struct cli *cli, const struct nodes *nodes,
+                     json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    if (json_array_size(rows) == 0) {
+        return;
+    }
+    struct disk *disks = disks_ask(cli, nodes);
+    json_array_foreach(rows, i, row)
+    {
+        int64_t left = bytes_left(row, disks, nodes->n);
+        json_object_set_new(row, "left",
+                            left < 0 ? json_null() : json_integer(left));
+        json_object_set_new(row, "copied",
+                            json_integer(bytes_copied(row, disks, nodes->n)));
+        json_object_set_new(row, "waits", waits_for(row, nodes, disks));
+    }
+    disks_free(disks, nodes->n);
+}
+
+void move_state_add(const struct cli *cli, json_t *rows)
+{
+    char why[256];
+    struct nodes nodes;
+    if (json_array_size(rows) > 0 &&
+        nodes_ask_moves(cli, client_addresses(cli), client_timeout_ms(cli),
+                        &nodes, why, sizeof why)) {
+        move_state_fill(cli, &nodes, rows);
+        nodes_free(&nodes);
+    }
+}
+
+void move_state_add_files(const struct cli *cli, const struct nodes *nodes,
+                          json_t *rows)
+{
+    struct disk *disks = disks_ask(cli, nodes);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const struct disk *disk = disk_of(
+            disks, nodes->n, json_integer_value(json_object_get(row, "node")));
+        struct files f = {0};
+        if (disk != NULL) {
+            f = files_on(disk, json_string_value(json_object_get(row, "topic")),
+                         json_integer_value(json_object_get(row, "partition")));
+        }
+        json_object_set_new(
+            row, "bytes",
+            f.directory.p == NULL ? json_null() : json_integer(f.size));
+        json_object_set_new(row, "directory",
+                            output_bytes(f.directory.p, (size_t)f.directory.n));
+    }
+    disks_free(disks, nodes->n);
+}
+
+int64_t move_state_sum(const json_t *rows)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        sum += json_integer_value(
+            json_object_get(json_array_get(rows, i), "left"));
+    }
+    return sum;
+}
+
+/* Adds to what each newcomer of the row receives, by its id; the most that one
+ * of them has then. */
+static int64_t add_shares(json_t *received, const json_t *row)
+{
+    const json_t *to = json_object_get(row, "to");
+    const json_t *from = json_object_get(row, "from");
+    int64_t n = 0, most = 0;
+    size_t i;
+    json_t *node;
+    json_array_foreach(to, i, node)
+    {
+        n += !move_state_has(from, json_integer_value(node));
+    }
+    json_array_foreach(to, i, node)
+    {
+        char id[24];
+        if (n == 0 || move_state_has(from, json_integer_value(node))) {
+            continue;
+        }
+        snprintf(id, sizeof id, "%lld", (long long)json_integer_value(node));
+        int64_t bytes = json_integer_value(json_object_get(received, id)) +
+                        json_integer_value(json_object_get(row, "left")) / n;
+        json_object_set_new(received, id, json_integer(bytes));
+        most = bytes > most ? bytes : most;
+    }
+    return most;
+}
+
+/* Each broker has a limit of its own: who receives most takes longest. */
+static int64_t seconds_at(const json_t *rows, int64_t rate)
+{
+    json_t *received = json_object();
+    int64_t most = 0;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        int64_t bytes = add_shares(received, json_array_get(rows, i));
+        most = bytes > most ? bytes : most;
+    }
+    json_decref(received);
+    return most / rate + 1;
+}
+
+void move_state_print_sum(const struct cli *cli, const json_t *rows)
+{
+    char size[32], pace[32];
+    int64_t sum = move_state_sum(rows);
+    watch_line_size(sum, size, sizeof size);
+    fflush(stdout);
+    if (sum == 0) {
+        fprintf(stderr, "%s would be copied.\n", size);
+        return;
+    }
+    int64_t limit = nodes_ask_number(cli, client_addresses(cli),
+                                     client_timeout_ms(cli), MOVE_LIMIT_KEY);
+    int64_t rate = limit > 0 ? limit : (int64_t)PACE_RATE_FIRST;
+    int64_t seconds = seconds_at(rows, rate);
+    watch_line_size(rate, pace, sizeof pace);
+    fprintf(stderr,
+            "%s would be copied. That takes about %lld:%02d at %s/s for each "
+            "broker, %s%s.\n",
+            size, (long long)(seconds / 60), (int)(seconds % 60), pace,
+            limit > 0 ? "which is the limit"
+                      : "if nobody produces; else it begins at 4 MiB/s a shard "
+                        "and rises as producers bear it",
+            move_state_pause(cli));
+}
+
+const char *move_state_pause(const struct cli *cli)
+{
+    bool paused = false;
+    (void)nodes_ask_flag(cli, client_addresses(cli), NODE_CALL_MS, PAUSED_KEY,
+                         "true", &paused);
+    return paused ? "; " MOVE_PAUSED : "";
+}
+
+/* ---- newcomers ----------------------------------------------------------- */
+bool move_state_has(const json_t *list, json_int_t node)
+{
+    size_t i;
+    json_t *one;
+    json_array_foreach(list, i, one)
+    {
+        if (json_integer_value(one) == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void leave_out(struct rd_kafka_metadata_partition *p, const json_t *from)
+{
+    int n = 0;
+    for (int i = 0; i < p->replica_cnt; i++) {
+        if (move_state_has(from, p->replicas[i])) {
+            p->replicas[n++] = p->replicas[i];
+        }
+    }
+    p->replica_cnt = n;
+}
+
+static bool any_lacks(const struct rd_kafka_metadata *m)
+{
+    for (int t = 0; t < m->topic_cnt; t++) {
+        for (int i = 0; i < m->topics[t].partition_cnt; i++) {
+            if (m->topics[t].partitions[i].isr_cnt <
+                m->topics[t].partitions[i].replica_cnt) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Whether the partition is shown in the middle of a move from these brokers. */
+static bool is_amid(const struct rd_kafka_metadata_partition *p,
+                    const json_t *from)
+{
+    size_t n = 0;
+    for (int i = 0; i < p->replica_cnt; i++) {
+        n += move_state_has(from, p->replicas[i]);
+    }
+    return n == json_array_size(from) && p->isr_cnt < p->replica_cnt;
+}
+
+/* `older`: the moves were read before the metadata, and may have ended. */
+static void leave_out_all(const struct rd_kafka_metadata *m,
+                          const json_t *moves, bool older)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(moves, i, row)
+    {
+        const json_t *from = json_object_get(row, "from");
+        const struct rd_kafka_metadata_topic *t = client_find_topic(
+            m, json_string_value(json_object_get(row, "topic")));
+        for (int k = 0; t != NULL && k < t->partition_cnt; k++) {
+            struct rd_kafka_metadata_partition *p = &t->partitions[k];
+            if (p->id ==
+                    json_integer_value(json_object_get(row, "partition")) &&
+                (!older || is_amid(p, from))) {
+                leave_out(p, from);
+            }
+        }
+    }
+}
+
+/* The moves of now, which are left out of `m`; NULL: nothing lacks there, or
+ * nobody says. */
+static json_t *explain(const struct cli *cli, const struct rd_kafka_metadata *m)
+{
+    int status = 0;
+    json_t *moves = any_lacks(m) ? partition_moving(cli, &status) : NULL;
+    leave_out_all(m, moves, false);
+    return moves;
+}
+
+/* Metadata and moves are two answers, and a move may end between them. What the
+ * moves do not explain is read again, so that they are known from before it and
+ * from after it. */
+const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
+                                                    rd_kafka_t *rk, int *status)
+{
+    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata *again = NULL;
+    json_t *before = m == NULL ? NULL : explain(cli, m);
+    if (before != NULL && any_lacks(m) &&
+        rd_kafka_metadata(rk, 1, NULL, &again, client_timeout_ms(cli)) ==
+            RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_metadata_destroy(m);
+        m = again;
+        json_decref(explain(cli, m));
+        leave_out_all(m, before, true);
+    }
+    json_decref(before);
+    return m;
+}

@@ -1,0 +1,288 @@
+#include "tools/commands/partition/move_watch.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "tools/client/client.h"
+#include "tools/commands/partition/move_state.h"
+#include "tools/commands/partition/partition_target.h"
+#include "tools/commands/partition/partition_command.h"
+#include "tools/cli/status_line.h"
+
+#define CONFIG_MS 2000
+#define STILL_MS 4000
+#define RATE_MS 10000
+#define RATE_LEAST_MS 1000
+/* A limit lets ranges through, not bytes: while it has allowed less than this,
+ * it may be why nothing came. */
+#define RANGES_BYTES (4 << 20)
+
+/* ---- who stands still ---------------------------------------------------- */
+static json_int_t number(const json_t *row, const char *key)
+{
+    return json_integer_value(json_object_get(row, key));
+}
+
+static bool is_under_way(const json_t *row)
+{
+    return json_object_get(row, "state") != NULL;
+}
+
+/* Notes it in `now`; for how long it has not got on. A copy that is begun anew
+ * gets on when it has more than it had. */
+static int64_t still_ms(const json_t *before, json_t *now, const json_t *row,
+                        int64_t ms)
+{
+    char name[TOPIC_NAME_MAX + 32];
+    snprintf(name, sizeof name, "%s/%d%s",
+             json_string_value(json_object_get(row, "topic")),
+             (int)number(row, "partition"), is_under_way(row) ? "" : "?");
+    json_t *mark = json_object_get(before, name);
+    if (mark != NULL && number(row, "copied") <= number(mark, "copied") &&
+        move_watch_why(row) == NULL) {
+        json_object_set(now, name, mark);
+        return ms - number(mark, "ms");
+    }
+    json_object_set_new(now, name,
+                        json_pack("{s:I, s:I}", "copied", number(row, "copied"),
+                                  "ms", (json_int_t)ms));
+    return 0;
+}
+
+/* The first that is to get a replica; NULL: some only leave. */
+static const struct node *receiver_of(const struct nodes *nodes,
+                                      const json_t *row)
+{
+    const json_t *to = json_object_get(row, "to");
+    for (size_t i = 0; i < json_array_size(to); i++) {
+        json_int_t id = json_integer_value(json_array_get(to, i));
+        if (!move_state_has(json_object_get(row, "from"), id)) {
+            return nodes_find(nodes, (int32_t)id);
+        }
+    }
+    return NULL;
+}
+
+/* NULL: this rate does not explain it. */
+static json_t *held_by(const char *what, int64_t rate, int64_t ms)
+{
+    char size[32];
+    if (rate <= 0 || rate > (int64_t)RANGES_BYTES * 1000 / ms) {
+        return NULL;
+    }
+    watch_line_size(rate, size, sizeof size);
+    return json_sprintf("held back by %s, %s/s", what, size);
+}
+
+/* What all rows of one look are judged by. */
+struct look {
+    const struct cli *cli;
+    const struct nodes *nodes;
+    json_t *served;    /* brokers to which something has come */
+    json_t *throttled; /* by topic, of those that were asked about */
+};
+
+static bool is_throttled(const struct look *l, const json_t *row)
+{
+    const char *topic = json_string_value(json_object_get(row, "topic"));
+    if (json_object_get(l->throttled, topic) == NULL) {
+        json_object_set_new(
+            l->throttled, topic,
+            json_boolean(nodes_ask_throttled(l->cli, client_addresses(l->cli),
+                                             CONFIG_MS, topic)));
+    }
+    return json_is_true(json_object_get(l->throttled, topic));
+}
+
+static json_t *why_throttled(const struct look *l, const json_t *row,
+                             const struct node *to, int64_t ms)
+{
+    json_t *why = held_by("follower.replication.throttled.rate",
+                          to->settings.receives, ms);
+    for (int i = 0; why == NULL && i < l->nodes->n;
+         i++) { /* the least counts */
+        why = held_by("leader.replication.throttled.rate",
+                      l->nodes->list[i].settings.sends, ms);
+    }
+    if (why != NULL && !is_throttled(l, row)) {
+        json_decref(why);
+        return NULL;
+    }
+    return why;
+}
+
+static json_t *why_held(const struct look *l, const json_t *row,
+                        const struct node *to, int64_t ms)
+{
+    json_t *why = held_by("`flotilla plan limit`", l->nodes->limit, ms);
+    if (why == NULL) {
+        why = why_throttled(l, row, to, ms);
+    }
+    if (why == NULL && move_state_has(l->served, to->id)) {
+        why = json_sprintf("broker %d receives others first", (int)to->id);
+    }
+    return why;
+}
+
+static void explain(const struct look *l, json_t *row, int64_t ms)
+{
+    const struct nodes *nodes = l->nodes;
+    const struct metadata_response_partition *p = partition_of_row(nodes, row);
+    const struct node *leader =
+        p == NULL ? NULL : nodes_find(nodes, p->leader_id);
+    const struct node *to = receiver_of(nodes, row);
+    if (p != NULL && p->n_isr_nodes <= p->n_replica_nodes / 2 &&
+        partition_find(nodes->moves, row) == NULL) {
+        json_object_set_new(
+            row, "waits",
+            json_string(
+                "most of its replicas are behind and get nothing; if their "
+                "disks were lost: `flotilla partition force-recover`"));
+        return;
+    }
+    json_t *why = to == NULL ? NULL : why_held(l, row, to, ms);
+    if (why != NULL) {
+        json_object_set_new(row, "held", json_true());
+    } else if (leader != NULL && to != NULL && to != leader) {
+        why = json_sprintf(
+            "nothing more has come for %d s, see the logs of brokers %d and %d",
+            (int)(ms / 1000), (int)leader->id, (int)to->id);
+    } else if (leader != NULL) {
+        why =
+            json_sprintf("it has not got on for %d s, see the log of broker %d",
+                         (int)(ms / 1000), (int)leader->id);
+    } else {
+        return;
+    }
+    json_object_set_new(row, "waits", why);
+}
+
+static void find_still(struct move_watch *w, const struct cli *cli,
+                       const struct nodes *nodes, json_t *rows, int64_t now)
+{
+    json_t *seen = json_object(), *served = json_array(),
+           *stills = json_array(), *row;
+    const struct look look = {cli, nodes, served, json_object()};
+    bool any_goes = false;
+    size_t i;
+    json_array_foreach(rows, i, row)
+    {
+        int64_t ms = still_ms(w->seen, seen, row, now);
+        const struct node *to = receiver_of(nodes, row);
+        json_array_append_new(stills, json_integer(ms));
+        any_goes = any_goes || is_under_way(row);
+        if (ms < STILL_MS && to != NULL && is_under_way(row) &&
+            move_watch_why(row) == NULL && !move_state_has(served, to->id)) {
+            json_array_append_new(served, json_integer(to->id));
+        }
+    }
+    json_array_foreach(rows, i, row)
+    {
+        int64_t ms = json_integer_value(json_array_get(stills, i));
+        if (ms >= STILL_MS && is_under_way(row)) {
+            explain(&look, row, ms);
+        } else if (ms >= STILL_MS && !any_goes &&
+                   json_array_size(nodes->moves) == 0) {
+            json_object_set_new(
+                row, "waits",
+                json_string("no move begins, see `flotilla cluster status`"));
+        }
+    }
+    json_decref(look.throttled);
+    json_decref(stills);
+    json_decref(served);
+    json_decref(w->seen);
+    w->seen = seen;
+}
+
+/* ---- how fast ------------------------------------------------------------ */
+static void find_rate(struct move_watch *w, int64_t now)
+{
+    const struct move_mark mark = {now, w->left};
+    if (w->newer.ms == 0 || w->paused) {
+        w->older = w->newer = mark;
+    } else if (now - w->newer.ms >= RATE_MS) {
+        w->older = w->newer;
+        w->newer = mark;
+    }
+    int64_t ms = now - w->older.ms, copied = w->older.left - w->left;
+    w->rate = ms >= RATE_LEAST_MS && copied > 0 ? copied * 1000 / ms : 0;
+}
+
+void move_watch_look(struct move_watch *w, const struct cli *cli,
+                     const struct nodes *nodes, json_t *rows)
+{
+    move_state_fill(cli, nodes, rows);
+    int64_t now = cli_now_ms();
+    w->paused = nodes->paused;
+    w->left = move_state_sum(rows);
+    find_still(w, cli, nodes, rows, now);
+    find_rate(w, now);
+}
+
+void move_watch_free(struct move_watch *w)
+{
+    json_decref(w->seen);
+    w->seen = NULL;
+}
+
+/* ---- telling ------------------------------------------------------------- */
+const char *move_watch_why(const json_t *row)
+{
+    const char *why = json_string_value(json_object_get(row, "waits"));
+    return why != NULL ? why : json_string_value(json_object_get(row, "why"));
+}
+
+static int64_t seconds_left(const struct move_watch *w)
+{
+    return (w->left + w->rate - 1) / w->rate;
+}
+
+static void tell_waits(const json_t *rows, char *text, size_t size)
+{
+    const json_t *first = NULL;
+    size_t n = 0, used = strlen(text);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *why = move_watch_why(row);
+        if (why != NULL && strcmp(why, MOVE_PAUSED) != 0) {
+            /* what will not pass by itself is told before what will */
+            bool graver = n++ == 0 || (json_object_get(first, "held") != NULL &&
+                                       json_object_get(row, "held") == NULL);
+            first = graver ? row : first;
+        }
+    }
+    if (n > 0) {
+        snprintf(text + used, size - used, "; %zu wait%s: %s/%d (%s)%s", n,
+                 n == 1 ? "s" : "",
+                 json_string_value(json_object_get(first, "topic")),
+                 (int)number(first, "partition"), move_watch_why(first),
+                 n > 1 ? ", ..." : "");
+    }
+}
+
+void move_watch_tell(const struct move_watch *w, const json_t *rows, char *text,
+                     size_t size)
+{
+    size_t used = strlen(text);
+    if (w->paused) {
+        snprintf(text + used, size - used, "; " MOVE_PAUSED);
+    } else if (w->rate > 0) {
+        char rate[32];
+        watch_line_size(w->rate, rate, sizeof rate);
+        snprintf(text + used, size - used, ", %s/s, about %lld:%02d to go",
+                 rate, (long long)(seconds_left(w) / 60),
+                 (int)(seconds_left(w) % 60));
+    }
+    tell_waits(rows, text, size);
+}
+
+json_t *move_watch_json(const struct move_watch *w, json_t *object)
+{
+    json_object_set_new(object, "rate", json_integer(w->rate));
+    json_object_set_new(
+        object, "seconds",
+        w->rate > 0 ? json_integer(seconds_left(w)) : json_null());
+    json_object_set_new(object, "paused", json_boolean(w->paused));
+    return object;
+}

@@ -1,0 +1,634 @@
+/* The requests are sent by wire_call: the client library does not speak them.
+ */
+#include "tools/commands/partition/partition_command.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/arena.h"
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/alter_partition_reassignments.h"
+#include "schema/apis.h"
+#include "tools/client/admin_call.h"
+#include "tools/client/change_call.h"
+#include "tools/client/client.h"
+#include "tools/query/move_list.h"
+#include "tools/commands/partition/move_state.h"
+#include "tools/commands/partition/move_watch.h"
+#include "tools/cli/output.h"
+#include "tools/commands/partition/partition_target.h"
+#include "tools/client/quorum_check.h"
+#include "tools/commands/cluster/two_replicas.h"
+#include "tools/cli/status_line.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/client/wire_call.h"
+#include "tools/query/permissions.h"
+
+#define VERSION 0
+#define ANSWER_BYTES_MAX (64 << 20)
+#define REPLICAS_MAX 64
+#define LOOK_MS 100
+#define SHOW_MS 1000
+
+const struct cli_option partition_move_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"to", 't', "ID,ID,...", "new replica list, preferred leader first"},
+    {"off", 0, "ID",
+     "move replicas off this broker; the cluster picks the destinations"},
+    {"factor", 0, "COUNT",
+     "new replication factor; the cluster picks the brokers"},
+    {"cancel", 0, NULL, "cancel the move and restore the old replicas"},
+    CLI_UNASKED_OPTIONS,
+    {"no-wait", 0, NULL, "do not wait for completion"},
+    {"wait", 0, "SECONDS",
+     "stop waiting after this time; the operation continues"},
+    CLI_OUTPUT_OPTION,
+    {0}};
+const char partition_move_more[] =
+    "TOPIC/N is one partition. TOPIC alone means all its partitions, whose\n"
+    "preferred leaders rotate over the listed brokers. The replication factor\n"
+    "may change. Clients keep working, and an old replica is deleted once the\n"
+    "new ones have caught up. A move continues after --wait expires; see\n"
+    "`flotilla plan list`.\n"
+    "Examples:\n"
+    "  flotilla partition move orders/3 --to 1,2,4\n"
+    "  flotilla partition move orders --off 2\n"
+    "  flotilla partition move orders --factor 5\n"
+    "  flotilla partition move orders --cancel\n";
+const struct cli_option partition_transfer_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"to", 't', "ID", "the new leader (default: the next replica in sync)"},
+    CLI_UNASKED_OPTIONS,
+    {"no-wait", 0, NULL, "do not wait for completion"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char partition_transfer_more[] =
+    "The broker must have an in-sync replica. It becomes the preferred\n"
+    "leader, so it also leads after a restart. No data is copied.\n"
+    "Example:\n"
+    "  flotilla partition transfer-leader orders/3 --to 2\n";
+const struct cli_option partition_moves_options[] = {
+    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+
+static const struct output_column columns[] = {
+    {"TOPIC", "topic", false, false}, {"PARTITION", "partition", true, false},
+    {"FROM", "from", false, false},   {"TO", "to", false, false},
+    {"STATE", "state", false, false}, {0}};
+
+/* ---- asking -------------------------------------------------------------- */
+struct asked {
+    struct arena arena;
+    void *frame;
+};
+
+static void asked_free(struct asked *a)
+{
+    mem_free(a->frame);
+    arena_free(&a->arena);
+}
+
+/* The answer lives until asked_free. False: *status, and a sentence was
+ * printed. */
+static bool ask(const struct cli *cli, int16_t api, const void *request,
+                void *response, struct asked *a, int *status)
+{
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = api,
+                                   .version = VERSION};
+    a->frame = NULL;
+    arena_init(&a->arena, ANSWER_BYTES_MAX);
+    return client_meet(cli, status) &&
+           change_call(&call, request, &a->arena, response, &a->frame, status);
+}
+
+/* Of the whole request. */
+static int tell_error(const struct cli *cli, int16_t error)
+{
+    return cli_fail(cli, EXIT_REFUSED, "The cluster refuses that (%s, %d).",
+                    kafka_error_name(error), error);
+}
+
+json_t *partition_moving(const struct cli *cli, int *status)
+{
+    char why[256];
+    int16_t error;
+    if (!client_meet(cli, status)) {
+        return NULL;
+    }
+    json_t *rows =
+        move_list_ask(cli, client_addresses(cli), client_timeout_ms(cli),
+                      &error, why, sizeof why);
+    if (rows == NULL) {
+        *status = error != 0 ? tell_error(cli, error)
+                             : cli_fail(cli, EXIT_TIMED_OUT,
+                                        "No broker answers at %s (%s).",
+                                        client_addresses(cli), why);
+    }
+    return rows;
+}
+
+int partition_moves_run(struct cli *cli)
+{
+    static const struct output_column moving_columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"FROM", "from", false, false},
+        {"TO", "to", false, false},
+        {"BYTES LEFT", "left", true, false},
+        {"WAITS FOR", "waits", false, false},
+        {0}};
+    int status = EXIT_DONE;
+    json_t *rows = partition_moving(cli, &status);
+    if (rows != NULL) {
+        move_state_add(cli, rows);
+    }
+    if (rows != NULL && cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (rows != NULL && json_array_size(rows) == 0) {
+        printf("no partition moves\n");
+    } else if (rows != NULL) {
+        output_table(cli, rows, moving_columns);
+    }
+    json_decref(rows);
+    return status;
+}
+
+/* ---- what is meant ------------------------------------------------------- */
+/* The brokers of --to; how many. */
+static int read_nodes(const struct cli *cli, int32_t out[REPLICAS_MAX])
+{
+    const char *text = cli_value(cli, "to", "");
+    int n = 0;
+    while (*text != '\0') {
+        char *end;
+        errno = 0;
+        long node = strtol(text, &end, 10);
+        bool fine = end != text && errno == 0 && node >= 0 &&
+                    node <= INT32_MAX && (*end == ',' || *end == '\0');
+        if (!fine || n == REPLICAS_MAX) {
+            cli_usage(cli, "--to %s: ids of brokers are numbers with commas.",
+                      cli_value(cli, "to", ""));
+        }
+        out[n++] = (int32_t)node;
+        text = *end == ',' ? end + 1 : end;
+    }
+    return n;
+}
+
+/* Adds rows for what an argument names. False: *status, and a sentence was
+ * printed. */
+static bool add_named(const struct cli *cli,
+                      const struct rd_kafka_metadata *metadata,
+                      const char *text, json_t *rows, int *status)
+{
+    char name[256];
+    const char *slash = strrchr(text, '/');
+    int only = -1;
+    snprintf(name, sizeof name, "%s", text);
+    if (slash != NULL) {
+        char *end;
+        errno = 0;
+        long number = strtol(slash + 1, &end, 10);
+        if (end == slash + 1 || *end != '\0' || errno != 0 || number < 0 ||
+            number > INT32_MAX) {
+            cli_usage(cli, "%s: a partition is TOPIC/NUMBER.", text);
+        }
+        only = (int)number;
+        name[(size_t)(slash - text) < sizeof name ? slash - text : 255] = '\0';
+    }
+    const struct rd_kafka_metadata_topic *topic =
+        client_find_topic(metadata, name);
+    if (topic == NULL) {
+        *status = client_no_topic(cli, name);
+        return false;
+    }
+    bool found = false;
+    for (int i = 0; i < topic->partition_cnt; i++) {
+        const struct rd_kafka_metadata_partition *p = &topic->partitions[i];
+        if (only >= 0 && p->id != only) {
+            continue;
+        }
+        json_t *from = json_array();
+        for (int k = 0; k < p->replica_cnt; k++) {
+            json_array_append_new(from, json_integer(p->replicas[k]));
+        }
+        json_array_append_new(
+            rows, json_pack("{s:s, s:i, s:o, s:b}", "topic", name, "partition",
+                            (int)p->id, "from", from, "whole", only < 0));
+        found = true;
+    }
+    if (!found) {
+        *status = cli_fail(cli, EXIT_NOT_FOUND, "%s has no partition %d.", name,
+                           only);
+    }
+    return found;
+}
+
+json_t *partition_named(const struct cli *cli, int *status)
+{
+    rd_kafka_t *rk = client_admin(cli);
+    json_t *rows = json_array();
+    const struct rd_kafka_metadata *metadata =
+        rk == NULL ? NULL : client_metadata(cli, rk, status);
+    bool fine = metadata != NULL;
+    for (int i = 0; i < cli_n_arguments(cli) && fine; i++) {
+        fine = add_named(cli, metadata, cli_argument(cli, i), rows, status);
+    }
+    if (metadata != NULL) {
+        rd_kafka_metadata_destroy(metadata);
+    }
+    client_free(rk);
+    if (!fine) {
+        json_decref(rows);
+        return NULL;
+    }
+    return rows;
+}
+
+/* ---- changing ------------------------------------------------------------ */
+static int tell_refused(
+    const struct cli *cli,
+    const struct alter_partition_reassignments_request_topic *topic,
+    const struct alter_partition_reassignments_response_partition *p,
+    int16_t error)
+{
+    if (error == KAFKA_REQUEST_TIMED_OUT) {
+        char name[300];
+        snprintf(name, sizeof name, "%.*s/%d", (int)topic->name.n,
+                 topic->name.p, (int)topic->partitions[0].partition_index);
+        return change_timed_out(cli, name);
+    }
+    struct wire_str why = admin_reason(error, p->error_message);
+    return cli_fail(cli, EXIT_REFUSED, "%.*s/%d: %.*s (%s, %d).",
+                    (int)topic->name.n, topic->name.p,
+                    (int)topic->partitions[0].partition_index, (int)why.n,
+                    why.p, kafka_error_name(error), error);
+}
+
+/* Of the request, a topic for each row: the answer is in the same order. */
+static int move_all(const struct cli *cli, json_t *rows, bool back)
+{
+    size_t count = json_array_size(rows);
+    struct alter_partition_reassignments_request in;
+    struct alter_partition_reassignments_response out;
+    struct alter_partition_reassignments_request_topic *topics =
+        mem_zalloc((count + 1) * sizeof *topics);
+    struct alter_partition_reassignments_request_partition *partitions =
+        mem_zalloc((count + 1) * sizeof *partitions);
+    int32_t *nodes = mem_zalloc((count * REPLICAS_MAX + 1) * sizeof *nodes);
+    struct asked a;
+    size_t n_idle = 0;
+    int status = EXIT_DONE;
+    alter_partition_reassignments_request_init(&in);
+    in.timeout_ms = client_timeout_ms(cli);
+    in.topics = topics;
+    in.n_topics = (int32_t)count;
+    for (size_t i = 0; i < count; i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *name = json_string_value(json_object_get(row, "topic"));
+        int n = back ? -1 : (int)json_array_size(json_object_get(row, "to"));
+        partitions[i].partition_index =
+            (int32_t)json_integer_value(json_object_get(row, "partition"));
+        partitions[i].replicas = &nodes[i * REPLICAS_MAX];
+        for (int k = 0; k < n; k++) {
+            partitions[i].replicas[k] = (int32_t)json_integer_value(
+                json_array_get(json_object_get(row, "to"), (size_t)k));
+        }
+        partitions[i].n_replicas = n;
+        topics[i].name =
+            (struct wire_str){.p = name, .n = (int32_t)strlen(name)};
+        topics[i].partitions = &partitions[i];
+        topics[i].n_partitions = 1;
+    }
+    bool answered =
+        ask(cli, API_ALTER_PARTITION_REASSIGNMENTS, &in, &out, &a, &status);
+    for (size_t i = 0; !answered && i < count; i++) {
+        json_object_set_new(json_array_get(rows, i), "state",
+                            json_string("unknown"));
+    }
+    if (answered && out.error_code != 0) {
+        status = tell_error(cli, out.error_code);
+    } else if (answered) {
+        for (size_t i = 0; i < count && (int)i < out.n_responses; i++) {
+            const struct alter_partition_reassignments_response_partition *p =
+                out.responses[i].partitions;
+            json_t *row = json_array_get(rows, i);
+            int16_t error =
+                out.responses[i].n_partitions > 0 ? p->error_code : 0;
+            /* taken back: of several it is no error, if some do move */
+            bool idle = back && error == KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
+            n_idle += idle;
+            json_object_set_new(
+                row, "state",
+                json_string(error == 0                         ? "moving"
+                            : idle                             ? "does not move"
+                            : error == KAFKA_REQUEST_TIMED_OUT ? "unknown"
+                                                               : "refused"));
+            if (error != 0 && !idle) {
+                status = tell_refused(cli, &topics[i], p, error);
+            }
+        }
+        if (n_idle == count) {
+            status = cli_fail(cli, EXIT_REFUSED, "None of them moves.");
+        }
+    }
+    asked_free(&a);
+    mem_free(topics);
+    mem_free(partitions);
+    mem_free(nodes);
+    return status;
+}
+
+int partition_move_begin(const struct cli *cli, json_t *rows)
+{
+    return move_all(cli, rows, false);
+}
+
+int partition_move_back(const struct cli *cli, json_t *rows)
+{
+    return move_all(cli, rows, true);
+}
+
+json_t *partition_find(const json_t *rows, const json_t *sought)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(rows, i, row)
+    {
+        if (json_equal(json_object_get(row, "topic"),
+                       json_object_get(sought, "topic")) &&
+            json_equal(json_object_get(row, "partition"),
+                       json_object_get(sought, "partition"))) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+/* ---- waiting ------------------------------------------------------------- */
+static bool is_moving(const json_t *row)
+{
+    return strcmp(json_string_value(json_object_get(row, "state")), "moving") ==
+           0;
+}
+
+/* Marks what is done, and gives a row for each of the others. NULL: *status,
+ * and a sentence was printed. */
+typedef json_t *(*look_fn)(const struct cli *cli, json_t *rows, int *status);
+
+static json_t *look_at_moves(const struct cli *cli, json_t *rows, int *status)
+{
+    json_t *now = partition_moving(cli, status);
+    json_t *left = now == NULL ? NULL : json_array();
+    for (size_t i = 0; now != NULL && i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i), *move = partition_find(now, row);
+        if (is_moving(row) && move != NULL) {
+            json_array_append(left, move);
+        } else if (is_moving(row)) {
+            json_object_set_new(row, "state", json_string("done"));
+        }
+    }
+    json_decref(now);
+    return left;
+}
+
+static json_t *look_at_leaders(const struct cli *cli, json_t *rows, int *status)
+{
+    struct nodes nodes;
+    if (!node_ask(cli, &nodes, status)) {
+        return NULL;
+    }
+    json_t *left = json_array();
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        const struct metadata_response_partition *p =
+            partition_of_row(&nodes, row);
+        const json_t *first = json_array_get(json_object_get(row, "to"), 0);
+        if (p != NULL && p->leader_id == json_integer_value(first)) {
+            json_object_set_new(row, "state", json_string("done"));
+        } else if (is_moving(row)) {
+            json_array_append_new(left, json_copy(row));
+        }
+    }
+    nodes_free(&nodes);
+    return left;
+}
+
+static void show(const struct cli *cli, struct watch_line *line,
+                 struct move_watch *watch, json_t *left, size_t total)
+{
+    char text[sizeof line->shown], size[32], why[256];
+    const char *waits = NULL;
+    struct nodes nodes;
+    if (!nodes_ask_moves(cli, client_addresses(cli), NODE_CALL_MS, &nodes, why,
+                         sizeof why)) {
+        return;
+    }
+    move_watch_look(watch, cli, &nodes, left);
+    nodes_free(&nodes);
+    for (size_t i = 0; i < json_array_size(left) && waits == NULL; i++) {
+        waits = move_watch_why(json_array_get(left, i));
+    }
+    watch_line_size(watch->left, size, sizeof size);
+    snprintf(text, sizeof text, "%zu of %zu partitions left, %s to copy",
+             json_array_size(left), total, size);
+    move_watch_tell(watch, left, text, sizeof text);
+    watch_line_show(
+        line, text,
+        move_watch_json(
+            watch,
+            json_pack("{s:i, s:i, s:I, s:s?}", "left",
+                      (int)json_array_size(left), "total", (int)total, "bytes",
+                      (json_int_t)watch->left, "waits", waits)));
+}
+
+/* Until all are done, or --wait is over; a copy takes what it takes. */
+static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
+{
+    const struct timespec pause = {0, LOOK_MS * 1000000L};
+    bool endless = look == look_at_moves && !cli_has(cli, "wait");
+    int64_t shown = cli_now_ms(),
+            end = endless ? INT64_MAX : shown + client_patience_ms(cli);
+    size_t n = json_array_size(rows);
+    int status = EXIT_DONE;
+    struct watch_line line;
+    struct move_watch watch = {0};
+    watch_line_begin(&line, cli);
+    while (n > 0 && cli_now_ms() < end) {
+        if (endless) {
+            client_restart_timeout();
+        }
+        json_t *left = look(cli, rows, &status);
+        n = json_array_size(left);
+        if (n > 0 && cli_now_ms() - shown >= SHOW_MS) {
+            show(cli, &line, &watch, left, json_array_size(rows));
+            shown = cli_now_ms();
+        } else if (n > 0) {
+            nanosleep(&pause, NULL);
+        }
+        json_decref(left);
+    }
+    watch_line_end(&line, n == 0);
+    move_watch_free(&watch);
+    return n == 0 ? status
+                  : cli_fail(cli, EXIT_TIMED_OUT,
+                             "%zu of them are not done yet; that goes on: "
+                             "`flotilla plan list` shows how far it is.",
+                             n);
+}
+
+/* ---- the verbs ----------------------------------------------------------- */
+/* In the order given; of a whole topic each partition begins with the next
+ * broker, else the first would lead them all. */
+static json_t *wanted_of(const json_t *row, const int32_t *nodes, int n)
+{
+    json_t *to = json_array();
+    json_int_t first =
+        json_is_true(json_object_get(row, "whole"))
+            ? json_integer_value(json_object_get(row, "partition"))
+            : 0;
+    for (int k = 0; k < n; k++) {
+        json_array_append_new(to, json_integer(nodes[(first + k) % n]));
+    }
+    return to;
+}
+
+/* The replicas of one that moves are those of before and after together:
+ * nothing can be derived from them. */
+static int refuse_moving(const struct cli *cli, const json_t *rows)
+{
+    int status = EXIT_DONE;
+    json_t *now = partition_moving(cli, &status);
+    for (size_t i = 0; i < json_array_size(now) && status == EXIT_DONE; i++) {
+        const json_t *row = partition_find(rows, json_array_get(now, i));
+        if (row != NULL) {
+            status = cli_fail(
+                cli, EXIT_REFUSED,
+                "%s/%d is moving: wait for that, or take it back with "
+                "`flotilla partition move --cancel`.",
+                json_string_value(json_object_get(row, "topic")),
+                (int)json_integer_value(json_object_get(row, "partition")));
+        }
+    }
+    json_decref(now);
+    return status;
+}
+
+/* As the cluster answers who takes back what does not move. */
+static int refuse_idle(const struct cli *cli, const json_t *rows)
+{
+    int status = EXIT_DONE;
+    bool moves = false;
+    json_t *now = partition_moving(cli, &status);
+    for (size_t i = 0; i < json_array_size(now); i++) {
+        moves = moves || partition_find(rows, json_array_get(now, i)) != NULL;
+    }
+    json_decref(now);
+    return status != EXIT_DONE || moves
+               ? status
+               : cli_fail(cli, EXIT_REFUSED, "None of them moves.");
+}
+
+/* Rows that have their "to" are carried out, or only told. */
+static int carry_out(const struct cli *cli, json_t *rows, bool back,
+                     look_fn look)
+{
+    int status = EXIT_DONE;
+    bool dry = cli_has(cli, "dry-run");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        json_object_set_new(row, "state", json_string("would move"));
+        json_object_del(row, "whole");
+        json_object_del(row, "why");
+    }
+    if (dry) {
+        status =
+            back ? refuse_idle(cli, rows) : partition_target_check(cli, rows);
+        if (status != EXIT_DONE) {
+            return status;
+        }
+        status = rights_to_alter(cli, EXIT_REFUSED);
+        move_state_add(cli, rows);
+    } else if (quorum_require(cli, &status)) {
+        status = move_all(cli, rows, back);
+        if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
+            status = wait_for(cli, rows, look);
+        }
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+        return status;
+    }
+    output_table(cli, rows, columns);
+    if (dry && !back) {
+        move_state_print_sum(cli, rows);
+    }
+    return status;
+}
+
+int partition_move_run(struct cli *cli)
+{
+    int32_t nodes[REPLICAS_MAX];
+    int n = read_nodes(cli, nodes);
+    int32_t off = (int32_t)cli_number(cli, "off", -1, 0, INT32_MAX);
+    int factor = (int)cli_number(cli, "factor", 0, 1, GROUP_REPLICAS_MAX);
+    int status = EXIT_DONE;
+    bool back = cli_has(cli, "cancel"), placed = off >= 0 || factor > 0;
+    if (back + placed + (n > 0) != 1) {
+        cli_usage(cli,
+                  "--to names the brokers, --off and --factor have them "
+                  "chosen, or --cancel takes it back.");
+    }
+    cli_once(cli, "to");
+    cli_once(cli, "off");
+    cli_output(cli);
+    json_t *rows = partition_named(cli, &status);
+    if (rows == NULL) {
+        return status;
+    }
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        json_object_set_new(row, "to",
+                            n == 0 ? json_null() : wanted_of(row, nodes, n));
+    }
+    if (placed) {
+        status = refuse_moving(cli, rows);
+    }
+    if (placed && status == EXIT_DONE) {
+        status = partition_target_place(cli, rows, off, factor);
+    }
+    if (status == EXIT_DONE) {
+        two_replicas_warn_moves(cli, rows);
+        status = carry_out(cli, rows, back, look_at_moves);
+    }
+    json_decref(rows);
+    return status;
+}
+
+int partition_transfer_run(struct cli *cli)
+{
+    int32_t leader = (int32_t)cli_number(cli, "to", -1, 0, INT32_MAX);
+    int status = EXIT_DONE;
+    cli_once(cli, "to");
+    cli_output(cli);
+    json_t *rows = partition_named(cli, &status);
+    if (rows == NULL) {
+        return status;
+    }
+    status = refuse_moving(cli, rows);
+    if (status == EXIT_DONE) {
+        status = partition_target_lead(cli, rows, leader);
+    }
+    if (status == EXIT_DONE) {
+        status = carry_out(cli, rows, false, look_at_leaders);
+    }
+    json_decref(rows);
+    return status;
+}

@@ -1,0 +1,34 @@
+/* flotilla partition: which brokers have a partition's replicas. */
+#ifndef TOOLS_COMMANDS_PARTITION_PARTITION_COMMAND_H
+#define TOOLS_COMMANDS_PARTITION_PARTITION_COMMAND_H
+
+#include <jansson.h>
+
+#include "tools/cli/cli.h"
+
+extern const struct cli_option partition_move_options[];
+extern const char partition_move_more[];
+int partition_move_run(struct cli *cli);
+
+extern const struct cli_option partition_transfer_options[];
+extern const char partition_transfer_more[];
+int partition_transfer_run(struct cli *cli);
+
+extern const struct cli_option partition_moves_options[];
+int partition_moves_run(struct cli *cli);
+
+/* Rows (topic, partition, from, to, state) of the partitions that move now.
+ * NULL: *status, and a sentence was printed. */
+json_t *partition_moving(const struct cli *cli, int *status);
+/* Those of `rows` that move go back; their "state" says so. Gives the exit
+ * status. */
+int partition_move_back(const struct cli *cli, json_t *rows);
+/* Asks for the moves of these rows, each to its "to"; the same. */
+int partition_move_begin(const struct cli *cli, json_t *rows);
+/* Rows (topic, partition, from, whole) of what the arguments name. NULL:
+ * *status, and a sentence was printed. */
+json_t *partition_named(const struct cli *cli, int *status);
+/* The row of the same topic and partition; NULL: there is none. */
+json_t *partition_find(const json_t *rows, const json_t *sought);
+
+#endif

@@ -1,0 +1,156 @@
+#include "tools/commands/partition/partition_target.h"
+
+#include <stdio.h>
+
+#include "tools/commands/node/node_plan.h"
+#include "tools/commands/node/node_command.h"
+
+static int refuse(const struct cli *cli, const json_t *row, const char *why)
+{
+    return cli_fail(cli, EXIT_REFUSED, "%s/%d: %s.",
+                    json_string_value(json_object_get(row, "topic")),
+                    (int)json_integer_value(json_object_get(row, "partition")),
+                    why);
+}
+
+static int refuse_broker(const struct cli *cli, const json_t *row, int32_t id,
+                         const char *why)
+{
+    char text[128];
+    snprintf(text, sizeof text, "broker %d %s", (int)id, why);
+    return refuse(cli, row, text);
+}
+
+const struct metadata_response_partition *partition_of_row(
+    const struct nodes *nodes, const json_t *row)
+{
+    const char *name = json_string_value(json_object_get(row, "topic"));
+    json_int_t index = json_integer_value(json_object_get(row, "partition"));
+    for (int t = 0; t < nodes->metadata.n_topics; t++) {
+        const struct metadata_response_topic *topic =
+            &nodes->metadata.topics[t];
+        int n = wire_str_is(topic->name, name) ? topic->n_partitions : 0;
+        for (int i = 0; i < n; i++) {
+            if (topic->partitions[i].partition_index == index) {
+                return &topic->partitions[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool ask(const struct cli *cli, int32_t id, struct nodes *out,
+                int *status)
+{
+    return id < 0 ? node_ask_moves(cli, out, status)
+                  : node_ask_about(cli, id, out, status);
+}
+
+int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
+                           int factor)
+{
+    struct nodes nodes;
+    const json_t *stuck;
+    int status = EXIT_DONE;
+    if (!ask(cli, off, &nodes, &status)) {
+        return status;
+    }
+    node_plan_named(&nodes, rows, off, factor);
+    if (node_plan_stuck(rows, &stuck) > 0) {
+        status = refuse(cli, stuck,
+                        json_string_value(json_object_get(stuck, "why")));
+    }
+    nodes_free(&nodes);
+    return status;
+}
+
+static int put_first(const struct cli *cli, const struct nodes *nodes,
+                     json_t *row, int32_t id)
+{
+    const struct metadata_response_partition *p = partition_of_row(nodes, row);
+    if (p == NULL) {
+        return refuse(cli, row, "it was deleted");
+    }
+    id = id >= 0 ? id : node_plan_successor(nodes, p, p->leader_id);
+    const struct node *n = nodes_find(nodes, id);
+    if (n == NULL) {
+        return refuse(cli, row, "no other replica can lead now");
+    }
+    const char *why =
+        !nodes_among(p->replica_nodes, p->n_replica_nodes, id)
+            ? "has no replica of it; see `flotilla partition move`"
+        : !n->up                                         ? "is down"
+        : n->settings.drain != DRAIN_NONE                ? "is drained"
+        : !nodes_among(p->isr_nodes, p->n_isr_nodes, id) ? "is not in sync"
+                                                         : NULL;
+    if (why != NULL) {
+        return refuse_broker(cli, row, id, why);
+    }
+    json_t *to = json_pack("[i]", (int)id);
+    for (int k = 0; k < p->n_replica_nodes; k++) {
+        if (p->replica_nodes[k] != id) {
+            json_array_append_new(to, json_integer(p->replica_nodes[k]));
+        }
+    }
+    json_object_set_new(row, "to", to);
+    return EXIT_DONE;
+}
+
+int partition_target_lead(const struct cli *cli, json_t *rows, int32_t leader)
+{
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    if (!ask(cli, leader, &nodes, &status)) {
+        return status;
+    }
+    for (size_t i = 0; i < json_array_size(rows) && status == EXIT_DONE; i++) {
+        status = put_first(cli, &nodes, json_array_get(rows, i), leader);
+    }
+    nodes_free(&nodes);
+    return status;
+}
+
+static int times_in(const json_t *list, int32_t id)
+{
+    int n = 0;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        n += json_integer_value(json_array_get(list, i)) == id;
+    }
+    return n;
+}
+
+static int check_row(const struct cli *cli, const struct nodes *nodes,
+                     const json_t *row)
+{
+    const json_t *to = json_object_get(row, "to");
+    if (json_array_size(to) > GROUP_REPLICAS_MAX) {
+        return refuse(cli, row, "a partition cannot have so many replicas");
+    }
+    for (size_t i = 0; i < json_array_size(to); i++) {
+        int32_t id = (int32_t)json_integer_value(json_array_get(to, i));
+        const struct node *n = nodes_find(nodes, id);
+        bool is_new = times_in(json_object_get(row, "from"), id) == 0;
+        const char *why = n == NULL                        ? "is not registered"
+                          : times_in(to, id) > 1           ? "is named twice"
+                          : is_new && n->settings.cordoned ? "is cordoned"
+                                                           : NULL;
+        if (why != NULL) {
+            return refuse_broker(cli, row, id, why);
+        }
+    }
+    return EXIT_DONE;
+}
+
+int partition_target_check(const struct cli *cli, const json_t *rows)
+{
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    if (!node_ask(cli, &nodes, &status)) {
+        return status;
+    }
+    for (size_t i = 0; i < json_array_size(rows) && status == EXIT_DONE; i++) {
+        status = check_row(cli, &nodes, json_array_get(rows, i));
+    }
+    nodes_free(&nodes);
+    return status;
+}

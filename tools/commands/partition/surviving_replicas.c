@@ -1,0 +1,213 @@
+#include "tools/commands/partition/surviving_replicas.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "metadata/placement/force_recover.h"
+#include "schema/apis.h"
+#include "schema/describe_quorum.h"
+#include "tools/client/client.h"
+#include "tools/commands/partition/move_state.h"
+#include "tools/query/nodes.h"
+#include "tools/cli/output.h"
+#include "tools/client/wire_call.h"
+
+#define QUORUM_VERSION 2
+#define ANSWER_BYTES_MAX (64 << 20)
+
+static json_t *time_json(int64_t ms)
+{
+    char text[sizeof "2026-01-01T00:00:00Z"];
+    time_t s = (time_t)(ms / 1000);
+    struct tm utc;
+    if (ms < 0 || gmtime_r(&s, &utc) == NULL ||
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc) == 0) {
+        return json_null();
+    }
+    return json_string(text);
+}
+
+static json_int_t number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+/* Of two replicas the one that the cluster would choose. */
+static bool has_more(const json_t *a, const json_t *b)
+{
+    return number(a, "term") > number(b, "term") ||
+           (number(a, "term") == number(b, "term") &&
+            number(a, "end") > number(b, "end"));
+}
+
+static void add_replica(json_t *row, int32_t node,
+                        const struct describe_quorum_response_partition *p)
+{
+    json_t *left = json_object_get(row, "left");
+    if (p->error_code != 0 || p->n_current_voters != 1) {
+        return; /* it has none */
+    }
+    json_t *one =
+        json_pack("{s:i, s:i, s:I, s:I, s:o}", "node", (int)node, "term",
+                  (int)p->leader_epoch, "end",
+                  (json_int_t)p->current_voters->log_end_offset, "committed",
+                  (json_int_t)p->high_watermark, "last_record",
+                  time_json(p->current_voters->last_caught_up_timestamp));
+    if (p->leader_id >= 0) {
+        json_object_set_new(row, "leader", json_integer(p->leader_id));
+    }
+    if (json_array_size(left) > 0 && has_more(one, json_array_get(left, 0))) {
+        json_array_insert_new(left, 0, one);
+    } else {
+        json_array_append_new(left, one);
+    }
+}
+
+/* A topic for each row: the answer is in the same order. */
+static bool ask(const struct cli *cli, const struct node *node, json_t *rows)
+{
+    char why[256];
+    void *frame = NULL;
+    struct arena arena;
+    size_t n = json_array_size(rows);
+    struct describe_quorum_request in;
+    struct describe_quorum_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = node->address,
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_DESCRIBE_QUORUM,
+                                   .version = QUORUM_VERSION};
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    describe_quorum_request_init(&in);
+    in.topics = arena_array(&arena, n, sizeof *in.topics);
+    in.n_topics = (int32_t)n;
+    for (size_t i = 0; i < n; i++) {
+        const json_t *row = json_array_get(rows, i);
+        const char *topic = json_string_value(json_object_get(row, "topic"));
+        size_t size = strlen(topic) + 2;
+        char *name = arena_alloc(&arena, size);
+        snprintf(name, size, "%c%s", RECOVER_ASKS, topic);
+        in.topics[i].topic_name = wire_str_of(name);
+        in.topics[i].partitions =
+            arena_array(&arena, 1, sizeof *in.topics[i].partitions);
+        in.topics[i].n_partitions = 1;
+        in.topics[i].partitions->partition_index =
+            (int32_t)number(row, "partition");
+    }
+    bool told = wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
+    if (told) {
+        for (size_t i = 0; i < n && (int)i < out.n_topics; i++) {
+            if (out.topics[i].n_partitions == 1) {
+                add_replica(json_array_get(rows, i), node->id,
+                            out.topics[i].partitions);
+            }
+        }
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return told;
+}
+
+/* What the cluster would answer, where that can be seen from here. `heard`: the
+ * brokers that have told. */
+static void foresee(json_t *row, const json_t *heard)
+{
+    size_t i;
+    const json_t *node;
+    json_t *why = NULL;
+    if (json_object_get(row, "leader") != NULL) {
+        json_object_set_new(row, "state", json_string("has a leader"));
+        return;
+    }
+    json_array_foreach(json_object_get(row, "from"), i, node)
+    {
+        int id = (int)json_integer_value(node);
+        if (why == NULL && !move_state_has(heard, id)) {
+            why = json_sprintf(
+                "Start broker %d; if its disk is lost, with an empty "
+                "directory, and say so: `flotilla node replace-disk %d`.",
+                id, id);
+        }
+    }
+    if (why == NULL && json_array_size(json_object_get(row, "left")) == 0) {
+        why = json_string("No broker has a replica of it.");
+    }
+    json_object_set_new(
+        row, "state",
+        json_string(why == NULL ? "would be asked for" : "would be refused"));
+    json_object_set_new(row, "why", why == NULL ? json_null() : why);
+}
+
+static void add_loss(json_t *row)
+{
+    const json_t *first = json_array_get(json_object_get(row, "left"), 0);
+    bool lost = first != NULL && json_object_get(row, "leader") == NULL;
+    json_object_del(row, "leader");
+    json_object_set_new(
+        row, "goes_on",
+        lost ? json_copy(json_object_get(first, "node")) : json_null());
+    json_object_set_new(
+        row, "lost_from",
+        lost ? json_copy(json_object_get(first, "end")) : json_null());
+    json_object_set_new(
+        row, "lost_since",
+        lost ? json_copy(json_object_get(first, "last_record")) : json_null());
+}
+
+void survivors_add(const struct cli *cli, json_t *rows)
+{
+    char why[256];
+    struct nodes nodes;
+    size_t i;
+    json_t *row, *heard = json_array();
+    json_array_foreach(rows, i, row)
+    {
+        json_object_set_new(row, "left", json_array());
+    }
+    if (nodes_ask_brokers(cli, client_addresses(cli), client_timeout_ms(cli),
+                          &nodes, why, sizeof why)) {
+        for (int k = 0; k < nodes.n; k++) {
+            if (nodes.list[k].up && ask(cli, &nodes.list[k], rows)) {
+                json_array_append_new(heard, json_integer(nodes.list[k].id));
+            }
+        }
+        nodes_free(&nodes);
+    }
+    json_array_foreach(rows, i, row)
+    {
+        foresee(row, heard);
+        add_loss(row);
+    }
+    json_decref(heard);
+}
+
+void survivors_print(const struct cli *cli, const json_t *rows)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"LEFT ON", "node", true, false},
+        {"TERM", "term", true, false},
+        {"END", "end", true, false},
+        {"COMMITTED", "committed", true, false},
+        {"LAST RECORD", "last_record", false, false},
+        {0}};
+    json_t *lines = json_array(), *one;
+    size_t i, k;
+    const json_t *row;
+    json_array_foreach(rows, i, row)
+    {
+        json_array_foreach(json_object_get(row, "left"), k, one)
+        {
+            json_t *line = json_copy(one);
+            json_object_set(line, "topic", json_object_get(row, "topic"));
+            json_object_set(line, "partition",
+                            json_object_get(row, "partition"));
+            json_array_append_new(lines, line);
+        }
+    }
+    output_table(cli, lines, columns);
+    json_decref(lines);
+}

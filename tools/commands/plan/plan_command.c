@@ -1,0 +1,271 @@
+#include "tools/commands/plan/plan_command.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "metadata/placement/balance.h"
+#include "metadata/placement/drain.h"
+#include "metadata/placement/replica_policy.h"
+#include "tools/commands/config/broker_config_set.h"
+#include "tools/client/client.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/cli/output.h"
+#include "tools/commands/partition/partition_command.h"
+#include "tools/commands/plan/plans.h"
+#include "tools/query/permissions.h"
+
+const struct cli_option plan_show_options[] = {
+    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+const struct cli_option plan_change_options[] = {CLI_CLIENT_OPTIONS,
+                                                 CLI_UNASKED_OPTIONS,
+                                                 CLI_OUTPUT_OPTION,
+                                                 CLI_WAIT_OPTION,
+                                                 {0}};
+const char plan_list_more[] =
+    "A plan is a set of pending replica moves:\n"
+    "  drain-ID, remove-ID  moves off that broker\n"
+    "  moves                individual and automatic moves\n"
+    "  balance              a balance, including individual moves made "
+    "meanwhile\n"
+    "  sync-ID              replicas on that broker that are catching up\n"
+    "`flotilla plan show` lists the partitions of a plan.\n";
+const char plan_cancel_more[] =
+    "No further moves start, and partitions in flight return to their old\n"
+    "brokers. Completed moves are kept.\n"
+    "Example:\n"
+    "  flotilla plan cancel drain-2\n";
+const char plan_pause_more[] =
+    "No move starts, and running moves copy nothing, until `flotilla plan\n"
+    "resume`. Clients are not affected.\n";
+const char plan_limit_more[] =
+    "RATE is the bytes per second that each broker may receive for moves. The\n"
+    "default, auto, adapts the rate to keep produce latency within twice its\n"
+    "baseline.\n"
+    "Examples:\n"
+    "  flotilla plan limit 200MB\n"
+    "  flotilla plan limit auto\n";
+
+/* ---- looking ------------------------------------------------------------- */
+int plan_list_run(struct cli *cli)
+{
+    static const struct output_column columns[] = {
+        {"PLAN", "plan", false, false},
+        {"STATE", "state", false, false},
+        {"PARTITIONS", "partitions", true, false},
+        {"MOVING", "moving", true, false},
+        {"BYTES LEFT", "bytes", true, false},
+        {"BYTES/S", "rate", true, false},
+        {"SECONDS LEFT", "seconds", true, false},
+        {"WAITS", "waits", false, false},
+        {0}};
+    int status = EXIT_DONE;
+    size_t i;
+    json_t *plan;
+    cli_output(cli);
+    json_t *plans = plans_ask(cli, true, &status);
+    if (plans == NULL) {
+        return status;
+    }
+    node_tell_hidden(cli);
+    json_array_foreach(plans, i, plan)
+    {
+        json_object_del(plan, "rows");
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(plans);
+    } else if (json_array_size(plans) == 0) {
+        printf("nothing is to move\n");
+    } else {
+        output_table(cli, plans, columns);
+    }
+    json_decref(plans);
+    return status;
+}
+
+static int no_plan(const struct cli *cli)
+{
+    return cli_fail(cli, EXIT_NOT_FOUND,
+                    "There is no plan %s, or it is done; `flotilla plan list` "
+                    "shows those there are.",
+                    cli_argument(cli, 0));
+}
+
+int plan_show_run(struct cli *cli)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"FROM", "from", false, false},
+        {"TO", "to", false, false},
+        {"BYTES LEFT", "left", true, false},
+        {"WAITS", "waits", false, false},
+        {0}};
+    int status = EXIT_DONE;
+    size_t i;
+    json_t *row;
+    cli_output(cli);
+    json_t *plans = plans_ask(cli, true, &status);
+    json_t *plan =
+        plans == NULL ? NULL : plans_find(plans, cli_argument(cli, 0));
+    if (plan == NULL) {
+        json_decref(plans);
+        return status != EXIT_DONE ? status : no_plan(cli);
+    }
+    json_array_foreach(json_object_get(plan, "rows"), i, row)
+    {
+        const json_t *waits = json_object_get(row, "waits");
+        if (waits == NULL || json_is_null(waits)) {
+            json_t *why = json_object_get(row, "why");
+            json_object_set(row, "waits", why != NULL ? why : json_null());
+        }
+        json_object_del(row, "why");
+        json_object_del(row, "state");
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(plan);
+    } else {
+        output_table(cli, json_object_get(plan, "rows"), columns);
+    }
+    json_decref(plans);
+    return status;
+}
+
+/* ---- changing ------------------------------------------------------------ */
+/* What was set, or would be. */
+static int change(const struct cli *cli, const char *key, const char *value,
+                  const char *sentence)
+{
+    const struct broker_setting setting = {key, value};
+    int status = broker_set(cli, -1, &setting, 1);
+    if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
+        json_t *told = json_pack("{s:s, s:s?, s:b}", "key", key, "value", value,
+                                 "done", !cli_has(cli, "dry-run"));
+        output_json(told);
+        json_decref(told);
+    } else if (status == EXIT_DONE) {
+        printf("%s%s\n", cli_has(cli, "dry-run") ? "(not done) " : "",
+               sentence);
+    }
+    return status;
+}
+
+int plan_pause_run(struct cli *cli)
+{
+    cli_output(cli);
+    return change(cli, PAUSED_KEY, "true",
+                  "No replica moves until `flotilla plan resume`.");
+}
+
+int plan_resume_run(struct cli *cli)
+{
+    cli_output(cli);
+    return change(cli, PAUSED_KEY, NULL, "Replicas may move.");
+}
+
+/* Bytes a second; 0: auto. */
+static uint64_t read_limit(const struct cli *cli)
+{
+    static const struct {
+        const char *name;
+        uint64_t bytes;
+    } units[] = {{"", 1},
+                 {"B", 1},
+                 {"KB", 1000},
+                 {"MB", 1000000},
+                 {"GB", 1000000000},
+                 {"KiB", UINT64_C(1) << 10},
+                 {"MiB", UINT64_C(1) << 20},
+                 {"GiB", UINT64_C(1) << 30}};
+    const char *text = cli_argument(cli, 0);
+    char *end;
+    if (strcmp(text, "auto") == 0) {
+        return 0;
+    }
+    errno = 0;
+    uint64_t n = strtoull(text, &end, 10);
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (strcmp(end, units[i].name) == 0 && end != text && errno == 0 &&
+            text[0] != '-' && n > 0 &&
+            n <= (uint64_t)INT64_MAX / units[i].bytes) {
+            return n * units[i].bytes;
+        }
+    }
+    cli_usage(cli, "%s: a limit is 200MB, 64MiB, or auto.", text);
+}
+
+int plan_limit_run(struct cli *cli)
+{
+    char value[32], sentence[96];
+    cli_output(cli);
+    uint64_t limit = read_limit(cli);
+    snprintf(value, sizeof value, "%" PRIu64, limit);
+    snprintf(sentence, sizeof sentence,
+             limit == 0 ? "As much is copied as producers bear."
+                        : "Each broker receives at most %s bytes a second.",
+             value);
+    return change(cli, MOVE_LIMIT_KEY, limit == 0 ? NULL : value, sentence);
+}
+
+/* Nothing more of it begins. */
+static int take_back(const struct cli *cli, const char *name)
+{
+    const struct broker_setting balance = {BALANCE_KEY, NULL};
+    const struct broker_setting drain = {DRAIN_KEY, NULL};
+    const char *dash = strchr(name, '-');
+    if (strcmp(name, "balance") == 0) {
+        return broker_set(cli, -1, &balance, 1);
+    }
+    return dash == NULL ? EXIT_DONE
+                        : broker_set(cli, atoi(dash + 1), &drain, 1);
+}
+
+int plan_cancel_run(struct cli *cli)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"BACK TO", "from", false, false},
+        {"STATE", "state", false, false},
+        {0}};
+    const char *name = cli_argument(cli, 0);
+    int status = EXIT_DONE;
+    size_t i;
+    json_t *row;
+    cli_output(cli);
+    json_t *plans = plans_ask(cli, false, &status);
+    json_t *plan = plans == NULL ? NULL : plans_find(plans, name);
+    if (plan == NULL) {
+        json_decref(plans);
+        return status != EXIT_DONE ? status : no_plan(cli);
+    }
+    if (strncmp(name, "sync-", 5) == 0) {
+        json_decref(plans);
+        return cli_fail(cli, EXIT_REFUSED,
+                        "These replicas are where they belong; `flotilla plan "
+                        "pause` stops the copying.");
+    }
+    json_t *back = json_array();
+    json_array_foreach(json_object_get(plan, "rows"), i, row)
+    {
+        if (json_object_get(row, "state") != NULL) {
+            json_object_set_new(row, "state", json_string("would go back"));
+            json_array_append(back, row);
+        }
+    }
+    status = take_back(cli, name);
+    if (status == EXIT_DONE && json_array_size(back) > 0) {
+        status = cli_has(cli, "dry-run") ? rights_to_alter(cli, EXIT_REFUSED)
+                                         : partition_move_back(cli, back);
+    }
+    if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
+        output_json(back);
+    } else if (status == EXIT_DONE) {
+        output_table(cli, back, columns);
+    }
+    json_decref(back);
+    json_decref(plans);
+    return status;
+}

@@ -1,0 +1,362 @@
+#include "tools/commands/plan/plans.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "tools/client/client.h"
+#include "tools/commands/partition/move_watch.h"
+#include "tools/commands/node/node_plan.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/cli/output.h"
+#include "tools/commands/partition/partition_command.h"
+
+/* The rate is that of so many looks, half a second apart: of few where they
+ * agree, else of more, so that a disk that stalls for a moment counts little.
+ */
+#define SAMPLE_NS 500000000
+#define SAMPLES_LEAST 3
+#define SAMPLES_MOST 10
+#define STEADY_PERCENT 15
+
+/* ---- which plan a partition belongs to ----------------------------------- */
+static bool same_partition(const json_t *a, const json_t *b)
+{
+    return json_equal(json_object_get(a, "topic"),
+                      json_object_get(b, "topic")) &&
+           json_equal(json_object_get(a, "partition"),
+                      json_object_get(b, "partition"));
+}
+
+/* Where the partition's move is; -1: it does not move. */
+static int find(const json_t *moving, const json_t *of)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(moving, i, row)
+    {
+        if (same_partition(row, of)) {
+            return (int)i;
+        }
+    }
+    return -1;
+}
+
+/* Takes the move out of the list. */
+static json_t *take(json_t *moving, const json_t *of)
+{
+    int at = find(moving, of);
+    json_t *row = at < 0 ? NULL : json_array_get(moving, (size_t)at);
+    if (row != NULL) {
+        json_incref(row);
+        json_array_remove(moving, (size_t)at);
+    }
+    return row;
+}
+
+static void add_plan(json_t *plans, const char *name, json_t *rows)
+{
+    if (json_array_size(rows) > 0) {
+        json_array_append_new(
+            plans, json_pack("{s:s, s:O}", "plan", name, "rows", rows));
+    }
+    json_decref(rows);
+}
+
+/* Those that move are told as they do, the others as they would. */
+static json_t *with_moves(json_t *planned, json_t *moving)
+{
+    json_t *out = json_array(), *row;
+    size_t i;
+    json_array_foreach(planned, i, row)
+    {
+        json_t *moves = take(moving, row);
+        if (moves != NULL) {
+            json_array_append_new(out, moves);
+        } else {
+            json_array_append(out, row);
+        }
+    }
+    json_decref(planned);
+    return out;
+}
+
+static void add_drains(json_t *plans, const struct nodes *nodes, json_t *moving)
+{
+    for (int i = 0; i < nodes->n; i++) {
+        const struct node *n = &nodes->list[i];
+        char name[32];
+        if (n->settings.drain < DRAIN_REPLICAS) {
+            continue;
+        }
+        snprintf(name, sizeof name, "%s-%d",
+                 n->settings.drain == DRAIN_REMOVE ? "remove" : "drain",
+                 (int)n->id);
+        add_plan(plans, name, with_moves(node_plan(nodes, n->id), moving));
+    }
+}
+
+static json_t *numbers(const int32_t *list, int n)
+{
+    json_t *out = json_array();
+    for (int i = 0; i < n; i++) {
+        json_array_append_new(out, json_integer(list[i]));
+    }
+    return out;
+}
+
+static bool is_in_sync(const struct metadata_response_partition *p, int32_t id)
+{
+    for (int i = 0; i < p->n_isr_nodes; i++) {
+        if (p->isr_nodes[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+json_t *plans_behind(const struct nodes *nodes, int32_t id)
+{
+    const struct metadata_response *m = &nodes->metadata;
+    json_t *rows = json_array();
+    for (int t = 0; t < m->n_topics; t++) {
+        for (int i = 0; i < m->topics[t].n_partitions; i++) {
+            const struct metadata_response_partition *p =
+                &m->topics[t].partitions[i];
+            bool has = false;
+            for (int k = 0; k < p->n_replica_nodes; k++) {
+                has = has || p->replica_nodes[k] == id;
+            }
+            if (!has || is_in_sync(p, id)) {
+                continue;
+            }
+            json_t *row =
+                json_pack("{s:s%, s:i, s:o, s:o, s:s}", "topic",
+                          m->topics[t].name.p, (size_t)m->topics[t].name.n,
+                          "partition", (int)p->partition_index, "from",
+                          numbers(p->isr_nodes, p->n_isr_nodes), "to",
+                          numbers(&id, 1), "state", "behind");
+            json_array_append_new(rows, row);
+        }
+    }
+    return rows;
+}
+
+static void add_sync(json_t *plans, const struct nodes *nodes, int32_t id)
+{
+    json_t *all = plans_behind(nodes, id), *rows = json_array(), *row;
+    char name[32];
+    size_t i;
+    json_array_foreach(all, i, row)
+    {
+        if (find(nodes->moves, row) < 0) {
+            json_array_append(rows, row);
+        }
+    }
+    json_decref(all);
+    snprintf(name, sizeof name, "sync-%d", (int)id);
+    add_plan(plans, name, rows);
+}
+
+/* ---- how each stands ----------------------------------------------------- */
+static void sum_up(json_t *plan, bool paused)
+{
+    char text[512] = "";
+    json_int_t bytes = 0;
+    int n_moving = 0, n_waiting = 0, n_held = 0;
+    bool known = true;
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_object_get(plan, "rows"), i, row)
+    {
+        const json_t *left = json_object_get(row, "left");
+        const char *why = move_watch_why(row);
+        bool held = json_object_get(row, "held") != NULL;
+        known = known && json_is_integer(left);
+        bytes += json_integer_value(left);
+        n_moving += json_object_get(row, "state") != NULL;
+        /* what will not pass by itself is told before what will */
+        bool first =
+            why != NULL && (held ? n_waiting == 0 : n_waiting == n_held);
+        n_waiting += why != NULL;
+        n_held += held;
+        if (first) {
+            snprintf(text, sizeof text, "%s/%d: %s",
+                     json_string_value(json_object_get(row, "topic")),
+                     (int)json_integer_value(json_object_get(row, "partition")),
+                     why);
+        }
+    }
+    if (n_waiting > 1) {
+        size_t used = strlen(text);
+        snprintf(text + used, sizeof text - used, ", and %d more",
+                 n_waiting - 1);
+    }
+    size_t n = json_array_size(json_object_get(plan, "rows"));
+    json_object_set_new(
+        plan, "state",
+        json_string(paused                              ? "paused"
+                    : (size_t)(n_waiting - n_held) == n ? "waits"
+                                                        : "moving"));
+    json_object_set_new(plan, "partitions", json_integer((json_int_t)n));
+    json_object_set_new(plan, "moving", json_integer(n_moving));
+    json_object_set_new(plan, "bytes",
+                        known ? json_integer(bytes) : json_null());
+    json_object_set_new(plan, "rate", json_null());
+    json_object_set_new(plan, "seconds", json_null());
+    json_object_set_new(plan, "waits",
+                        n_waiting == 0 ? json_null() : json_string(text));
+}
+
+static json_t *all_rows(const json_t *plans)
+{
+    json_t *all = json_array(), *plan;
+    size_t i;
+    json_array_foreach(plans, i, plan)
+    {
+        json_array_extend(all, json_object_get(plan, "rows"));
+    }
+    return all;
+}
+
+static json_t *look(const struct cli *cli, struct move_watch *watch,
+                    int *status)
+{
+    struct nodes nodes;
+    bool balancing = false;
+    if (!node_ask_moves(cli, &nodes, status)) {
+        return NULL;
+    }
+    if (nodes.moves == NULL) {
+        nodes.moves = partition_moving(cli, status); /* says why not */
+    }
+    if (nodes.moves == NULL) {
+        nodes_free(&nodes);
+        return NULL;
+    }
+    json_t *plans = json_array(), *plan, *moving = json_copy(nodes.moves);
+    (void)nodes_ask_balancing(cli, client_addresses(cli),
+                              client_timeout_ms(cli), &balancing);
+    add_drains(plans, &nodes, moving);
+    if (balancing) {
+        /* it ends when no partition moves, whoever has asked for that */
+        json_t *planned = node_plan_balance(&nodes);
+        json_array_extend(moving, planned);
+        json_decref(planned);
+    }
+    add_plan(plans, balancing ? "balance" : "moves", moving);
+    for (int i = 0; i < nodes.n; i++) {
+        if (nodes.list[i].up) {
+            add_sync(plans, &nodes, nodes.list[i].id);
+        }
+    }
+    json_t *rows = all_rows(plans);
+    move_watch_look(watch, cli, &nodes, rows);
+    json_decref(rows);
+    size_t i;
+    json_array_foreach(plans, i, plan)
+    {
+        sum_up(plan, nodes.paused);
+    }
+    nodes_free(&nodes);
+    return plans;
+}
+
+static void add_rate(json_t *now, const json_t *before, int64_t ms)
+{
+    const json_t *left = json_object_get(now, "bytes");
+    const json_t *had = json_object_get(before, "bytes");
+    if (!json_is_integer(left) || !json_is_integer(had) || ms <= 0) {
+        return;
+    }
+    json_int_t copied = json_integer_value(had) - json_integer_value(left);
+    /* what does not move changes its size, too: by retention, or settling */
+    bool moves = json_integer_value(json_object_get(now, "moving")) > 0;
+    json_int_t rate = moves && copied > 0 ? copied * 1000 / ms : 0;
+    json_object_set_new(now, "rate", json_integer(rate));
+    json_object_set_new(
+        now, "seconds",
+        rate > 0 ? json_integer((json_integer_value(left) + rate - 1) / rate)
+                 : json_null());
+}
+
+json_t *plans_find(json_t *plans, const char *name)
+{
+    size_t i;
+    json_t *plan;
+    json_array_foreach(plans, i, plan)
+    {
+        if (strcmp(json_string_value(json_object_get(plan, "plan")), name) ==
+            0) {
+            return plan;
+        }
+    }
+    return NULL;
+}
+
+static void add_rates(json_t *plans, json_t *before, int64_t ms)
+{
+    size_t i;
+    json_t *plan;
+    json_array_foreach(plans, i, plan)
+    {
+        const char *name = json_string_value(json_object_get(plan, "plan"));
+        json_t *had = plans_find(before, name);
+        if (had != NULL) {
+            add_rate(plan, had, ms);
+        }
+    }
+}
+
+/* Of all plans together. */
+static json_int_t sum_of(const json_t *plans, const char *key)
+{
+    json_int_t sum = 0;
+    for (size_t i = 0; i < json_array_size(plans); i++) {
+        sum +=
+            json_integer_value(json_object_get(json_array_get(plans, i), key));
+    }
+    return sum;
+}
+
+static bool any_moves(const json_t *plans)
+{
+    for (size_t i = 0; i < json_array_size(plans); i++) {
+        const json_t *state =
+            json_object_get(json_array_get(plans, i), "state");
+        if (strcmp(json_string_value(state), "moving") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+json_t *plans_ask(const struct cli *cli, bool rates, int *status)
+{
+    const struct timespec pause = {0, SAMPLE_NS};
+    int64_t begun = cli_now_ms(), looked = begun;
+    struct move_watch watch = {0};
+    json_t *first = look(cli, &watch, status), *plans = json_incref(first);
+    json_int_t slowest = INT64_MAX, fastest = 0;
+    for (int n = 1; rates && json_array_size(plans) > 0; n++) {
+        json_t *before = plans;
+        nanosleep(&pause, NULL);
+        int64_t now = cli_now_ms();
+        plans = look(cli, &watch, status);
+        add_rates(plans, before, now - looked);
+        json_decref(before);
+        looked = now;
+        json_int_t rate = sum_of(plans, "rate");
+        slowest = rate < slowest ? rate : slowest;
+        fastest = rate > fastest ? rate : fastest;
+        bool steady = fastest - slowest < fastest / 100 * STEADY_PERCENT;
+        if (!any_moves(plans) || n == SAMPLES_MOST ||
+            (n >= SAMPLES_LEAST && steady)) {
+            add_rates(plans, first, now - begun);
+            break;
+        }
+    }
+    move_watch_free(&watch);
+    json_decref(first);
+    return plans;
+}

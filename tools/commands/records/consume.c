@@ -1,0 +1,1152 @@
+#include "tools/commands/records/consume.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "tools/client/channel.h"
+#include "tools/client/client.h"
+#include "tools/commands/records/uncommitted_records.h"
+#include "tools/cli/interrupt.h"
+#include "tools/commands/records/last_records.h"
+#include "tools/cli/progress.h"
+#include "tools/commands/records/record_print.h"
+#include "tools/query/topic_match.h"
+#include "tools/commands/records/topic_watch.h"
+#include "tools/query/where.h"
+
+const struct cli_option consume_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"regex", 'r', NULL, "TOPICs are regular expressions"},
+    {"offset", 'o', "WHERE", WHERE_WORDS " (default beginning)"},
+    {"until", 'u', "WHERE", "stop before this position in every partition"},
+    {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
+    {"exit", 'e', NULL, "exit at the end of the partitions"},
+    {"count", 'n', "COUNT", "exit after this many records"},
+    {"idle", 0, "SECONDS",
+     "exit with status 124 if no record arrives for this long"},
+    {"group", 'g', "GROUP", "join this consumer group and commit offsets"},
+    {"format", 'f', "FORMAT", "record format (default '%v\\n')"},
+    {"json", 'j', NULL, "print one JSON object per line"},
+    CLI_WAIT_OPTION,
+    {0}};
+
+const char consume_more[] =
+    "A TOPIC that begins with ^, or any TOPIC with --regex, is a regular\n"
+    "expression that may match anywhere in a name. Without --exit, --until\n"
+    "and --partition, new partitions and new matching topics are read too.\n"
+    "FORMAT accepts %k key, %v value, %t topic, %p partition, %o offset, %T\n"
+    "timestamp in milliseconds, %h headers, %K key length, %S value length,\n"
+    "%%, \\n, \\t, \\r, \\0, \\xNN and \\\\. A null prints "
+    "nothing.\n" WHERE_TIMES
+    "-N counts the records of each partition, and +N its offsets.\n"
+    "With --group, --offset is beginning or end, and applies where the group\n"
+    "has no committed offset. --wait is the timeout for fetching existing\n"
+    "records. New records are awaited indefinitely, or for --idle.\n"
+    "Examples:\n"
+    "  flotilla consume orders -o -5 -e\n"
+    "  flotilla consume orders returns -f '%t %p %o %k %v\\n'\n"
+    "  flotilla consume orders -o @-2h --until @-1h\n"
+    "  flotilla consume '^shop-(eu|us)$' -g billing\n";
+
+#define POLL_MS 100
+#define COMMIT_MS 5000 /* a group's offsets, so often */
+#define LEAVE_MS 1000
+#define EVENTS_MS 1000 /* what is no record, as that a new token is due */
+
+/* A partition that is read. */
+struct part {
+    const char *topic;
+    rd_kafka_topic_t *rkt; /* NULL: as a member of a group */
+    int32_t partition;
+    int64_t until;  /* it ends before this offset; -1: never */
+    int64_t beyond; /* what the group has committed, if beyond the end; or 0 */
+    bool behind;    /* there is more of it than has come */
+    bool done;
+};
+
+struct consuming {
+    const struct cli *cli;
+    rd_kafka_t *rk;
+    struct topic_match *topics;
+    const char *format; /* NULL: JSON */
+    bool ends;          /* by --exit or --until */
+    int64_t left;       /* records; -1: no limit */
+    int64_t n;          /* records printed */
+    struct progress progress;
+    /* in order; the list has their topics' names, and where they begin */
+    rd_kafka_topic_partition_list_t *list;
+    struct part *parts;
+    int last;     /* whose record came last */
+    int n_open;   /* are not done */
+    int n_behind; /* of them */
+    bool settled; /* once none was behind, and more is still to be written */
+    struct held_back held; /* where they end at an open transaction */
+    struct client_pace pace;
+    int64_t idle_ms;  /* how long nothing may be written; 0: without end */
+    int64_t moved_ms; /* when the last record came */
+    rd_kafka_queue_t *queue; /* of records, without a group */
+    struct topic_watch *watch;
+    const char *in_hand; /* topic of a record that waits for a look; NULL: none,
+                          * or it comes again */
+    int status;          /* not EXIT_DONE: it ends, a sentence was printed */
+    /* as a member of a group */
+    bool assigned; /* it has got its share, maybe nothing */
+    bool leaving;
+    bool outdated; /* its offsets may be those of a topic that is gone */
+    int64_t committed_ms;
+};
+
+/* From now on Ctrl-C, or a reader who has enough, ends in order: a member
+ * leaves its group. A second one ends at once. */
+static void catch_interrupts(void)
+{
+    interrupt_catch(false);
+    signal(SIGPIPE, SIG_IGN);
+}
+
+/* ---- what is read -------------------------------------------------------- */
+
+/* Something came: --wait begins anew for what is due. */
+static void moved(struct consuming *c)
+{
+    c->settled = c->settled || (!c->ends && c->assigned && c->n_behind == 0);
+    c->pace.pending = 0;
+    c->moved_ms = cli_now_ms();
+    if (!c->settled && (!c->assigned || c->n_behind > 0)) {
+        client_due(&c->pace);
+    }
+}
+
+static void forget_parts(struct consuming *c)
+{
+    for (int i = 0; c->list != NULL && i < c->list->cnt; i++) {
+        if (c->parts[i].rkt != NULL) {
+            rd_kafka_topic_destroy(c->parts[i].rkt);
+        }
+    }
+    if (c->list != NULL) {
+        rd_kafka_topic_partition_list_destroy(c->list);
+    }
+    mem_free(c->parts);
+    c->list = NULL;
+    c->parts = NULL;
+}
+
+/* Takes both lists: in order, where each begins (a logical offset, too) and
+ * ends; NULL: nowhere. */
+static void set_parts(struct consuming *c,
+                      rd_kafka_topic_partition_list_t *list,
+                      rd_kafka_topic_partition_list_t *ends)
+{
+    forget_parts(c);
+    c->list = list;
+    c->parts = mem_zalloc((size_t)list->cnt * sizeof *c->parts + 1);
+    c->last = c->n_open = 0;
+    for (int i = 0; i < list->cnt; i++) {
+        struct part *p = &c->parts[i];
+        *p = (struct part){.topic = list->elems[i].topic,
+                           .partition = list->elems[i].partition,
+                           .until = ends != NULL ? ends->elems[i].offset : -1};
+        p->done = p->until == 0 ||
+                  (p->until > 0 && list->elems[i].offset >= p->until);
+        p->behind = !p->done;
+        c->n_open += !p->done;
+    }
+    c->n_behind = c->n_open;
+    if (ends != NULL) {
+        rd_kafka_topic_partition_list_destroy(ends);
+    }
+}
+
+static int compare(const void *key, const void *with)
+{
+    const rd_kafka_message_t *m = key;
+    const struct part *p = with;
+    int order = strcmp(rd_kafka_topic_name(m->rkt), p->topic);
+    return order != 0
+               ? order
+               : (m->partition > p->partition) - (m->partition < p->partition);
+}
+
+/* NULL: another member has it by now. */
+static struct part *part_of(struct consuming *c, const rd_kafka_message_t *m)
+{
+    int n = c->list != NULL ? c->list->cnt : 0;
+    if (c->last >= n || compare(m, &c->parts[c->last]) != 0) {
+        const struct part *p =
+            n > 0 ? bsearch(m, c->parts, (size_t)n, sizeof *c->parts, compare)
+                  : NULL;
+        if (p == NULL) {
+            return NULL;
+        }
+        c->last = (int)(p - c->parts);
+    }
+    return &c->parts[c->last];
+}
+
+static void catch_up(struct consuming *c, struct part *p)
+{
+    c->n_behind -= p->behind;
+    p->behind = false;
+}
+
+/* No more of it is fetched. */
+static void finish_part(struct consuming *c, struct part *p)
+{
+    catch_up(c, p);
+    p->done = true;
+    c->n_open--;
+    if (p->rkt != NULL) {
+        rd_kafka_consume_stop(p->rkt, p->partition);
+        return;
+    }
+    rd_kafka_topic_partition_list_t *one = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_add(one, p->topic, p->partition);
+    rd_kafka_pause_partitions(c->rk, one);
+    rd_kafka_topic_partition_list_destroy(one);
+}
+
+/* ---- reading ------------------------------------------------------------- */
+
+static int failed(const struct consuming *c, const rd_kafka_message_t *m)
+{
+    char what[300];
+    if (m->rkt != NULL) {
+        snprintf(what, sizeof what, "Partition %d of %.250s cannot be read",
+                 (int)m->partition, rd_kafka_topic_name(m->rkt));
+    } else {
+        snprintf(what, sizeof what, "Group %.250s cannot read",
+                 cli_value(c->cli, "group", "-"));
+    }
+    return client_fail(c->cli, m->err, what, rd_kafka_message_errstr(m));
+}
+
+static bool print_one(struct consuming *c, const rd_kafka_message_t *m)
+{
+    record_print(c->format, m);
+    c->n++;
+    c->left -= c->left > 0;
+    progress_step(&c->progress, c->n, c->n);
+    return ferror(stdout) == 0 || !cli_output_fails();
+}
+
+static bool is_over(const struct consuming *c)
+{
+    return c->status != EXIT_DONE || c->left == 0 || interrupt_came() ||
+           (c->ends && c->assigned && c->n_open == 0);
+}
+
+static int commit(struct consuming *c,
+                  const rd_kafka_topic_partition_list_t *offsets);
+
+/* By itself the library commits no offset below the last one. */
+static int went_back(struct consuming *c, const struct part *p, int64_t offset)
+{
+    cli_fail(c->cli, EXIT_DONE,
+             "The group has committed %lld in partition %d of %s, which is "
+             "beyond its end: it goes on at %lld.",
+             (long long)p->beyond, (int)p->partition, p->topic,
+             (long long)offset);
+    rd_kafka_topic_partition_list_t *one = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_topic_partition_list_add(one, p->topic, p->partition)->offset =
+        offset;
+    int status = commit(c, one);
+    rd_kafka_topic_partition_list_destroy(one);
+    return status;
+}
+
+static void take(struct consuming *c, const rd_kafka_message_t *m)
+{
+    bool at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+    if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR && !at_end) {
+        c->status = failed(c, m);
+        return;
+    }
+    struct part *p = part_of(c, m);
+    if (p == NULL || p->done) {
+        return;
+    }
+    if (m->offset < p->beyond) {
+        c->status = went_back(c, p, m->offset);
+    }
+    p->beyond = 0;
+    bool wanted = p->until < 0 || m->offset < p->until;
+    if (at_end) {
+        catch_up(c, p);
+        if (p->rkt == NULL && (wanted || m->offset == p->until)) {
+            /* Also where nothing came: the group goes on from here, and its lag
+             * counts from here. */
+            rd_kafka_offset_store(m->rkt, m->partition, m->offset - 1);
+        }
+    } else if (wanted && !print_one(c, m)) {
+        c->status = EXIT_FAILED;
+        return;
+    } else if (wanted && p->rkt == NULL) {
+        rd_kafka_offset_store(m->rkt, m->partition, m->offset);
+    }
+    if (!wanted || (!at_end && m->offset + 1 == p->until)) {
+        finish_part(c, p);
+    }
+    moved(c);
+}
+
+/* Nobody has written more. */
+static int nothing_more(const struct consuming *c)
+{
+    char of[40] = "";
+    if (c->left > 0) {
+        snprintf(of, sizeof of, " of %lld", (long long)(c->n + c->left));
+    }
+    return cli_fail(c->cli, EXIT_TIMED_OUT,
+                    "Nothing more was written for %lld s (--idle); %lld%s "
+                    "records were read.",
+                    (long long)c->idle_ms / 1000, (long long)c->n, of);
+}
+
+/* Nothing that is due has come for --wait: whose fault it is. */
+static int give_up(const struct consuming *c)
+{
+    char what[400];
+    int n = 0;
+    const struct part *first = NULL;
+    for (int i = 0; c->list != NULL && i < c->list->cnt; i++) {
+        const struct part *p = &c->parts[i];
+        if (p->behind) {
+            first = n++ == 0 ? p : first;
+        }
+    }
+    if (first == NULL) {
+        snprintf(what, sizeof what,
+                 "Group %.250s did not give this member its share",
+                 cli_value(c->cli, "group", "-"));
+    } else {
+        char more[40] = "";
+        if (n > 1) {
+            snprintf(more, sizeof more, " and %d more", n - 1);
+        }
+        snprintf(what, sizeof what, "Partition %d of %.250s%s did not answer",
+                 (int)first->partition, first->topic, more);
+    }
+    return client_no_answer(c->cli, what);
+}
+
+/* `queue` NULL: as a member of a group. */
+static rd_kafka_message_t *next(const struct consuming *c,
+                                rd_kafka_queue_t *queue, int timeout_ms)
+{
+    return queue != NULL ? rd_kafka_consume_queue(queue, timeout_ms)
+                         : rd_kafka_consumer_poll(c->rk, timeout_ms);
+}
+
+static void on_topic(void *arg, const char *topic, int32_t n_partitions,
+                     bool anew);
+
+/* A partition's first record may be of a topic that was made anew: that is
+ * found out before it is printed, so that it is printed once. */
+static bool comes_again(struct consuming *c, const rd_kafka_message_t *m)
+{
+    if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR || m->offset != 0) {
+        return false;
+    }
+    c->in_hand = rd_kafka_topic_name(m->rkt);
+    topic_watch_hurry(c->watch);
+    topic_watch_look(c->watch, on_topic, c);
+    bool again = c->in_hand == NULL;
+    c->in_hand = NULL;
+    return again;
+}
+
+/* What came, if anything. What was printed is written out as soon as there is
+ * nothing else to do. */
+static void step(struct consuming *c, rd_kafka_queue_t *queue)
+{
+    topic_watch_look(c->watch, on_topic, c);
+    if (c->status != EXIT_DONE) {
+        return;
+    }
+    rd_kafka_message_t *m = next(c, queue, 0);
+    if (m == NULL && cli_output_fails()) {
+        c->status = EXIT_FAILED;
+        return;
+    }
+    m = m == NULL ? next(c, queue, POLL_MS) : m;
+    if (m != NULL) {
+        if (!comes_again(c, m) && c->status == EXIT_DONE) {
+            take(c, m);
+        }
+        rd_kafka_message_destroy(m);
+    } else if (client_stalled(c->cli, &c->pace)) {
+        c->status = give_up(c);
+    } else if (c->idle_ms > 0 && c->assigned && c->n_behind == 0 &&
+               cli_now_ms() - c->moved_ms > c->idle_ms) {
+        c->status = nothing_more(c);
+    }
+}
+
+/* Whether records may show beside the bar: also what a pipe leads to may print
+ * on this terminal. */
+static bool is_seen(void)
+{
+    struct stat st;
+    return isatty(STDOUT_FILENO) || fstat(STDOUT_FILENO, &st) != 0 ||
+           S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode);
+}
+
+static void begin_progress(struct consuming *c)
+{
+    int64_t sum = 0;
+    for (int i = 0; c->ends && c->list != NULL && i < c->list->cnt; i++) {
+        const struct part *p = &c->parts[i];
+        sum += p->done ? 0 : p->until - c->list->elems[i].offset;
+    }
+    bool counted = c->ends && c->list != NULL;
+    progress_begin(&c->progress,
+                   counted && (c->left < 0 || sum < c->left) ? sum : c->left,
+                   !is_seen(), false);
+}
+
+/* ---- without a group ----------------------------------------------------- */
+
+/* An offset that a partition does not have is moved to the nearest that it
+ * has; the one partition that is named should have it. */
+static int check_place(const struct consuming *c, struct where where,
+                       const rd_kafka_topic_partition_list_t *list)
+{
+    const rd_kafka_topic_partition_t *p = list->elems;
+    if (where.kind != WHERE_AT || !cli_has(c->cli, "partition") ||
+        list->cnt != 1 || p->offset == where.n) {
+        return EXIT_DONE;
+    }
+    if (p->offset < where.n) {
+        return cli_fail(c->cli, EXIT_NOT_FOUND,
+                        "Partition %d of %s has no offset %lld: it ends at "
+                        "%lld.",
+                        (int)p->partition, p->topic, (long long)where.n,
+                        (long long)p->offset);
+    }
+    return cli_fail(c->cli, EXIT_DONE,
+                    "What was before offset %lld of partition %d is deleted; "
+                    "reading begins there.",
+                    (long long)p->offset, (int)p->partition);
+}
+
+static bool reads_committed(const struct cli *cli)
+{
+    return strcasecmp(channel_property(cli, "isolation.level", ""),
+                      "read_uncommitted") != 0;
+}
+
+/* As where_resolve, but -N counts records. */
+static int resolve(const struct consuming *c, struct where where,
+                   rd_kafka_topic_partition_list_t *list)
+{
+    if (where.kind != WHERE_LAST) {
+        return where_resolve(c->cli, c->rk, where, list);
+    }
+    int status =
+        where_resolve(c->cli, c->rk, (struct where){.kind = WHERE_END}, list);
+    return status == EXIT_DONE ? last_records_find(c->cli, where.n, list)
+                               : status;
+}
+
+/* Where the partitions of the list end, in a copy; NULL: nowhere, or
+ * c->status. */
+static rd_kafka_topic_partition_list_t *find_ends(
+    struct consuming *c, const rd_kafka_topic_partition_list_t *list)
+{
+    struct where until = where_option(c->cli, "until", "end");
+    if (!c->ends) {
+        return NULL;
+    }
+    rd_kafka_topic_partition_list_t *ends =
+        rd_kafka_topic_partition_list_copy(list);
+    c->status = resolve(c, until, ends);
+    for (int i = 0; i < ends->cnt; i++) {
+        /* what is still to be written counts, unless --exit is there */
+        if (until.kind == WHERE_AT && !cli_has(c->cli, "exit")) {
+            ends->elems[i].offset = until.n;
+        }
+    }
+    if (c->status == EXIT_DONE && reads_committed(c->cli)) {
+        c->held = held_back_find(c->cli, c->rk, ends,
+                                 until.kind == WHERE_AT ? until.n : INT64_MAX);
+    }
+    return ends;
+}
+
+/* Nothing is due of a partition that is read from behind an open transaction:
+ * not even that it ends. */
+static void excuse_held(struct consuming *c, const struct held_back_end *told)
+{
+    for (int i = 0; reads_committed(c->cli) && i < c->list->cnt; i++) {
+        int64_t at = c->list->elems[i].offset;
+        if (told[i].stable >= 0 && told[i].stable < at &&
+            at <= told[i].written) {
+            catch_up(c, &c->parts[i]);
+        }
+    }
+}
+
+/* The library ends a partition at an open transaction, but the offset that is
+ * asked for may lie behind that. NULL: none does. */
+static struct held_back_end *place_behind(const struct consuming *c,
+                                          int64_t offset,
+                                          rd_kafka_topic_partition_list_t *list)
+{
+    struct held_back_end *told = NULL;
+    for (int i = 0; i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (p->offset >= offset) {
+            continue;
+        }
+        told = told != NULL ? told : held_back_ends(c->cli, c->rk, list);
+        if (told[i].written > p->offset) {
+            p->offset = told[i].written < offset ? told[i].written : offset;
+        }
+    }
+    return told;
+}
+
+/* Sets where each of the list begins. The last records are those before the
+ * ends that were found, however much is written meanwhile. */
+static int find_starts(const struct consuming *c, struct where where,
+                       rd_kafka_topic_partition_list_t *list,
+                       const rd_kafka_topic_partition_list_t *ends)
+{
+    bool from_ends = where.kind == WHERE_LAST && ends != NULL &&
+                     where_option(c->cli, "until", "end").kind == WHERE_END;
+    for (int i = 0; i < list->cnt; i++) {
+        list->elems[i].offset =
+            from_ends ? ends->elems[i].offset : where_logical(where);
+    }
+    if (from_ends) {
+        return last_records_find(c->cli, where.n, list);
+    }
+    return c->ends || (where.kind != WHERE_BEGINNING && where.kind != WHERE_END)
+               ? resolve(c, where, list)
+               : EXIT_DONE;
+}
+
+/* Takes the list of what is there. */
+static void choose_parts(struct consuming *c,
+                         rd_kafka_topic_partition_list_t *list)
+{
+    struct where where = where_option(c->cli, "offset", "beginning");
+    rd_kafka_topic_partition_list_t *ends = find_ends(c, list);
+    struct held_back_end *told = NULL;
+    if (c->status == EXIT_DONE) {
+        c->status = find_starts(c, where, list, ends);
+    }
+    if (c->status == EXIT_DONE && where.kind == WHERE_AT) {
+        told = place_behind(c, where.n, list);
+        c->status = check_place(c, where, list);
+    }
+    set_parts(c, list, ends);
+    if (told != NULL) {
+        excuse_held(c, told);
+    }
+    mem_free(told);
+}
+
+static void start_part(struct consuming *c, struct part *p, int64_t offset)
+{
+    p->rkt = rd_kafka_topic_new(c->rk, p->topic, NULL);
+    if (rd_kafka_consume_start_queue(p->rkt, p->partition, offset, c->queue) !=
+        0) {
+        p->done = true; /* it need not be stopped */
+        c->status = client_fail(c->cli, rd_kafka_last_error(),
+                                "Reading cannot begin", NULL);
+    }
+}
+
+static void start_parts(struct consuming *c)
+{
+    for (int i = 0; i < c->list->cnt && c->status == EXIT_DONE; i++) {
+        if (!c->parts[i].done) {
+            start_part(c, &c->parts[i], c->list->elems[i].offset);
+        }
+    }
+}
+
+/* How many parts come before this one, which need not be there. */
+static int place_of(const struct consuming *c, const char *topic,
+                    int32_t partition)
+{
+    int low = 0, high = c->list != NULL ? c->list->cnt : 0;
+    while (low < high) {
+        int mid = low + (high - low) / 2;
+        int order = strcmp(c->parts[mid].topic, topic);
+        if (order < 0 || (order == 0 && c->parts[mid].partition < partition)) {
+            low = mid + 1;
+        } else {
+            high = mid;
+        }
+    }
+    return low;
+}
+
+/* The library fails a partition that it has not heard of. */
+static int32_t partitions_known(const struct consuming *c, const char *topic)
+{
+    const struct rd_kafka_metadata *m = NULL;
+    int32_t n = 0;
+    rd_kafka_topic_t *rkt = rd_kafka_topic_new(c->rk, topic, NULL);
+    if (rkt == NULL) {
+        return 0;
+    }
+    if (rd_kafka_metadata(c->rk, 0, rkt, &m, EVENTS_MS) ==
+        RD_KAFKA_RESP_ERR_NO_ERROR) {
+        n = m->topic_cnt == 1 ? m->topics[0].partition_cnt : 0;
+        rd_kafka_metadata_destroy(m);
+    }
+    rd_kafka_topic_destroy(rkt);
+    return n;
+}
+
+/* Partitions `first` to before `end`, from their beginning: all that they have
+ * came after the start. */
+static void add_parts(struct consuming *c, const char *topic, int32_t first,
+                      int32_t end)
+{
+    int at = place_of(c, topic, first), n = end - first;
+    size_t behind = (size_t)(c->list->cnt - at);
+    for (int32_t k = first; k < end; k++) {
+        rd_kafka_topic_partition_list_add(c->list, topic, k);
+    }
+    rd_kafka_topic_partition_list_sort(c->list, NULL, NULL);
+    c->parts = mem_realloc(c->parts, (size_t)c->list->cnt * sizeof *c->parts);
+    memmove(&c->parts[at + n], &c->parts[at], behind * sizeof *c->parts);
+    for (int i = at; i < at + n; i++) {
+        c->parts[i] = (struct part){.topic = c->list->elems[i].topic,
+                                    .partition = c->list->elems[i].partition,
+                                    .until = -1};
+        start_part(c, &c->parts[i], RD_KAFKA_OFFSET_BEGINNING);
+    }
+    c->n_open += n;
+}
+
+/* `offsets` NULL: those that are stored. */
+static int commit(struct consuming *c,
+                  const rd_kafka_topic_partition_list_t *offsets)
+{
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(c->rk);
+    rd_kafka_resp_err_t err =
+        rd_kafka_commit_queue(c->rk, offsets, queue, NULL, NULL);
+    if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_event_t *event =
+            rd_kafka_queue_poll(queue, client_patience_ms(c->cli));
+        err = event != NULL ? rd_kafka_event_error(event)
+                            : RD_KAFKA_RESP_ERR__TIMED_OUT;
+        rd_kafka_event_destroy(event);
+    }
+    rd_kafka_queue_destroy(queue);
+    c->committed_ms = cli_now_ms();
+    return err == RD_KAFKA_RESP_ERR_NO_ERROR ||
+                   err == RD_KAFKA_RESP_ERR__NO_OFFSET
+               ? EXIT_DONE
+               : client_fail(c->cli, err, "Offsets were not committed", NULL);
+}
+
+/* By itself the library commits no offset below the last one. */
+static int commit_beginning(struct consuming *c,
+                            rd_kafka_topic_partition_list_t *list)
+{
+    for (int i = 0; i < list->cnt; i++) {
+        list->elems[i].offset = 0;
+    }
+    rd_kafka_offsets_store(c->rk, list);
+    return commit(c, list);
+}
+
+/* The library would go on at the offsets that the old topic had. */
+static void begin_anew(struct consuming *c, const char *topic, int first,
+                       int end)
+{
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(end - first);
+    for (int i = first; i < end; i++) {
+        rd_kafka_topic_partition_list_add(list, topic, c->parts[i].partition)
+            ->offset = RD_KAFKA_OFFSET_BEGINNING;
+    }
+    rd_kafka_error_t *error =
+        rd_kafka_seek_partitions(c->rk, list, client_patience_ms(c->cli));
+    rd_kafka_resp_err_t err = rd_kafka_error_code(error);
+    for (int i = 0; i < list->cnt && err == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
+        err = list->elems[i].err;
+    }
+    rd_kafka_error_destroy(error);
+    if (c->in_hand != NULL && strcmp(c->in_hand, topic) == 0) {
+        c->in_hand = NULL;
+    }
+    c->outdated = err != RD_KAFKA_RESP_ERR_NO_ERROR;
+    c->status = c->outdated
+                    ? cli_fail(c->cli, EXIT_FAILED,
+                               "Topic %s was deleted and made anew, and cannot "
+                               "be read from its beginning: %s.",
+                               topic, rd_kafka_err2str(err))
+                    : cli_fail(c->cli, EXIT_DONE,
+                               "Topic %s was deleted and made anew. It is read "
+                               "from its beginning; what was printed of it "
+                               "already comes again.",
+                               topic);
+    if (!c->outdated && c->queue == NULL) {
+        c->status = commit_beginning(c, list);
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+}
+
+/* For who cannot begin again: the ends were those of the old one, or it is
+ * over. */
+static void end_if_anew(void *arg, const char *topic, int32_t n_partitions,
+                        bool anew)
+{
+    struct consuming *c = arg;
+    (void)n_partitions;
+    if (anew && place_of(c, topic, INT32_MAX) > place_of(c, topic, 0)) {
+        c->outdated = true;
+        c->status = cli_fail(c->cli, EXIT_FAILED,
+                             "Topic %s was deleted and made anew while it was "
+                             "read: records of the new one may be missing.",
+                             topic);
+    }
+}
+
+static void on_topic(void *arg, const char *topic, int32_t n_partitions,
+                     bool anew)
+{
+    struct consuming *c = arg;
+    int first = place_of(c, topic, 0);
+    int32_t had = place_of(c, topic, INT32_MAX) - first;
+    if (c->ends || c->status != EXIT_DONE) {
+        end_if_anew(c, topic, n_partitions, anew);
+        return;
+    }
+    if (n_partitions == 0) {
+        cli_fail(c->cli, EXIT_DONE, "Topic %s was deleted.", topic);
+    }
+    if (anew && had > 0) {
+        begin_anew(c, topic, first, first + had);
+    }
+    if (n_partitions > had && c->queue != NULL &&
+        !cli_has(c->cli, "partition")) {
+        int32_t known = partitions_known(c, topic);
+        if (known > had) {
+            add_parts(c, topic, had, known);
+        }
+    }
+}
+
+/* What was printed since the last look was of the same topics. */
+static void look_last(struct consuming *c)
+{
+    if (!client_is_given_up() && !c->outdated) {
+        topic_watch_look_now(c->watch, end_if_anew, c);
+    }
+}
+
+static void read_plain(struct consuming *c,
+                       rd_kafka_topic_partition_list_t *list)
+{
+    c->queue = rd_kafka_queue_new(c->rk);
+    choose_parts(c, list);
+    c->assigned = true;
+    begin_progress(c);
+    start_parts(c);
+    moved(c);
+    catch_interrupts();
+    int64_t polled_ms = cli_now_ms();
+    while (!is_over(c)) {
+        step(c, c->queue);
+        if (cli_now_ms() - polled_ms > EVENTS_MS) {
+            rd_kafka_poll(c->rk, 0); /* the queue has records alone */
+            polled_ms = cli_now_ms();
+        }
+    }
+    look_last(c);
+    for (int i = 0; i < c->list->cnt && !client_is_given_up(); i++) {
+        if (c->parts[i].rkt != NULL && !c->parts[i].done) {
+            rd_kafka_consume_stop(c->parts[i].rkt, c->parts[i].partition);
+        }
+    }
+    rd_kafka_queue_destroy(c->queue);
+}
+
+/* ---- as a member --------------------------------------------------------- */
+
+/* What is printed has reached the reader before it counts as read. */
+static int commit_printed(struct consuming *c)
+{
+    return cli_output_fails() ? EXIT_FAILED : commit(c, NULL);
+}
+
+/* Nobody waits until these are seen to be empty. With --until nothing wanted is
+ * no end: what is there is still to be read. */
+static void store_empty(const struct consuming *c)
+{
+    if (where_option(c->cli, "until", "end").kind != WHERE_END) {
+        return;
+    }
+    rd_kafka_topic_partition_list_t *empty =
+        rd_kafka_topic_partition_list_new(1);
+    for (int i = 0; i < c->list->cnt; i++) {
+        if (c->parts[i].until == 0) {
+            rd_kafka_topic_partition_list_add(empty, c->parts[i].topic,
+                                              c->parts[i].partition)
+                ->offset = 0;
+        }
+    }
+    rd_kafka_offsets_store(c->rk, empty);
+    rd_kafka_topic_partition_list_destroy(empty);
+}
+
+/* What is committed may lie behind an open transaction, or beyond the end:
+ * then the library goes elsewhere, and there may be something to read. */
+static void judge_committed(struct consuming *c)
+{
+    bool any = false;
+    for (int i = 0; i < c->list->cnt; i++) {
+        any = any || c->list->elems[i].offset > 0;
+    }
+    if (!any) {
+        return;
+    }
+    struct held_back_end *told = held_back_ends(c->cli, c->rk, c->list);
+    excuse_held(c, told);
+    for (int i = 0; i < c->list->cnt; i++) {
+        struct part *p = &c->parts[i];
+        if (told[i].written >= 0 &&
+            told[i].written < c->list->elems[i].offset) {
+            p->beyond = c->list->elems[i].offset;
+            c->n_open += p->done;
+            c->n_behind += !p->behind;
+            p->done = false;
+            p->behind = true;
+        }
+    }
+    mem_free(told);
+}
+
+/* --offset end is for where nothing is committed. As auto.offset.reset it would
+ * also skip all that is left behind records that are deleted. */
+static bool begins_at_end(const struct cli *cli)
+{
+    return where_option(cli, "offset", "beginning").kind == WHERE_END &&
+           channel_property(cli, "auto.offset.reset", NULL) == NULL;
+}
+
+/* Of partitions that were added to the share. */
+static void place_uncommitted(const struct consuming *c,
+                              rd_kafka_topic_partition_list_t *list)
+{
+    for (int i = 0; begins_at_end(c->cli) && i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        int at = place_of(c, p->topic, p->partition);
+        if (c->list->elems[at].offset < 0) {
+            p->offset = RD_KAFKA_OFFSET_END;
+        }
+    }
+}
+
+/* Sets the offsets of the list. */
+static void find_committed(struct consuming *c,
+                           rd_kafka_topic_partition_list_t *list)
+{
+    rd_kafka_resp_err_t err =
+        rd_kafka_committed(c->rk, list, client_patience_ms(c->cli));
+    for (int i = 0; i < list->cnt && err == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
+        err = list->elems[i].err;
+    }
+    /* else the library finds them by itself */
+    if (err != RD_KAFKA_RESP_ERR_NO_ERROR && begins_at_end(c->cli) &&
+        c->status == EXIT_DONE) {
+        c->status = client_fail(
+            c->cli, err, "What the group has committed is not known", NULL);
+    }
+}
+
+/* Takes the list. Of partitions that the member had already, it remembers how
+ * far they are. */
+static void set_share(struct consuming *c,
+                      rd_kafka_topic_partition_list_t *mine)
+{
+    struct consuming before = {.list = c->list, .parts = c->parts};
+    c->list = NULL;
+    c->parts = NULL;
+    rd_kafka_topic_partition_list_sort(mine, NULL, NULL);
+    client_restart_timeout();
+    bool reads = !c->leaving && mine->cnt > 0;
+    rd_kafka_topic_partition_list_t *ends = reads ? find_ends(c, mine) : NULL;
+    if (reads) {
+        find_committed(c, mine);
+    }
+    set_parts(c, mine, ends);
+    if (reads && c->status == EXIT_DONE) {
+        judge_committed(c);
+    }
+    for (int i = 0; before.list != NULL && i < mine->cnt; i++) {
+        struct part *p = &c->parts[i];
+        const rd_kafka_topic_partition_t *had =
+            rd_kafka_topic_partition_list_find(before.list, p->topic,
+                                               p->partition);
+        if (had != NULL) {
+            const struct part *old = &before.parts[had - before.list->elems];
+            c->n_open += p->done - old->done;
+            c->n_behind += old->behind - p->behind;
+            p->until = old->until;
+            p->beyond = old->beyond;
+            p->done = old->done;
+            p->behind = old->behind;
+        }
+    }
+    forget_parts(&before);
+}
+
+/* A cooperative rebalance names only the partitions that come or go. */
+static void change_share(struct consuming *c, bool assign,
+                         rd_kafka_topic_partition_list_t *list)
+{
+    rd_kafka_topic_partition_list_t *mine =
+        assign ? rd_kafka_topic_partition_list_copy(list)
+               : rd_kafka_topic_partition_list_new(0);
+    for (int i = 0; c->list != NULL && i < c->list->cnt; i++) {
+        const struct part *p = &c->parts[i];
+        if (rd_kafka_topic_partition_list_find(list, p->topic, p->partition) ==
+            NULL) {
+            rd_kafka_topic_partition_list_add(mine, p->topic, p->partition);
+        }
+    }
+    set_share(c, mine);
+    if (assign) {
+        place_uncommitted(c, list);
+    }
+    rd_kafka_error_t *error = assign
+                                  ? rd_kafka_incremental_assign(c->rk, list)
+                                  : rd_kafka_incremental_unassign(c->rk, list);
+    if (error != NULL) {
+        c->status = client_fail(c->cli, rd_kafka_error_code(error),
+                                "The group's assignment was not taken",
+                                rd_kafka_error_string(error));
+        rd_kafka_error_destroy(error);
+    }
+}
+
+/* Which partitions this member has now. */
+static void on_assigned(rd_kafka_t *rk, rd_kafka_resp_err_t err,
+                        rd_kafka_topic_partition_list_t *list, void *arg)
+{
+    struct consuming *c = arg;
+    bool assign = err == RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
+    if (!assign && c->list != NULL && !c->leaving) {
+        (void)commit_printed(c); /* who has them next may read some again */
+        rd_kafka_resume_partitions(rk, list); /* they may come back with more */
+    }
+    const char *protocol = rd_kafka_rebalance_protocol(rk);
+    if (protocol != NULL && strcmp(protocol, "COOPERATIVE") == 0) {
+        change_share(c, assign, list);
+    } else {
+        forget_parts(c);
+        if (assign) {
+            set_share(c, rd_kafka_topic_partition_list_copy(list));
+            place_uncommitted(c, list);
+        }
+        rd_kafka_assign(rk, assign ? list : NULL);
+    }
+    c->assigned = assign;
+    moved(c);
+    if (assign) {
+        store_empty(c);
+    }
+}
+
+/* Also who has given up on a partition tells the group: else the others wait
+ * until its session is over. The coordinator may be what does not answer. */
+static void leave(struct consuming *c)
+{
+    c->leaving = true;
+    if (!client_is_given_up()) {
+        rd_kafka_consumer_close(c->rk);
+        return;
+    }
+    int64_t end_ms = cli_now_ms() + LEAVE_MS;
+    c->queue = rd_kafka_queue_new(c->rk); /* stays, as the client does */
+    rd_kafka_error_t *error = rd_kafka_consumer_close_queue(c->rk, c->queue);
+    while (error == NULL && !rd_kafka_consumer_closed(c->rk) &&
+           cli_now_ms() < end_ms) {
+        /* As events: served by callbacks, a late record ends the process. */
+        rd_kafka_event_t *event = rd_kafka_queue_poll(c->queue, POLL_MS);
+        if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_REBALANCE) {
+            on_assigned(c->rk, rd_kafka_event_error(event),
+                        rd_kafka_event_topic_partition_list(event), c);
+        }
+        rd_kafka_event_destroy(event);
+    }
+    rd_kafka_error_destroy(error);
+}
+
+static void read_as_member(struct consuming *c)
+{
+    rd_kafka_topic_partition_list_t *topics =
+        topic_match_subscription(c->topics);
+    rd_kafka_poll_set_consumer(c->rk);
+    rd_kafka_resp_err_t err = rd_kafka_subscribe(c->rk, topics);
+    rd_kafka_topic_partition_list_destroy(topics);
+    if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        c->status =
+            client_fail(c->cli, err, "The group cannot be joined", NULL);
+    }
+    begin_progress(c);
+    c->committed_ms = cli_now_ms();
+    moved(c);
+    catch_interrupts();
+    interrupt_catch_hangup();
+    while (!is_over(c)) {
+        step(c, NULL);
+        if (cli_now_ms() - c->committed_ms > COMMIT_MS &&
+            c->status == EXIT_DONE) {
+            c->status = commit_printed(c);
+        }
+    }
+    look_last(c);
+    if (!client_is_given_up() && !c->outdated) {
+        int committed = commit_printed(c);
+        c->status = c->status == EXIT_DONE ? committed : c->status;
+    }
+    leave(c);
+}
+
+/* ---- the command --------------------------------------------------------- */
+
+static rd_kafka_t *make_consumer(struct consuming *c)
+{
+    const char *group = cli_value(c->cli, "group", NULL);
+    rd_kafka_conf_t *conf = client_conf(c->cli);
+    /* retention may take what is read next: what is left is read then */
+    client_set(c->cli, conf, "auto.offset.reset", "earliest");
+    client_set(c->cli, conf, "enable.partition.eof", "true");
+    client_set(c->cli, conf, "allow.auto.create.topics", "false");
+    if (group != NULL) {
+        const char *without = topic_match_without(c->topics);
+        client_set(c->cli, conf, "group.id", group);
+        client_set(c->cli, conf, "enable.auto.commit", "false");
+        client_set(c->cli, conf, "enable.auto.offset.store", "false");
+        if (without != NULL) {
+            client_set(c->cli, conf, "topic.blacklist", without);
+        }
+        rd_kafka_conf_set_rebalance_cb(conf, on_assigned);
+        rd_kafka_conf_set_opaque(conf, c);
+    }
+    return client_new(c->cli, RD_KAFKA_CONSUMER, conf);
+}
+
+static void check_group(const struct cli *cli)
+{
+    const char *group = cli_value(cli, "group", NULL);
+    struct where where = where_option(cli, "offset", "beginning");
+    cli_once(cli, "group");
+    if (group == NULL) {
+        return;
+    }
+    if (group[0] == '\0') {
+        cli_usage(cli, "--group: expected a name.");
+    }
+    if (cli_has(cli, "partition")) {
+        cli_usage(cli,
+                  "--group and --partition exclude each other: a group shares "
+                  "all partitions among its members.");
+    }
+    if (where.kind != WHERE_BEGINNING && where.kind != WHERE_END) {
+        cli_usage(cli,
+                  "--group takes beginning or end for --offset; `flotilla group"
+                  " reset-offsets` puts a group elsewhere.");
+    }
+}
+
+static void check_options(const struct consuming *c)
+{
+    const struct cli *cli = c->cli;
+    struct where until = where_option(cli, "until", "end");
+    if (c->format != NULL) {
+        record_print_check(cli, c->format);
+    } else if (cli_has(cli, "format")) {
+        cli_usage(cli, "--json and --format exclude each other.");
+    }
+    check_group(cli);
+    cli_distinct(cli);
+    cli_once(cli, "offset");
+    cli_once(cli, "until");
+    if (until.kind == WHERE_TIME &&
+        until.n > ((int64_t)time(NULL) + 1) * 1000) {
+        cli_usage(cli,
+                  "--until %s is still to come; --exit reads what there is.",
+                  cli_value(cli, "until", ""));
+    }
+}
+
+static void consume(struct consuming *c)
+{
+    const struct rd_kafka_metadata *m =
+        client_metadata(c->cli, c->rk, &c->status);
+    if (m == NULL) {
+        return;
+    }
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(0);
+    c->status = topic_match_find(c->cli, c->topics, m, list);
+    rd_kafka_metadata_destroy(m);
+    if (c->status == EXIT_DONE && !cli_has(c->cli, "group")) {
+        read_plain(c, list);
+        return;
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    if (c->status == EXIT_DONE) {
+        read_as_member(c);
+    }
+}
+
+/* Who asked for all there is must not take a part for it. */
+static void tell_cut(const struct consuming *c)
+{
+    if (interrupt_came() && c->ends && c->left != 0 &&
+        (!c->assigned || c->n_open > 0)) {
+        cli_fail(c->cli, EXIT_DONE,
+                 "Interrupted after %lld records, before the end.",
+                 (long long)c->n);
+    } else if (c->status == EXIT_DONE && c->left != 0) {
+        held_back_tell(c->cli, &c->held);
+    }
+}
+
+int consume_run(struct cli *cli)
+{
+    struct consuming c = {
+        .cli = cli,
+        .format =
+            cli_has(cli, "json") ? NULL : cli_value(cli, "format", "%v\\n"),
+        .ends = cli_has(cli, "exit") || cli_has(cli, "until"),
+        .left = cli_number(cli, "count", -1, 1, INT64_MAX),
+        .idle_ms = cli_number(cli, "idle", 0, 1, 86400) * 1000};
+    check_options(&c);
+    c.topics = topic_match_new(cli);
+    c.watch = topic_watch_new(cli, c.topics);
+    c.rk = make_consumer(&c);
+    if (c.rk != NULL) {
+        consume(&c);
+        progress_end(&c.progress);
+        tell_cut(&c);
+    } else {
+        c.status = EXIT_FAILED;
+    }
+    forget_parts(&c);
+    client_free(c.rk);
+    topic_watch_free(c.watch);
+    topic_match_free(c.topics);
+    interrupt_end_if_hung_up();
+    return c.status;
+}

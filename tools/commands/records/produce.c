@@ -1,0 +1,690 @@
+#include "tools/commands/records/produce.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/limits.h"
+#include "base/mem.h"
+#include "tools/client/channel.h"
+#include "tools/client/client.h"
+#include "tools/cli/input.h"
+#include "tools/cli/interrupt.h"
+#include "tools/cli/json_text.h"
+#include "tools/commands/records/line_record.h"
+#include "tools/cli/output.h"
+#include "tools/cli/progress.h"
+#include "tools/query/where.h"
+
+const struct cli_option produce_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"file", 'l', "FILE",
+     "read lines from FILE instead of standard input (may be repeated)"},
+    {"encoding", 0, "NAME",
+     "encoding of input without a byte-order mark (default UTF-8), "
+     "or " INPUT_BYTES " for no conversion"},
+    {"key", 'k', "TEXT", "key for records that have none"},
+    {"key-separator", 'K', "TEXT", "separator between key and value"},
+    {"key-optional", 0, NULL, "allow lines without a key"},
+    {"header", 'H', "NAME=VALUE", "add a header to every record"},
+    {"timestamp", 0, "TIME", "timestamp of every record (default: now)"},
+    {"partition", 'p', "NUMBER", "partition to write to (default: by key)"},
+    {"json", 'j', NULL, "read JSON objects, as printed by consume --json"},
+    {"null", 'Z', NULL, "write empty keys and values as null"},
+    {"acks", 0, "0|1|all", "acknowledgements required (default all)"},
+    {"compression", 'z', "none|gzip|snappy|lz4|zstd",
+     "compression codec (default none)"},
+    {"verbose", 'v', NULL,
+     "print partition and offset of every record (-1 with --acks 0)"},
+    CLI_WAIT_OPTION,
+    {0}};
+
+const char produce_more[] =
+    "Each line is a record. Lines end with LF, CRLF or CR, and a byte-order\n"
+    "mark is skipped. A FILE given without --file is written whole as one\n"
+    "record; - is standard input. --key-separator accepts \\t, \\r, \\0, "
+    "\\xNN\n"
+    "and \\\\.\n"
+    "With --acks all, the producer is idempotent. Keys are partitioned as by\n"
+    "kcat and librdkafka. Add -X partitioner=murmur2_random to match Java\n"
+    "clients.\n" WHERE_TIMES
+    "With --json, the optional fields are key, value, headers (a list of\n"
+    "[name, value]) and partition. null is a null, \"base64:...\" is binary\n"
+    "data, and other JSON values are written verbatim. The fields topic,\n"
+    "offset and timestamp are ignored. A copy of a topic needs as many\n"
+    "partitions as the original.\n"
+    "Examples:\n"
+    "  echo 'k1:hello' | flotilla produce greetings -K :\n"
+    "  flotilla produce orders -l monday.tsv -l tuesday.tsv -K '\\t'\n"
+    "  flotilla produce pictures cat.jpg -k cat -H type=image/jpeg\n"
+    "  echo '{\"key\":\"k1\",\"value\":{\"n\":1}}' | flotilla produce "
+    "greetings "
+    "--json\n"
+    "  flotilla consume greetings -e --json | flotilla produce copy --json\n";
+
+#define FILES_MAX 256
+#define FLUSH_MS 100
+/* The topic's bound is lower; a larger request the broker does not read. */
+#define RECORD_BYTES_MAX "100000000"
+/* Of a line, beyond its record: key separator, byte-order mark, field names. */
+#define LINE_EXTRA 1024
+
+struct producing {
+    const struct cli *cli;
+    rd_kafka_t *rk;
+    rd_kafka_topic_t *topic;
+    rd_kafka_headers_t *headers; /* NULL: none */
+    int32_t partition;
+    const char *key;   /* of records that have none; NULL: null */
+    int64_t timestamp; /* 0: now */
+    struct line_form form;
+    char separator[256];
+    bool verbose, json;
+    bool noted_quotes; /* of a spreadsheet */
+    bool whole;        /* an input is a record */
+    bool stalled;      /* nothing was answered for longer than --wait */
+    int n_inputs;
+    struct input *inputs;
+    const struct input *current;
+    struct progress progress;
+    int64_t read; /* bytes of the inputs before this one */
+    int64_t delivered, failed;
+    struct client_pace pace;   /* of the records that are under way */
+    rd_kafka_resp_err_t error; /* the first */
+    intptr_t line, error_line; /* of one input of lines, else 0 */
+    char why[300];             /* a line is no record */
+};
+
+static void note_failure(struct producing *p, rd_kafka_resp_err_t error,
+                         intptr_t line)
+{
+    if (p->failed++ == 0 || line < p->error_line) {
+        p->error = error;
+        p->error_line = line;
+    }
+}
+
+static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *arg)
+{
+    struct producing *p = arg;
+    (void)rk;
+    client_came(&p->pace);
+    if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        note_failure(p, m->err, (intptr_t)m->_private);
+        return;
+    }
+    p->delivered++;
+    if (p->verbose) {
+        printf("%d %lld\n", (int)m->partition,
+               m->offset < 0 ? -1LL : (long long)m->offset);
+    }
+}
+
+static rd_kafka_headers_t *read_headers(const struct cli *cli)
+{
+    rd_kafka_headers_t *headers = NULL;
+    const char *text;
+    for (int i = 0; (text = cli_value_at(cli, "header", i)) != NULL; i++) {
+        char name[256];
+        const char *value =
+            cli_key_value(cli, "header", text, name, sizeof name);
+        if (headers == NULL) {
+            headers = rd_kafka_headers_new(8);
+        }
+        rd_kafka_header_add(headers, name, -1, value, -1);
+    }
+    return headers;
+}
+
+/* Takes answers. False: nothing more shall be read. */
+static bool attend(void *arg)
+{
+    struct producing *p = arg;
+    rd_kafka_poll(p->rk, 0);
+    p->stalled = client_stalled(p->cli, &p->pace);
+    return !interrupt_came() && !p->stalled;
+}
+
+/* Waits while the queue is full, but no longer than --wait. */
+static void send_record(struct producing *p, const struct line_record *r)
+{
+    rd_kafka_resp_err_t err;
+    bool other = r->key == NULL && p->key != NULL;
+    /* librdkafka's macro drops the const itself */
+    void *key = (void *)(uintptr_t)(other ? p->key : r->key);
+    size_t key_n = other ? strlen(p->key) : r->key_n;
+    do {
+        err = rd_kafka_producev(
+            p->rk, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_PARTITION(r->partition),
+            RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+            RD_KAFKA_V_KEY(key, key_n), RD_KAFKA_V_TIMESTAMP(p->timestamp),
+            RD_KAFKA_V_VALUE(r->value, r->value_n),
+            RD_KAFKA_V_HEADERS(r->headers), RD_KAFKA_V_OPAQUE((void *)p->line),
+            RD_KAFKA_V_END);
+        if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            client_due(&p->pace);
+        }
+        rd_kafka_poll(p->rk, err == RD_KAFKA_RESP_ERR__QUEUE_FULL ? 100 : 0);
+        p->stalled = client_stalled(p->cli, &p->pace);
+    } while (err == RD_KAFKA_RESP_ERR__QUEUE_FULL && !p->stalled);
+    if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        if (r->headers != NULL) {
+            rd_kafka_headers_destroy(r->headers);
+        }
+        note_failure(p, err, p->line);
+    }
+}
+
+/* Such a line has neither a key nor an object; many files end in one. */
+static bool is_blank(const char *line, size_t n)
+{
+    while (n > 0 && strchr(" \t\r", line[n - 1]) != NULL && line[n - 1] != 0) {
+        n--;
+    }
+    return n == 0;
+}
+
+static bool send_text(struct producing *p, char *line, size_t n)
+{
+    struct line_record r = {.partition = p->partition};
+    if (p->form.separator != NULL && is_blank(line, n) &&
+        memmem(line, n, p->form.separator, p->form.separator_n) == NULL) {
+        return true;
+    }
+    if (!line_record_from_text(line, n, &p->form, &r, p->why, sizeof p->why)) {
+        return false;
+    }
+    r.headers = p->headers != NULL ? rd_kafka_headers_copy(p->headers) : NULL;
+    send_record(p, &r);
+    return true;
+}
+
+static bool send_json(struct producing *p, char *line, size_t n)
+{
+    if (is_blank(line, n)) {
+        return true;
+    }
+    struct line_record r = {.partition = p->partition,
+                            .headers = p->headers != NULL
+                                           ? rd_kafka_headers_copy(p->headers)
+                                           : rd_kafka_headers_new(4)};
+    bool ok = line_record_from_json(line, n, &r, p->why, sizeof p->why);
+    if (ok) {
+        send_record(p, &r);
+    } else {
+        rd_kafka_headers_destroy(r.headers);
+    }
+    line_record_free(&r);
+    return ok;
+}
+
+/* Who names a file of lines may have meant them. */
+static void tell_lines(const struct producing *p, const struct input *in,
+                       const char *data, size_t n)
+{
+    int64_t lines = 0;
+    const char *end = data + n;
+    while ((data = memchr(data, '\n', (size_t)(end - data))) != NULL) {
+        lines++;
+        data++;
+    }
+    if (lines > 1 && isatty(STDERR_FILENO) && output_is_text(end - n, n)) {
+        cli_fail(p->cli, EXIT_DONE,
+                 "%s is one record of %lld lines; -l %s writes one for each.",
+                 in->name, (long long)lines, in->name);
+    }
+}
+
+/* Counts as a record that was too large; the input goes on behind it. */
+static void reject_too_long(struct producing *p, const char *name, size_t max)
+{
+    cli_fail(p->cli, EXIT_FAILED,
+             "%s has more than %zu bytes, which no record can hold. It is not "
+             "written.",
+             name, max);
+    note_failure(p, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, p->line);
+}
+
+static bool send_whole(struct producing *p, struct input *in)
+{
+    struct line_record r = {.partition = p->partition};
+    char *data;
+    size_t n;
+    if (!input_rest(in, &data, &n)) {
+        cli_fail(p->cli, EXIT_FAILED,
+                 "Cannot read %s: %s. It and what follows are not written.",
+                 in->name, in->why);
+        return false;
+    }
+    if (in->too_long) {
+        reject_too_long(p, in->name, in->line_max);
+        return true;
+    }
+    tell_lines(p, in, data, n);
+    r.value = p->form.null && n == 0 ? NULL : data;
+    r.value_n = n;
+    r.headers = p->headers != NULL ? rd_kafka_headers_copy(p->headers) : NULL;
+    send_record(p, &r);
+    return true;
+}
+
+/* How far the input has been read, when it is of files. */
+static void begin_progress(struct producing *p)
+{
+    int64_t size = 0;
+    bool typed = p->verbose && isatty(STDOUT_FILENO);
+    for (int i = 0; i < p->n_inputs; i++) {
+        int64_t one = p->inputs[i].size;
+        size = size < 0 || one < 0 ? -1 : size + one;
+        typed = typed || isatty(p->inputs[i].fd);
+    }
+    progress_begin(&p->progress, size, !typed, false);
+}
+
+/* "Line 7", "Line 7 of orders.txt" */
+static const char *line_name(const struct producing *p, const struct input *in,
+                             char *out, size_t size)
+{
+    bool several = p->n_inputs > 1;
+    snprintf(out, size, "Line %lld%s%s", (long long)in->line,
+             several ? " of " : "", several ? in->name : "");
+    return out;
+}
+
+static bool ends_in_quotes(const char *text, size_t n)
+{
+    bool quoted = false;
+    for (size_t i = 0; i < n; i++) {
+        quoted = quoted != (text[i] == '"');
+    }
+    return quoted;
+}
+
+/* A row of a spreadsheet is a line as long as no cell has several, and its
+ * first cell a key as long as that needs no quotes. */
+static const char *row_doubt(struct producing *p, const struct input *in,
+                             const char *line, size_t n)
+{
+    size_t name_n = strlen(in->name);
+    if (p->noted_quotes || name_n < 4 ||
+        strcasecmp(in->name + name_n - 4, ".csv") != 0) {
+        return NULL;
+    }
+    const char *separator =
+        p->form.separator != NULL
+            ? memmem(line, n, p->form.separator, p->form.separator_n)
+            : NULL;
+    if (in->line == 1 && n == 5 && memcmp(line, "sep=", 4) == 0) {
+        return "is for spreadsheets, and becomes a record like the others";
+    }
+    p->noted_quotes = true;
+    if (separator != NULL && ends_in_quotes(line, (size_t)(separator - line))) {
+        return "has the separator inside quotes, which mean nothing here: the "
+               "key ends there";
+    }
+    if (ends_in_quotes(line, n)) {
+        return "ends inside quotes: lines are records, and a cell of several "
+               "lines is several of them";
+    }
+    if (separator != NULL && separator != line && line[0] == '"') {
+        return "has its key in quotes, which become part of the key";
+    }
+    p->noted_quotes = false;
+    return NULL;
+}
+
+static bool send_line(struct producing *p, struct input *in, char *line,
+                      size_t n)
+{
+    char name[300];
+    const char *doubt = p->json ? NULL : input_doubt(in, line, n);
+    doubt = doubt == NULL && !p->json ? row_doubt(p, in, line, n) : doubt;
+    if (doubt != NULL) {
+        cli_fail(p->cli, EXIT_DONE, "%s %s.",
+                 line_name(p, in, name, sizeof name), doubt);
+    }
+    p->line = p->n_inputs == 1 ? (intptr_t)in->line : 0;
+    if (in->too_long) {
+        reject_too_long(p, line_name(p, in, name, sizeof name), in->line_max);
+        return true;
+    }
+    if (p->json ? send_json(p, line, n) : send_text(p, line, n)) {
+        progress_step(&p->progress, p->read + in->read, p->delivered);
+        return true;
+    }
+    cli_fail(p->cli, EXIT_FAILED,
+             "%s is no record (%s); it and those after it are not written.",
+             line_name(p, in, name, sizeof name), p->why);
+    return false;
+}
+
+static bool next_line(struct input *in, char **line, size_t *n)
+{
+    if (interrupt_came()) {
+        input_cut(in);
+    }
+    return input_line(in, line, n);
+}
+
+/* False: a line cannot be read, is no record, or is left unread; a sentence was
+ * printed. */
+static bool send_lines(struct producing *p, struct input *in)
+{
+    char *line;
+    size_t n;
+    in->zeros = p->form.separator != NULL &&
+                memchr(p->separator, '\0', p->form.separator_n) != NULL;
+    while (!p->stalled && next_line(in, &line, &n)) {
+        if (!send_line(p, in, line, n)) {
+            return false;
+        }
+    }
+    if (in->why[0] != '\0') {
+        char where[40] = "";
+        if (in->line > 0) {
+            snprintf(where, sizeof where, " beyond line %lld",
+                     (long long)in->line);
+        }
+        cli_fail(p->cli, EXIT_FAILED,
+                 "Cannot read %s%s: %s. What follows is not written.", in->name,
+                 where, in->why);
+        return false;
+    }
+    if (interrupt_came() && input_has_more(in)) {
+        cli_fail(p->cli, EXIT_FAILED,
+                 "Interrupted: what follows line %lld of %s is not written.",
+                 (long long)in->line, in->name);
+        return in->size < 0; /* that is how one ends a stream */
+    }
+    p->read += in->read;
+    return true;
+}
+
+/* An uncompressed record has to fit into one of the broker's batches; whoever
+ * sets message.max.bytes knows better. JSON takes room for base64 and escapes.
+ */
+static size_t line_max(const struct producing *p)
+{
+    char codec[16] = "", bytes[16] = RECORD_BYTES_MAX;
+    size_t codec_size = sizeof codec, bytes_size = sizeof bytes;
+    const rd_kafka_conf_t *conf = rd_kafka_conf(p->rk);
+    (void)rd_kafka_conf_get(conf, "compression.codec", codec, &codec_size);
+    (void)rd_kafka_conf_get(conf, "message.max.bytes", bytes, &bytes_size);
+    size_t max = strtoul(bytes, NULL, 10);
+    if (max < LIMIT_ENTRY_BYTES ||
+        (strcmp(codec, "none") == 0 &&
+         channel_property(p->cli, "message.max.bytes", NULL) == NULL)) {
+        max = LIMIT_ENTRY_BYTES;
+    }
+    max = (p->json ? 2 * max : max) + LINE_EXTRA;
+    return max < INPUT_LINE_MAX ? max : INPUT_LINE_MAX;
+}
+
+static int finish(struct producing *p);
+
+static noreturn void end_without_memory(void *arg)
+{
+    struct producing *p = arg;
+    char name[300];
+    cli_fail(p->cli, EXIT_FAILED,
+             "%s does not fit into memory as JSON; it and those after it are "
+             "not written.",
+             line_name(p, p->current, name, sizeof name));
+    (void)finish(p);
+    fflush(stdout);
+    _exit(p->delivered > 0 ? EXIT_PARTLY : EXIT_FAILED);
+}
+
+static bool send_inputs(struct producing *p)
+{
+    bool ok = true;
+    if (p->json) {
+        json_text_on_no_memory(end_without_memory, p);
+    }
+    begin_progress(p);
+    interrupt_catch(true); /* it ends the input; what was read is written */
+    for (int i = 0; ok && i < p->n_inputs && !p->stalled; i++) {
+        p->inputs[i].attend = attend;
+        p->inputs[i].arg = p;
+        p->inputs[i].line_max = line_max(p);
+        p->current = &p->inputs[i];
+        if (interrupt_came()) {
+            input_cut(&p->inputs[i]);
+        }
+        ok = (p->whole ? send_whole : send_lines)(p, &p->inputs[i]);
+        input_release(&p->inputs[i]);
+    }
+    json_text_on_no_memory(NULL, NULL);
+    return ok;
+}
+
+/* What mostly lies behind the first error; NULL: its own text says it. */
+static const char *error_detail(const struct producing *p)
+{
+    if (p->error == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
+        return p->json && p->partition == RD_KAFKA_PARTITION_UA
+                   ? "the topic has no such partition as their lines name; "
+                     "`flotilla topic add-partitions` makes more, `jq -c "
+                     "'del(.partition)'` lets keys choose"
+                   : "the topic has no such partition";
+    }
+    if (p->error == RD_KAFKA_RESP_ERR_INVALID_RECORD) {
+        return "the broker refuses them; a compacted topic takes only records "
+               "with a key (-k, -K)";
+    }
+    if (client_cause(p->rk, p->error) ==
+        RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
+        return "this user may write to no topic; it takes `flotilla acl allow "
+               "USER write topic:NAME`";
+    }
+    if (p->error == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
+        return "their time is further from the broker's clock than the topic's "
+               "message.timestamp.after.max.ms or .before.max.ms allows";
+    }
+    return NULL;
+}
+
+/* Once stalled, input was left unread: answers that come now do not mend that.
+ */
+static int finish(struct producing *p)
+{
+    while (!p->stalled &&
+           rd_kafka_flush(p->rk, FLUSH_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        p->stalled = client_stalled(p->cli, &p->pace);
+    }
+    if (p->stalled) {
+        char what[128];
+        snprintf(what, sizeof what,
+                 "%lld records are written, %lld were not answered for",
+                 (long long)p->delivered, (long long)p->pace.pending);
+        return client_no_answer(p->cli, what);
+    }
+    if (p->failed == 0) {
+        return EXIT_DONE;
+    }
+    char what[128];
+    snprintf(what, sizeof what, "%lld of %lld records were not %s",
+             (long long)p->failed, (long long)(p->failed + p->delivered),
+             client_is_timeout(p->error) ? "acknowledged" : "written");
+    int status = client_fail(p->cli, client_cause(p->rk, p->error), what,
+                             error_detail(p));
+    if (p->error_line > 0 && p->delivered > 0) {
+        cli_fail(p->cli, status, "The first of them is line %lld.",
+                 (long long)p->error_line);
+    }
+    if (p->error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE) {
+        cli_fail(p->cli, status,
+                 "How large a record may be, max.message.bytes of the topic "
+                 "says (`flotilla config get --topic %s max.message.bytes`), "
+                 "beyond " RECORD_BYTES_MAX
+                 " bytes message.max.bytes of the "
+                 "client, too (-X).",
+                 cli_argument(p->cli, 0));
+    }
+    return p->delivered > 0 ? EXIT_PARTLY : status;
+}
+
+static const char *compression(const struct cli *cli)
+{
+    static const char *const known[] = {"none", "gzip", "snappy", "lz4",
+                                        "zstd"};
+    const char *given = cli_value(cli, "compression", "none");
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (strcmp(given, known[i]) == 0) {
+            return given;
+        }
+    }
+    cli_usage(cli,
+              "--compression %s: expected none, gzip, snappy, lz4 or zstd.",
+              given);
+}
+
+static rd_kafka_t *make_producer(struct producing *p)
+{
+    const struct cli *cli = p->cli;
+    rd_kafka_conf_t *conf = client_conf(cli);
+    client_set_acks(cli, conf);
+    client_set(cli, conf, "compression.codec", compression(cli));
+    client_set(cli, conf, "queue.buffering.max.ms", "5");
+    client_set(cli, conf, "message.max.bytes", RECORD_BYTES_MAX);
+    rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
+    rd_kafka_conf_set_opaque(conf, p);
+    return client_new(cli, RD_KAFKA_PRODUCER, conf);
+}
+
+/* -K with what its escapes stand for; another backslash is one. */
+static void read_separator(struct producing *p)
+{
+    const char *text = cli_value(p->cli, "key-separator", NULL);
+    size_t n = 0;
+    if (text == NULL) {
+        return;
+    }
+    while (*text != '\0' && n < sizeof p->separator) {
+        char c = *text;
+        size_t escape = cli_escape(text, &c);
+        p->separator[n++] = c;
+        text += escape > 0 ? escape : 1;
+    }
+    if (n == 0 || *text != '\0' || memchr(p->separator, '\n', n) != NULL) {
+        cli_usage(p->cli,
+                  "--key-separator: expected a text of at most %zu characters "
+                  "that is within a line.",
+                  sizeof p->separator);
+    }
+    p->form.separator = p->separator;
+    p->form.separator_n = n;
+}
+
+static void check_options(struct producing *p)
+{
+    const struct cli *cli = p->cli;
+    cli_once(cli, "partition");
+    cli_once(cli, "key-separator");
+    cli_once(cli, "encoding");
+    cli_once(cli, "key");
+    cli_once(cli, "timestamp");
+    if (cli_has(cli, "timestamp") && p->timestamp == 0) {
+        cli_usage(cli, "--timestamp 0: a record cannot be of that time.");
+    }
+    read_separator(p);
+    p->form.key_optional = p->form.key_optional || p->key != NULL;
+    if (p->whole && (p->json || p->form.separator != NULL ||
+                     cli_has(cli, "file") || cli_has(cli, "encoding"))) {
+        cli_usage(cli,
+                  "A FILE is one record as it is: --file, --json, --encoding "
+                  "and --key-separator are for lines.");
+    }
+    if (p->json && (p->form.separator != NULL || p->form.null)) {
+        cli_usage(cli, "--json says key and null by itself.");
+    }
+    if (cli_has(cli, "key-optional") && p->form.separator == NULL) {
+        cli_usage(cli, "--key-optional needs --key-separator.");
+    }
+}
+
+static void close_inputs(struct producing *p)
+{
+    for (int i = 0; i < p->n_inputs; i++) {
+        input_close(&p->inputs[i]);
+    }
+    mem_free(p->inputs);
+}
+
+static const char *input_path(const struct producing *p, int i)
+{
+    return p->whole ? cli_argument(p->cli, i + 1)
+                    : cli_value_at(p->cli, "file", i);
+}
+
+/* All are opened before the first record is written. */
+static int open_inputs(struct producing *p)
+{
+    const char *encoding = cli_value(p->cli, "encoding", NULL);
+    int status = EXIT_DONE;
+    p->inputs = mem_zalloc(FILES_MAX * sizeof *p->inputs);
+    do {
+        if (p->n_inputs == FILES_MAX) {
+            cli_usage(p->cli, "More than %d files.", FILES_MAX);
+        }
+        struct input *in = &p->inputs[p->n_inputs];
+        if (!input_open(in, input_path(p, p->n_inputs++), encoding)) {
+            status = cli_fail(p->cli, EXIT_FAILED, "Cannot read %s: %s.",
+                              in->name, in->why);
+        }
+    } while (input_path(p, p->n_inputs) != NULL);
+    return status;
+}
+
+static int produce(struct producing *p)
+{
+    int status = EXIT_FAILED;
+    p->rk = make_producer(p);
+    if (p->rk == NULL) {
+        return status;
+    }
+    /* a broker and the topic must be there before lines are swallowed */
+    p->topic =
+        client_reach_topic(p->cli, p->rk, cli_argument(p->cli, 0), &status);
+    if (p->topic != NULL) {
+        bool read = send_inputs(p);
+        status = finish(p);
+        progress_end(&p->progress);
+        if (!read) {
+            status = p->delivered > 0 ? EXIT_PARTLY : EXIT_FAILED;
+        }
+    }
+    if (p->topic != NULL) {
+        rd_kafka_topic_destroy(p->topic);
+    }
+    client_free(p->rk);
+    return status;
+}
+
+int produce_run(struct cli *cli)
+{
+    struct producing p = {
+        .cli = cli,
+        .partition = (int32_t)cli_number(cli, "partition",
+                                         RD_KAFKA_PARTITION_UA, 0, INT32_MAX),
+        .form = {.null = cli_has(cli, "null"),
+                 .key_optional = cli_has(cli, "key-optional")},
+        .key = cli_value(cli, "key", NULL),
+        .timestamp = where_time(cli, "timestamp", 0),
+        .whole = cli_n_arguments(cli) > 1,
+        .verbose = cli_has(cli, "verbose"),
+        .json = cli_has(cli, "json")};
+    check_options(&p);
+    p.headers = read_headers(cli);
+    int status = open_inputs(&p);
+    if (status == EXIT_DONE) {
+        status = produce(&p);
+    }
+    close_inputs(&p);
+    if (p.headers != NULL) {
+        rd_kafka_headers_destroy(p.headers);
+    }
+    return status;
+}

@@ -1,0 +1,139 @@
+#include "tools/commands/records/record_print.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "tools/cli/output.h"
+
+static json_t *headers_json(const rd_kafka_message_t *m)
+{
+    rd_kafka_headers_t *headers;
+    json_t *list = json_array();
+    if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return list;
+    }
+    const char *name;
+    const void *value;
+    size_t size;
+    for (size_t i = 0;
+         rd_kafka_header_get_all(headers, i, &name, &value, &size) ==
+         RD_KAFKA_RESP_ERR_NO_ERROR;
+         i++) {
+        json_array_append_new(list, json_pack("[o, o]", output_text(name),
+                                              output_bytes(value, size)));
+    }
+    return list;
+}
+
+static void print_json(const rd_kafka_message_t *m)
+{
+    json_t *record =
+        json_pack("{s:s, s:i, s:I, s:I, s:o, s:o, s:o}", "topic",
+                  rd_kafka_topic_name(m->rkt), "partition", (int)m->partition,
+                  "offset", (json_int_t)m->offset, "timestamp",
+                  (json_int_t)rd_kafka_message_timestamp(m, NULL), "key",
+                  output_bytes(m->key, m->key_len), "value",
+                  output_bytes(m->payload, m->len), "headers", headers_json(m));
+    json_dumpf(record, stdout, JSON_COMPACT);
+    putchar('\n');
+    json_decref(record);
+}
+
+static void print_headers(const rd_kafka_message_t *m)
+{
+    rd_kafka_headers_t *headers;
+    const char *name;
+    const void *value;
+    size_t size;
+    if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return;
+    }
+    for (size_t i = 0;
+         rd_kafka_header_get_all(headers, i, &name, &value, &size) ==
+         RD_KAFKA_RESP_ERR_NO_ERROR;
+         i++) {
+        printf("%s%s=%.*s", i > 0 ? "," : "", name, (int)size,
+               value != NULL ? (const char *)value : "");
+    }
+}
+
+static void print_bytes(const void *data, size_t size)
+{
+    if (data != NULL) {
+        fwrite(data, 1, size, stdout);
+    }
+}
+
+static void print_verb(const rd_kafka_message_t *m, char verb)
+{
+    switch (verb) {
+        case 'k':
+            print_bytes(m->key, m->key_len);
+            return;
+        case 'v':
+        case 's':
+            print_bytes(m->payload, m->len);
+            return;
+        case 't':
+            fputs(rd_kafka_topic_name(m->rkt), stdout);
+            return;
+        case 'p':
+            printf("%d", (int)m->partition);
+            return;
+        case 'o':
+            printf("%" PRId64, m->offset);
+            return;
+        case 'T':
+            printf("%" PRId64, rd_kafka_message_timestamp(m, NULL));
+            return;
+        case 'h':
+            print_headers(m);
+            return;
+        case 'K':
+            printf("%lld", m->key != NULL ? (long long)m->key_len : -1LL);
+            return;
+        case 'S':
+        case 'V':
+            printf("%lld", m->payload != NULL ? (long long)m->len : -1LL);
+            return;
+        default:
+            putchar(verb);
+            return;
+    }
+}
+
+void record_print(const char *format, const rd_kafka_message_t *m)
+{
+    if (format == NULL) {
+        print_json(m);
+        return;
+    }
+    for (const char *f = format; *f != '\0'; f++) {
+        if (*f == '%' && f[1] != '\0') {
+            print_verb(m, *++f);
+        } else if (*f == '\\' && f[1] != '\0') {
+            char meant = f[1];
+            size_t n = cli_escape(f, &meant);
+            putchar(meant);
+            f += n > 0 ? n - 1 : 1;
+        } else {
+            putchar(*f);
+        }
+    }
+}
+
+void record_print_check(const struct cli *cli, const char *format)
+{
+    for (const char *f = format; *f != '\0'; f++) {
+        if (*f == '%' &&
+            (f[1] == '\0' || strchr("kvstpoThKSV%", f[1]) == NULL)) {
+            if (f[1] == '\0') {
+                cli_usage(cli, "--format %s: what ends in %% needs %%%%.",
+                          format);
+            }
+            cli_usage(cli, "--format %s: there is no %%%c.", format, f[1]);
+        }
+        f += *f == '%';
+    }
+}

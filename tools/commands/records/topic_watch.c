@@ -1,0 +1,173 @@
+#include "tools/commands/records/topic_watch.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/arena.h"
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/metadata.h"
+#include "tools/client/address.h"
+#include "tools/client/client.h"
+#include "tools/client/wire_call.h"
+
+#define LOOK_MS 5000
+#define HURRIED_MS 500
+#define CALL_MS 1000
+#define METADATA_VERSION 10 /* the first with the ids of topics */
+
+struct topic_watch {
+    const struct cli *cli;
+    const struct topic_match *match;
+    int64_t looked_ms, due_ms;
+    json_t *brokers; /* addresses, as the last answer had them */
+    size_t turn;     /* who is asked: the next one after a silence */
+    json_t *ids;     /* by name: its id, then the one that it had before */
+    json_t *there;   /* as keys, the names that the last answer had */
+};
+
+struct topic_watch *topic_watch_new(const struct cli *cli,
+                                    const struct topic_match *match)
+{
+    struct topic_watch *w = mem_zalloc(sizeof *w);
+    *w = (struct topic_watch){.cli = cli,
+                              .match = match,
+                              .brokers = json_array(),
+                              .ids = json_object(),
+                              .there = json_object()};
+    return w;
+}
+
+void topic_watch_free(struct topic_watch *watch)
+{
+    json_decref(watch->brokers);
+    json_decref(watch->ids);
+    json_decref(watch->there);
+    mem_free(watch);
+}
+
+/* A broker that is behind may tell of the one before once more. */
+static bool is_anew(struct topic_watch *w, const char *name, struct uuid id)
+{
+    struct uuid ids[2] = {id, id};
+    const char *known = json_string_value(json_object_get(w->ids, name));
+    if (known != NULL) {
+        memcpy(ids, known, sizeof ids);
+        if (uuid_equal(&id, &ids[0]) || uuid_equal(&id, &ids[1])) {
+            return false;
+        }
+        ids[1] = ids[0];
+        ids[0] = id;
+    }
+    bool anew = known != NULL;
+    json_object_set_new_nocheck(
+        w->ids, name, json_stringn_nocheck((const char *)ids, sizeof ids));
+    return anew;
+}
+
+static void keep_brokers(struct topic_watch *w,
+                         const struct metadata_response *m)
+{
+    json_array_clear(w->brokers);
+    for (int i = 0; i < m->n_brokers; i++) {
+        char host[256], address[ADDRESS_TEXT_SIZE];
+        snprintf(host, sizeof host, "%.*s", (int)m->brokers[i].host.n,
+                 m->brokers[i].host.p);
+        address_write(host, m->brokers[i].port, address);
+        json_array_append_new(w->brokers, json_string_nocheck(address));
+    }
+}
+
+static void tell(struct topic_watch *w, const struct metadata_response *m,
+                 topic_seen seen, void *arg)
+{
+    const char *gone;
+    json_t *unused, *before = w->there;
+    w->there = json_object();
+    for (int i = 0; i < m->n_topics; i++) {
+        const struct metadata_response_topic *t = &m->topics[i];
+        char name[256];
+        if (t->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+            t->name.n <= 0) {
+            continue;
+        }
+        snprintf(name, sizeof name, "%.*s", (int)t->name.n, t->name.p);
+        if (!topic_match_means(w->match, name)) {
+            continue;
+        }
+        json_object_set_new_nocheck(w->there, name, json_true());
+        json_object_del(before, name);
+        if (t->error_code == KAFKA_NONE && t->n_partitions > 0) {
+            seen(arg, name, t->n_partitions, is_anew(w, name, t->topic_id));
+        }
+    }
+    json_object_foreach(before, gone, unused)
+    {
+        seen(arg, gone, 0, false);
+    }
+    json_decref(before);
+}
+
+/* For patterns all topics, else those named; mem_free(in->topics) is the
+ * caller's. */
+static void ask_for(const struct topic_watch *w, struct metadata_request *in)
+{
+    metadata_request_init(in);
+    in->allow_auto_topic_creation = false;
+    in->n_topics = -1;
+    if (topic_match_has_pattern(w->match)) {
+        return;
+    }
+    in->n_topics = cli_n_arguments(w->cli);
+    in->topics = mem_zalloc((size_t)in->n_topics * sizeof *in->topics);
+    for (int i = 0; i < in->n_topics; i++) {
+        in->topics[i].name = wire_str_of(cli_argument(w->cli, i));
+    }
+}
+
+void topic_watch_hurry(struct topic_watch *watch)
+{
+    if (cli_now_ms() - watch->looked_ms >= HURRIED_MS) {
+        watch->due_ms = 0;
+    }
+}
+
+void topic_watch_look(struct topic_watch *watch, topic_seen seen, void *arg)
+{
+    if (cli_now_ms() >= watch->due_ms) {
+        topic_watch_look_now(watch, seen, arg);
+    }
+}
+
+void topic_watch_look_now(struct topic_watch *watch, topic_seen seen, void *arg)
+{
+    char why[256];
+    void *frame = NULL;
+    struct arena arena;
+    struct metadata_request in;
+    struct metadata_response out;
+    size_t n = json_array_size(watch->brokers);
+    const struct wire_call call = {
+        .cli = watch->cli,
+        .addresses = n == 0 ? client_addresses(watch->cli)
+                            : json_string_value(json_array_get(
+                                  watch->brokers, watch->turn % n)),
+        .timeout_ms = CALL_MS,
+        .api = API_METADATA,
+        .version = METADATA_VERSION};
+    ask_for(watch, &in);
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+        keep_brokers(watch, &out);
+        tell(watch, &out, seen, arg);
+    } else {
+        watch->turn++;
+    }
+    mem_free(in.topics);
+    mem_free(frame);
+    arena_free(&arena);
+    watch->looked_ms = cli_now_ms();
+    watch->due_ms = watch->looked_ms + LOOK_MS;
+}

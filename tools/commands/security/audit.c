@@ -1,0 +1,98 @@
+#include "tools/commands/security/audit.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "schema/apis.h"
+#include "schema/describe_audit.h"
+#include "tools/client/admin_call.h"
+#include "tools/cli/output.h"
+#include "tools/query/where.h"
+
+const struct cli_option audit_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"since", 0, "TIME",
+     "only changes since this time: an age such as 1h, or a date"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char audit_more[] =
+    "The cluster keeps the most recent changes to topics, configuration,\n"
+    "ACLs, users, quotas and brokers, and deletions of records, groups and\n"
+    "offsets. Passwords are not recorded.\n"
+    "Example:\n"
+    "  flotilla audit --since 1h\n";
+
+/* 2026-11-21T13:30:00.123Z */
+static json_t *time_of(int64_t ms)
+{
+    char text[40], whole[48];
+    time_t s = (time_t)(ms / 1000);
+    struct tm tm;
+    if (ms < 0 || gmtime_r(&s, &tm) == NULL ||
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &tm) == 0) {
+        return json_null();
+    }
+    snprintf(whole, sizeof whole, "%s.%03dZ", text, (int)(ms % 1000));
+    return json_string(whole);
+}
+
+static json_t *bytes_of(struct wire_str s)
+{
+    return output_bytes(s.p, s.n < 0 ? 0 : (size_t)s.n);
+}
+
+static json_t *row_of(const struct describe_audit_response_event *e)
+{
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "time",
+                     time_of(e->time_ms), "user", bytes_of(e->user), "from",
+                     bytes_of(e->address), "action", bytes_of(e->action),
+                     "resource", bytes_of(e->resource), "detail",
+                     bytes_of(e->detail), "entry", (json_int_t)e->index);
+}
+
+static void print_events(const struct cli *cli, json_t *rows)
+{
+    static const struct output_column columns[] = {
+        {"TIME", "time", false, false},
+        {"USER", "user", false, false},
+        {"FROM", "from", false, false},
+        {"ACTION", "action", false, false},
+        {"RESOURCE", "resource", false, false},
+        {"DETAIL", "detail", false, false},
+        {"ENTRY", "entry", true, true},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (json_array_size(rows) > 0) {
+        output_table(cli, rows, columns);
+    } else {
+        printf("Nobody changed anything.\n");
+    }
+}
+
+int audit_run(struct cli *cli)
+{
+    const struct describe_audit_request request = {
+        .since_ms = where_since(cli, "since", 0)};
+    struct describe_audit_response response;
+    struct admin_answer answer;
+    int status;
+    cli_output(cli);
+    if (admin_call(cli, API_DESCRIBE_AUDIT, 0, "The changes were not told",
+                   &request, &answer, &response, &status)) {
+        if (response.error_code != 0) {
+            status = admin_refused(cli, "The cluster refuses it",
+                                   response.error_code, response.error_message);
+        } else {
+            json_t *rows = json_array();
+            for (int i = 0; i < response.n_events; i++) {
+                json_array_append_new(rows, row_of(&response.events[i]));
+            }
+            print_events(cli, rows);
+            json_decref(rows);
+        }
+    }
+    admin_answer_free(&answer);
+    return status;
+}

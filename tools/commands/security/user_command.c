@@ -1,0 +1,318 @@
+/* Passwords do not leave this process: what the cluster gets of one is salted
+ * and hashed, as Kafka's tools send it. */
+#include "tools/commands/security/user_command.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include "auth/scram.h"
+#include "schema/alter_user_scram_credentials.h"
+#include "schema/apis.h"
+#include "schema/describe_user_scram_credentials.h"
+#include "tools/client/admin_call.h"
+#include "tools/client/client.h"
+#include "tools/cli/input.h"
+#include "tools/cli/output.h"
+#include "tools/query/permissions.h"
+
+#define MECHANISMS 2 /* from SCRAM_SHA_256 on */
+#define PASSWORD_MAX 1024
+#define NOT_CHANGED "The user was not changed"
+
+const struct cli_option user_options[] = {
+    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+const struct cli_option user_delete_options[] = {CLI_CLIENT_OPTIONS,
+                                                 CLI_CONFIRM_OPTIONS,
+                                                 CLI_OUTPUT_OPTION,
+                                                 CLI_WAIT_OPTION,
+                                                 {0}};
+const char user_create_more[] =
+    "Prompts for the password, or reads the first line of standard input. An\n"
+    "existing user gets the new password. Users authenticate on SASL\n"
+    "listeners with SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN.\n"
+    "Example:\n"
+    "  pwgen 24 1 | tee alice.password | flotilla user create alice\n";
+const char user_delete_more[] =
+    "The user's open connections and ACLs are not affected.\n";
+
+/* ---- the password -------------------------------------------------------- */
+/* A line without its end; false: there is none, or it is too long. */
+static bool read_line(char out[PASSWORD_MAX])
+{
+    if (fgets(out, PASSWORD_MAX, stdin) == NULL) {
+        return false;
+    }
+    size_t n = strcspn(out, "\r\n");
+    bool whole = out[n] != '\0' || feof(stdin);
+    out[n] = '\0';
+    return whole && n > 0;
+}
+
+static const int ending[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
+static struct termios before; /* the terminal, when a password was asked for */
+
+static void on_ending(int signo)
+{
+    tcsetattr(STDIN_FILENO, TCSADRAIN, &before);
+    raise(signo); /* the handler is gone: it ends */
+}
+
+/* A process that ends meanwhile leaves the terminal as it was. */
+static void guard_terminal(bool guarded)
+{
+    struct sigaction act = {.sa_handler = guarded ? on_ending : SIG_DFL,
+                            .sa_flags = (int)SA_RESETHAND};
+    for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++) {
+        sigaction(ending[i], &act, NULL);
+    }
+}
+
+/* On a terminal, which does not show it. */
+static bool ask(const char *what, const char *user, char out[PASSWORD_MAX])
+{
+    if (tcgetattr(STDIN_FILENO, &before) != 0) {
+        return false;
+    }
+    struct termios silent = before;
+    silent.c_lflag &= ~(tcflag_t)ECHO;
+    guard_terminal(true);
+    /* first, as it drops what was typed before */
+    tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
+    cli_print(stderr, "%s for %s: ", what, user);
+    bool given = read_line(out);
+    tcsetattr(STDIN_FILENO, TCSADRAIN, &before);
+    guard_terminal(false);
+    fprintf(stderr, "\n");
+    return given;
+}
+
+/* The first line of a file, maybe one that Windows saved. */
+static bool read_given(char out[PASSWORD_MAX])
+{
+    struct input in;
+    char *line;
+    size_t n = 0;
+    bool given = input_open(&in, NULL, NULL) && input_line(&in, &line, &n) &&
+                 n > 0 && n < PASSWORD_MAX && memchr(line, '\0', n) == NULL;
+    if (given) {
+        memcpy(out, line, n);
+        out[n] = '\0';
+    }
+    input_close(&in);
+    return given;
+}
+
+static bool read_password(const struct cli *cli, const char *user,
+                          char out[PASSWORD_MAX])
+{
+    char again[PASSWORD_MAX];
+    if (!isatty(STDIN_FILENO)) {
+        return read_given(out) ||
+               cli_fail(cli, EXIT_FAILED,
+                        "Standard input has no password in its first line.") ==
+                   EXIT_DONE;
+    }
+    if (!ask("Password", user, out) || !ask("Once more", user, again)) {
+        return cli_fail(cli, EXIT_FAILED, "There is no password.") == EXIT_DONE;
+    }
+    return strcmp(out, again) == 0 ||
+           cli_fail(cli, EXIT_FAILED, "These are two passwords.") == EXIT_DONE;
+}
+
+/* ---- create -------------------------------------------------------------- */
+static void check_name(const struct cli *cli, const char *name)
+{
+    if (name[0] == '\0' || strlen(name) > SCRAM_USER_MAX) {
+        cli_usage(cli, "Expected the name of a user.");
+    }
+}
+
+/* Sends it; each user has a result. */
+static int change(const struct cli *cli,
+                  const struct alter_user_scram_credentials_request *request)
+{
+    struct alter_user_scram_credentials_response response;
+    struct admin_answer answer;
+    int status;
+    if (admin_call(cli, API_ALTER_USER_SCRAM_CREDENTIALS, 0, NOT_CHANGED,
+                   request, &answer, &response, &status)) {
+        for (int i = 0; i < response.n_results; i++) {
+            if (response.results[i].error_code != 0) {
+                status = admin_refused(cli, NOT_CHANGED,
+                                       response.results[i].error_code,
+                                       response.results[i].error_message);
+            }
+        }
+    }
+    admin_answer_free(&answer);
+    return status;
+}
+
+int user_create_run(struct cli *cli)
+{
+    struct alter_user_scram_credentials_request_upsertion set[MECHANISMS];
+    uint8_t salts[MECHANISMS][SCRAM_SALT_MAX], salted[MECHANISMS][DIGEST_MAX];
+    char password[PASSWORD_MAX];
+    const char *user = cli_argument(cli, 0);
+    check_name(cli, user);
+    if (strncmp(user, "User:", 5) == 0) { /* as ACLs have it */
+        cli_usage(cli, "%s: who logs in has a name without User:.", user);
+    }
+    cli_output(cli);
+    if (!read_password(cli, user, password)) {
+        return EXIT_FAILED;
+    }
+    for (int i = 0; i < MECHANISMS; i++) {
+        enum scram_mechanism m = (enum scram_mechanism)(SCRAM_SHA_256 + i);
+        size_t salt_size = scram_salt_new(salts[i]);
+        digest_password(scram_digest(m), password, strlen(password), salts[i],
+                        salt_size, SCRAM_ITERATIONS_OURS, salted[i]);
+        set[i] = (struct alter_user_scram_credentials_request_upsertion){
+            .name = wire_str_of(user),
+            .mechanism = (int8_t)m,
+            .iterations = SCRAM_ITERATIONS_OURS,
+            .salt = {salts[i], (int32_t)salt_size},
+            .salted_password = {salted[i],
+                                (int32_t)digest_size(scram_digest(m))}};
+    }
+    const struct alter_user_scram_credentials_request request = {
+        .upsertions = set, .n_upsertions = MECHANISMS};
+    int status = change(cli, &request);
+    if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
+        json_t *told =
+            json_pack("{s:o, s:b}", "user", output_text(user), "created", true);
+        output_json(told);
+        json_decref(told);
+    } else if (status == EXIT_DONE) {
+        cli_print(stdout, "%s", user);
+        printf(" has this password now.\n");
+    }
+    return status;
+}
+
+/* ---- list ---------------------------------------------------------------- */
+static json_t *row_of(
+    const struct describe_user_scram_credentials_response_result *user)
+{
+    json_t *mechanisms = json_array();
+    for (int i = 0; i < user->n_credential_infos; i++) {
+        const char *name = scram_name(
+            (enum scram_mechanism)user->credential_infos[i].mechanism);
+        json_array_append_new(mechanisms,
+                              json_string(name == NULL ? "unknown" : name));
+    }
+    return json_pack("{s:o, s:o}", "user",
+                     output_bytes(user->user.p, (size_t)user->user.n),
+                     "mechanisms", mechanisms);
+}
+
+static void print_users(const struct cli *cli, json_t *rows)
+{
+    static const struct output_column columns[] = {
+        {"USER", "user", false, false},
+        {"MECHANISMS", "mechanisms", false, false},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (json_array_size(rows) > 0) {
+        output_table(cli, rows, columns);
+    } else {
+        printf("There are no users with passwords in the cluster.\n");
+    }
+}
+
+int user_list_run(struct cli *cli)
+{
+    const struct describe_user_scram_credentials_request all = {.n_users = -1};
+    struct describe_user_scram_credentials_response response;
+    struct admin_answer answer;
+    int status;
+    cli_output(cli);
+    if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0,
+                   "The users were not told", &all, &answer, &response,
+                   &status)) {
+        if (response.error_code != 0) {
+            status = admin_refused(cli, "The users were not told",
+                                   response.error_code, response.error_message);
+        } else {
+            json_t *rows = json_array();
+            for (int i = 0; i < response.n_results; i++) {
+                json_array_append_new(rows, row_of(&response.results[i]));
+            }
+            print_users(cli, rows);
+            json_decref(rows);
+        }
+    }
+    admin_answer_free(&answer);
+    return status;
+}
+
+/* ---- delete -------------------------------------------------------------- */
+/* The mechanisms that the user has a credential of; their number, or -1 with
+ * *status. */
+static int find_user(const struct cli *cli, const char *name,
+                     int8_t mechanisms[MECHANISMS], int *status)
+{
+    struct describe_user_scram_credentials_request_user user = {
+        wire_str_of(name)};
+    const struct describe_user_scram_credentials_request one = {.users = &user,
+                                                                .n_users = 1};
+    struct describe_user_scram_credentials_response response;
+    struct admin_answer answer;
+    int n = -1;
+    if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, NOT_CHANGED,
+                   &one, &answer, &response, status)) {
+        if (response.error_code != 0) {
+            *status = admin_refused(cli, NOT_CHANGED, response.error_code,
+                                    response.error_message);
+        } else if (response.n_results != 1 ||
+                   response.results[0].n_credential_infos == 0) {
+            *status =
+                cli_fail(cli, EXIT_NOT_FOUND, "There is no user %s.", name);
+        } else {
+            for (n = 0;
+                 n < MECHANISMS && n < response.results[0].n_credential_infos;
+                 n++) {
+                mechanisms[n] =
+                    response.results[0].credential_infos[n].mechanism;
+            }
+        }
+    }
+    admin_answer_free(&answer);
+    return n;
+}
+
+int user_delete_run(struct cli *cli)
+{
+    struct alter_user_scram_credentials_request_deletion gone[MECHANISMS];
+    int8_t mechanisms[MECHANISMS];
+    const char *name = cli_argument(cli, 0);
+    int status;
+    check_name(cli, name);
+    cli_output(cli);
+    int n = find_user(cli, name, mechanisms, &status);
+    if (n < 0) {
+        return status;
+    }
+    if (!cli_confirmed(cli, "Delete user %s?", name)) {
+        return EXIT_REFUSED;
+    }
+    for (int i = 0; i < n; i++) {
+        gone[i] = (struct alter_user_scram_credentials_request_deletion){
+            wire_str_of(name), mechanisms[i]};
+    }
+    const struct alter_user_scram_credentials_request request = {
+        .deletions = gone, .n_deletions = n};
+    bool dry = cli_has(cli, "dry-run");
+    status = dry ? rights_to_alter(cli, EXIT_FAILED) : change(cli, &request);
+    if (status == EXIT_DONE) {
+        json_t *rows = json_array();
+        output_deleted(rows, "user", name, !dry);
+        output_deletions(cli, rows, "user");
+        json_decref(rows);
+    }
+    return status;
+}

@@ -1,0 +1,126 @@
+#include "tools/commands/shell/completion_names.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/arena.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/list_groups.h"
+#include "schema/metadata.h"
+#include "tools/client/client.h"
+#include "tools/client/wire_call.h"
+
+#define METADATA_VERSION 12
+#define GROUPS_VERSION 3
+
+struct answer {
+    struct arena arena;
+    void *frame;
+    struct metadata_response metadata;
+};
+
+static void answer_free(struct answer *a)
+{
+    mem_free(a->frame);
+    arena_free(&a->arena);
+}
+
+/* Unlike the client library it does not try again what is refused: somebody
+ * waits for the next key. */
+static bool ask_metadata(const struct cli *cli, bool topics, struct answer *a,
+                         int *status)
+{
+    char why[512];
+    struct metadata_request request;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_METADATA,
+                                   .version = METADATA_VERSION};
+    metadata_request_init(&request);
+    request.n_topics = topics ? -1 : 0; /* all of them */
+    request.allow_auto_topic_creation = false;
+    arena_init(&a->arena, WIRE_CALL_ANSWER_MAX);
+    *status = EXIT_DONE;
+    if (wire_call(&call, &request, &a->arena, &a->metadata, &a->frame, why,
+                  sizeof why)) {
+        return true;
+    }
+    *status = cli_fail(cli, EXIT_FAILED, "No broker answers (%s).", why);
+    answer_free(a);
+    return false;
+}
+
+/* A shell would print control characters as they are, so such names are left
+ * out. */
+static void print_name(struct wire_str name)
+{
+    int32_t n = 0;
+    while (n < name.n && (unsigned char)name.p[n] >= ' ' && name.p[n] != 0x7f) {
+        n++;
+    }
+    if (n > 0 && n == name.n) {
+        fwrite(name.p, 1, (size_t)name.n, stdout);
+        putchar('\n');
+    }
+}
+
+int names_of_topics(const struct cli *cli)
+{
+    struct answer a;
+    int status;
+    if (!ask_metadata(cli, true, &a, &status)) {
+        return status;
+    }
+    for (int32_t i = 0; i < a.metadata.n_topics; i++) {
+        if (!a.metadata.topics[i].is_internal) {
+            print_name(a.metadata.topics[i].name);
+        }
+    }
+    answer_free(&a);
+    return EXIT_DONE;
+}
+
+/* Each broker knows those that it coordinates. */
+static void print_groups(const struct cli *cli,
+                         const struct metadata_response_broker *b)
+{
+    char address[300], why[512];
+    struct arena arena;
+    void *frame;
+    struct list_groups_request request;
+    struct list_groups_response response;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = address,
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_LIST_GROUPS,
+                                   .version = GROUPS_VERSION};
+    bool v6 = memchr(b->host.p, ':', (size_t)b->host.n) != NULL;
+    snprintf(address, sizeof address, "%s%.*s%s:%d", v6 ? "[" : "",
+             (int)b->host.n, b->host.p, v6 ? "]" : "", (int)b->port);
+    list_groups_request_init(&request);
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    if (wire_call(&call, &request, &arena, &response, &frame, why,
+                  sizeof why)) {
+        for (int32_t i = 0; i < response.n_groups; i++) {
+            print_name(response.groups[i].group_id);
+        }
+    }
+    mem_free(frame);
+    arena_free(&arena);
+}
+
+int names_of_groups(const struct cli *cli)
+{
+    struct answer a;
+    int status;
+    if (!ask_metadata(cli, false, &a, &status)) {
+        return status;
+    }
+    for (int32_t i = 0; i < a.metadata.n_brokers; i++) {
+        print_groups(cli, &a.metadata.brokers[i]);
+    }
+    answer_free(&a);
+    return EXIT_DONE;
+}

@@ -1,0 +1,12 @@
+/* Names in a cluster, for the shells to complete: one a line, at once or not at
+ * all. */
+#ifndef TOOLS_COMMANDS_SHELL_COMPLETION_NAMES_H
+#define TOOLS_COMMANDS_SHELL_COMPLETION_NAMES_H
+
+#include "tools/cli/cli.h"
+
+/* Give exit statuses; a sentence was printed when nobody answers. */
+int names_of_topics(const struct cli *cli);
+int names_of_groups(const struct cli *cli);
+
+#endif

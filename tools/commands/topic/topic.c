@@ -1,0 +1,559 @@
+#include "tools/commands/topic/topic.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "tools/client/change_call.h"
+#include "tools/client/client_call.h"
+#include "tools/commands/config/config_verbs.h"
+#include "tools/cli/output.h"
+#include "tools/commands/cluster/unreachable_brokers.h"
+#include "tools/query/topic_match.h"
+#include "tools/commands/cluster/two_replicas.h"
+#include "tools/query/where.h"
+#include "tools/query/permissions.h"
+#include "tools/query/nodes.h"
+
+/* ---- create -------------------------------------------------------------- */
+
+const struct cli_option topic_create_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"partitions", 'p', "COUNT",
+     "number of partitions (default: num.partitions)"},
+    {"replicas", 'r', "COUNT",
+     "replication factor (default: default.replication.factor)"},
+    {"config", 'c', "KEY=VALUE", "set a topic configuration key"},
+    {"if-not-exists", 0, NULL, "succeed if the topic already exists"},
+    {"dry-run", 0, NULL, "validate without creating the topic"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+
+static rd_kafka_NewTopic_t *new_topic(const struct cli *cli)
+{
+    char why[256];
+    const char *name = cli_argument(cli, 0);
+    int partitions = (int)cli_number(cli, "partitions", -1, 1, 100000);
+    int replicas = (int)cli_number(cli, "replicas", -1, 1, 9);
+    rd_kafka_NewTopic_t *topic =
+        rd_kafka_NewTopic_new(name, partitions, replicas, why, sizeof why);
+    if (topic == NULL) {
+        cli_usage(cli, "%s: %s.", name, why);
+    }
+    const char *text;
+    for (int i = 0; (text = cli_value_at(cli, "config", i)) != NULL; i++) {
+        char key[256];
+        const char *value = cli_key_value(cli, "config", text, key, sizeof key);
+        rd_kafka_NewTopic_set_config(topic, key, value);
+    }
+    return topic;
+}
+
+static int print_created(const struct cli *cli, bool existed)
+{
+    const char *name = cli_argument(cli, 0);
+    bool dry = cli_has(cli, "dry-run");
+    const char *text;
+    for (int i = 0; (text = cli_value_at(cli, "config", i)) != NULL; i++) {
+        config_tell_idle(cli, CONFIG_TOPIC, text, strcspn(text, "="));
+    }
+    if (!existed) {
+        two_replicas_warn_created(cli, name);
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        json_t *row =
+            json_pack("{s:s, s:b}", "topic", name, "created", !dry && !existed);
+        output_json(row);
+        json_decref(row);
+    } else {
+        printf("%s %s\n", name,
+               existed ? "exists already"
+               : dry   ? "would be created"
+                       : "created");
+    }
+    return EXIT_DONE;
+}
+
+static void send_create(const struct cli *cli, rd_kafka_t *rk,
+                        const void *wanted, const struct client_call *call)
+{
+    char why[256];
+    rd_kafka_NewTopic_t *topic = (rd_kafka_NewTopic_t *)(uintptr_t)wanted;
+    rd_kafka_AdminOptions_set_validate_only(
+        call->options, cli_has(cli, "dry-run"), why, sizeof why);
+    rd_kafka_CreateTopics(rk, &topic, 1, call->options, call->queue);
+}
+
+static int created(const struct cli *cli, const struct client_call *call)
+{
+    size_t n;
+    const rd_kafka_topic_result_t **results =
+        rd_kafka_CreateTopics_result_topics(
+            rd_kafka_event_CreateTopics_result(call->event), &n);
+    rd_kafka_resp_err_t err = rd_kafka_topic_result_error(results[0]);
+    if (err == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS && call->again) {
+        return print_created(cli, false);
+    }
+    if (err == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS &&
+        cli_has(cli, "if-not-exists")) {
+        return print_created(cli, true);
+    }
+    if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        char what[300];
+        snprintf(what, sizeof what, "Topic %s was not created",
+                 cli_argument(cli, 0));
+        return change_fail(cli, err, cli_argument(cli, 0), what,
+                           rd_kafka_topic_result_error_string(results[0]));
+    }
+    return print_created(cli, false);
+}
+
+int topic_create_run(struct cli *cli)
+{
+    rd_kafka_NewTopic_t *topic = new_topic(cli);
+    cli_output(cli);
+    rd_kafka_t *rk = client_admin(cli);
+    int status = EXIT_FAILED;
+    if (rk != NULL && client_reach(cli, rk, &status)) {
+        struct client_call call;
+        if (client_call(cli, rk, RD_KAFKA_ADMIN_OP_CREATETOPICS, send_create,
+                        topic, &call, &status) != NULL) {
+            status = created(cli, &call);
+        }
+        client_call_end(&call);
+    }
+    client_free(rk);
+    rd_kafka_NewTopic_destroy(topic);
+    return status;
+}
+
+/* ---- list ---------------------------------------------------------------- */
+
+const struct cli_option topic_list_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"all", 'a', NULL, "include internal topics"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+
+static json_t *topic_row(const struct rd_kafka_metadata_topic *t)
+{
+    int replicas = t->partition_cnt > 0 ? t->partitions[0].replica_cnt : 0;
+    int leaderless = 0, under = 0;
+    for (int i = 0; i < t->partition_cnt; i++) {
+        leaderless += t->partitions[i].leader < 0;
+        under += t->partitions[i].isr_cnt < t->partitions[i].replica_cnt;
+    }
+    return json_pack("{s:s, s:i, s:i, s:i, s:i}", "topic", t->topic,
+                     "partitions", t->partition_cnt, "replicas", replicas,
+                     "leaderless", leaderless, "under_replicated", under);
+}
+
+static int compare_topics(const void *a, const void *b)
+{
+    const struct rd_kafka_metadata_topic *x = a, *y = b;
+    return strcmp(x->topic, y->topic);
+}
+
+int topic_list_run(struct cli *cli)
+{
+    static const struct output_column columns[] = {
+        {"NAME", "topic", false, false},
+        {"PARTITIONS", "partitions", true, false},
+        {"REPLICAS", "replicas", true, false},
+        {"LEADERLESS", "leaderless", true, true},
+        {"UNDER-REPLICATED", "under_replicated", true, true},
+        {0}};
+    int status = EXIT_FAILED;
+    enum cli_output form = cli_output(cli);
+    rd_kafka_t *rk = client_admin(cli);
+    const struct rd_kafka_metadata *m =
+        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+    if (m != NULL) {
+        json_t *rows = json_array();
+        json_decref(silent_tell(cli, m));
+        qsort(m->topics, (size_t)m->topic_cnt, sizeof *m->topics,
+              compare_topics);
+        for (int i = 0; i < m->topic_cnt; i++) {
+            bool internal = topic_is_internal(m->topics[i].topic);
+            if (!internal || cli_has(cli, "all")) {
+                json_array_append_new(rows, topic_row(&m->topics[i]));
+            }
+        }
+        if (form == OUTPUT_JSON) {
+            output_json(rows);
+        } else {
+            output_table(cli, rows, columns);
+        }
+        json_decref(rows);
+        rd_kafka_metadata_destroy(m);
+    }
+    client_free(rk);
+    return status;
+}
+
+/* ---- describe ------------------------------------------------------------ */
+
+const struct cli_option topic_describe_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"all", 'a', NULL, "include keys at their default values"},
+    {"every-topic", 0, NULL,
+     "in place of TOPIC, internal ones too; -o json prints one object each"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+
+static json_t *numbers(const int32_t *list, int n)
+{
+    json_t *array = json_array();
+    for (int i = 0; i < n; i++) {
+        json_array_append_new(array, json_integer(list[i]));
+    }
+    return array;
+}
+
+static json_t *partition_row(const struct rd_kafka_metadata_partition *p,
+                             const rd_kafka_topic_partition_t *start,
+                             const rd_kafka_topic_partition_t *end)
+{
+    bool known = start->err == RD_KAFKA_RESP_ERR_NO_ERROR &&
+                 end->err == RD_KAFKA_RESP_ERR_NO_ERROR;
+    return json_pack("{s:i, s:i, s:o, s:o, s:o, s:o}", "partition", p->id,
+                     "leader", p->leader, "replicas",
+                     numbers(p->replicas, p->replica_cnt), "in_sync",
+                     numbers(p->isrs, p->leader < 0 ? 0 : p->isr_cnt), "start",
+                     known ? json_integer(start->offset) : json_null(), "end",
+                     known ? json_integer(end->offset) : json_null());
+}
+
+/* Topics that are described with one request of each kind. */
+#define BATCH_MAX 1000
+struct batch {
+    const struct rd_kafka_metadata_topic *topics;
+    int n;
+};
+
+/* The offset `place` of every partition, in the order of the batch. */
+static rd_kafka_topic_partition_list_t *offsets_of(const struct cli *cli,
+                                                   rd_kafka_t *rk,
+                                                   const struct batch *batch,
+                                                   int64_t place)
+{
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(batch->n);
+    for (int k = 0; k < batch->n; k++) {
+        const struct rd_kafka_metadata_topic *t = &batch->topics[k];
+        for (int i = 0; i < t->partition_cnt; i++) {
+            rd_kafka_topic_partition_list_add(list, t->topic,
+                                              t->partitions[i].id);
+        }
+    }
+    (void)where_ask(cli, rk, place, list, false);
+    return list;
+}
+
+static json_t *config_rows(const struct cli *cli,
+                           const rd_kafka_ConfigResource_t *resource)
+{
+    size_t n_entries;
+    json_t *rows = json_array();
+    const rd_kafka_ConfigEntry_t **entries =
+        rd_kafka_ConfigResource_configs(resource, &n_entries);
+    for (size_t i = 0; i < n_entries; i++) {
+        rd_kafka_ConfigSource_t source =
+            rd_kafka_ConfigEntry_source(entries[i]);
+        if (source != RD_KAFKA_CONFIG_SOURCE_DYNAMIC_TOPIC_CONFIG &&
+            !cli_has(cli, "all")) {
+            continue;
+        }
+        json_array_append_new(
+            rows, json_pack("{s:s, s:o, s:s}", "key",
+                            rd_kafka_ConfigEntry_name(entries[i]), "value",
+                            output_text(rd_kafka_ConfigEntry_value(entries[i])),
+                            "source", config_source_name((int)source)));
+    }
+    return rows;
+}
+
+static void send_describe(const struct cli *cli, rd_kafka_t *rk,
+                          const void *wanted, const struct client_call *call)
+{
+    const struct batch *batch = wanted;
+    rd_kafka_ConfigResource_t *resources[BATCH_MAX];
+    (void)cli;
+    for (int i = 0; i < batch->n; i++) {
+        resources[i] = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC,
+                                                   batch->topics[i].topic);
+    }
+    rd_kafka_DescribeConfigs(rk, resources, (size_t)batch->n, call->options,
+                             call->queue);
+    rd_kafka_ConfigResource_destroy_array(resources, (size_t)batch->n);
+}
+
+/* The rows of each topic, by its name. */
+static json_t *describe_configs(const struct cli *cli, rd_kafka_t *rk,
+                                const struct batch *batch, int *status)
+{
+    struct client_call call;
+    json_t *configs = NULL;
+    if (client_call(cli, rk, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS, send_describe,
+                    batch, &call, status) != NULL) {
+        size_t n;
+        const rd_kafka_ConfigResource_t **resources =
+            rd_kafka_DescribeConfigs_result_resources(
+                rd_kafka_event_DescribeConfigs_result(call.event), &n);
+        configs = json_object();
+        for (size_t i = 0; i < n; i++) {
+            json_object_set_new(configs,
+                                rd_kafka_ConfigResource_name(resources[i]),
+                                config_rows(cli, resources[i]));
+        }
+    }
+    client_call_end(&call);
+    return configs;
+}
+
+static void print_description(const struct cli *cli, json_t *topic)
+{
+    static const struct output_column partitions[] = {
+        {"PARTITION", "partition", true, false},
+        {"LEADER", "leader", true, false},
+        {"REPLICAS", "replicas", false, false},
+        {"IN-SYNC", "in_sync", false, false},
+        {"START", "start", true, false},
+        {"END", "end", true, false},
+        {0}};
+    static const struct output_column configs[] = {
+        {"KEY", "key", false, false},
+        {"VALUE", "value", false, false},
+        {"SOURCE", "source", false, false},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(topic);
+        return;
+    }
+    printf("%s: acks=all is synced to disk on a majority of the replicas\n\n",
+           json_string_value(json_object_get(topic, "topic")));
+    output_table(cli, json_object_get(topic, "partitions"), partitions);
+    json_t *rows = json_object_get(topic, "configs");
+    if (json_array_size(rows) > 0) {
+        printf("\n");
+        output_table(cli, rows, configs);
+    }
+}
+
+static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
+                          const struct batch *batch, bool first)
+{
+    int status, at = 0;
+    json_t *configs = describe_configs(cli, rk, batch, &status);
+    if (configs == NULL) {
+        return status;
+    }
+    rd_kafka_topic_partition_list_t *starts =
+        offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_BEGINNING);
+    rd_kafka_topic_partition_list_t *ends =
+        offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_END);
+    for (int k = 0; k < batch->n; k++) {
+        const struct rd_kafka_metadata_topic *t = &batch->topics[k];
+        json_t *rows = json_array();
+        for (int i = 0; i < t->partition_cnt; i++, at++) {
+            json_array_append_new(
+                rows, partition_row(&t->partitions[i], &starts->elems[at],
+                                    &ends->elems[at]));
+        }
+        json_t *topic =
+            json_pack("{s:s, s:o, s:O?}", "topic", t->topic, "partitions", rows,
+                      "configs", json_object_get(configs, t->topic));
+        printf("%s",
+               (first && k == 0) || cli_output(cli) == OUTPUT_JSON ? "" : "\n");
+        print_description(cli, topic);
+        json_decref(topic);
+    }
+    rd_kafka_topic_partition_list_destroy(starts);
+    rd_kafka_topic_partition_list_destroy(ends);
+    json_decref(configs);
+    return EXIT_DONE;
+}
+
+static int describe(const struct cli *cli, rd_kafka_t *rk,
+                    const struct rd_kafka_metadata *m)
+{
+    const char *name = cli_argument(cli, 0); /* NULL: all */
+    const struct rd_kafka_metadata_topic *topics =
+        name == NULL ? m->topics : client_find_topic(m, name);
+    int n = name == NULL ? m->topic_cnt : 1, status = EXIT_DONE;
+    if (name != NULL && topics == NULL) {
+        return client_no_topic(cli, name);
+    }
+    if (name == NULL && n > 0) {
+        qsort(m->topics, (size_t)n, sizeof *m->topics, compare_topics);
+    }
+    json_decref(silent_tell(cli, m));
+    for (int i = 0; i < n && status == EXIT_DONE; i += BATCH_MAX) {
+        const struct batch batch = {topics + i,
+                                    n - i < BATCH_MAX ? n - i : BATCH_MAX};
+        status = describe_batch(cli, rk, &batch, i == 0);
+        status = status != EXIT_DONE && i > 0 ? EXIT_PARTLY : status;
+    }
+    return status;
+}
+
+int topic_describe_run(struct cli *cli)
+{
+    int status = EXIT_FAILED;
+    cli_one_argument_or(cli, "every-topic");
+    cli_output(cli);
+    rd_kafka_t *rk = client_admin(cli);
+    const struct rd_kafka_metadata *m =
+        rk != NULL ? client_metadata(cli, rk, &status) : NULL;
+    if (m != NULL) {
+        status = describe(cli, rk, m);
+        rd_kafka_metadata_destroy(m);
+    }
+    client_free(rk);
+    return status;
+}
+
+/* ---- delete -------------------------------------------------------------- */
+
+const struct cli_option topic_delete_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"internal", 0, NULL, "allow deleting internal topics"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+
+static int report_deleted(const struct cli *cli, const struct client_call *call,
+                          json_t *rows)
+{
+    size_t n;
+    const rd_kafka_topic_result_t **results =
+        rd_kafka_DeleteTopics_result_topics(
+            rd_kafka_event_DeleteTopics_result(call->event), &n);
+    int status = EXIT_DONE;
+    size_t failed = 0;
+    for (size_t i = 0; i < n; i++) {
+        const char *name = rd_kafka_topic_result_name(results[i]);
+        rd_kafka_resp_err_t err = rd_kafka_topic_result_error(results[i]);
+        if (err == RD_KAFKA_RESP_ERR_NO_ERROR ||
+            (err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART && call->again)) {
+            output_deleted(rows, "topic", name, true);
+            continue;
+        }
+        char what[300];
+        snprintf(what, sizeof what, "Topic %s was not deleted", name);
+        status =
+            err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART
+                ? client_no_topic(cli, name)
+                : change_fail(cli, err, name, what,
+                              rd_kafka_topic_result_error_string(results[i]));
+        failed++;
+    }
+    return failed > 0 && failed < n ? EXIT_PARTLY : status;
+}
+
+static void send_delete(const struct cli *cli, rd_kafka_t *rk,
+                        const void *wanted, const struct client_call *call)
+{
+    size_t n = (size_t)cli_n_arguments(cli);
+    rd_kafka_DeleteTopic_t **topics = mem_alloc(n * sizeof *topics);
+    for (size_t i = 0; i < n; i++) {
+        topics[i] = rd_kafka_DeleteTopic_new(cli_argument(cli, (int)i));
+    }
+    (void)wanted;
+    rd_kafka_DeleteTopics(rk, topics, n, call->options, call->queue);
+    rd_kafka_DeleteTopic_destroy_array(topics, n);
+    mem_free(topics);
+}
+
+static int delete_topics(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
+{
+    struct client_call call;
+    int status;
+    if (client_call(cli, rk, RD_KAFKA_ADMIN_OP_DELETETOPICS, send_delete, NULL,
+                    &call, &status) != NULL) {
+        status = report_deleted(cli, &call, rows);
+    }
+    client_call_end(&call);
+    return status;
+}
+
+static bool deleting_is_off(const struct cli *cli,
+                            const struct rd_kafka_metadata *m)
+{
+    for (int i = 0; i < m->broker_cnt; i++) {
+        char address[ADDRESS_TEXT_SIZE];
+        bool off;
+        address_write(m->brokers[i].host, m->brokers[i].port, address);
+        if (nodes_ask_own_flag(cli, address, m->brokers[i].id,
+                               "delete.topic.enable", "false", &off)) {
+            return off;
+        }
+    }
+    return false;
+}
+
+static int dry_delete(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
+{
+    int status;
+    int failed = 0;
+    const struct rd_kafka_metadata *m = client_metadata(cli, rk, &status);
+    if (m == NULL) {
+        return status;
+    }
+    bool off = deleting_is_off(cli, m);
+    for (int i = 0; i < cli_n_arguments(cli); i++) {
+        const char *name = cli_argument(cli, i);
+        if (client_find_topic(m, name) == NULL) {
+            status = client_no_topic(cli, name);
+            failed++;
+        } else if (off) {
+            status = cli_fail(cli, EXIT_FAILED,
+                              "Topic %s would not be deleted: the brokers have "
+                              "delete.topic.enable=false.",
+                              name);
+            failed++;
+        } else if (!rights_to_delete_topic(cli, name)) {
+            status =
+                rights_lacking(cli, EXIT_FAILED, ACL_DELETE, ACL_TOPIC, name);
+            failed++;
+        } else {
+            output_deleted(rows, "topic", name, false);
+        }
+    }
+    rd_kafka_metadata_destroy(m);
+    return failed > 0 && failed < cli_n_arguments(cli) ? EXIT_PARTLY : status;
+}
+
+/* Groups keep their offsets in such a topic: who deletes it means it. */
+static bool internal_is_meant(const struct cli *cli)
+{
+    for (int i = 0; i < cli_n_arguments(cli); i++) {
+        const char *name = cli_argument(cli, i);
+        if (topic_is_internal(name) && !cli_has(cli, "internal")) {
+            cli_fail(cli, EXIT_REFUSED,
+                     "Nothing was deleted: %s is a topic of the cluster's own, "
+                     "in which, for one, groups keep their offsets; --internal "
+                     "deletes it all the same.",
+                     name);
+            return false;
+        }
+    }
+    return true;
+}
+
+int topic_delete_run(struct cli *cli)
+{
+    cli_output(cli);
+    cli_distinct(cli);
+    if (!internal_is_meant(cli) ||
+        !cli_confirmed(cli, "Delete %d topic(s) and all their records?",
+                       cli_n_arguments(cli))) {
+        return EXIT_REFUSED;
+    }
+    return client_delete(cli, "topic", dry_delete, delete_topics);
+}

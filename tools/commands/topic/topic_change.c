@@ -1,0 +1,419 @@
+#include "tools/commands/topic/topic_change.h"
+
+#include <stdio.h>
+
+#include "tools/client/change_call.h"
+#include "tools/client/client_call.h"
+#include "tools/cli/output.h"
+#include "tools/client/quorum_check.h"
+#include "tools/query/where.h"
+
+/* ---- add-partitions ------------------------------------------------------ */
+const struct cli_option topic_add_partitions_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"by", 0, "COUNT", "number of partitions to add"},
+    {"to", 0, "COUNT", "new total number of partitions"},
+    {"dry-run", 0, NULL, "validate without adding partitions"},
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char topic_add_partitions_more[] =
+    "Existing keys may map to different partitions afterwards.\n"
+    "Example:\n"
+    "  flotilla topic add-partitions orders --to 12\n";
+
+static int partitions_of(const struct cli *cli, rd_kafka_t *rk, int *status)
+{
+    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    const struct rd_kafka_metadata_topic *t =
+        m == NULL ? NULL : client_find_topic(m, cli_argument(cli, 0));
+    int n = t == NULL ? 0 : t->partition_cnt;
+    if (m != NULL && t == NULL) {
+        *status = client_no_topic(cli, cli_argument(cli, 0));
+    }
+    if (m != NULL) {
+        rd_kafka_metadata_destroy(m);
+    }
+    return n;
+}
+
+static int print_added(const struct cli *cli, int before, int after)
+{
+    const char *name = cli_argument(cli, 0);
+    bool dry = cli_has(cli, "dry-run");
+    if (cli_output(cli) == OUTPUT_JSON) {
+        json_t *row = json_pack("{s:s, s:i, s:i, s:b}", "topic", name, "before",
+                                before, "after", after, "done", !dry);
+        output_json(row);
+        json_decref(row);
+    } else {
+        printf("%s: %d partitions %s %d\n", name, before,
+               dry ? "would be" : "are now", after);
+    }
+    return EXIT_DONE;
+}
+
+static void send_add(const struct cli *cli, rd_kafka_t *rk, const void *after,
+                     const struct client_call *call)
+{
+    char why[256];
+    rd_kafka_NewPartitions_t *wanted = rd_kafka_NewPartitions_new(
+        cli_argument(cli, 0), (size_t) * (const int *)after, why, sizeof why);
+    if (wanted == NULL) {
+        cli_usage(cli, "%s: %s.", cli_argument(cli, 0), why);
+    }
+    rd_kafka_AdminOptions_set_validate_only(
+        call->options, cli_has(cli, "dry-run"), why, sizeof why);
+    rd_kafka_CreatePartitions(rk, &wanted, 1, call->options, call->queue);
+    rd_kafka_NewPartitions_destroy(wanted);
+}
+
+static int add_partitions(const struct cli *cli, rd_kafka_t *rk, int before,
+                          int after)
+{
+    struct client_call call;
+    int status;
+    rd_kafka_event_t *event =
+        client_call(cli, rk, RD_KAFKA_ADMIN_OP_CREATEPARTITIONS, send_add,
+                    &after, &call, &status);
+    if (event != NULL) {
+        size_t n;
+        const rd_kafka_topic_result_t *r =
+            rd_kafka_CreatePartitions_result_topics(
+                rd_kafka_event_CreatePartitions_result(event), &n)[0];
+        rd_kafka_resp_err_t err = rd_kafka_topic_result_error(r);
+        int now;
+        bool done = err == RD_KAFKA_RESP_ERR_NO_ERROR ||
+                    (err == RD_KAFKA_RESP_ERR_INVALID_PARTITIONS &&
+                     call.again && partitions_of(cli, rk, &now) == after);
+        status = done ? print_added(cli, before, after)
+                      : change_fail(cli, err, cli_argument(cli, 0),
+                                    "No partition was added",
+                                    rd_kafka_topic_result_error_string(r));
+    }
+    client_call_end(&call);
+    return status;
+}
+
+int topic_add_partitions_run(struct cli *cli)
+{
+    int64_t by = cli_number(cli, "by", 0, 1, 100000);
+    int64_t to = cli_number(cli, "to", 0, 1, 100000);
+    int status = EXIT_FAILED;
+    if ((by == 0) == (to == 0)) {
+        cli_usage(cli, "Expected one of --by and --to.");
+    }
+    cli_output(cli);
+    rd_kafka_t *rk = client_admin(cli);
+    int before = rk == NULL ? 0 : partitions_of(cli, rk, &status);
+    if (before > 0) {
+        status = add_partitions(cli, rk, before,
+                                to > 0 ? (int)to : before + (int)by);
+    }
+    client_free(rk);
+    return status;
+}
+
+/* ---- trim ---------------------------------------------------------------- */
+const struct cli_option topic_trim_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"before", 0, "WHERE", "delete the records before: " WHERE_WORDS},
+    {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char topic_trim_more[] = WHERE_TIMES WHERE_OFFSETS
+    "BEFORE and START are the old and the new start offset, and OFFSETS is\n"
+    "their difference.\n"
+    "Examples:\n"
+    "  flotilla topic trim orders --before @-1d --dry-run\n"
+    "  flotilla topic trim orders --before @2026-11-21T13:30 --yes\n";
+
+#define AGAIN_MS 200
+#define NO_LEADER RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE
+
+/* What is asked for: from where to where each partition's start goes. */
+static json_t *trim_row(const rd_kafka_topic_partition_t *p, int64_t before,
+                        bool done)
+{
+    json_int_t removed = p->offset > before ? p->offset - before : 0;
+    return json_pack("{s:s, s:i, s:I, s:I, s:I, s:b}", "topic", p->topic,
+                     "partition", (int)p->partition, "before",
+                     (json_int_t)before, "start", (json_int_t)p->offset,
+                     "offsets", removed, "trimmed", (int)done);
+}
+
+/* Whether a request went out for a partition that has no result. */
+static bool was_sent(const rd_kafka_topic_partition_list_t *starts,
+                     const rd_kafka_topic_partition_list_t *list)
+{
+    for (int i = 0; i < list->cnt; i++) {
+        if (list->elems[i].err == NO_LEADER &&
+            starts->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* One sentence however many partitions fail: they mostly do so alike. */
+static int tell_failed(const struct cli *cli,
+                       const rd_kafka_topic_partition_list_t *starts,
+                       const rd_kafka_topic_partition_list_t *list, int failed)
+{
+    char what[300];
+    for (int i = 0; i < list->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            continue;
+        }
+        if (p->err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
+            p->err == RD_KAFKA_RESP_ERR_POLICY_VIOLATION) {
+            return cli_fail(cli, EXIT_REFUSED,
+                            "Topic %s is not trimmed by hand: it is the "
+                            "cluster's own, or compacted only "
+                            "(cleanup.policy) (%s, %d; asked %s).",
+                            p->topic, rd_kafka_err2name(p->err), (int)p->err,
+                            client_addresses(cli));
+        }
+        if (p->err == NO_LEADER && was_sent(starts, list)) {
+            snprintf(what, sizeof what, "%d of %d partitions", failed,
+                     list->cnt);
+            return change_timed_out(cli, what);
+        }
+        snprintf(what, sizeof what,
+                 failed == 1 ? "Partition %d was not trimmed"
+                             : "Partition %d and %d more of %d were not "
+                               "trimmed",
+                 (int)p->partition, failed - 1, list->cnt);
+        return p->err == NO_LEADER ? client_no_answer(cli, what)
+                                   : client_fail(cli, p->err, what, NULL);
+    }
+    return EXIT_DONE;
+}
+
+static int print_trimmed(const struct cli *cli,
+                         const rd_kafka_topic_partition_list_t *starts,
+                         const rd_kafka_topic_partition_list_t *list)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"BEFORE", "before", true, false},
+        {"START", "start", true, false},
+        {"OFFSETS", "offsets", true, false},
+        {"TRIMMED", "trimmed", false, false},
+        {0}};
+    json_t *rows = json_array();
+    int failed = 0;
+    for (int i = 0; i < list->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+            failed++;
+            continue;
+        }
+        json_array_append_new(rows, trim_row(p, starts->elems[i].offset,
+                                             !cli_has(cli, "dry-run")));
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (failed < list->cnt) {
+        output_table(cli, rows, columns);
+    }
+    json_decref(rows);
+    int status = tell_failed(cli, starts, list, failed);
+    return failed > 0 && failed < list->cnt ? EXIT_PARTLY : status;
+}
+
+/* Where each partition that is not placed yet begins, and how far it is to be
+ * trimmed. That is found once: asked again after a first try that was done, but
+ * not answered, +N would be N more. */
+static void place(const struct cli *cli, rd_kafka_t *rk,
+                  rd_kafka_topic_partition_list_t *starts,
+                  rd_kafka_topic_partition_list_t *list)
+{
+    const struct where beginning = {.kind = WHERE_BEGINNING};
+    rd_kafka_topic_partition_list_t *begins =
+        rd_kafka_topic_partition_list_new(0);
+    for (int i = 0; i < list->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &starts->elems[i];
+        if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
+            rd_kafka_topic_partition_list_add(begins, p->topic, p->partition);
+        }
+    }
+    rd_kafka_topic_partition_list_t *ends =
+        rd_kafka_topic_partition_list_copy(begins);
+    if (begins->cnt > 0) {
+        where_place(cli, rk, beginning, begins, false);
+        where_place(cli, rk, where_option(cli, "before", ""), ends, false);
+    }
+    for (int i = 0, k = 0; k < ends->cnt; i++) {
+        if (starts->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            continue;
+        }
+        if (begins->elems[k].err == RD_KAFKA_RESP_ERR_NO_ERROR &&
+            ends->elems[k].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            starts->elems[i].offset = begins->elems[k].offset;
+            starts->elems[i].err = RD_KAFKA_RESP_ERR_NO_ERROR;
+            list->elems[i].offset = ends->elems[k].offset;
+        }
+        k++;
+    }
+    rd_kafka_topic_partition_list_destroy(begins);
+    rd_kafka_topic_partition_list_destroy(ends);
+}
+
+#define LEADER_MS 5000 /* one that needs longer is not well */
+
+static void send_trim(const struct cli *cli, rd_kafka_t *rk, const void *list,
+                      const struct client_call *call)
+{
+    char why[256];
+    int left = client_timeout_ms(cli);
+    rd_kafka_DeleteRecords_t *wanted = rd_kafka_DeleteRecords_new(list);
+    /* a leader that is silent leaves time for the one that comes after it */
+    (void)rd_kafka_AdminOptions_set_request_timeout(
+        call->options, left < LEADER_MS ? left : LEADER_MS, why, sizeof why);
+    rd_kafka_DeleteRecords(rk, &wanted, 1, call->options, call->queue);
+    rd_kafka_DeleteRecords_destroy(wanted);
+}
+
+/* What a dry run asks for. Nothing lies before it, and a leader says that it is
+ * out of range only when it has no other reason to refuse. */
+#define NO_OFFSET (-2)
+
+/* What the leaders said; nothing of those that somebody else leads by now. */
+static void take_trimmed(rd_kafka_topic_partition_list_t *list,
+                         rd_kafka_event_t *event, bool dry)
+{
+    const rd_kafka_topic_partition_list_t *done =
+        rd_kafka_DeleteRecords_result_offsets(
+            rd_kafka_event_DeleteRecords_result(event));
+    for (int i = 0; i < done->cnt; i++) {
+        const rd_kafka_topic_partition_t *d = &done->elems[i];
+        rd_kafka_topic_partition_t *p =
+            rd_kafka_topic_partition_list_find(list, d->topic, d->partition);
+        if (p != NULL && dry &&
+            d->err == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
+            p->err = RD_KAFKA_RESP_ERR_NO_ERROR;
+        } else if (p != NULL && !client_call_moved(d->err)) {
+            p->offset = d->offset;
+            p->err = d->err;
+        }
+    }
+}
+
+/* Those that have their place and are not trimmed yet. */
+static int trim(const struct cli *cli, rd_kafka_t *rk,
+                const rd_kafka_topic_partition_list_t *starts,
+                rd_kafka_topic_partition_list_t *list)
+{
+    struct client_call call;
+    int status = EXIT_DONE;
+    bool dry = cli_has(cli, "dry-run");
+    rd_kafka_topic_partition_list_t *wanted =
+        rd_kafka_topic_partition_list_new(0);
+    for (int i = 0; i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        if (starts->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR ||
+            p->err != NO_LEADER) {
+            continue;
+        }
+        rd_kafka_topic_partition_list_add(wanted, p->topic, p->partition)
+            ->offset = dry ? NO_OFFSET : p->offset;
+    }
+    if (wanted->cnt > 0) {
+        rd_kafka_resp_err_t err = client_call_once(
+            cli, rk, RD_KAFKA_ADMIN_OP_DELETERECORDS, send_trim, wanted, &call);
+        if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            take_trimmed(list, call.event, dry);
+        } else if (!client_call_moved(err)) {
+            status = client_fail(cli, err, "The request failed",
+                                 rd_kafka_event_error_string(call.event));
+        }
+        client_call_end(&call);
+    }
+    rd_kafka_topic_partition_list_destroy(wanted);
+    return status;
+}
+
+static bool lacks_leader(const rd_kafka_topic_partition_list_t *list)
+{
+    for (int i = 0; i < list->cnt; i++) {
+        if (list->elems[i].err == NO_LEADER) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The library reads in the answer who leads now. */
+static void find_leaders(const struct cli *cli, rd_kafka_t *rk)
+{
+    const struct rd_kafka_metadata *m = NULL;
+    if (rd_kafka_metadata(rk, 1, NULL, &m, client_timeout_ms(cli)) ==
+        RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_metadata_destroy(m);
+    }
+}
+
+/* One partition without a leader keeps no other from being trimmed: it may be
+ * the full disk that has it so. It is asked for again until it has one. */
+static int trim_topic(const struct cli *cli, rd_kafka_t *rk)
+{
+    int status;
+    rd_kafka_topic_partition_list_t *list =
+        where_partitions(cli, rk, cli_argument(cli, 0), &status);
+    if (list == NULL) {
+        return status;
+    }
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    for (int i = 0; i < list->cnt; i++) {
+        list->elems[i].err = NO_LEADER;
+    }
+    rd_kafka_topic_partition_list_t *starts =
+        rd_kafka_topic_partition_list_copy(list);
+    for (;;) {
+        place(cli, rk, starts, list);
+        status = trim(cli, rk, starts, list);
+        if (status != EXIT_DONE || !lacks_leader(list) ||
+            client_timeout_ms(cli) <= AGAIN_MS) {
+            break;
+        }
+        rd_kafka_poll(rk, AGAIN_MS);
+        find_leaders(cli, rk);
+    }
+    if (status == EXIT_DONE) {
+        status = print_trimmed(cli, starts, list);
+    }
+    rd_kafka_topic_partition_list_destroy(starts);
+    rd_kafka_topic_partition_list_destroy(list);
+    return status;
+}
+
+int topic_trim_run(struct cli *cli)
+{
+    int status = EXIT_FAILED;
+    if (!cli_has(cli, "before")) {
+        cli_usage(cli, "Expected --before " WHERE_WORDS ".");
+    }
+    cli_tell_twice(cli, "before");
+    const char *before = cli_value(cli, "before", "");
+    if (where_option(cli, "before", "").kind == WHERE_END && before[0] == '-') {
+        cli_usage(cli, "--before %s would keep nothing; `end` says so.",
+                  before);
+    }
+    cli_output(cli);
+    if (!cli_confirmed(cli, "Delete the records of %s before %s?",
+                       cli_argument(cli, 0), cli_value(cli, "before", ""))) {
+        return EXIT_REFUSED;
+    }
+    rd_kafka_t *rk = client_admin(cli);
+    if (rk != NULL && client_reach(cli, rk, &status)) {
+        quorum_shorten_wait(cli);
+        status = trim_topic(cli, rk);
+    }
+    client_free(rk);
+    return status;
+}

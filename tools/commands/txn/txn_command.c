@@ -1,0 +1,362 @@
+#include "tools/commands/txn/txn_command.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/describe_producers.h"
+#include "schema/describe_transactions.h"
+#include "schema/init_producer_id.h"
+#include "schema/list_transactions.h"
+#include "tools/client/client.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/query/merged_list.h"
+#include "tools/commands/node/node_command.h"
+#include "tools/query/nodes.h"
+#include "tools/cli/output.h"
+#include "tools/client/quorum_check.h"
+#include "tools/commands/txn/txn_call.h"
+#include "tools/commands/txn/txn_hanging.h"
+
+const struct cli_option txn_list_options[] = {
+    CLI_CLIENT_OPTIONS,
+    {"open", 0, NULL, "only open transactions"},
+    {"longer", 0, "SECONDS", "only transactions open for longer than this"},
+    TXN_HANGING_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const struct cli_option txn_describe_options[] = {
+    CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
+const struct cli_option txn_abort_options[] = {
+    CLI_CLIENT_OPTIONS,
+    TXN_HANGING_OPTIONS,
+    {"first", 0, "OFFSET", "only the transaction that begins at this offset"},
+    {"producer", 0, "ID", "only transactions of this producer id"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    CLI_WAIT_OPTION,
+    {0}};
+const char txn_list_more[] =
+    "Open transactions block read_committed consumers:\n"
+    "  flotilla txn list --longer 60\n"
+    "Hanging transactions block them forever, because no coordinator ends\n"
+    "them:\n"
+    "  flotilla txn list --hanging\n"
+    "Both kinds, in one topic:\n"
+    "  flotilla txn list --open --partition orders\n";
+const char txn_abort_more[] =
+    "The transaction's records and offsets are never committed. Its producer\n"
+    "is fenced, and must be restarted. Select a hanging transaction by its\n"
+    "partition or producer id. Group offsets are in __consumer_offsets.\n"
+    "Examples:\n"
+    "  flotilla txn abort --partition orders/3 --first 1234\n"
+    "  flotilla txn abort --hanging --producer 17\n";
+
+/* ---- list ---------------------------------------------------------------- */
+/* Those that the broker coordinates; `in` is the request. */
+static int16_t list_of(const void *in, struct wire_call call, int32_t node,
+                       json_t *rows)
+{
+    char why[256];
+    struct list_transactions_response out;
+    struct txn_answer a;
+    call.api = API_LIST_TRANSACTIONS;
+    call.version = 1;
+    arena_init(&a.arena, WIRE_CALL_ANSWER_MAX);
+    if (!wire_call(&call, in, &a.arena, &out, &a.frame, why, sizeof why)) {
+        txn_answer_free(&a);
+        return KAFKA_NETWORK_EXCEPTION;
+    }
+    for (int i = 0; i < out.n_transaction_states; i++) {
+        const struct list_transactions_response_transaction_state *t =
+            &out.transaction_states[i];
+        json_t *id = txn_text(t->transactional_id);
+        json_object_set_new(
+            rows, json_string_value(id),
+            json_pack("{s:o, s:o, s:I, s:i}", "transaction", id, "state",
+                      txn_text(t->transaction_state), "producer",
+                      (json_int_t)t->producer_id, "coordinator", (int)node));
+    }
+    txn_answer_free(&a);
+    return out.error_code;
+}
+
+static int list_all(struct cli *cli)
+{
+    static const struct output_column columns[] = {
+        {"TRANSACTION", "transaction", false, false},
+        {"STATE", "state", false, false},
+        {"PRODUCER", "producer", true, false},
+        {"COORDINATOR", "coordinator", true, false},
+        {0}};
+    struct wire_str open[] = {WIRE_STR("Ongoing"), WIRE_STR("PrepareCommit"),
+                              WIRE_STR("PrepareAbort")};
+    struct list_transactions_request in;
+    struct gather g = {.topic = "__transaction_state",
+                       .what = "transactions",
+                       .ask = list_of,
+                       .arg = &in};
+    int status = EXIT_DONE;
+    int64_t longer_s = cli_number(cli, "longer", -1, 0, INT32_MAX);
+    list_transactions_request_init(&in);
+    in.duration_filter = longer_s < 0 ? -1 : longer_s * 1000;
+    if (longer_s >= 0 || cli_has(cli, "open")) {
+        in.state_filters = open;
+        in.n_state_filters = (int32_t)(sizeof open / sizeof *open);
+    }
+    (void)cli_output(cli);
+    json_t *rows = gather(cli, &g, &status);
+    if (rows == NULL) {
+        return status;
+    }
+    rows = output_sorted(rows, "transaction");
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else {
+        output_table(cli, rows, columns);
+    }
+    json_decref(rows);
+    return gather_status(cli, &g);
+}
+
+int txn_list_run(struct cli *cli)
+{
+    return txn_hanging_meant(cli) ? txn_hanging_list(cli) : list_all(cli);
+}
+
+/* ---- describe ------------------------------------------------------------ */
+/* Where in the partition the producer's open transaction begins: whoever reads
+ * committed records only gets no further. Null: it has written nothing there,
+ * or the leader does not say. */
+static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
+                            struct wire_str topic, int32_t partition,
+                            int64_t producer)
+{
+    struct describe_producers_request_topic t = {
+        .name = topic,
+        .partition_indexes = &partition,
+        .n_partition_indexes = 1};
+    struct describe_producers_request in = {.topics = &t, .n_topics = 1};
+    struct describe_producers_response out;
+    struct txn_answer a;
+    const struct node *leader = NULL;
+    json_t *found = json_null();
+    for (int i = 0; i < nodes->metadata.n_topics; i++) {
+        const struct metadata_response_topic *m = &nodes->metadata.topics[i];
+        for (int k = 0; k < m->n_partitions; k++) {
+            if (m->name.n == topic.n &&
+                memcmp(m->name.p, topic.p, (size_t)topic.n) == 0 &&
+                m->partitions[k].partition_index == partition) {
+                leader = nodes_find(nodes, m->partitions[k].leader_id);
+            }
+        }
+    }
+    if (leader == NULL || !leader->up) {
+        return found;
+    }
+    if (txn_ask(cli, leader->address, API_DESCRIBE_PRODUCERS, 0, &in, &out,
+                &a) &&
+        out.n_topics == 1 && out.topics[0].n_partitions == 1) {
+        const struct describe_producers_response_partition *p =
+            &out.topics[0].partitions[0];
+        for (int i = 0; i < p->n_active_producers; i++) {
+            const struct describe_producers_response_active_producer *w =
+                &p->active_producers[i];
+            if (w->producer_id == producer &&
+                w->current_txn_start_offset >= 0) {
+                found = json_integer(w->current_txn_start_offset);
+            }
+        }
+    }
+    txn_answer_free(&a);
+    return found;
+}
+
+static json_t *partition_rows(
+    const struct cli *cli, const struct nodes *nodes,
+    const struct describe_transactions_response_transaction_state *t)
+{
+    json_t *rows = json_array();
+    for (int i = 0; i < t->n_topics; i++) {
+        for (int k = 0; k < t->topics[i].n_partitions; k++) {
+            int32_t number = t->topics[i].partitions[k];
+            json_array_append_new(
+                rows, json_pack("{s:o, s:i, s:o}", "topic",
+                                txn_text(t->topics[i].topic), "partition",
+                                (int)number, "first",
+                                first_offset(cli, nodes, t->topics[i].topic,
+                                             number, t->producer_id)));
+        }
+    }
+    return rows;
+}
+
+static void print_transaction(const struct cli *cli, json_t *row)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITION", "partition", true, false},
+        {"FIRST", "first", true, false},
+        {0}};
+    json_t *seconds = json_object_get(row, "seconds");
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(row);
+        return;
+    }
+    cli_print(stdout, "%s: %s, producer %lld epoch %d, coordinator %d",
+              cli_argument(cli, 0),
+              json_string_value(json_object_get(row, "state")),
+              (long long)json_integer_value(json_object_get(row, "producer")),
+              (int)json_integer_value(json_object_get(row, "epoch")),
+              (int)json_integer_value(json_object_get(row, "coordinator")));
+    if (json_is_integer(seconds)) {
+        printf(", open for %lld s of %g s",
+               (long long)json_integer_value(seconds),
+               json_number_value(json_object_get(row, "timeout")));
+    }
+    printf("\n");
+    if (json_array_size(json_object_get(row, "partitions")) > 0) {
+        printf("\n");
+        output_table(cli, json_object_get(row, "partitions"), columns);
+    }
+}
+
+int txn_describe_run(struct cli *cli)
+{
+    struct describe_transactions_response out;
+    struct coordinator_call call;
+    struct nodes nodes;
+    int status = EXIT_DONE;
+    (void)cli_output(cli);
+    if (!node_ask(cli, &nodes, &status)) {
+        return status;
+    }
+    if (txn_describe(cli, cli_argument(cli, 0), &call, &out, &status)) {
+        const struct describe_transactions_response_transaction_state *t =
+            &out.transaction_states[0];
+        int64_t open_ms =
+            (int64_t)time(NULL) * 1000 - t->transaction_start_time_ms;
+        json_t *row = json_pack(
+            "{s:o, s:o, s:I, s:i, s:i, s:o, s:f, s:o}", "transaction",
+            txn_text(t->transactional_id), "state",
+            txn_text(t->transaction_state), "producer",
+            (json_int_t)t->producer_id, "epoch", (int)t->producer_epoch,
+            "coordinator", (int)call.node, "seconds",
+            t->transaction_start_time_ms < 0
+                ? json_null()
+                : json_integer(open_ms > 0 ? open_ms / 1000 : 0),
+            "timeout", t->transaction_timeout_ms / 1000.0, "partitions",
+            partition_rows(cli, &nodes, t));
+        print_transaction(cli, row);
+        json_decref(row);
+        coordinator_call_free(&call);
+    }
+    nodes_free(&nodes);
+    return status;
+}
+
+/* ---- abort --------------------------------------------------------------- */
+static int16_t begin_error(const void *response)
+{
+    return ((const struct init_producer_id_response *)response)->error_code;
+}
+
+/* Takes its producer's place: what that has left open is aborted then. */
+static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
+{
+    struct init_producer_id_request in;
+    struct init_producer_id_response out;
+    struct coordinator_call call = {.kind = COORDINATED_TRANSACTION,
+                                    .name = id,
+                                    .api = API_INIT_PRODUCER_ID,
+                                    .version = 4,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = begin_error};
+    int status = EXIT_DONE;
+    init_producer_id_request_init(&in);
+    in.transactional_id = wire_str_of(id);
+    in.transaction_timeout_ms = timeout_ms;
+    in.producer_epoch = -1;
+    if (txn_ask_coordinator(cli, &call, &status)) {
+        coordinator_call_free(&call);
+    }
+    return status;
+}
+
+/* `*row` says what became of it. */
+static int abort_one(const struct cli *cli, const char *id, json_t *rows)
+{
+    struct describe_transactions_response out;
+    struct coordinator_call call;
+    int status = EXIT_DONE;
+    if (!txn_describe(cli, id, &call, &out, &status)) {
+        return status;
+    }
+    struct wire_str state = out.transaction_states[0].transaction_state;
+    int32_t timeout_ms = out.transaction_states[0].transaction_timeout_ms;
+    bool open = wire_str_is(state, "Ongoing");
+    if (!open) {
+        status = cli_fail(cli, EXIT_REFUSED,
+                          "%s has no transaction that could be aborted (%.*s).",
+                          id, (int)state.n, state.p);
+    }
+    coordinator_call_free(&call);
+    if (open && !cli_has(cli, "dry-run")) {
+        status = fence(cli, id, timeout_ms);
+    }
+    if (status == EXIT_DONE) {
+        json_array_append_new(
+            rows,
+            json_pack(
+                "{s:o, s:s}", "transaction", output_text(id), "state",
+                cli_has(cli, "dry-run") ? "would be aborted" : "aborted"));
+    }
+    return status;
+}
+
+static int abort_named(struct cli *cli)
+{
+    static const struct output_column columns[] = {
+        {"TRANSACTION", "transaction", false, false},
+        {"STATE", "state", false, false},
+        {0}};
+    int status = EXIT_DONE, n = cli_n_arguments(cli);
+    (void)cli_output(cli);
+    cli_distinct(cli);
+    if (n == 0) {
+        cli_usage(cli, "Name transactional ids, or --hanging.");
+    }
+    if (!cli_confirmed(cli, "Abort %d transaction%s?", n, n == 1 ? "" : "s")) {
+        return EXIT_REFUSED;
+    }
+    if (!client_meet(cli, &status)) {
+        return status;
+    }
+    quorum_shorten_wait(cli);
+    json_t *rows = json_array();
+    for (int i = 0; i < n; i++) {
+        int one = abort_one(cli, cli_argument(cli, i), rows);
+        status = one != EXIT_DONE ? one : status;
+    }
+    if (status != EXIT_DONE && json_array_size(rows) > 0) {
+        status = EXIT_PARTLY;
+    }
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else if (json_array_size(rows) > 0) {
+        output_table(cli, rows, columns);
+    }
+    json_decref(rows);
+    return status;
+}
+
+int txn_abort_run(struct cli *cli)
+{
+    return txn_hanging_meant(cli) ? txn_hanging_abort(cli) : abort_named(cli);
+}

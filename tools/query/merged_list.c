@@ -1,0 +1,258 @@
+#include "tools/query/merged_list.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/metadata.h"
+#include "tools/client/client.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/query/nodes.h"
+
+#define METADATA_VERSION 7 /* the first with leaders' epochs */
+#define ELECTION_MS 5000   /* what has no leader by then has no majority */
+#define FIRST_CALL_MS \
+    2000 /* for a broker's part; doubled for one that is slow */
+
+/* What one broker says of the topic. */
+struct view {
+    struct arena arena;
+    void *frame;
+    struct metadata_response m;
+    const struct metadata_response_partition *partitions;
+    int n; /* 0: there is no such topic, or it is hidden */
+    bool hidden;
+};
+
+struct round {
+    const struct cli *cli;
+    struct gather *g;
+    int call_ms;
+    json_t *rows;
+    int n;
+    bool *told;   /* of each partition */
+    bool slow;    /* a broker needed more than call_ms */
+    bool loading; /* a broker will tell soon */
+    bool hidden;
+};
+
+/* view_free is the caller's, also when it fails. */
+static bool view_ask(struct wire_call call, const char *name, struct view *out)
+{
+    char why[256];
+    struct metadata_request in;
+    struct metadata_request_topic topic = {.name = wire_str_of(name)};
+    *out = (struct view){0};
+    metadata_request_init(&in);
+    in.topics = &topic;
+    in.n_topics = 1;
+    in.allow_auto_topic_creation = false;
+    call.api = API_METADATA;
+    call.version = METADATA_VERSION;
+    arena_init(&out->arena, WIRE_CALL_ANSWER_MAX);
+    if (!wire_call(&call, &in, &out->arena, &out->m, &out->frame, why,
+                   sizeof why) ||
+        out->m.n_topics != 1) {
+        return false;
+    }
+    out->partitions = out->m.topics->partitions;
+    out->n = out->m.topics->n_partitions;
+    out->hidden = out->m.topics->error_code == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    return true;
+}
+
+static void view_free(struct view *v)
+{
+    mem_free(v->frame);
+    arena_free(&v->arena);
+}
+
+static bool leads_any(const struct view *v, int32_t node)
+{
+    for (int i = 0; i < v->n; i++) {
+        if (v->partitions[i].leader_id == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* It has listed those that it led, by its own word, before and after. */
+static void mark_told(struct round *r, int32_t node, const struct view *before,
+                      const struct view *after)
+{
+    for (int i = 0; i < before->n && i < after->n; i++) {
+        const struct metadata_response_partition *a = &before->partitions[i],
+                                                 *b = &after->partitions[i];
+        if (a->leader_id == node && b->leader_id == node &&
+            a->leader_epoch == b->leader_epoch &&
+            a->partition_index == b->partition_index &&
+            a->partition_index >= 0 && a->partition_index < r->n) {
+            r->told[a->partition_index] = true;
+        }
+    }
+}
+
+static int16_t ask_part(struct round *r, struct wire_call call, int32_t node)
+{
+    struct view before, after;
+    int16_t error = KAFKA_NETWORK_EXCEPTION;
+    if (view_ask(call, r->g->topic, &before)) {
+        error = r->g->ask(r->g->arg, call, node, r->rows);
+    }
+    if (error == KAFKA_NONE) {
+        if (view_ask(call, r->g->topic, &after)) {
+            mark_told(r, node, &before, &after);
+        } else {
+            error = KAFKA_NETWORK_EXCEPTION;
+        }
+        view_free(&after);
+    }
+    view_free(&before);
+    return error;
+}
+
+static void ask_broker(struct round *r,
+                       const struct metadata_response_broker *b)
+{
+    char host[LIMIT_ADDRESS], address[ADDRESS_TEXT_SIZE];
+    struct wire_kept kept = {0};
+    int left = client_timeout_ms(r->cli);
+    int64_t begun_ms = cli_now_ms();
+    const struct wire_call call = {
+        .cli = r->cli,
+        .addresses = address,
+        .timeout_ms = left < r->call_ms ? left : r->call_ms,
+        .kept = &kept};
+    snprintf(host, sizeof host, "%.*s", (int)b->host.n, b->host.p);
+    address_write(host, b->port, address);
+    int16_t error = ask_part(r, call, b->node_id);
+    wire_kept_close(&kept);
+    if (error == KAFKA_NONE) {
+        return;
+    }
+    r->slow = r->slow || cli_now_ms() - begun_ms > r->call_ms / 2;
+    r->loading = r->loading || coordinator_error_passes(error);
+    snprintf(r->g->lacks, sizeof r->g->lacks,
+             "broker %d does not list its %s (%s)", (int)b->node_id, r->g->what,
+             error == KAFKA_NETWORK_EXCEPTION ? "no answer"
+                                              : kafka_error_name(error));
+}
+
+static void ask_all(struct round *r, const struct view *v)
+{
+    struct gather *g = r->g;
+    int untold = 0;
+    g->lacks[0] = '\0';
+    r->hidden = v->hidden;
+    r->n = v->n;
+    r->told = mem_zalloc((size_t)v->n * sizeof *r->told + 1);
+    for (int i = 0; i < v->m.n_brokers; i++) {
+        if (v->n == 0 || leads_any(v, v->m.brokers[i].node_id)) {
+            ask_broker(r, &v->m.brokers[i]);
+        }
+    }
+    for (int i = 0; i < r->n; i++) {
+        untold += !r->told[i];
+    }
+    if (r->n > 0 && untold == 0) {
+        g->lacks[0] = '\0'; /* others lead in place of who did not answer */
+    } else if (untold > 0 && g->lacks[0] == '\0') {
+        snprintf(g->lacks, sizeof g->lacks,
+                 "%d of the %d partitions of %s %s no leader", untold, r->n,
+                 g->topic, untold == 1 ? "has" : "have");
+    }
+    mem_free(r->told);
+}
+
+/* False: nobody answers, and all is as it was. */
+static bool go_round(struct round *r)
+{
+    struct view v;
+    const struct wire_call call = {.cli = r->cli,
+                                   .addresses = client_addresses(r->cli),
+                                   .timeout_ms = client_timeout_ms(r->cli),
+                                   .patient = true};
+    bool answered = view_ask(call, r->g->topic, &v);
+    if (answered) {
+        json_decref(r->rows);
+        r->rows = json_object();
+        r->slow = r->loading = false;
+        ask_all(r, &v);
+    }
+    view_free(&v);
+    return answered;
+}
+
+/* Who may not see the topic does not see what has no leader there. Three
+ * replicas do without one broker; with more of them down, or half of all, the
+ * list does not count as whole. */
+static void tell_unsure(const struct cli *cli, struct gather *g)
+{
+    char why[256];
+    struct nodes nodes;
+    int down = 0;
+    if (!nodes_ask_brokers(cli, client_addresses(cli), FIRST_CALL_MS, &nodes,
+                           why, sizeof why)) {
+        return;
+    }
+    for (int i = 0; i < nodes.n; i++) {
+        down += !nodes.list[i].up;
+    }
+    if (down > 1 || (down > 0 && 2 * down >= nodes.n)) {
+        snprintf(g->lacks, sizeof g->lacks,
+                 "%d of %d brokers are down, and which %s have no coordinator "
+                 "is told to who may describe topic %s",
+                 down, nodes.n, g->what, g->topic);
+    } else if (down > 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "A broker is down; whether %s are missing is told to who may "
+                 "describe topic %s.",
+                 g->what, g->topic);
+    }
+    nodes_free(&nodes);
+}
+
+json_t *gather(const struct cli *cli, struct gather *g, int *status)
+{
+    struct round r = {.cli = cli, .g = g, .call_ms = FIRST_CALL_MS};
+    if (!client_meet(cli, status)) {
+        return NULL;
+    }
+    int64_t end_ms = cli_now_ms() + ELECTION_MS;
+    /* a round that has no time to end would tell less than the one before */
+    while (go_round(&r) && g->lacks[0] != '\0' &&
+           (r.slow || r.loading || cli_now_ms() < end_ms) &&
+           client_timeout_ms(cli) > FIRST_CALL_MS / 4 &&
+           coordinator_again(cli)) {
+        r.call_ms *= r.slow && r.call_ms < client_timeout_ms(cli) ? 2 : 1;
+    }
+    if (r.rows == NULL) {
+        *status = client_no_answer(cli, "The request was not answered");
+        return NULL;
+    }
+    if (r.hidden && g->lacks[0] == '\0') {
+        tell_unsure(cli, g);
+    }
+    const char *name;
+    json_t *row, *rows = json_array();
+    json_object_foreach(r.rows, name, row)
+    {
+        json_array_append(rows, row);
+    }
+    json_decref(r.rows);
+    *status = EXIT_DONE;
+    return rows;
+}
+
+int gather_status(const struct cli *cli, const struct gather *g)
+{
+    return g->lacks[0] == '\0'
+               ? EXIT_DONE
+               : cli_fail(cli, EXIT_PARTLY,
+                          "The list of %s is partial: %s. `flotilla cluster "
+                          "health` says more.",
+                          g->what, g->lacks);
+}

@@ -1,0 +1,61 @@
+#include "tools/query/move_list.h"
+
+#include "base/arena.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/list_partition_reassignments.h"
+#include "tools/client/wire_call.h"
+
+#define ANSWER_BYTES_MAX (64 << 20)
+
+static json_t *row_of(
+    struct wire_str topic,
+    const struct list_partition_reassignments_response_partition *p)
+{
+    json_t *from = json_array(), *to = json_array();
+    int n_stay = p->n_replicas - p->n_removing_replicas;
+    for (int k = 0; k < p->n_replicas; k++) {
+        bool adds = false;
+        for (int j = 0; j < p->n_adding_replicas; j++) {
+            adds = adds || p->adding_replicas[j] == p->replicas[k];
+        }
+        if (!adds) {
+            json_array_append_new(from, json_integer(p->replicas[k]));
+        }
+        if (k < n_stay) {
+            json_array_append_new(to, json_integer(p->replicas[k]));
+        }
+    }
+    return json_pack("{s:s%, s:i, s:o, s:o, s:s}", "topic", topic.p,
+                     (size_t)topic.n, "partition", (int)p->partition_index,
+                     "from", from, "to", to, "state", "moving");
+}
+
+json_t *move_list_ask(const struct cli *cli, const char *addresses,
+                      int timeout_ms, int16_t *error, char *why,
+                      size_t why_size)
+{
+    void *frame;
+    struct arena arena;
+    struct list_partition_reassignments_request in;
+    struct list_partition_reassignments_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = addresses,
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_LIST_PARTITION_REASSIGNMENTS};
+    list_partition_reassignments_request_init(&in);
+    in.n_topics = -1; /* all */
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    bool answered = wire_call(&call, &in, &arena, &out, &frame, why, why_size);
+    *error = answered ? out.error_code : 0;
+    json_t *rows = answered && *error == 0 ? json_array() : NULL;
+    for (int t = 0; rows != NULL && t < out.n_topics; t++) {
+        for (int i = 0; i < out.topics[t].n_partitions; i++) {
+            json_array_append_new(
+                rows, row_of(out.topics[t].name, &out.topics[t].partitions[i]));
+        }
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return rows;
+}

@@ -1,0 +1,558 @@
+#include "tools/query/nodes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "metadata/placement/balance.h"
+#include "metadata/placement/replica_policy.h"
+#include "schema/apis.h"
+#include "schema/describe_configs.h"
+#include "schema/describe_log_dirs.h"
+#include "schema/describe_quorum.h"
+#include "tools/client/client.h"
+#include "tools/query/move_list.h"
+#include "tools/client/probe.h"
+#include "tools/client/wire_call.h"
+
+#define VOTES_MS 1000 /* without a majority nobody tells who votes */
+#define PROBE_MS 1000
+#define CLUSTER_VERSION 2
+#define METADATA_VERSION 12
+#define DIRS_VERSION 4
+#define CONFIGS_VERSION 4
+#define SENDS_KEY "leader.replication.throttled.rate"
+#define RECEIVES_KEY "follower.replication.throttled.rate"
+#define ANSWER_BYTES_MAX ((size_t)1 << 30)
+
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's */
+
+enum answer { ANSWER_NONE, ANSWER_REFUSED, ANSWER_TOLD };
+
+/* ---- one broker ---------------------------------------------------------- */
+static int for_one(int timeout_ms)
+{
+    return timeout_ms < NODE_CALL_MS ? timeout_ms : NODE_CALL_MS;
+}
+
+static int64_t bytes_in(const struct describe_log_dirs_response_result *dir)
+{
+    int64_t bytes = 0;
+    for (int t = 0; t < dir->n_topics; t++) {
+        for (int i = 0; i < dir->topics[t].n_partitions; i++) {
+            bytes += dir->topics[t].partitions[i].partition_size;
+        }
+    }
+    return bytes;
+}
+
+int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
+                        int timeout_ms)
+{
+    char why[256];
+    void *frame = NULL;
+    struct arena arena;
+    struct describe_log_dirs_request in;
+    struct describe_log_dirs_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = node->address,
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_DESCRIBE_LOG_DIRS,
+                                   .version = DIRS_VERSION};
+    int64_t bytes = -1;
+    describe_log_dirs_request_init(&in);
+    in.n_topics = -1; /* all */
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    if (!node->settings.silent &&
+        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
+        out.n_results > 0) {
+        bytes = 0;
+        for (int i = 0; i < out.n_results; i++) {
+            bytes += bytes_in(&out.results[i]);
+        }
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return bytes;
+}
+
+typedef void (*config_cb)(void *arg, struct wire_str key,
+                          struct wire_str value);
+
+/* What is set of the resource's keys; `each` is told. */
+static enum answer ask_resource(
+    const struct cli *cli, const char *addresses, int timeout_ms,
+    struct describe_configs_request_resource resource, config_cb each,
+    void *arg)
+{
+    char why[256];
+    void *frame;
+    struct arena arena;
+    struct describe_configs_request in = {.resources = &resource,
+                                          .n_resources = 1};
+    struct describe_configs_response told;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = addresses,
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_DESCRIBE_CONFIGS,
+                                   .version = CONFIGS_VERSION};
+    arena_init(&arena, ANSWER_BYTES_MAX);
+    bool answered =
+        wire_call(&call, &in, &arena, &told, &frame, why, sizeof why);
+    bool ok =
+        answered && told.n_results == 1 && told.results[0].error_code == 0;
+    for (int i = 0; ok && i < told.results[0].n_configs; i++) {
+        each(arg, told.results[0].configs[i].name,
+             told.results[0].configs[i].value);
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return ok ? ANSWER_TOLD : answered ? ANSWER_REFUSED : ANSWER_NONE;
+}
+
+/* Of broker `id`, -1: of all. */
+static enum answer ask_configs(const struct cli *cli, const char *addresses,
+                               int32_t id, int timeout_ms,
+                               struct wire_str *keys, int n_keys,
+                               config_cb each, void *arg)
+{
+    char name[16] = "";
+    if (id >= 0) {
+        snprintf(name, sizeof name, "%d", (int)id);
+    }
+    const struct describe_configs_request_resource resource = {
+        RESOURCE_BROKER, wire_str_of(name), keys, n_keys};
+    return ask_resource(cli, addresses, timeout_ms, resource, each, arg);
+}
+
+static void read_any(void *arg, struct wire_str key, struct wire_str value)
+{
+    (void)key;
+    *(bool *)arg |= value.n > 0;
+}
+
+bool nodes_ask_throttled(const struct cli *cli, const char *addresses,
+                         int timeout_ms, const char *topic)
+{
+    struct wire_str keys[] = {
+        WIRE_STR("leader.replication.throttled.replicas"),
+        WIRE_STR("follower.replication.throttled.replicas")};
+    const struct describe_configs_request_resource resource = {
+        RESOURCE_TOPIC, wire_str_of(topic), keys, 2};
+    bool any = false;
+    (void)ask_resource(cli, addresses, timeout_ms, resource, read_any, &any);
+    return any;
+}
+
+static void read_number(void *arg, struct wire_str key, struct wire_str value)
+{
+    char text[24] = "";
+    (void)key;
+    if (value.n > 0) {
+        snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
+    }
+    *(int64_t *)arg = strtoll(text, NULL, 10);
+}
+
+static void read_setting(void *arg, struct wire_str key, struct wire_str value)
+{
+    struct node_settings *out = arg;
+    if (wire_str_is(key, SENDS_KEY)) {
+        read_number(&out->sends, key, value);
+    }
+    if (wire_str_is(key, RECEIVES_KEY)) {
+        read_number(&out->receives, key, value);
+    }
+    if (wire_str_is(key, CORDON_KEY)) {
+        out->cordoned = out->cordoned || value.n > 0;
+    }
+    for (int i = DRAIN_NONE; i <= DRAIN_REMOVE; i++) {
+        if (wire_str_is(key, DRAIN_KEY) &&
+            wire_str_is(value, drain_name((enum drain)i))) {
+            out->drain = (enum drain)i;
+            out->cordoned = out->cordoned || i >= DRAIN_REPLICAS;
+        }
+    }
+}
+
+bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
+                        int timeout_ms, struct node_settings *out)
+{
+    struct wire_str keys[] = {wire_str_of(DRAIN_KEY), wire_str_of(CORDON_KEY),
+                              wire_str_of(SENDS_KEY),
+                              wire_str_of(RECEIVES_KEY)};
+    *out = (struct node_settings){0};
+    enum answer answer =
+        ask_configs(cli, address, id, timeout_ms, keys, 4, read_setting, out);
+    out->silent = answer == ANSWER_NONE;
+    out->told = answer == ANSWER_TOLD;
+    return out->told;
+}
+
+struct flag {
+    const char *value;
+    bool *out;
+};
+
+static void read_flag(void *arg, struct wire_str key, struct wire_str value)
+{
+    struct flag *flag = arg;
+    (void)key;
+    *flag->out = wire_str_is(value, flag->value);
+}
+
+bool nodes_ask_flag(const struct cli *cli, const char *addresses,
+                    int timeout_ms, const char *key, const char *value,
+                    bool *out)
+{
+    struct wire_str keys[] = {wire_str_of(key)};
+    struct flag flag = {value, out};
+    *out = false;
+    return ask_configs(cli, addresses, -1, timeout_ms, keys, 1, read_flag,
+                       &flag) == ANSWER_TOLD;
+}
+
+bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
+                        const char *key, const char *value, bool *out)
+{
+    struct wire_str keys[] = {wire_str_of(key)};
+    struct flag flag = {value, out};
+    *out = false;
+    return ask_configs(cli, address, id, for_one(client_timeout_ms(cli)), keys,
+                       1, read_flag, &flag) == ANSWER_TOLD;
+}
+
+static void read_is_set(void *arg, struct wire_str key, struct wire_str value)
+{
+    (void)key;
+    *(bool *)arg = value.n > 0;
+}
+
+bool nodes_has_own_setting(const struct cli *cli, const char *address,
+                           int32_t id, const char *key)
+{
+    struct wire_str keys[] = {wire_str_of(key)};
+    bool set = false;
+    (void)ask_configs(cli, address, id, for_one(client_timeout_ms(cli)), keys,
+                      1, read_is_set, &set);
+    return set;
+}
+
+int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
+                         int timeout_ms, const char *key)
+{
+    struct wire_str keys[] = {wire_str_of(key)};
+    int64_t number = 0;
+    (void)ask_configs(cli, addresses, -1, timeout_ms, keys, 1, read_number,
+                      &number);
+    return number;
+}
+
+bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
+                         int timeout_ms, bool *out)
+{
+    return nodes_ask_flag(cli, addresses, timeout_ms, BALANCE_KEY, "once", out);
+}
+
+/* ---- all of them --------------------------------------------------------- */
+static bool ask_cluster(const struct wire_call *call, struct nodes *out,
+                        char *why, size_t why_size)
+{
+    struct describe_cluster_request in;
+    struct wire_call c = *call;
+    c.api = API_DESCRIBE_CLUSTER;
+    c.version = CLUSTER_VERSION;
+    describe_cluster_request_init(&in);
+    in.include_fenced_brokers = true;
+    return wire_call(&c, &in, &out->arena, &out->cluster, &out->frames[0], why,
+                     why_size);
+}
+
+static bool ask_metadata(const struct wire_call *call, struct nodes *out,
+                         char *why, size_t why_size)
+{
+    struct metadata_request in;
+    struct wire_call c = *call;
+    c.api = API_METADATA;
+    c.version = METADATA_VERSION;
+    metadata_request_init(&in);
+    in.n_topics = -1; /* all */
+    in.allow_auto_topic_creation = false;
+    return wire_call(&c, &in, &out->arena, &out->metadata, &out->frames[1], why,
+                     why_size);
+}
+
+static int by_id(const void *a, const void *b)
+{
+    const struct node *x = a, *y = b;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+struct node *nodes_find(const struct nodes *nodes, int32_t id)
+{
+    for (int i = 0; i < nodes->n; i++) {
+        if (nodes->list[i].id == id) {
+            return &nodes->list[i];
+        }
+    }
+    return NULL;
+}
+
+bool nodes_among(const int32_t *ids, int n, int32_t id)
+{
+    for (int i = 0; i < n; i++) {
+        if (ids[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* False: no controller answers, though this user may ask one. */
+static bool ask_votes(const struct cli *cli, struct nodes *nodes)
+{
+    char why[256];
+    void *frame;
+    struct describe_quorum_request_partition partition = {0};
+    struct describe_quorum_request_topic topic = {
+        .topic_name = wire_str_of("__cluster_metadata"),
+        .partitions = &partition,
+        .n_partitions = 1};
+    struct describe_quorum_request in = {.topics = &topic, .n_topics = 1};
+    struct describe_quorum_response out;
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = VOTES_MS,
+                                   .api = API_DESCRIBE_QUORUM};
+    bool answered =
+        wire_call(&call, &in, &nodes->arena, &out, &frame, why, sizeof why);
+    bool told = answered && out.n_topics == 1 &&
+                out.topics->n_partitions == 1 &&
+                out.topics->partitions->error_code == 0;
+    for (int i = 0; told && i < nodes->n; i++) {
+        const struct describe_quorum_response_partition *p =
+            out.topics->partitions;
+        nodes->list[i].votes = 0;
+        for (int k = 0; k < p->n_current_voters; k++) {
+            nodes->list[i].votes |=
+                p->current_voters[k].replica_id == nodes->list[i].id;
+        }
+    }
+    mem_free(frame);
+    return told ||
+           (answered && out.error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED);
+}
+
+bool nodes_have_controller(const struct cli *cli)
+{
+    struct nodes none = {0};
+    arena_init(&none.arena, ANSWER_BYTES_MAX);
+    bool answers = ask_votes(cli, &none);
+    nodes_free(&none);
+    return answers;
+}
+
+bool nodes_is_silent(const struct cli *cli, const char *address)
+{
+    char why[256];
+    struct probe unused;
+    return !probe_broker(cli, address, PROBE_MS, &unused, why, sizeof why);
+}
+
+void nodes_tell_silent(const struct cli *cli, int n_silent, int of)
+{
+    if (n_silent > 0) {
+        cli_fail(cli, EXIT_DONE,
+                 "No controller answers, nor %d of %d brokers: the rest is "
+                 "what was known last. It takes more than half of the voters.",
+                 n_silent, of);
+    }
+}
+
+void nodes_ask_controller(const struct cli *cli, struct nodes *nodes)
+{
+    if (ask_votes(cli, nodes)) {
+        return;
+    }
+    int n_silent = 0;
+    for (int i = 0; i < nodes->n; i++) {
+        struct node *node = &nodes->list[i];
+        if (node->up && nodes_is_silent(cli, node->address)) {
+            node->up = false;
+            n_silent++;
+        }
+    }
+    nodes_tell_silent(cli, n_silent, nodes->n);
+}
+
+static void count_partition(struct nodes *nodes,
+                            const struct metadata_response_partition *p)
+{
+    struct node *leader = nodes_find(nodes, p->leader_id);
+    if (leader != NULL) {
+        leader->leaders++;
+    }
+    for (int k = 0; k < p->n_replica_nodes; k++) {
+        struct node *node = nodes_find(nodes, p->replica_nodes[k]);
+        if (node != NULL) {
+            node->replicas++;
+        }
+    }
+}
+
+static void make_list(struct nodes *nodes)
+{
+    const struct describe_cluster_response *c = &nodes->cluster;
+    nodes->n = c->n_brokers;
+    nodes->list = mem_zalloc(((size_t)c->n_brokers + 1) * sizeof *nodes->list);
+    for (int i = 0; i < c->n_brokers; i++) {
+        const struct describe_cluster_response_broker *b = &c->brokers[i];
+        struct node *node = &nodes->list[i];
+        node->id = b->broker_id;
+        snprintf(node->host, sizeof node->host, "%.*s", (int)b->host.n,
+                 b->host.p);
+        node->port = b->port;
+        address_write(node->host, node->port, node->address);
+        snprintf(node->rack, sizeof node->rack, "%.*s",
+                 b->rack.n > 0 ? (int)b->rack.n : 0,
+                 b->rack.n > 0 ? b->rack.p : "");
+        node->up = !b->is_fenced;
+        node->bytes = -1;
+        node->votes = -1;
+    }
+    qsort(nodes->list, (size_t)nodes->n, sizeof *nodes->list, by_id);
+    for (int t = 0; t < nodes->metadata.n_topics; t++) {
+        for (int i = 0; i < nodes->metadata.topics[t].n_partitions; i++) {
+            count_partition(nodes, &nodes->metadata.topics[t].partitions[i]);
+        }
+    }
+}
+
+bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
+                       int timeout_ms, struct nodes *out, char *why,
+                       size_t why_size)
+{
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = addresses,
+                                   .timeout_ms = timeout_ms,
+                                   .patient = true};
+    *out = (struct nodes){0};
+    arena_init(&out->arena, ANSWER_BYTES_MAX);
+    if (!ask_cluster(&call, out, why, why_size)) {
+        nodes_free(out);
+        return false;
+    }
+    make_list(out);
+    return true;
+}
+
+bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
+               struct nodes *out, char *why, size_t why_size)
+{
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = addresses,
+                                   .timeout_ms = timeout_ms,
+                                   .patient = true};
+    *out = (struct nodes){0};
+    arena_init(&out->arena, ANSWER_BYTES_MAX);
+    if (!ask_cluster(&call, out, why, why_size) ||
+        !ask_metadata(&call, out, why, why_size)) {
+        nodes_free(out);
+        return false;
+    }
+    make_list(out);
+    for (int i = 0; i < out->n; i++) {
+        struct node *node = &out->list[i];
+        (void)nodes_ask_settings(
+            cli, node->up ? node->address : addresses, node->id,
+            node->up ? for_one(timeout_ms) : timeout_ms, &node->settings);
+        if (node->up && node->settings.cordoned &&
+            node->settings.drain < DRAIN_REPLICAS) {
+            struct probe_disk disk; /* one of several may be meant */
+            node->settings.cordoned =
+                !probe_disk(cli, node->address, for_one(timeout_ms), &disk) ||
+                disk.all_cordoned;
+        }
+    }
+    return true;
+}
+
+bool nodes_ask_moves(const struct cli *cli, const char *addresses,
+                     int timeout_ms, struct nodes *out, char *why,
+                     size_t why_size)
+{
+    int16_t error;
+    int64_t end = cli_now_ms() + timeout_ms;
+    json_t *before = move_list_ask(cli, addresses, for_one(timeout_ms), &error,
+                                   why, why_size);
+    int64_t left = end - cli_now_ms();
+    if (!nodes_ask(cli, addresses, left > 0 ? (int)left : 1, out, why,
+                   why_size)) {
+        json_decref(before);
+        return false;
+    }
+    out->before = before;
+    out->moves =
+        move_list_ask(cli, addresses, timeout_ms, &error, why, why_size);
+    (void)nodes_ask_flag(cli, addresses, timeout_ms, PAUSED_KEY, "true",
+                         &out->paused);
+    out->limit = nodes_ask_number(cli, addresses, timeout_ms, MOVE_LIMIT_KEY);
+    return true;
+}
+
+static json_t *move_among(const json_t *moves, struct wire_str topic,
+                          int32_t partition)
+{
+    for (size_t i = 0; i < json_array_size(moves); i++) {
+        json_t *row = json_array_get(moves, i);
+        if (json_integer_value(json_object_get(row, "partition")) ==
+                partition &&
+            wire_str_is(topic,
+                        json_string_value(json_object_get(row, "topic")))) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+bool nodes_is_without(const struct nodes *nodes, const char *topic,
+                      int32_t partition, int32_t id)
+{
+    for (int i = 0; i < nodes->metadata.n_topics; i++) {
+        const struct metadata_response_topic *t = &nodes->metadata.topics[i];
+        if (!wire_str_equal(t->name, wire_str_of(topic))) {
+            continue;
+        }
+        for (int k = 0; k < t->n_partitions; k++) {
+            const struct metadata_response_partition *p = &t->partitions[k];
+            int at = 0;
+            while (at < p->n_replica_nodes && p->replica_nodes[at] != id) {
+                at++;
+            }
+            if (p->partition_index == partition) {
+                return at == p->n_replica_nodes;
+            }
+        }
+    }
+    return false;
+}
+
+json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
+                      int32_t partition)
+{
+    json_t *move = move_among(nodes->moves, topic, partition);
+    return move != NULL ? move : move_among(nodes->before, topic, partition);
+}
+
+void nodes_free(struct nodes *nodes)
+{
+    json_decref(nodes->moves);
+    json_decref(nodes->before);
+    mem_free(nodes->frames[0]);
+    mem_free(nodes->frames[1]);
+    mem_free(nodes->list);
+    arena_free(&nodes->arena);
+    *nodes = (struct nodes){0};
+}

@@ -1,0 +1,86 @@
+#include "tools/query/permissions.h"
+
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/metadata.h"
+#include "tools/client/client.h"
+#include "tools/client/wire_call.h"
+
+#define METADATA_VERSION 8 /* tells both kinds */
+#define UNTOLD INT32_MIN
+#define ALL_ON_CLUSTER 8096 /* a bit for each operation that is told */
+
+bool rights_allow(int32_t operations, enum acl_operation operation)
+{
+    return operations == UNTOLD || (operations & (1 << operation)) != 0;
+}
+
+/* `name` NULL: on the cluster. */
+static int32_t ask(const struct cli *cli, const char *name)
+{
+    char why[256];
+    void *frame = NULL;
+    struct arena arena;
+    struct metadata_request in;
+    struct metadata_response out;
+    struct metadata_request_topic topic = {
+        .name = wire_str_of(name != NULL ? name : "")};
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_METADATA,
+                                   .version = METADATA_VERSION};
+    int32_t operations = UNTOLD;
+    metadata_request_init(&in);
+    in.topics = &topic;
+    in.n_topics = name != NULL;
+    in.allow_auto_topic_creation = false;
+    in.include_topic_authorized_operations = name != NULL;
+    in.include_cluster_authorized_operations = name == NULL;
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
+        operations = name == NULL ? out.cluster_authorized_operations
+                     : out.n_topics == 1
+                         ? out.topics->topic_authorized_operations
+                         : UNTOLD;
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return operations;
+}
+
+bool rights_on_topic(const struct cli *cli, const char *topic,
+                     enum acl_operation operation)
+{
+    return rights_allow(ask(cli, topic), operation);
+}
+
+bool rights_on_cluster(const struct cli *cli, enum acl_operation operation)
+{
+    return rights_allow(ask(cli, NULL), operation);
+}
+
+bool rights_to_delete_topic(const struct cli *cli, const char *topic)
+{
+    return rights_on_topic(cli, topic, ACL_DELETE) ||
+           (ask(cli, NULL) & ALL_ON_CLUSTER) == ALL_ON_CLUSTER;
+}
+
+int rights_lacking(const struct cli *cli, int status,
+                   enum acl_operation operation, enum acl_resource kind,
+                   const char *name)
+{
+    return cli_fail(cli, status,
+                    "It would be refused: this user has no right to it. It "
+                    "takes: flotilla acl allow USER %s %s%s%s",
+                    acl_word(acl_operations, (int)operation),
+                    acl_word(acl_resources, (int)kind), name != NULL ? ":" : "",
+                    name != NULL ? name : "");
+}
+
+int rights_to_alter(const struct cli *cli, int status)
+{
+    return rights_on_cluster(cli, ACL_ALTER)
+               ? EXIT_DONE
+               : rights_lacking(cli, status, ACL_ALTER, ACL_CLUSTER, NULL);
+}

@@ -1,0 +1,170 @@
+#include "tools/query/topic_match.h"
+
+#include <regex.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "tools/client/client.h"
+#include "tools/query/where.h"
+
+struct one {
+    const char *text;
+    bool pattern;
+    bool internal; /* it means the cluster's own topics, too */
+    regex_t regex;
+};
+
+struct topic_match {
+    int n;
+    struct one *all;
+};
+
+#define OFFSETS "__consumer_offsets"
+#define TRANSACTIONS "__transaction_state"
+#define SHARES "__share_group_state" /* Kafka's alone */
+
+bool topic_is_internal(const char *name)
+{
+    return strcmp(name, OFFSETS) == 0 || strcmp(name, TRANSACTIONS) == 0 ||
+           strcmp(name, SHARES) == 0;
+}
+
+struct topic_match *topic_match_new(const struct cli *cli)
+{
+    struct topic_match *match = mem_zalloc(sizeof *match);
+    match->n = cli_n_arguments(cli);
+    match->all = mem_zalloc((size_t)match->n * sizeof *match->all);
+    for (int i = 0; i < match->n; i++) {
+        struct one *o = &match->all[i];
+        o->text = cli_argument(cli, i);
+        o->pattern = o->text[0] == '^' || cli_has(cli, "regex");
+        o->internal = strncmp(o->text + (o->text[0] == '^'), "__", 2) == 0;
+        int e = o->pattern
+                    ? regcomp(&o->regex, o->text, REG_EXTENDED | REG_NOSUB)
+                    : 0;
+        if (e != 0) {
+            char why[200];
+            regerror(e, &o->regex, why, sizeof why);
+            cli_usage(cli, "%s is no regular expression: %s.", o->text, why);
+        }
+    }
+    return match;
+}
+
+void topic_match_free(struct topic_match *match)
+{
+    for (int i = 0; i < match->n; i++) {
+        if (match->all[i].pattern) {
+            regfree(&match->all[i].regex);
+        }
+    }
+    mem_free(match->all);
+    mem_free(match);
+}
+
+static bool means(const struct one *o, const char *topic)
+{
+    if (!o->pattern) {
+        return strcmp(o->text, topic) == 0;
+    }
+    return (o->internal || !topic_is_internal(topic)) &&
+           regexec(&o->regex, topic, 0, NULL, 0) == 0;
+}
+
+bool topic_match_means(const struct topic_match *match, const char *topic)
+{
+    for (int i = 0; i < match->n; i++) {
+        if (means(&match->all[i], topic)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool topic_match_has_pattern(const struct topic_match *match)
+{
+    for (int i = 0; i < match->n; i++) {
+        if (match->all[i].pattern) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int add_topic(const struct cli *cli,
+                     const struct rd_kafka_metadata_topic *t,
+                     rd_kafka_topic_partition_list_t *list)
+{
+    int64_t missing = where_add_partitions(cli, t, list);
+    return missing < 0
+               ? EXIT_DONE
+               : cli_fail(cli, EXIT_NOT_FOUND,
+                          "Topic %s has no partition %lld, only 0 to %d.",
+                          t->topic, (long long)missing, t->partition_cnt - 1);
+}
+
+static int not_found(const struct cli *cli, const struct one *o)
+{
+    return !o->pattern ? client_no_topic(cli, o->text)
+                       : cli_fail(cli, EXIT_NOT_FOUND,
+                                  "No topic at %s matches %s; `flotilla topic "
+                                  "list` shows those there are.",
+                                  client_addresses(cli), o->text);
+}
+
+int topic_match_find(const struct cli *cli, const struct topic_match *match,
+                     const struct rd_kafka_metadata *m,
+                     rd_kafka_topic_partition_list_t *list)
+{
+    bool *taken = mem_zalloc((size_t)m->topic_cnt + 1);
+    int status = EXIT_DONE;
+    for (int i = 0; i < match->n && status == EXIT_DONE; i++) {
+        bool any = false;
+        for (int t = 0; t < m->topic_cnt && status == EXIT_DONE; t++) {
+            if (!means(&match->all[i], m->topics[t].topic)) {
+                continue;
+            }
+            any = true;
+            status = taken[t] ? EXIT_DONE : add_topic(cli, &m->topics[t], list);
+            taken[t] = true;
+        }
+        if (!any) {
+            status = not_found(cli, &match->all[i]);
+        }
+    }
+    mem_free(taken);
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    return status;
+}
+
+rd_kafka_topic_partition_list_t *topic_match_subscription(
+    const struct topic_match *match)
+{
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(match->n);
+    for (int i = 0; i < match->n; i++) {
+        const struct one *o = &match->all[i];
+        size_t size = strlen(o->text) + 8;
+        char *text = mem_alloc(size);
+        bool inside = o->pattern && o->text[0] != '^';
+        snprintf(text, size, "%s%s%s", inside ? "^.*(" : "", o->text,
+                 inside ? ")" : "");
+        rd_kafka_topic_partition_list_add(list, text, RD_KAFKA_PARTITION_UA);
+        mem_free(text);
+    }
+    return list;
+}
+
+const char *topic_match_without(const struct topic_match *match)
+{
+    bool pattern = false;
+    bool internal = false;
+    for (int i = 0; i < match->n; i++) {
+        pattern = pattern || match->all[i].pattern;
+        internal = internal || match->all[i].internal;
+    }
+    return pattern && !internal ? "^" OFFSETS "$,^" TRANSACTIONS "$,^" SHARES
+                                  "$"
+                                : NULL;
+}

@@ -1,0 +1,413 @@
+#include "tools/query/where.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "tools/client/client.h"
+#include "tools/cli/time_text.h"
+
+static bool parse_number(const char *text, int64_t *out)
+{
+    char *end;
+    errno = 0;
+    long long v = strtoll(text, &end, 10);
+    *out = v;
+    return end != text && *end == '\0' && errno == 0;
+}
+
+static bool parse_time(const char *text, int64_t *ms)
+{
+    return time_text_read(text, (int64_t)time(NULL) * 1000, ms);
+}
+
+/* Read as it stands it lies in 1970 or far ahead, and is all records or none.
+ */
+static void refuse_doubtful(const struct cli *cli, const char *option,
+                            const char *text)
+{
+    const char *doubt =
+        time_text_doubt(text + (text[0] == '@'), (int64_t)time(NULL) * 1000);
+    if (doubt != NULL) {
+        cli_usage(cli, "--%s %s looks like %s.", option, text, doubt);
+    }
+}
+
+int64_t where_time(const struct cli *cli, const char *option, int64_t otherwise)
+{
+    const char *text = cli_value(cli, option, NULL);
+    int64_t ms = otherwise;
+    if (text == NULL) {
+        return ms;
+    }
+    refuse_doubtful(cli, option, text);
+    if (!parse_time(text + (text[0] == '@'), &ms)) {
+        cli_usage(cli,
+                  "--%s %s: expected milliseconds since 1970, a time as in "
+                  "2026-11-21T13:30 or how long ago it was, as in -90m.",
+                  option, text);
+    }
+    return ms;
+}
+
+int64_t where_since(const struct cli *cli, const char *option,
+                    int64_t otherwise)
+{
+    const char *text = cli_value(cli, option, NULL);
+    char ago[64]; /* the minus may be left out */
+    int64_t ms;
+    snprintf(ago, sizeof ago, "-%s", text == NULL ? "" : text);
+    return text != NULL && parse_time(ago, &ms)
+               ? ms
+               : where_time(cli, option, otherwise);
+}
+
+struct where where_option(const struct cli *cli, const char *option,
+                          const char *otherwise)
+{
+    const char *text = cli_value(cli, option, otherwise);
+    int64_t n = 0;
+    if (strcmp(text, "beginning") == 0 || strcmp(text, "start") == 0 ||
+        strcmp(text, "earliest") == 0) {
+        return (struct where){.kind = WHERE_BEGINNING};
+    }
+    if (strcmp(text, "end") == 0 || strcmp(text, "latest") == 0) {
+        return (struct where){.kind = WHERE_END};
+    }
+    if (text[0] == '@' && parse_time(text + 1, &n)) {
+        refuse_doubtful(cli, option, text);
+        return (struct where){.kind = WHERE_TIME, .n = n};
+    }
+    if (!parse_number(text, &n) || n == INT64_MIN) {
+        cli_usage(cli, "--%s %s: expected " WHERE_WORDS ".", option, text);
+    }
+    if (n == 0 && text[0] == '-') {
+        return (struct where){.kind = WHERE_END}; /* the last none */
+    }
+    return n < 0            ? (struct where){.kind = WHERE_LAST, .n = -n}
+           : text[0] == '+' ? (struct where){.kind = WHERE_BEHIND, .n = n}
+                            : (struct where){.kind = WHERE_AT, .n = n};
+}
+
+int64_t where_logical(struct where where)
+{
+    switch (where.kind) {
+        case WHERE_END:
+            return RD_KAFKA_OFFSET_END;
+        case WHERE_AT:
+            return where.n;
+        case WHERE_LAST:
+        case WHERE_BEGINNING:
+        case WHERE_BEHIND:
+        case WHERE_TIME:
+            break;
+    }
+    return RD_KAFKA_OFFSET_BEGINNING;
+}
+
+static int64_t between(int64_t n, int64_t low, int64_t high)
+{
+    return n < low ? low : n > high ? high : n;
+}
+
+static int64_t place(struct where where, int64_t at_time, int64_t low,
+                     int64_t high)
+{
+    switch (where.kind) {
+        case WHERE_BEGINNING:
+            return low;
+        case WHERE_END:
+            return high;
+        case WHERE_AT:
+            return between(where.n, low, high);
+        case WHERE_LAST:
+            return between(high - where.n, low, high);
+        case WHERE_BEHIND:
+            return where.n > high - low ? high : low + where.n;
+        case WHERE_TIME:
+            return at_time < 0 ? high : between(at_time, low, high);
+    }
+    return low;
+}
+
+/* ---- asking the leaders -------------------------------------------------- */
+#define AGAIN_MS 200
+#define LEADER_MS 5000 /* one that needs longer is not well */
+/* In one call of the client library, which goes through its list for each. */
+#define TOGETHER_MAX 2000
+
+int32_t where_leader(const struct rd_kafka_metadata *m,
+                     const rd_kafka_topic_partition_t *p,
+                     const struct rd_kafka_metadata_topic **topic)
+{
+    if (*topic == NULL || strcmp((*topic)->topic, p->topic) != 0) {
+        *topic = client_find_topic(m, p->topic);
+    }
+    for (int i = 0; *topic != NULL && i < (*topic)->partition_cnt; i++) {
+        /* they come in order, but for those of a foreign cluster */
+        int at = (i + (int)p->partition) % (*topic)->partition_cnt;
+        if ((*topic)->partitions[at].id == p->partition) {
+            return (*topic)->partitions[at].leader;
+        }
+    }
+    return -1;
+}
+
+/* Some of the list, which have one leader. */
+struct together {
+    rd_kafka_topic_partition_list_t *list;
+    rd_kafka_topic_partition_t *of[TOGETHER_MAX];
+};
+
+/* One leader that is silent leaves time for the others. */
+static void ask_leader(const struct cli *cli, rd_kafka_t *rk,
+                       struct together *t)
+{
+    int most = client_patience_ms(cli) / 4;
+    int left = client_timeout_ms(cli);
+    most = most < LEADER_MS ? most : LEADER_MS;
+    rd_kafka_resp_err_t err = t->list->cnt == 0
+                                  ? RD_KAFKA_RESP_ERR_NO_ERROR
+                                  : rd_kafka_offsets_for_times(
+                                        rk, t->list, left < most ? left : most);
+    for (int i = 0; i < t->list->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &t->list->elems[i];
+        t->of[i]->err = err != RD_KAFKA_RESP_ERR_NO_ERROR ? err : p->err;
+        if (t->of[i]->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            t->of[i]->offset = p->offset;
+        }
+    }
+    rd_kafka_topic_partition_list_destroy(t->list);
+    t->list = rd_kafka_topic_partition_list_new(0);
+}
+
+/* Those of the list that have `err` still. */
+static void ask_leaders(const struct cli *cli, rd_kafka_t *rk,
+                        const struct rd_kafka_metadata *m, int64_t place,
+                        rd_kafka_topic_partition_list_t *list)
+{
+    struct together *t = mem_zalloc(sizeof *t);
+    t->list = rd_kafka_topic_partition_list_new(0);
+    for (int b = 0; b < m->broker_cnt; b++) {
+        const struct rd_kafka_metadata_topic *topic = NULL;
+        for (int i = 0; i < list->cnt; i++) {
+            rd_kafka_topic_partition_t *p = &list->elems[i];
+            if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR ||
+                where_leader(m, p, &topic) != m->brokers[b].id) {
+                continue;
+            }
+            t->of[t->list->cnt] = p;
+            rd_kafka_topic_partition_list_add(t->list, p->topic, p->partition)
+                ->offset = place;
+            if (t->list->cnt == TOGETHER_MAX) {
+                ask_leader(cli, rk, t);
+            }
+        }
+        ask_leader(cli, rk, t);
+    }
+    rd_kafka_topic_partition_list_destroy(t->list);
+    mem_free(t);
+}
+
+int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
+              rd_kafka_topic_partition_list_t *list, bool patient)
+{
+    int left = list->cnt;
+    for (int i = 0; i < list->cnt; i++) {
+        list->elems[i].err = RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE;
+    }
+    while (left > 0) {
+        const struct rd_kafka_metadata *m = NULL;
+        if (rd_kafka_metadata(rk, 1, NULL, &m, client_timeout_ms(cli)) ==
+            RD_KAFKA_RESP_ERR_NO_ERROR) {
+            ask_leaders(cli, rk, m, place, list);
+            rd_kafka_metadata_destroy(m);
+        }
+        left = 0;
+        for (int i = 0; i < list->cnt; i++) {
+            left += list->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR;
+        }
+        if (!patient || client_timeout_ms(cli) < AGAIN_MS) {
+            break;
+        }
+        if (left > 0) {
+            rd_kafka_poll(rk, AGAIN_MS);
+        }
+    }
+    return left;
+}
+
+#define PLAUSIBLE_SINCE_MS 1300000000000 /* 2011 */
+#define DAY_MS 86400000
+
+/* A time without its @ is an offset beyond every end: all records would be
+ * trimmed, or skipped. */
+static void refuse_time_as_offset(const struct cli *cli, int64_t offset,
+                                  const rd_kafka_topic_partition_list_t *highs)
+{
+    char text[24];
+    int64_t ms, highest = -1;
+    for (int i = 0; i < highs->cnt; i++) {
+        const rd_kafka_topic_partition_t *p = &highs->elems[i];
+        if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR && p->offset > highest) {
+            highest = p->offset;
+        }
+    }
+    snprintf(text, sizeof text, "%lld", (long long)offset);
+    if (highest >= 0 && highest < offset / 2 && parse_time(text, &ms) &&
+        ms >= PLAUSIBLE_SINCE_MS && ms <= (int64_t)time(NULL) * 1000 + DAY_MS) {
+        cli_usage(cli,
+                  "%s looks like a time, and offsets end at %lld: write @%s "
+                  "for that time, or end.",
+                  text, (long long)highest, text);
+    }
+}
+
+int where_place(const struct cli *cli, rd_kafka_t *rk, struct where where,
+                rd_kafka_topic_partition_list_t *list, bool patient)
+{
+    rd_kafka_topic_partition_list_t *lows =
+        rd_kafka_topic_partition_list_copy(list);
+    rd_kafka_topic_partition_list_t *highs =
+        rd_kafka_topic_partition_list_copy(list);
+    int failed = where_ask(cli, rk, RD_KAFKA_OFFSET_BEGINNING, lows, patient);
+    failed +=
+        where_ask(cli, rk, RD_KAFKA_OFFSET_END, highs, patient && failed == 0);
+    if (where.kind == WHERE_AT) {
+        refuse_time_as_offset(cli, where.n, highs);
+    } else if (where.kind == WHERE_TIME) {
+        failed += where_ask(cli, rk, where.n, list, patient && failed == 0);
+    }
+    failed = 0;
+    for (int i = 0; i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        p->err = lows->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR
+                     ? lows->elems[i].err
+                 : highs->elems[i].err != RD_KAFKA_RESP_ERR_NO_ERROR
+                     ? highs->elems[i].err
+                 : where.kind == WHERE_TIME ? p->err
+                                            : RD_KAFKA_RESP_ERR_NO_ERROR;
+        failed += p->err != RD_KAFKA_RESP_ERR_NO_ERROR;
+        if (p->err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+            p->offset = place(where, p->offset, lows->elems[i].offset,
+                              highs->elems[i].offset);
+        }
+    }
+    rd_kafka_topic_partition_list_destroy(lows);
+    rd_kafka_topic_partition_list_destroy(highs);
+    return failed;
+}
+
+/* One of them by name. */
+static int tell_unanswered(const struct cli *cli,
+                           const rd_kafka_topic_partition_list_t *list,
+                           int failed)
+{
+    char what[400];
+    char more[40] = "";
+    int i = 0;
+    while (list->elems[i].err == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        i++;
+    }
+    if (failed > 1) {
+        snprintf(more, sizeof more, " and of %d more", failed - 1);
+    }
+    snprintf(what, sizeof what,
+             "The leader of partition %d of %.250s%s did not answer",
+             (int)list->elems[i].partition, list->elems[i].topic, more);
+    return client_no_answer(cli, what);
+}
+
+int where_resolve(const struct cli *cli, rd_kafka_t *rk, struct where where,
+                  rd_kafka_topic_partition_list_t *list)
+{
+    int failed = where_place(cli, rk, where, list, true);
+    return failed > 0 ? tell_unanswered(cli, list, failed) : EXIT_DONE;
+}
+
+/* ---- partitions ---------------------------------------------------------- */
+/* Goes through the numbers of all --partition ("3", "0,1"). */
+struct numbers {
+    int option;     /* the next one */
+    const char *at; /* in the one before it; NULL: none */
+};
+
+/* -1: no more. */
+static int64_t next_number(const struct cli *cli, struct numbers *n)
+{
+    while (n->at == NULL || *n->at == '\0') {
+        n->at = cli_value_at(cli, "partition", n->option++);
+        if (n->at == NULL) {
+            return -1;
+        }
+    }
+    char *end;
+    errno = 0;
+    long long number = strtoll(n->at, &end, 10);
+    if (end == n->at || (*end != '\0' && *end != ',') || number < 0 ||
+        errno != 0) {
+        cli_usage(cli, "--partition %s: expected numbers, as in 0,1.",
+                  cli_value_at(cli, "partition", n->option - 1));
+    }
+    n->at = end + (*end == ',');
+    return number;
+}
+
+bool where_has_partition(const struct cli *cli, int32_t partition)
+{
+    struct numbers numbers = {0, NULL};
+    int64_t n = next_number(cli, &numbers);
+    bool all = n < 0;
+    while (n >= 0 && n != partition) {
+        n = next_number(cli, &numbers);
+    }
+    return all || n == partition;
+}
+
+int64_t where_add_partitions(const struct cli *cli,
+                             const struct rd_kafka_metadata_topic *topic,
+                             rd_kafka_topic_partition_list_t *list)
+{
+    struct numbers numbers = {0, NULL};
+    int64_t n;
+    while ((n = next_number(cli, &numbers)) >= 0) {
+        if (n >= topic->partition_cnt) {
+            return n;
+        }
+    }
+    for (int k = 0; k < topic->partition_cnt; k++) {
+        if (where_has_partition(cli, topic->partitions[k].id)) {
+            rd_kafka_topic_partition_list_add(list, topic->topic,
+                                              topic->partitions[k].id);
+        }
+    }
+    return -1;
+}
+
+rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
+                                                  rd_kafka_t *rk,
+                                                  const char *topic,
+                                                  int *status)
+{
+    const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
+    if (m == NULL) {
+        return NULL;
+    }
+    const struct rd_kafka_metadata_topic *t = client_find_topic(m, topic);
+    rd_kafka_topic_partition_list_t *list = NULL;
+    if (t == NULL) {
+        *status = client_no_topic(cli, topic);
+    } else {
+        list = rd_kafka_topic_partition_list_new(t->partition_cnt);
+        int64_t missing = where_add_partitions(cli, t, list);
+        if (missing >= 0) {
+            cli_usage(cli, "--partition %lld: %s has partitions 0 to %d.",
+                      (long long)missing, topic, t->partition_cnt - 1);
+        }
+    }
+    rd_kafka_metadata_destroy(m);
+    return list;
+}

@@ -1,0 +1,82 @@
+/* Places in a partition as people name them: "beginning" (or "start"), "end",
+ * N, -N (the last N offsets), +N (all but the first N) and @TIME (the first
+ * record at or after that time). */
+#ifndef TOOLS_QUERY_WHERE_H
+#define TOOLS_QUERY_WHERE_H
+
+#include <librdkafka/rdkafka.h>
+
+#include "tools/cli/cli.h"
+
+#define WHERE_WORDS                                                         \
+    "beginning, end, offset N, -N (the last N), +N (after the first N) or " \
+    "@TIME"
+#define WHERE_OFFSETS                                                         \
+    "-N and +N count offsets, including transaction markers and aborted or\n" \
+    "compacted records.\n"
+#define WHERE_TIMES                                                            \
+    "TIME is Unix time in milliseconds (in seconds if it has ten digits), a\n" \
+    "date such as 2026-11-21 or 2026-11-21T13:30:00.5 (UTC unless an offset\n" \
+    "such as +01:00 follows), or an age such as @-90m (units s, m, h and "     \
+    "d).\n"
+
+struct where {
+    enum {
+        WHERE_BEGINNING,
+        WHERE_END,
+        WHERE_AT,
+        WHERE_LAST,
+        WHERE_BEHIND,
+        WHERE_TIME
+    } kind;
+    int64_t n; /* offset, count or milliseconds */
+};
+
+/* The value of an option; ends the process with EXIT_USAGE for another word. */
+struct where where_option(const struct cli *cli, const char *option,
+                          const char *otherwise);
+/* The value of an option, TIME as in @TIME; ends the process with EXIT_USAGE
+ * for another word. */
+int64_t where_time(const struct cli *cli, const char *option,
+                   int64_t otherwise);
+/* The same, also an age without its minus: "1h". */
+int64_t where_since(const struct cli *cli, const char *option,
+                    int64_t otherwise);
+/* As the client library takes it when it begins to read; WHERE_LAST,
+ * WHERE_BEHIND and WHERE_TIME have to be resolved first. */
+int64_t where_logical(struct where where);
+/* Who leads the partition; -1: nobody. `topic` is NULL at first, and spares the
+ * search for the next one of the same topic. */
+int32_t where_leader(const struct rd_kafka_metadata *m,
+                     const rd_kafka_topic_partition_t *p,
+                     const struct rd_kafka_metadata_topic **topic);
+/* Asks for the same place in every partition of the list, all at once: the
+ * first offset at or after a time in milliseconds, RD_KAFKA_OFFSET_BEGINNING or
+ * _END. Sets the offsets, or `err` where no answer came; gives how many these
+ * are. `patient`: asks again as long as --wait lets it, for leaders that are
+ * being elected. */
+int where_ask(const struct cli *cli, rd_kafka_t *rk, int64_t place,
+              rd_kafka_topic_partition_list_t *list, bool patient);
+/* Sets the offset of every partition in the list to the place, between the
+ * partition's ends; the rest as where_ask. Ends the process with EXIT_USAGE for
+ * an offset far beyond all ends that looks like a time. */
+int where_place(const struct cli *cli, rd_kafka_t *rk, struct where where,
+                rd_kafka_topic_partition_list_t *list, bool patient);
+/* The same, patiently: gives an exit status; a sentence was printed then. */
+int where_resolve(const struct cli *cli, rd_kafka_t *rk, struct where where,
+                  rd_kafka_topic_partition_list_t *list);
+/* Whether it is among those of the repeated option --partition ("3", "0,1");
+ * without that all are. */
+bool where_has_partition(const struct cli *cli, int32_t partition);
+/* Adds the partitions of a topic to the list, all or those that are named.
+ * Gives the number of one that it does not have, else -1. */
+int64_t where_add_partitions(const struct cli *cli,
+                             const struct rd_kafka_metadata_topic *topic,
+                             rd_kafka_topic_partition_list_t *list);
+/* The same in a list of its own. NULL: *status, a sentence was printed. */
+rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
+                                                  rd_kafka_t *rk,
+                                                  const char *topic,
+                                                  int *status);
+
+#endif
