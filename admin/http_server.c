@@ -13,9 +13,10 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "admin/limits.h"
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "net/limits.h"
 
 #define TICK_MS 1000
 #define LEAVING_MS 1000

@@ -1,5 +1,5 @@
 /* A small HTTP server: GET and HEAD, one request of a connection at a time,
- * everything bounded (base/limits.h, LIMIT_HTTP_...). All on the thread of its
+ * everything bounded (admin/limits.h, LIMIT_HTTP_...). All on the thread of its
  * env. */
 #ifndef ADMIN_HTTP_SERVER_H
 #define ADMIN_HTTP_SERVER_H

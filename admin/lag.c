@@ -2,9 +2,10 @@
 
 #include <string.h>
 
+#include "admin/limits.h"
 #include "admin/page.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "raft/limits.h"
 
 struct adding {
     struct lags *lags;

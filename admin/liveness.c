@@ -2,7 +2,7 @@
  * no quorum: what a restart does not cure is no reason for one. While the
  * broker starts, its loops may be busy with the log for long. */
 #include "admin/impl.h"
-#include "base/limits.h"
+#include "admin/limits.h"
 #include "base/mem.h"
 
 /* Probes wait a second. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "admin/limits.h"
 #include "base/mem.h"
 #include "broker/shard/traffic.h"
 

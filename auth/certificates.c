@@ -11,8 +11,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "auth/limits.h"
 #include "base/crc32c.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "config/listeners.h"

@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "base/limits.h"
 #include "config/listeners.h"
 #include "metadata/member/identity.h"
 #include "broker/disk/data_dirs.h"

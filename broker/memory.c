@@ -1,8 +1,11 @@
 #include "broker/memory.h"
 
 #include "base/limits.h"
+#include "broker/limits.h"
 #include "config/listeners.h"
 #include "auth/settings/security.h"
+#include "coordinator/limits.h"
+#include "raft/limits.h"
 #include "raft/recovery/catchup.h"
 
 /* A hundred thousand topics of a Metadata request take 4 MiB. */

@@ -4,10 +4,10 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "broker/broker.h"
 #include "broker/memory.h"
+#include "raft/limits.h"
 
 #define MIB ((int64_t)1 << 20)
 

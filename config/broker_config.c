@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "config/keys.h"
 #include "config/assignors.h"
+#include "config/limits.h"
 #include "config/listener_keys.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/limits.h"
+
 #define PEER_PORT 9093
 
 bool config_address_split(const char *address, char *host, size_t host_size,

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits.h"
+
 /* Moves *list behind its next item, without the blanks around it and slashes at
  * its end. False: there is none. */
 static bool next_dir(const char **list, const char **item, size_t *size)

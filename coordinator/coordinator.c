@@ -1,9 +1,9 @@
 /* The state machine of __consumer_offsets: its groups, and what a record of the
  * log does to them. */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/limits.h"
 
 #define SWEEP_MS 600000
 

@@ -1,7 +1,6 @@
 /* What is always true of the groups of a partition, of both protocols: looked
  * at when a request has been dealt with and when something is committed. */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "coordinator/consumer/consumer.h"
 
 static void check_member(const struct classic_group *g,

@@ -1,6 +1,7 @@
 /* Committed offsets: commit, fetch, delete, expiry; and the view of a group. */
 #include "base/assert.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/limits.h"
 
 /* ---- the table ----------------------------------------------------------- */
 /* Topic, NUL, partition: names of topics have no NUL. */

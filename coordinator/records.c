@@ -2,7 +2,7 @@
 
 #include "base/arena.h"
 #include "base/assert.h"
-#include "base/limits.h"
+#include "coordinator/limits.h"
 #include "schema/consumer_offsets.h"
 
 #define OFFSET_VALUE_VERSION 3

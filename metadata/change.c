@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 #include "metadata/placement/force_recover.h"
 
 /* ---- writing ------------------------------------------------------------- */

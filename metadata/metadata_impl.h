@@ -9,6 +9,7 @@
 #include "base/prng.h"
 #include "metadata/change.h"
 #include "metadata/image/features.h"
+#include "metadata/limits.h"
 #include "metadata/member/identity.h"
 #include "metadata/member/leadership.h"
 #include "metadata/member/replica_reports.h"

@@ -3,12 +3,12 @@
 #include <string.h>
 
 #include "base/tls/env_tls.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "broker/memory.h"
 #include "config/listeners.h"
 #include "auth/principal/principal.h"
 #include "auth/settings/security.h"
+#include "net/limits.h"
 #include "net/wire/admission.h"
 #include "net/api/authorizer.h"
 #include "auth/certificates.h"

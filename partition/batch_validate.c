@@ -12,6 +12,7 @@
 #include "base/assert.h"
 #include "base/feature_level.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 /* ---- what the topic wants ------------------------------------------------ */

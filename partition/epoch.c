@@ -1,8 +1,8 @@
 #include "partition/epoch.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 
 void epochs_free(struct epochs *es)
 {

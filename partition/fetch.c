@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 /* What an answer keeps alive, in one piece of memory with its iovecs. */

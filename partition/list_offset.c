@@ -3,6 +3,7 @@
  * timestamp, then one side file is bisected, then one batch is read. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 #define TIMESTAMP_LATEST (-1)

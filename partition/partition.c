@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"

@@ -1,5 +1,6 @@
 /* What is always true of a partition, looked at when a turn ends. */
 #include "base/assert.h"
+#include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 /* ---- its place in the log ------------------------------------------------ */

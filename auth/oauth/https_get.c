@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "auth/limits.h"
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/mem.h"

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "auth/limits.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/log/log.h"

@@ -10,9 +10,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "auth/limits.h"
 #include "base/assert.h"
 #include "base/digest.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 #define NUMBER_MAX                                             \

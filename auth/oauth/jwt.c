@@ -3,7 +3,6 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 
 /* Beyond it a time is none (the year 9999), and milliseconds would overflow. */

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_impl.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 

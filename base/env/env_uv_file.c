@@ -18,6 +18,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 

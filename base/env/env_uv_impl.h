@@ -7,6 +7,7 @@
 
 #include "base/env/env_impl.h"
 #include "base/env/env_uv.h"
+#include "base/limits.h"
 
 struct tcp_stream;
 struct tcp_listener;

@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
+#include "base/limits.h"
 #include "base/mem.h"
 
 /* What name services loaded into the process may want. */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/env/env_uv_impl.h"
+#include "base/limits.h"
 #include "base/mem.h"
 
 enum control { CONTROL_MEMORY, CONTROL_CPU };

@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_uv_impl.h"
+#include "base/limits.h"
 #include "base/mem.h"
 
 /* What is not yet written of a request; its pieces are copied here. */

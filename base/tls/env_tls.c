@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_impl.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "base/tls/tls_session.h"
 

@@ -5,7 +5,6 @@
 #include <openssl/ssl.h>
 #include <stdatomic.h>
 
-#include "base/limits.h"
 #include "base/tls/tls.h"
 
 struct tls_context {

@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"

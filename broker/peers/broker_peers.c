@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/limits.h"
 #include "broker/peers/peer_status.h"
 
 static enum err peer_admit(void *arg, const struct uuid *cluster, node_id node,

@@ -7,7 +7,6 @@
 #include <utlist.h>
 
 #include "base/env/disk_space.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/health.h"

@@ -3,7 +3,6 @@
 #include <utlist.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/codec.h"

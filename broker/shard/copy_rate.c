@@ -1,9 +1,9 @@
 #include "broker/shard/copy_rate.h"
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/peers/peer_status.h"
+#include "raft/limits.h"
 
 #define RATE_MIN (UINT64_C(4) << 20)
 #define RATE_MAX ((uint64_t)LIMIT_CATCHUP_BYTES_PER_S)

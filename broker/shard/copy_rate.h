@@ -9,7 +9,7 @@
 
 #include "base/env/env.h"
 #include "base/histogram.h"
-#include "base/limits.h"
+#include "raft/limits.h"
 
 #define PACE_MS 500
 /* While nobody produces. */

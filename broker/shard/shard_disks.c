@@ -1,6 +1,7 @@
 #include "broker/shard/shard_disks.h"
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"

@@ -1,8 +1,8 @@
 /* A shard's parts made, on its own thread, and freed. */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/limits.h"
 #include "broker/peers/end_offsets.h"
 #include "broker/memory.h"
 #include "broker/shard/copy_rate.h"

@@ -5,11 +5,11 @@
 #include <utlist.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/disk/relocations.h"
+#include "broker/limits.h"
 #include "broker/shard/traffic.h"
 #include "broker/peers/transaction_calls.h"
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/limits.h"
 #include "metadata/image/config_effective.h"
 #include "base/assert.h"
 #include "base/limits.h"

@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/limits.h"
 
 /* Bytes of a client's name in a member id, and of the id with its UUID. */
 #define MEMBER_NAME_MAX 200

@@ -2,6 +2,7 @@
  * Heartbeat, LeaveGroup, and whether a commit is theirs. */
 #include "base/assert.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/limits.h"
 
 enum kafka_error group_member_check(const struct classic_group *g,
                                     struct wire_str id,

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "coordinator/impl.h"
+#include "coordinator/limits.h"
 
 /* ---- members ------------------------------------------------------------- */
 struct group_member *group_member_find(const struct classic_group *g,

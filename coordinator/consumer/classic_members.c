@@ -10,7 +10,6 @@
  * Nobody leads: the coordinator makes the plan, as for all. A generation is the
  * member's epoch. Sources: KIP-848, Kafka's answers. */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "coordinator/consumer/consumer.h"
 
 bool mixed_is(const struct classic_group *g)

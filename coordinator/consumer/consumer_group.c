@@ -5,9 +5,9 @@
 
 #include <stdlib.h>
 
-#include "base/limits.h"
 #include "coordinator/consumer/heartbeat_interval.h"
 #include "coordinator/consumer/topic_pattern.h"
+#include "coordinator/limits.h"
 
 /* ---- members ------------------------------------------------------------- */
 struct consumer_member *consumer_find(const struct consumer_group *cg,

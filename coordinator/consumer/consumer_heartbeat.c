@@ -10,9 +10,9 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "coordinator/consumer/topic_pattern.h"
+#include "coordinator/limits.h"
 
 /* The group as this decision leaves it, in the request's memory. */
 struct draft {

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "schema/consumer_offsets.h"
 
 /* ---- writing ------------------------------------------------------------- */

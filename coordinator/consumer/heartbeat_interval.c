@@ -1,6 +1,6 @@
 #include "coordinator/consumer/heartbeat_interval.h"
 
-#include "base/limits.h"
+#include "coordinator/limits.h"
 
 uint32_t beat_interval_ms(uint32_t members, uint32_t least_ms, uint32_t most_ms)
 {

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "coordinator/consumer/consumer.h"
 #include "schema/consumer_protocol.h"

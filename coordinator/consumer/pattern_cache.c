@@ -5,9 +5,9 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "coordinator/consumer/topic_pattern.h"
+#include "coordinator/limits.h"
 
 #define SLICE_WORK (LIMIT_PATTERN_WORK / 10) /* a few milliseconds */
 #define COMPILE_WORK_PER_BYTE 50

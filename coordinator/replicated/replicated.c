@@ -1,9 +1,9 @@
 /* The life of a replicated state: loaded when its partition is led, fed by what
  * is appended, dropped when leadership or partition go. */
+#include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 
 #define LOAD_BYTES (1 << 20)

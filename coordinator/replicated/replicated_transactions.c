@@ -1,10 +1,10 @@
 /* Records that belong to a transaction: they are no part of the state until its
  * marker commits them. Their batches are kept as they are, and replayed then;
  * what key they will change is known meanwhile. */
+#include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 
 /* Batches of one producer's open transaction. */

@@ -2,10 +2,10 @@
  * answered when these are committed. */
 #include <utlist.h>
 
+#include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 
 /* One batch of a decision. */
 struct replicated_batch {

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "auth/settings/store_keys.h"
+#include "metadata/limits.h"
 #include "metadata/placement/balance.h"
 #include "metadata/controller/decide.h"
 #include "metadata/placement/drain.h"

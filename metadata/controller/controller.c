@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/placement/balance.h"
 #include "metadata/controller/decide.h"

@@ -6,7 +6,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "config/limits.h"
 #include "metadata/controller/dedicated_controllers.h"
+#include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/controller/voters.h"

@@ -8,9 +8,10 @@
 #include "base/arena.h"
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
+#include "raft/limits.h"
 
 struct named {
     UT_hash_handle hh;

@@ -5,11 +5,11 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 /* ---- names of one request ------------------------------------------------ */
 struct seen_name {

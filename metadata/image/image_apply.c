@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/image/features.h"
 #include "metadata/image/image_impl.h"
+#include "metadata/limits.h"
 
 /* What an apply works with. */
 struct applying {

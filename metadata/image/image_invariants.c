@@ -1,8 +1,8 @@
 /* What is always true of an image, whatever records it was made of. */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "metadata/image/features.h"
 #include "metadata/image/image_impl.h"
+#include "metadata/limits.h"
 
 /* Given out, or what no replica can have: damaged bytes say anything. */
 static bool is_given(const struct image *image, replica_id id)

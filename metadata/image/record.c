@@ -1,8 +1,8 @@
 #include "metadata/image/record.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 
 char *text_copy(struct text t)
 {

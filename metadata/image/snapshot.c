@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/codec.h"
+#include "metadata/limits.h"
 
 static const char magic[8] = {'F', 'L', 'M', 'D', 'S', 'N', 'A', 'P'};
 

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
 
 /* Between two attempts, when nothing tells that the next may succeed. */

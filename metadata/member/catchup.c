@@ -8,7 +8,9 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
 #include "raft/recovery/catchup.h"
 

@@ -26,8 +26,10 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "config/limits.h"
 #include "metadata/metadata_impl.h"
 
 #define FORMATION_FORMAT 1

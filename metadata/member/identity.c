@@ -5,8 +5,10 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "config/limits.h"
 
 #define FILE_NAME "meta.properties"
 #define COPY_NAME "meta.properties.copy" /* read when the first is damaged */

@@ -7,6 +7,7 @@
 #include "base/env/env.h"
 #include "base/limits.h"
 #include "base/types.h"
+#include "config/limits.h"
 
 /* Ends a message about files that do not fit together. */
 #define HOT_COPY_HINT                                                          \

@@ -13,8 +13,11 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/log/log.h"
+#include "config/limits.h"
 #include "metadata/controller/decide.h"
+#include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 #include "metadata/metadata_impl.h"
 #include "metadata/image/record.h"

@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 
 /* A report sent is repeated after this long; it may have been lost with the
  * metadata leader it went to. */

@@ -2,9 +2,9 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/limits.h"
 #include "metadata/image/pending_reassignments.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 /* A report sent is repeated after this long; it may have been lost with the
  * metadata leader it went to. */

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/controller/decide.h"
+#include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
 

@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "config/log_dirs.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 const char DRAIN_KEY[] = "broker.drain";
 const char DRAIN_UNTIL_KEY[] = "broker.drain.until.ms";

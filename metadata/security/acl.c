@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 
 #define ADDRESS_BITS 128
 

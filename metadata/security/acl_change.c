@@ -1,7 +1,7 @@
 /* ACLs that come and go: what the leader decides, with Kafka's words. */
-#include "base/limits.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 /* False: refused. */
 static bool check_texts(const struct acl *acl,

@@ -5,10 +5,10 @@
 #include <utlist.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/log/log_quote.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 
 const char *const audit_deeds[DEED_END] = {
     [DEED_TRIM] = "trim",

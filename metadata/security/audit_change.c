@@ -3,10 +3,10 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/quota.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 struct telling {
     const struct decide *d;

@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "config/properties.h"
 #include "metadata/image/record.h"
 #include "auth/scram.h"
+#include "metadata/limits.h"
 
 #define KEY "bootstrap.users.file"
 

@@ -1,8 +1,8 @@
 #include "metadata/security/token.h"
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/codec.h"
+#include "metadata/limits.h"
 
 void token_put(struct buffer *b, const struct token *t)
 {

@@ -1,9 +1,9 @@
 /* Delegation tokens that come, are renewed and go: what the leader decides, by
  * its clock, with Kafka's codes. */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 static int64_t sooner(int64_t a, int64_t b)
 {

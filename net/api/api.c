@@ -3,6 +3,7 @@
 #include "broker/peers/peer_status.h"
 #include "base/mem.h"
 #include "metadata/controller/dedicated_controllers.h"
+#include "net/limits.h"
 
 void *api_alloc(struct request *rq, size_t count, size_t size)
 {

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "base/limits.h"
+#include "metadata/limits.h"
 #include "net/wire/connection.h"
 #include "net/front.h"
 

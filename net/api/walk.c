@@ -1,7 +1,7 @@
 #include "net/api/walk.h"
 
-#include "base/limits.h"
 #include "net/quota/throttle.h"
+#include "raft/limits.h"
 
 static void go_on(struct api_walk *walk)
 {

@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "net/limits.h"
 
 /* More than any burst. */
 #define TOKENS_FULL 1e300

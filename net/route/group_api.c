@@ -1,6 +1,6 @@
 #include "net/route/group_api.h"
 
-#include "base/limits.h"
+#include "net/limits.h"
 
 enum kafka_error group_api_locate(struct request *rq, enum access op,
                                   struct wire_str group, int32_t *index,

@@ -15,6 +15,8 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "coordinator/limits.h"
+#include "net/limits.h"
 #include "net/wire/admission.h"
 #include "net/wire/connection_impl.h"
 #include "net/wire/frame.h"

@@ -2,7 +2,7 @@
 #ifndef NET_WIRE_CONNECTION_IMPL_H
 #define NET_WIRE_CONNECTION_IMPL_H
 
-#include "base/limits.h"
+#include "net/limits.h"
 #include "net/wire/connection.h"
 #include "net/wire/stats.h"
 

@@ -1,5 +1,6 @@
 /* What is always true of a connection, looked at when its turn ends. */
 #include "base/assert.h"
+#include "net/limits.h"
 #include "net/wire/connection_impl.h"
 
 static void check_life(const struct connection *c)

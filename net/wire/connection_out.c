@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "net/limits.h"
 #include "net/wire/connection_impl.h"
 #include "net/wire/frame.h"
 #include "auth/sasl.h"

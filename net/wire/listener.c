@@ -10,6 +10,7 @@
 #include "config/listeners.h"
 #include "auth/principal/principal.h"
 #include "metadata/image/config_effective.h"
+#include "net/limits.h"
 #include "net/wire/admission.h"
 #include "auth/certificates.h"
 #include "net/wire/connection.h"

@@ -1,9 +1,9 @@
 #include "net/wire/request.h"
 
 #include "net/wire/stats.h"
-#include "base/limits.h"
 #include "broker/shard/shard.h"
 #include "net/quota/throttle.h"
+#include "raft/limits.h"
 
 /* An answer that takes more than a turn of the loop to write. */
 struct long_answer {

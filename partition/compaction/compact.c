@@ -5,7 +5,9 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 
 /* Read at once, and written at once. */
 #define READ_BYTES ((size_t)1 << 20)

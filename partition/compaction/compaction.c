@@ -23,6 +23,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/compaction/compact.h"
+#include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 /* After a run that failed or got nowhere. */

@@ -4,8 +4,8 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/record/bytes.h"
 
 _Static_assert(BATCH_HEADER_SIZE == 57 + 4, "header ends with the count");

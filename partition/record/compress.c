@@ -8,8 +8,8 @@
 #include <zstd.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/record/bytes.h"
 
 /* Room made for output at a time; grows with what was already written. */

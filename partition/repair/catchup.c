@@ -29,6 +29,8 @@
  * its log index * 4 + 2; of a single entry, log index * 4 + 3: its payload from
  * 0 on, its slot of the side file at REPAIR_SLOT_AT; of a segment asked for by
  * an offset in it, offset * 4 + 3: what it is at REFETCH_SEGMENT_AT. */
+#include "base/limits.h"
+#include "partition/limits.h"
 #include "raft/recovery/catchup.h"
 
 #include "base/assert.h"

@@ -27,6 +27,7 @@
  * Where neither has compacted all replicas have the same bytes, and repair.c
  * does it entry by entry. */
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/record/bytes.h"

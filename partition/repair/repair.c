@@ -18,6 +18,7 @@
  * peer (refetch.c). */
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/record/bytes.h"

@@ -16,7 +16,9 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/record/bytes.h"
 #include "partition/storage/segment.h"
 

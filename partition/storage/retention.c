@@ -11,10 +11,13 @@
  * not know.
  */
 #include "base/assert.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/record/bytes.h"
 #include "partition/partition_impl.h"
+#include "raft/limits.h"
 
 #define CONTROL_VERSION 1
 #define CONTROL_LOG_START 1

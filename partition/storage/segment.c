@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "partition/record/bytes.h"
 #include "partition/storage/tail.h"

@@ -18,7 +18,6 @@
 #define PARTITION_STORAGE_SEGMENT_H
 
 #include "base/buffer.h"
-#include "base/limits.h"
 #include "partition/storage/file_cache.h"
 #include "partition/storage/side.h"
 

@@ -15,8 +15,10 @@
 
 #include "base/assert.h"
 #include "base/feature_level.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/record/bytes.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/tail.h"

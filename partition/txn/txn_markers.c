@@ -14,6 +14,7 @@
  * a marker comes meanwhile, it is asked again. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 struct hold {

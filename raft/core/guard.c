@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
 #include "raft/recovery/rollback.h"

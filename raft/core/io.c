@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "raft/core/guard.h"
 #include "raft/group/rest.h"
+#include "raft/limits.h"
 
 /* ---- queues -------------------------------------------------------------- */
 

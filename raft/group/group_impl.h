@@ -6,11 +6,11 @@
 #include <raft.h>
 
 #include "base/hash.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 #include "raft/host/disk.h"
 #include "raft/group.h"
+#include "raft/limits.h"
 #include "raft/recovery/partition_filter.h"
 #include "raft/host/group_index.h"
 #include "raft/core/handle.h"

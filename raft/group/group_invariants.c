@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "raft/core/guard.h"
+#include "raft/limits.h"
 
 /* ---- one group ----------------------------------------------------------- */
 

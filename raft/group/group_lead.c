@@ -6,6 +6,7 @@
 #include "raft/core/guard.h"
 #include "raft/group/in_sync.h"
 #include "raft/core/io.h"
+#include "raft/limits.h"
 #include "raft/recovery/proof.h"
 #include "raft/recovery/rollback.h"
 #include "raft/group/rest.h"

@@ -5,6 +5,7 @@
 #include "base/env/disk_space.h"
 #include "raft/host/host_store.h"
 #include "raft/group/rest.h"
+#include "raft/limits.h"
 
 static void apply_done(struct raft_apply *req, int status, void *result)
 {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/guard.h"
 #include "raft/group/in_sync.h"

@@ -2,6 +2,7 @@
 #include "raft/group/group_impl.h"
 
 #include "base/assert.h"
+#include "raft/limits.h"
 
 /* A follower that was at the end so lately is waited for: entries it needs stay
  * in memory, though producers have to wait. */

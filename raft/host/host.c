@@ -1,9 +1,11 @@
+#include "base/limits.h"
 #include "raft/group.h"
 
 #include <string.h>
 
 #include "base/assert.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/guard.h"
 #include "raft/host/host_store.h"

@@ -21,6 +21,7 @@
 #include "base/assert.h"
 #include "base/env/disk_space.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/host/host_store.h"
 #include "raft/core/io.h"

@@ -2,6 +2,7 @@
 
 #include "base/env/disk_space.h"
 #include "raft/group/group_impl.h"
+#include "raft/limits.h"
 
 #define GROUPS_AT_ONCE 3000 /* a millisecond of work */
 

@@ -3,8 +3,8 @@
 #define RAFT_HOST_STATS_H
 
 #include "base/histogram.h"
-#include "base/limits.h"
 #include "raft/group.h"
+#include "raft/limits.h"
 
 struct raft_numbers {
     uint64_t groups, leaders;  /* now; leaders: of those with other members */

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "raft/limits.h"
 #include "raft/log/wal_format.h"
 
 #define MAGIC 0x50434c46u /* "FLCP" */

@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/log/wal_bypass.h"
 #include "raft/log/wal_internal.h"
 

@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "raft/log/wal_internal.h"
 

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/log/wal_bypass.h"
 #include "raft/log/wal_replay.h"
 #include "raft/log/wal_salvage.h"

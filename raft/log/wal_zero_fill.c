@@ -11,8 +11,8 @@
 
 #include "base/assert.h"
 #include "base/env/disk_space.h"
-#include "base/limits.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
 /* Written at once; with what is written each pause this makes 25 MB/s. */

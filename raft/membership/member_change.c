@@ -1,6 +1,7 @@
 /* Members that come and go: the leader looks at them, asks next_step, and logs
  * the configuration that the step makes. Nothing of it is kept but in the log.
  */
+#include "raft/limits.h"
 #include "raft/membership/force_recover.h"
 #include "raft/group/group_impl.h"
 

@@ -5,7 +5,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/codec/le.h"
-#include "base/limits.h"
+#include "raft/limits.h"
 
 /* Size of the fixed part; 0 for an unknown type. */
 static size_t head_size(unsigned type)

@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
-#include "base/limits.h"
 #include "base/mem.h"
+#include "raft/limits.h"
 
 /* Copied bytes of a write. */
 struct block {

@@ -1,3 +1,4 @@
+#include "raft/limits.h"
 #include "raft/peer/transport_impl.h"
 
 #include <stdio.h>

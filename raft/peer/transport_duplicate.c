@@ -4,6 +4,7 @@
  * The difference is whether the previous process still runs, so the hello stays
  * unanswered until that process has either answered a ping or lost its
  * connections. */
+#include "raft/limits.h"
 #include "raft/peer/transport_impl.h"
 
 #include <stdio.h>

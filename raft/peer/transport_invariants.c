@@ -1,4 +1,5 @@
 /* What is always true of a transport, looked at when a turn ends. */
+#include "raft/limits.h"
 #include "raft/peer/transport_impl.h"
 
 #include "base/assert.h"

@@ -1,4 +1,6 @@
 /* Peers: dialling them, accepting their connections, hellos, and who is up. */
+#include "base/limits.h"
+#include "raft/limits.h"
 #include "raft/peer/transport_impl.h"
 
 #include <stdio.h>

@@ -2,6 +2,7 @@
  * serial of the connection (0: this broker itself) and the caller's id, so
  * that an answer that comes too late finds nothing instead of something else.
  */
+#include "raft/limits.h"
 #include "raft/peer/transport_impl.h"
 
 #include "base/assert.h"

@@ -13,7 +13,9 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/peer/transport_impl.h"
 
 #define COMPLAIN_AGAIN_MS 10000

@@ -7,13 +7,13 @@
  *   READY    it is: no more entries are taken, the next settle round syncs the
  *            files and writes the checkpoint, then the replica switches
  *   END      given up; waits for the workers */
+#include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 
 #include <utlist.h>
 
 #include "base/assert.h"
 #include "base/env/disk_space.h"
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "raft/core/io.h"
 #include "raft/peer/peer_frame.h"

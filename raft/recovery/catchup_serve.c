@@ -2,8 +2,8 @@
 #include <utlist.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/log/log.h"
+#include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
 #include "raft/peer/peer_frame.h"

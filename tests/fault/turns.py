@@ -19,7 +19,7 @@ from harness import Cluster, Report, comes_to, expect, run, until
 from suite_wire import batch
 
 TOLD_EVERY = 1.2  # seconds: a broker tells of turns once a second
-LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (base/limits.h)
+LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (admin/limits.h)
 LONG = re.compile(r"a turn of the loop took long.* shard=(\d+) ms=(\d+) "
                   r"work_ms=(\d+) turns=(\d+)")
 

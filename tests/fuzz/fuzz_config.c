@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limits.h"
 #include "base/mem.h"
 #include "auth/settings/jaas_file.h"
 #include "broker/config_validate.h"

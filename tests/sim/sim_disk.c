@@ -19,6 +19,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "tests/sim/sim_image.h"
 #include "tests/sim/sim_impl.h"
 

@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "base/crc32c.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "tests/sim/sim_impl.h"
 

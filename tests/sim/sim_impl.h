@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/env/env_impl.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "tests/sim/sim_env.h"
 

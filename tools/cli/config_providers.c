@@ -9,6 +9,7 @@
 #include "base/buffer.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "config/limits.h"
 #include "config/properties.h"
 #include "tools/cli/input.h"
 

@@ -5,8 +5,8 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "auth/limits.h"
 #include "base/digest.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "base/tls/tls_export.h"
 

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "base/kafka_error.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "schema/apis.h"
 #include "schema/find_coordinator.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/kafka_error.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "schema/apis.h"
 #include "schema/metadata.h"

@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "base/arena.h"
+#include "base/limits.h"
 #include "metadata/placement/drain.h"
 #include "schema/describe_cluster.h"
 #include "schema/metadata.h"

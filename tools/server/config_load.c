@@ -13,6 +13,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/config_validate.h"
+#include "config/limits.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "config/lone_broker.h"

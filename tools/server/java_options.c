@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "auth/settings/jaas_file.h"
 #include "auth/settings/security.h"
+#include "config/limits.h"
 
 #define LOGIN_OPTION "-Djava.security.auth.login.config="
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/limits.h"
 #include "broker/peers/peer_protection.h"
 #include "config/listeners.h"
 #include "auth/settings/peer_listeners.h"

@@ -7,12 +7,14 @@
 #include <unistd.h>
 
 #include "base/env/env_uv.h"
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker.h"
 #include "broker/disk/data_dirs.h"
 #include "broker/disk/kafka_dir.h"
 #include "broker/disk/layout.h"
+#include "config/limits.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "metadata/member/identity.h"

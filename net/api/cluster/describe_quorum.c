@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/limits.h"
 #include "config/listeners.h"
 #include "metadata/placement/force_recover.h"
 #include "net/api/api.h"

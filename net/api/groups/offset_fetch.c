@@ -1,5 +1,6 @@
 /* OffsetFetch: up to version 7 one group, from 8 on several; each group is
  * asked at its coordinator's shard. */
+#include "net/limits.h"
 #include "net/route/group_api.h"
 #include "schema/offset_fetch.h"
 

@@ -9,7 +9,6 @@
  * that says which rack it is in, where replica.selector.class is set, is sent
  * to a replica in that rack by the leader and served by that (KIP-392). */
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "net/api/api.h"
 #include "net/api/compatible_error.h"
@@ -17,6 +16,7 @@
 #include "net/api/records/fetch_session.h"
 #include "net/front.h"
 #include "net/quota/throttle.h"
+#include "raft/limits.h"
 #include "schema/fetch.h"
 
 struct fetch_call;

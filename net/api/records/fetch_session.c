@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "base/mem.h"
 
 /* Sessions unused, or there, for this long may be evicted (as in Kafka). */

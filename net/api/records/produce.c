@@ -2,11 +2,11 @@
  * the answer leaves when all are decided, in the order of the request. Very
  * many go in pieces, which no later request of the connection passes (walk.h).
  */
-#include "base/limits.h"
 #include "base/mem.h"
 #include "net/api/api.h"
 #include "net/api/compatible_error.h"
 #include "net/api/walk.h"
+#include "partition/limits.h"
 #include "partition/record/batch.h"
 #include "schema/produce.h"
 

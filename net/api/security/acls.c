@@ -2,7 +2,7 @@
  * Kafka's words. */
 #include <stdio.h>
 
-#include "base/limits.h"
+#include "metadata/limits.h"
 #include "net/api/api.h"
 #include "net/api/walk.h"
 #include "schema/create_acls.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/limits.h"
+#include "metadata/limits.h"
 #include "net/api/api.h"
 #include "auth/sasl.h"
 #include "schema/create_delegation_token.h"

@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "net/api/api.h"
+#include "net/limits.h"
 #include "net/wire/connection.h"
 #include "net/front.h"
 #include "schema/sasl_authenticate.h"

@@ -1,6 +1,6 @@
 /* ListTransactions: those coordinated by this broker, shard by shard. */
-#include "base/limits.h"
 #include "coordinator/consumer/topic_pattern.h"
+#include "coordinator/limits.h"
 #include "net/route/group_api.h"
 #include "schema/list_transactions.h"
 

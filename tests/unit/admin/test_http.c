@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "admin/http_server.h"
-#include "base/limits.h"
+#include "admin/limits.h"
 #include "base/mem.h"
 #include "tests/sim/sim_env.h"
 

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "net/limits.h"
 #include "schema/alter_user_scram_credentials.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"

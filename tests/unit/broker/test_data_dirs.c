@@ -4,12 +4,14 @@
 #include <check.h>
 #include <stdio.h>
 
+#include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/disk/relocations.h"
 #include "metadata/placement/drain.h"
 #include "raft/group/group_impl.h"
+#include "raft/limits.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS 3

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
+#include "broker/limits.h"
 #include "broker/peers/peer_status.h"
 
 enum { A = 1, B = 2, C = 3 };

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "broker/broker_impl.h"
+#include "metadata/limits.h"
 #include "raft/group/group_impl.h"
 #include "tests/unit/support/unit_broker.h"
 

@@ -8,8 +8,8 @@
  *   once. */
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/limits.h"
 #include "metadata/image/record.h"
 #include "tests/unit/support/coordinator_world.h"
 

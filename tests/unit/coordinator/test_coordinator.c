@@ -1,6 +1,8 @@
 /* The coordinator of classic groups: joining, rebalances, static members,
  * commits; what is left of it after a change of leaders, a crash, a close. */
+#include "base/limits.h"
 #include "base/log/log.h"
+#include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/coordinator_world.h"

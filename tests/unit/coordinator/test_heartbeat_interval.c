@@ -3,8 +3,8 @@
 #include <check.h>
 #include <stdlib.h>
 
-#include "base/limits.h"
 #include "coordinator/consumer/heartbeat_interval.h"
+#include "coordinator/limits.h"
 
 #define PER_S LIMIT_BEATS_PER_SECOND
 

@@ -6,6 +6,7 @@
  * its decision has seen, and the whole log is checked afterwards: whatever was
  * refused, lost or waited in between, every value is the one before plus one,
  * what was acknowledged is there, and so is what was only looked at. */
+#include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/coordinator_world.h"

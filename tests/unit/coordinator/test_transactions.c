@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "coordinator/limits.h"
 #include "coordinator/txn/transaction_record.h"
 #include "tests/sim/sim_env.h"
 #pragma GCC diagnostic push

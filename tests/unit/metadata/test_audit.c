@@ -5,10 +5,10 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 #define WHEN 1767225600123
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
+#include "metadata/limits.h"
 #include "metadata/placement/balance.h"
 #include "metadata/controller/decide.h"
 #include "metadata/placement/drain.h"

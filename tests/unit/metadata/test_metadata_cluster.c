@@ -8,6 +8,7 @@
 
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "metadata/limits.h"
 #include "metadata/member/quorum_recovery.h"
 #include "metadata/member/identity.h"
 #include "metadata/metadata.h"

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/image/features.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 static const struct uuid ORDERS = {{1, 2, 3}};
 static const struct uuid DIRECTORY = {{9, 8, 7}};

@@ -2,9 +2,9 @@
 #include <check.h>
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/controller/decide.h"
+#include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 #include "metadata/member/leadership.h"
 #include "metadata/image/record.h"

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/placement/replace_disk.h"

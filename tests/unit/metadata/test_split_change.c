@@ -2,8 +2,9 @@
 #include <check.h>
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "broker/shard/shard.h"
+#include "metadata/limits.h"
+#include "raft/limits.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define N (3 * LIMIT_TURN_STEPS)

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
+#include "metadata/limits.h"
 
 static struct image *image;
 static struct prng prng;

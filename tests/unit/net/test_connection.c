@@ -11,6 +11,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "base/codec/codec.h"
+#include "net/limits.h"
 #include "net/wire/connection.h"
 #include "net/wire/request.h"
 #include "schema/api_versions.h"

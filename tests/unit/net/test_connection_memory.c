@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
+#include "net/limits.h"
 #include "net/wire/connection.h"
 #include "schema/apis.h"
 #include "schema/describe_groups.h"

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "base/buffer.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "base/codec/codec.h"
+#include "net/limits.h"
 #include "net/wire/connection.h"
 #include "schema/apis.h"
 #include "schema/header.h"

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "net/api/records/fetch_session.h"
 #include "tests/sim/sim_env.h"
 

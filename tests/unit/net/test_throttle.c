@@ -2,8 +2,8 @@
 #include <check.h>
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
+#include "net/limits.h"
 #include "net/quota/quota.h"
 
 static struct quotas *q;

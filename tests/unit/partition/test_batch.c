@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "base/limits.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "partition/limits.h"
 #include "partition/record/batch.h"
 #include "partition/record/bytes.h"
 

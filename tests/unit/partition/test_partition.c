@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limits.h"
+#include "partition/limits.h"
 #include "partition/partition.h"
 #include "partition/record/bytes.h"
 #include "partition/storage/dump.h"

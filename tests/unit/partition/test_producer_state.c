@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
 #include "base/prng.h"
 #include "partition/epoch.h"
+#include "partition/limits.h"
 #include "partition/txn/producer_state.h"
 #include "partition/storage/segment.h"
 

@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limits.h"
 #include "raft/host/host_store.h"
+#include "raft/limits.h"
 #include "tests/sim/raft_lab_impl.h"
 
 enum { A, B, C };

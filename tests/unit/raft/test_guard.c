@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "raft/limits.h"
 #include "tests/sim/raft_lab_impl.h"
 
 enum { A, B, C, D, E };

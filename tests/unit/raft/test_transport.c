@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/limits.h"
 #include "base/mem.h"
+#include "raft/limits.h"
 #include "raft/peer/message.h"
 #include "raft/peer/peer_frame.h"
 #include "tests/sim/sim_env.h"

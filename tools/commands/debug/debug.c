@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/env/env_uv.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "config/listeners.h"
 #include "tools/commands/debug/archive.h"

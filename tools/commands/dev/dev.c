@@ -17,6 +17,7 @@
 
 #include "base/limits.h"
 #include "base/mem.h"
+#include "config/limits.h"
 #include "config/listeners.h"
 #include "config/path.h"
 #include "tools/server/config_load.h"

@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/kafka_error.h"
+#include "base/limits.h"
 #include "base/mem.h"
 #include "metadata/member/quorum_recovery.h"
 #include "schema/apis.h"

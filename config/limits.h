@@ -1,0 +1,13 @@
+/* The bounds of the configuration, each with its reason. Every queue and buffer
+ * has a named bound. */
+#ifndef CONFIG_LIMITS_H
+#define CONFIG_LIMITS_H
+
+/* Bytes of a server.properties: Kafka's own, with all its comments, has 6 KB.
+ */
+#define LIMIT_CONFIG_FILE 1048576
+/* Seeds that a first start may name: voters of the metadata group. With more
+ * of them a change of the metadata waits for four brokers and more. */
+#define LIMIT_SEEDS 7
+
+#endif
