@@ -1,5 +1,6 @@
 /* Committed offsets: commit, fetch, delete, expiry; and the view of a group. */
 #include "base/assert.h"
+#include "base/codec/fields.h"
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/limits.h"
 
@@ -630,26 +631,19 @@ void coordinator_delete(struct coordinator *c, struct coordinator_delete *req)
 static bool mark_subscription(struct wire_str subscription,
                               struct topic_marks *marks)
 {
-    const uint8_t *at = (const uint8_t *)subscription.p;
-    size_t left = subscription.n < 0 ? 0 : (size_t)subscription.n;
-    if (left < 6) {
-        return false;
-    }
-    uint32_t n = (uint32_t)at[2] << 24 | (uint32_t)at[3] << 16 |
-                 (uint32_t)at[4] << 8 | (uint32_t)at[5];
-    at += 6;
-    left -= 6;
-    for (uint32_t i = 0; i < n; i++) {
-        size_t size = left < 2 ? 0 : (size_t)at[0] << 8 | at[1];
-        if (left < 2 + size) {
-            return false;
+    struct reader r =
+        codec_reader((const uint8_t *)subscription.p,
+                     subscription.n < 0 ? 0 : (size_t)subscription.n);
+    (void)codec_get_u16(&r);
+    uint32_t n = codec_get_u32(&r);
+    for (uint32_t i = 0; i < n && codec_ok(&r); i++) {
+        uint16_t size = codec_get_u16(&r);
+        const char *name = (const char *)codec_take(&r, size);
+        if (name != NULL) {
+            topic_marks_set(marks, (struct wire_str){name, size});
         }
-        topic_marks_set(marks, (struct wire_str){.p = (const char *)at + 2,
-                                                 .n = (int32_t)size});
-        at += 2 + size;
-        left -= 2 + size;
     }
-    return true;
+    return codec_ok(&r);
 }
 
 static bool classic_mark_subscribed(const struct classic_group *g,

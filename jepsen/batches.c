@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/codec/wire.h"
 #include "jepsen/load.h"
@@ -75,8 +76,7 @@ void batch_of_values(struct buffer *out, int64_t key, const int64_t *values,
     bytes = buffer_reserve(out, w.size);
     wire_writer_copy(&w, bytes);
     crc = crc32c(0, bytes + CRC_FROM, w.size - CRC_FROM);
-    for (int i = 0; i < 4; i++)
-        bytes[CRC_AT + i] = (uint8_t)(crc >> (24 - 8 * i));
+    put_u32(bytes + CRC_AT, crc);
     buffer_added(out, w.size);
     wire_writer_free(&w);
 }

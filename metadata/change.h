@@ -5,7 +5,7 @@
 #define METADATA_CHANGE_H
 
 #include "base/buffer.h"
-#include "metadata/codec.h"
+#include "base/codec/fields.h"
 #include "metadata/metadata.h"
 
 #define CHANGE_FORMAT 2

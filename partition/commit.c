@@ -2,7 +2,7 @@
  * role. Nothing is answered from inside these calls: the end of the turn does,
  * once for all that the turn brought. */
 #include "base/assert.h"
-#include "partition/record/bytes.h"
+#include "base/codec/be.h"
 #include "partition/partition_impl.h"
 
 /* An election after a hand-over takes a few milliseconds, after a broker's

@@ -1,8 +1,7 @@
 #include "base/codec/wire.h"
 
-#include <endian.h>
-
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/mem.h"
 
 /* Below this many bytes a copy is cheaper than one more piece to gather. */
@@ -66,9 +65,9 @@ int8_t wire_read_i8(struct wire_reader *r)
 
 uint16_t wire_read_u16(struct wire_reader *r)
 {
-    uint16_t v;
-    take(r, &v, sizeof v);
-    return be16toh(v);
+    uint8_t bytes[2];
+    take(r, bytes, sizeof bytes);
+    return get_u16(bytes);
 }
 
 int16_t wire_read_i16(struct wire_reader *r)
@@ -78,16 +77,16 @@ int16_t wire_read_i16(struct wire_reader *r)
 
 int32_t wire_read_i32(struct wire_reader *r)
 {
-    uint32_t v;
-    take(r, &v, sizeof v);
-    return (int32_t)be32toh(v);
+    uint8_t bytes[4];
+    take(r, bytes, sizeof bytes);
+    return get_i32(bytes);
 }
 
 int64_t wire_read_i64(struct wire_reader *r)
 {
-    uint64_t v;
-    take(r, &v, sizeof v);
-    return (int64_t)be64toh(v);
+    uint8_t bytes[8];
+    take(r, bytes, sizeof bytes);
+    return get_i64(bytes);
 }
 
 double wire_read_f64(struct wire_reader *r)
@@ -265,20 +264,17 @@ void wire_write_i16(struct wire_writer *w, int16_t v)
 
 void wire_write_u16(struct wire_writer *w, uint16_t v)
 {
-    uint16_t be = htobe16(v);
-    memcpy(own_add(w, sizeof be), &be, sizeof be);
+    put_u16(own_add(w, sizeof v), v);
 }
 
 void wire_write_i32(struct wire_writer *w, int32_t v)
 {
-    uint32_t be = htobe32((uint32_t)v);
-    memcpy(own_add(w, sizeof be), &be, sizeof be);
+    put_i32(own_add(w, sizeof v), v);
 }
 
 void wire_write_i64(struct wire_writer *w, int64_t v)
 {
-    uint64_t be = htobe64((uint64_t)v);
-    memcpy(own_add(w, sizeof be), &be, sizeof be);
+    put_i64(own_add(w, sizeof v), v);
 }
 
 void wire_write_f64(struct wire_writer *w, double v)
@@ -404,8 +400,7 @@ void wire_write_count(struct wire_writer *w, int32_t n, bool compact,
 void wire_patch_i32(struct wire_writer *w, size_t at, int32_t v)
 {
     ASSERT(at + 4 <= w->n_own && (w->n_refs == 0 || at < w->refs[0].at));
-    uint32_t be = htobe32((uint32_t)v);
-    memcpy(w->own + at, &be, sizeof be);
+    put_i32(w->own + at, v);
 }
 
 size_t wire_uvarint_size(uint32_t v)

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec/fields.h"
 #include "base/digest.h"
 #include "base/mem.h"
 
@@ -33,8 +34,7 @@ struct bytes {
 };
 
 struct parser {
-    struct bytes rest;
-    bool corrupt; /* once set, every read returns nothing */
+    struct reader r;
     uint32_t version;
     bool truststore;
     struct bytes key; /* the first one, encrypted; p is NULL if none */
@@ -42,60 +42,48 @@ struct parser {
 };
 
 /* ---- structure ----------------------------------------------------------- */
-static struct bytes take(struct parser *in, size_t n)
+static struct bytes take_blob(struct parser *in)
 {
-    in->corrupt = in->corrupt || n > in->rest.n;
-    struct bytes taken = {in->rest.p, in->corrupt ? 0 : n};
-    in->rest.p += taken.n;
-    in->rest.n -= taken.n;
-    return taken;
+    uint32_t size;
+    const uint8_t *p = codec_get_blob(&in->r, &size);
+    return (struct bytes){p, size};
 }
 
-static uint32_t take_number(struct parser *in, size_t size)
+static void skip_text(struct parser *in)
 {
-    struct bytes b = take(in, size);
-    uint32_t value = 0;
-    for (size_t i = 0; i < b.n; i++) {
-        value = value << 8 | b.p[i];
-    }
-    return value;
-}
-
-static struct bytes take_counted(struct parser *in, size_t length_size)
-{
-    return take(in, take_number(in, length_size));
+    (void)codec_take(&in->r, codec_get_u16(&in->r));
 }
 
 static void read_certificate(struct parser *in, bool wanted)
 {
     if (in->version == 2) {
-        (void)take_counted(in, 2);
+        skip_text(in);
     }
-    struct bytes der = take_counted(in, 4);
-    if (wanted && !in->corrupt) {
+    struct bytes der = take_blob(in);
+    if (wanted && !in->r.bad) {
         X509 *certificate = d2i_X509(NULL, &der.p, (long)der.n);
-        in->corrupt = certificate == NULL;
+        in->r.bad = certificate == NULL;
         tls_found_add(in->found, certificate);
     }
 }
 
 static void read_entry(struct parser *in)
 {
-    uint32_t tag = take_number(in, 4);
-    (void)take_counted(in, 2);
-    (void)take(in, 8);
+    uint32_t tag = codec_get_u32(&in->r);
+    skip_text(in);
+    (void)codec_take(&in->r, 8);
     if (tag == TAG_TRUSTED) {
         read_certificate(in, in->truststore);
         return;
     }
-    in->corrupt = in->corrupt || tag != TAG_KEY;
-    struct bytes key = take_counted(in, 4);
+    in->r.bad = in->r.bad || tag != TAG_KEY;
+    struct bytes key = take_blob(in);
     bool own = !in->truststore && in->key.p == NULL;
     if (own) {
         in->key = key;
     }
-    uint32_t n = take_number(in, 4);
-    for (uint32_t i = 0; i < n && !in->corrupt; i++) {
+    uint32_t n = codec_get_u32(&in->r);
+    for (uint32_t i = 0; i < n && !in->r.bad; i++) {
         read_certificate(in, own || (in->truststore && i == 0));
     }
 }
@@ -192,27 +180,27 @@ static enum err use_key(const struct tls_store *store, struct bytes encrypted,
 enum err tls_jks_read(const struct tls_store *store, struct tls_found *found,
                       char *why, size_t why_size)
 {
-    struct parser in = {.rest = {store->data, store->size},
+    struct parser in = {.r = codec_reader(store->data, store->size),
                         .truststore = store->truststore,
                         .found = found};
-    (void)take(&in, 4);
-    in.version = take_number(&in, 4);
-    in.corrupt = in.corrupt || (in.version != 1 && in.version != 2);
-    uint32_t n = take_number(&in, 4);
-    for (uint32_t i = 0; i < n && !in.corrupt; i++) {
+    (void)codec_get_u32(&in.r);
+    in.version = codec_get_u32(&in.r);
+    in.r.bad = in.r.bad || (in.version != 1 && in.version != 2);
+    uint32_t n = codec_get_u32(&in.r);
+    for (uint32_t i = 0; i < n && !in.r.bad; i++) {
         read_entry(&in);
     }
-    struct bytes covered = {store->data, store->size - in.rest.n};
-    struct bytes checksum = take(&in, SHA1_SIZE);
+    struct bytes covered = {store->data, store->size - in.r.left};
+    const uint8_t *checksum = codec_take(&in.r, SHA1_SIZE);
     ERR_clear_error();
-    if (in.corrupt) {
+    if (in.r.bad) {
         snprintf(why, why_size, "The JKS store %.300s is truncated or corrupt.",
                  store->name);
         return ERR_INVALID;
     }
     if (store->password != NULL &&
         !checksum_matches(store->password, CHECKSUM_PHRASE, covered,
-                          checksum.p)) {
+                          checksum)) {
         snprintf(why, why_size,
                  "The password of the JKS store %.300s is wrong, or the file "
                  "is corrupt: check ssl.%s.password.",

@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec/fields.h"
 #include "base/crc32c.h"
 #include "base/codec/le.h"
-#include "metadata/codec.h"
 
 #define FORMAT 1
 

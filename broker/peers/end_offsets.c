@@ -1,9 +1,9 @@
 #include "broker/peers/end_offsets.h"
 
+#include "base/codec/fields.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/limits.h"
-#include "metadata/codec.h"
 #include "metadata/placement/force_recover.h"
 #include "raft/membership/force_recover.h"
 

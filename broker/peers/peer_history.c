@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "base/codec/fields.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
-#include "metadata/codec.h"
 
 #define FORMAT 1
 #define TICK_MS 500

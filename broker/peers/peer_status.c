@@ -6,12 +6,12 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "base/codec/fields.h"
 #include "base/env/disk_space.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/health.h"
 #include "broker/shard/copy_rate.h"
-#include "metadata/codec.h"
 
 #define TICK_MS 100
 #define ASK_TICKS 2

@@ -2,10 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/codec/fields.h"
 #include "base/mem.h"
 #include "broker/limits.h"
 #include "broker/peers/peer_status.h"
-#include "metadata/codec.h"
 #include "raft/limits.h"
 
 #define FORMAT 1

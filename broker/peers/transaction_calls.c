@@ -3,9 +3,10 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/codec/fields.h"
+#include "base/codec/le.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
-#include "metadata/codec.h"
 
 #define FORMAT 1
 enum call_kind { CALL_MARKER = 1, CALL_ASK = 2 };
@@ -220,9 +221,7 @@ static void call_send(struct call *c)
         return;
     }
     uint8_t partition[4];
-    for (int i = 0; i < 4; i++) {
-        partition[i] = (uint8_t)((uint32_t)id.partition >> (8 * i));
-    }
+    le_put32(partition, (uint32_t)id.partition);
     buffer_append(&b, id.topic.b, sizeof id.topic.b);
     buffer_append(&b, partition, sizeof partition);
     codec_put_u8(&b, FORMAT);
@@ -421,12 +420,8 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     struct reader r = codec_reader(body, size);
     struct partition_id id = {.topic = codec_get_uuid(&r)};
     const uint8_t *partition = codec_take(&r, 4);
-    uint32_t number = 0;
     (void)from;
-    for (int i = 0; i < 4 && partition != NULL; i++) {
-        number |= (uint32_t)partition[i] << (8 * i);
-    }
-    id.partition = (int32_t)number;
+    id.partition = partition != NULL ? (int32_t)le_get32(partition) : 0;
     r.bad = r.bad || codec_get_u8(&r) != FORMAT;
     uint8_t kind = codec_get_u8(&r);
     if (!codec_ok(&r) || s->transaction_calls->stopped) {

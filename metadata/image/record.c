@@ -1,24 +1,9 @@
 #include "metadata/image/record.h"
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
-
-char *text_copy(struct text t)
-{
-    if (t.s == NULL) {
-        return NULL;
-    }
-    char *copy = mem_alloc((size_t)t.size + 1);
-    memcpy(copy, t.s, t.size);
-    copy[t.size] = '\0';
-    return copy;
-}
-
-bool text_is(struct text t, const char *s)
-{
-    return t.s != NULL && strlen(s) == t.size && memcmp(t.s, s, t.size) == 0;
-}
 
 bool topic_name_is_valid(const char *name, size_t size)
 {
@@ -67,9 +52,7 @@ static void record_end(struct buffer *b, size_t body)
 {
     size_t size = b->size - body;
     ASSERT(size <= UINT32_MAX);
-    for (size_t i = 0; i < 4; i++) {
-        b->data[body - 4 + i] = (uint8_t)(size >> (8 * (3 - i)));
-    }
+    put_u32(b->data + body - 4, (uint32_t)size);
 }
 
 void record_put_cluster(struct buffer *b, const struct uuid *cluster)

@@ -67,8 +67,8 @@
 #define METADATA_IMAGE_RECORD_H
 
 #include "base/buffer.h"
+#include "base/codec/fields.h"
 #include "base/feature_level.h"
-#include "metadata/codec.h"
 #include "metadata/image/image.h"
 
 #define RECORD_FORMAT 1

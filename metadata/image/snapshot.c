@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/codec/fields.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "metadata/codec.h"
 #include "metadata/limits.h"
 
 static const char magic[8] = {'F', 'L', 'M', 'D', 'S', 'N', 'A', 'P'};

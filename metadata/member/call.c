@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
@@ -168,9 +169,7 @@ static void call_send(struct call *call)
     if (call_is_too_new(call)) {
         return;
     }
-    for (size_t i = 0; i < 4; i++) {
-        call->body.data[TIMEOUT_AT + i] = (uint8_t)(left >> (8 * (3 - i)));
-    }
+    put_u32(call->body.data + TIMEOUT_AT, (uint32_t)left);
     env_timer_stop(&call->timer);
     call->state = CALL_SENDING;
     call->asked = m->role.leader;
@@ -433,9 +432,7 @@ struct uuid call_request_id(struct metadata *m)
     uint64_t random = prng_next(&m->random);
     uint64_t n = ++m->next_request;
     memcpy(&id.b[0], &random, 8);
-    for (int i = 0; i < 8; i++) {
-        id.b[8 + i] = (uint8_t)(n >> (56 - 8 * i));
-    }
+    put_u64(&id.b[8], n);
     return id;
 }
 

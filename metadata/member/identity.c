@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -27,9 +28,7 @@ struct uuid identity_cluster_of(const struct identity_member *members, int n)
         uint64_t h = half == 0 ? 0xcbf29ce484222325u : 0x9e3779b97f4a7c15u;
         for (int i = 0; i < n; i++) {
             uint8_t bytes[20];
-            for (int k = 0; k < 4; k++) {
-                bytes[k] = (uint8_t)((uint32_t)members[i].node >> (24 - 8 * k));
-            }
+            put_i32(bytes, members[i].node);
             memcpy(&bytes[4], members[i].directory.b, 16);
             for (size_t k = 0; k < sizeof bytes; k++) {
                 h = (h ^ bytes[k]) * 0x100000001b3u;
@@ -38,9 +37,7 @@ struct uuid identity_cluster_of(const struct identity_member *members, int n)
         h = (h ^ (h >> 30)) * 0xbf58476d1ce4e5b9u;
         h = (h ^ (h >> 27)) * 0x94d049bb133111ebu;
         h ^= h >> 31;
-        for (int k = 0; k < 8; k++) {
-            id.b[8 * half + k] = (uint8_t)(h >> (56 - 8 * k));
-        }
+        put_u64(half == 0 ? id.b : id.b + 8, h);
     }
     /* Tools take a text that begins with '-' for an option. */
     id.b[0] = (uint8_t)(id.b[0] >> 1) | 1;

@@ -1,6 +1,7 @@
 #include "metadata/member/leadership.h"
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
@@ -105,9 +106,7 @@ void leadership_write(struct leadership *l, const struct image *image,
             n++;
         }
     }
-    for (size_t i = 0; i < 4; i++) {
-        out->data[count_at + i] = (uint8_t)(n >> (8 * (3 - i)));
-    }
+    put_u32(out->data + count_at, n);
 }
 
 void leadership_repeat(struct leadership *l)

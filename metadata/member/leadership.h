@@ -4,7 +4,7 @@
 #define METADATA_MEMBER_LEADERSHIP_H
 
 #include "base/buffer.h"
-#include "metadata/codec.h"
+#include "base/codec/fields.h"
 #include "metadata/image/image.h"
 
 struct leadership_report {

@@ -4,7 +4,7 @@
 #define METADATA_MEMBER_REPLICA_REPORTS_H
 
 #include "base/buffer.h"
-#include "metadata/codec.h"
+#include "base/codec/fields.h"
 #include "metadata/image/image.h"
 
 /* A committed configuration of a partition's group. */

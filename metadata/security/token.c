@@ -1,7 +1,7 @@
 #include "metadata/security/token.h"
 
+#include "base/codec/fields.h"
 #include "base/mem.h"
-#include "metadata/codec.h"
 #include "metadata/limits.h"
 
 void token_put(struct buffer *b, const struct token *t)

@@ -20,7 +20,7 @@ struct token {
     char *scram[2]; /* credentials of its secret (auth/scram.h), by mechanism */
 };
 struct buffer;
-struct reader; /* metadata/codec.h */
+struct reader; /* base/codec/fields.h */
 void token_put(struct buffer *b, const struct token *token);
 /* Owned, also when r->bad is set: token_clear is the caller's. */
 void token_get(struct reader *r, struct token *out);

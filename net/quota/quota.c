@@ -1,6 +1,7 @@
 #include "net/quota/quota.h"
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/hash.h"
 #include "base/mem.h"
 #include "net/limits.h"
@@ -79,8 +80,7 @@ static size_t name_put(uint8_t *to, bool counts, struct wire_str name)
 {
     size_t n = counts && name.n > 0 ? (size_t)name.n : 0;
     n = n > QUOTA_NAME_MAX ? QUOTA_NAME_MAX : n;
-    to[0] = (uint8_t)(n >> 8);
-    to[1] = (uint8_t)n;
+    put_u16(to, (uint16_t)n);
     if (n > 0) {
         memcpy(to + 2, name.p, n);
     }

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "partition/limits.h"
-#include "partition/record/bytes.h"
 
 _Static_assert(BATCH_HEADER_SIZE == 57 + 4, "header ends with the count");
 #define LENGTH_MIN (BATCH_HEADER_SIZE - BATCH_LOG_OVERHEAD)

@@ -8,9 +8,9 @@
 #include <zstd.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/mem.h"
 #include "partition/limits.h"
-#include "partition/record/bytes.h"
 
 /* Room made for output at a time; grows with what was already written. */
 #define STEP_MIN ((size_t)64 << 10)

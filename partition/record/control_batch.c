@@ -1,7 +1,7 @@
 #include "partition/record/control_batch.h"
 
 #include "base/assert.h"
-#include "partition/record/bytes.h"
+#include "base/codec/be.h"
 
 #define KEY_SIZE 4
 #define VALUE_SIZE 6

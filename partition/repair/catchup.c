@@ -29,6 +29,7 @@
  * its log index * 4 + 2; of a single entry, log index * 4 + 3: its payload from
  * 0 on, its slot of the side file at REPAIR_SLOT_AT; of a segment asked for by
  * an offset in it, offset * 4 + 3: what it is at REFETCH_SEGMENT_AT. */
+#include "base/codec/be.h"
 #include "base/limits.h"
 #include "partition/limits.h"
 #include "raft/recovery/catchup.h"
@@ -36,7 +37,6 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/tail.h"
 

@@ -27,10 +27,10 @@
  * Where neither has compacted all replicas have the same bytes, and repair.c
  * does it entry by entry. */
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 #include "partition/compaction/compact.h"
 #include "partition/partition_impl.h"
 #include "raft/recovery/catchup.h"

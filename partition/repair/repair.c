@@ -17,11 +17,11 @@
  * same bytes. For other damage in them all of the range is taken over from a
  * peer (refetch.c). */
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 #include "partition/partition_impl.h"
 #include "raft/recovery/catchup.h"
 

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 #include "partition/storage/segment.h"
 
 struct dump {

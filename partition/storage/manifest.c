@@ -15,11 +15,11 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "partition/limits.h"
-#include "partition/record/bytes.h"
 #include "partition/storage/segment.h"
 
 #define MANIFEST_VERSION 2

@@ -11,11 +11,11 @@
  * not know.
  */
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
-#include "partition/record/bytes.h"
 #include "partition/partition_impl.h"
 #include "raft/limits.h"
 

@@ -4,10 +4,10 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 #include "partition/storage/tail.h"
 
 void segment_path(char *path, const char *dir, int64_t number,

@@ -14,12 +14,12 @@
 #include <stdio.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/feature_level.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
-#include "partition/record/bytes.h"
 #include "partition/partition_impl.h"
 #include "partition/storage/tail.h"
 

@@ -1,8 +1,8 @@
 #include "partition/storage/side.h"
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
-#include "partition/record/bytes.h"
 
 #define SIDE_MAGIC 0x46534944u
 #define CRC_AT (SIDE_SLOT - 4)

@@ -1,10 +1,10 @@
 #include "partition/storage/tail.h"
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/log/log.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 
 #define TAIL_MAGIC 0x46544149u
 #define TAIL_HEAD 40

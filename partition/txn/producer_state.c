@@ -5,10 +5,10 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 
 struct state {
     int16_t epoch;

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/codec/be.h"
 #include "base/mem.h"
 #include "coordinator/records.h"
 #include "partition/limits.h"
 #include "partition/record/batch.h"
-#include "partition/record/bytes.h"
 #include "partition/txn/producer_state.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -1,9 +1,9 @@
 /* Checksums made right in bytes that may be anything. */
 #include <string.h>
 
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "partition/record/batch.h"
-#include "partition/record/bytes.h"
 #include "partition/storage/side.h"
 #include "raft/peer/message.h"
 #include "raft/peer/peer_frame.h"

@@ -6,12 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/prng.h"
 #include "partition/limits.h"
 #include "partition/record/batch.h"
-#include "partition/record/bytes.h"
 
 static const struct batch_limits usual = {
     .max_message_bytes = 1048588,

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/codec/be.h"
 #include "base/limits.h"
 #include "partition/limits.h"
 #include "partition/partition.h"
-#include "partition/record/bytes.h"
 #include "partition/storage/dump.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/partition_world.h"

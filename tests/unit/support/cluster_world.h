@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/codec/be.h"
 #include "base/mem.h"
-#include "partition/record/bytes.h"
 #include "partition/storage/dump.h"
 #include "partition/partition_impl.h"
 #include "raft/peer/transport.h"

@@ -17,9 +17,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/codec/be.h"
 #include "base/crc32c.h"
 #include "partition/record/batch.h"
-#include "partition/record/bytes.h"
 #include "partition/storage/dump.h"
 #include "partition/partition.h"
 #include "raft/peer/transport.h"

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "base/codec/be.h"
 #include "base/kafka_error.h"
-#include "partition/record/bytes.h"
 #include "schema/apis.h"
 #include "schema/consumer_group_describe.h"
 #include "schema/describe_groups.h"

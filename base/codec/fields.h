@@ -1,9 +1,9 @@
-/* Reading and writing the metadata room's own bytes: integers in network
- * order, strings and blobs with their length before them. Reading is bounds
- * checked with a sticky error: after the first fault everything reads as zero
- * and codec_ok is false. */
-#ifndef METADATA_CODEC_H
-#define METADATA_CODEC_H
+/* The fields of Flotilla's own records and peer messages: big-endian integers,
+ * and texts and blobs that follow their length. Writing appends to a buffer.
+ * Reading is bounds checked with a sticky error: after the first failure every
+ * read returns zero and codec_ok is false. Kafka's types are in wire.h. */
+#ifndef BASE_CODEC_FIELDS_H
+#define BASE_CODEC_FIELDS_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/buffer.h"
+#include "base/codec/be.h"
 #include "base/types.h"
 
 /* Text inside the bytes being read, not NUL-terminated; s NULL: null. */
@@ -20,37 +21,35 @@ struct text {
 };
 
 /* ---- writing ------------------------------------------------------------- */
-static inline void codec_put_uint(struct buffer *b, uint64_t v, int n_bytes)
-{
-    uint8_t bytes[8];
-    for (int i = 0; i < n_bytes; i++) {
-        bytes[i] = (uint8_t)(v >> (8 * (n_bytes - 1 - i)));
-    }
-    buffer_append(b, bytes, (size_t)n_bytes);
-}
 static inline void codec_put_u8(struct buffer *b, uint8_t v)
 {
-    codec_put_uint(b, v, 1);
+    buffer_append(b, &v, sizeof v);
 }
 static inline void codec_put_u16(struct buffer *b, uint16_t v)
 {
-    codec_put_uint(b, v, 2);
+    uint8_t bytes[sizeof v];
+    put_u16(bytes, v);
+    buffer_append(b, bytes, sizeof bytes);
 }
 static inline void codec_put_u32(struct buffer *b, uint32_t v)
 {
-    codec_put_uint(b, v, 4);
+    uint8_t bytes[sizeof v];
+    put_u32(bytes, v);
+    buffer_append(b, bytes, sizeof bytes);
 }
 static inline void codec_put_i32(struct buffer *b, int32_t v)
 {
-    codec_put_uint(b, (uint32_t)v, 4);
+    codec_put_u32(b, (uint32_t)v);
 }
 static inline void codec_put_u64(struct buffer *b, uint64_t v)
 {
-    codec_put_uint(b, v, 8);
+    uint8_t bytes[sizeof v];
+    put_u64(bytes, v);
+    buffer_append(b, bytes, sizeof bytes);
 }
 static inline void codec_put_bool(struct buffer *b, bool v)
 {
-    codec_put_uint(b, v ? 1 : 0, 1);
+    codec_put_u8(b, v ? 1 : 0);
 }
 static inline void codec_put_uuid(struct buffer *b, const struct uuid *id)
 {
@@ -104,34 +103,29 @@ static inline const uint8_t *codec_take(struct reader *r, size_t size)
     r->left -= size;
     return at;
 }
-static inline uint64_t codec_get_uint(struct reader *r, int n_bytes)
-{
-    const uint8_t *at = codec_take(r, (size_t)n_bytes);
-    uint64_t v = 0;
-    for (int i = 0; at != NULL && i < n_bytes; i++) {
-        v = (v << 8) | at[i];
-    }
-    return v;
-}
 static inline uint8_t codec_get_u8(struct reader *r)
 {
-    return (uint8_t)codec_get_uint(r, 1);
+    const uint8_t *at = codec_take(r, 1);
+    return at != NULL ? *at : 0;
 }
 static inline uint16_t codec_get_u16(struct reader *r)
 {
-    return (uint16_t)codec_get_uint(r, 2);
+    const uint8_t *at = codec_take(r, 2);
+    return at != NULL ? get_u16(at) : 0;
 }
 static inline uint32_t codec_get_u32(struct reader *r)
 {
-    return (uint32_t)codec_get_uint(r, 4);
+    const uint8_t *at = codec_take(r, 4);
+    return at != NULL ? get_u32(at) : 0;
 }
 static inline int32_t codec_get_i32(struct reader *r)
 {
-    return (int32_t)codec_get_uint(r, 4);
+    return (int32_t)codec_get_u32(r);
 }
 static inline uint64_t codec_get_u64(struct reader *r)
 {
-    return codec_get_uint(r, 8);
+    const uint8_t *at = codec_take(r, 8);
+    return at != NULL ? get_u64(at) : 0;
 }
 /* Anything but 0 and 1 is a fault, so that each value has one spelling. */
 static inline bool codec_get_bool(struct reader *r)

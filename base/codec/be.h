@@ -1,25 +1,30 @@
-/* Big-endian numbers in memory, as the wire and our files have them. */
-#ifndef PARTITION_RECORD_BYTES_H
-#define PARTITION_RECORD_BYTES_H
+/* Fixed-width big-endian integers at any alignment. The caller checks the
+ * bounds. le.h has the little-endian ones; fields.h and wire.h build their
+ * checked readers and their writers on these. */
+#ifndef BASE_CODEC_BE_H
+#define BASE_CODEC_BE_H
 
+#include <endian.h>
 #include <stdint.h>
 #include <string.h>
 
 static inline uint16_t get_u16(const uint8_t *p)
 {
-    return (uint16_t)((p[0] << 8) | p[1]);
+    uint16_t v;
+    memcpy(&v, p, sizeof v);
+    return be16toh(v);
 }
 static inline uint32_t get_u32(const uint8_t *p)
 {
     uint32_t v;
     memcpy(&v, p, sizeof v);
-    return __builtin_bswap32(v);
+    return be32toh(v);
 }
 static inline uint64_t get_u64(const uint8_t *p)
 {
     uint64_t v;
     memcpy(&v, p, sizeof v);
-    return __builtin_bswap64(v);
+    return be64toh(v);
 }
 static inline int16_t get_i16(const uint8_t *p)
 {
@@ -36,17 +41,17 @@ static inline int64_t get_i64(const uint8_t *p)
 
 static inline void put_u16(uint8_t *p, uint16_t v)
 {
-    p[0] = (uint8_t)(v >> 8);
-    p[1] = (uint8_t)v;
+    v = htobe16(v);
+    memcpy(p, &v, sizeof v);
 }
 static inline void put_u32(uint8_t *p, uint32_t v)
 {
-    v = __builtin_bswap32(v);
+    v = htobe32(v);
     memcpy(p, &v, sizeof v);
 }
 static inline void put_u64(uint8_t *p, uint64_t v)
 {
-    v = __builtin_bswap64(v);
+    v = htobe64(v);
     memcpy(p, &v, sizeof v);
 }
 static inline void put_i16(uint8_t *p, int16_t v)
