@@ -183,8 +183,9 @@ class Bench:
         try:
             self.start(cluster, next((r for r in mine if r.kind == "start"),
                                      None))
-            # loads of coordinators warm them by themselves
-            if any(r.kind not in ("start", "commits", "members", "takeover") for r in mine):
+            # loads of coordinators warm them by themselves; failover waits for timeouts
+            cold = ("start", "kill", "commits", "members", "takeover")
+            if any(r.kind not in cold for r in mine):
                 self.warm_up(cluster, mine)
             # the one that kills a broker comes last
             for row in sorted(mine, key=lambda r: r.kind == "kill"):
@@ -239,7 +240,7 @@ def main():
     if unknown:
         parser.error("no such system: " + ", ".join(unknown))
     rows = [r for r in rows_of.ROWS
-            if any(part in r.name for part in options.only.split("|"))]
+            if any(re.search(part, r.name) for part in options.only.split("|"))]
     plain = {r.plain for r in rows}
     rows = [r for r in rows_of.ROWS if r in rows or r.name in plain]
     once = [r.name for r in rows if not can_repeat(r)]
