@@ -141,9 +141,9 @@ class Services:
             expect(s.get("log.retention.ms") == "18000000", s.get("log.retention.ms"))
             s.hang_up(log_retention_hours=6, num_partitions=4, message_max_bytes=5000)
             lines = "\n".join(s.until("key=num.partitions"))
-            expect('running" key=log.retention.hours value=6' in lines, lines)
-            expect('running" key=message.max.bytes value=5000' in lines, lines)
-            expect('needs a restart" key=num.partitions' in lines, lines)
+            expect('applied a changed setting" key=log.retention.hours value=6' in lines, lines)
+            expect('applied a changed setting" key=message.max.bytes value=5000' in lines, lines)
+            expect('needs a restart to take effect" key=num.partitions' in lines, lines)
             expect(lines.count("restart") == 1, lines)
             expect(s.get("log.retention.ms") == "21600000", s.get("log.retention.ms"))
             expect(s.get("num.partitions") == "1", s.get("num.partitions"))
@@ -155,19 +155,20 @@ class Services:
         with Service(self.flotilla, self.port, socket_request_max_bytes=4000000) as s:
             s.until(READY)
             s.hang_up(message_max_bytes=5000, log_roll_ms="soon")
-            expect("soon" in s.until("nothing is changed")[-1], "does not say why")
+            expect("soon" in s.until("nothing was changed")[-1], "does not say why")
             expect(s.get("message.max.bytes") == "1048588", s.get("message.max.bytes"))
             # right as a whole, but half of it would need a restart
             del s.config["log.roll.ms"]
             s.hang_up(message_max_bytes=20000000, socket_request_max_bytes=30000000)
-            expect("socket.request.max.bytes" in s.until("nothing is changed")[-1], "why")
+            expect("socket.request.max.bytes" in s.until("nothing was changed")[-1], "why")
             expect(s.get("message.max.bytes") == "1048588", s.get("message.max.bytes"))
             os.truncate(s.file, 0)
             s.process.send_signal(signal.SIGHUP)
-            expect("nothing is changed" in s.until("sets nothing")[-1], "an empty file counts")
+            expect("nothing was changed" in s.until("no longer contains any")[-1],
+                   "an empty file counts")
             os.unlink(s.file)
             s.process.send_signal(signal.SIGHUP)
-            expect(s.file in s.until("nothing is changed")[-1], "does not say why")
+            expect(s.file in s.until("nothing was changed")[-1], "does not say why")
             s.end()
 
     def strangers(self):
@@ -207,7 +208,7 @@ class Services:
     def notify(self):
         with Service(self.flotilla, self.port) as s:
             told = s.told("READY=1")[-1]
-            expect("STATUS=Serves clients at 127.0.0.1:%d" % s.port in told, told)
+            expect("STATUS=Serving clients at 127.0.0.1:%d" % s.port in told, told)
             s.hang_up(message_max_bytes=5000)
             expect("MONOTONIC_USEC=" in s.told("RELOADING=1")[-1], "no time")
             s.told("READY=1")
@@ -289,7 +290,8 @@ class Services:
             s.until(READY)
             s.end()
             files, said = self.read_bundle(s, "--wait", "1", "--log", s.file)
-        for word in ("No broker answers", "no broker answers on the data", "none runs"):
+        for word in ("No broker responds", "no broker responds for the data",
+                         "no broker is running"):
             expect(word in said and word in files["summary.txt"], "no %r in %s" % (word, said))
         expect("node.id=1" in files["broker/server.properties"], repr(files))
 

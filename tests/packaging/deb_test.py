@@ -145,7 +145,7 @@ def unit():
 def serve():
     sh("systemctl start flotilla")
     status = asked("show -P StatusText")
-    expect(status.startswith("Serves clients at "), status)
+    expect(status.startswith("Serving clients at "), status)
     sh("flotilla topic create orders")
     sh("flotilla produce orders", stdin=b"one\ntwo\n")
     expect(sh("flotilla consume orders -e") == "one\ntwo", "records")
@@ -175,7 +175,7 @@ def readable_password():
     def log():
         return sh("journalctl -u flotilla")
 
-    until(lambda: "(chmod o= FILE): " + CONFIG in log(), log)
+    until(lambda: "chmod o= FILE): " + CONFIG in log(), log)
 
 
 def upgrade():

@@ -161,7 +161,7 @@ static char *read_text(const char *path, char *why, size_t why_size)
         buffer_append(&text, line, n);
     }
     if (text.size > LIMIT_CONFIG_FILE) {
-        snprintf(in.why, sizeof in.why, "it is too large");
+        snprintf(in.why, sizeof in.why, "the file is too large");
     }
     snprintf(why, why_size, "%s", in.why);
     input_close(&in);
@@ -192,7 +192,7 @@ static char *of_file(const struct reference *r, char *why, size_t why_size)
     char *text = read_text(r->path, why, why_size);
     if (text != NULL) {
         properties_read(text, strlen(text), r->path, look_at, &l);
-        snprintf(why, why_size, "it has no such key");
+        snprintf(why, why_size, "the file has no such key");
     }
     mem_free(text);
     return l.value;
@@ -203,7 +203,7 @@ static char *of_directory(const struct reference *r, char *why, size_t why_size)
     char path[LIMIT_PATH + PART_MAX];
     snprintf(path, sizeof path, "%s/%s", r->path, r->key);
     if (strchr(r->key, '/') != NULL) {
-        snprintf(why, why_size, "a file in it is named without its directory");
+        snprintf(why, why_size, "the file name must not contain a slash");
         return NULL;
     }
     return read_text(path, why, why_size);
@@ -213,7 +213,7 @@ static char *of_environment(const struct reference *r, char *why,
                             size_t why_size)
 {
     const char *value = getenv(r->key);
-    snprintf(why, why_size, "there is no such variable");
+    snprintf(why, why_size, "the environment variable is not set");
     return value != NULL ? mem_strdup(value) : NULL;
 }
 
@@ -238,8 +238,10 @@ static char *look_up(const struct providers *p, const struct reference *r,
         }
         if (classes[i].path != (r->path[0] != '\0')) {
             snprintf(why, why_size, "%s",
-                     classes[i].path ? "a path is missing before the last colon"
-                                     : "a variable has no path");
+                     classes[i].path ? "this provider requires a path, as in "
+                                       "${provider:path:key}"
+                                     : "this provider takes no path; write "
+                                       "${provider:VARIABLE}");
             return NULL;
         }
         if (classes[i].path
@@ -248,18 +250,19 @@ static char *look_up(const struct providers *p, const struct reference *r,
                 : !name_is_allowed(
                       setting(p, r->provider, "param.allowlist.pattern"),
                       r->key)) {
-            snprintf(why, why_size, LIST ".%.100s.param does not allow it",
+            snprintf(why, why_size,
+                     LIST
+                     ".%.100s.param.* does not allow this path or variable",
                      r->provider);
             return NULL;
         }
         return classes[i].get(r, why, why_size);
     }
-    snprintf(
-        why, why_size,
-        LIST
-        ".%.100s.class is none of EnvVarConfigProvider, FileConfigProvider "
-        "and DirectoryConfigProvider",
-        r->provider);
+    snprintf(why, why_size,
+             LIST
+             ".%.100s.class must be EnvVarConfigProvider, FileConfigProvider "
+             "or DirectoryConfigProvider",
+             r->provider);
     return NULL;
 }
 
@@ -314,8 +317,8 @@ char *providers_fill(const struct providers *p, const char *value, char *why,
         if (!is_listed(p, r.provider)) {
             buffer_append(&out, next, (size_t)(end - next));
             snprintf(why, why_size,
-                     "%.*s stays as it is written: " LIST
-                     " does not name %.100s.",
+                     "%.*s is not substituted, because " LIST
+                     " does not list %.100s.",
                      (int)(end - next), next, r.provider);
             continue;
         }
@@ -324,7 +327,7 @@ char *providers_fill(const struct providers *p, const char *value, char *why,
         if (ok) {
             buffer_append(&out, found, strlen(found));
         } else {
-            snprintf(why, why_size, "%.*s cannot be read: %s.",
+            snprintf(why, why_size, "Cannot resolve %.*s: %s.",
                      (int)(end - next), next, phrase);
         }
         mem_free(found);

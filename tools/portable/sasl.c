@@ -88,8 +88,8 @@ const char *sasl_errstring(int error, const char *languages,
                            const char **language)
 {
     return real.there ? real.errstring(error, languages, language)
-                      : "Kerberos needs libsasl2.so.2, which is not installed "
-                        "here (Debian's package libsasl2-2)";
+                      : "Kerberos requires libsasl2.so.2, which is not "
+                        "installed (on Debian, install libsasl2-2)";
 }
 
 const char *sasl_errdetail(struct sasl_conn *c)

@@ -256,7 +256,7 @@ static bool read_file(struct load *load, const char *path)
     FILE *f = fopen(path, "r");
     if (f == NULL) {
         snprintf(load->why, sizeof load->why,
-                 "Cannot read the configuration %s: %s.", path,
+                 "Cannot read the configuration file %s: %s.", path,
                  strerror(errno));
         return refuse(load);
     }
@@ -265,7 +265,7 @@ static bool read_file(struct load *load, const char *path)
     bool ok = ferror(f) == 0;
     if (!ok) {
         snprintf(load->why, sizeof load->why,
-                 "Cannot read the configuration %s: %s.", path,
+                 "Cannot read the configuration file %s: %s.", path,
                  strerror(errno));
     }
     fclose(f);
@@ -374,9 +374,9 @@ static bool complete_listeners(struct load *load)
     if (l.peer_is_elsewhere) {
         char sentence[2 * LIMIT_ADDRESS + 256];
         snprintf(sentence, sizeof sentence,
-                 "controller.quorum.voters has this broker at %s, but it "
-                 "listens on %s: unless something leads there, the others do "
-                 "not reach it.",
+                 "controller.quorum.voters lists this broker at %s, but it "
+                 "listens on %s. Other brokers cannot reach it unless that "
+                 "address is forwarded to the listener.",
                  l.peer_advertised, l.peer_listen);
         warn(load, sentence);
     }
@@ -447,7 +447,7 @@ static bool complete_overrides(struct load *load)
     }
     if (!ok) {
         snprintf(load->why, sizeof load->why,
-                 "Cannot find the address of %.200s in %s.", o.host, key);
+                 "Cannot resolve the host %.200s in %s.", o.host, key);
         ok = refuse(load);
     } else {
         ok = broker_config_set(load->config, key, text,
@@ -529,11 +529,11 @@ static bool check_security(struct load *load)
     if (asking[0] == '\0') {
         return true;
     }
-    snprintf(
-        load->why, sizeof load->why,
-        "These keys guard nothing, for want of a listener of SSL, SASL_SSL "
-        "or SASL_PLAINTEXT, or of authorizer.class.name: %.700s",
-        asking);
+    snprintf(load->why, sizeof load->why,
+             "These security settings have no effect without an SSL, SASL_SSL "
+             "or SASL_PLAINTEXT listener that uses them, or without "
+             "authorizer.class.name: %.700s",
+             asking);
     if (cli_has(load->cli, "strict-config")) {
         return refuse(load);
     }
@@ -557,8 +557,8 @@ static bool check_policies(struct load *load)
         return true;
     }
     snprintf(load->why, sizeof load->why,
-             "Classes of Java are not run here, so the rules that these keys "
-             "name are not enforced: %.700s",
+             "Java plug-ins are not supported, so the policies in these "
+             "settings are not enforced: %.700s",
              asking);
     if (cli_has(load->cli, "strict-config")) {
         return refuse(load);
@@ -577,8 +577,8 @@ static bool check_key_files(struct load *load)
         return true;
     }
     snprintf(load->why, sizeof load->why,
-             "Others on this machine can read what only the broker should "
-             "(chmod o= FILE): %.700s",
+             "These files contain secrets but are readable by all users "
+             "(restrict them with chmod o= FILE): %.700s",
              names);
     if (cli_has(load->cli, "strict-config")) {
         return refuse(load);
@@ -596,8 +596,9 @@ static void check_super_users(struct load *load)
         (users == NULL || users[0] == '\0') &&
         !broker_config_bool(c, "allow.everyone.if.no.acl.found")) {
         warn(load,
-             "super.users names nobody: unless there are ACLs already, "
-             "nobody may do anything, nor make them.");
+             "The authorizer is enabled but super.users is empty. Unless ACLs "
+             "already exist, every request is denied, including requests to "
+             "create ACLs. Add an administrator to super.users.");
     }
 }
 
@@ -634,7 +635,8 @@ static bool report_ignored(struct load *load)
 {
     char names[LIMIT_LOG_LINE / 2] = "", sentence[LIMIT_LOG_LINE];
     if (broker_config_ignored(load->config, names, sizeof names) > 0) {
-        snprintf(sentence, sizeof sentence, "keys that mean nothing here: %s",
+        snprintf(sentence, sizeof sentence,
+                 "configuration keys that are accepted but have no effect: %s",
                  names);
         if (load->all) {
             fprintf(stderr, "%s\n", sentence);
@@ -662,10 +664,11 @@ static bool check_paths(struct load *load)
             continue;
         }
         if (access(path, F_OK) == 0) {
-            snprintf(sentence, sizeof sentence,
-                     "log.dirs=%s: the directory of this very name is used; "
-                     "only a shell understands ~, $, quotes and #.",
-                     path);
+            snprintf(
+                sentence, sizeof sentence,
+                "log.dirs=%s: using the existing directory with this literal "
+                "name. ~, $, quotes and # are not interpreted as in a shell.",
+                path);
             warn(load, sentence);
             continue;
         }

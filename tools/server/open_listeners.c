@@ -51,11 +51,11 @@ void open_listeners_tell(const struct broker_config *c,
             tell(arg, sentence);
         }
         if (!config_is_loopback(l->host) && !asks_who(c, l)) {
-            snprintf(sentence, sizeof sentence,
-                     "Listener %s lets in whoever reaches port %d, without "
-                     "authentication: keep it in a closed network, or use "
-                     "SASL_SSL.",
-                     l->name, (int)l->port);
+            snprintf(
+                sentence, sizeof sentence,
+                "Listener %s accepts any client on port %d without "
+                "authentication: keep it in a closed network, or use SASL_SSL.",
+                l->name, (int)l->port);
             tell(arg, sentence);
         }
     }
@@ -65,7 +65,7 @@ void open_listeners_tell(const struct broker_config *c,
         config_address_split(all.peer_listen, host, sizeof host, &port) &&
         !config_is_loopback(host)) {
         snprintf(sentence, sizeof sentence,
-                 "peer.listener takes whoever reaches port %d for a broker, "
+                 "peer.listener accepts any connection on port %d as a broker, "
                  "without authentication: keep it in a closed network, or set "
                  "peer.tls to required.",
                  (int)port);
@@ -84,11 +84,11 @@ void open_listeners_tell(const struct broker_config *c,
     if (broker_config_get(c, "authorizer.class.name")[0] != '\0' &&
         config_address_split(all.admin_listen, host, sizeof host, &port) &&
         !config_is_loopback(host)) {
-        snprintf(sentence, sizeof sentence,
-                 "admin.listener tells whoever reaches port %d the names of "
-                 "topics and groups, without authentication and whatever ACLs "
-                 "say: keep it in a closed network.",
-                 (int)port);
+        snprintf(
+            sentence, sizeof sentence,
+            "admin.listener exposes topic and group names on port %d without "
+            "authentication, regardless of ACLs: keep it in a closed network.",
+            (int)port);
         tell(arg, sentence);
     }
 }

@@ -54,11 +54,11 @@ static void tell(void *arg, const char *key, bool taken)
     r->n_changed++;
     if (taken) {
         const char *value = broker_config_get(r->fresh.asked, key);
-        log_info("config", "changed while running key=%s value=%s", key,
+        log_info("config", "applied a changed setting key=%s value=%s", key,
                  value == NULL ? "null" : value);
     } else {
         log_warn("config",
-                 "changed in the configuration, and needs a restart key=%s",
+                 "a changed setting needs a restart to take effect key=%s",
                  key);
     }
 }
@@ -71,8 +71,8 @@ static void tell_hidden(void *arg, const char *key, bool taken)
         broker_setting(r->broker, key) !=
             broker_config_get(broker_current_config(r->broker), key)) {
         log_warn("config",
-                 "has no effect, since `flotilla config set` has set it in the "
-                 "cluster, which comes first key=%s value=%s",
+                 "a changed setting has no effect, because a value set with "
+                 "`flotilla config set` overrides it key=%s value=%s",
                  key, broker_setting(r->broker, key));
     }
 }
@@ -87,15 +87,16 @@ static void apply(struct reload *r)
     broker_config_take(next, r->fresh.config, NULL, NULL);
     if (broker_config_validate(next, NULL, why, sizeof why) != ERR_OK) {
         log_error("config",
-                  "nothing is changed: some of it needs a restart, and without "
-                  "that the rest is refused: %s",
+                  "reload failed, nothing was changed: the new configuration "
+                  "is invalid without the settings that need a restart: %s",
                   why);
         broker_config_free(next);
     } else {
         log_set_level(LOG_INFO); /* who reloads wants to see what came of it */
         broker_config_take(r->asked, r->fresh.asked, tell, r);
         if (r->n_changed == 0) {
-            log_info("config", "was read again: nothing is changed");
+            log_info("config",
+                     "reloaded the configuration: no setting changed");
         }
         broker_reconfigure(r->broker, next); /* and with it the level */
         broker_config_take(before, r->fresh.asked, tell_hidden, r);
@@ -138,14 +139,15 @@ static void was_read(struct env_work *work)
     r->under_way = false;
     if (!r->stopped && r->fresh.config != NULL && was_emptied(r)) {
         log_error("config",
-                  "nothing is changed: %s sets nothing any more. If that is "
-                  "meant, restart the broker.",
+                  "reload failed, nothing was changed: %s no longer contains "
+                  "any settings. If that is intended, restart the broker.",
                   cli_value(r->cli, "config", ""));
         notify("READY=1");
     } else if (!r->stopped) {
         config_loaded_tell(&r->fresh);
         if (r->fresh.config == NULL) {
-            log_error("config", "nothing is changed: %s", r->fresh.refusal);
+            log_error("config", "reload failed, nothing was changed: %s",
+                      r->fresh.refusal);
         } else {
             apply(r);
         }

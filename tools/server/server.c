@@ -104,13 +104,13 @@ static void on_ready(void *arg, struct broker *broker)
     /* tools that start Kafka in containers wait for this wording */
     log_info("server", "Transitioning from RECOVERY to RUNNING");
     log_info("server",
-             "ready, what is acknowledged to all is synced on a majority "
+             "ready, acks=all records are fsynced on a majority of replicas "
              "address=%s",
              broker_address(broker));
     char line[LIMIT_ADDRESS + 32];
     snprintf(line, sizeof line, "ready: %s", broker_address(broker));
     env_uv_print(STDOUT_FILENO, line);
-    notify("READY=1\nSTATUS=Serves clients at %s", broker_address(broker));
+    notify("READY=1\nSTATUS=Serving clients at %s", broker_address(broker));
     s->manager_knows = true;
     if (strncmp(broker_config_source(s->config, "listeners"), "KAFKA_", 6) ==
         0) {
@@ -146,8 +146,8 @@ static void on_waiting(struct env_timer *timer)
     const char *what = broker_waiting_for(s->broker);
     if (what[0] == '\0') {
         what =
-            "most of the brokers that formed the cluster are waited for; they "
-            "must be up, at the addresses they had";
+            "waiting for a majority of the metadata voters; they must be "
+            "running at their previous addresses";
     }
     log_info("server", "not ready yet: %s", what);
     /* It does its part: who starts one machine after the other need not wait
@@ -172,7 +172,7 @@ static void tell_where(const struct server *s)
         uuid_format(&identity.cluster, cluster);
     }
     log_info("server",
-             "starts node=%s cluster=%s shards=%u listeners=%s "
+             "starting node=%s cluster=%s shards=%u listeners=%s "
              "peer_listener=%s data=%s",
              broker_config_get(s->config, "node.id"), cluster, s->n_shards,
              LOG_VALUE(broker_config_get(s->config, "listeners")),
@@ -221,7 +221,8 @@ static void on_started(struct env_deferred *d)
     snprintf(text, sizeof text, "%ld\n", (long)getpid());
     /* A container with read-only files needs none: its process is known. */
     if (!file_write_atomic(s->pid_path, text) && errno != EROFS) {
-        log_warn("server", "cannot write %s: %s", s->pid_path, strerror(errno));
+        log_warn("server", "cannot write the pid file %s: %s", s->pid_path,
+                 strerror(errno));
     }
     start_admin(s);
 }
@@ -237,7 +238,7 @@ static void on_signal(void *arg, int signo)
     }
     s->n_signals++;
     reload_stop(s->reload);
-    notify("STOPPING=1\nSTATUS=Hands its leaderships over");
+    notify("STOPPING=1\nSTATUS=Transferring leadership");
     log_info("server", s->n_signals == 1 ? "stopping" : "stopping now");
     if (s->n_signals > 2) {
         env_uv_log_flush();
@@ -266,13 +267,14 @@ unsigned server_fit(struct env *env, struct broker_config *config)
     uint64_t streams = machine_streams(&m, config, n_shards, &why);
     env_uv_streams_max(streams, why);
     log_info("server",
-             "fits what it may use processors=%u memory=%" PRIu64
+             "detected resource limits processors=%u memory=%" PRIu64
              " open_files=%" PRIu64 " connections_max=%" PRIu64,
              m.processors, m.memory, m.descriptors, streams);
     if (has.file_bytes != UINT64_MAX) {
         log_warn("server",
-                 "the broker is killed when a file grows beyond its limit: "
-                 "lift that (ulimit -f, LimitFSIZE of a unit) bytes=%" PRIu64,
+                 "a file size limit is set, and the broker is killed if a file "
+                 "exceeds it; remove the limit (ulimit -f, or LimitFSIZE in "
+                 "systemd) bytes=%" PRIu64,
                  has.file_bytes);
     }
     return n_shards;
@@ -293,10 +295,11 @@ static bool prepare_directory(struct server *s)
              access(data, R_OK | W_OK | X_OK) == 0;
     }
     if (!ok) {
-        cli_fail(s->cli, EXIT_FAILED,
-                 "The data directory %s cannot be used: %s. Give this user "
-                 "(%ld) a directory of its own there, or change log.dirs.",
-                 used, strerror(errno), (long)geteuid());
+        cli_fail(
+            s->cli, EXIT_FAILED,
+            "The data directory %s cannot be used: %s. Make it a directory "
+            "that this user (uid %ld) can read and write, or change log.dirs.",
+            used, strerror(errno), (long)geteuid());
     }
     snprintf(s->pid_path, sizeof s->pid_path, "%s/pid", parent);
     mem_free(parent);
@@ -326,9 +329,9 @@ static bool threads_are_there(const struct server *s)
     unsigned n = 2 * s->n_shards + ENV_UV_THREADS;
     if (!env_uv_threads_possible(n)) {
         cli_fail(s->cli, EXIT_FAILED,
-                 "This process may not have the %u threads that it needs: "
-                 "raise the limit of processes (ulimit -u, TasksMax of a unit, "
-                 "the container's pids limit).",
+                 "Cannot start the %u threads that the broker needs. Raise the "
+                 "process limit (ulimit -u, TasksMax in systemd, or the "
+                 "container's pids limit).",
                  n);
         return false;
     }

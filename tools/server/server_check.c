@@ -62,10 +62,11 @@ static bool check_directory(struct check *c)
     char *at = nearest(c->data);
     bool ok = path_is_directory(at) && access(at, R_OK | W_OK | X_OK) == 0;
     if (!ok) {
-        snprintf(why, sizeof why,
-                 "The data directory %s cannot be used: %s: %s. Give this user "
-                 "(%ld) a directory of its own there, or change log.dirs.",
-                 c->data, at, strerror(errno), (long)geteuid());
+        snprintf(
+            why, sizeof why,
+            "The data directory %s cannot be used: %s: %s. Make it a directory "
+            "that this user (uid %ld) can read and write, or change log.dirs.",
+            c->data, at, strerror(errno), (long)geteuid());
         problem(c, why);
     }
     mem_free(at);
@@ -96,7 +97,8 @@ static void check_seeds(struct check *c)
         n += k == i;
     }
     if (n > LIMIT_SEEDS) {
-        snprintf(why, sizeof why, "seeds: at most %d addresses.", LIMIT_SEEDS);
+        snprintf(why, sizeof why,
+                 "seeds has too many addresses: the limit is %d.", LIMIT_SEEDS);
         problem(c, why);
     }
 }
@@ -130,7 +132,7 @@ static void check_data(struct check *c)
     }
     e = layout_read(c->env, c->data, &layout);
     if (e != ERR_OK) {
-        snprintf(why, sizeof why, "the file %s/shards cannot be read: %s",
+        snprintf(why, sizeof why, "Cannot read the file %s/shards: %s.",
                  c->data, err_text(e));
         problem(c, why);
     }
@@ -178,8 +180,8 @@ static void check_admin(const struct check *c, const char *address)
         env_listener_close(listener);
     } else if (e != ERR_BUSY || !is_running(c->data)) {
         fprintf(stderr,
-                "warning: There will be no metrics and health checks over "
-                "HTTP: cannot listen on %s: %s, or change `admin.listener`.\n",
+                "warning: HTTP metrics and health checks will be unavailable: "
+                "cannot listen on %s: %s, or change `admin.listener`.\n",
                 address, broker_listen_why(e));
     }
 }

@@ -102,16 +102,16 @@ START_TEST(test_providers__else_it_is_refused)
     static const struct {
         const char *value, *told;
     } cases[] = {
-        {"${env:FLOTILLA_NO_SUCH}", "no such variable"},
-        {"${env:OTHER_WORD}", "does not allow it"},
-        {"${env:a:FLOTILLA_TEST_WORD}", "has no path"},
-        {"${file:a}", "a path is missing"},
+        {"${env:FLOTILLA_NO_SUCH}", "variable is not set"},
+        {"${env:OTHER_WORD}", "does not allow this"},
+        {"${env:a:FLOTILLA_TEST_WORD}", "takes no path"},
+        {"${file:a}", "requires a path"},
         {"${file:%s/all.properties:c}", "no such key"},
         {"${file:%s/none:a}", "No such file"},
         {"${dir:%s:none}", "No such file"},
-        {"${dir:/etc:passwd}", "does not allow it"},
-        {"${dir:%s/..:passwd}", "does not allow it"},
-        {"${dir:%s:../passwd}", "without its directory"},
+        {"${dir:/etc:passwd}", "does not allow this"},
+        {"${dir:%s/..:passwd}", "does not allow this"},
+        {"${dir:%s:../passwd}", "must not contain a slash"},
         {"${vault:a:b}", "EnvVarConfigProvider"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -121,7 +121,7 @@ START_TEST(test_providers__else_it_is_refused)
     }
     char *same = fill("${secrets:a}"); /* as Kafka has it, but not in silence */
     ck_assert_str_eq(same, "${secrets:a}");
-    ck_assert_ptr_nonnull(strstr(why, "does not name secrets"));
+    ck_assert_ptr_nonnull(strstr(why, "does not list secrets"));
     mem_free(same);
 }
 END_TEST

@@ -209,8 +209,8 @@ static _Noreturn void become_broker(const struct dev *dev,
 static bool start_broker(struct dev *dev, struct dev_broker *b)
 {
     if (!path_make_directory(b->dir) || !write_properties(dev, b)) {
-        cli_fail(dev->cli, EXIT_FAILED, "Cannot write into %s: %s.", b->dir,
-                 strerror(errno));
+        cli_fail(dev->cli, EXIT_FAILED, "Cannot write to the directory %s: %s.",
+                 b->dir, strerror(errno));
         return false;
     }
     char log[LIMIT_PATH];
@@ -223,7 +223,8 @@ static bool start_broker(struct dev *dev, struct dev_broker *b)
         become_broker(dev, b, parent);
     }
     if (pid < 0) {
-        cli_fail(dev->cli, EXIT_FAILED, "Cannot start a process: %s.",
+        cli_fail(dev->cli, EXIT_FAILED,
+                 "Cannot start the process of broker %d: %s.", b->number,
                  strerror(errno));
         return false;
     }
@@ -309,20 +310,20 @@ static void report_death(struct dev *dev, struct dev_broker *b)
         snprintf(how, sizeof how, "again");
         b->status = 0;
     } else if (WIFSIGNALED(b->status)) {
-        snprintf(how, sizeof how, "by signal %d", WTERMSIG(b->status));
+        snprintf(how, sizeof how, "on signal %d", WTERMSIG(b->status));
     } else {
         snprintf(how, sizeof how, "with status %d", WEXITSTATUS(b->status));
     }
-    cli_fail(dev->cli, EXIT_FAILED, "Broker %d ended %s.", b->number, how);
+    cli_fail(dev->cli, EXIT_FAILED, "Broker %d exited %s.", b->number, how);
     last_line(b, line, sizeof line);
     if (WIFEXITED(b->status) && b->status != 0 && line[0] != '\0') {
         fprintf(stderr, "  %s/broker.log: %s\n", b->dir, line);
     }
     if (dev->ready) {
-        fprintf(stderr,
-                "  To start it again: flotilla server --config "
-                "%s/server.properties\n",
-                b->dir);
+        fprintf(
+            stderr,
+            "  To restart it: flotilla server --config %s/server.properties\n",
+            b->dir);
     }
 }
 
@@ -353,7 +354,7 @@ static int look(struct dev *dev)
         if (!runs && !b->dead) {
             report_death(dev, b);
         } else if (runs && b->dead) {
-            fprintf(stderr, "Broker %d runs again, as process %ld.\n",
+            fprintf(stderr, "Broker %d is running again as process %ld.\n",
                     b->number, b->adopted);
         }
         b->dead = !runs;
@@ -426,8 +427,8 @@ static bool secure(struct dev *dev)
     }
     umask(077); /* passwords are in server.properties, too */
     if (!path_make_directory(dev->dir)) {
-        cli_fail(dev->cli, EXIT_FAILED, "Cannot make %s: %s.", dev->dir,
-                 strerror(errno));
+        cli_fail(dev->cli, EXIT_FAILED, "Cannot create the directory %s: %s.",
+                 dev->dir, strerror(errno));
         return false;
     }
     addresses_of(dev, addresses, sizeof addresses);
@@ -485,7 +486,9 @@ static void stop_all(struct dev *dev)
 /* Once, when it takes long: what the brokers say. */
 static void tell_waiting(const struct dev *dev)
 {
-    fprintf(stderr, "flotilla dev: Not ready yet. What the brokers say:\n");
+    fprintf(stderr,
+            "flotilla dev: The cluster is not ready yet. The last log line of "
+            "each broker:\n");
     for (int i = 0; i < dev->n; i++) {
         const struct dev_broker *b = &dev->brokers[i];
         char line[1024];
@@ -510,12 +513,14 @@ static int attend(struct dev *dev)
         }
         int running = look(dev);
         if (running == 0) {
-            return cli_fail(dev->cli, EXIT_FAILED, "All brokers are dead.");
+            return cli_fail(dev->cli, EXIT_FAILED,
+                            "All brokers have exited. See broker.log in each "
+                            "broker's directory.");
         }
         if (!dev->ready && running < dev->n) {
             return cli_fail(dev->cli, EXIT_FAILED,
-                            "Not all brokers could start; the others are "
-                            "stopped.");
+                            "A broker failed to start, so the other brokers "
+                            "are being stopped.");
         }
         if (!dev->ready && all_ready(dev)) {
             dev->ready = true;
@@ -531,8 +536,8 @@ static void tell_full(const struct dev *dev)
     if (statvfs(dev->dir, &disk) == 0 && disk.f_blocks > 0 &&
         (uint64_t)disk.f_bavail * disk.f_frsize < FULL_BYTES) {
         cli_fail(dev->cli, EXIT_FAILED,
-                 "The disk of %s is full: make room there, or choose another "
-                 "--data.",
+                 "The disk that holds %s is full. Free some space, or choose "
+                 "another directory with --data.",
                  dev->dir);
     }
 }
@@ -553,7 +558,8 @@ static bool choose_directory(struct dev *dev, bool ephemeral)
         snprintf(dev->dir, sizeof dev->dir, "%s/flotilla-XXXXXX",
                  tmp != NULL && tmp[0] == '/' ? tmp : "/tmp");
         if (mkdtemp(dev->dir) == NULL) {
-            cli_fail(dev->cli, EXIT_FAILED, "Cannot make %s: %s.", dev->dir,
+            cli_fail(dev->cli, EXIT_FAILED,
+                     "Cannot create the directory %s: %s.", dev->dir,
                      strerror(errno));
             return false;
         }
@@ -569,12 +575,13 @@ static bool choose_directory(struct dev *dev, bool ephemeral)
     mem_free(path);
     if (strchr(dev->dir, ',') != NULL) {
         cli_usage(dev->cli,
-                  "%s has a comma, which log.dirs takes for the end of a "
-                  "directory; choose another --data.",
+                  "The path %s contains a comma, which separates directories "
+                  "in log.dirs. Choose another directory with --data.",
                   dev->dir);
     }
     if (!fits) {
-        cli_fail(dev->cli, EXIT_FAILED, "--data: the path is too long.");
+        cli_fail(dev->cli, EXIT_FAILED,
+                 "--data: the path is too long. Choose a shorter one.");
     }
     return fits;
 }
@@ -616,8 +623,8 @@ static bool name_brokers(struct dev *dev)
         long pid = process_by_hand(b);
         if (pid != 0) {
             cli_fail(dev->cli, EXIT_FAILED,
-                     "%s is in use: broker %d runs already, as process %ld. "
-                     "Stop it first, or choose another --data and --port.",
+                     "%s is in use: broker %d is already running as process "
+                     "%ld. Stop it first, or choose another --data and --port.",
                      dev->dir, b->number, pid);
             return false;
         }
@@ -652,8 +659,9 @@ static bool same_cluster(const struct dev *dev)
         return true;
     }
     cli_fail(dev->cli, EXIT_FAILED,
-             "%s has the data of %d broker%s that `flotilla dev -n %d --port "
-             "%d` began. Start %s so again, or choose another --data.",
+             "%s holds the data of %d broker%s created by `flotilla dev -n %d "
+             "--port %d`. Start %s with the same options, or choose another "
+             "directory with --data.",
              dev->dir, n, n == 1 ? "" : "s", n, first_port - n,
              n == 1 ? "it" : "them");
     return false;

@@ -184,8 +184,9 @@ bool dev_secure_prepare(struct cli *cli, const char *dir, const char *bootstrap)
     ok = ok && (is_there(dir, "password") || make_password(dir));
     if (ok && !read_password(dir, password, sizeof password)) {
         cli_fail(cli, EXIT_FAILED,
-                 "%s/password has no password in its first line, or one with "
-                 "quotes or backslashes.",
+                 "The first line of %s/password must be a password without "
+                 "quotes or backslashes. Correct the file, or delete it to "
+                 "generate a new password.",
                  dir);
         return false;
     }
@@ -193,7 +194,7 @@ bool dev_secure_prepare(struct cli *cli, const char *dir, const char *bootstrap)
          write_client(dir, "client.properties", true, bootstrap, password) &&
          write_client(dir, "kcat.conf", false, bootstrap, password);
     if (!ok) {
-        cli_fail(cli, EXIT_FAILED, "Cannot write into %s: %s.", dir,
+        cli_fail(cli, EXIT_FAILED, "Cannot write to the directory %s: %s.", dir,
                  strerror(errno));
         return false;
     }
