@@ -87,7 +87,7 @@ def test_every_change_fails_before_the_default_wait_and_stays_undone(start_clust
     for line, done in zip(lines, results, strict=True):
         assert done.returncode == TIMED_OUT, (line, done.stderr)
         assert "has no quorum" in done.stderr, (line, done.stderr)
-        assert "No broker answers" not in done.stderr, line
+        assert "No broker responds" not in done.stderr, line
         assert "within 30 s" not in done.stderr, line
         assert line in PARTITION_CHANGES or "Nothing was changed" in done.stderr, line
 

@@ -103,21 +103,21 @@ class Waits:
             mute.bind(("127.0.0.1", 0))
             mute.listen(1024)  # room for all that the verbs try
             silent = "127.0.0.1:%d" % mute.getsockname()[1]
-            self.each([(v, silent, 1, "No broker answers", "is silent")
+            self.each([(v, silent, 1, "No broker responds", "sent no response")
                        for v in verbs] +
                       [(v, "127.0.0.1:1", 1, "Connection refused",
-                        "Is one running there?") for v in verbs])
+                        "Check that the broker is running.") for v in verbs])
 
     def no_address(self):
         for address in ("localhost:99999", "localhost:9092,other:x", ":9092"):
             done = subprocess.run(
                 [self.flotilla, "topic", "list", "-b", address],
                 stderr=subprocess.PIPE, timeout=60)
-            expect(done.returncode == 2 and b"is no address of a broker" in
+            expect(done.returncode == 2 and b"Invalid broker address" in
                    done.stderr, done.stderr)
 
     def no_topic(self):
-        self.each([(v + " nosuch", self.cluster.bootstrap, 3, "no topic nosuch")
+        self.each([(v + " nosuch", self.cluster.bootstrap, 3, "Topic nosuch does not exist")
                    for v in ("produce", "consume", "bench produce", "bench consume",
                              "bench latency", "topic describe")])
 
@@ -177,7 +177,7 @@ class Waits:
         run([self.flotilla, "group", "reset-offsets", "held", "--to", "end", "-y"] + at)
         done = subprocess.run([self.flotilla, "consume", NAME, "-g", "held", "--idle", "1",
                                "--wait", "10"] + at, capture_output=True, text=True, timeout=60)
-        expect("Nothing more was written" in done.stderr, done.stderr)
+        expect("No new record arrived" in done.stderr, done.stderr)
 
     def ends_are(self, end, at):
         """For whoever does not read, an open transaction is no end."""
@@ -210,7 +210,7 @@ class Waits:
                                        status=None)))
             return told["under_min_isr"] == 2
         until(seen, lambda: repr(told))
-        expect("2 partitions below min.insync.replicas, so acks=all is refused: "
+        expect("2 partitions below min.insync.replicas, so acks=all writes are rejected: "
                "strict/0, strict/1" in told["reasons"], repr(told))
         comes_to(lambda: run([self.flotilla, "cluster", "status"] + at),
                  lambda out: b", 2 below min.insync.replicas\n" in out, LEARNT_S)
@@ -218,9 +218,9 @@ class Waits:
     def minority(self):
         self.cluster.wait_dead(2, self.cluster.kill(2))
         one = "127.0.0.1:%d" % self.cluster.port
-        self.each([(v, one, 124, "within %d s" % WAIT, "a broker answers at",
+        self.each([(v, one, 124, "within %d s" % WAIT, "a broker responds at",
                     "cluster health") for v in MAJORITY.split("\n")])
-        self.ends("config get -n 2", one, 1, "no answer from broker 2")
+        self.ends("config get -n 2", one, 1, "No response from broker 2")
 
     def dead_majority(self):
         """Nobody is left to declare the last of them down."""

@@ -69,7 +69,7 @@ void cli_one_argument_or(const struct cli *cli, const char *option)
 {
     if (cli->n_arguments != (cli_has(cli, option) ? 0 : 1)) {
         cli_usage(
-            cli, "Expected %s, %d given.",
+            cli, "Expected %s, but got %d argument(s).",
             cli_has(cli, option) ? "no arguments" : cli->command->arguments,
             cli->n_arguments);
     }
@@ -88,7 +88,7 @@ const char *cli_value_at(const struct cli *cli, const char *option, int i)
 void cli_insert(struct cli *cli, int at, const char *option, const char *value)
 {
     if (cli->n_given == VALUES_MAX) {
-        cli_usage(cli, "More than %d options.", VALUES_MAX);
+        cli_usage(cli, "Too many options: the limit is %d.", VALUES_MAX);
     }
     ASSERT(at <= cli->n_given);
     memmove(&cli->given[at + 1], &cli->given[at],
@@ -119,8 +119,10 @@ void cli_once(const struct cli *cli, const char *option)
     const char *value;
     for (int i = 1; (value = cli_value_at(cli, option, i)) != NULL; i++) {
         if (strcmp(value, first) != 0) {
-            cli_usage(cli, "--%s is there twice, with %s and %s; it takes one.",
-                      option, first, value);
+            cli_usage(
+                cli,
+                "--%s was given twice, as %s and %s. Specify only one value.",
+                option, first, value);
         }
     }
 }
@@ -130,8 +132,9 @@ void cli_tell_twice(const struct cli *cli, const char *option)
     const char *first = cli_value_at(cli, option, 0);
     const char *last = cli_value(cli, option, NULL);
     if (first != NULL && strcmp(first, last) != 0) {
-        cli_fail(cli, EXIT_DONE, "--%s is there twice: %s counts, not %s.",
-                 option, last, first);
+        cli_fail(cli, EXIT_DONE,
+                 "--%s was given twice: using %s and ignoring %s.", option,
+                 last, first);
     }
 }
 
@@ -147,8 +150,8 @@ int64_t cli_number(const struct cli *cli, const char *option, int64_t otherwise,
     long long v = strtoll(text, &end, 10);
     if (end == text || *end != '\0' || errno != 0 || v < min || v > max) {
         cli_usage(cli,
-                  "--%s %s: expected a whole number from %" PRId64
-                  " to %" PRId64 ".",
+                  "--%s %s: expected an integer from %" PRId64 " to %" PRId64
+                  ".",
                   option, text, min, max);
     }
     return v;
@@ -309,7 +312,7 @@ noreturn void cli_usage(const struct cli *cli, const char *format, ...)
     va_start(args, format);
     complain(cli, format, args);
     va_end(args);
-    fprintf(stderr, "`flotilla %s --help` shows how it is used.\n",
+    fprintf(stderr, "Run `flotilla %s --help` for usage.\n",
             cli->command->name);
     exit(EXIT_USAGE);
 }
@@ -319,7 +322,8 @@ void cli_distinct(const struct cli *cli)
     for (int i = 0; i < cli->n_arguments; i++) {
         for (int k = 0; k < i; k++) {
             if (strcmp(cli->arguments[i], cli->arguments[k]) == 0) {
-                cli_usage(cli, "%s is named twice.", cli->arguments[i]);
+                cli_usage(cli, "The argument %s was given twice.",
+                          cli->arguments[i]);
             }
         }
     }
@@ -334,8 +338,9 @@ bool cli_confirmed(const struct cli *cli, const char *format, ...)
     }
     if (!isatty(STDIN_FILENO)) {
         cli_fail(cli, EXIT_REFUSED,
-                 "This cannot be undone and nobody can be asked; add --yes, or "
-                 "--dry-run to see what would be done.");
+                 "This operation cannot be undone, and standard input is not a "
+                 "terminal to prompt on. Add --yes to confirm it, or --dry-run "
+                 "to preview it.");
         return false;
     }
     /* beside the output, which may be a file or a pipe */
@@ -348,7 +353,7 @@ bool cli_confirmed(const struct cli *cli, const char *format, ...)
     bool yes = fgets(answer, sizeof answer, stdin) != NULL &&
                (answer[0] == 'y' || answer[0] == 'Y');
     if (!yes) {
-        cli_fail(cli, EXIT_REFUSED, "Nothing was done.");
+        cli_fail(cli, EXIT_REFUSED, "Cancelled. Nothing was changed.");
     }
     return yes;
 }
@@ -383,15 +388,15 @@ static int output_status(int status)
     }
     if (interrupt_cut_output()) {
         fprintf(stderr,
-                "flotilla: Interrupted while nobody read what is printed: its "
-                "end is missing.\n");
+                "flotilla: Interrupted while standard output was blocked. The "
+                "output is incomplete.\n");
         return EXIT_FAILED;
     }
     if (reader_is_gone()) { /* `| head` has enough: end as others do */
         signal(SIGPIPE, SIG_DFL);
         raise(SIGPIPE);
     }
-    fprintf(stderr, "flotilla: What is printed cannot be written%s%s.\n",
+    fprintf(stderr, "flotilla: Cannot write to standard output%s%s.\n",
             output_errno != 0 ? ": " : "",
             output_errno != 0 ? strerror(output_errno) : "");
     return EXIT_FAILED;
@@ -541,7 +546,7 @@ static noreturn void refuse_option(const struct cli *cli, char **argv, int code)
     cli_usage(cli, "%s: %s.", is_letter ? letter : argv[optind - 1],
               code == ':'                ? "missing argument"
               : is_letter || optopt == 0 ? "unknown option"
-                                         : "it takes no value");
+                                         : "this option takes no value");
 }
 
 /* Kafka's protocol has no room for a longer name; brokers hang up on it. */
@@ -551,7 +556,8 @@ static void check_length(const struct cli *cli, const char *word)
 {
     if (strlen(word) > WORD_MAX) {
         cli_usage(cli,
-                  "\"%.20s...\" has %zu characters; a name has at most %d.",
+                  "The name \"%.20s...\" is too long: it has %zu characters, "
+                  "and the limit is %d.",
                   word, strlen(word), WORD_MAX);
     }
 }
@@ -565,7 +571,9 @@ static void refuse_bare_setting(const struct cli *cli)
         const struct cli_option *o = &cli->command->options[i];
         if (o->letter == 'c' && strcmp(o->name, "config") == 0 &&
             strchr(extra, '=') != NULL) {
-            cli_usage(cli, "A setting goes behind -c: -c %.200s.", extra);
+            cli_usage(cli,
+                      "Pass configuration settings with -c, as in -c %.200s.",
+                      extra);
         }
     }
 }
@@ -576,14 +584,14 @@ static void check_arguments(const struct cli *cli)
     refuse_bare_setting(cli);
     if (wanted == CLI_SOME ? cli->n_arguments == 0
                            : wanted >= 0 && cli->n_arguments != wanted) {
-        cli_usage(cli, "Expected %s, %d given.",
+        cli_usage(cli, "Expected %s, but got %d argument(s).",
                   wanted == 0 ? "no arguments" : cli->command->arguments,
                   cli->n_arguments);
     }
     for (int i = 0; i < cli->n_arguments; i++) {
         check_length(cli, cli->arguments[i]);
         if (cli->arguments[i][0] == '\0') {
-            cli_usage(cli, "Expected %s, but one is empty.",
+            cli_usage(cli, "Expected %s, but an argument is empty.",
                       cli->command->arguments);
         }
     }
@@ -611,7 +619,7 @@ static void parse(struct cli *cli, int argc, char **argv)
             exit(EXIT_DONE);
         }
         if (cli->n_given == VALUES_MAX) {
-            cli_usage(cli, "More than %d options.", VALUES_MAX);
+            cli_usage(cli, "Too many options: the limit is %d.", VALUES_MAX);
         }
         cli->given[cli->n_given++] = (struct cli_given){
             options[i].name, options[i].arg != NULL ? value_of(argv) : NULL,
@@ -686,8 +694,8 @@ static int help_about(const struct command *commands, int argc, char **argv)
         return EXIT_DONE;
     }
     fprintf(stderr,
-            "flotilla: there is no command \"%s\".\n`flotilla --help` lists "
-            "them.\n",
+            "flotilla: unknown command \"%s\".\nRun `flotilla --help` to list "
+            "the commands.\n",
             argv[1]);
     return EXIT_USAGE;
 }
@@ -736,24 +744,23 @@ int cli_main(const struct command *commands,
     }
     if (first[0] == '-') {
         fprintf(stderr,
-                "flotilla: %s comes before the command; options follow it: "
-                "flotilla COMMAND %s ...\n`flotilla --help` lists the "
-                "commands.\n",
+                "flotilla: the option %s must follow the command: flotilla "
+                "COMMAND %s ...\nRun `flotilla --help` to list the commands.\n",
                 first, first);
         return EXIT_USAGE;
     }
     bool help = argc > 2 &&
                 (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0);
     if (argc > 2 && !help) {
-        fprintf(stderr, "flotilla: there is no command \"%s %s\".\n", first,
+        fprintf(stderr, "flotilla: unknown command \"%s %s\".\n", first,
                 argv[2]);
     }
     if (print_verbs(commands, first, help ? stdout : stderr)) {
         return help ? EXIT_DONE : EXIT_USAGE;
     }
     if (argc <= 2 || help) {
-        fprintf(stderr, "flotilla: there is no command \"%s\".\n", first);
+        fprintf(stderr, "flotilla: unknown command \"%s\".\n", first);
     }
-    fputs("`flotilla --help` lists them.\n", stderr);
+    fputs("Run `flotilla --help` to list the commands.\n", stderr);
     return EXIT_USAGE;
 }

@@ -54,7 +54,7 @@ static void draw(const struct progress *p, double part, double left_s,
 {
     char left[32] = "";
     if (p->total <= 0) {
-        fprintf(stderr, "\r%lld records, %.0f a second\033[K",
+        fprintf(stderr, "\r%lld records, %.0f records/s\033[K",
                 (long long)records, rate);
         return;
     }
@@ -65,7 +65,7 @@ static void draw(const struct progress *p, double part, double left_s,
     for (int i = 0; i < width; i++) {
         fputc(i < full ? '#' : '.', stderr);
     }
-    fprintf(stderr, "] %lld records, %.0f a second, %s left\033[K",
+    fprintf(stderr, "] %lld records, %.0f records/s, %s left\033[K",
             (long long)records, rate, left);
 }
 

@@ -13,7 +13,8 @@ void watch_line_begin(struct watch_line *line, const struct cli *cli)
     *line = (struct watch_line){.json = cli_output(cli) == OUTPUT_JSON};
     line->terminal = !line->json && isatty(STDERR_FILENO);
     if (line->terminal) {
-        fputs("(Ctrl-C stops watching; the cluster goes on)\n", stderr);
+        fputs("(Ctrl-C stops only this display; the operation continues)\n",
+              stderr);
     }
 }
 
@@ -79,7 +80,7 @@ void watch_line_left(int done, int total, int64_t begun_ms, char *out,
     out[0] = '\0';
     if (done > 0 && done < total) {
         int64_t s = passed * (total - done) / done / 1000 + 1;
-        snprintf(out, size, ", about %lld:%02d to go", (long long)(s / 60),
+        snprintf(out, size, ", about %lld:%02d remaining", (long long)(s / 60),
                  (int)(s % 60));
     }
 }

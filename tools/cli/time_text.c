@@ -148,13 +148,13 @@ const char *time_text_doubt(const char *text, int64_t now_ms)
         return NULL;
     }
     if (is_bare_date(text, strlen(text))) {
-        return "a date, which is written as in 2026-11-21T13:30";
+        return "a date; write it as in 2026-11-21T13:30";
     }
     if (is_of_our_days(ms / 1000, now_ms)) {
-        return "microseconds; leave out the last three digits";
+        return "microseconds; remove the last three digits";
     }
     if (is_of_our_days(ms / 1000000, now_ms)) {
-        return "nanoseconds; leave out the last six digits";
+        return "nanoseconds; remove the last six digits";
     }
     return NULL;
 }

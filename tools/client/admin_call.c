@@ -58,9 +58,9 @@ struct wire_str admin_reason(int16_t code, struct wire_str message)
     }
     return wire_str_of(
         strstr(kafka_error_name(code), "AUTHORIZATION_FAILED") != NULL
-            ? "this user has no right to it; `flotilla acl allow` gives "
-              "rights, `flotilla acl test` says why not"
-            : "refused");
+            ? "permission denied. Check the user's permissions with `flotilla "
+              "acl test`, and grant them with `flotilla acl allow`"
+            : "rejected by the broker");
 }
 
 int admin_refused(const struct cli *cli, const char *failed, int16_t code,

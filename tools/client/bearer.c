@@ -45,7 +45,8 @@ static bool read_file(const char *path, struct buffer *out, char *why,
     size_t n;
     FILE *f = fopen(path, "r");
     if (f == NULL) {
-        snprintf(why, why_size, "no token in %s: %s", path, strerror(errno));
+        snprintf(why, why_size, "cannot read the token file %s: %s", path,
+                 strerror(errno));
         return false;
     }
     while ((n = fread(piece, 1, sizeof piece, f)) > 0 &&
@@ -57,7 +58,7 @@ static bool read_file(const char *path, struct buffer *out, char *why,
         out->size--;
     }
     if (out->size == 0) {
-        snprintf(why, why_size, "%s is empty", path);
+        snprintf(why, why_size, "the token file %s is empty", path);
     }
     return out->size > 0;
 }
@@ -144,8 +145,10 @@ static bool read_answer(const struct http_answer *answer, struct buffer *out,
     const char *error = json_string_value(json_object_get(json, "error"));
     const json_t *lasts = json_object_get(json, "expires_in");
     if (answer->status != 200 || token == NULL || token[0] == '\0') {
-        snprintf(why, why_size, "who issues tokens gives none: %s (HTTP %d)",
-                 error != NULL ? error : "the answer has no access_token",
+        snprintf(why, why_size,
+                 "the token endpoint returned no token: %s (HTTP %d); check "
+                 "sasl.oauthbearer.client.id and the client secret",
+                 error != NULL ? error : "the response has no access_token",
                  answer->status);
         token = NULL;
     } else {
@@ -189,7 +192,8 @@ static bool ask_provider(const struct cli *cli, const char *url,
         return false;
     }
     write_request(cli, address.text, path, &request);
-    snprintf(why, why_size, "%s does not answer as HTTP has it", address.text);
+    snprintf(why, why_size, "the token endpoint %s sent no valid HTTP response",
+             address.text);
     bool ok = channel_send(channel, request.data, request.size) &&
               receive(channel, &answer) &&
               read_answer(&answer, out, lasts_ms, why, why_size);
@@ -236,9 +240,8 @@ const struct bearer *bearer_take(const struct cli *cli, char *why,
     buffer_clear(&bytes);
     if (url == NULL) {
         snprintf(why, why_size,
-                 "OAUTHBEARER needs a token: -X " URL
-                 "=https://... or "
-                 "file:///...");
+                 "OAUTHBEARER requires a token source: set -X " URL
+                 "=https://... or file:///...");
         return NULL;
     }
     const char *path = config_url_file(url);

@@ -55,7 +55,7 @@ int change_timed_out(const struct cli *cli, const char *subject)
 {
     char what[600];
     if (cli_has(cli, "dry-run")) {
-        return client_no_answer(cli, "The dry run was not answered");
+        return client_no_answer(cli, "The dry run got no response");
     }
     snprintf(what, sizeof what,
              "The outcome is unknown%s%.300s: the change may have taken "

@@ -262,8 +262,9 @@ static void say_why(const SSL *ssl, char *why, size_t why_size)
     const char *text = ERR_reason_error_string(ERR_peek_last_error());
     snprintf(why, why_size, "TLS: %s",
              unbelieved != X509_V_OK ? X509_verify_cert_error_string(unbelieved)
-             : text != NULL          ? text
-                                     : "the broker ends the handshake");
+             : text != NULL
+                 ? text
+                 : "the server closed the connection during the handshake");
     ERR_clear_error();
 }
 
@@ -293,7 +294,7 @@ static bool begin_tls(const struct cli *cli, struct channel *c,
     /* which the client library takes */
     if (channel_property(cli, "ssl.ca.certificate.stores", NULL) != NULL) {
         snprintf(why, why_size,
-                 "this command does not take ssl.ca.certificate.stores: use "
+                 "this command does not support ssl.ca.certificate.stores; use "
                  "ssl.ca.location");
         return false;
     }

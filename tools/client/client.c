@@ -56,8 +56,8 @@ static const char *checked(const struct cli *cli, const char *addresses)
     for (const char *at = addresses; address_next(&at, &address);) {
         if (address.port < 0) {
             cli_usage(cli,
-                      "%s is no address of a broker: expected HOST:PORT, with "
-                      "a port from 1 to 65535.",
+                      "Invalid broker address %s: expected HOST:PORT, with a "
+                      "port from 1 to 65535.",
                       address.text);
         }
     }
@@ -130,7 +130,7 @@ void client_set(const struct cli *cli, rd_kafka_conf_t *conf,
     char why[512];
     if (rd_kafka_conf_set(conf, property, value, why, sizeof why) !=
         RD_KAFKA_CONF_OK) {
-        cli_usage(cli, "%s", why);
+        cli_usage(cli, "Invalid client property %s: %s", property, why);
     }
 }
 
@@ -156,14 +156,14 @@ static const struct {
     bool somebody;
 } reasons[] = {
     {"Disconnected while requesting ApiVersion",
-     "it closes the connection; is that port for clients, and without TLS? Has "
-     "the broker too many connections?",
+     "the server closed the connection; check that the port is a client "
+     "listener, whether it requires TLS, and the broker's connection limits",
      true},
     {"in state APIVERSION",
-     "it takes connections but is silent; is that a Kafka port, and without "
-     "TLS?",
+     "the server accepted the connection but sent no response; check that the "
+     "port is a Kafka listener, and whether it requires TLS",
      true},
-    {"in state CONNECT", "the connection is not answered", false},
+    {"in state CONNECT", "the connection attempt timed out", false},
     {"handshake", NULL, true},
     {"authentication", NULL, true},
 };
@@ -275,7 +275,8 @@ static void prepare_login(const struct cli *cli, rd_kafka_conf_t *conf)
     if (takes_tokens(cli)) {
         token_cli = cli;
         if (bearer_take(cli, why, sizeof why) == NULL) {
-            exit(cli_fail(cli, EXIT_FAILED, "%s.", why));
+            exit(cli_fail(cli, EXIT_FAILED, "Cannot get an OAuth token: %s.",
+                          why));
         }
         rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, give_token);
     }
@@ -294,10 +295,11 @@ static void check_mechanism(const struct cli *cli)
     if (channel_logs_in(cli) &&
         channel_property(cli, "sasl.mechanism", NULL) == NULL &&
         channel_property(cli, "sasl.mechanisms", NULL) == NULL) {
-        cli_usage(cli,
-                  "security.protocol=%s also needs -X sasl.mechanism=PLAIN or "
-                  "SCRAM-SHA-512, sasl.username and sasl.password.",
-                  channel_property(cli, "security.protocol", ""));
+        cli_usage(
+            cli,
+            "security.protocol=%s also requires -X sasl.mechanism (such as "
+            "PLAIN or SCRAM-SHA-512), sasl.username and sasl.password.",
+            channel_property(cli, "security.protocol", ""));
     }
 }
 
@@ -311,7 +313,7 @@ rd_kafka_t *client_new(const struct cli *cli, rd_kafka_type_t type,
     rd_kafka_t *rk = rd_kafka_new(type, conf, why, sizeof why);
     if (rk == NULL) {
         rd_kafka_conf_destroy(conf);
-        cli_fail(cli, EXIT_FAILED, "Cannot make a client: %s.", why);
+        cli_fail(cli, EXIT_FAILED, "Cannot create the Kafka client: %s.", why);
     }
     if (takes_tokens(cli)) {
         give_token(rk, NULL, NULL); /* nobody may ask for events */
@@ -385,19 +387,19 @@ int client_no_answer(const struct cli *cli, const char *what)
     given_up = true;
     if (no_quorum_ms > 0) {
         return cli_fail(cli, EXIT_TIMED_OUT,
-                        "%s within %d s, though a broker answers at %s. The "
-                        "cluster has no quorum: more than half of its voting "
-                        "brokers must be up and connected (`flotilla cluster "
-                        "health`). --wait SECONDS waits longer.",
+                        "%s within %d s, although a broker responds at %s. The "
+                        "cluster has no quorum: more than half of the metadata "
+                        "voters must be up and connected. Check `flotilla "
+                        "cluster health`, or increase the timeout with --wait.",
                         what, no_quorum_ms / 1000, client_addresses(cli));
     }
-    return cli_fail(cli, EXIT_TIMED_OUT,
-                    "%s within %d s, though a broker answers at %s. Are most "
-                    "of them up (`flotilla cluster health`), with room on "
-                    "their disks, and as many as a topic's min.insync.replicas "
-                    "asks for? --wait gives them more time.",
-                    what, client_patience_ms(cli) / 1000,
-                    client_addresses(cli));
+    return cli_fail(
+        cli, EXIT_TIMED_OUT,
+        "%s within %d s, although a broker responds at %s. Check with "
+        "`flotilla cluster health` that a majority of the brokers are up, that "
+        "their disks have free space, and that min.insync.replicas is met, or "
+        "increase the timeout with --wait.",
+        what, client_patience_ms(cli) / 1000, client_addresses(cli));
 }
 
 int client_fail(const struct cli *cli, rd_kafka_resp_err_t err,
@@ -411,9 +413,17 @@ int client_fail(const struct cli *cli, rd_kafka_resp_err_t err,
     }
     int n = (int)strlen(detail);
     n -= n > 0 && detail[n - 1] == '.'; /* the sentence goes on */
-    return cli_fail(cli, status_of(err), "%s: %.*s (%s, %d; asked %s).", what,
-                    n, detail, rd_kafka_err2name(err), (int)err,
-                    client_addresses(cli));
+    return cli_fail(cli, status_of(err),
+                    "%s: %.*s (%s, %d; bootstrap server %s).", what, n, detail,
+                    rd_kafka_err2name(err), (int)err, client_addresses(cli));
+}
+
+int client_fail_for(const struct cli *cli, rd_kafka_resp_err_t err,
+                    const char *what, const char *name, const char *detail)
+{
+    char text[400];
+    snprintf(text, sizeof text, "%s %.250s", what, name);
+    return client_fail(cli, err, text, detail);
 }
 
 rd_kafka_resp_err_t client_cause(rd_kafka_t *rk, rd_kafka_resp_err_t err)
@@ -432,17 +442,18 @@ static int unreachable(const struct cli *cli, int status, const char *why)
 {
     given_up = true;
     if (turned_away) {
-        return cli_fail(cli, EXIT_FAILED,
-                        "There is no way in at %s: %s. -X says who comes, and "
-                        "whom to trust (security.protocol, sasl.mechanism, "
-                        "sasl.username, sasl.password, ssl.ca.location).",
-                        client_addresses(cli), why);
+        return cli_fail(
+            cli, EXIT_FAILED,
+            "Authentication or the TLS handshake failed at %s: %s. Check the "
+            "client's security.protocol, sasl.mechanism, sasl.username, "
+            "sasl.password and ssl.ca.location (-X or --command-config).",
+            client_addresses(cli), why);
     }
     return cli_fail(cli, status,
-                    "No broker answers at %s (%s). %sAnother address is given "
-                    "by -b or FLOTILLA_BOOTSTRAP_SERVER.",
+                    "No broker responds at %s (%s). %sTo use another address, "
+                    "set -b or FLOTILLA_BOOTSTRAP_SERVER.",
                     client_addresses(cli), why,
-                    somebody_there ? "" : "Is one running there? ");
+                    somebody_there ? "" : "Check that the broker is running. ");
 }
 
 /* Why nobody answers: what the connection says. It is silent only while a name
@@ -453,8 +464,8 @@ static const char *reason_of(const struct cli *cli, rd_kafka_t *rk)
         client_timeout_ms(cli) > 1 || client_patience_ms(cli) < SILENCE_MS;
     rd_kafka_poll(rk, 0); /* calls on_error */
     return newest_reason[0] != '\0' ? newest_reason
-           : early                  ? "nothing came back"
-                                    : "no name server answers";
+           : early                  ? "no response"
+                                    : "the DNS lookup timed out";
 }
 
 /* The library looks only once a second whether a broker takes connections now,
@@ -504,14 +515,15 @@ static void tell_waiting(const struct cli *cli, const char *why, int left_ms)
     int seconds = (left_ms + 999) / 1000;
     if (newest_reason[0] == '\0' && answers_us(cli)) {
         cli_fail(cli, EXIT_DONE,
-                 "A broker answers at %s, but the request is still pending; "
+                 "A broker responds at %s, but the request is still pending; "
                  "the cluster may have no quorum. Waiting %d s more (--wait).",
                  client_addresses(cli), seconds);
         return;
     }
-    cli_fail(cli, EXIT_DONE,
-             "No broker answers at %s yet (%s); asking for %d s more (--wait).",
-             client_addresses(cli), why, seconds);
+    cli_fail(
+        cli, EXIT_DONE,
+        "No broker responds at %s yet (%s). Retrying for %d s more (--wait).",
+        client_addresses(cli), why, seconds);
 }
 
 static const struct rd_kafka_metadata *ask(const struct cli *cli,
@@ -539,8 +551,9 @@ static const struct rd_kafka_metadata *ask(const struct cli *cli,
     }
     rd_kafka_poll(rk, 0); /* calls on_error */
     answered = answered || (newest_reason[0] == '\0' && answers_us(cli));
-    *status = answered ? client_no_answer(cli, "The request was not answered")
-                       : unreachable(cli, status_of(err), reason_of(cli, rk));
+    *status =
+        answered ? client_no_answer(cli, "The metadata request got no response")
+                 : unreachable(cli, status_of(err), reason_of(cli, rk));
     return NULL;
 }
 
@@ -613,7 +626,7 @@ static bool reach_topic(const struct cli *cli, rd_kafka_t *rk,
         *status = client_no_topic(cli, rd_kafka_topic_name(topic));
     } else if (err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION) {
         char what[300];
-        snprintf(what, sizeof what, "There can be no topic %.250s",
+        snprintf(what, sizeof what, "Invalid topic name %.250s",
                  rd_kafka_topic_name(topic));
         *status = client_fail(cli, err, what, NULL);
     }
@@ -633,8 +646,8 @@ rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
         topic_error(cli, name, TOPIC_MS) == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, name, NULL);
     if (topic == NULL) {
-        *status = client_fail(cli, rd_kafka_last_error(),
-                              "There can be no such topic", NULL);
+        *status = client_fail_for(cli, rd_kafka_last_error(),
+                                  "Invalid topic name", name, NULL);
         return NULL;
     }
     if (!reach_topic(cli, rk, topic, &made, status)) {
@@ -643,7 +656,7 @@ rd_kafka_topic_t *client_reach_topic(const struct cli *cli, rd_kafka_t *rk,
     }
     if (made) {
         cli_fail(cli, EXIT_DONE,
-                 "There was no topic %s; the cluster creates it "
+                 "Topic %s did not exist and was created automatically "
                  "(auto.create.topics.enable).",
                  name);
     }
@@ -725,9 +738,10 @@ bool client_sees_some_topics(const struct cli *cli, int timeout_ms)
 void client_tell_hidden(const struct cli *cli, int timeout_ms)
 {
     if (client_sees_some_topics(cli, timeout_ms)) {
-        fprintf(stderr,
-                "Only topics that this user may describe were looked at. For "
-                "all: flotilla acl allow USER describe 'topic:*'\n");
+        fprintf(
+            stderr,
+            "Only topics that this user may describe were checked. To include "
+            "all topics: flotilla acl allow USER describe 'topic:*'\n");
     }
 }
 
@@ -735,23 +749,25 @@ int client_no_topic(const struct cli *cli, const char *name)
 {
     if (is_hidden(cli, name, SILENCE_MS)) {
         char what[300];
-        snprintf(what, sizeof what, "This user may not see topic %.250s", name);
+        snprintf(what, sizeof what, "Not authorized to describe topic %.250s",
+                 name);
         return client_fail(cli, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
                            what,
-                           "`flotilla acl allow` gives rights, `flotilla acl "
-                           "test` says why not");
+                           "check the user's permissions with `flotilla acl "
+                           "test`, and grant them with `flotilla acl allow`");
     }
-    return cli_fail(cli, EXIT_NOT_FOUND,
-                    "There is no topic %s at %s; `flotilla topic list` shows "
-                    "those there are.",
-                    name, client_addresses(cli));
+    return cli_fail(
+        cli, EXIT_NOT_FOUND,
+        "Topic %s does not exist at %s (UNKNOWN_TOPIC_OR_PARTITION). Run "
+        "`flotilla topic list` to see the topics.",
+        name, client_addresses(cli));
 }
 
 int client_no_group(const struct cli *cli, const char *name)
 {
     return cli_fail(cli, EXIT_NOT_FOUND,
-                    "There is no group %s at %s; `flotilla group list` shows "
-                    "those there are.",
+                    "Group %s does not exist at %s (GROUP_ID_NOT_FOUND). Run "
+                    "`flotilla group list` to see the groups.",
                     name, client_addresses(cli));
 }
 
@@ -774,10 +790,9 @@ void client_set_acks(const struct cli *cli, rd_kafka_conf_t *conf)
         cli_usage(cli, "--acks %s: expected 0, 1 or all.", acks);
     }
     if (channel_property(cli, "transactional.id", "")[0] != '\0') {
-        exit(cli_fail(
-            cli, EXIT_FAILED,
-            "-X transactional.id: this command writes no transactions; "
-            "`kcat -P` does with that property."));
+        exit(cli_fail(cli, EXIT_FAILED,
+                      "-X transactional.id: this command does not support "
+                      "transactions. Remove the property, or use `kcat -P`."));
     }
     client_set(cli, conf, "acks", acks);
     client_set(cli, conf, "enable.idempotence",

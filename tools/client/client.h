@@ -93,5 +93,8 @@ rd_kafka_resp_err_t client_cause(rd_kafka_t *rk, rd_kafka_resp_err_t err);
  * exit status that fits it. */
 int client_fail(const struct cli *cli, rd_kafka_resp_err_t err,
                 const char *what, const char *detail);
+/* The same, with the name of a topic or group appended to `what`. */
+int client_fail_for(const struct cli *cli, rd_kafka_resp_err_t err,
+                    const char *what, const char *name, const char *detail);
 
 #endif

@@ -105,7 +105,7 @@ rd_kafka_event_t *client_call(const struct cli *cli, rd_kafka_t *rk,
     } else if (client_is_timeout(err) || err == RD_KAFKA_RESP_ERR__TRANSPORT) {
         *status = client_call_changes(op)
                       ? change_timed_out(cli, NULL)
-                      : client_no_answer(cli, "The request was not answered");
+                      : client_no_answer(cli, "The request got no response");
     } else {
         *status = client_fail(cli, err, "The request failed",
                               rd_kafka_event_error_string(call->event));

@@ -96,8 +96,8 @@ static void check_type(const struct reading *r, const char *key,
     if (strcasecmp(value, "PEM") != 0 && strcasecmp(value, "PKCS12") != 0 &&
         strcasecmp(value, "JKS") != 0) {
         cli_usage(r->cli,
-                  "--command-config: %s=%s cannot be read here: convert it to "
-                  "PEM, PKCS12 or JKS.",
+                  "--command-config: %s=%s is not supported. Convert the store "
+                  "to PEM, PKCS12 or JKS.",
                   key, value);
     }
 }
@@ -181,7 +181,10 @@ static bool take_java(struct reading *r, const char *key, const char *value)
     char module[256];
     if (strcmp(key, "sasl.jaas.config") == 0) {
         if (!jaas_read(value, module, sizeof module, take_login, r)) {
-            cli_usage(r->cli, "--command-config: cannot read %s.", key);
+            cli_usage(r->cli,
+                      "--command-config: cannot parse %s. Expected: "
+                      "LoginModule required name=\"value\" ...;",
+                      key);
         }
     } else if (strcmp(key, "ssl.truststore.location") == 0) {
         take(r, "ssl.ca.location", value);
@@ -300,7 +303,10 @@ static void read_file(const struct cli *cli, const char *path,
         buffer_append(out, piece, n);
     }
     if (ferror(f) || n > 0) {
-        cli_usage(cli, "--command-config: cannot read %s.", path);
+        cli_usage(cli,
+                  "--command-config: cannot read %s: it is not a readable "
+                  "file, or is too large.",
+                  path);
     }
     fclose(f);
 }

@@ -27,7 +27,9 @@ static const char *memory_file(const struct cli *cli, const char *certificates,
     static char path[32];
     int fd = memfd_create("store", MFD_CLOEXEC);
     if (fd < 0 || dprintf(fd, "%s%s", certificates, key) < 0) {
-        cli_usage(cli, "--command-config: cannot convert a store: %s.",
+        cli_usage(cli,
+                  "--command-config: cannot convert the keystore or truststore "
+                  "to PEM: %s.",
                   strerror(errno));
     }
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);

@@ -99,7 +99,7 @@ int wire_connect(const struct address *address, int64_t end_ms, char *why,
     int e = look_up(address, left_ms(end_ms), &list);
     if (e != 0) {
         snprintf(why, why_size, "%s: %s", address->text,
-                 e == EAI_INPROGRESS ? "no name server answers"
+                 e == EAI_INPROGRESS ? "the DNS lookup timed out"
                  : e == EAI_SYSTEM   ? strerror(errno)
                                      : gai_strerror(e));
         return -1;
@@ -148,7 +148,9 @@ static bool receive_frame(struct channel *channel, void **frame, size_t *size,
     }
     *size = ntohl(size_be);
     if (*size > WIRE_CALL_ANSWER_MAX) {
-        *why = "the answer is too large; is it a Kafka port?";
+        *why =
+            "the response is too large; check that the port is a Kafka "
+            "listener";
         return false;
     }
     *frame = mem_alloc(*size + 1);
@@ -174,11 +176,13 @@ bool wire_ask(struct channel *channel, int16_t key, int version,
     const struct codec_api *api = codec_api_find(key);
     size_t size = 0;
     *frame = NULL;
-    *why = "the connection was closed, or no answer came in time";
+    *why = "the connection was closed, or the request timed out";
     bool ok = send_request(channel, api, version, request) &&
               receive_frame(channel, frame, &size, why);
     if (ok && !decode(api, version, *frame, size, arena, response)) {
-        *why = "the answer cannot be read; is it a Kafka port?";
+        *why =
+            "the response cannot be parsed; check that the port is a Kafka "
+            "listener";
         ok = false;
     }
     if (!ok) {
@@ -371,7 +375,7 @@ bool wire_call(const struct wire_call *call, const void *request,
     struct wire_call timed = *call;
     timed.end_ms = end_ms;
     *frame = NULL;
-    snprintf(why, why_size, "no address");
+    snprintf(why, why_size, "no broker address is known");
     while (!call_each(&timed, left, request, arena, response, frame, why,
                       why_size)) {
         left = left_ms(end_ms - AGAIN_MS);

@@ -36,7 +36,9 @@ static bool choose(struct login *l, const char *mechanism)
     if (!ok) {
         snprintf(l->why, l->why_size, "%s", why);
     } else if (response.error_code != KAFKA_NONE) {
-        snprintf(l->why, l->why_size, "the broker does not take %s (%s)",
+        snprintf(l->why, l->why_size,
+                 "the broker rejected the SASL mechanism %s (%s); check "
+                 "sasl.mechanism",
                  mechanism, kafka_error_name(response.error_code));
         ok = false;
     }
@@ -94,12 +96,15 @@ static bool by_scram(struct login *l, enum scram_mechanism m, const char *user,
         buffer_clear(&l->message);
         ok = scram_client_final(&c, (const char *)answer.data, answer.size,
                                 &l->message);
-        snprintf(l->why, l->why_size, "the broker's answer makes no sense");
+        snprintf(l->why, l->why_size,
+                 "the broker sent an invalid SCRAM challenge");
     }
     ok = ok && say(l);
     if (ok &&
         !scram_client_end(&c, (const char *)l->message.data, l->message.size)) {
-        snprintf(l->why, l->why_size, "the broker does not know the password");
+        snprintf(l->why, l->why_size,
+                 "the broker's SCRAM signature is invalid, so it could not "
+                 "prove that it has this user's credentials");
         ok = false;
     }
     buffer_free(&answer);
@@ -188,8 +193,8 @@ bool wire_login(const struct cli *cli, struct channel *channel,
         ok = by_kerberos(&l, cli, host);
     } else {
         snprintf(why, why_size,
-                 "sasl.mechanism=%.100s is none of PLAIN, SCRAM-SHA-256, "
-                 "SCRAM-SHA-512, OAUTHBEARER, GSSAPI",
+                 "unsupported sasl.mechanism=%.100s: expected PLAIN, "
+                 "SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI",
                  mechanism);
         ok = false;
     }

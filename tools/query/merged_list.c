@@ -137,8 +137,8 @@ static void ask_broker(struct round *r,
     r->slow = r->slow || cli_now_ms() - begun_ms > r->call_ms / 2;
     r->loading = r->loading || coordinator_error_passes(error);
     snprintf(r->g->lacks, sizeof r->g->lacks,
-             "broker %d does not list its %s (%s)", (int)b->node_id, r->g->what,
-             error == KAFKA_NETWORK_EXCEPTION ? "no answer"
+             "broker %d did not list its %s (%s)", (int)b->node_id, r->g->what,
+             error == KAFKA_NETWORK_EXCEPTION ? "no response"
                                               : kafka_error_name(error));
 }
 
@@ -204,13 +204,13 @@ static void tell_unsure(const struct cli *cli, struct gather *g)
     }
     if (down > 1 || (down > 0 && 2 * down >= nodes.n)) {
         snprintf(g->lacks, sizeof g->lacks,
-                 "%d of %d brokers are down, and which %s have no coordinator "
-                 "is told to who may describe topic %s",
+                 "%d of %d brokers are down, and finding the %s that have no "
+                 "coordinator requires Describe permission on topic %s",
                  down, nodes.n, g->what, g->topic);
     } else if (down > 0) {
         cli_fail(cli, EXIT_DONE,
-                 "A broker is down; whether %s are missing is told to who may "
-                 "describe topic %s.",
+                 "A broker is down, so some %s may be missing. Checking this "
+                 "requires Describe permission on topic %s.",
                  g->what, g->topic);
     }
     nodes_free(&nodes);
@@ -231,7 +231,7 @@ json_t *gather(const struct cli *cli, struct gather *g, int *status)
         r.call_ms *= r.slow && r.call_ms < client_timeout_ms(cli) ? 2 : 1;
     }
     if (r.rows == NULL) {
-        *status = client_no_answer(cli, "The request was not answered");
+        *status = client_no_answer(cli, "The metadata request got no response");
         return NULL;
     }
     if (r.hidden && g->lacks[0] == '\0') {
@@ -253,7 +253,7 @@ int gather_status(const struct cli *cli, const struct gather *g)
     return g->lacks[0] == '\0'
                ? EXIT_DONE
                : cli_fail(cli, EXIT_PARTLY,
-                          "The list of %s is partial: %s. `flotilla cluster "
-                          "health` says more.",
+                          "The list of %s is incomplete: %s. Run `flotilla "
+                          "cluster health` for details.",
                           g->what, g->lacks);
 }

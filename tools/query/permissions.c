@@ -70,12 +70,13 @@ int rights_lacking(const struct cli *cli, int status,
                    enum acl_operation operation, enum acl_resource kind,
                    const char *name)
 {
-    return cli_fail(cli, status,
-                    "It would be refused: this user has no right to it. It "
-                    "takes: flotilla acl allow USER %s %s%s%s",
-                    acl_word(acl_operations, (int)operation),
-                    acl_word(acl_resources, (int)kind), name != NULL ? ":" : "",
-                    name != NULL ? name : "");
+    return cli_fail(
+        cli, status,
+        "The operation would be denied: this user lacks the permission. Grant "
+        "it with: flotilla acl allow USER %s %s%s%s",
+        acl_word(acl_operations, (int)operation),
+        acl_word(acl_resources, (int)kind), name != NULL ? ":" : "",
+        name != NULL ? name : "");
 }
 
 int rights_to_alter(const struct cli *cli, int status)

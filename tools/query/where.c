@@ -46,8 +46,8 @@ int64_t where_time(const struct cli *cli, const char *option, int64_t otherwise)
     refuse_doubtful(cli, option, text);
     if (!parse_time(text + (text[0] == '@'), &ms)) {
         cli_usage(cli,
-                  "--%s %s: expected milliseconds since 1970, a time as in "
-                  "2026-11-21T13:30 or how long ago it was, as in -90m.",
+                  "--%s %s: expected Unix time in milliseconds, a date such as "
+                  "2026-11-21T13:30, or an age such as -90m.",
                   option, text);
     }
     return ms;
@@ -260,8 +260,8 @@ static void refuse_time_as_offset(const struct cli *cli, int64_t offset,
     if (highest >= 0 && highest < offset / 2 && parse_time(text, &ms) &&
         ms >= PLAUSIBLE_SINCE_MS && ms <= (int64_t)time(NULL) * 1000 + DAY_MS) {
         cli_usage(cli,
-                  "%s looks like a time, and offsets end at %lld: write @%s "
-                  "for that time, or end.",
+                  "%s looks like a timestamp, not an offset: the highest end "
+                  "offset is %lld. Write @%s for that time, or `end`.",
                   text, (long long)highest, text);
     }
 }
@@ -313,10 +313,10 @@ static int tell_unanswered(const struct cli *cli,
         i++;
     }
     if (failed > 1) {
-        snprintf(more, sizeof more, " and of %d more", failed - 1);
+        snprintf(more, sizeof more, " (and of %d more)", failed - 1);
     }
     snprintf(what, sizeof what,
-             "The leader of partition %d of %.250s%s did not answer",
+             "The leader of partition %d of %.250s%s did not respond",
              (int)list->elems[i].partition, list->elems[i].topic, more);
     return client_no_answer(cli, what);
 }
@@ -349,7 +349,8 @@ static int64_t next_number(const struct cli *cli, struct numbers *n)
     long long number = strtoll(n->at, &end, 10);
     if (end == n->at || (*end != '\0' && *end != ',') || number < 0 ||
         errno != 0) {
-        cli_usage(cli, "--partition %s: expected numbers, as in 0,1.",
+        cli_usage(cli,
+                  "--partition %s: expected partition numbers, such as 0,1.",
                   cli_value_at(cli, "partition", n->option - 1));
     }
     n->at = end + (*end == ',');
@@ -404,7 +405,8 @@ rd_kafka_topic_partition_list_t *where_partitions(const struct cli *cli,
         list = rd_kafka_topic_partition_list_new(t->partition_cnt);
         int64_t missing = where_add_partitions(cli, t, list);
         if (missing >= 0) {
-            cli_usage(cli, "--partition %lld: %s has partitions 0 to %d.",
+            cli_usage(cli,
+                      "--partition %lld: topic %s has only partitions 0 to %d.",
                       (long long)missing, topic, t->partition_cnt - 1);
         }
     }

@@ -332,7 +332,8 @@ int completion_run(struct cli *cli)
             fish_command(all, c);
         }
     } else {
-        cli_usage(cli, "%s: expected bash, zsh or fish.", shell);
+        cli_usage(cli, "Unknown shell \"%s\": expected bash, zsh or fish.",
+                  shell);
     }
     return EXIT_DONE;
 }

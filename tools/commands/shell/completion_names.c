@@ -47,7 +47,9 @@ static bool ask_metadata(const struct cli *cli, bool topics, struct answer *a,
                   sizeof why)) {
         return true;
     }
-    *status = cli_fail(cli, EXIT_FAILED, "No broker answers (%s).", why);
+    *status = cli_fail(
+        cli, EXIT_FAILED,
+        "No broker responds (%s). Check -b or FLOTILLA_BOOTSTRAP_SERVER.", why);
     answer_free(a);
     return false;
 }
