@@ -75,7 +75,7 @@ class Reasons:
         c.call("plan pause")
         c.call("partition move wide --off 2 --no-wait")
         try:
-            c.refused("node drain 2 --data --wait 4", TIMED_OUT, "4 move now; paused")
+            c.refused("node drain 2 --data --wait 4", TIMED_OUT, "4 moving; paused")
         finally:
             self.take_back("moves" if c.nodes()[2]["drain"] is None else "drain-2")
 
@@ -102,7 +102,7 @@ class Reasons:
         c.call("partition move slow --to 3 --no-wait")
         c.call("partition move hurt --to 2 --no-wait")
         try:
-            comes_to(self.waits, lambda w: "held back by follower." in w["slow"] and
+            comes_to(self.waits, lambda w: "throttled by follower." in w["slow"] and
                      "see the logs of brokers 1 and 2" in w["hurt"], 30)
             expect("damaged" in c.log(1), c.log(1))
         finally:
@@ -119,7 +119,7 @@ class Reasons:
                                    "127.0.0.1:%d" % c.port], capture_output=True, timeout=90)
             expect(time.monotonic() - begun < 15, "it has waited for broker 3")
             told = {r["topic"]: r.get("waits") for r in json.loads(done.stdout)}
-            expect(told["slow"] in ("broker 3 does not answer", "broker 3 is down"), repr(done))
+            expect(told["slow"] in ("broker 3 does not respond", "broker 3 is down"), repr(done))
         finally:
             c.kill(3, signal.SIGCONT)
             c.call("topic delete slow --yes")

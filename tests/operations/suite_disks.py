@@ -142,7 +142,7 @@ class Disks:
         self.named_offline()
 
     def named_offline(self):
-        line = "not healthy: broker 1 has a directory offline: %s\n" % self.dirs(1)[1]
+        line = "not healthy: broker 1 has an offline log directory: %s\n" % self.dirs(1)[1]
         comes_to(lambda: run([self.flotilla, "cluster", "health", "-b", self.cluster.bootstrap],
                              status=None).decode(), lambda out: line in out, LEARNT_S)
 

@@ -151,7 +151,7 @@ class Drain:
         self.healthy()
         self.call("node undrain 3")
         until(lambda: self.nodes()[3]["leads"] > 0, lambda: repr(self.nodes()[3]))
-        self.refused("node drain 3 --for 10", 2, "a time has a unit")
+        self.refused("node drain 3 --for 10", 2, "a duration with a unit")
         told = json.loads(self.call("node drain 3 --for 5s --no-wait -o json"))
         expect(told[0]["drain"] == "leaders", repr(told))
         until(lambda: self.nodes()[3]["drain"] is None, lambda: repr(self.nodes()[3]))
@@ -160,7 +160,8 @@ class Drain:
         self.call("topic create kept -p 1 -r 1")
         node = self.replicas_become("kept", bool)[0][0]
         self.healthy()
-        self.refused("node drain %d --leaders --wait 60" % node, 0, "keeps 1 of")
+        self.refused("node drain %d --leaders --wait 60" % node, 0,
+                     "remains the leader of 1 of")
         self.call("node undrain %d" % node)
         self.call("topic delete kept --yes")
 
@@ -179,7 +180,7 @@ class Drain:
         self.refused("topic create all -p 1 -r 5", 1, "not cordoned")
 
     def remove_running(self):
-        self.refused("node remove 2 --yes --wait 3", TIMED_OUT, "not done yet")
+        self.refused("node remove 2 --yes --wait 3", TIMED_OUT, "Timed out waiting for broker 2")
         expect(self.nodes()[2]["drain"] == "remove", repr(self.nodes()[2]))
         watch = subprocess.Popen(
             [self.flotilla, "node", "remove", "2", "--yes", "--wait", "60", "-b",
@@ -196,7 +197,7 @@ class Drain:
         self.call("topic create one -p 4 -r 1")
         self.cluster.wait_dead(5, self.cluster.kill(5))
         until(lambda: self.nodes()[5]["state"] == "down", lambda: repr(self.nodes()[5]))
-        self.refused("node remove 5 --yes", REFUSED, "only copy")
+        self.refused("node remove 5 --yes", REFUSED, "only replica")
         self.refused("node remove 5 --yes", REFUSED, "`flotilla topic delete one`")
         expect(self.nodes()[5]["drain"] is None, repr(self.nodes()[5]))
         self.call("topic delete one --yes")

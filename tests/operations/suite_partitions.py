@@ -70,7 +70,7 @@ class Partitions:
                 ("move big --factor 5", REFUSED, "too few"), ("move big --off 9", NOT_FOUND, "9"),
                 ("move big --off 1 --to 2", USAGE, "--to"), ("move big --factor 0", USAGE, "0"),
                 ("transfer-leader big/0 --to 4", REFUSED, "no replica"),
-                ("move big --cancel", REFUSED, "None of them moves"),
+                ("move big --cancel", REFUSED, "Nothing to cancel"),
                 ("transfer-leader big/9", NOT_FOUND, "9")):
             for dry in ("", " --dry-run"):
                 self.cluster.refused("partition " + verb + dry, status, text)
@@ -96,7 +96,7 @@ class Partitions:
         expect("1 of 1 partitions left" in line and "paused" in line, line)
         moves = self.states("move")
         expect(moves == {1: None, 2: "leaving", 3: None, 4: "joining"}, repr(moves))
-        c.refused("partition move big/0 --factor 2", REFUSED, "is moving")
+        c.refused("partition move big/0 --factor 2", REFUSED, "is already being moved")
         self.unchanged_by(["plan cancel moves", "partition move big/0 --cancel"])
 
     def no_alarm(self):

@@ -215,7 +215,8 @@ class Plans:
             for _ in range(4):
                 self.call("produce large -l " + os.path.join(first.data, "lines"))
             self.call("partition move large --to 2 --no-wait")
-            until(lambda: "broker 2 has no room" in (self.plans()["moves"]["waits"] or ""),
+            until(lambda: "broker 2 does not have enough free disk space" in
+              (self.plans()["moves"]["waits"] or ""),
                   lambda: repr(self.plans()))
         finally:
             self.cluster.stop()

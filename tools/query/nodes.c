@@ -365,8 +365,9 @@ void nodes_tell_silent(const struct cli *cli, int n_silent, int of)
 {
     if (n_silent > 0) {
         cli_fail(cli, EXIT_DONE,
-                 "No controller answers, nor %d of %d brokers: the rest is "
-                 "what was known last. It takes more than half of the voters.",
+                 "No controller responds, and %d of %d brokers are "
+                 "unreachable, so the output may be stale. A controller needs "
+                 "a majority of the metadata voters.",
                  n_silent, of);
     }
 }

@@ -92,7 +92,8 @@ bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
     address_write(json_string_value(json_object_get(broker, "host")),
                   number(broker, "port"), address);
     if (ask(cli, address, timeout_ms, &self)) {
-        snprintf(why, why_size, "advertises %s, but broker %d answers there",
+        snprintf(why, why_size,
+                 "advertises %s, but broker %d responds at that address",
                  address, (int)self.node);
         return self.node != number(broker, "node");
     }

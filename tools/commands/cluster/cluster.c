@@ -185,7 +185,8 @@ static void print_status(const struct cli *cli, json_t *status)
     const char *note = json_string_value(json_object_get(status, "level_note"));
     printf(
         "cluster %s: %d topics, %d partitions, %d without a leader, %d "
-        "under-replicated, %d below min.insync.replicas\nlevel %d%s%s\n\n",
+        "under-replicated, %d below min.insync.replicas\nfeature level "
+        "%d%s%s\n\n",
         id != NULL ? id : "-",
         (int)json_integer_value(json_object_get(status, "topics")),
         (int)json_integer_value(json_object_get(status, "partitions")),
@@ -367,7 +368,7 @@ static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
                   address);
     int node = (int)json_integer_value(json_object_get(broker, "node"));
     if (!probe_broker(cli, address, timeout_ms, &probe, why, sizeof why)) {
-        add_reason(reasons, "broker %d does not answer (%s)", node, why);
+        add_reason(reasons, "broker %d does not respond (%s)", node, why);
         return;
     }
     if (broker_self_is_misdirected(cli, brokers, broker, timeout_ms, why,
@@ -381,18 +382,19 @@ static void add_ailing(const struct cli *cli, json_t *reasons, json_t *offline,
         return;
     }
     if (disk.offline[0] != '\0') {
-        add_reason(offline, "broker %d has a directory offline: %s", node,
+        add_reason(offline, "broker %d has an offline log directory: %s", node,
                    disk.offline);
     }
     if (disk_is_full(cli, address, node, timeout_ms, &disk)) {
-        add_reason(reasons,
-                   "broker %d takes no records, its disk is full: %lld of %lld "
-                   "MiB are free (`flotilla topic trim` makes room)%s",
-                   node, (long long)disk.available >> 20,
-                   (long long)disk.bytes >> 20,
-                   disk.available > disk.bytes / 8
-                       ? "; see also `df -i` and `quota` there"
-                       : "");
+        add_reason(
+            reasons,
+            "broker %d rejects writes because its disk is full: %lld of %lld "
+            "MiB are free (free some space, for example with `flotilla topic "
+            "trim`)%s",
+            node, (long long)disk.available >> 20, (long long)disk.bytes >> 20,
+            disk.available > disk.bytes / 8
+                ? "; also check its inodes (`df -i`) and disk quota (`quota`)"
+                : "");
     }
 }
 
@@ -421,7 +423,7 @@ static json_t *reasons_of(const struct cli *cli,
     size_t i;
     json_t *row;
     if (json_integer_value(json_object_get(all, "controller")) < 0) {
-        add_reason(reasons, "there is no controller");
+        add_reason(reasons, "the cluster has no controller");
     }
     json_array_foreach(json_object_get(all, "brokers"), i, row)
     {
@@ -436,14 +438,15 @@ static json_t *reasons_of(const struct cli *cli,
     add_partitions(reasons, m, min_isr, NO_LEADER, "without a leader");
     add_partitions(reasons, m, min_isr, NOT_IN_SYNC,
                    "with replicas that are not in sync");
-    add_partitions(reasons, m, min_isr, BELOW_MIN_ISR,
-                   "below min.insync.replicas, so acks=all is refused");
+    add_partitions(
+        reasons, m, min_isr, BELOW_MIN_ISR,
+        "below min.insync.replicas, so acks=all writes are rejected");
     if (json_array_size(reasons) > 0) {
         json_array_extend(reasons, offline);
     } else { /* no replica is missed there */
         json_array_foreach(offline, i, row)
         {
-            cli_fail(cli, EXIT_DONE, "No replica needs it, but %s.",
+            cli_fail(cli, EXIT_DONE, "Warning: %s. No replica is affected.",
                      json_string_value(row));
         }
     }
@@ -542,7 +545,7 @@ int cluster_health_run(struct cli *cli)
         return local_health_run(cli);
     }
     if (cli_has(cli, "ready")) {
-        cli_usage(cli, "--ready is asked with --local.");
+        cli_usage(cli, "--ready requires --local.");
     }
     cli_output(cli);
     rd_kafka_t *rk = client_admin(cli);

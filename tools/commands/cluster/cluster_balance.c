@@ -61,8 +61,8 @@ static bool look(const struct cli *cli, struct watch_line *line,
         int left = (int)json_array_size(rows);
         total = left > total ? left : total;
         move_watch_look(moves, cli, &nodes, rows);
-        snprintf(text, sizeof text, "%d of %d partitions to change", left,
-                 total);
+        snprintf(text, sizeof text, "%d of %d partitions left to reassign",
+                 left, total);
         move_watch_tell(moves, rows, text, sizeof text);
         watch_line_show(
             line, text,
@@ -90,12 +90,13 @@ static int watch(const struct cli *cli, int total)
     watch_line_end(&line, !goes_on);
     move_watch_free(&moves);
     return !heard    ? cli_fail(cli, EXIT_TIMED_OUT,
-                                "No broker answers at %s; what was begun goes "
-                                   "on when they are back.",
+                                "No broker responds at %s. The balance resumes "
+                                   "when the brokers are back.",
                                 client_addresses(cli))
            : goes_on ? cli_fail(cli, EXIT_TIMED_OUT,
-                                "It is not done yet, but goes on: `flotilla "
-                                "plan list` shows how far it is.")
+                                "Timed out waiting for the balance, which "
+                                "continues in the background. Run `flotilla "
+                                "plan list` to see its progress.")
                      : EXIT_DONE;
 }
 
@@ -110,8 +111,8 @@ static bool has_controller(const struct cli *cli, int *status)
         }
     } while (cli_now_ms() < end && coordinator_again(cli));
     *status = cli_fail(cli, EXIT_TIMED_OUT,
-                       "No controller answers, so nothing can be planned or "
-                       "moved. `flotilla cluster health` says more.");
+                       "No controller responds, so replicas cannot be "
+                       "balanced. Run `flotilla cluster health` for details.");
     return false;
 }
 

@@ -97,7 +97,9 @@ int cluster_fork_run(struct cli *cli)
     }
     char *data = config_load_data(cli);
     if (data == NULL) {
-        cli_usage(cli, "Name the copy with --config or -D log.dirs=DIR.");
+        cli_usage(cli,
+                  "Specify the copied data directory with --config FILE or -D "
+                  "log.dirs=DIR.");
     }
     struct env *env = env_uv_new(NULL);
     int status = fork_directory(cli, env, data);

@@ -161,10 +161,11 @@ static int tell(const struct cli *cli, unsigned now, unsigned newest,
 static int finalize(const struct cli *cli, const struct cluster_level *level)
 {
     char why[400];
-    if (!cli_confirmed(cli,
-                       "Raise the cluster from level %u to %u? No broker can "
-                       "go back to an older release then.",
-                       level->now, level->newest)) {
+    if (!cli_confirmed(
+            cli,
+            "Raise the cluster's feature level from %u to %u? Brokers cannot "
+            "be rolled back to an older release afterwards.",
+            level->now, level->newest)) {
         return EXIT_REFUSED;
     }
     int status;
@@ -182,7 +183,8 @@ static int finalize(const struct cli *cli, const struct cluster_level *level)
         return cli_fail(cli, EXIT_REFUSED, "%s", why);
     }
     if (!dry) {
-        snprintf(why, sizeof why, "The cluster is at level %u.", level->newest);
+        snprintf(why, sizeof why, "The cluster is at feature level %u.",
+                 level->newest);
     }
     return tell(cli, dry ? level->now : level->newest, level->newest, why);
 }
@@ -206,8 +208,8 @@ int cluster_finalize_run(struct cli *cli)
     if (level.now == level.newest) {
         char text[128];
         snprintf(text, sizeof text,
-                 "The cluster is at level %u, the newest that its brokers "
-                 "support.",
+                 "The cluster is at feature level %u, the newest that its "
+                 "brokers support.",
                  level.now);
         return tell(cli, level.now, level.newest, text);
     }

@@ -116,8 +116,8 @@ static json_t *nobody(const char *data)
 {
     char why[LIMIT_PATH + 256];
     snprintf(why, sizeof why,
-             "no broker runs on the data in %.4000s (%s); --config FILE or -D "
-             "log.dirs=DIR says where its data is",
+             "no broker is running on the data directory %.4000s (%s); specify "
+             "the directory with --config FILE or -D log.dirs=DIR",
              data, strerror(errno));
     json_t *reasons = json_array();
     json_array_append_new(reasons, output_text(why));
@@ -159,7 +159,9 @@ int local_health_run(const struct cli *cli)
         reasons = reasons_of((char *)answer.data);
     } else {
         reasons = json_array();
-        json_array_append_new(reasons, output_text("the broker is silent"));
+        json_array_append_new(
+            reasons,
+            output_text("the broker did not respond to the health check"));
     }
     buffer_free(&answer);
     return tell(cli, ready, well, reasons);

@@ -29,8 +29,10 @@ static int tell_refused(
     }
     struct wire_str why = admin_reason(r->error_code, r->error_message);
     return cli_fail(cli, EXIT_REFUSED, "%s%s: %.*s (%s, %d).",
-                    broker[0] == '\0' ? "All brokers" : "Broker ", broker,
-                    (int)why.n, why.p, kafka_error_name(r->error_code),
+                    broker[0] == '\0'
+                        ? "The configuration of all brokers was not changed"
+                        : "The configuration was not changed for broker ",
+                    broker, (int)why.n, why.p, kafka_error_name(r->error_code),
                     (int)r->error_code);
 }
 
@@ -70,7 +72,10 @@ int broker_set(const struct cli *cli, int broker,
     arena_init(&arena, ANSWER_BYTES_MAX);
     bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
     if (answered && out.n_responses != 1) {
-        status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+        status =
+            cli_fail(cli, EXIT_FAILED,
+                     "The broker's IncrementalAlterConfigs response is "
+                     "incomplete. Check the result with `flotilla audit`.");
     } else if (answered && out.responses[0].error_code != 0) {
         status = tell_refused(cli, name, &out.responses[0]);
     }

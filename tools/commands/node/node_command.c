@@ -94,7 +94,9 @@ static bool ask(const struct cli *cli, bool moves, struct nodes *out,
                                               sizeof why)) {
         return true;
     }
-    *status = cli_fail(cli, EXIT_TIMED_OUT, "No broker answers at %s (%s).",
+    *status = cli_fail(cli, EXIT_TIMED_OUT,
+                       "No broker responds at %s (%s). Run `flotilla cluster "
+                       "health` for details.",
                        client_addresses(cli), why);
     return false;
 }
@@ -117,8 +119,9 @@ bool node_sees_all(const struct cli *cli, int *status)
     if (client_sees_some_topics(cli, RIGHTS_MS)) {
         *status = cli_fail(
             cli, EXIT_REFUSED,
-            "This user may not see all topics, and so not what brokers have. "
-            "It takes: flotilla acl allow USER describe 'topic:*'");
+            "This user is not authorized to describe all topics, so the "
+            "brokers' replicas cannot be determined. Grant the permission "
+            "with: flotilla acl allow USER describe 'topic:*'");
         return false;
     }
     return true;
@@ -136,7 +139,9 @@ int32_t node_given_id(const struct cli *cli)
     errno = 0;
     long id = strtol(text, &end, 10);
     if (end == text || *end != '\0' || errno != 0 || id < 0 || id > INT32_MAX) {
-        cli_usage(cli, "%s: a broker is named by its id, a number.", text);
+        cli_usage(cli,
+                  "Invalid broker id \"%s\": expected a non-negative integer.",
+                  text);
     }
     return (int32_t)id;
 }
@@ -144,8 +149,8 @@ int32_t node_given_id(const struct cli *cli)
 int node_unknown(const struct cli *cli, int32_t id)
 {
     return cli_fail(cli, EXIT_NOT_FOUND,
-                    "There is no broker %d; `flotilla node list` shows those "
-                    "there are.",
+                    "Broker %d is not registered in the cluster. Run `flotilla "
+                    "node list` to see the brokers.",
                     (int)id);
 }
 
@@ -286,14 +291,13 @@ static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
     node_plan_remedy(first, remedy, sizeof remedy);
     return cli_fail(
         cli, EXIT_REFUSED,
-        "%d of %d replicas on broker %d cannot go anywhere, first that of "
-        "%s/%d: "
-        "%s. %s%s",
+        "%d of %d replicas on broker %d cannot be moved, including %s/%d: %s. "
+        "%s%s",
         n, (int)json_array_size(rows), (int)id,
         json_string_value(json_object_get(first, "topic")),
         (int)json_integer_value(json_object_get(first, "partition")),
         json_string_value(json_object_get(first, "why")), remedy,
-        n > 1 && !cli_has(cli, "dry-run") ? " --dry-run shows all of them."
+        n > 1 && !cli_has(cli, "dry-run") ? " Use --dry-run to list them all."
                                           : "");
 }
 
@@ -303,14 +307,13 @@ static void tell_kept(const struct cli *cli, int32_t id, const json_t *rows)
     const json_t *first;
     int n = node_plan_stuck(rows, &first);
     if (n > 0) {
-        cli_fail(
-            cli, EXIT_DONE,
-            "Broker %d keeps %d of %d leaderships, first that of %s/%d: no "
-            "other replica is in sync on a broker that is up and not "
-            "drained (`flotilla node list`).",
-            (int)id, n, (int)json_array_size(rows),
-            json_string_value(json_object_get(first, "topic")),
-            (int)json_integer_value(json_object_get(first, "partition")));
+        cli_fail(cli, EXIT_DONE,
+                 "Broker %d remains the leader of %d of %d partitions, "
+                 "including %s/%d: they have no other in-sync replica on a "
+                 "broker that is up and not drained. See `flotilla node list`.",
+                 (int)id, n, (int)json_array_size(rows),
+                 json_string_value(json_object_get(first, "topic")),
+                 (int)json_integer_value(json_object_get(first, "partition")));
     }
 }
 
@@ -332,7 +335,9 @@ static int64_t given_span_ms(const struct cli *cli)
     int64_t ms = 0;
     cli_once(cli, "for");
     if (text != NULL && (!time_text_span(text, &ms) || ms == 0)) {
-        cli_usage(cli, "--for %s: a time has a unit, as 90s, 10m, 2h or 1d.",
+        cli_usage(cli,
+                  "--for %s: expected a duration with a unit, such as 90s, "
+                  "10m, 2h or 1d.",
                   text);
     }
     return ms;
@@ -346,7 +351,9 @@ int node_drain_run(struct cli *cli)
     int64_t for_ms = given_span_ms(cli);
     enum drain drain = cli_has(cli, "data") ? DRAIN_REPLICAS : DRAIN_LEADERS;
     if (drain == DRAIN_REPLICAS && cli_has(cli, "leaders")) {
-        cli_usage(cli, "--leaders keeps its replicas, --data moves them.");
+        cli_usage(cli,
+                  "--leaders and --data cannot be used together: --data moves "
+                  "both leadership and replicas.");
     }
     cli_output(cli);
     if (!node_sees_all(cli, &status) ||
@@ -391,16 +398,16 @@ int node_undrain_run(struct cli *cli)
     } else if (cli_has(cli, "dry-run") && cli_output(cli) == OUTPUT_JSON) {
         print_node(cli, id);
     } else if (cli_has(cli, "dry-run")) {
-        printf(n == NULL ? "Broker %d would be allowed to come back.\n"
+        printf(n == NULL ? "Broker %d would be allowed to rejoin.\n"
                : n->settings.drain == DRAIN_NONE
                    ? "Broker %d is not drained.\n"
-                   : "Broker %d would be drained no longer; the replicas "
-                     "that went stay where they are.\n",
+                   : "Broker %d would be undrained. Replicas that were moved "
+                     "off it would not move back.\n",
                (int)id);
     } else if (n != NULL) {
         print_node(cli, id);
     } else if (cli_output(cli) != OUTPUT_JSON) {
-        printf("Broker %d may come back: start it.\n", (int)id);
+        printf("Broker %d can now rejoin the cluster. Start it.\n", (int)id);
     }
     nodes_free(&nodes);
     return status;
@@ -426,7 +433,7 @@ static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id,
     status = go(cli, nodes, id, DRAIN_REMOVE, 0);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait") &&
         cli_output(cli) != OUTPUT_JSON) {
-        printf("Broker %d is removed.\n", (int)id);
+        printf("Broker %d was removed.\n", (int)id);
     } else {
         print_node(cli, id);
     }
@@ -442,8 +449,9 @@ static int check_successor(const struct cli *cli, const struct nodes *nodes,
     }
     return !n->up || n->settings.cordoned
                ? cli_fail(cli, EXIT_REFUSED,
-                          "Broker %d takes no replicas: it is %s.", (int)id,
-                          n->up ? "drained or cordoned" : "down")
+                          "Broker %d cannot receive replicas because it is %s. "
+                          "Choose another broker for --with.",
+                          (int)id, n->up ? "drained or cordoned" : "down")
                : EXIT_DONE;
 }
 
@@ -470,11 +478,12 @@ static int tell_diverted(const struct cli *cli, int32_t with,
     nodes_free(&now);
     return diverted == 0
                ? EXIT_DONE
-               : cli_fail(cli, EXIT_PARTLY,
-                          "%d of %d replicas went to others than broker %d, "
-                          "which was down or drained meanwhile. `flotilla "
-                          "cluster balance` makes that even.",
-                          diverted, (int)json_array_size(given), (int)with);
+               : cli_fail(
+                     cli, EXIT_PARTLY,
+                     "%d of %d replicas were moved to brokers other than "
+                     "broker %d, which was down or drained in the meantime. "
+                     "Run `flotilla cluster balance` to even them out.",
+                     diverted, (int)json_array_size(given), (int)with);
 }
 
 /* `with`: who gets its replicas; -1: the cluster chooses. */
@@ -497,11 +506,11 @@ static int take_out(struct cli *cli, int32_t id, int32_t with)
     if (cli_has(cli, "dry-run")) {
         node_plan_print(cli, rows);
     }
-    status =
-        nodes.n == 1
-            ? cli_fail(cli, EXIT_REFUSED,
-                       "Broker %d is all there is of the cluster.", (int)id)
-            : check_plan(cli, id, rows);
+    status = nodes.n == 1 ? cli_fail(cli, EXIT_REFUSED,
+                                     "Broker %d cannot be removed: it is the "
+                                     "only broker in the cluster.",
+                                     (int)id)
+                          : check_plan(cli, id, rows);
     if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
         status = json_array_size(first) > 0 ? rights_to_alter(cli, EXIT_REFUSED)
                                             : EXIT_DONE;
@@ -530,8 +539,8 @@ int node_succeed_run(struct cli *cli)
     cli_once(cli, "with");
     if (with < 0 || with == id) {
         cli_usage(cli,
-                  "--with names another broker. For a new disk in the same "
-                  "one: `flotilla node replace-disk`.");
+                  "--with must specify a different broker. To replace a "
+                  "broker's disk, use `flotilla node replace-disk`.");
     }
     return take_out(cli, id, with);
 }

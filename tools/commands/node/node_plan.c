@@ -9,7 +9,7 @@
 #include "tools/commands/partition/partition_command.h"
 #include "tools/commands/partition/move_state.h"
 
-#define NO_PLACE "every other broker that takes replicas has one already"
+#define NO_PLACE "every other eligible broker already has a replica"
 
 struct planning {
     const struct nodes *nodes;
@@ -97,10 +97,10 @@ static const char *why_stuck(const struct planning *plan,
         up += n != NULL && n->up;
     }
     return up > p->n_replicas / 2 ? NULL
-           : p->n_replicas == 1   ? "its only copy is on a broker that is down"
+           : p->n_replicas == 1 ? "its only replica is on a broker that is down"
            : up * 2 == p->n_replicas
-               ? "half of its replicas are down, and it needs more than half"
-               : "most of its replicas are down";
+               ? "half of its replicas are down, and a move needs a majority"
+               : "a majority of its replicas are down";
 }
 
 static json_t *nodes_json(const struct image_partition *p)
@@ -123,7 +123,7 @@ static const char *place(struct planning *plan,
     }
     if (plan->factor > 0 &&
         !placement_resize(plan->brokers, plan->nodes->n, p, plan->factor)) {
-        return "too few brokers are up and take replicas";
+        return "too few brokers are up and accept replicas";
     }
     (void)placement_replace(plan->brokers, plan->nodes->n, p, 0);
     return has_replica(p, plan->id) ? NO_PLACE : NULL;
@@ -244,8 +244,9 @@ void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
         json_object_set_new(row, "to", json_null());
-        json_object_set_new(row, "why",
-                            json_string("it is named twice, or was deleted"));
+        json_object_set_new(
+            row, "why",
+            json_string("the partition was given twice, or was deleted"));
     }
     plan_all(&plan);
 }
@@ -368,7 +369,9 @@ json_t *node_plan_leaders(const struct nodes *nodes, int32_t id)
                                        (size_t)m->topics[t].name.n),
                           "partition", (int)p->partition_index, "from", (int)id,
                           "to", to < 0 ? json_null() : json_integer(to), "why",
-                          to < 0 ? "no other replica can lead now" : NULL));
+                          to < 0
+                              ? "no other replica is eligible to be the leader"
+                              : NULL));
         }
     }
     return rows;
@@ -399,22 +402,22 @@ void node_plan_remedy(const json_t *row, char *out, size_t size)
         snprintf(out, size, "Start or undrain another broker.");
     } else if (strcmp(why, NO_PLACE) == 0) {
         snprintf(out, size,
-                 "Start or undrain another broker, or do with fewer replicas: "
-                 "`flotilla partition move %s --factor %zu`.",
+                 "Start or undrain another broker, or lower the replication "
+                 "factor: `flotilla partition move %s --factor %zu`.",
                  topic, n - 1);
     } else if (n == 1) {
         snprintf(out, size,
-                 "Start that broker again. If its disk is lost for good, save "
-                 "what the other partitions have (`flotilla consume "
-                 "--partition`), then `flotilla topic delete %s`.",
+                 "Restart that broker. If its disk is permanently lost, save "
+                 "the records of the other partitions (`flotilla consume "
+                 "--partition`), then run `flotilla topic delete %s`.",
                  topic);
     } else {
-        snprintf(
-            out, size,
-            "Start those brokers again. One whose disk is lost for good starts "
-            "with an empty directory; then `flotilla node replace-disk ID "
-            "--lose-data` and `flotilla partition force-recover %s`.",
-            topic);
+        snprintf(out, size,
+                 "Restart those brokers. If a broker's disk is permanently "
+                 "lost, start it with an empty data directory, then run "
+                 "`flotilla node replace-disk ID --lose-data` and `flotilla "
+                 "partition force-recover %s`.",
+                 topic);
     }
 }
 
@@ -436,7 +439,7 @@ void node_plan_print(const struct cli *cli, json_t *rows)
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
     } else if (json_array_size(rows) == 0) {
-        printf("There is nothing to move.\n");
+        printf("Nothing to move.\n");
     } else {
         output_table(cli, rows, columns);
         if (copies) {

@@ -82,13 +82,14 @@ static json_t *needing(const struct nodes *nodes, int32_t id)
                 &m->topics[t].partitions[i];
             if (needs(nodes, p, id)) {
                 json_array_append_new(
-                    rows, json_pack("{s:o, s:i, s:s}", "topic",
-                                    output_bytes(m->topics[t].name.p,
-                                                 (size_t)m->topics[t].name.n),
-                                    "partition", (int)p->partition_index, "why",
-                                    p->n_replica_nodes == 1
-                                        ? "its only copy was there"
-                                        : "most of its replicas are down"));
+                    rows,
+                    json_pack("{s:o, s:i, s:s}", "topic",
+                              output_bytes(m->topics[t].name.p,
+                                           (size_t)m->topics[t].name.n),
+                              "partition", (int)p->partition_index, "why",
+                              p->n_replica_nodes == 1
+                                  ? "its only replica was on this broker"
+                                  : "a majority of its replicas are down"));
             }
         }
     }
@@ -105,7 +106,9 @@ static void print_needing(const struct cli *cli, json_t *rows)
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
     } else if (json_array_size(rows) == 0) {
-        printf("Nothing would be lost: others have all that was there.\n");
+        printf(
+            "No data would be lost: every partition has a majority of its "
+            "replicas on other brokers.\n");
     } else {
         output_table(cli, rows, columns);
     }
@@ -140,8 +143,7 @@ static void show(struct watch_line *line, const struct move_watch *moves,
         move_watch_tell(moves, rows, text, sizeof text);
     } else {
         snprintf(text, sizeof text,
-                 "broker %d is not back yet: it is let in once it runs with an "
-                 "empty directory",
+                 "waiting for broker %d to start with an empty data directory",
                  (int)n->id);
     }
     watch_line_show(
@@ -192,9 +194,10 @@ static int watch(const struct cli *cli, int32_t id)
     move_watch_free(&moves);
     return done ? EXIT_DONE
                 : cli_fail(cli, EXIT_TIMED_OUT,
-                           "It is not done yet, but goes on once broker %d "
-                           "runs with an empty directory: `flotilla plan "
-                           "list` shows how far it is%s.",
+                           "Timed out waiting for the disk replacement. It "
+                           "continues in the background while broker %d runs "
+                           "with its new data directory. Run `flotilla plan "
+                           "list` to see its progress%s.",
                            (int)id, move_state_pause(cli));
 }
 
@@ -226,24 +229,26 @@ static int check(const struct cli *cli, const struct node *n,
     struct probe unused;
     if (n->up &&
         !probe_broker(cli, n->address, PROBE_MS, &unused, why, sizeof why)) {
-        return cli_fail(cli, EXIT_REFUSED,
-                        "Broker %d does not answer (%s), but is not yet taken "
-                        "for down. That takes some seconds, and a controller: "
-                        "ask again when `flotilla cluster status` shows it so.",
-                        (int)n->id, why);
+        return cli_fail(
+            cli, EXIT_REFUSED,
+            "Broker %d does not respond (%s), but the controller has not "
+            "marked it as down yet. Retry in a few seconds, when `flotilla "
+            "cluster status` shows it as down.",
+            (int)n->id, why);
     }
     if (n->up) {
-        return cli_fail(cli, EXIT_REFUSED,
-                        "Broker %d runs, so its disk is not lost. `flotilla "
-                        "plan list` shows what it has yet to copy.",
-                        (int)n->id);
+        return cli_fail(
+            cli, EXIT_REFUSED,
+            "Broker %d is running, so its disk cannot be declared lost. Run "
+            "`flotilla plan list` to see what it still has to copy.",
+            (int)n->id);
     }
     if (first != NULL && !cli_has(cli, "lose-data")) {
         return cli_fail(
             cli, EXIT_REFUSED,
-            "%zu partitions would stay without a leader, first %s/%d: %s. "
-            "Bring "
-            "the disk or the others back, or say --lose-data.",
+            "%zu partitions would be left without a leader, including %s/%d: "
+            "%s. Restore the disk or restart the other brokers, or add "
+            "--lose-data to accept the loss.",
             json_array_size(rows),
             json_string_value(json_object_get(first, "topic")),
             (int)json_integer_value(json_object_get(first, "partition")),
@@ -255,11 +260,11 @@ static int check(const struct cli *cli, const struct node *n,
 static int replace(struct cli *cli, const struct node *n, size_t n_lost)
 {
     const struct broker_setting once = {REPLACE_KEY, "once"};
-    if (!cli_confirmed(cli,
-                       "Give up what broker %d had on its disk: %d replicas, "
-                       "%zu of them of partitions that then have no leader any "
-                       "more?",
-                       (int)n->id, n->replicas, n_lost)) {
+    if (!cli_confirmed(
+            cli,
+            "Permanently discard the old disk of broker %d, with %d replicas? "
+            "%zu partitions will be left without a leader.",
+            (int)n->id, n->replicas, n_lost)) {
         return EXIT_REFUSED;
     }
     int status = broker_set(cli, n->id, &once, 1);
@@ -295,13 +300,15 @@ int node_replace_run(struct cli *cli)
         status = replace(cli, n, json_array_size(rows));
         if (status == EXIT_DONE && !cli_has(cli, "dry-run") &&
             cli_output(cli) != OUTPUT_JSON) {
-            printf(cli_has(cli, "no-wait")
-                       ? "Broker %d may come back with an empty directory.\n"
-                   : json_array_size(rows) > 0
-                       ? "Broker %d is back. What has no leader can go on from "
-                         "what is left: `flotilla partition force-recover`.\n"
-                       : "Broker %d has all its replicas again.\n",
-                   (int)id);
+            printf(
+                cli_has(cli, "no-wait")
+                    ? "Broker %d can now rejoin with an empty data directory.\n"
+                : json_array_size(rows) > 0
+                    ? "Broker %d has rejoined. To recover the partitions "
+                      "without a leader from their surviving replicas, run "
+                      "`flotilla partition force-recover`.\n"
+                    : "Broker %d has recovered all its replicas.\n",
+                (int)id);
         }
     }
     json_decref(rows);

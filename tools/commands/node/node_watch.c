@@ -78,10 +78,10 @@ static void describe(const struct watch *w, const json_t *rows, char *text,
     char bytes[32] = "";
     if (w->until == DRAIN_REMOVE && w->left == 0) {
         snprintf(text, size,
-                 w->node->up
-                     ? "broker %d has nothing any more: stop it, then it is "
-                       "forgotten"
-                     : "broker %d has nothing any more, and is forgotten soon",
+                 w->node->up ? "broker %d has no replicas left: stop it to "
+                               "complete the removal"
+                             : "broker %d has no replicas left, and will be "
+                               "unregistered shortly",
                  (int)w->id);
         return;
     }
@@ -97,7 +97,7 @@ static void describe(const struct watch *w, const json_t *rows, char *text,
         watch_line_left(w->total - w->left, w->total, w->begun_ms, text + used,
                         size - (size_t)used);
     } else {
-        snprintf(text + used, size - (size_t)used, ", %d move now",
+        snprintf(text + used, size - (size_t)used, ", %d moving",
                  n_moving(rows));
         move_watch_tell(&w->moves, rows, text, size);
     }
@@ -196,19 +196,20 @@ int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
             return EXIT_DONE;
         case LOOK_TAKEN_BACK:
             return cli_fail(cli, EXIT_FAILED,
-                            "Somebody has taken it back, or its time was "
-                            "over: broker %d is not drained any more.",
+                            "Broker %d is no longer being drained: the drain "
+                            "was cancelled, or its --for time expired.",
                             (int)id);
         case LOOK_SILENCE:
             return cli_fail(cli, EXIT_TIMED_OUT,
-                            "No broker answers at %s; what was begun goes on "
-                            "when they are back.",
+                            "No broker responds at %s. The drain resumes when "
+                            "the brokers are back.",
                             w.addresses);
         case LOOK_GOES_ON:
             break;
     }
-    return cli_fail(cli, EXIT_TIMED_OUT,
-                    "It is not done yet, but goes on: `flotilla %s list` "
-                    "shows how far it is.",
-                    until == DRAIN_LEADERS || w.left == 0 ? "node" : "plan");
+    return cli_fail(
+        cli, EXIT_TIMED_OUT,
+        "Timed out waiting for broker %d; the operation continues in the "
+        "background. Run `flotilla %s list` to see its progress.",
+        (int)id, until == DRAIN_LEADERS || w.left == 0 ? "node" : "plan");
 }

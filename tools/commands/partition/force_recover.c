@@ -52,8 +52,8 @@ static void tell(json_t *row,
         json_object_set_new(row, "state", json_string("refused"));
         json_object_set_new(
             row, "why",
-            json_string("Nobody leads it, but the cluster does not know that "
-                        "yet: ask again in ten seconds."));
+            json_string("The partition has no leader, but the controller has "
+                        "not detected that yet. Retry in ten seconds."));
         return;
     }
     if (p->error_code == KAFKA_REQUEST_TIMED_OUT) {
@@ -114,9 +114,10 @@ static int recover(const struct cli *cli, json_t *rows)
     arena_init(&arena, ANSWER_BYTES_MAX);
     bool answered = change_call(&call, &in, &arena, &out, &frame, &status);
     if (answered && out.error_code != 0) {
-        status =
-            cli_fail(cli, EXIT_REFUSED, "The cluster refuses that (%s, %d).",
-                     kafka_error_name(out.error_code), out.error_code);
+        status = cli_fail(
+            cli, EXIT_REFUSED,
+            "The cluster rejected the unclean leader election (%s, %d).",
+            kafka_error_name(out.error_code), out.error_code);
     } else if (answered) {
         for (int i = 0; i < out.n_replica_election_results && (size_t)i < n;
              i++) {
@@ -168,10 +169,11 @@ int partition_recover_run(struct cli *cli)
         printf("\n");
     }
     if (!cli_has(cli, "dry-run")) {
-        if (!cli_confirmed(cli,
-                           "Let what is left of %zu partitions go on, without "
-                           "what only lost disks had?",
-                           json_array_size(rows))) {
+        if (!cli_confirmed(
+                cli,
+                "Recover %zu partitions from their surviving replicas? Records "
+                "that were only on the lost disks are permanently lost.",
+                json_array_size(rows))) {
             json_decref(rows);
             return EXIT_REFUSED;
         }
@@ -215,9 +217,14 @@ static void tell_alone(struct cli *cli, const char *data, bool alone)
         output_json(rows);
         json_decref(rows);
     } else if (alone) {
-        printf("Start the broker: it goes on alone.\n");
+        printf(
+            "Start the broker. It will recover the metadata as the only "
+            "voter.\n");
     } else {
-        printf("The broker with the data in %s would go on alone.\n", data);
+        printf(
+            "The broker with the data directory %s would recover the metadata "
+            "as the only voter.\n",
+            data);
     }
 }
 
@@ -228,22 +235,27 @@ int cluster_recover_run(struct cli *cli)
     int status = EXIT_DONE;
     cli_output(cli);
     if (data == NULL) {
-        cli_usage(cli, "--config or -D log.dirs=DIR says where the data is.");
+        cli_usage(cli,
+                  "Specify the data directory with --config FILE or -D "
+                  "log.dirs=DIR.");
     }
     snprintf(path, sizeof path, "%s/meta.properties", data);
     if (local_find(cli, running) && strcmp(running, data) == 0) {
-        status =
-            cli_fail(cli, EXIT_REFUSED,
-                     "A broker runs on the data in %s: stop it first.", data);
+        status = cli_fail(
+            cli, EXIT_REFUSED,
+            "A broker is running on the data directory %s. Stop it first.",
+            data);
     } else if (access(path, R_OK) != 0) {
-        status = cli_fail(cli, EXIT_NOT_FOUND, "No broker's data in %s: %s.",
+        status = cli_fail(cli, EXIT_NOT_FOUND,
+                          "Cannot read meta.properties in the data directory "
+                          "%s: %s. Check --config or -D log.dirs.",
                           data, strerror(errno));
     } else if (cli_has(cli, "dry-run")) {
         tell_alone(cli, data, false);
     } else if (!cli_confirmed(cli,
-                              "Are the disks of most other voters lost for "
-                              "good, and shall the broker with the data in %s "
-                              "go on alone?",
+                              "Recover the metadata from %s alone? Confirm "
+                              "only if a majority of the metadata voters have "
+                              "permanently lost their disks.",
                               data)) {
         status = EXIT_REFUSED;
     } else {
@@ -251,8 +263,8 @@ int cluster_recover_run(struct cli *cli)
         if (file_write_atomic(path, "0\n")) {
             tell_alone(cli, data, true);
         } else {
-            status =
-                cli_fail(cli, EXIT_FAILED, "%s: %s.", path, strerror(errno));
+            status = cli_fail(cli, EXIT_FAILED, "Cannot write %s: %s.", path,
+                              strerror(errno));
         }
     }
     mem_free(data);

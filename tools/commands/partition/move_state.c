@@ -179,8 +179,9 @@ static json_t *lacks_room(const json_t *row, const struct disk *disks, int n)
         int64_t left = bytes_left(alone, disks, n);
         json_decref(alone);
         if (left > room_on(disk)) {
-            return json_sprintf("the disk of broker %d has no room for it",
-                                (int)disk->node->id);
+            return json_sprintf(
+                "broker %d does not have enough free disk space",
+                (int)disk->node->id);
         }
     }
     return json_null();
@@ -233,7 +234,7 @@ static json_t *lacks_brokers(const json_t *row, const struct disk *disks, int n)
 static json_t *trouble_at(const json_t *row, const struct disk *disk)
 {
     if (disk->node->up && !disk->told) {
-        return json_sprintf("broker %d does not answer", (int)disk->node->id);
+        return json_sprintf("broker %d does not respond", (int)disk->node->id);
     }
     bool lacks = disk->told && json_object_get(row, "state") != NULL &&
                  files_of(row, disk).directory.p == NULL;
@@ -243,7 +244,7 @@ static json_t *trouble_at(const json_t *row, const struct disk *disk)
         if (dir->error_code != 0) {
             json_t *path = output_bytes(dir->log_dir.p, (size_t)dir->log_dir.n);
             json_t *text =
-                json_sprintf("the directory %s of broker %d has failed",
+                json_sprintf("the log directory %s of broker %d has failed",
                              json_string_value(path), (int)disk->node->id);
             json_decref(path);
             return text;
@@ -267,7 +268,7 @@ static json_t *waits_for(const json_t *row, const struct nodes *nodes,
     }
     if (why == NULL) {
         why = led ? lacks_room(row, disks, nodes->n)
-                  : json_string("it has no leader");
+                  : json_string("the partition has no leader");
     }
     return json_is_null(why) && nodes->paused &&
                    json_is_array(json_object_get(row, "to"))
@@ -397,12 +398,13 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
     int64_t seconds = seconds_at(rows, rate);
     watch_line_size(rate, pace, sizeof pace);
     fprintf(stderr,
-            "%s would be copied. That takes about %lld:%02d at %s/s for each "
+            "%s would be copied. That takes about %lld:%02d at %s/s per "
             "broker, %s%s.\n",
             size, (long long)(seconds / 60), (int)(seconds % 60), pace,
-            limit > 0 ? "which is the limit"
-                      : "if nobody produces; else it begins at 4 MiB/s a shard "
-                        "and rises as producers bear it",
+            limit > 0
+                ? "which is the configured limit"
+                : "on an idle cluster; under load, the rate starts at 4 MiB/s "
+                  "per shard and rises while produce latency allows",
             move_state_pause(cli));
 }
 

@@ -71,7 +71,7 @@ static json_t *held_by(const char *what, int64_t rate, int64_t ms)
         return NULL;
     }
     watch_line_size(rate, size, sizeof size);
-    return json_sprintf("held back by %s, %s/s", what, size);
+    return json_sprintf("throttled by %s to %s/s", what, size);
 }
 
 /* What all rows of one look are judged by. */
@@ -119,7 +119,8 @@ static json_t *why_held(const struct look *l, const json_t *row,
         why = why_throttled(l, row, to, ms);
     }
     if (why == NULL && move_state_has(l->served, to->id)) {
-        why = json_sprintf("broker %d receives others first", (int)to->id);
+        why = json_sprintf("broker %d is receiving other replicas first",
+                           (int)to->id);
     }
     return why;
 }
@@ -135,9 +136,9 @@ static void explain(const struct look *l, json_t *row, int64_t ms)
         partition_find(nodes->moves, row) == NULL) {
         json_object_set_new(
             row, "waits",
-            json_string(
-                "most of its replicas are behind and get nothing; if their "
-                "disks were lost: `flotilla partition force-recover`"));
+            json_string("a majority of its replicas are behind and not "
+                        "catching up; if their disks were lost, run `flotilla "
+                        "partition force-recover`"));
         return;
     }
     json_t *why = to == NULL ? NULL : why_held(l, row, to, ms);
@@ -145,12 +146,11 @@ static void explain(const struct look *l, json_t *row, int64_t ms)
         json_object_set_new(row, "held", json_true());
     } else if (leader != NULL && to != NULL && to != leader) {
         why = json_sprintf(
-            "nothing more has come for %d s, see the logs of brokers %d and %d",
+            "no data copied for %d s; see the logs of brokers %d and %d",
             (int)(ms / 1000), (int)leader->id, (int)to->id);
     } else if (leader != NULL) {
-        why =
-            json_sprintf("it has not got on for %d s, see the log of broker %d",
-                         (int)(ms / 1000), (int)leader->id);
+        why = json_sprintf("no progress for %d s; see the log of broker %d",
+                           (int)(ms / 1000), (int)leader->id);
     } else {
         return;
     }
@@ -185,7 +185,8 @@ static void find_still(struct move_watch *w, const struct cli *cli,
                    json_array_size(nodes->moves) == 0) {
             json_object_set_new(
                 row, "waits",
-                json_string("no move begins, see `flotilla cluster status`"));
+                json_string(
+                    "no move has started; see `flotilla cluster status`"));
         }
     }
     json_decref(look.throttled);
@@ -253,8 +254,7 @@ static void tell_waits(const json_t *rows, char *text, size_t size)
         }
     }
     if (n > 0) {
-        snprintf(text + used, size - used, "; %zu wait%s: %s/%d (%s)%s", n,
-                 n == 1 ? "s" : "",
+        snprintf(text + used, size - used, "; %zu waiting: %s/%d (%s)%s", n,
                  json_string_value(json_object_get(first, "topic")),
                  (int)number(first, "partition"), move_watch_why(first),
                  n > 1 ? ", ..." : "");
@@ -270,7 +270,7 @@ void move_watch_tell(const struct move_watch *w, const json_t *rows, char *text,
     } else if (w->rate > 0) {
         char rate[32];
         watch_line_size(w->rate, rate, sizeof rate);
-        snprintf(text + used, size - used, ", %s/s, about %lld:%02d to go",
+        snprintf(text + used, size - used, ", %s/s, about %lld:%02d remaining",
                  rate, (long long)(seconds_left(w) / 60),
                  (int)(seconds_left(w) % 60));
     }

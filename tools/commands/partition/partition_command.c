@@ -111,7 +111,8 @@ static bool ask(const struct cli *cli, int16_t api, const void *request,
 /* Of the whole request. */
 static int tell_error(const struct cli *cli, int16_t error)
 {
-    return cli_fail(cli, EXIT_REFUSED, "The cluster refuses that (%s, %d).",
+    return cli_fail(cli, EXIT_REFUSED,
+                    "The cluster rejected the reassignment request (%s, %d).",
                     kafka_error_name(error), error);
 }
 
@@ -126,10 +127,12 @@ json_t *partition_moving(const struct cli *cli, int *status)
         move_list_ask(cli, client_addresses(cli), client_timeout_ms(cli),
                       &error, why, sizeof why);
     if (rows == NULL) {
-        *status = error != 0 ? tell_error(cli, error)
-                             : cli_fail(cli, EXIT_TIMED_OUT,
-                                        "No broker answers at %s (%s).",
-                                        client_addresses(cli), why);
+        *status = error != 0
+                      ? tell_error(cli, error)
+                      : cli_fail(cli, EXIT_TIMED_OUT,
+                                 "No broker responds at %s (%s). Run `flotilla "
+                                 "cluster health` for details.",
+                                 client_addresses(cli), why);
     }
     return rows;
 }
@@ -152,7 +155,7 @@ int partition_moves_run(struct cli *cli)
     if (rows != NULL && cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
     } else if (rows != NULL && json_array_size(rows) == 0) {
-        printf("no partition moves\n");
+        printf("No reassignments are in progress.\n");
     } else if (rows != NULL) {
         output_table(cli, rows, moving_columns);
     }
@@ -173,7 +176,9 @@ static int read_nodes(const struct cli *cli, int32_t out[REPLICAS_MAX])
         bool fine = end != text && errno == 0 && node >= 0 &&
                     node <= INT32_MAX && (*end == ',' || *end == '\0');
         if (!fine || n == REPLICAS_MAX) {
-            cli_usage(cli, "--to %s: ids of brokers are numbers with commas.",
+            cli_usage(cli,
+                      "--to %s: expected a comma-separated list of broker ids, "
+                      "such as 1,2,4.",
                       cli_value(cli, "to", ""));
         }
         out[n++] = (int32_t)node;
@@ -198,7 +203,8 @@ static bool add_named(const struct cli *cli,
         long number = strtol(slash + 1, &end, 10);
         if (end == slash + 1 || *end != '\0' || errno != 0 || number < 0 ||
             number > INT32_MAX) {
-            cli_usage(cli, "%s: a partition is TOPIC/NUMBER.", text);
+            cli_usage(cli, "Invalid partition \"%s\": expected TOPIC/NUMBER.",
+                      text);
         }
         only = (int)number;
         name[(size_t)(slash - text) < sizeof name ? slash - text : 255] = '\0';
@@ -225,8 +231,10 @@ static bool add_named(const struct cli *cli,
         found = true;
     }
     if (!found) {
-        *status = cli_fail(cli, EXIT_NOT_FOUND, "%s has no partition %d.", name,
-                           only);
+        *status = cli_fail(cli, EXIT_NOT_FOUND,
+                           "Topic %s has no partition %d. Run `flotilla topic "
+                           "describe` to see its partitions.",
+                           name, only);
     }
     return found;
 }
@@ -266,7 +274,7 @@ static int tell_refused(
         return change_timed_out(cli, name);
     }
     struct wire_str why = admin_reason(error, p->error_message);
-    return cli_fail(cli, EXIT_REFUSED, "%.*s/%d: %.*s (%s, %d).",
+    return cli_fail(cli, EXIT_REFUSED, "Partition %.*s/%d: %.*s (%s, %d).",
                     (int)topic->name.n, topic->name.p,
                     (int)topic->partitions[0].partition_index, (int)why.n,
                     why.p, kafka_error_name(error), error);
@@ -336,7 +344,9 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
             }
         }
         if (n_idle == count) {
-            status = cli_fail(cli, EXIT_REFUSED, "None of them moves.");
+            status = cli_fail(cli, EXIT_REFUSED,
+                              "Nothing to cancel: none of these partitions is "
+                              "being moved (NO_REASSIGNMENT_IN_PROGRESS).");
         }
     }
     asked_free(&a);
@@ -479,8 +489,9 @@ static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
     move_watch_free(&watch);
     return n == 0 ? status
                   : cli_fail(cli, EXIT_TIMED_OUT,
-                             "%zu of them are not done yet; that goes on: "
-                             "`flotilla plan list` shows how far it is.",
+                             "Timed out waiting for %zu partition(s); the "
+                             "operation continues in the background. Run "
+                             "`flotilla plan list` to see its progress.",
                              n);
 }
 
@@ -511,8 +522,8 @@ static int refuse_moving(const struct cli *cli, const json_t *rows)
         if (row != NULL) {
             status = cli_fail(
                 cli, EXIT_REFUSED,
-                "%s/%d is moving: wait for that, or take it back with "
-                "`flotilla partition move --cancel`.",
+                "%s/%d is already being moved. Wait for the move to finish, or "
+                "cancel it with `flotilla partition move --cancel`.",
                 json_string_value(json_object_get(row, "topic")),
                 (int)json_integer_value(json_object_get(row, "partition")));
         }
@@ -533,7 +544,9 @@ static int refuse_idle(const struct cli *cli, const json_t *rows)
     json_decref(now);
     return status != EXIT_DONE || moves
                ? status
-               : cli_fail(cli, EXIT_REFUSED, "None of them moves.");
+               : cli_fail(cli, EXIT_REFUSED,
+                          "Nothing to cancel: none of these partitions is "
+                          "being moved (NO_REASSIGNMENT_IN_PROGRESS).");
 }
 
 /* Rows that have their "to" are carried out, or only told. */
@@ -583,8 +596,8 @@ int partition_move_run(struct cli *cli)
     bool back = cli_has(cli, "cancel"), placed = off >= 0 || factor > 0;
     if (back + placed + (n > 0) != 1) {
         cli_usage(cli,
-                  "--to names the brokers, --off and --factor have them "
-                  "chosen, or --cancel takes it back.");
+                  "Specify exactly one of: --to with a list of brokers, --off "
+                  "or --factor to let the cluster choose them, or --cancel.");
     }
     cli_once(cli, "to");
     cli_once(cli, "off");

@@ -7,7 +7,7 @@
 
 static int refuse(const struct cli *cli, const json_t *row, const char *why)
 {
-    return cli_fail(cli, EXIT_REFUSED, "%s/%d: %s.",
+    return cli_fail(cli, EXIT_REFUSED, "Partition %s/%d: %s.",
                     json_string_value(json_object_get(row, "topic")),
                     (int)json_integer_value(json_object_get(row, "partition")),
                     why);
@@ -69,20 +69,26 @@ static int put_first(const struct cli *cli, const struct nodes *nodes,
 {
     const struct metadata_response_partition *p = partition_of_row(nodes, row);
     if (p == NULL) {
-        return refuse(cli, row, "it was deleted");
+        return refuse(cli, row, "the partition was deleted");
     }
     id = id >= 0 ? id : node_plan_successor(nodes, p, p->leader_id);
     const struct node *n = nodes_find(nodes, id);
     if (n == NULL) {
-        return refuse(cli, row, "no other replica can lead now");
+        return refuse(cli, row,
+                      "no other replica is eligible to be the leader; see "
+                      "`flotilla partition describe`");
     }
     const char *why =
         !nodes_among(p->replica_nodes, p->n_replica_nodes, id)
-            ? "has no replica of it; see `flotilla partition move`"
-        : !n->up                                         ? "is down"
-        : n->settings.drain != DRAIN_NONE                ? "is drained"
-        : !nodes_among(p->isr_nodes, p->n_isr_nodes, id) ? "is not in sync"
-                                                         : NULL;
+            ? "has no replica of this partition; add one with `flotilla "
+              "partition move`"
+        : !n->up ? "is down, so it cannot become the leader"
+        : n->settings.drain != DRAIN_NONE
+            ? "is drained, so it cannot become the leader; see `flotilla node "
+              "undrain`"
+        : !nodes_among(p->isr_nodes, p->n_isr_nodes, id)
+            ? "is not in sync (not in the ISR), so it cannot become the leader"
+            : NULL;
     if (why != NULL) {
         return refuse_broker(cli, row, id, why);
     }
@@ -124,16 +130,20 @@ static int check_row(const struct cli *cli, const struct nodes *nodes,
 {
     const json_t *to = json_object_get(row, "to");
     if (json_array_size(to) > GROUP_REPLICAS_MAX) {
-        return refuse(cli, row, "a partition cannot have so many replicas");
+        return refuse(
+            cli, row,
+            "the replica list is longer than the maximum replication factor");
     }
     for (size_t i = 0; i < json_array_size(to); i++) {
         int32_t id = (int32_t)json_integer_value(json_array_get(to, i));
         const struct node *n = nodes_find(nodes, id);
         bool is_new = times_in(json_object_get(row, "from"), id) == 0;
-        const char *why = n == NULL                        ? "is not registered"
-                          : times_in(to, id) > 1           ? "is named twice"
-                          : is_new && n->settings.cordoned ? "is cordoned"
-                                                           : NULL;
+        const char *why =
+            n == NULL ? "is not registered; see `flotilla node list`"
+            : times_in(to, id) > 1 ? "appears twice in the replica list"
+            : is_new && n->settings.cordoned
+                ? "is cordoned, so it accepts no new replicas"
+                : NULL;
         if (why != NULL) {
             return refuse_broker(cli, row, id, why);
         }

@@ -126,13 +126,13 @@ static void foresee(json_t *row, const json_t *heard)
         int id = (int)json_integer_value(node);
         if (why == NULL && !move_state_has(heard, id)) {
             why = json_sprintf(
-                "Start broker %d; if its disk is lost, with an empty "
-                "directory, and say so: `flotilla node replace-disk %d`.",
+                "Start broker %d. If its disk is lost, start it with an empty "
+                "data directory and run `flotilla node replace-disk %d`.",
                 id, id);
         }
     }
     if (why == NULL && json_array_size(json_object_get(row, "left")) == 0) {
-        why = json_string("No broker has a replica of it.");
+        why = json_string("No broker has a replica of this partition.");
     }
     json_object_set_new(
         row, "state",

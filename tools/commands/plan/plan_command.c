@@ -77,7 +77,7 @@ int plan_list_run(struct cli *cli)
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(plans);
     } else if (json_array_size(plans) == 0) {
-        printf("nothing is to move\n");
+        printf("No replica moves are pending.\n");
     } else {
         output_table(cli, plans, columns);
     }
@@ -88,8 +88,8 @@ int plan_list_run(struct cli *cli)
 static int no_plan(const struct cli *cli)
 {
     return cli_fail(cli, EXIT_NOT_FOUND,
-                    "There is no plan %s, or it is done; `flotilla plan list` "
-                    "shows those there are.",
+                    "Plan %s does not exist, or has finished. Run `flotilla "
+                    "plan list` to see the plans.",
                     cli_argument(cli, 0));
 }
 
@@ -146,8 +146,7 @@ static int change(const struct cli *cli, const char *key, const char *value,
         output_json(told);
         json_decref(told);
     } else if (status == EXIT_DONE) {
-        printf("%s%s\n", cli_has(cli, "dry-run") ? "(not done) " : "",
-               sentence);
+        printf("%s%s\n", cli_has(cli, "dry-run") ? "(dry run) " : "", sentence);
     }
     return status;
 }
@@ -156,13 +155,13 @@ int plan_pause_run(struct cli *cli)
 {
     cli_output(cli);
     return change(cli, PAUSED_KEY, "true",
-                  "No replica moves until `flotilla plan resume`.");
+                  "Replica moves are paused until `flotilla plan resume`.");
 }
 
 int plan_resume_run(struct cli *cli)
 {
     cli_output(cli);
-    return change(cli, PAUSED_KEY, NULL, "Replicas may move.");
+    return change(cli, PAUSED_KEY, NULL, "Replica moves are resumed.");
 }
 
 /* Bytes a second; 0: auto. */
@@ -193,7 +192,10 @@ static uint64_t read_limit(const struct cli *cli)
             return n * units[i].bytes;
         }
     }
-    cli_usage(cli, "%s: a limit is 200MB, 64MiB, or auto.", text);
+    cli_usage(cli,
+              "Invalid rate \"%s\": expected bytes per second, such as 200MB "
+              "or 64MiB, or auto.",
+              text);
 }
 
 int plan_limit_run(struct cli *cli)
@@ -203,8 +205,10 @@ int plan_limit_run(struct cli *cli)
     uint64_t limit = read_limit(cli);
     snprintf(value, sizeof value, "%" PRIu64, limit);
     snprintf(sentence, sizeof sentence,
-             limit == 0 ? "As much is copied as producers bear."
-                        : "Each broker receives at most %s bytes a second.",
+             limit == 0
+                 ? "The copy rate adapts automatically to produce latency."
+                 : "Each broker receives at most %s bytes per second for "
+                   "replica moves.",
              value);
     return change(cli, MOVE_LIMIT_KEY, limit == 0 ? NULL : value, sentence);
 }
@@ -243,9 +247,11 @@ int plan_cancel_run(struct cli *cli)
     }
     if (strncmp(name, "sync-", 5) == 0) {
         json_decref(plans);
-        return cli_fail(cli, EXIT_REFUSED,
-                        "These replicas are where they belong; `flotilla plan "
-                        "pause` stops the copying.");
+        return cli_fail(
+            cli, EXIT_REFUSED,
+            "Plan %s cannot be cancelled: its replicas are catching up, not "
+            "moving. Use `flotilla plan pause` to pause the copying.",
+            name);
     }
     json_t *back = json_array();
     json_array_foreach(json_object_get(plan, "rows"), i, row)
