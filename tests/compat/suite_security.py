@@ -555,16 +555,16 @@ class Security:
         out = self.acl("test", "bob", "read", "topic:acl-orders", "--from", "127.0.0.1")
         expect(out == "yes: allow bob read topic:acl-orders from 127.0.0.0/8\n", out)
         out = self.acl("test", "bob", "write", "topic:acl-orders", status=1)
-        expect(out == "no: no ACL allows it\n", out)
+        expect(out == "no: no ACL allows the operation\n", out)
         out = self.acl("test", "admin", "alter", "cluster")
-        expect(out.startswith("yes: a super user"), out)
+        expect(out.startswith("yes: the user is a super user"), out)
 
     def cluster_deletes(self):
         self.create("acl-gone")
         self.acl("allow", "bob", "describe", "topic:acl-gone")
         delete = [self.flotilla, "topic", "delete", "acl-gone", "--yes", *self.as_bob()]
         out = self.acl("test", "bob", "delete", "topic:acl-gone")
-        expect(out.startswith("yes: no ACL is about the cluster"), out)
+        expect(out.startswith("yes: the cluster has no ACLs"), out)
         self.acl("allow", "bob", "describe", "cluster")
         self.acl("test", "bob", "delete", "topic:acl-gone", status=1)
         run([*delete, "--dry-run"], status=1)
@@ -641,7 +641,7 @@ class Security:
             ("txn list", wrong, 1, "uthentication failed"),
             ("topic list", unnamed, 2, "sasl.mechanism=PLAIN"),
             ("produce acl-orders", dora, 1, "AUTHORIZATION_FAILED"),
-            ("consume acl-orders -e -g acl-d", dora, 1, "Group acl-d cannot read"),
+            ("consume acl-orders -e -g acl-d", dora, 1, "as a member of group acl-d"),
         ):
             begun = time.monotonic()
             done = subprocess.run(
@@ -869,12 +869,13 @@ class Security:
                                   capture_output=True, timeout=60)
             return "%d: %s" % (done.returncode, done.stderr.decode())
 
-        for verb, words in (("consume %s -e", "may not see"), ("topic describe %s", "may not see"),
-                            ("produce %s", "may write to no topic")):
+        for verb, words in (("consume %s -e", "Not authorized to describe"),
+                            ("topic describe %s", "Not authorized to describe"),
+                            ("produce %s", "not authorized to write to any topic")):
             comes_to(lambda verb=verb: said(verb % topic, ida),
                      lambda text, words=words: text.startswith("1: ") and words in text, LEARNT_S)
         text = said("consume none -e", admin)
-        expect(text.startswith("3: ") and "There is no topic" in text, text)
+        expect(text.startswith("3: ") and "Topic none does not exist" in text, text)
 
     def dev_secure(self):
         data = os.path.join(self.brokers.folder, "dev {n}")  # as people name folders
@@ -962,7 +963,7 @@ class Security:
             ):
                 os.chmod(f.name, mode)
                 done = subprocess.run(args + more, capture_output=True, text=True, timeout=60)
-                told = "Others on this machine can read" in done.stderr and f.name in done.stderr
+                told = "readable by all users" in done.stderr and f.name in done.stderr
                 expect(told == (mode == 0o644), "%o: %s" % (mode, done.stderr))
                 expect((done.returncode != 0) == refused, "%o %r: %s" % (mode, more, done.stderr))
 

@@ -70,4 +70,4 @@ def test_json_that_does_not_fit_into_memory_fails_at_once(cluster, tmp_path):
     path.write_text('{"value":[' + "{}," * (10 * MIB) + "{}]}\n")
     done = produce(cluster, "-l %s --json" % path, limit)
     assert done.returncode == FAILED, done.stderr
-    assert "Line 1 does not fit into memory" in done.stderr
+    assert "Line 1 cannot be parsed as JSON: out of memory" in done.stderr

@@ -292,11 +292,11 @@ class Verbs:
             self.says(1, b"INVALID_CONFIG", "topic", verb, topic,
                       "-c", "remote.storage.enable=true")
         self.says(2, b"-c retention.ms=1", "topic", "alter", name, "retention.ms=1")
-        self.says(0, b"There was no topic", "produce", name + "-new", stdin=b"a\n")
+        self.says(0, b"created automatically", "produce", name + "-new", stdin=b"a\n")
         expect(self.says(0, b"", "produce", name + "-new", stdin=b"a\n") == b"", "said again")
         self.call("topic", "create", name + "-c", "-c", "cleanup.policy=compact")
         for how in ("--dry-run", "--yes"):
-            self.says(4, b"compacted only", "topic", "trim", name + "-c", "--before", "end", how)
+            self.says(4, b"cleanup.policy", "topic", "trim", name + "-c", "--before", "end", how)
 
     def group_changes(self):
         name, group = "verbs-reset-" + self.tag, "verbs-r-" + self.tag
@@ -357,7 +357,7 @@ class Verbs:
         for verb in (["delete-offsets", "-t", other], ["delete"],
                      ["reset-offsets", "--to", "end"]):
             for how in ("--dry-run", "--yes"):
-                self.says(1, b"it has members", "group", *verb, group, how)
+                self.says(1, b"it has active members", "group", *verb, group, how)
         self.call("group", "delete-offsets", group, "-t", name, "--dry-run")
         member.send_signal(2)
         member.communicate(timeout=60)
@@ -396,17 +396,17 @@ class Verbs:
         self.call("produce", name, "--json", status=1, stdin=b"[]\n")
         for line, word in (
                 (b'{"value":', b"byte"), (b"7", b"JSON object"),
-                (b'{"values":"x"}', b"no field values"),
-                (b'{"value":"base64:!!"}', b"its value"),
-                (b'{"key":"base64:a"}', b"its key"),
-                (b'{"partition":"0"}', b"its partition"),
-                (b'{"partition":-1}', b"its partition"),
-                (b'{"headers":7}', b"its headers"),
-                (b'{"headers":[["a"]]}', b"its headers")):
+                (b'{"values":"x"}', b"unknown field values"),
+                (b'{"value":"base64:!!"}', b"field value has an invalid"),
+                (b'{"key":"base64:a"}', b"field key has an invalid"),
+                (b'{"partition":"0"}', b"field partition has an invalid"),
+                (b'{"partition":-1}', b"field partition has an invalid"),
+                (b'{"headers":7}', b"field headers has an invalid"),
+                (b'{"headers":[["a"]]}', b"field headers has an invalid")):
             done = subprocess.run(
                 [self.flotilla, "produce", name, "--json", "-b", self.b],
                 input=b"\n" + line + b"\n", stderr=subprocess.PIPE)
-            expect(done.returncode == 1 and b"Line 2 is no record" in
+            expect(done.returncode == 1 and b"Line 2 is not a valid record" in
                    done.stderr and word in done.stderr, done.stderr)
         expect(len(read(name)) == 7, "written all the same")
         self.call("produce", name, "--json", "-p", "0",
@@ -469,10 +469,10 @@ class Verbs:
         # of spreadsheets: what is written, and what is said of it
         for data, records, words in (
                 (b'a;1\nb;"2"\n', 'a=1;b="2";', ""),
-                (b"sep=;\na;1\n", "sep==;a=1;", "Line 1 is for spreadsheets"),
+                (b"sep=;\na;1\n", "sep==;a=1;", "Line 1 is a spreadsheet's"),
                 (b'a;1\nb;"2\n";3\n', 'a=1;b="2;"=3;',
                  "Line 2 ends inside quotes"),
-                (b'"a;b";1\n', '"a=b";1;', "Line 1 has the separator")):
+                (b'"a;b";1\n', '"a=b";1;', "Line 1 has the key separator")):
             done = written("-l", save("rows.CSV", data), "-K", ";")
             expect(done[0] == records and words in done[1] and
                    bool(words) == bool(done[1]), repr(done))
@@ -556,10 +556,10 @@ class Verbs:
         self.call("topic", "create", name, "-p", "1", "-r", str(self.replicas),
                   "-c", "cleanup.policy=compact")
         for line, args, status, words in (
-                (b"a", [], 1, b"with a key"),
+                (b"a", [], 1, b"requires a key"),
                 (b"a", ["-k", "k", "--timestamp", "2200-01-01"], 1, b"after.max.ms"),
                 (b'{"key":"k","partition":7}', ["--json"], 3, b"add-partitions"),
-                (b'"k","v"', ["-K", ","], 0, b"key in quotes")):
+                (b'"k","v"', ["-K", ","], 0, b"quoted key")):
             with tempfile.NamedTemporaryFile(suffix=".csv", buffering=0) as file:
                 file.write(line)
                 done = subprocess.run(
@@ -750,7 +750,7 @@ class Verbs:
                       ["group", "reset-offsets", name, "--to", "2", "--to", "1"]):
             done = subprocess.run([self.flotilla, *twice, "-y", "-b", self.b],
                                   capture_output=True, timeout=60)
-            expect(done.returncode == 0 and b"1 counts, not 2" in done.stderr, repr(done))
+            expect(done.returncode == 0 and b"using 1 and ignoring 2" in done.stderr, repr(done))
         self.call("group", "reset-offsets", name, "--to", "2", "-y")
         host, port = self.b.split(",")[0].rsplit(":", 1)
         apis = messages.load()
@@ -789,7 +789,7 @@ class Verbs:
         expect(read("-o", "15") == list(range(15, 20)), "an offset")
         expect(read("-o", "-3") == [17, 18, 19], "the last")
         expect(read("-o", "-0") == [], "the last none")
-        self.says(2, b"would keep nothing", "topic", "trim", name, "--before", "-0", "--yes")
+        self.says(2, b"would delete all", "topic", "trim", name, "--before", "-0", "--yes")
         expect(read("-o", "+7") == [17, 18, 19], "behind the first")
         expect(read("-o", "+99") == [], "behind all")
         now = int(time.time())
@@ -904,7 +904,7 @@ class Verbs:
             said = told.next(30)
             if (said or "").endswith("was deleted."):  # it looked in between
                 said = told.next(30)
-            expect("made anew" in (said or ""), repr(said))
+            expect("recreated" in (said or ""), repr(said))
         finally:
             for reader in readers:
                 reader.kill()
@@ -920,7 +920,7 @@ class Verbs:
                 stderr=subprocess.PIPE)
             expect(done.returncode == 124 and
                    sorted(done.stdout.split()) == [b"1", b"1", b"2", b"2", b"3", b"3"] and
-                   b"Nothing more was written for 4 s" in done.stderr,
+                   b"No new record arrived for 4 s" in done.stderr,
                    "%r: %r" % (args, done))
 
     def uncommitted(self, topic):
@@ -1033,7 +1033,7 @@ class Verbs:
                                   stderr=subprocess.PIPE)
         text = nobody.communicate(timeout=40)[1]
         expect(nobody.returncode == 1 and b"refused" in text and
-               b"asking for 2 s more" in text, text)
+               b"Retrying for 2 s more" in text, text)
         nobody = subprocess.Popen([self.flotilla, "consume", name, "-b",
                                    "127.0.0.1:1"], stderr=subprocess.PIPE)
         nobody.stderr.readline()  # it waits, and Ctrl-C ends that
@@ -1074,11 +1074,11 @@ class Verbs:
                 ["produce", name, "-v", "-l", file.name,
                  "-X", "queue.buffering.max.messages=1000"])
         end = self.rows("topic", "describe", name)["partitions"][0]["end"]
-        expect(status == 5 and b"follows line %d of" % (end - 1) in err,
+        expect(status == 5 and b"after line %d of" % (end - 1) in err,
                repr((status, end, err)))
         status, _, err = self.interrupted(
             ["consume", name, "-e", "-f", "%v" + " " * 1000])
-        expect(b"before the end" in err, repr((status, err)))
+        expect(b"before reaching the end" in err, repr((status, err)))
 
     def unread(self):
         name = "verbs-unread-" + self.tag
@@ -1101,7 +1101,7 @@ class Verbs:
                     timer.cancel()
                 os.close(into)
                 os.close(out)
-                expect(child.returncode == 1 and b"nobody read" in said,
+                expect(child.returncode == 1 and b"output was blocked" in said,
                        repr((args, child.returncode, said)))
         group = self.rows("group", "describe", name)
         expect(group["state"] == "Empty", repr(group))
@@ -1136,7 +1136,7 @@ class Verbs:
         done = subprocess.run(
             [self.flotilla, "produce", name, "-X", "batch.num.messages=1", "-b", self.b],
             input=b"a\nb\n" + b"c" * 5000 + b"\n", stderr=subprocess.PIPE, timeout=60)
-        expect(done.returncode == 5 and b"is line 3." in done.stderr, repr(done))
+        expect(done.returncode == 5 and b"is on line 3." in done.stderr, repr(done))
 
     def bare_date(self):
         name = "verbs-bare-date-" + self.tag
@@ -1154,17 +1154,17 @@ class Verbs:
                 ("bob", "topic:*-prod", b"No topic can match"),
                 ("bob", "topic:a,b", b"No topic can match"),
                 ("bob", "topic:a\r", b"No topic can match"),
-                ("bob", "group:*-prod", b"with its *"),
-                ("bob\r", "topic:a", b"with its carriage return"),
-                ("bob,eve", "topic:a", b"with its comma"),
-                ("user:bob", "topic:a", b"with its colon"),
+                ("bob", "group:*-prod", b"including its *"),
+                ("bob\r", "topic:a", b"including its carriage return"),
+                ("bob,eve", "topic:a", b"including its comma"),
+                ("user:bob", "topic:a", b"including its colon"),
                 ("User:CN=bob,O=shop", "topic:.*", None),
                 ("*", "topic:*", None)):
             err = subprocess.run(
                 [self.flotilla, "acl", "deny", user, "read", resource, "-b", self.b],
                 stderr=subprocess.PIPE, timeout=60).stderr
             expect(words in err if words else
-                   err.startswith(b"flotilla acl deny: There are no ACLs"), repr(err))
+                   err.startswith(b"flotilla acl deny: ACLs are disabled"), repr(err))
 
     def on_terminal(self, args, stdin=None, stdout=subprocess.DEVNULL):
         """What is drawn on a terminal when stdout and stdin are elsewhere."""
@@ -1305,7 +1305,7 @@ class Verbs:
         os.close(ours)
         os.close(theirs)
         expect(asked.returncode == 4 and out == b"" and b"[y/N]" in err and
-               b"Nothing was done" in err, repr((out, err)))
+               b"Nothing was changed" in err, repr((out, err)))
         # Ctrl-C at a password leaves the terminal as it was
         ours, theirs = os.openpty()
         asked = subprocess.Popen(
@@ -1479,15 +1479,15 @@ class Starting:
                     "sasl.enabled.mechanisms=PLAIN"):
             name = key.split("=")[0]
             self.refused(["--strict-config", "-D", key] + bad,
-                         "guard nothing", name)
-            self.refused(["-D", key] + bad, "level=warn", "guard nothing",
+                         "have no effect without", name)
+            self.refused(["-D", key] + bad, "level=warn", "have no effect without",
                          name)
         done = subprocess.run(
             [self.flotilla, "server", "--strict-config", "-D",
              "authorizer.class.name=", "-D",
              "security.inter.broker.protocol=PLAINTEXT"] + bad, timeout=60,
             stderr=subprocess.PIPE)
-        expect(b"guard nothing" not in done.stderr and
+        expect(b"have no effect without" not in done.stderr and
                b"between brokers" not in done.stderr, done.stderr.decode())
 
     def file_size(self):
@@ -1534,7 +1534,7 @@ class Starting:
         self.refused(args + ["admin.listener=127.0.0.1:%d" % port],
                      "PLAINTEXT and admin.listener both have port")
         self.refused(args + ["seeds=" + ",".join("127.0.0.%d:%d" % (i, port) for i in range(1, 9)),
-                             "-D", "node.id=1"], "seeds: at most 7")
+                             "-D", "node.id=1"], "too many addresses: the limit is 7")
         return self.refused(args + ["peer.listener=0.0.0.0:%d" % port],
                             "PLAINTEXT and peer.listener both have port")
 
@@ -1724,7 +1724,7 @@ class Starting:
                            stdout=subprocess.DEVNULL,
                            stderr=subprocess.DEVNULL)
             out = run([self.flotilla, "cluster", "health"] + at, status=1)
-            expect(b"takes no records, its disk is full" in out, out)
+            expect(b"rejects writes because its disk is full" in out, out)
             out = run([self.flotilla, "consume", "full", "-n", "10", "-f",
                        "%o "] + at)
             expect(out.split() == [b"%d" % i for i in range(10)], out)
@@ -1798,7 +1798,7 @@ class Starting:
             run([self.flotilla, "bench", "produce", "t", "-n", "60000",
                  "--wait", "60"] + at, 120)
             out = run([self.flotilla, "cluster", "health"] + at, status=1)
-            expect(b"broker 2 takes no records" in out, out)
+            expect(b"broker 2 rejects writes" in out, out)
             for p in range(3):
                 run([self.flotilla, "produce", "t", "-p", str(p)] + at,
                     stdin=b"more\n")
@@ -1979,7 +1979,7 @@ class Dev:
             run([self.flotilla, "topic", "create", "t", "-b", c.bootstrap])
             pid = c.kill(2)
             said = c.err.next(60) or ""
-            expect("Broker 2 ended by signal 9" in said, said)
+            expect("Broker 2 exited on signal 9" in said, said)
             c.wait_dead(2, pid)
             told = json.loads(run([self.flotilla, "cluster", "health", "-o",
                                    "json", "-b", "127.0.0.1:%d" % c.port],
@@ -2069,7 +2069,7 @@ class Dev:
                     [self.flotilla, "dev", "--secure", "--port", str(c.port), "--data", d,
                      "-D", "group.initial.rebalance.delay.ms=3000", *more],
                     capture_output=True, text=True, timeout=60)
-                expect(done.returncode == 1 and "is full: make room" in done.stderr,
+                expect(done.returncode == 1 and "is full. Free some space" in done.stderr,
                        repr(done))
             try:
                 c.start()
@@ -2184,7 +2184,7 @@ class Dev:
             text = b""
             while b"not ready yet" not in text and time.monotonic() < end:
                 text = server.stderr.readline()
-            expect(b"most of the brokers" in text, text)
+            expect(b"a majority of the metadata voters" in text, text)
         finally:
             server.terminate()
             server.communicate(timeout=30)

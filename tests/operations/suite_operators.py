@@ -81,7 +81,7 @@ class Operators:
         how = self.alice("ssl.keystore.location=" + self.store, "ssl.keystore.password=sesame")
         for verb in ("node list", "acl list", "config get", "user list", "quota get", "audit"):
             self.says(verb + " --wait 10", how, 0)
-        self.says("topic describe orders", how, 1, "may not see")
+        self.says("topic describe orders", how, 1, "Not authorized to describe")
 
     def hidden(self):
         for verb in (
@@ -108,7 +108,7 @@ class Operators:
         for verb in ("node drain 2 --leaders", "plan pause", "config set log.retention.hours=5"):
             comes_to(
                 lambda verb=verb: self.call(verb, self.alice()).stderr,
-                lambda said: "has no right" in said and "CLUSTER_AUTHORIZATION_FAILED" in said,
+                lambda said: "permission denied" in said and "CLUSTER_AUTHORIZATION_FAILED" in said,
                 LEARNT_S,
             )
         self.says("group reset-offsets g -t orders --to end --yes", self.admin(), 0)
@@ -132,7 +132,7 @@ class Operators:
     def addresses(self):
         self.says("acl allow bob read topic:orders", self.third(), 0)
         self.says("acl deny bob read topic:orders --from 127.0.0.0/8", self.third(), 0)
-        self.says("acl test bob read topic:orders", self.third(), 0, "denies it from 127.0.0.0/8")
+        self.says("acl test bob read topic:orders", self.third(), 0, "denies this operation from 127.0.0.0/8")
         for more in ("read topic:orders --from 127.0.0.1", "write topic:orders"):
             said = self.says("acl test bob " + more, self.third(), 1).stderr
             expect(said == "", said)
@@ -147,14 +147,14 @@ class Operators:
 
     def silent(self):
         """Without a majority nobody declares them down."""
-        self.says("node replace-disk 2 --dry-run", self.admin(), REFUSED, "Broker 2 runs")
+        self.says("node replace-disk 2 --dry-run", self.admin(), REFUSED, "Broker 2 is running")
         for i in (0, 1):
             self.brokers.processes[i].kill()
         for i in (0, 1):
             self.brokers.processes[i].wait()
         said = self.says("node replace-disk 2 --dry-run", self.third(), REFUSED).stderr
-        expect("Broker 2 runs" not in said, said)
-        self.says("cluster balance --wait 1", self.third(), 124, "No controller answers")
+        expect("Broker 2 is running" not in said, said)
+        self.says("cluster balance --wait 1", self.third(), 124, "No controller responds")
 
     def unled(self):
         recover = "partition force-recover thrice -o json --wait 5 "

@@ -128,7 +128,7 @@ class Outages:
         self.fill("anew", "xy")
         with self.reader("anew") as (child, lines):
             self.follows("anew", child, lines)
-            expect("made anew" in Lines(child.stderr).next(SOON_S), "nothing was said")
+            expect("recreated" in Lines(child.stderr).next(SOON_S), "nothing was said")
 
     def anew_member(self):
         self.fill("shared", "xy")
@@ -145,7 +145,7 @@ class Outages:
                 self.make_anew(child, end, "abcd")
                 told = lines.next(30), child.wait(30)
                 expect(told == ("a", 0) or told[1] == 1, repr(told))
-                expect(b"made anew" in child.stderr.read(), "nothing was said")
+                expect(b"recreated" in child.stderr.read(), "nothing was said")
 
     def is_empty(self, group):
         comes_to(lambda: self.rows("group describe " + group)["members"], lambda m: not m, LEARNT_S)
@@ -222,7 +222,7 @@ class Outages:
     def partial(self):
         for verb in ("txn list", "group list -o json"):
             done = self.soon(verb, PARTLY)
-            expect("is partial" in done.stderr, done.stderr)
+            expect("is incomplete" in done.stderr, done.stderr)
         missing = set(GROUPS) - self.listed(done)
         expect(missing and self.listed(done), done.stdout)
         self.soon("group delete %s --dry-run" % min(missing), TIMED_OUT)

@@ -37,7 +37,7 @@ bool input_open(struct input *in, const char *path, const char *encoding)
     in->size = in->why[0] == '\0' && S_ISREG(st.st_mode) ? st.st_size : -1;
     if (in->why[0] == '\0' && S_ISDIR(st.st_mode)) {
         snprintf(in->why, sizeof in->why,
-                 "it is a directory; name the files in it");
+                 "it is a directory; specify the files in it");
     }
     return in->why[0] == '\0';
 }
@@ -146,7 +146,8 @@ static void convert(struct input *in)
         }
         if (done == (size_t)-1 && e != E2BIG) {
             snprintf(in->why, sizeof in->why,
-                     "what follows is no text in %s; --encoding names another",
+                     "the input is not valid %s; specify its encoding with "
+                     "--encoding",
                      in->encoding);
         }
     }
@@ -162,7 +163,8 @@ static void use_encoding(struct input *in, const char *encoding)
     iconv_t converter = iconv_open("UTF-8", encoding);
     if (converter == NO_CONVERTER) {
         snprintf(in->why, sizeof in->why,
-                 "there is no encoding %s; `iconv -l` lists them", encoding);
+                 "unknown encoding %s; `iconv -l` lists the encodings",
+                 encoding);
         return;
     }
     in->converter = converter;
@@ -203,12 +205,13 @@ static const char *packed(const char *p, size_t n)
         size_t n;
         const char *what;
     } known[] = {
-        {"\x1f\x8b", 2, "it is packed by gzip, `zcat` gives its lines"},
+        {"\x1f\x8b", 2,
+         "it is compressed with gzip; decompress it with `zcat`"},
         {"\x28\xb5\x2f\xfd", 4,
-         "it is packed by zstd, `zstdcat` gives its lines"},
+         "it is compressed with zstd; decompress it with `zstdcat`"},
         {"\xfd"
          "7zXZ",
-         5, "it is packed by xz, `xzcat` gives its lines"},
+         5, "it is compressed with xz; decompress it with `xzcat`"},
         {"PK\3\4", 4,
          "it is a zip archive or a spreadsheet; unpack it, or save it as text"},
     };
@@ -253,12 +256,13 @@ static bool find_encoding(struct input *in)
     const char *what = packed(in->text.p, n);
     if (what != NULL) {
         snprintf(in->why, sizeof in->why,
-                 "%s (--encoding " INPUT_BYTES " takes its bytes as they are)",
+                 "%s (or use --encoding " INPUT_BYTES " to send the raw bytes)",
                  what);
     } else if (guess != NULL) {
         snprintf(in->why, sizeof in->why,
-                 "it looks like %s without its mark; --encoding %s reads it "
-                 "so, --encoding " INPUT_BYTES " takes its bytes as they are",
+                 "it looks like %s without a byte-order mark; use --encoding "
+                 "%s to convert it, or --encoding " INPUT_BYTES
+                 " to send the raw bytes",
                  guess, guess);
     }
     use_encoding(in, in->encoding);
@@ -350,7 +354,7 @@ static void skip_line(struct input *in)
         skipped += n;
         if (!found && skipped > INPUT_LINE_MAX) {
             snprintf(in->why, sizeof in->why,
-                     "that line has more than %d bytes", INPUT_LINE_MAX);
+                     "the line is longer than %d bytes", INPUT_LINE_MAX);
         }
         in->skipping = !found && !in->ended && in->why[0] == '\0';
         if (in->skipping) {
@@ -398,7 +402,8 @@ bool input_rest(struct input *in, char **data, size_t *n)
     }
     in->too_long = left(&in->text) > in->line_max;
     if (!in->too_long && in->cut) {
-        snprintf(in->why, sizeof in->why, "interrupted before its end");
+        snprintf(in->why, sizeof in->why,
+                 "interrupted before the end of the input");
     }
     *data = in->text.p + in->text.begin;
     *n = in->too_long ? 0 : left(&in->text);
@@ -412,27 +417,28 @@ const char *input_doubt(struct input *in, const char *line, size_t n)
     }
     if (!in->noted_cr && memchr(line, '\r', n) != NULL) {
         in->noted_cr = true;
-        return "has a carriage return inside, which stays in the record; "
-               "`tr '\\r' '\\n'` makes lines of it, --encoding " INPUT_BYTES
-               " says that it is meant";
+        return "contains a carriage return, which is kept in the record. Use "
+               "`tr '\\r' '\\n'` to split lines there, or "
+               "--encoding " INPUT_BYTES " to suppress this warning";
     }
     if (!in->noted_mark && memmem(line, n, MARK, MARK_N) != NULL) {
         in->noted_mark = true;
-        return "has a byte-order mark inside, as where a file without an end "
-               "of its last line was put before another; name each by a --file "
-               "of its own, or --encoding " INPUT_BYTES " if it is meant";
+        return "contains a byte-order mark, perhaps because files were "
+               "concatenated without a final newline. Pass each file with its "
+               "own --file, or use --encoding " INPUT_BYTES
+               " to suppress this warning";
     }
     if (!in->zeros && memchr(line, '\0', n) != NULL) {
         in->zeros = true;
-        return "has zero bytes, as text in UTF-16 has; --encoding UTF-16LE "
-               "reads it so, --encoding " INPUT_BYTES
-               " says that they are meant";
+        return "contains NUL bytes and may be UTF-16. Use --encoding UTF-16LE "
+               "to convert it, or --encoding " INPUT_BYTES
+               " to suppress this warning";
     }
     if (!in->noted_bytes && !output_is_text(line, n)) {
         in->noted_bytes = true;
-        return "is no UTF-8 text, its bytes are written as they are; "
-               "--encoding WINDOWS-1252, for one, makes UTF-8 of it, "
-               "--encoding " INPUT_BYTES " says that they are meant";
+        return "is not valid UTF-8 and is written unchanged. Use --encoding "
+               "(for example WINDOWS-1252) to convert it, or "
+               "--encoding " INPUT_BYTES " to suppress this warning";
     }
     return NULL;
 }

@@ -137,10 +137,10 @@ static const char *advice(const json_error_t *error, bool list)
     switch ((int)json_error_code(error)) {
         case json_error_premature_end_of_input:
             return list ? "; " JSON_TEXT_NO_LIST
-                        : "; an object must be on one line, `jq -c .` puts it "
-                          "there";
+                        : "; each object must be on one line, as printed by "
+                          "`jq -c .`";
         case json_error_invalid_utf8:
-            return "; --encoding names another one than UTF-8";
+            return "; if the input is not UTF-8, specify --encoding";
         default:
             return "";
     }
@@ -159,14 +159,14 @@ bool json_text_check(const char *line, size_t n, char *why, size_t why_size)
     json_decref(tree);
     if (half != NULL) {
         snprintf(why, why_size,
-                 "%.6s at its byte %zu is half of a character, which is no "
-                 "text; \"base64:...\" takes any bytes",
+                 "%.6s at byte %zu is an unpaired UTF-16 surrogate; use "
+                 "\"base64:...\" for binary data",
                  half, (size_t)(half - line) + 1);
         return false;
     }
     if (!ok) {
-        snprintf(why, why_size, "%s, at its byte %d%s", error.text,
-                 error.position, advice(&error, list));
+        snprintf(why, why_size, "%s, at byte %d%s", error.text, error.position,
+                 advice(&error, list));
     }
     return ok;
 }

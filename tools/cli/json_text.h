@@ -13,8 +13,9 @@ struct json_text {
 };
 
 /* What who has a list instead of lines can do. */
-#define JSON_TEXT_NO_LIST \
-    "a list is no record, `jq -c '.[]'` puts what is in it on lines"
+#define JSON_TEXT_NO_LIST                                                     \
+    "a JSON array is not a record; use `jq -c '.[]'` to put each element on " \
+    "its own line"
 
 /* Whether the line is JSON; false: `why` is a phrase. */
 bool json_text_check(const char *line, size_t n, char *why, size_t why_size);

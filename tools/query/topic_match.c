@@ -46,7 +46,7 @@ struct topic_match *topic_match_new(const struct cli *cli)
         if (e != 0) {
             char why[200];
             regerror(e, &o->regex, why, sizeof why);
-            cli_usage(cli, "%s is no regular expression: %s.", o->text, why);
+            cli_usage(cli, "Invalid regular expression %s: %s.", o->text, why);
         }
     }
     return match;
@@ -100,7 +100,8 @@ static int add_topic(const struct cli *cli,
     return missing < 0
                ? EXIT_DONE
                : cli_fail(cli, EXIT_NOT_FOUND,
-                          "Topic %s has no partition %lld, only 0 to %d.",
+                          "Topic %s has no partition %lld: its partitions are "
+                          "0 to %d.",
                           t->topic, (long long)missing, t->partition_cnt - 1);
 }
 
@@ -108,8 +109,8 @@ static int not_found(const struct cli *cli, const struct one *o)
 {
     return !o->pattern ? client_no_topic(cli, o->text)
                        : cli_fail(cli, EXIT_NOT_FOUND,
-                                  "No topic at %s matches %s; `flotilla topic "
-                                  "list` shows those there are.",
+                                  "No topic at %s matches %s. Run `flotilla "
+                                  "topic list` to see the topics.",
                                   client_addresses(cli), o->text);
 }
 

@@ -121,41 +121,41 @@ START_TEST(test_encoding__is_what_was_said)
     ck_assert_str_eq(read_file(FILE_OF("\xef\xbb\xbf\xc3\xbc"), "LATIN1"), "");
     ck_assert_str_eq(lines, "[\xc3\xbc]");
     ck_assert_ptr_nonnull(
-        strstr(read_file(FILE_OF("a"), "LATTIN"), "no encoding LATTIN"));
+        strstr(read_file(FILE_OF("a"), "LATTIN"), "unknown encoding LATTIN"));
 }
 END_TEST
 
 START_TEST(test_doubt__is_said_once)
 {
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("a\0b\0\n\0"), NULL),
-                                 "--encoding UTF-16LE reads it so"));
+                                 "--encoding UTF-16LE to convert it"));
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("\0a\0b\0\n"), NULL),
-                                 "--encoding UTF-16BE reads it so"));
+                                 "--encoding UTF-16BE to convert it"));
     ck_assert_str_eq(lines, "");
     /* "да", "“a”", a tab: no letter is Latin where it begins */
     ck_assert_ptr_nonnull(
         strstr(read_file(FILE_OF("\x34\x04\x30\x04\n\0\x34\x04"), NULL),
-               "--encoding UTF-16LE reads it so"));
+               "--encoding UTF-16LE to convert it"));
     ck_assert_ptr_nonnull(
         strstr(read_file(FILE_OF("\x20\x1c\0a\x20\x1d\0\n"), NULL),
-               "--encoding UTF-16BE reads it so"));
+               "--encoding UTF-16BE to convert it"));
     ck_assert_str_eq(lines, "");
     /* without a line's end it may be anything */
     ck_assert_str_eq(read_file(FILE_OF("\x34\x04\t\0"), NULL), "");
-    ck_assert_ptr_nonnull(strstr(doubts, "has zero bytes"));
+    ck_assert_ptr_nonnull(strstr(doubts, "contains NUL bytes"));
     ck_assert_str_eq(read_file(FILE_OF("a\xef\xbb\xbf"
                                        "b\n"),
                                NULL),
                      "");
-    ck_assert_ptr_nonnull(strstr(doubts, "has a byte-order mark inside"));
+    ck_assert_ptr_nonnull(strstr(doubts, "contains a byte-order mark"));
     read_file(FILE_OF("10%\r20%\n30%\r40%\n"), NULL);
     ck_assert_str_eq(lines, "[10%\r20%][30%\r40%]");
-    ck_assert_ptr_nonnull(strstr(doubts, "has a carriage return inside"));
-    ck_assert_ptr_null(strstr(doubts + 1, "has a carriage return inside"));
+    ck_assert_ptr_nonnull(strstr(doubts, "contains a carriage return"));
+    ck_assert_ptr_null(strstr(doubts + 1, "contains a carriage return"));
     read_file(FILE_OF("M\xfcller\n\xfc\n"), NULL);
     ck_assert_str_eq(lines, "[M\xfcller][\xfc]");
-    ck_assert_ptr_nonnull(strstr(doubts, "is no UTF-8 text"));
-    ck_assert_ptr_null(strstr(doubts + 1, "is no UTF-8 text"));
+    ck_assert_ptr_nonnull(strstr(doubts, "is not valid UTF-8"));
+    ck_assert_ptr_null(strstr(doubts + 1, "is not valid UTF-8"));
 }
 END_TEST
 
@@ -205,12 +205,12 @@ START_TEST(test_broken__text_ends_there)
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("\xff\xfe"
                                                    "a\0\n\0\x3d\xd8\n\0"),
                                            NULL),
-                                 "no text in UTF-16LE"));
+                                 "not valid UTF-16LE"));
     ck_assert_str_eq(lines, "[a]");
     ck_assert_ptr_nonnull(strstr(read_file(FILE_OF("\xff\xfe"
                                                    "a\0b"),
                                            NULL),
-                                 "no text in UTF-16LE"));
+                                 "not valid UTF-16LE"));
     ck_assert(!input_open(&in, "/tmp", NULL));
     ck_assert_ptr_nonnull(strstr(in.why, "is a directory"));
     input_close(&in);

@@ -125,8 +125,7 @@ void bench_allow_size(const struct cli *cli, rd_kafka_conf_t *conf, size_t size)
 static int stalled(const struct load *load)
 {
     char what[128];
-    snprintf(what, sizeof what,
-             "%lld records were acknowledged, the next ones not",
+    snprintf(what, sizeof what, "%lld records were acknowledged, but no more",
              (long long)load->acked);
     return client_no_answer(load->cli, what);
 }
@@ -166,8 +165,9 @@ static int send_all(struct load *load, rd_kafka_t *rk, const char *value,
             continue;
         }
         if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-            return client_fail(load->cli, client_cause(rk, err),
-                               "Cannot produce", NULL);
+            return client_fail_for(load->cli, client_cause(rk, err),
+                                   "Cannot produce to topic",
+                                   cli_argument(load->cli, 0), NULL);
         }
         i++;
         client_due(&load->pace);
@@ -243,8 +243,9 @@ int bench_produce_run(struct cli *cli)
         report_produce(&load, size, seconds);
     }
     if (status == EXIT_DONE && load.failed > 0) {
-        status = client_fail(cli, client_cause(rk, load.error),
-                             "Some records failed", NULL);
+        status = client_fail_for(cli, client_cause(rk, load.error),
+                                 "Some records were not written to topic",
+                                 cli_argument(cli, 0), NULL);
     }
     client_free(rk);
     free(load.latencies_us);
@@ -265,7 +266,9 @@ int bench_assign(const struct cli *cli, rd_kafka_t *rk, int64_t offset, int *n)
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR || md->topic_cnt != 1 ||
         md->topics[0].err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return err != RD_KAFKA_RESP_ERR_NO_ERROR
-                   ? client_fail(cli, err, "Cannot find the topic", NULL)
+                   ? client_fail_for(cli, err,
+                                     "Cannot fetch the metadata of topic",
+                                     cli_argument(cli, 0), NULL)
                    : client_no_topic(cli, cli_argument(cli, 0));
     }
     rd_kafka_topic_partition_list_t *list =
@@ -285,9 +288,10 @@ int bench_may_read(const struct cli *cli, const rd_kafka_message_t *m)
 {
     return m->err != RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
                ? EXIT_DONE
-               : client_fail(cli, m->err, "The topic cannot be read",
-                             "it takes `flotilla acl allow USER read "
-                             "topic:NAME`");
+               : client_fail_for(
+                     cli, m->err, "Cannot read topic", cli_argument(cli, 0),
+                     "permission denied. Grant it with `flotilla acl "
+                     "allow USER read topic:NAME`");
 }
 
 static void report_consume(const struct cli *cli, int64_t n, int64_t bytes,
@@ -384,13 +388,15 @@ int bench_consume_run(struct cli *cli)
     if (r.n > 0 && r.last_ns - r.begun_ns < TELLING_NS) {
         fflush(stdout);
         cli_fail(cli, EXIT_DONE,
-                 "Too few records for a rate: time counts from the first, and "
-                 "most may have come with it.");
+                 "Too few records for a reliable rate: timing starts at the "
+                 "first record, and most may have arrived in the same fetch. "
+                 "Read more records.");
     }
     if (status == EXIT_DONE && r.n < r.wanted) {
-        status =
-            cli_fail(cli, EXIT_PARTLY, "Only %lld of %lld records were there.",
-                     (long long)r.n, (long long)r.wanted);
+        status = cli_fail(cli, EXIT_PARTLY,
+                          "The topic has only %lld of the %lld records "
+                          "requested. Produce more, or lower --records.",
+                          (long long)r.n, (long long)r.wanted);
     }
     client_free(r.rk);
     return status;

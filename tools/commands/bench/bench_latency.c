@@ -95,8 +95,9 @@ static int send_one(struct run *run, int64_t number, char *value, size_t size)
         RD_KAFKA_V_VALUE(value, size), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
         RD_KAFKA_V_OPAQUE((void *)(intptr_t)number), RD_KAFKA_V_END);
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return client_fail(run->cli, client_cause(run->producer, err),
-                           "Cannot produce", NULL);
+        return client_fail_for(run->cli, client_cause(run->producer, err),
+                               "Cannot produce to topic",
+                               cli_argument(run->cli, 0), NULL);
     }
     client_due(&run->pace);
     client_due(&run->pace);
@@ -125,8 +126,9 @@ static int warm_up(struct run *run)
     }
     return err == RD_KAFKA_RESP_ERR_NO_ERROR
                ? EXIT_DONE
-               : client_fail(run->cli, client_cause(run->producer, err),
-                             "Cannot produce", NULL);
+               : client_fail_for(run->cli, client_cause(run->producer, err),
+                                 "Cannot produce to topic",
+                                 cli_argument(run->cli, 0), NULL);
 }
 
 static int wait_on(struct run *run, int timeout_ms)
@@ -138,8 +140,7 @@ static int wait_on(struct run *run, int timeout_ms)
         return EXIT_DONE;
     }
     snprintf(what, sizeof what,
-             "%lld records were acknowledged and %lld consumed, the next ones "
-             "not",
+             "%lld records were acknowledged and %lld consumed, but no more",
              (long long)run->acked.n, (long long)run->consumed.n);
     return client_no_answer(run->cli, what);
 }
@@ -197,14 +198,16 @@ static int report(struct run *run)
     report_one(run, "consumed", &run->consumed, true);
     printf("%s", json ? "}\n" : "");
     if (run->failed > 0) {
-        return client_fail(run->cli, client_cause(run->producer, run->error),
-                           "Some records failed", NULL);
+        return client_fail_for(run->cli,
+                               client_cause(run->producer, run->error),
+                               "Some records were not written to topic",
+                               cli_argument(run->cli, 0), NULL);
     }
     if (run->consumed.n < run->wanted) {
-        return cli_fail(run->cli, EXIT_PARTLY,
-                        "%lld of %lld records were not consumed in time.",
-                        (long long)(run->wanted - run->consumed.n),
-                        (long long)run->wanted);
+        return cli_fail(
+            run->cli, EXIT_PARTLY,
+            "%lld of %lld records were not consumed before the timeout.",
+            (long long)(run->wanted - run->consumed.n), (long long)run->wanted);
     }
     return EXIT_DONE;
 }

@@ -101,7 +101,7 @@ static struct resource given_resource(const struct cli *cli)
     const char *topic = cli_value(cli, "topic", NULL);
     int64_t node = cli_number(cli, "node", -1, 0, INT32_MAX);
     if (topic != NULL && node >= 0) {
-        cli_usage(cli, "--topic and --node exclude each other.");
+        cli_usage(cli, "--topic and --node cannot be used together.");
     }
     if (topic != NULL) {
         return topic_resource(topic);
@@ -129,10 +129,11 @@ static int find_broker(const struct cli *cli, rd_kafka_t *rk,
         }
     }
     if (m != NULL && r->addresses[0] == '\0') {
-        status = cli_fail(cli, EXIT_NOT_FOUND,
-                          "There is no %s up at %s; `flotilla cluster status` "
-                          "shows those there are.",
-                          r->text, client_addresses(cli));
+        status =
+            cli_fail(cli, EXIT_NOT_FOUND,
+                     "The cluster has no running %s (bootstrap server %s). Run "
+                     "`flotilla cluster status` to see the brokers.",
+                     r->text, client_addresses(cli));
     }
     if (m != NULL) {
         rd_kafka_metadata_destroy(m);
@@ -210,12 +211,12 @@ static bool call(const struct cli *cli, const struct resource *r, int16_t api,
                            r->text, why);
     } else if (of_one) {
         cli_fail(cli, *status,
-                 "There is no answer from %s (%s), and nobody else knows its "
-                 "configuration.",
+                 "No response from %s (%s). A broker's configuration can be "
+                 "read only from that broker; check that it is running.",
                  r->text, why);
     } else {
         char what[400];
-        snprintf(what, sizeof what, "The configuration of %s was not told",
+        snprintf(what, sizeof what, "The configuration of %s could not be read",
                  r->text);
         *status = client_no_answer(cli, what);
     }
@@ -243,7 +244,9 @@ static bool ask(const struct cli *cli, const struct resource *r,
         return false;
     }
     if (out->response.n_results != 1) {
-        *status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+        *status =
+            cli_fail(cli, EXIT_FAILED,
+                     "The broker's DescribeConfigs response is incomplete.");
     } else if (out->response.results[0].error_code != 0) {
         *status = refused(cli, r, "cannot be read",
                           out->response.results[0].error_code,
@@ -341,15 +344,15 @@ static int no_key(const struct cli *cli, const struct resource *r,
 {
     if (is_all_brokers(r)) {
         return cli_fail(cli, EXIT_NOT_FOUND,
-                        "%s is not set for all brokers; `flotilla config get "
-                        "--node ID %s` shows what one of them has.",
+                        "%s is not set cluster-wide. Run `flotilla config get "
+                        "--node ID %s` to see a broker's value.",
                         key, key);
     }
-    return cli_fail(
-        cli, EXIT_NOT_FOUND,
-        "There is no key %s for %s; `flotilla config get --%s --all`"
-        " shows those there are.",
-        key, r->text, r->type == RESOURCE_TOPIC ? "topic NAME" : "node ID");
+    return cli_fail(cli, EXIT_NOT_FOUND,
+                    "Unknown configuration key %s for %s. Run `flotilla config "
+                    "get --%s --all` to see the keys.",
+                    key, r->text,
+                    r->type == RESOURCE_TOPIC ? "topic NAME" : "node ID");
 }
 
 int config_get_run(struct cli *cli)
@@ -362,7 +365,7 @@ int config_get_run(struct cli *cli)
     int n_keys = cli_n_arguments(cli);
     cli_output(cli);
     if (n_keys > KEYS_MAX) {
-        cli_usage(cli, "More than %d keys.", KEYS_MAX);
+        cli_usage(cli, "Too many keys: the limit is %d.", KEYS_MAX);
     }
     for (int i = 0; i < n_keys; i++) {
         keys[i] = wire_str_of(cli_argument(cli, i));
@@ -386,10 +389,10 @@ int config_get_run(struct cli *cli)
     if (json_array_size(rows) > 0 || cli_output(cli) == OUTPUT_JSON) {
         print_configs(cli, rows);
     } else if (status == EXIT_DONE) {
-        printf(is_all_brokers(&r)
-                   ? "Nothing is set for all brokers; --node ID shows what one "
-                     "of them has.\n"
-                   : "Everything is at its default; --all shows it.\n");
+        printf(is_all_brokers(&r) ? "No keys are set cluster-wide. Use --node "
+                                    "ID to see a broker's configuration.\n"
+                                  : "All keys have their default values. Use "
+                                    "--all to see them.\n");
     }
     json_decref(rows);
     answer_free(&a);
@@ -406,7 +409,7 @@ static struct incremental_alter_configs_request_config *add_change(
     const struct cli *cli, struct changes *c)
 {
     if (c->n == KEYS_MAX) {
-        cli_usage(cli, "More than %d keys.", KEYS_MAX);
+        cli_usage(cli, "Too many keys: the limit is %d.", KEYS_MAX);
     }
     return &c->list[c->n++];
 }
@@ -415,7 +418,7 @@ static void add_set(const struct cli *cli, struct changes *c, const char *text)
 {
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text) {
-        cli_usage(cli, "%s: expected KEY=VALUE.", text);
+        cli_usage(cli, "Invalid setting \"%s\": expected KEY=VALUE.", text);
     }
     *add_change(cli, c) = (struct incremental_alter_configs_request_config){
         .name = {text, (int32_t)(equals - text)},
@@ -453,7 +456,10 @@ static int send_changes(const struct cli *cli, const struct resource *r,
     if (call(cli, r, API_INCREMENTAL_ALTER_CONFIGS, ALTER_VERSION, &request,
              &arena, &response, &frame, &status)) {
         if (response.n_responses != 1) {
-            status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+            status = cli_fail(
+                cli, EXIT_FAILED,
+                "The broker's IncrementalAlterConfigs response is incomplete. "
+                "Check the result with `flotilla config get`.");
         } else if (response.responses[0].error_code ==
                    KAFKA_REQUEST_TIMED_OUT) {
             status = change_timed_out(cli, r->text);
@@ -542,7 +548,8 @@ static int change_kept(const struct cli *cli, struct resource *r,
         keys[i] = c->list[i].name;
     }
     if (c->n == 0) {
-        cli_usage(cli, "Nothing to change.");
+        cli_usage(cli,
+                  "Nothing to change. Specify a key to set, or --unset KEY.");
     }
     cli_output(cli);
     if (!reach(cli, r, &status) || !ask(cli, r, keys, c->n, &before, &status)) {

@@ -147,7 +147,7 @@ static void add_machine(struct bundle *b)
     struct statvfs disk;
     if (statvfs(b->data, &disk) == 0) {
         n += snprintf(text + n, sizeof text - (size_t)n,
-                      "disk of the data: bytes %llu, available %llu\n",
+                      "data disk: bytes %llu, available %llu\n",
                       (unsigned long long)disk.f_blocks * disk.f_frsize,
                       (unsigned long long)disk.f_bavail * disk.f_frsize);
     }
@@ -173,8 +173,10 @@ static void add_config(struct bundle *b)
                            &shown);
         add(b, "broker/server.properties", shown.data, shown.size);
     } else {
-        missing(b, "the broker's configuration: %s: %s (--config)", path,
-                strerror(errno));
+        missing(b,
+                "the broker's configuration: cannot read %s: %s (specify it "
+                "with --config)",
+                path, strerror(errno));
     }
     buffer_free(&text);
     buffer_free(&shown);
@@ -189,7 +191,8 @@ static void add_process(struct bundle *b)
     mem_free(parent);
     b->pid = pid_file_read(path);
     if (b->pid == 0) {
-        missing(b, "limits of the broker's process: none runs on %s", b->data);
+        missing(b, "the broker's process limits: no broker is running on %s",
+                b->data);
     }
     for (size_t i = 0; b->pid != 0 && i < sizeof files / sizeof *files; i++) {
         snprintf(path, sizeof path, "/proc/%ld/%s", b->pid, files[i]);
@@ -207,7 +210,8 @@ static void add_answers(struct bundle *b, bool found)
         {"/healthz?verbose", "broker/healthz.txt"}};
     if (!found) {
         missing(b,
-                "metrics and health: no broker answers on the data in %s: %s",
+                "metrics and health: no broker responds for the data directory "
+                "%s: %s",
                 b->data, strerror(errno));
         return;
     }
@@ -216,7 +220,7 @@ static void add_answers(struct bundle *b, bool found)
         if (local_ask(b->data, paths[i][0], &answer)) {
             add(b, paths[i][1], answer.data, answer.size - 1);
         } else {
-            missing(b, "%s: the broker is silent", paths[i][1]);
+            missing(b, "%s: the broker did not respond", paths[i][1]);
         }
         buffer_free(&answer);
     }
@@ -257,8 +261,8 @@ static void add_log(struct bundle *b)
         buffer_append(&err, "", 1);
         missing(
             b,
-            "the broker's log: there is no file, and the journal has none "
-            "of the unit flotilla (--log): %s",
+            "the broker's log: found no log file, and no journal entries for "
+            "the unit flotilla (specify the file with --log): %s",
             status == CAPTURE_NONE ? strerror(errno) : (const char *)err.data);
     }
     buffer_free(&out);
@@ -312,7 +316,7 @@ static bool ask(struct bundle *b, const char *name, const char *const words[],
         }
         missing(b, "%s: %s", name,
                 status == CAPTURE_NONE   ? strerror(errno)
-                : status == CAPTURE_LATE ? "it was late, and ended"
+                : status == CAPTURE_LATE ? "the command timed out"
                                          : last);
     }
     buffer_free(&err);

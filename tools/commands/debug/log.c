@@ -66,9 +66,10 @@ static void tell_damage(const struct dumping *d, const struct dump_batch *b)
     }
     cli_fail(d->cli, EXIT_FAILED,
              "%s: the batch at byte %" PRIu64 " (%" PRIu32
-             " bytes, offset %" PRId64 " on) %s.",
+             " bytes, base offset %" PRId64 ") %s.",
              b->file, b->position, b->size, b->header.base_offset.v,
-             !b->crc_ok ? "has a wrong CRC" : "differs from its side file");
+             !b->crc_ok ? "is corrupt: it has a wrong CRC"
+                        : "does not match the segment index");
 }
 
 static void on_batch(void *arg, const struct dump_batch *b)
@@ -125,10 +126,12 @@ static void print_summary(const struct cli *cli, const struct dump_summary *s)
     printf("%" PRIu64 " segments, %" PRIu64 " batches, %" PRIu64
            " records, %" PRIu64 " bytes; offsets %" PRId64 " to %" PRId64
            ", last index %" PRIu64 ", chain %016" PRIx64 "; %" PRIu64
-           " compacted away, %" PRIu64 " damaged%s\n",
+           " removed by compaction, %" PRIu64 " corrupt%s\n",
            s->segments, s->batches, s->records, s->bytes, s->first.v, s->end.v,
            s->last.v, s->chain, s->gone, s->damaged,
-           s->tail_left ? "; bytes of a settling that was cut off follow" : "");
+           s->tail_left
+               ? "; followed by bytes of an incomplete flush from the WAL"
+               : "");
 }
 
 static int walk(struct cli *cli, bool quiet)
@@ -151,8 +154,8 @@ static int walk(struct cli *cli, bool quiet)
     if (e == ERR_NOT_FOUND) {
         return cli_fail(
             cli, EXIT_NOT_FOUND,
-            "There is no segment at %s; name the directory of a "
-            "partition (partitions/TOPIC-N.* in log.dirs) or a .log file.",
+            "No log segment found at %s. Specify a partition directory "
+            "(partitions/TOPIC-N.* in log.dirs) or a .log file.",
             path);
     }
     if (e != ERR_OK) {

@@ -138,9 +138,8 @@ static int refused(const struct cli *cli, const struct group_call *wanted,
     }
     if (has_members(err)) {
         return cli_fail(cli, EXIT_FAILED,
-                        "Group %s was not %s: it has members, which must be "
-                        "stopped before; `flotilla group describe %s` shows "
-                        "them.",
+                        "Group %s was not %s: it has active members. Stop them "
+                        "first; `flotilla group describe %s` lists them.",
                         wanted->group, done, wanted->group);
     }
     if (client_call_changes(wanted->op) &&

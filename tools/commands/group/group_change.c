@@ -74,7 +74,7 @@ static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
                 g.lacks[0] == '\0'
                     ? client_no_group(cli, name)
                     : cli_fail(cli, EXIT_TIMED_OUT,
-                               "Nobody tells whether there is a group %s: %s.",
+                               "Cannot determine whether group %s exists: %s.",
                                name, g.lacks);
             failed++;
             continue;
@@ -95,7 +95,7 @@ int group_delete_run(struct cli *cli)
 {
     cli_output(cli);
     cli_distinct(cli);
-    if (!cli_confirmed(cli, "Delete %d group(s) with their offsets?",
+    if (!cli_confirmed(cli, "Delete %d group(s) and their committed offsets?",
                        cli_n_arguments(cli))) {
         return EXIT_REFUSED;
     }
@@ -148,11 +148,11 @@ static rd_kafka_topic_partition_list_t *committed_there(const struct cli *cli,
             }
         }
         if (list->cnt == before) {
-            *status =
-                cli_fail(cli, EXIT_NOT_FOUND,
-                         "Group %s has committed nothing of that in %s; "
-                         "`flotilla group describe %s` shows what it has.",
-                         group, topic, group);
+            *status = cli_fail(
+                cli, EXIT_NOT_FOUND,
+                "Group %s has no committed offsets in the selected partitions "
+                "of %s. Run `flotilla group describe %s` to see its offsets.",
+                group, topic, group);
             rd_kafka_topic_partition_list_destroy(list);
             list = NULL;
         }
@@ -239,10 +239,12 @@ int group_delete_offsets_run(struct cli *cli)
     int status = EXIT_FAILED;
     if (!cli_has(cli, "topic")) {
         cli_usage(cli,
-                  "Expected --topic; `flotilla group delete` deletes all.");
+                  "--topic is required. To delete all offsets of the group, "
+                  "use `flotilla group delete`.");
     }
     cli_output(cli);
-    if (!cli_confirmed(cli, "Delete offsets that group %s has committed?",
+    if (!cli_confirmed(cli,
+                       "Delete the selected committed offsets of group %s?",
                        cli_argument(cli, 0))) {
         return EXIT_REFUSED;
     }
@@ -321,9 +323,9 @@ static int shift(const struct cli *cli, rd_kafka_t *rk,
     }
     if (status == EXIT_DONE && uncommitted > 0) {
         cli_fail(cli, EXIT_DONE,
-                 "In %d partition%s with records the group has committed "
-                 "nothing to shift from: there it goes to the beginning. "
-                 "--partition leaves such out.",
+                 "The group has no committed offset to shift in %d non-empty "
+                 "partition%s, so it is reset to the beginning there. Use "
+                 "--partition to exclude such partitions.",
                  uncommitted, uncommitted == 1 ? "" : "s");
     }
     rd_kafka_topic_partition_list_destroy(highs);
@@ -348,8 +350,8 @@ static int print_reset(const struct cli *cli,
         int64_t was = committed_at(before, p);
         if (p->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
             char what[300];
-            snprintf(what, sizeof what, "%.200s/%d was not reset", p->topic,
-                     (int)p->partition);
+            snprintf(what, sizeof what, "The offset of %.200s/%d was not reset",
+                     p->topic, (int)p->partition);
             status = client_fail(cli, p->err, what, NULL);
             failed++;
             continue;
@@ -410,8 +412,8 @@ static int reset(const struct cli *cli, rd_kafka_t *rk)
                       : where_partitions(cli, rk, topic, &status);
     if (list != NULL && list->cnt == 0) {
         status = cli_fail(cli, EXIT_NOT_FOUND,
-                          "Group %s has committed nothing at %s; --topic names "
-                          "where it shall begin.",
+                          "Group %s has no committed offsets at %s. Use "
+                          "--topic to choose the topic to set offsets for.",
                           cli_argument(cli, 0), client_addresses(cli));
     } else if (list != NULL) {
         status =
@@ -438,17 +440,17 @@ int group_reset_offsets_run(struct cli *cli)
     cli_tell_twice(cli, "to");
     cli_tell_twice(cli, "shift-by");
     if (cli_has(cli, "to") == cli_has(cli, "shift-by")) {
-        cli_usage(cli, "Expected one of --to and --shift-by.");
+        cli_usage(cli, "Specify exactly one of --to and --shift-by.");
     }
     if (cli_has(cli, "partition") && !cli_has(cli, "topic")) {
-        cli_usage(cli, "--partition needs --topic.");
+        cli_usage(cli, "--partition requires --topic.");
     }
     if (cli_has(cli, "to")) {
         where_option(cli, "to", "");
     }
     cli_number(cli, "shift-by", 0, INT64_MIN, INT64_MAX);
     cli_output(cli);
-    if (!cli_confirmed(cli, "Change what group %s has read?",
+    if (!cli_confirmed(cli, "Reset the committed offsets of group %s?",
                        cli_argument(cli, 0))) {
         return EXIT_REFUSED;
     }

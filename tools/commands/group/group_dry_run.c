@@ -141,7 +141,10 @@ static int foresee(const struct cli *cli, const char *group,
                    struct standing *s)
 {
     if (!ask_newer(cli, group, s) && !ask_classic(cli, group, s)) {
-        return client_no_answer(cli, "The group was not described");
+        char what[300];
+        snprintf(what, sizeof what, "Group %.250s could not be described",
+                 group);
+        return client_no_answer(cli, what);
     }
     if (!rights_allow(s->operations, operation)) {
         return rights_lacking(cli, EXIT_FAILED, operation, ACL_GROUP, group);
@@ -149,9 +152,8 @@ static int foresee(const struct cli *cli, const char *group,
     if (s->members && (s->list == NULL || s->unknown ||
                        s->list->elems->err != RD_KAFKA_RESP_ERR_NO_ERROR)) {
         return cli_fail(cli, EXIT_FAILED,
-                        "Group %s would not be %s: it has members, which must "
-                        "be stopped before; `flotilla group describe %s` shows "
-                        "them.",
+                        "Group %s would not be %s: it has active members. Stop "
+                        "them first; `flotilla group describe %s` lists them.",
                         group, done, group);
     }
     return EXIT_DONE;

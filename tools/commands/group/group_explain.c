@@ -196,13 +196,14 @@ static json_t *way_sentence(const json_t *t)
 {
     const char *id = json_string_value(json_object_get(t, "transaction"));
     long long first = json_integer_value(json_object_get(t, "first"));
-    return id != NULL
-               ? json_sprintf("for the transaction of %s that begins at %lld",
-                              id, first)
-               : json_sprintf(
-                     "for a transaction that hangs since %lld: see "
-                     "`flotilla txn list --hanging`",
-                     first);
+    return id != NULL ? json_sprintf(
+                            "blocked by the open transaction of %s, which "
+                            "starts at offset %lld",
+                            id, first)
+                      : json_sprintf(
+                            "blocked by a hanging transaction at offset %lld: "
+                            "see `flotilla txn list --hanging`",
+                            first);
 }
 
 /* Of a partition that a member has, with nothing in its way. Commits come every
@@ -212,16 +213,17 @@ static const char *judge_pace(const json_t *row, int64_t stuck_s, json_t **why)
     const json_t *lag = json_object_get(row, "lag");
     const json_t *age = json_object_get(row, "seconds");
     if (!json_is_integer(lag)) {
-        *why = json_string(json_is_integer(json_object_get(row, "end"))
-                               ? "its member has committed nothing yet"
-                               : "no leader tells where it ends");
+        *why = json_string(
+            json_is_integer(json_object_get(row, "end"))
+                ? "its member has not committed an offset yet"
+                : "the end offset is not available from the leader");
         return "unknown";
     }
     if (!json_is_integer(age)) {
-        *why = json_string("the age of what is left is not known");
+        *why = json_string("the age of the oldest unread record is unknown");
         return "slow";
     }
-    *why = json_sprintf("the oldest record that is left is %lld s old",
+    *why = json_sprintf("the oldest unread record is %lld s old",
                         (long long)json_integer_value(age));
     return json_integer_value(age) < stuck_s ? "current" : "slow";
 }
@@ -248,12 +250,12 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
         state = member == NULL ? "gone" : "stuck";
         json_decref(why);
         why = json_string(
-            "committed beyond the end, as of a topic that was made anew: see "
-            "`flotilla group reset-offsets`");
+            "the committed offset is beyond the end, perhaps because the topic "
+            "was recreated: see `flotilla group reset-offsets`");
     } else if (member == NULL) {
         state = "gone";
         json_decref(why);
-        why = json_sprintf("no member has it; committed %lld s ago",
+        why = json_sprintf("not assigned to a member; last commit %lld s ago",
                            (long long)committed);
     } else if (way != NULL) {
         state = "waits";
@@ -265,12 +267,12 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
         json_decref(why);
         why = committed < stuck_s
                   ? json_sprintf(
-                        "%lld is committed again and again, for %lld s",
+                        "offset %lld has been committed repeatedly for %lld s",
                         json_integer_value(json_object_get(row, "committed")),
                         (long long)moved)
                   : json_sprintf(
-                        "nothing is committed for %lld s; heard of "
-                        "%lld s ago",
+                        "no commit for %lld s; the member was last seen %lld s "
+                        "ago",
                         (long long)committed,
                         json_integer_value(json_object_get(member, "silent")));
     } else {
@@ -341,8 +343,9 @@ int group_explain_run(struct cli *cli)
     if (!explained(cli, group, true)) {
         json_decref(group);
         return cli_fail(cli, EXIT_REFUSED,
-                        "The coordinator of %s does not explain: it is of an "
-                        "older release, or another broker takes over.",
+                        "The coordinator of group %s cannot explain its lag: "
+                        "it runs an older release, or the coordinator is "
+                        "changing. Retry, or use `flotilla group describe`.",
                         cli_argument(cli, 0));
     }
     judge_all(cli, group);

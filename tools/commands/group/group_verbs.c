@@ -51,8 +51,8 @@ int group_list_run(struct cli *cli)
     json_decref(rows);
     if (!rights_on_cluster(cli, ACL_DESCRIBE)) {
         cli_fail(cli, EXIT_DONE,
-                 "Only groups that this user may describe are listed. For all: "
-                 "flotilla acl allow USER describe cluster");
+                 "Only groups that this user may describe are listed. To list "
+                 "all groups: flotilla acl allow USER describe cluster");
     }
     return gather_status(cli, &g);
 }
@@ -208,7 +208,7 @@ static void print_group(const struct cli *cli, json_t *group)
     int n = n_uncommitted(json_object_get(group, "offsets"));
     if (n > 0) {
         snprintf(uncommitted, sizeof uncommitted,
-                 " and that of %d uncommitted partition%s", n,
+                 " (excluding %d partition%s without a committed offset)", n,
                  n == 1 ? "" : "s");
     }
     cli_print(stdout, "%s: %s, assignor %s, coordinator %d, lag %lld%s",
@@ -421,8 +421,8 @@ static int describe_all(const struct cli *cli)
     json_decref(rows);
     return done == n ? gather_status(cli, &g)
                      : cli_fail(cli, done > 0 ? EXIT_PARTLY : EXIT_FAILED,
-                                "%zu of %zu groups were not described; --wait "
-                                "gives more time.",
+                                "%zu of %zu groups could not be described. If "
+                                "the command timed out, increase --wait.",
                                 n - done, n);
 }
 

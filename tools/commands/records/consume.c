@@ -219,10 +219,11 @@ static int failed(const struct consuming *c, const rd_kafka_message_t *m)
 {
     char what[300];
     if (m->rkt != NULL) {
-        snprintf(what, sizeof what, "Partition %d of %.250s cannot be read",
+        snprintf(what, sizeof what, "Cannot read partition %d of %.250s",
                  (int)m->partition, rd_kafka_topic_name(m->rkt));
     } else {
-        snprintf(what, sizeof what, "Group %.250s cannot read",
+        snprintf(what, sizeof what,
+                 "Cannot consume as a member of group %.250s",
                  cli_value(c->cli, "group", "-"));
     }
     return client_fail(c->cli, m->err, what, rd_kafka_message_errstr(m));
@@ -250,8 +251,8 @@ static int commit(struct consuming *c,
 static int went_back(struct consuming *c, const struct part *p, int64_t offset)
 {
     cli_fail(c->cli, EXIT_DONE,
-             "The group has committed %lld in partition %d of %s, which is "
-             "beyond its end: it goes on at %lld.",
+             "The group's committed offset %lld is beyond the end of partition "
+             "%d of %s. Resuming at offset %lld.",
              (long long)p->beyond, (int)p->partition, p->topic,
              (long long)offset);
     rd_kafka_topic_partition_list_t *one = rd_kafka_topic_partition_list_new(1);
@@ -304,10 +305,10 @@ static int nothing_more(const struct consuming *c)
     if (c->left > 0) {
         snprintf(of, sizeof of, " of %lld", (long long)(c->n + c->left));
     }
-    return cli_fail(c->cli, EXIT_TIMED_OUT,
-                    "Nothing more was written for %lld s (--idle); %lld%s "
-                    "records were read.",
-                    (long long)c->idle_ms / 1000, (long long)c->n, of);
+    return cli_fail(
+        c->cli, EXIT_TIMED_OUT,
+        "No new record arrived for %lld s (--idle); %lld%s records were read.",
+        (long long)c->idle_ms / 1000, (long long)c->n, of);
 }
 
 /* Nothing that is due has come for --wait: whose fault it is. */
@@ -324,14 +325,15 @@ static int give_up(const struct consuming *c)
     }
     if (first == NULL) {
         snprintf(what, sizeof what,
-                 "Group %.250s did not give this member its share",
+                 "Group %.250s did not assign partitions to this consumer",
                  cli_value(c->cli, "group", "-"));
     } else {
         char more[40] = "";
         if (n > 1) {
             snprintf(more, sizeof more, " and %d more", n - 1);
         }
-        snprintf(what, sizeof what, "Partition %d of %.250s%s did not answer",
+        snprintf(what, sizeof what,
+                 "Partition %d of %.250s%s could not be fetched",
                  (int)first->partition, first->topic, more);
     }
     return client_no_answer(c->cli, what);
@@ -426,14 +428,14 @@ static int check_place(const struct consuming *c, struct where where,
     }
     if (p->offset < where.n) {
         return cli_fail(c->cli, EXIT_NOT_FOUND,
-                        "Partition %d of %s has no offset %lld: it ends at "
-                        "%lld.",
+                        "Partition %d of %s has no offset %lld: its end offset "
+                        "is %lld (OFFSET_OUT_OF_RANGE).",
                         (int)p->partition, p->topic, (long long)where.n,
                         (long long)p->offset);
     }
     return cli_fail(c->cli, EXIT_DONE,
-                    "What was before offset %lld of partition %d is deleted; "
-                    "reading begins there.",
+                    "The records before offset %lld of partition %d have been "
+                    "deleted. Reading starts at that offset.",
                     (long long)p->offset, (int)p->partition);
 }
 
@@ -561,8 +563,11 @@ static void start_part(struct consuming *c, struct part *p, int64_t offset)
     if (rd_kafka_consume_start_queue(p->rkt, p->partition, offset, c->queue) !=
         0) {
         p->done = true; /* it need not be stopped */
-        c->status = client_fail(c->cli, rd_kafka_last_error(),
-                                "Reading cannot begin", NULL);
+        char what[300];
+        snprintf(what, sizeof what,
+                 "Cannot start reading partition %d of %.250s",
+                 (int)p->partition, p->topic);
+        c->status = client_fail(c->cli, rd_kafka_last_error(), what, NULL);
     }
 }
 
@@ -651,7 +656,9 @@ static int commit(struct consuming *c,
     return err == RD_KAFKA_RESP_ERR_NO_ERROR ||
                    err == RD_KAFKA_RESP_ERR__NO_OFFSET
                ? EXIT_DONE
-               : client_fail(c->cli, err, "Offsets were not committed", NULL);
+               : client_fail_for(c->cli, err,
+                                 "Cannot commit the offsets of group",
+                                 cli_value(c->cli, "group", "-"), NULL);
 }
 
 /* By itself the library commits no offset below the last one. */
@@ -686,16 +693,17 @@ static void begin_anew(struct consuming *c, const char *topic, int first,
         c->in_hand = NULL;
     }
     c->outdated = err != RD_KAFKA_RESP_ERR_NO_ERROR;
-    c->status = c->outdated
-                    ? cli_fail(c->cli, EXIT_FAILED,
-                               "Topic %s was deleted and made anew, and cannot "
-                               "be read from its beginning: %s.",
-                               topic, rd_kafka_err2str(err))
-                    : cli_fail(c->cli, EXIT_DONE,
-                               "Topic %s was deleted and made anew. It is read "
-                               "from its beginning; what was printed of it "
-                               "already comes again.",
-                               topic);
+    c->status =
+        c->outdated
+            ? cli_fail(c->cli, EXIT_FAILED,
+                       "Topic %s was deleted and recreated, and seeking to its "
+                       "beginning failed: %s. Run the command again.",
+                       topic, rd_kafka_err2str(err))
+            : cli_fail(
+                  c->cli, EXIT_DONE,
+                  "Topic %s was deleted and recreated. Reading restarts at its "
+                  "beginning, so some records may be printed twice.",
+                  topic);
     if (!c->outdated && c->queue == NULL) {
         c->status = commit_beginning(c, list);
     }
@@ -711,10 +719,11 @@ static void end_if_anew(void *arg, const char *topic, int32_t n_partitions,
     (void)n_partitions;
     if (anew && place_of(c, topic, INT32_MAX) > place_of(c, topic, 0)) {
         c->outdated = true;
-        c->status = cli_fail(c->cli, EXIT_FAILED,
-                             "Topic %s was deleted and made anew while it was "
-                             "read: records of the new one may be missing.",
-                             topic);
+        c->status = cli_fail(
+            c->cli, EXIT_FAILED,
+            "Topic %s was deleted and recreated while it was being read. "
+            "Records of the new topic may be missing from the output.",
+            topic);
     }
 }
 
@@ -866,8 +875,9 @@ static void find_committed(struct consuming *c,
     /* else the library finds them by itself */
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR && begins_at_end(c->cli) &&
         c->status == EXIT_DONE) {
-        c->status = client_fail(
-            c->cli, err, "What the group has committed is not known", NULL);
+        c->status = client_fail_for(
+            c->cli, err, "Cannot fetch the committed offsets of group",
+            cli_value(c->cli, "group", "-"), NULL);
     }
 }
 
@@ -930,9 +940,10 @@ static void change_share(struct consuming *c, bool assign,
                                   ? rd_kafka_incremental_assign(c->rk, list)
                                   : rd_kafka_incremental_unassign(c->rk, list);
     if (error != NULL) {
-        c->status = client_fail(c->cli, rd_kafka_error_code(error),
-                                "The group's assignment was not taken",
-                                rd_kafka_error_string(error));
+        c->status = client_fail_for(
+            c->cli, rd_kafka_error_code(error),
+            "Cannot apply the partition assignment of group",
+            cli_value(c->cli, "group", "-"), rd_kafka_error_string(error));
         rd_kafka_error_destroy(error);
     }
 }
@@ -998,8 +1009,8 @@ static void read_as_member(struct consuming *c)
     rd_kafka_resp_err_t err = rd_kafka_subscribe(c->rk, topics);
     rd_kafka_topic_partition_list_destroy(topics);
     if (err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        c->status =
-            client_fail(c->cli, err, "The group cannot be joined", NULL);
+        c->status = client_fail_for(c->cli, err, "Cannot join group",
+                                    cli_value(c->cli, "group", "-"), NULL);
     }
     begin_progress(c);
     c->committed_ms = cli_now_ms();
@@ -1054,17 +1065,18 @@ static void check_group(const struct cli *cli)
         return;
     }
     if (group[0] == '\0') {
-        cli_usage(cli, "--group: expected a name.");
+        cli_usage(cli, "--group: expected a group name.");
     }
     if (cli_has(cli, "partition")) {
         cli_usage(cli,
-                  "--group and --partition exclude each other: a group shares "
-                  "all partitions among its members.");
+                  "--group and --partition cannot be used together: a consumer "
+                  "group assigns the partitions to its members.");
     }
     if (where.kind != WHERE_BEGINNING && where.kind != WHERE_END) {
-        cli_usage(cli,
-                  "--group takes beginning or end for --offset; `flotilla group"
-                  " reset-offsets` puts a group elsewhere.");
+        cli_usage(
+            cli,
+            "With --group, --offset must be beginning or end. Use `flotilla "
+            "group reset-offsets` to start the group at another position.");
     }
 }
 
@@ -1075,7 +1087,7 @@ static void check_options(const struct consuming *c)
     if (c->format != NULL) {
         record_print_check(cli, c->format);
     } else if (cli_has(cli, "format")) {
-        cli_usage(cli, "--json and --format exclude each other.");
+        cli_usage(cli, "--json and --format cannot be used together.");
     }
     check_group(cli);
     cli_distinct(cli);
@@ -1084,7 +1096,8 @@ static void check_options(const struct consuming *c)
     if (until.kind == WHERE_TIME &&
         until.n > ((int64_t)time(NULL) + 1) * 1000) {
         cli_usage(cli,
-                  "--until %s is still to come; --exit reads what there is.",
+                  "--until %s is in the future. Use --exit to read up to the "
+                  "current end.",
                   cli_value(cli, "until", ""));
     }
 }
@@ -1116,7 +1129,7 @@ static void tell_cut(const struct consuming *c)
     if (interrupt_came() && c->ends && c->left != 0 &&
         (!c->assigned || c->n_open > 0)) {
         cli_fail(c->cli, EXIT_DONE,
-                 "Interrupted after %lld records, before the end.",
+                 "Interrupted after %lld records, before reaching the end.",
                  (long long)c->n);
     } else if (c->status == EXIT_DONE && c->left != 0) {
         held_back_tell(c->cli, &c->held);

@@ -54,8 +54,11 @@ static void begin_stretch(struct searches *all, struct search *s, int64_t size)
                                               s->p->offset, all->queue) == 0;
     all->n_reading += s->reading;
     if (!s->reading) {
-        all->status = client_fail(all->cli, rd_kafka_last_error(),
-                                  "Reading cannot begin", NULL);
+        char what[300];
+        snprintf(what, sizeof what,
+                 "Cannot start reading partition %d of %.250s",
+                 (int)s->p->partition, s->p->topic);
+        all->status = client_fail(all->cli, rd_kafka_last_error(), what, NULL);
     }
 }
 
@@ -112,7 +115,7 @@ static void take(struct searches *all, const rd_kafka_message_t *m)
     }
     if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR && !at_end) {
         char what[300];
-        snprintf(what, sizeof what, "Partition %d of %.250s cannot be read",
+        snprintf(what, sizeof what, "Cannot read partition %d of %.250s",
                  (int)s->p->partition, s->p->topic);
         all->status =
             client_fail(all->cli, m->err, what, rd_kafka_message_errstr(m));
@@ -133,7 +136,7 @@ static int give_up(const struct searches *all)
     while (!s->reading) {
         s++;
     }
-    snprintf(what, sizeof what, "Partition %d of %.250s did not answer",
+    snprintf(what, sizeof what, "Partition %d of %.250s could not be fetched",
              (int)s->p->partition, s->p->topic);
     return client_no_answer(all->cli, what);
 }

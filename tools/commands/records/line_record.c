@@ -44,8 +44,8 @@ bool line_record_from_text(char *line, size_t n, const struct line_form *form,
         char text[EXCERPT + 1];
         excerpt(line, n, text);
         snprintf(why, why_size,
-                 "\"%s\" has no key separator; --key-optional takes such "
-                 "lines for records without a key",
+                 "\"%s\" has no key separator; use --key-optional to write "
+                 "such lines without a key",
                  text);
         return false;
     }
@@ -176,7 +176,7 @@ bool line_record_from_json(const char *line, size_t n, struct line_record *r,
         rest.p[-1] != '{') {
         snprintf(
             why, why_size, "%s",
-            rest.p[-1] == '[' ? JSON_TEXT_NO_LIST : "it is no JSON object");
+            rest.p[-1] == '[' ? JSON_TEXT_NO_LIST : "it is not a JSON object");
         return false;
     }
     while (json_text_next(&rest, &name, &value)) {
@@ -185,14 +185,13 @@ bool line_record_from_json(const char *line, size_t n, struct line_record *r,
         /* one that is meant, but written in another way, would be lost */
         if (f == FIELDS) {
             snprintf(why, why_size,
-                     "there is no field %s; those that count are key, value, "
-                     "headers and partition, and without --json a line is a "
-                     "value as it is",
+                     "unknown field %s; the fields are key, value, headers and "
+                     "partition. To write each line as a value, omit --json",
                      text);
         } else if (seen[f]) {
-            snprintf(why, why_size, "it has its %s twice", text);
+            snprintf(why, why_size, "duplicate field %s", text);
         } else if (!take_field(r, f, value)) {
-            snprintf(why, why_size, "its %s cannot be read", text);
+            snprintf(why, why_size, "the field %s has an invalid value", text);
         } else {
             seen[f] = true;
             continue;

@@ -232,7 +232,8 @@ static void tell_lines(const struct producing *p, const struct input *in,
     }
     if (lines > 1 && isatty(STDERR_FILENO) && output_is_text(end - n, n)) {
         cli_fail(p->cli, EXIT_DONE,
-                 "%s is one record of %lld lines; -l %s writes one for each.",
+                 "%s is written as one record of %lld lines. Use -l %s to "
+                 "write one record per line.",
                  in->name, (long long)lines, in->name);
     }
 }
@@ -241,8 +242,8 @@ static void tell_lines(const struct producing *p, const struct input *in,
 static void reject_too_long(struct producing *p, const char *name, size_t max)
 {
     cli_fail(p->cli, EXIT_FAILED,
-             "%s has more than %zu bytes, which no record can hold. It is not "
-             "written.",
+             "%s has more than %zu bytes, which is too large for a record. It "
+             "was not written.",
              name, max);
     note_failure(p, RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE, p->line);
 }
@@ -253,9 +254,10 @@ static bool send_whole(struct producing *p, struct input *in)
     char *data;
     size_t n;
     if (!input_rest(in, &data, &n)) {
-        cli_fail(p->cli, EXIT_FAILED,
-                 "Cannot read %s: %s. It and what follows are not written.",
-                 in->name, in->why);
+        cli_fail(
+            p->cli, EXIT_FAILED,
+            "Cannot read %s: %s. It and the remaining files were not written.",
+            in->name, in->why);
         return false;
     }
     if (in->too_long) {
@@ -317,19 +319,21 @@ static const char *row_doubt(struct producing *p, const struct input *in,
             ? memmem(line, n, p->form.separator, p->form.separator_n)
             : NULL;
     if (in->line == 1 && n == 5 && memcmp(line, "sep=", 4) == 0) {
-        return "is for spreadsheets, and becomes a record like the others";
+        return "is a spreadsheet's sep= directive, and is written as a record "
+               "like any other line";
     }
     p->noted_quotes = true;
     if (separator != NULL && ends_in_quotes(line, (size_t)(separator - line))) {
-        return "has the separator inside quotes, which mean nothing here: the "
-               "key ends there";
+        return "has the key separator inside quotes. CSV quoting is not "
+               "interpreted, so the key ends there";
     }
     if (ends_in_quotes(line, n)) {
-        return "ends inside quotes: lines are records, and a cell of several "
-               "lines is several of them";
+        return "ends inside quotes. CSV quoting is not interpreted, so a "
+               "multi-line cell becomes several records";
     }
     if (separator != NULL && separator != line && line[0] == '"') {
-        return "has its key in quotes, which become part of the key";
+        return "has a quoted key. CSV quoting is not interpreted, so the "
+               "quotes become part of the key";
     }
     p->noted_quotes = false;
     return NULL;
@@ -355,7 +359,8 @@ static bool send_line(struct producing *p, struct input *in, char *line,
         return true;
     }
     cli_fail(p->cli, EXIT_FAILED,
-             "%s is no record (%s); it and those after it are not written.",
+             "%s is not a valid record (%s). It and the following lines were "
+             "not written.",
              line_name(p, in, name, sizeof name), p->why);
     return false;
 }
@@ -384,18 +389,19 @@ static bool send_lines(struct producing *p, struct input *in)
     if (in->why[0] != '\0') {
         char where[40] = "";
         if (in->line > 0) {
-            snprintf(where, sizeof where, " beyond line %lld",
+            snprintf(where, sizeof where, " after line %lld",
                      (long long)in->line);
         }
         cli_fail(p->cli, EXIT_FAILED,
-                 "Cannot read %s%s: %s. What follows is not written.", in->name,
-                 where, in->why);
+                 "Cannot read %s%s: %s. The remaining input was not written.",
+                 in->name, where, in->why);
         return false;
     }
     if (interrupt_came() && input_has_more(in)) {
-        cli_fail(p->cli, EXIT_FAILED,
-                 "Interrupted: what follows line %lld of %s is not written.",
-                 (long long)in->line, in->name);
+        cli_fail(
+            p->cli, EXIT_FAILED,
+            "Interrupted: the input after line %lld of %s was not written.",
+            (long long)in->line, in->name);
         return in->size < 0; /* that is how one ends a stream */
     }
     p->read += in->read;
@@ -429,8 +435,8 @@ static noreturn void end_without_memory(void *arg)
     struct producing *p = arg;
     char name[300];
     cli_fail(p->cli, EXIT_FAILED,
-             "%s does not fit into memory as JSON; it and those after it are "
-             "not written.",
+             "%s cannot be parsed as JSON: out of memory. It and the following "
+             "lines were not written.",
              line_name(p, p->current, name, sizeof name));
     (void)finish(p);
     fflush(stdout);
@@ -465,23 +471,25 @@ static const char *error_detail(const struct producing *p)
 {
     if (p->error == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
         return p->json && p->partition == RD_KAFKA_PARTITION_UA
-                   ? "the topic has no such partition as their lines name; "
-                     "`flotilla topic add-partitions` makes more, `jq -c "
-                     "'del(.partition)'` lets keys choose"
-                   : "the topic has no such partition";
+                   ? "their partition field names a partition that the topic "
+                     "does not have. Add partitions with `flotilla topic "
+                     "add-partitions`, or remove the field with `jq -c "
+                     "'del(.partition)'` to partition by key"
+                   : "the topic has no such partition; check --partition";
     }
     if (p->error == RD_KAFKA_RESP_ERR_INVALID_RECORD) {
-        return "the broker refuses them; a compacted topic takes only records "
-               "with a key (-k, -K)";
+        return "the broker rejected them as invalid; a compacted topic "
+               "requires a key in every record (-k, -K)";
     }
     if (client_cause(p->rk, p->error) ==
         RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED) {
-        return "this user may write to no topic; it takes `flotilla acl allow "
-               "USER write topic:NAME`";
+        return "this user is not authorized to write to any topic. Grant the "
+               "permission with `flotilla acl allow USER write topic:NAME`";
     }
     if (p->error == RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP) {
-        return "their time is further from the broker's clock than the topic's "
-               "message.timestamp.after.max.ms or .before.max.ms allows";
+        return "their timestamps differ from the broker's clock by more than "
+               "the topic's message.timestamp.after.max.ms or "
+               "message.timestamp.before.max.ms";
     }
     return NULL;
 }
@@ -497,7 +505,7 @@ static int finish(struct producing *p)
     if (p->stalled) {
         char what[128];
         snprintf(what, sizeof what,
-                 "%lld records are written, %lld were not answered for",
+                 "%lld records were written, but %lld were not acknowledged",
                  (long long)p->delivered, (long long)p->pace.pending);
         return client_no_answer(p->cli, what);
     }
@@ -511,17 +519,17 @@ static int finish(struct producing *p)
     int status = client_fail(p->cli, client_cause(p->rk, p->error), what,
                              error_detail(p));
     if (p->error_line > 0 && p->delivered > 0) {
-        cli_fail(p->cli, status, "The first of them is line %lld.",
+        cli_fail(p->cli, status, "The first failed record is on line %lld.",
                  (long long)p->error_line);
     }
     if (p->error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE) {
-        cli_fail(p->cli, status,
-                 "How large a record may be, max.message.bytes of the topic "
-                 "says (`flotilla config get --topic %s max.message.bytes`), "
-                 "beyond " RECORD_BYTES_MAX
-                 " bytes message.max.bytes of the "
-                 "client, too (-X).",
-                 cli_argument(p->cli, 0));
+        cli_fail(
+            p->cli, status,
+            "The record size is limited by the topic's max.message.bytes (see "
+            "`flotilla config get --topic %s max.message.bytes`). For records "
+            "over " RECORD_BYTES_MAX
+            " bytes, also raise the client's limit with -X message.max.bytes.",
+            cli_argument(p->cli, 0));
     }
     return p->delivered > 0 ? EXIT_PARTLY : status;
 }
@@ -569,10 +577,10 @@ static void read_separator(struct producing *p)
         text += escape > 0 ? escape : 1;
     }
     if (n == 0 || *text != '\0' || memchr(p->separator, '\n', n) != NULL) {
-        cli_usage(p->cli,
-                  "--key-separator: expected a text of at most %zu characters "
-                  "that is within a line.",
-                  sizeof p->separator);
+        cli_usage(
+            p->cli,
+            "--key-separator: expected 1 to %zu characters, without a newline.",
+            sizeof p->separator);
     }
     p->form.separator = p->separator;
     p->form.separator_n = n;
@@ -587,21 +595,24 @@ static void check_options(struct producing *p)
     cli_once(cli, "key");
     cli_once(cli, "timestamp");
     if (cli_has(cli, "timestamp") && p->timestamp == 0) {
-        cli_usage(cli, "--timestamp 0: a record cannot be of that time.");
+        cli_usage(cli, "--timestamp 0 is not supported. Specify a later time.");
     }
     read_separator(p);
     p->form.key_optional = p->form.key_optional || p->key != NULL;
     if (p->whole && (p->json || p->form.separator != NULL ||
                      cli_has(cli, "file") || cli_has(cli, "encoding"))) {
-        cli_usage(cli,
-                  "A FILE is one record as it is: --file, --json, --encoding "
-                  "and --key-separator are for lines.");
+        cli_usage(
+            cli,
+            "A FILE argument is written unchanged as one record, so it cannot "
+            "be used with --file, --json, --encoding or --key-separator.");
     }
     if (p->json && (p->form.separator != NULL || p->form.null)) {
-        cli_usage(cli, "--json says key and null by itself.");
+        cli_usage(cli,
+                  "--json cannot be used with --key-separator or --null: each "
+                  "JSON object specifies its own key and nulls.");
     }
     if (cli_has(cli, "key-optional") && p->form.separator == NULL) {
-        cli_usage(cli, "--key-optional needs --key-separator.");
+        cli_usage(cli, "--key-optional requires --key-separator.");
     }
 }
 
@@ -627,7 +638,7 @@ static int open_inputs(struct producing *p)
     p->inputs = mem_zalloc(FILES_MAX * sizeof *p->inputs);
     do {
         if (p->n_inputs == FILES_MAX) {
-            cli_usage(p->cli, "More than %d files.", FILES_MAX);
+            cli_usage(p->cli, "Too many files: the limit is %d.", FILES_MAX);
         }
         struct input *in = &p->inputs[p->n_inputs];
         if (!input_open(in, input_path(p, p->n_inputs++), encoding)) {

@@ -129,10 +129,13 @@ void record_print_check(const struct cli *cli, const char *format)
         if (*f == '%' &&
             (f[1] == '\0' || strchr("kvstpoThKSV%", f[1]) == NULL)) {
             if (f[1] == '\0') {
-                cli_usage(cli, "--format %s: what ends in %% needs %%%%.",
+                cli_usage(cli,
+                          "--format %s: the format ends with a single %%. "
+                          "Write %%%% for a percent sign.",
                           format);
             }
-            cli_usage(cli, "--format %s: there is no %%%c.", format, f[1]);
+            cli_usage(cli, "--format %s: unknown placeholder %%%c.", format,
+                      f[1]);
         }
         f += *f == '%';
     }

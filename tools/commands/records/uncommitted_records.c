@@ -201,13 +201,14 @@ void held_back_tell(const struct cli *cli, const struct held_back *held)
         return;
     }
     if (held->n > 1) {
-        snprintf(more, sizeof more, ", and in %d more", held->n - 1);
+        snprintf(more, sizeof more, ", and in %d more partition(s)",
+                 held->n - 1);
     }
     fflush(stdout);
     cli_fail(cli, EXIT_DONE,
-             "Records in and behind an open transaction were not read: from "
-             "offset %lld in partition %d of %s%s. `flotilla txn list --open` "
-             "shows such transactions; -X isolation.level=read_uncommitted "
-             "reads on, also what is aborted.",
+             "Reading stopped at an open transaction, at offset %lld in "
+             "partition %d of %s%s. Run `flotilla txn list --open` to see open "
+             "transactions. Use -X isolation.level=read_uncommitted to read "
+             "past them, including aborted records.",
              (long long)held->offset, (int)held->partition, held->topic, more);
 }

@@ -97,8 +97,8 @@ static void read_resource(const struct cli *cli, const char *text,
     w->acl.resource_type = number_of(acl_resources, text, n);
     if (w->acl.resource_type == 0 || size == 0 || size > ACL_TEXT_MAX) {
         cli_usage(cli,
-                  "%s: expected topic:NAME, group:NAME, transactional-id:NAME "
-                  "or cluster.",
+                  "Invalid resource \"%s\": expected topic:NAME, group:NAME, "
+                  "transactional-id:NAME or cluster.",
                   text);
     }
     bool prefix = size > 1 && name[size - 1] == '*';
@@ -116,7 +116,7 @@ static void read_wanted(const struct cli *cli, struct wanted *w)
     cli_output(cli);
     cli_once(cli, "from");
     if (user[0] == '\0' || strlen(user) > ACL_TEXT_MAX - sizeof TYPE) {
-        cli_usage(cli, "Expected the name of a user.");
+        cli_usage(cli, "The user name is empty or too long.");
     }
     bool typed = strncmp(user, TYPE, strlen(TYPE)) == 0;
     snprintf(w->principal, sizeof w->principal, "%s%s", typed ? "" : TYPE,
@@ -124,12 +124,15 @@ static void read_wanted(const struct cli *cli, struct wanted *w)
     w->acl.principal = wire_str_of(w->principal);
     w->acl.operation = number_of(acl_operations, operation, strlen(operation));
     if (w->acl.operation == 0) {
-        cli_usage(cli, "%s: there is no such operation.", operation);
+        cli_usage(cli, "Unknown ACL operation \"%s\".", operation);
     }
     read_resource(cli, cli_argument(cli, 2), w);
     const char *from = cli_value(cli, "from", "*");
     if (strcmp(from, "*") != 0 && !acl_network_read(from, &unused)) {
-        cli_usage(cli, "--from %s: expected an address, or a network.", from);
+        cli_usage(cli,
+                  "--from %s: expected an IP address, or a network such as "
+                  "10.0.0.0/8.",
+                  from);
     }
     w->acl.host = wire_str_of(from);
 }
@@ -140,7 +143,7 @@ static bool call(const struct cli *cli, int16_t api, const void *request,
                  struct admin_answer *answer, void *response, int *status)
 {
     return admin_call(cli, api, VERSION,
-                      api == API_DESCRIBE_ACLS ? "The ACLs were not told"
+                      api == API_DESCRIBE_ACLS ? "The ACLs could not be listed"
                                                : "The ACLs were not changed",
                       request, answer, response, status);
 }
@@ -149,9 +152,11 @@ static int refused(const struct cli *cli, int16_t code, struct wire_str message)
 {
     return code == KAFKA_SECURITY_DISABLED
                ? cli_fail(cli, EXIT_FAILED,
-                          "There are no ACLs: everybody may do everything "
-                          "until the brokers have an authorizer.class.name.")
-               : admin_refused(cli, "The cluster refuses it", code, message);
+                          "ACLs are disabled, so every operation is allowed "
+                          "(SECURITY_DISABLED). Set authorizer.class.name on "
+                          "the brokers to enable them.")
+               : admin_refused(cli, "The ACL request was rejected", code,
+                               message);
 }
 
 /* ---- told ---------------------------------------------------------------- */
@@ -201,7 +206,7 @@ static void print_rows(const struct cli *cli, json_t *rows)
     } else if (json_array_size(rows) > 0) {
         output_table(cli, rows, columns);
     } else {
-        printf("There is no such ACL.\n");
+        printf("No matching ACLs.\n");
     }
 }
 
@@ -214,8 +219,9 @@ static void check_topic(const struct cli *cli, const struct wanted *w)
     if (w->acl.resource_type == ACL_TOPIC && strcmp(w->name, "*") != 0 &&
         !dots && !topic_name_is_valid(w->name, strlen(w->name))) {
         cli_usage(cli,
-                  "No topic can match %s: names have a-z, A-Z, 0-9, '.', '_' "
-                  "and '-'. An ACL has one of them, or one with * at its end.",
+                  "No topic can match %s: topic names contain only a-z, A-Z, "
+                  "0-9, '.', '_' and '-'. Specify one topic name, or a prefix "
+                  "followed by *.",
                   cli_argument(cli, 2));
     }
 }
@@ -229,8 +235,8 @@ static void tell_literal(const struct cli *cli, const char *name, bool user)
     bool typed = user && strncasecmp(name, TYPE, strlen(TYPE)) == 0;
     if (list || pattern || typed || strchr(name, '\r') != NULL) {
         cli_fail(cli, EXIT_DONE,
-                 "\"%.*s\" is taken as one name, letter for letter, with its "
-                 "%s; `flotilla acl test` shows what is allowed.",
+                 "\"%.*s\" is treated as one literal name, including its %s. "
+                 "Use `flotilla acl test` to check what is allowed.",
                  (int)strcspn(name, "\r"), name,
                  list      ? "comma"
                  : pattern ? "*"
@@ -254,7 +260,9 @@ static int add(struct cli *cli, enum acl_permission permission)
     w.acl.permission_type = (int8_t)permission;
     if (call(cli, API_CREATE_ACLS, &request, &answer, &response, &status)) {
         if (response.n_results != 1) {
-            status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+            status = cli_fail(cli, EXIT_FAILED,
+                              "The broker's CreateAcls response is incomplete. "
+                              "Check the result with `flotilla acl list`.");
         } else if (response.results[0].error_code != 0) {
             status = refused(cli, response.results[0].error_code,
                              response.results[0].error_message);
@@ -307,7 +315,9 @@ static int print_removed(const struct cli *cli,
     }
     json_decref(rows);
     return r->n_matching_acls == 0
-               ? cli_fail(cli, EXIT_NOT_FOUND, "There is no such ACL.")
+               ? cli_fail(cli, EXIT_NOT_FOUND,
+                          "No matching ACL exists. Run `flotilla acl list` to "
+                          "see the ACLs.")
                : status;
 }
 
@@ -330,7 +340,9 @@ int acl_remove_run(struct cli *cli)
     int status;
     if (call(cli, API_DELETE_ACLS, &request, &answer, &response, &status)) {
         if (response.n_filter_results != 1) {
-            status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+            status = cli_fail(cli, EXIT_FAILED,
+                              "The broker's DeleteAcls response is incomplete. "
+                              "Check the result with `flotilla acl list`.");
         } else if (response.filter_results[0].error_code != 0) {
             status = refused(cli, response.filter_results[0].error_code,
                              response.filter_results[0].error_message);
@@ -440,8 +452,9 @@ static bool take_settings(const struct cli *cli, rd_kafka_event_t *event,
             rd_kafka_event_DescribeConfigs_result(event), &n);
     if (n != 1 || rd_kafka_ConfigResource_error(told[0]) != 0) {
         *status = cli_fail(
-            cli, EXIT_FAILED, "The brokers do not tell their " SUPER ": %s.",
-            n != 1 ? "no answer"
+            cli, EXIT_FAILED,
+            "Cannot read " SUPER " from the broker's configuration: %s.",
+            n != 1 ? "the response is incomplete"
                    : rd_kafka_err2str(rd_kafka_ConfigResource_error(told[0])));
         return false;
     }
@@ -520,15 +533,16 @@ static void add_acl(void *arg, const struct create_acls_request_creation *in)
 static json_t *why(const struct acl_decision *d, bool super, bool of_cluster)
 {
     if (super) {
-        return json_string("a super user (" SUPER ")");
+        return json_string("the user is a super user (" SUPER ")");
     }
     if (d->by == NULL && of_cluster) {
-        return json_string("no ACL is about the cluster (" WITHOUT ")");
+        return json_string("the cluster has no ACLs (" WITHOUT ")");
     }
     if (d->by == NULL) {
-        return json_string(d->about     ? "no ACL allows it"
-                           : d->allowed ? "no ACL is about it (" WITHOUT ")"
-                                        : "no ACL is about it");
+        return json_string(d->about     ? "no ACL allows the operation"
+                           : d->allowed ? "the resource has no ACLs (" WITHOUT
+                                          ")"
+                                        : "the resource has no ACLs");
     }
     const struct create_acls_request_creation acl = {
         .resource_type = (int8_t)d->by->resource,
@@ -590,9 +604,9 @@ static void tell_left_out(const struct cli *cli, const struct acls *acls,
     }
     if (first != NULL) {
         cli_fail(cli, EXIT_DONE,
-                 "%d ACL%s bound to an address %s left out, such as one that "
-                 "%s it from %s; "
-                 "--from ADDRESS asks for a client there.",
+                 "%d host-specific ACL%s %s ignored, such as one that %s this "
+                 "operation from %s. Use --from ADDRESS to test a client at "
+                 "that address.",
                  n, n == 1 ? "" : "s", n == 1 ? "was" : "were",
                  first->permission == ACL_DENY ? "denies" : "allows",
                  first->host);
@@ -661,7 +675,9 @@ int acl_test_run(struct cli *cli)
     read_wanted(cli, &w);
     if (w.acl.resource_pattern_type != ACL_LITERAL ||
         w.acl.operation == ACL_ALL) {
-        cli_usage(cli, "Ask for one operation on one resource.");
+        cli_usage(cli,
+                  "Specify a single operation and a single resource, not `all` "
+                  "or a prefix.");
     }
     if (ask_all(cli, WIRE_NULL_STR, &answer, &response, &status)) {
         status = response.error_code != 0

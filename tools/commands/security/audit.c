@@ -67,7 +67,7 @@ static void print_events(const struct cli *cli, json_t *rows)
     } else if (json_array_size(rows) > 0) {
         output_table(cli, rows, columns);
     } else {
-        printf("Nobody changed anything.\n");
+        printf("No audit events.\n");
     }
 }
 
@@ -79,10 +79,11 @@ int audit_run(struct cli *cli)
     struct admin_answer answer;
     int status;
     cli_output(cli);
-    if (admin_call(cli, API_DESCRIBE_AUDIT, 0, "The changes were not told",
-                   &request, &answer, &response, &status)) {
+    if (admin_call(cli, API_DESCRIBE_AUDIT, 0,
+                   "The audit log could not be read", &request, &answer,
+                   &response, &status)) {
         if (response.error_code != 0) {
-            status = admin_refused(cli, "The cluster refuses it",
+            status = admin_refused(cli, "The audit log could not be read",
                                    response.error_code, response.error_message);
         } else {
             json_t *rows = json_array();

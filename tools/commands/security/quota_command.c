@@ -81,7 +81,7 @@ static bool call(const struct cli *cli, int16_t api, const void *request,
 {
     return admin_call(cli, api, VERSION,
                       api == API_DESCRIBE_CLIENT_QUOTAS
-                          ? "The quotas were not told"
+                          ? "The quotas could not be read"
                           : "The quotas were not changed",
                       request, answer, response, status);
 }
@@ -137,7 +137,7 @@ static void print_quotas(const struct cli *cli,
         output_table(cli, rows, columns);
     } else {
         bool any = !cli_has(cli, "user") && !cli_has(cli, "client-id");
-        printf("%s\n", any ? "No quota is set." : "There is no such quota.");
+        printf("%s\n", any ? "No quotas are set." : "No matching quotas.");
     }
     json_decref(rows);
 }
@@ -177,7 +177,7 @@ int quota_get_run(struct cli *cli)
     cli_output(cli);
     if (describe(cli, false, &answer, &response, &status)) {
         if (response.error_code != 0) {
-            status = admin_refused(cli, "The quotas cannot be read",
+            status = admin_refused(cli, "The quotas could not be read",
                                    response.error_code, response.error_message);
         } else {
             print_quotas(cli, &response);
@@ -192,7 +192,7 @@ static struct alter_client_quotas_request_op *add_op(
     const struct cli *cli, struct alter_client_quotas_request_entry *entry)
 {
     if (entry->n_ops == KEYS_MAX) {
-        cli_usage(cli, "More than %d keys.", KEYS_MAX);
+        cli_usage(cli, "Too many keys: the limit is %d.", KEYS_MAX);
     }
     return &entry->ops[entry->n_ops++];
 }
@@ -207,7 +207,7 @@ static void read_ops(const struct cli *cli,
         double value = equals != NULL ? strtod(equals + 1, &end) : 0;
         if (equals == NULL || equals == text || end == equals + 1 ||
             *end != '\0' || !isfinite(value)) {
-            cli_usage(cli, "%s: expected KEY=NUMBER.", text);
+            cli_usage(cli, "Invalid quota \"%s\": expected KEY=NUMBER.", text);
         }
         *add_op(cli, entry) = (struct alter_client_quotas_request_op){
             .key = {text, (int32_t)(equals - text)}, .value = value};
@@ -250,8 +250,8 @@ static int check_unset(const struct cli *cli,
         idle[i] = entry->ops[i].remove && !may_have(&before, key);
         if (idle[i] && config_key_find(CONFIG_CLIENT, key) == NULL) {
             status = cli_fail(cli, EXIT_NOT_FOUND,
-                              "There is no key %s for quotas; `flotilla quota "
-                              "set --help` names those there are.",
+                              "Unknown quota key %s. Run `flotilla quota set "
+                              "--help` to see the keys.",
                               key);
         }
     }
@@ -302,7 +302,8 @@ int quota_set_run(struct cli *cli)
     /* as ACLs have it: such a quota would be nobody's, but can be taken away */
     if (cli_n_arguments(cli) > 0 &&
         strncmp(cli_value(cli, "user", ""), "User:", 5) == 0) {
-        cli_usage(cli, "--user %s: who logs in has a name without User:.",
+        cli_usage(cli,
+                  "--user %s: specify the user name without the User: prefix.",
                   cli_value(cli, "user", ""));
     }
     cli_output(cli);
@@ -318,10 +319,11 @@ int quota_set_run(struct cli *cli)
     }
     read_ops(cli, &entry);
     if (entry.n_entity == 0 || entry.n_ops == 0) {
-        cli_usage(cli, entry.n_entity == 0
-                           ? "Expected --user, --client-id or --ip; '" DEFAULT
-                             "' is everybody who has none of its own."
-                           : "Nothing to change.");
+        cli_usage(
+            cli, entry.n_entity == 0
+                     ? "Specify --user, --client-id or --ip. The name '" DEFAULT
+                       "' applies to every client that has no quota of its own."
+                     : "Nothing to change. Specify KEY=NUMBER or --unset KEY.");
     }
     bool idle[KEYS_MAX] = {false};
     status = check_unset(cli, &entry, idle);
@@ -331,7 +333,10 @@ int quota_set_run(struct cli *cli)
     if (call(cli, API_ALTER_CLIENT_QUOTAS, &request, &answer, &response,
              &status)) {
         if (response.n_entries != 1) {
-            status = cli_fail(cli, EXIT_FAILED, "The answer is not whole.");
+            status = cli_fail(
+                cli, EXIT_FAILED,
+                "The broker's AlterClientQuotas response is incomplete. Check "
+                "the result with `flotilla quota get`.");
         } else if (response.entries[0].error_code != 0) {
             status = admin_refused(cli, "The quotas were not changed",
                                    response.entries[0].error_code,

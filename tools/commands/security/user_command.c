@@ -112,21 +112,26 @@ static bool read_password(const struct cli *cli, const char *user,
     if (!isatty(STDIN_FILENO)) {
         return read_given(out) ||
                cli_fail(cli, EXIT_FAILED,
-                        "Standard input has no password in its first line.") ==
-                   EXIT_DONE;
+                        "Cannot read a password: the first line of standard "
+                        "input is empty, too long or not text.") == EXIT_DONE;
     }
-    if (!ask("Password", user, out) || !ask("Once more", user, again)) {
-        return cli_fail(cli, EXIT_FAILED, "There is no password.") == EXIT_DONE;
+    if (!ask("Password", user, out) ||
+        !ask("Repeat the password", user, again)) {
+        return cli_fail(cli, EXIT_FAILED,
+                        "No password was entered, or it is too long. The user "
+                        "was not changed.") == EXIT_DONE;
     }
     return strcmp(out, again) == 0 ||
-           cli_fail(cli, EXIT_FAILED, "These are two passwords.") == EXIT_DONE;
+           cli_fail(cli, EXIT_FAILED,
+                    "The passwords do not match. The user was not changed.") ==
+               EXIT_DONE;
 }
 
 /* ---- create -------------------------------------------------------------- */
 static void check_name(const struct cli *cli, const char *name)
 {
     if (name[0] == '\0' || strlen(name) > SCRAM_USER_MAX) {
-        cli_usage(cli, "Expected the name of a user.");
+        cli_usage(cli, "The user name is empty or too long.");
     }
 }
 
@@ -159,7 +164,8 @@ int user_create_run(struct cli *cli)
     const char *user = cli_argument(cli, 0);
     check_name(cli, user);
     if (strncmp(user, "User:", 5) == 0) { /* as ACLs have it */
-        cli_usage(cli, "%s: who logs in has a name without User:.", user);
+        cli_usage(cli, "%s: specify the user name without the User: prefix.",
+                  user);
     }
     cli_output(cli);
     if (!read_password(cli, user, password)) {
@@ -188,7 +194,7 @@ int user_create_run(struct cli *cli)
         json_decref(told);
     } else if (status == EXIT_DONE) {
         cli_print(stdout, "%s", user);
-        printf(" has this password now.\n");
+        printf(": password set.\n");
     }
     return status;
 }
@@ -220,7 +226,7 @@ static void print_users(const struct cli *cli, json_t *rows)
     } else if (json_array_size(rows) > 0) {
         output_table(cli, rows, columns);
     } else {
-        printf("There are no users with passwords in the cluster.\n");
+        printf("The cluster has no SCRAM users.\n");
     }
 }
 
@@ -232,10 +238,10 @@ int user_list_run(struct cli *cli)
     int status;
     cli_output(cli);
     if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0,
-                   "The users were not told", &all, &answer, &response,
+                   "The users could not be listed", &all, &answer, &response,
                    &status)) {
         if (response.error_code != 0) {
-            status = admin_refused(cli, "The users were not told",
+            status = admin_refused(cli, "The users could not be listed",
                                    response.error_code, response.error_message);
         } else {
             json_t *rows = json_array();
@@ -270,8 +276,10 @@ static int find_user(const struct cli *cli, const char *name,
                                     response.error_message);
         } else if (response.n_results != 1 ||
                    response.results[0].n_credential_infos == 0) {
-            *status =
-                cli_fail(cli, EXIT_NOT_FOUND, "There is no user %s.", name);
+            *status = cli_fail(cli, EXIT_NOT_FOUND,
+                               "User %s does not exist. Run `flotilla user "
+                               "list` to see the users.",
+                               name);
         } else {
             for (n = 0;
                  n < MECHANISMS && n < response.results[0].n_credential_infos;

@@ -40,7 +40,7 @@ static rd_kafka_NewTopic_t *new_topic(const struct cli *cli)
     rd_kafka_NewTopic_t *topic =
         rd_kafka_NewTopic_new(name, partitions, replicas, why, sizeof why);
     if (topic == NULL) {
-        cli_usage(cli, "%s: %s.", name, why);
+        cli_usage(cli, "Cannot create topic %s: %s.", name, why);
     }
     const char *text;
     for (int i = 0; (text = cli_value_at(cli, "config", i)) != NULL; i++) {
@@ -69,7 +69,7 @@ static int print_created(const struct cli *cli, bool existed)
         json_decref(row);
     } else {
         printf("%s %s\n", name,
-               existed ? "exists already"
+               existed ? "already exists"
                : dry   ? "would be created"
                        : "created");
     }
@@ -334,7 +334,7 @@ static void print_description(const struct cli *cli, json_t *topic)
         output_json(topic);
         return;
     }
-    printf("%s: acks=all is synced to disk on a majority of the replicas\n\n",
+    printf("%s: acks=all records are fsynced on a majority of the replicas\n\n",
            json_string_value(json_object_get(topic, "topic")));
     output_table(cli, json_object_get(topic, "partitions"), partitions);
     json_t *rows = json_object_get(topic, "configs");
@@ -536,9 +536,9 @@ static bool internal_is_meant(const struct cli *cli)
         const char *name = cli_argument(cli, i);
         if (topic_is_internal(name) && !cli_has(cli, "internal")) {
             cli_fail(cli, EXIT_REFUSED,
-                     "Nothing was deleted: %s is a topic of the cluster's own, "
-                     "in which, for one, groups keep their offsets; --internal "
-                     "deletes it all the same.",
+                     "Nothing was deleted: %s is an internal topic, which "
+                     "holds cluster state such as committed offsets. Add "
+                     "--internal to delete it anyway.",
                      name);
             return false;
         }

@@ -47,8 +47,8 @@ static int print_added(const struct cli *cli, int before, int after)
         output_json(row);
         json_decref(row);
     } else {
-        printf("%s: %d partitions %s %d\n", name, before,
-               dry ? "would be" : "are now", after);
+        printf("%s: the partition count %s from %d to %d\n", name,
+               dry ? "would increase" : "increased", before, after);
     }
     return EXIT_DONE;
 }
@@ -60,7 +60,8 @@ static void send_add(const struct cli *cli, rd_kafka_t *rk, const void *after,
     rd_kafka_NewPartitions_t *wanted = rd_kafka_NewPartitions_new(
         cli_argument(cli, 0), (size_t) * (const int *)after, why, sizeof why);
     if (wanted == NULL) {
-        cli_usage(cli, "%s: %s.", cli_argument(cli, 0), why);
+        cli_usage(cli, "Cannot add partitions to topic %s: %s.",
+                  cli_argument(cli, 0), why);
     }
     rd_kafka_AdminOptions_set_validate_only(
         call->options, cli_has(cli, "dry-run"), why, sizeof why);
@@ -88,7 +89,7 @@ static int add_partitions(const struct cli *cli, rd_kafka_t *rk, int before,
                      call.again && partitions_of(cli, rk, &now) == after);
         status = done ? print_added(cli, before, after)
                       : change_fail(cli, err, cli_argument(cli, 0),
-                                    "No partition was added",
+                                    "No partitions were added",
                                     rd_kafka_topic_result_error_string(r));
     }
     client_call_end(&call);
@@ -101,7 +102,7 @@ int topic_add_partitions_run(struct cli *cli)
     int64_t to = cli_number(cli, "to", 0, 1, 100000);
     int status = EXIT_FAILED;
     if ((by == 0) == (to == 0)) {
-        cli_usage(cli, "Expected one of --by and --to.");
+        cli_usage(cli, "Specify exactly one of --by and --to.");
     }
     cli_output(cli);
     rd_kafka_t *rk = client_admin(cli);
@@ -171,9 +172,9 @@ static int tell_failed(const struct cli *cli,
         if (p->err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
             p->err == RD_KAFKA_RESP_ERR_POLICY_VIOLATION) {
             return cli_fail(cli, EXIT_REFUSED,
-                            "Topic %s is not trimmed by hand: it is the "
-                            "cluster's own, or compacted only "
-                            "(cleanup.policy) (%s, %d; asked %s).",
+                            "Topic %s cannot be trimmed: it is an internal "
+                            "topic, or its cleanup.policy does not include "
+                            "delete (%s, %d; bootstrap server %s).",
                             p->topic, rd_kafka_err2name(p->err), (int)p->err,
                             client_addresses(cli));
         }
@@ -329,7 +330,7 @@ static int trim(const struct cli *cli, rd_kafka_t *rk,
         if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
             take_trimmed(list, call.event, dry);
         } else if (!client_call_moved(err)) {
-            status = client_fail(cli, err, "The request failed",
+            status = client_fail(cli, err, "The DeleteRecords request failed",
                                  rd_kafka_event_error_string(call.event));
         }
         client_call_end(&call);
@@ -396,12 +397,14 @@ int topic_trim_run(struct cli *cli)
 {
     int status = EXIT_FAILED;
     if (!cli_has(cli, "before")) {
-        cli_usage(cli, "Expected --before " WHERE_WORDS ".");
+        cli_usage(cli, "--before is required: " WHERE_WORDS ".");
     }
     cli_tell_twice(cli, "before");
     const char *before = cli_value(cli, "before", "");
     if (where_option(cli, "before", "").kind == WHERE_END && before[0] == '-') {
-        cli_usage(cli, "--before %s would keep nothing; `end` says so.",
+        cli_usage(cli,
+                  "--before %s would delete all records. If that is intended, "
+                  "use --before end.",
                   before);
     }
     cli_output(cli);

@@ -53,19 +53,24 @@ static void tell_error(const struct cli *cli,
                        const struct coordinator_call *call, int *status)
 {
     if (call->error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND) {
-        *status = cli_fail(cli, EXIT_NOT_FOUND,
-                           "There is no transactional id %s.", call->name);
+        *status = cli_fail(
+            cli, EXIT_NOT_FOUND,
+            "Transactional id %s does not exist (TRANSACTIONAL_ID_NOT_FOUND). "
+            "Run `flotilla txn list` to see the ids.",
+            call->name);
     } else if (coordinator_error_passes(call->error) &&
                call->api == API_INIT_PRODUCER_ID) {
         *status = change_timed_out(cli, call->name);
     } else if (coordinator_error_passes(call->error) && client_lacks_quorum()) {
-        *status = client_no_answer(cli, "The coordinator did not respond");
+        *status = client_no_answer(
+            cli, "The transaction coordinator did not respond");
     } else {
         *status =
             cli_fail(cli,
                      coordinator_error_passes(call->error) ? EXIT_TIMED_OUT
                                                            : EXIT_REFUSED,
-                     "%s: its coordinator does not answer that (%s, %d).",
+                     "The request to the coordinator of transactional id %s "
+                     "failed (%s, %d).",
                      call->name, kafka_error_name(call->error), call->error);
     }
 }

@@ -215,7 +215,7 @@ static void print_transaction(const struct cli *cli, json_t *row)
               (int)json_integer_value(json_object_get(row, "epoch")),
               (int)json_integer_value(json_object_get(row, "coordinator")));
     if (json_is_integer(seconds)) {
-        printf(", open for %lld s of %g s",
+        printf(", open for %lld s (timeout %g s)",
                (long long)json_integer_value(seconds),
                json_number_value(json_object_get(row, "timeout")));
     }
@@ -303,7 +303,8 @@ static int abort_one(const struct cli *cli, const char *id, json_t *rows)
     bool open = wire_str_is(state, "Ongoing");
     if (!open) {
         status = cli_fail(cli, EXIT_REFUSED,
-                          "%s has no transaction that could be aborted (%.*s).",
+                          "Transactional id %s has no open transaction to "
+                          "abort (its state is %.*s).",
                           id, (int)state.n, state.p);
     }
     coordinator_call_free(&call);
@@ -330,7 +331,7 @@ static int abort_named(struct cli *cli)
     (void)cli_output(cli);
     cli_distinct(cli);
     if (n == 0) {
-        cli_usage(cli, "Name transactional ids, or --hanging.");
+        cli_usage(cli, "Specify one or more transactional ids, or --hanging.");
     }
     if (!cli_confirmed(cli, "Abort %d transaction%s?", n, n == 1 ? "" : "s")) {
         return EXIT_REFUSED;

@@ -48,7 +48,8 @@ static struct place place_read(const struct cli *cli)
     cli_once(cli, "partition");
     size_t n = slash != NULL ? (size_t)(slash - text) : strlen(text);
     if (n >= sizeof at.topic || (slash != NULL && n == 0)) {
-        cli_usage(cli, "%s: a partition is TOPIC/NUMBER.", text);
+        cli_usage(cli, "Invalid partition \"%s\": expected TOPIC/NUMBER.",
+                  text);
     }
     memcpy(at.topic, text, n);
     if (slash != NULL) {
@@ -57,12 +58,14 @@ static struct place place_read(const struct cli *cli)
         long number = strtol(slash + 1, &end, 10);
         if (end == slash + 1 || *end != '\0' || errno != 0 || number < 0 ||
             number > INT32_MAX) {
-            cli_usage(cli, "%s: a partition is TOPIC/NUMBER.", text);
+            cli_usage(cli, "Invalid partition \"%s\": expected TOPIC/NUMBER.",
+                      text);
         }
         at.partition = (int32_t)number;
     }
     if (at.first >= 0 && at.partition < 0) {
-        cli_usage(cli, "--first is an offset in one --partition TOPIC/N.");
+        cli_usage(cli,
+                  "--first requires a single partition: --partition TOPIC/N.");
     }
     return at;
 }
@@ -385,7 +388,9 @@ static bool is_there(const struct cli *cli, const struct place *at, int *status)
     if (!topic) {
         *status = client_no_topic(cli, at->topic);
     } else if (!partition) {
-        *status = cli_fail(cli, EXIT_NOT_FOUND, "%s has no partition %d.",
+        *status = cli_fail(cli, EXIT_NOT_FOUND,
+                           "Topic %s has no partition %d. Run `flotilla topic "
+                           "describe` to see its partitions.",
                            at->topic, (int)at->partition);
     }
     return topic && partition;
@@ -402,8 +407,9 @@ static json_t *look_again(const struct cli *cli, const struct place *at,
     } while (rows == NULL && *status == EXIT_DONE && coordinator_again(cli));
     if (rows == NULL && *status == EXIT_DONE) {
         *status = cli_fail(cli, EXIT_TIMED_OUT,
-                           "What hangs cannot be told while some of the "
-                           "transactions have no coordinator.");
+                           "Cannot identify hanging transactions while a "
+                           "transaction coordinator is unavailable. Run "
+                           "`flotilla cluster health` for details.");
     }
     return rows;
 }
@@ -419,9 +425,9 @@ static json_t *find(const struct cli *cli, const struct place *at, int *status)
     if (rows != NULL && untold > 0) {
         *status = cli_fail(
             cli, EXIT_PARTLY,
-            "%d partition%s no leader that tells what is open "
-            "there: none is elected, or this user may not read the topic.",
-            untold, untold == 1 ? " has" : "s have");
+            "%d partition%s not checked for open transactions: no leader is "
+            "available, or this user is not authorized to read the topic.",
+            untold, untold == 1 ? " was" : "s were");
     }
     return rows;
 }
@@ -457,8 +463,8 @@ static void print(const struct cli *cli, json_t *rows,
     } else if (json_array_size(rows) > 0) {
         output_table(cli, rows, shown);
     } else {
-        printf("no transaction %s\n",
-               shown == open_columns ? "is open" : "hangs");
+        printf("No %s transactions.\n",
+               shown == open_columns ? "open" : "hanging");
     }
 }
 
@@ -581,15 +587,18 @@ static bool hangs_still(const struct cli *cli, const json_t *row, bool marked,
     bool known = there && json_object_get(same, "transaction") != NULL;
     json_decref(now);
     if (untold > 0) {
-        *status = cli_fail(cli, EXIT_TIMED_OUT,
-                           "%s/%d has no leader that tells what is open there.",
-                           topic, (int)at.partition);
+        *status =
+            cli_fail(cli, EXIT_TIMED_OUT,
+                     "Cannot check %s/%d for open transactions: its leader is "
+                     "unavailable. Run `flotilla cluster health` for details.",
+                     topic, (int)at.partition);
         return false;
     }
     if (known || (!there && !marked)) {
         *status = cli_fail(cli, EXIT_REFUSED,
-                           "%s/%d: what begins at %lld hangs no more.", topic,
-                           (int)at.partition, (long long)at.first);
+                           "%s/%d: the transaction at offset %lld is no longer "
+                           "hanging, and was not aborted.",
+                           topic, (int)at.partition, (long long)at.first);
     }
     return there && !known;
 }
@@ -627,8 +636,9 @@ static int abort_one(const struct cli *cli, json_t *row)
         return change_timed_out(cli, name);
     }
     return cli_fail(cli, EXIT_REFUSED,
-                    "%s/%d: its leader does not end it (%s, %d).", topic,
-                    partition, kafka_error_name((int16_t)error), error);
+                    "%s/%d: the leader rejected the request to abort the "
+                    "transaction (%s, %d).",
+                    topic, partition, kafka_error_name((int16_t)error), error);
 }
 
 /* Those that somebody coordinates are no business of ours; a sentence for each.
@@ -642,8 +652,9 @@ static int refuse_known(const struct cli *cli, json_t *rows)
         if (id != NULL && cli_has(cli, "partition")) {
             status = cli_fail(
                 cli, EXIT_REFUSED,
-                "%s/%d: what begins at %lld does not hang, it is of %s. "
-                "`flotilla txn abort %s` ends all of it.",
+                "%s/%d: the transaction at offset %lld is not hanging: it "
+                "belongs to transactional id %s. Use `flotilla txn abort %s` "
+                "to abort it in all its partitions.",
                 json_string_value(json_object_get(row, "topic")),
                 (int)json_integer_value(json_object_get(row, "partition")),
                 (long long)json_integer_value(json_object_get(row, "first")),
@@ -687,8 +698,8 @@ int txn_hanging_abort(struct cli *cli)
     (void)cli_output(cli);
     if (cli_n_arguments(cli) > 0) {
         cli_usage(cli,
-                  "%s: what hangs is named by its partition, it has no "
-                  "transactional id.",
+                  "Unexpected argument %s: a hanging transaction has no "
+                  "transactional id. Select it with --partition or --producer.",
                   cli_argument(cli, 0));
     }
     json_t *rows = find(cli, &at, &status);
@@ -699,11 +710,14 @@ int txn_hanging_abort(struct cli *cli)
     size_t n = json_array_size(rows);
     if (n == 0 && refused == EXIT_DONE && cli_has(cli, "partition")) {
         refused =
-            cli_fail(cli, EXIT_NOT_FOUND, "No such transaction is open in %s.",
+            cli_fail(cli, EXIT_NOT_FOUND,
+                     "No matching transaction is open in %s. Run `flotilla txn "
+                     "list --open` to see the open transactions.",
                      cli_value(cli, "partition", ""));
     }
-    if (n > 0 && !cli_confirmed(cli, "Abort in %zu partition%s?", n,
-                                n == 1 ? "" : "s")) {
+    if (n > 0 && !cli_confirmed(
+                     cli, "Abort the hanging transactions in %zu partition%s?",
+                     n, n == 1 ? "" : "s")) {
         json_decref(rows);
         return EXIT_REFUSED;
     }
