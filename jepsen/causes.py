@@ -18,13 +18,13 @@ ERROR = re.compile(r':error \[:\w+ "([^"]*)"\]')
 LEADER = re.compile(r":leader (-?\d+)")
 # What the probe is told, and what it means for who waits.
 MEANS = {
-    "ok": "an acknowledgement, late",
-    "no answer": "a leader that does not answer",
+    "ok": "a late acknowledgement",
+    "no answer": "an unresponsive leader",
     "REQUEST_TIMED_OUT": "a leader without its followers",
-    "no metadata": "a broker that does not answer",
-    "no connection": "a broker that is not there",
+    "no metadata": "an unresponsive broker",
+    "no connection": "an unreachable broker",
     "no leader": "an election",
-    "NOT_LEADER_OR_FOLLOWER": "word of an election",
+    "NOT_LEADER_OR_FOLLOWER": "news of an election",
 }
 NAMES = {"machine": "machine-stood-still"}
 CLIENTS = ("any client", "librdkafka", "own client")
@@ -114,7 +114,7 @@ def seconds_of(history, key, a, b):
         if t > a and last < b:
             some[MEANS.get(what, what)] += min(t, b) - last
             last = min(t, b)
-    some["the end"] += b - last
+    some["the end of the gap"] += b - last
     return collections.Counter({w: s for w, s in some.items() if s >= 0.05})
 
 
@@ -152,10 +152,10 @@ def told(history_path, windows_path):
                     some[2].update(seconds_of(history, key, gap[1], gap[2]))
                 if client == "any client" and gap[0] >= TOLD_S:
                     long_ones.append((gap, key))
-    text = "longest time without an acknowledgement while a majority lives: " + \
+    text = "longest time without an acknowledgement while a majority was up: " + \
         ", ".join("%s %.2f s" % (c, longest[c]) for c in CLIENTS) + "\n"
     if by_kind:
-        text += "  gaps of 1 s and more, by the faults around them, and what " \
+        text += "  gaps of 1 s or more, grouped by concurrent faults, and what " \
             "the probe waited for:\n"
     for kind, (n, most, some) in sorted(by_kind.items(),
                                         key=lambda i: -i[1][1]):
@@ -163,7 +163,7 @@ def told(history_path, windows_path):
             kind, n, most, seconds_text(some))
     long_ones.sort(reverse=True)
     if long_ones:
-        text += "  the longest:\n"
+        text += "  longest gaps:\n"
     for gap, key in long_ones[:TOLD_MAX]:
         text += gap_line(history, key, gap)
     return text

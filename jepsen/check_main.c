@@ -87,8 +87,8 @@ static void result_show(FILE *file, const struct lines *l,
     printf("keys          %llu\n", (unsigned long long)r->keys);
     printf("sent          %llu\n", (unsigned long long)r->sent);
     printf("acknowledged  %llu\n", (unsigned long long)r->acknowledged);
-    printf("read          %llu (%llu readings)\n", (unsigned long long)r->read,
-           (unsigned long long)r->records_read);
+    printf("read          %llu (%llu including repeats)\n",
+           (unsigned long long)r->read, (unsigned long long)r->records_read);
     transactions_show(r);
     printf("checked in    %.1f s\n", seconds);
     for (enum check_anomaly a = 0; a < CHECK_ANOMALY_COUNT; a++) {
@@ -136,7 +136,7 @@ static int feed(FILE *file, struct checker *c, struct lines *l)
             continue;
         if (!edn_op_read(&ops, line, (size_t)n, &op)) {
             if (bad++ < 5)
-                fprintf(stderr, "not an operation: %.200s\n", line);
+                fprintf(stderr, "invalid history line: %.200s\n", line);
             continue;
         }
         lines_note(l, op.index, at);

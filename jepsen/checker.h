@@ -40,7 +40,7 @@ enum check_mop_kind {
     CHECK_MOP_SEND,
     CHECK_MOP_POLL, /* one record of a poll */
     CHECK_MOP_AT,   /* key and offset of COMMIT, COMMITTED, LATEST, TXN */
-    CHECK_MOP_TORN, /* a record at key and offset whose content is damaged */
+    CHECK_MOP_TORN, /* a record at key and offset whose content is corrupt */
 };
 
 struct check_mop {
@@ -71,30 +71,32 @@ struct check_op {
       "two values at one offset")                                           \
     X(DUPLICATE, "duplicate", "one value at two offsets")                   \
     X(LOST_WRITE, "lost-write",                                             \
-      "acknowledged, never read, though later records were")                \
-    X(UNSEEN, "unseen", "acknowledged, and nobody ever read it")            \
-    X(G1A, "G1a", "read although it was aborted or failed for certain")     \
+      "acknowledged but never read, although later records were")           \
+    X(UNSEEN, "unseen", "acknowledged but never read")                      \
+    X(G1A, "G1a", "read although it was aborted or definitely failed")      \
     X(PRECOMMITTED_READ, "precommitted-read",                               \
-      "an operation read what it sent itself")                              \
-    X(POLL_SKIP, "poll-skip", "a consumer jumped over records")             \
-    X(NONMONOTONIC_POLL, "nonmonotonic-poll", "a consumer went back")       \
-    X(INT_POLL_SKIP, "int-poll-skip", "records missing inside of one poll") \
-    X(INT_NONMONOTONIC_POLL, "int-nonmonotonic-poll", "one poll went back") \
-    X(INT_SEND_SKIP, "int-send-skip", "others' records within one send")    \
+      "an operation read its own uncommitted records")                      \
+    X(POLL_SKIP, "poll-skip", "a consumer skipped records")                 \
+    X(NONMONOTONIC_POLL, "nonmonotonic-poll", "a consumer moved backwards") \
+    X(INT_POLL_SKIP, "int-poll-skip", "records missing within one poll")    \
+    X(INT_NONMONOTONIC_POLL, "int-nonmonotonic-poll",                       \
+      "offsets decreased within one poll")                                  \
+    X(INT_SEND_SKIP, "int-send-skip",                                       \
+      "another producer's records within one send")                         \
     X(INT_NONMONOTONIC_SEND, "int-nonmonotonic-send",                       \
-      "records of one send in another order")                               \
+      "records of one send were reordered")                                 \
     X(NONMONOTONIC_SEND, "nonmonotonic-send",                               \
-      "a later send of a producer before its earlier one")                  \
-    X(PHANTOM, "phantom", "read, but nobody sent it")                       \
-    X(TORN, "torn", "the content of a record is damaged")                   \
+      "a producer's sends were reordered")                                  \
+    X(PHANTOM, "phantom", "read but never sent")                            \
+    X(TORN, "torn", "the content of a record is corrupt")                   \
     X(ACK_OFFSET_DIFFERS, "ack-offset-differs",                             \
       "acknowledged at one offset, read at another")                        \
-    X(GAP, "gap", "an offset below others that nobody could read")          \
+    X(GAP, "gap", "an unreadable offset below readable ones")               \
     X(STALE_LATEST, "stale-latest",                                         \
-      "the end of the log below records known before")                      \
+      "an end offset below records that were already seen")                 \
     X(COMMITTED_BACK, "committed-back",                                     \
       "a committed offset that was overwritten, or never committed")        \
-    X(MALFORMED, "malformed", "no proper history")                          \
+    X(MALFORMED, "malformed", "the history is malformed")                   \
     X(EMPTY, "empty", "nothing was acknowledged or nothing was read")       \
     X(TORN_TXN, "torn-txn", "only a part of a transaction was read")        \
     X(LOST_TXN, "lost-txn", "committed, and none of its records was read")  \

@@ -27,7 +27,7 @@ def faketime_library():
     machine = os.uname().machine + "-linux-gnu"
     path = FAKETIME % machine
     if not os.path.exists(path):
-        raise Impossible("package faketime: %s is not there" % path)
+        raise Impossible("%s is missing: install faketime" % path)
     return path
 
 
@@ -167,13 +167,13 @@ class Broker:
                 self.process.send_signal(signal.SIGCONT)
             self.process.wait(STOP_S)
         except subprocess.TimeoutExpired:
-            self.cluster.problem("broker %d still runs %d s after signal %d"
+            self.cluster.problem("broker %d is still running %d s after signal %d"
                                  % (self.number, STOP_S, number))
             self.process.kill()
             self.process.wait()
         status = self.process.returncode
         if number == signal.SIGTERM and status not in (0, -number):
-            self.cluster.problem("broker %d ended with %d after SIGTERM" %
+            self.cluster.problem("broker %d exited with status %d after SIGTERM" %
                                  (self.number, status))
 
     def kill(self):
@@ -228,7 +228,7 @@ class Cluster:
         until = time.monotonic() + INSIST_S
         while self.tool(*args) != 0:
             if time.monotonic() > until:
-                self.problem("not done within %d s: %s" % (INSIST_S, " ".join(args)))
+                self.problem("command did not succeed in %d s: %s" % (INSIST_S, " ".join(args)))
                 return
             time.sleep(0.5)
 
@@ -248,7 +248,7 @@ class Cluster:
         while (nodes := self.nodes()) is None or broker.id in nodes:
             row = nodes[broker.id] if nodes else {}
             if time.monotonic() > until:
-                raise RuntimeError("broker %d is not removed within %d s: %s" %
+                raise RuntimeError("broker %d was not removed within %d s: %s" %
                                    (broker.id, INSIST_S, nodes))
             if row.get("drain") != "remove":
                 self.tool("node", "remove", str(broker.id), "--yes", "--no-wait")
@@ -270,7 +270,7 @@ class Cluster:
             if told.strip() == "[]":
                 return
             if time.monotonic() > until:
-                self.problem("moves do not end: %s" % told[:1000])
+                self.problem("replica moves did not finish: %s" % told[:1000])
                 return
             time.sleep(0.5)
 
@@ -284,16 +284,16 @@ class Cluster:
 
     def unexpected_end(self, broker, status):
         if broker.halted:
-            self.remark("broker %d has halted: its vote cannot be proven" %
+            self.remark("broker %d halted: its Raft vote cannot be recovered" %
                         broker.number)
             return
         if broker.refused and status == 1:
             return
         if broker.excuse is not None and status > 0:
-            self.remark("broker %d ended with %d: %s" %
+            self.remark("broker %d exited with status %d: %s" %
                         (broker.number, status, broker.excuse))
             return
-        self.problem("broker %d ended by itself with %d" %
+        self.problem("broker %d exited unexpectedly with status %d" %
                      (broker.number, status))
 
     def mark(self, number, what, bad):

@@ -194,14 +194,14 @@ class OneWay(Cutting):
         order = list(range(1, n + 1))
         self.rng.shuffle(order)
         a, rest = order[0], order[1:]
-        kind = self.rng.choice(["link", "deaf", "dumb", "wholly dumb"])
+        kind = self.rng.choice(["link", "inbound", "outbound", "all outbound"])
         if kind == "link":
             pairs = {(address(a), address(rest[0]))}
-        elif kind == "deaf":
+        elif kind == "inbound":
             pairs = {(address(b), address(a)) for b in rest}
         else:
             pairs = {(address(a), address(b)) for b in rest}
-            if kind == "wholly dumb":
+            if kind == "all outbound":
                 pairs.add((address(a), CLIENTS))
         return "%s: %d" % (kind, a), pairs
 
@@ -212,11 +212,11 @@ class Clients(Cutting):
 
     def choose(self, n):
         a = address(self.rng.randrange(n) + 1)
-        kind = self.rng.choice(["both ways", "towards it", "from it"])
+        kind = self.rng.choice(["both ways", "inbound", "outbound"])
         pairs = {(CLIENTS, a), (a, CLIENTS)}
-        if kind == "towards it":
+        if kind == "inbound":
             pairs = {(CLIENTS, a)}
-        elif kind == "from it":
+        elif kind == "outbound":
             pairs = {(a, CLIENTS)}
         return "%s %s" % (a, kind), pairs
 
@@ -311,7 +311,7 @@ class Clock(Nemesis):
         self.thread = threading.Thread(target=self.run, args=(jump, strobe))
         self.thread.start()
         return "%s: %s by %+d s%s" % (kind, names(self.hit), jump,
-                                      ", to and fro" if strobe else "")
+                                      ", oscillating" if strobe else "")
 
     def run(self, jump, strobe):
         there = True
@@ -391,7 +391,7 @@ class Steered(Power):
         victim.wait_ready(READY_S)
         self.sleep(4.0, 6.0)
         self.pause(rest, False)
-        return "away %s, power loss %d, then away %s" % (
+        return "paused %s, power loss on %d, then paused %s" % (
             names(away), victim.number, names(rest))
 
     def pause(self, brokers, stop):
@@ -445,12 +445,12 @@ class Strace(Nemesis):
                                     stderr=subprocess.STDOUT, text=True,
                                     timeout=20).stdout
         except FileNotFoundError:
-            raise Impossible("strace is not there")
+            raise Impossible("strace is not installed")
         finally:
             child.kill()
             child.wait()
         if "INJECTED" not in text or "attached" not in attach:
-            raise Impossible("strace cannot inject: " + (text + attach)[-200:])
+            raise Impossible("strace cannot inject faults: " + (text + attach)[-200:])
 
     def attach(self, broker, inject):
         self.out = os.path.join(broker.home, "strace-%d" % broker.starts)
@@ -485,7 +485,7 @@ class SyncError(Strace):
         self.hit = self.rng.choice(self.brokers)
         if not self.hit.alive():
             return "%d is down" % self.hit.number
-        self.hit.excuse = "its sync failed"
+        self.hit.excuse = "its fsync failed"
         self.process = self.hit.process
         self.attach(self.hit, "error=%s:when=%d" % (
             self.rng.choice(["EIO", "EIO", "ENOSPC"]), self.rng.randint(1, 8)))
@@ -502,10 +502,10 @@ class SyncError(Strace):
         self.detach()
         if "EIO (Input/output error) (INJECTED)" in seen and \
                 self.process.poll() is None:
-            self.cluster.problem("broker %d runs on after a failed sync" %
+            self.cluster.problem("broker %d kept running after a failed fsync" %
                                  self.hit.number)
         elif "INJECTED" not in seen:
-            self.cluster.remark("sync-error: broker %d synced nothing" %
+            self.cluster.remark("sync-error: broker %d made no fsync call" %
                                 self.hit.number)
         self.hit.excuse = None
         self.hit.start(wait=False)
@@ -523,7 +523,7 @@ class SyncSlow(Strace):
         ms = self.rng.choice([20, 100, 500, 2000])
         self.cluster.mark(self.hit.number, self.name, True)
         self.attach(self.hit, "delay_enter=%d" % (ms * 1000))
-        return "%d by %d ms" % (self.hit.number, ms)
+        return "%d: fsync delayed by %d ms" % (self.hit.number, ms)
 
     def end(self):
         if self.hit is not None:
@@ -558,7 +558,7 @@ class Copying(Nemesis):
 
     def probe(self) -> None:
         if self.cluster.n < 3:
-            raise Impossible("a copy needs other brokers to expose it")
+            raise Impossible("this fault needs more than one broker")
 
     def snapshot(self, broker: Broker) -> str:
         """Copies the data of a running broker as of one moment; returns the path."""
@@ -599,7 +599,7 @@ class Rollback(Copying):
         self.sleep(0.0, 4.0)  # the remaining leaders may step down
         for b in [self.hit, *away]:
             b.start(wait=False)
-        return "%d, with %s away" % (self.hit.number, names(away))
+        return "%d, with %s down" % (self.hit.number, names(away))
 
     def end(self) -> None:
         if self.hit.alive() and self.hit.wait_ready():
@@ -624,7 +624,7 @@ class Clone(Copying):
                                   capture_output=True, timeout=START_S)
             # flipped bits may keep the copy from starting at all
             if b"is already running" not in done.stderr and hit not in self.minority():
-                self.cluster.problem("the clone of broker %d ended with %d: %r" % (
+                self.cluster.problem("the clone of broker %d exited with %d: %r" % (
                     hit.number, done.returncode, done.stderr[-300:]))
         except subprocess.TimeoutExpired:
             self.cluster.problem("the clone of broker %d keeps running" % hit.number)
@@ -694,7 +694,7 @@ class Exchange(Nemesis):
 
     def probe(self):
         if self.cluster.n < 3:
-            raise Impossible("its only seed would be removed")
+            raise Impossible("the only seed would be removed")
         self.network.add(self.cluster.n + 1)
         self.spare = self.cluster.machine(self.cluster.n + 1)
 
@@ -717,7 +717,7 @@ class Exchange(Nemesis):
     def join(self, broker):
         broker.start(wait=False)
         if not broker.wait_ready():
-            raise RuntimeError("broker %d does not join" % broker.id)
+            raise RuntimeError("broker %d did not join" % broker.id)
 
     def end(self):
         for b in self.brokers:  # another fault may have ended some
@@ -795,7 +795,7 @@ class Schedule(threading.Thread):
                 self.history(n.name, "stop", "done")
         for number in self.nemeses[0].cluster.revive():
             self.nemeses[0].cluster.problem(
-                "broker %d does not start again" % number)
+                "broker %d failed to restart" % number)
 
 
 def nemeses_of(text, cluster, network, seed):
@@ -810,7 +810,7 @@ def nemeses_of(text, cluster, network, seed):
         elif name in kinds:
             chosen.append(kinds[name])
         else:
-            raise ValueError("unknown nemesis %s; there are: all, %s" % (
+            raise ValueError("unknown nemesis %s; choose from: all, %s" % (
                 name, ", ".join(kinds)))
     unique = [k for k in KINDS + BY_NAME if k in chosen]
     return [k(cluster, network, random.Random("%d %s" % (seed, k.name)))

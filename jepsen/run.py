@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Chaos on real processes: brokers under faults, clients that write down what
-they did, a checker that judges it. jepsen/README.md tells the use.
+"""Runs brokers under injected faults and checks the history of their clients.
+See jepsen/README.md for usage.
 
     jepsen/run.py --time 60 --nemesis all --seed 1 --nodes 3 --build build
 Ends with 0 when all is well, 1 with anomalies or brokers that misbehave, 2
@@ -47,26 +47,27 @@ CLIENT_BUG = re.compile(r"rdkafka_\w+\.c:\d+: .*Assertion|"
 
 def options():
     p = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    p.add_argument("--time", type=int, default=60, help="seconds of faults")
+    p.add_argument("--time", type=int, default=60, help="duration of the faults in seconds")
     p.add_argument("--nemesis", default="all",
-                   help="kinds with commas between, all, none")
+                   help="comma-separated kinds of fault, or all, or none")
     p.add_argument("--workload", default="plain", choices=("plain", "txn"),
-                   help="txn: clients append in transactions")
+                   help="txn: clients produce in transactions")
     p.add_argument("--seed", type=int, default=None)
     p.add_argument("--nodes", type=int, default=3, choices=(1, 3, 5, 7))
     p.add_argument("--rate", type=int, default=500,
                    help="records per second to the steady topic")
-    p.add_argument("--partitions", type=int, default=4, help="of that topic")
-    p.add_argument("--clients", type=int, default=3, help="of each kind")
+    p.add_argument("--partitions", type=int, default=4,
+                   help="partitions of the steady topic")
+    p.add_argument("--clients", type=int, default=3, help="clients of each kind")
     p.add_argument("--pace", default="normal", choices=sorted(PACES))
-    p.add_argument("--disk", type=int, default=0, help="MiB of each broker")
+    p.add_argument("--disk", type=int, default=0, help="disk per broker, in MiB")
     p.add_argument("--build", default="build")
-    p.add_argument("--binary", default=None, help="another flotilla")
-    p.add_argument("--out", default=None, help="where runs are kept")
-    p.add_argument("--keep", action="store_true", help="a good run as well")
+    p.add_argument("--binary", default=None, help="flotilla binary to test")
+    p.add_argument("--out", default=None, help="directory for the runs")
+    p.add_argument("--keep", action="store_true", help="keep a passing run too")
     p.add_argument("--control", action="store_true",
-                   help="brokers whose syncs do nothing lose all power: the "
-                   "checker must see it")
+                   help="disable fsync and cut the power of all brokers: the "
+                   "checker must detect the loss")
     o = p.parse_args()
     if o.seed is None:
         o.seed = random.SystemRandom().randrange(1, 1000000)
@@ -79,7 +80,7 @@ def enter(o):
     if os.environ.get(INSIDE):
         return
     if os.geteuid() != 0:
-        print("jepsen: needs root (network namespaces, mounts)")
+        print("jepsen: run as root: it creates network namespaces and mounts")
         sys.exit(2)
     flags = ["--mount", "--pid", "--fork", "--kill-child", "--net",
              "--mount-proc", "--propagation", "private"]
@@ -88,9 +89,9 @@ def enter(o):
                                stderr=subprocess.PIPE, text=True)
         why = probe.stderr if probe.returncode else ""
     except FileNotFoundError:
-        why = "unshare is not there"
+        why = "unshare is not installed"
     if why:
-        print("jepsen: this machine has no namespaces for it: " + why.strip())
+        print("jepsen: cannot create namespaces on this machine: " + why.strip())
         sys.exit(2)
     args = list(sys.argv)
     if "--seed" not in " ".join(args):
@@ -121,10 +122,10 @@ class Client:
         with open(self.log, errors="replace") as f:
             bug = CLIENT_BUG.search(f.read())
         if status == -signal.SIGABRT and bug:
-            self.run.cluster.remark("librdkafka ended a worker: " +
+            self.run.cluster.remark("a librdkafka assertion aborted a worker: " +
                                     bug.group(0)[:200])
         else:
-            self.run.cluster.problem("worker %d ended with %d" %
+            self.run.cluster.problem("worker %d exited with status %d" %
                                      (self.base, status))
 
 
@@ -258,11 +259,11 @@ class Run:
             self.control()
         else:
             self.faults()
-        print("%7.1f s  healed; the last operations" % self.cluster.elapsed(),
+        print("%7.1f s  faults ended; final operations" % self.cluster.elapsed(),
               flush=True)
         healed = time.monotonic()
         for number in self.cluster.revive():
-            self.cluster.problem("broker %d does not start again" % number)
+            self.cluster.problem("broker %d failed to restart" % number)
         time.sleep(SETTLE_S)
         if any("members" in n.touches for n in self.nemeses):
             self.cluster.moves_end()
@@ -275,7 +276,7 @@ class Run:
             try:
                 c.process.wait(60)
             except subprocess.TimeoutExpired:
-                self.cluster.problem("a worker does not end")
+                self.cluster.problem("a worker did not exit after SIGTERM")
                 c.process.kill()
                 c.process.wait()
             c.judge_end(0)
@@ -316,7 +317,7 @@ class Run:
         while time.monotonic_ns() < until:
             time.sleep(0.1)
         if self.schedule.error:
-            self.cluster.problem("the schedule broke off:\n" +
+            self.cluster.problem("the fault schedule failed:\n" +
                                  self.schedule.error)
 
     def control(self):
@@ -345,14 +346,14 @@ class Run:
         self.answered_s = time.monotonic() - healed
         if status != 0:
             self.cluster.problem(
-                "partitions did not answer within %d s" % ASK_S)
+                "partitions did not respond within %d s" % ASK_S)
         path = os.path.join(self.dir, "ends")
         with open(path, "w") as f:
             f.write(ends)
         status, out = self.work("--ends", path, process=91000,
                                 seconds=READ_S + self.o.time // 6)
         if status != 0:
-            self.cluster.problem("not all was read: status %d\n%s" %
+            self.cluster.problem("the final read failed: status %d\n%s" %
                                  (status, out[-2000:]))
 
     # ---- what became of it
@@ -423,12 +424,12 @@ class Run:
             text += "not possible  %s\n" % line
         missing = [k for k, n in counts.items() if n == 0]
         if missing:
-            text += "no turn       %s (a longer TIME has them all)\n" % \
+            text += "not injected  %s (increase TIME to include them)\n" % \
                 ", ".join(missing)
         text += done.stdout
         if not self.o.control:
             text += causes.told(history, windows)
-        text += "after the last fault every partition answered within %.1f s\n" \
+        text += "after the last fault all partitions responded within %.1f s\n" \
             % self.answered_s
         for line in c.remarks:
             text += "remark        %s\n" % line
@@ -502,7 +503,8 @@ def main():
         status = 0 if good else 1
         if o.control:
             status = 0 if run.loss else 1
-            print("control: the loss was %sseen" % ("" if run.loss else "NOT "))
+            print("control: data loss was %sdetected" %
+                  ("" if run.loss else "NOT "))
     except ValueError as e:
         print("jepsen: %s" % e)
         status = 2

@@ -194,14 +194,14 @@ static bool answer_read(int fd, int32_t correlation,
     wire_reader_init(&r, bytes, size);
     response_header_decode(&r, codec_response_header(api, version), a, &header);
     if (header.correlation_id != correlation) {
-        fprintf(stderr, "SUSPECT %s: answer %d to request %d\n", api->name,
+        fprintf(stderr, "SUSPECT %s: response %d to request %d\n", api->name,
                 header.correlation_id, correlation);
         return false;
     }
     codec_decode(api->response, &r, version, a, response);
     if (r.err != ERR_OK || wire_left(&r) != 0) {
-        fprintf(stderr, "SUSPECT %s v%d: answer cannot be decoded\n", api->name,
-                version);
+        fprintf(stderr, "SUSPECT %s v%d: response cannot be decoded\n",
+                api->name, version);
         return false;
     }
     return true;

@@ -161,7 +161,8 @@ static void options(int argc, char **argv, int *wire, int *rdkafka, int *probe)
     }
     if (load.bootstrap == NULL || load.dir == NULL || load.retire_ns <= 0 ||
         load.steady > OP_KEYS_MAX) {
-        fprintf(stderr, "usage: see the head of jepsen/worker_main.c\n");
+        fprintf(stderr,
+                "usage: see the comment at the top of jepsen/worker_main.c\n");
         exit(2);
     }
 }

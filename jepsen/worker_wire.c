@@ -902,7 +902,7 @@ bool wire_ask(struct worker *w)
         printf("%" PRId64 " %" PRId64 "\n", e.keys[got++], end);
     }
     for (size_t i = got; i < e.n; i++)
-        fprintf(stderr, "no answer: key %" PRId64 "\n", e.keys[i]);
+        fprintf(stderr, "no response for key %" PRId64 "\n", e.keys[i]);
     ok = ok && got == e.n;
     if (e.n > 0)
         wire_end(&x);

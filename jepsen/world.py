@@ -78,7 +78,7 @@ class Network:
         finally:
             self.heal("probe")
         if there or not self.ping(1, 2):
-            raise Impossible("nft: a cut of the bridge has no effect")
+            raise Impossible("nft: rules on the bridge do not drop packets")
 
     def probe_loss(self):
         self.harm("probe", "numgen random mod 100 < 20 drop")
@@ -256,9 +256,9 @@ class Disk:
         os.unlink(direct)
         os.unlink(synced)
         if not lost or not kept:
-            raise Impossible("power loss: an un-synced direct write %s, a "
-                             "synced one %s" % ("is lost" if lost else "stays",
-                                                "stays" if kept else "is lost"))
+            raise Impossible("power loss: a direct write without fsync %s, "
+                             "one with fsync %s" % ("is lost" if lost else "survives",
+                                                "survives" if kept else "is lost"))
 
 
 def put(path, byte, flags):
