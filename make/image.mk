@@ -1,5 +1,5 @@
 # The container image: `make image` writes the archive, the same bytes from the
-# same commit, and loads it into the engine that answers (Docker, else Podman) as
+# same commit, and Loading the image into the engine that answers (Docker, else Podman) as
 # flotilla:VERSION and flotilla:latest. `make image-test` starts
 # deploy/compose.yaml with it and kills, removes and makes again one container
 # after the other under load; it starts Docker where none runs.
@@ -20,7 +20,7 @@ IMAGE_MAKE := B=$(IMAGE_B) SYSROOT=$(IMAGE_ROOT) \
   CC='aarch64-linux-gnu-gcc --sysroot=$(IMAGE_ROOT)'
 IMAGE_FROM := --root $(IMAGE_ROOT) --machine aarch64
 else
-$(error ARCH is arm64 or this machine's own, not $(ARCH))
+$(error ARCH=$(ARCH) is not supported: use arm64 or this machine's architecture)
 endif
 IMAGE := $(IMAGE_B)/flotilla-image.tar.gz
 PACKAGES_IMAGE := bash busybox binutils ca-certificates
@@ -36,9 +36,9 @@ image-archive: deps
 image: image-archive
 	@for engine in docker podman; do \
 	  if $$engine info >/dev/null 2>&1; then \
-	    echo "loads it into $$engine"; exec $$engine load -q -i $(IMAGE); \
+	    echo "Loading the image into $$engine"; exec $$engine load -q -i $(IMAGE); \
 	  fi; \
-	done; echo "No engine answers here: load it with \`docker load -i $(IMAGE)\`."
+	done; echo "Neither Docker nor Podman is running. Load the image with \`docker load -i $(IMAGE)\`."
 engine:
 	@command -v dockerd >/dev/null || ./make/deps.sh docker.io iptables
 image-test: deps-foreign image-archive engine

@@ -42,7 +42,7 @@ $(B)/venv/.requirements: tests/requirements.txt
 
 UNIT_CHOSEN := $(if $(filter unit,$(MAKECMDGOALS)),$(ONLY:test_%=%))
 ifneq ($(filter-out $(UNIT_BIN),$(UNIT_CHOSEN:%=$(B)/unit/test_%)),)
-$(error there is no tests/unit/*/test_$(UNIT_CHOSEN).c)
+$(error unknown unit test: tests/unit/*/test_$(UNIT_CHOSEN).c does not exist)
 endif
 unit: $(or $(UNIT_CHOSEN:%=$(B)/unit/test_%),$(UNIT_SLOW) $(UNIT_QUICK))
 unit-quick: $(UNIT_QUICK)

@@ -109,7 +109,7 @@ class System:
                 needs += [p for p in places if os.path.exists(self.path(p))][:1] or [name]
             for need in needs:
                 if not os.path.exists(self.path(need)):
-                    raise SystemExit(f"{', '.join(binaries)}: {need} is not there.")
+                    raise SystemExit(f"{', '.join(binaries)}: library {need} is missing.")
                 if need not in found:
                     found.add(need)
                     todo.append(self.path(need))
@@ -130,7 +130,7 @@ class System:
                     found.add(f"/usr/share/doc/{package}/copyright")
                     break
             else:
-                raise SystemExit(f"{path} is of no Debian package: its licence is not known.")
+                raise SystemExit(f"No Debian package owns {path}, so its licence is unknown.")
         return found
 
     def stripped(self, binary: str) -> bytes:
@@ -237,11 +237,11 @@ def archive(layer: bytes, config: dict[str, Any], tags: list[str], time: int) ->
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--binary", default="build/flotilla")
-    parser.add_argument("--time", type=int, default=0, help="of every file, in seconds since 1970")
-    parser.add_argument("--root", default="", help="of another architecture's packages")
+    parser.add_argument("--time", type=int, default=0, help="Unix timestamp for every file")
+    parser.add_argument("--root", default="", help="sysroot with another architecture's packages")
     parser.add_argument("--machine", default=os.uname().machine)
     parser.add_argument("--output", default="build/flotilla-image.tar.gz")
-    parser.add_argument("--unpack", help="only put the image's files into this folder, as root")
+    parser.add_argument("--unpack", help="only unpack the image into this directory, as root")
     options = parser.parse_args()
     system = System(options.root, options.machine)
     layer = contents(system, options.binary, options.time).tar()
