@@ -132,7 +132,8 @@ class Operators:
     def addresses(self):
         self.says("acl allow bob read topic:orders", self.third(), 0)
         self.says("acl deny bob read topic:orders --from 127.0.0.0/8", self.third(), 0)
-        self.says("acl test bob read topic:orders", self.third(), 0, "denies this operation from 127.0.0.0/8")
+        self.says("acl test bob read topic:orders", self.third(), 0,
+                  "denies this operation from 127.0.0.0/8")
         for more in ("read topic:orders --from 127.0.0.1", "write topic:orders"):
             said = self.says("acl test bob " + more, self.third(), 1).stderr
             expect(said == "", said)
