@@ -200,7 +200,7 @@ static uint64_t read_limit(const struct cli *cli)
 
 int plan_limit_run(struct cli *cli)
 {
-    char value[32], sentence[96];
+    char value[32], sentence[128];
     cli_output(cli);
     uint64_t limit = read_limit(cli);
     snprintf(value, sizeof value, "%" PRIu64, limit);
