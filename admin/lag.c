@@ -89,15 +89,15 @@ static void add_offset(void *arg, struct wire_str group, struct wire_str topic,
 
 bool lags_add(struct lags *l, struct broker_shard *s)
 {
-    static const struct coordinator_watcher watcher = {.group = add_group,
+    static const struct group_stats_visitor watcher = {.group = add_group,
                                                        .offset = add_offset};
     const struct image_topic *t =
         image_topic(s->image, OFFSETS_TOPIC, strlen(OFFSETS_TOPIC));
     struct adding a = {.lags = l, .shard = s};
     int left = LIMIT_TURN_STEPS;
     for (; t != NULL && l->index < t->n_partitions; l->index++) {
-        if (!coordinator_watch(s->coordinator, l->index, &l->place, &left,
-                               &watcher, &a)) {
+        if (!coordinator_group_stats(s->coordinator, l->index, &l->place, &left,
+                                     &watcher, &a)) {
             return false;
         }
     }
@@ -136,7 +136,7 @@ void lags_free(struct lags *l)
     for (size_t i = 0; i < l->n_groups; i++) {
         mem_free(l->groups[i].name);
     }
-    coordinator_place_free(&l->place);
+    group_stats_cursor_free(&l->place);
     mem_free(l->groups);
     mem_free(l->ends);
     mem_free(l->row_of);

@@ -31,7 +31,7 @@ struct lags {
     int64_t now_ms;    /* wall clock when the leaders had answered */
     /* where lags_add goes on */
     int32_t index; /* partition of __consumer_offsets */
-    struct coordinator_place place;
+    struct group_stats_cursor place;
 };
 void lags_free(struct lags *lags); /* what it points to */
 /* Adds the next groups and offsets of those that the shard coordinates. True

@@ -242,21 +242,22 @@ static bool ports_are_there(struct broker *b)
     return true;
 }
 
-static enum err read_first_users(struct broker *b, char *why, size_t why_size)
+static enum err read_bootstrap_users(struct broker *b, char *why,
+                                     size_t why_size)
 {
-    return b->options.front->first_users(b->config, b->env, &b->first_users,
-                                         why, why_size);
+    return b->options.front->bootstrap_users(
+        b->config, b->env, &b->bootstrap_users, why, why_size);
 }
 
 /* A cluster may have been cut off between its first election and its first
  * records. More likely these are in the log, and the file is gone for that
  * reason: so nothing is refused. */
-static void read_first_users_again(struct broker *b)
+static void read_bootstrap_users_again(struct broker *b)
 {
     char why[1024];
     if (b->identity.state == IDENTITY_FORMED &&
         uuid_is_zero(image_cluster_id(metadata_image(b->metadata))) &&
-        read_first_users(b, why, sizeof why) != ERR_OK) {
+        read_bootstrap_users(b, why, sizeof why) != ERR_OK) {
         log_debug("broker", "%s", why);
     }
 }
@@ -304,7 +305,7 @@ static void start_metadata(struct broker *b)
         .finalize_after_ms = broker_config_int(broker_current_config(b),
                                                "cluster.finalize.after.ms"),
         .levels = b->options.levels,
-        .first_users = &b->first_users,
+        .bootstrap_users = &b->bootstrap_users,
     };
     e = metadata_new(&options, &metadata_callbacks, b, &b->metadata);
     if (e != ERR_OK) {
@@ -312,7 +313,7 @@ static void start_metadata(struct broker *b)
                     b->dir, err_text(e));
         return;
     }
-    read_first_users_again(b);
+    read_bootstrap_users_again(b);
     start_check_begin(b);
     broker_check(b);
 }
@@ -499,7 +500,7 @@ static void begin(struct env_deferred *d)
         return;
     }
     if ((b->identity.state != IDENTITY_FORMED &&
-         read_first_users(b, why, sizeof why) != ERR_OK) ||
+         read_bootstrap_users(b, why, sizeof why) != ERR_OK) ||
         b->options.front->prepare(b->front_shared, b->env, why, sizeof why) !=
             ERR_OK) {
         broker_fail(b, "%s", why);
@@ -559,7 +560,7 @@ void broker_free(struct broker *b)
     }
     broker_reconfigure_free(b);
     b->options.front->free_shared(b->front_shared);
-    buffer_free(&b->first_users);
+    buffer_free(&b->bootstrap_users);
     data_dirs_free(b->dirs);
     mem_free(b);
 }

@@ -37,7 +37,7 @@ struct broker {
     struct standing_desk *standing;
     _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */
     void *front_shared;
-    struct buffer first_users; /* metadata_options */
+    struct buffer bootstrap_users; /* metadata_options */
     struct listener *listeners[CONFIG_LISTENERS_MAX];
     struct config_listeners addresses;
     _Atomic node_id controller;

@@ -28,8 +28,9 @@ struct broker_front {
                         size_t why_size);
     /* The users that a new cluster begins with, as records of the metadata.
      * Blocks and fails as `prepare` does. */
-    enum err (*first_users)(const struct broker_config *config, struct env *env,
-                            struct buffer *records, char *why, size_t why_size);
+    enum err (*bootstrap_users)(const struct broker_config *config,
+                                struct env *env, struct buffer *records,
+                                char *why, size_t why_size);
     /* What brokers show each other, after `prepare`, and as long as `shared`;
      * NULL: they talk in plain text. */
     struct tls_slot *(*peers_show)(void *shared);

@@ -182,7 +182,7 @@ static void replay_group(void *arg, const struct group_record *r,
     g->log = tombstone ? GROUP_LOG_TOMBSTONE : GROUP_LOG_RECORD;
     if (!gp->live) {
         bytes_set(&g->record, now->record->value, now->record->value_size);
-    } else if (!tombstone && r->n_members > 0 && mixed_is(g)) {
+    } else if (!tombstone && r->n_members > 0 && classic_members_handles(g)) {
         classic_group_restore(g, r);
         classic_group_come_back(g);
     }

@@ -313,27 +313,28 @@ struct coordinator_offset_delete {
 };
 void coordinator_offset_delete(struct coordinator *c,
                                struct coordinator_offset_delete *req);
-/* For who watches: the groups of a partition of __consumer_offsets, each
+/* For metrics: the groups of a partition of __consumer_offsets, each
  * followed by its offsets, those that are being committed among them. Nothing
  * when this shard does not lead it, or has not read it yet. */
-struct coordinator_watcher {
+struct group_stats_visitor {
     void (*group)(void *arg, struct wire_str id, uint32_t n_members);
     void (*offset)(void *arg, struct wire_str group, struct wire_str topic,
                    int32_t partition, kafka_offset offset);
 };
 /* Where it goes on, by keys; zeroed, at the beginning. */
-struct coordinator_place {
+struct group_stats_cursor {
     bool begun, in_group;
     struct buffer group, offset;
 };
-void coordinator_place_free(struct coordinator_place *at); /* and zeroes it */
+void group_stats_cursor_free(struct group_stats_cursor *at); /* and zeroes it */
 /* Tells at most `*left` groups and offsets, and counts that down. True at the
  * end: `at` is zeroed then. Should the very offset that is next be deleted
  * before the next call, the rest of its group is left out; should its group,
  * the rest of the partition. */
-bool coordinator_watch(struct coordinator *c, int32_t index,
-                       struct coordinator_place *at, int *left,
-                       const struct coordinator_watcher *watcher, void *arg);
+bool coordinator_group_stats(struct coordinator *c, int32_t index,
+                             struct group_stats_cursor *at, int *left,
+                             const struct group_stats_visitor *visitor,
+                             void *arg);
 /* The same of one group, with what may explain why it does not get on; times in
  * milliseconds ago. NONE, GROUP_ID_NOT_FOUND, or why it is not known here. */
 struct coordinator_explained {

@@ -1,5 +1,5 @@
-/* What is always true of the groups of a partition, of both protocols: looked
- * at when a request has been dealt with and when something is committed. */
+/* Invariants of a partition's classic and consumer groups, checked after each
+ * request and each commit. */
 #include "base/assert.h"
 #include "coordinator/consumer/consumer.h"
 

@@ -1,16 +1,18 @@
+/* Iterates over a partition's groups and offsets for metrics, in bounded steps.
+ */
 #include "coordinator/consumer/consumer.h"
 
-void coordinator_place_free(struct coordinator_place *at)
+void group_stats_cursor_free(struct group_stats_cursor *at)
 {
     buffer_free(&at->group);
     buffer_free(&at->offset);
-    *at = (struct coordinator_place){0};
+    *at = (struct group_stats_cursor){0};
 }
 
 /* `o` is next, or if that is NULL, the group itself. */
-static void place_set(struct coordinator_place *at,
-                      const struct classic_group *g,
-                      const struct committed_offset *o)
+static void cursor_set(struct group_stats_cursor *at,
+                       const struct classic_group *g,
+                       const struct committed_offset *o)
 {
     at->begun = true;
     at->in_group = o != NULL;
@@ -20,8 +22,8 @@ static void place_set(struct coordinator_place *at,
     }
 }
 
-static const struct classic_group *place_find(
-    const struct group_partition *gp, const struct coordinator_place *at,
+static const struct classic_group *cursor_find(
+    const struct group_partition *gp, const struct group_stats_cursor *at,
     const struct committed_offset **o)
 {
     if (!at->begun) {
@@ -39,32 +41,33 @@ static const struct classic_group *place_find(
     return found != NULL ? g : g->hh.next;
 }
 
-bool coordinator_watch(struct coordinator *c, int32_t index,
-                       struct coordinator_place *at, int *left,
-                       const struct coordinator_watcher *watcher, void *arg)
+bool coordinator_group_stats(struct coordinator *c, int32_t index,
+                             struct group_stats_cursor *at, int *left,
+                             const struct group_stats_visitor *visitor,
+                             void *arg)
 {
     struct group_partition *gp = NULL;
     const struct committed_offset *o = NULL;
     const struct classic_group *g = partition_live(c, index, &gp) == KAFKA_NONE
-                                        ? place_find(gp, at, &o)
+                                        ? cursor_find(gp, at, &o)
                                         : NULL;
-    coordinator_place_free(at);
+    group_stats_cursor_free(at);
     for (; g != NULL && *left > 0; --*left) {
         if (o == NULL) {
-            watcher->group(arg, bytes_text(&g->id),
+            visitor->group(arg, bytes_text(&g->id),
                            g->consumer != NULL
                                ? HASH_COUNT(g->consumer->members)
                                : HASH_COUNT(g->members));
             o = g->offsets;
         } else {
-            watcher->offset(arg, bytes_text(&g->id), bytes_text(&o->topic),
+            visitor->offset(arg, bytes_text(&g->id), bytes_text(&o->topic),
                             o->partition, o->value.offset);
             o = o->hh.next;
         }
         g = o == NULL ? g->hh.next : g;
     }
     if (g != NULL) {
-        place_set(at, g, o);
+        cursor_set(at, g, o);
     }
     return g == NULL;
 }

@@ -629,7 +629,7 @@ void coordinator_delete(struct coordinator *c, struct coordinator_delete *req)
 /* Marks the topics that the subscription (version, then names of topics) names.
  * False: it cannot be read, and may name anything. */
 static bool mark_subscription(struct wire_str subscription,
-                              struct topic_marks *marks)
+                              struct topic_set *marks)
 {
     struct reader r =
         codec_reader((const uint8_t *)subscription.p,
@@ -640,14 +640,14 @@ static bool mark_subscription(struct wire_str subscription,
         uint16_t size = codec_get_u16(&r);
         const char *name = (const char *)codec_take(&r, size);
         if (name != NULL) {
-            topic_marks_set(marks, (struct wire_str){name, size});
+            topic_set_mark(marks, (struct wire_str){name, size});
         }
     }
     return codec_ok(&r);
 }
 
 static bool classic_mark_subscribed(const struct classic_group *g,
-                                    struct topic_marks *marks)
+                                    struct topic_set *marks)
 {
     for (struct group_member *m = g->members; m != NULL; m = m->hh.next) {
         if (g->protocol.p == NULL ||
@@ -663,18 +663,18 @@ static bool classic_mark_subscribed(const struct classic_group *g,
 static void group_subscribes(const struct classic_group *g,
                              const struct wire_str *topics, int n, bool *out)
 {
-    struct topic_marks marks;
+    struct topic_set marks;
     if (n == 0) {
         return;
     }
-    topic_marks_init(&marks, topics, (size_t)n);
+    topic_set_init(&marks, topics, (size_t)n);
     bool known = g->consumer != NULL
                      ? consumer_mark_subscribed(g->consumer, &marks)
                      : classic_mark_subscribed(g, &marks);
     for (int i = 0; i < n; i++) {
-        out[i] = !known || topic_marks_has(&marks, topics[i]);
+        out[i] = !known || topic_set_is_marked(&marks, topics[i]);
     }
-    topic_marks_free(&marks);
+    topic_set_free(&marks);
 }
 
 static void offset_delete_fire(struct answer *a)

@@ -73,14 +73,15 @@ static void put_acl(struct buffer *b, const struct metadata_acl_change *change)
     codec_put_text(b, change->acl.host);
 }
 
-static void put_deed(struct buffer *b, const struct metadata_deed *deed)
+static void put_audit_event(struct buffer *b,
+                            const struct metadata_audit_event *event)
 {
-    codec_put_u64(b, (uint64_t)deed->at_ms);
-    codec_put_text(b, deed->texts.user);
-    codec_put_text(b, deed->texts.address);
-    codec_put_text(b, deed->texts.action);
-    codec_put_text(b, deed->texts.resource);
-    codec_put_text(b, deed->texts.detail);
+    codec_put_u64(b, (uint64_t)event->at_ms);
+    codec_put_text(b, event->texts.user);
+    codec_put_text(b, event->texts.address);
+    codec_put_text(b, event->texts.action);
+    codec_put_text(b, event->texts.resource);
+    codec_put_text(b, event->texts.detail);
 }
 
 static void put_items(struct buffer *b, const struct change *c)
@@ -123,8 +124,8 @@ static void put_items(struct buffer *b, const struct change *c)
                 codec_put_u8(b, (uint8_t)c->u.tokens[i].wish);
                 token_put(b, &c->u.tokens[i].token);
                 break;
-            case CHANGE_DEEDS:
-                put_deed(b, &c->u.deeds[i]);
+            case CHANGE_AUDIT_EVENTS:
+                put_audit_event(b, &c->u.events[i]);
                 break;
             case CHANGE_PRODUCER_IDS:
             case CHANGE_REGISTER:
@@ -222,19 +223,19 @@ static void get_acl(struct reader *r, struct metadata_acl_change *change)
     r->bad = r->bad || !acl_is_whole(&change->acl);
 }
 
-static struct metadata_deed *get_deeds(struct reader *r, size_t n)
+static struct metadata_audit_event *get_audit_events(struct reader *r, size_t n)
 {
-    struct metadata_deed *deeds = mem_zalloc(n * sizeof *deeds);
+    struct metadata_audit_event *events = mem_zalloc(n * sizeof *events);
     for (size_t i = 0; i < n; i++) {
-        struct audit_texts *t = &deeds[i].texts;
-        deeds[i].at_ms = (int64_t)codec_get_u64(r);
+        struct audit_texts *t = &events[i].texts;
+        events[i].at_ms = (int64_t)codec_get_u64(r);
         t->user = text_copy(codec_get_text(r));
         t->address = text_copy(codec_get_text(r));
         t->action = text_copy(codec_get_text(r));
         t->resource = text_copy(codec_get_text(r));
         t->detail = text_copy(codec_get_text(r));
     }
-    return deeds;
+    return events;
 }
 
 static struct metadata_assignment *get_assignments(struct reader *r, int *n)
@@ -303,7 +304,7 @@ static size_t item_bytes_min(enum change_kind kind)
             return 11;
         case CHANGE_TOKENS:
             return 39;
-        case CHANGE_DEEDS:
+        case CHANGE_AUDIT_EVENTS:
             return 18;
         case CHANGE_PRODUCER_IDS:
         case CHANGE_REGISTER:
@@ -419,8 +420,8 @@ static void get_items(struct reader *r, struct change *c)
             c->u.tokens = items;
             break;
         }
-        case CHANGE_DEEDS:
-            c->u.deeds = get_deeds(r, n);
+        case CHANGE_AUDIT_EVENTS:
+            c->u.events = get_audit_events(r, n);
             break;
         case CHANGE_PRODUCER_IDS:
         case CHANGE_REGISTER:
@@ -470,7 +471,7 @@ enum err change_decode(const uint8_t *body, size_t size, struct change *out)
     out->timeout_ms = codec_get_u32(&r);
     out->validate_only = codec_get_bool(&r);
     if (!codec_ok(&r) || format != CHANGE_FORMAT ||
-        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_DEEDS) {
+        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_AUDIT_EVENTS) {
         return ERR_INVALID;
     }
     out->kind = (enum change_kind)kind;
@@ -559,12 +560,12 @@ void change_free(struct change *c)
                 token_clear(&owned);
                 break;
             }
-            case CHANGE_DEEDS:
-                drop(c->u.deeds[i].texts.user);
-                drop(c->u.deeds[i].texts.address);
-                drop(c->u.deeds[i].texts.action);
-                drop(c->u.deeds[i].texts.resource);
-                drop(c->u.deeds[i].texts.detail);
+            case CHANGE_AUDIT_EVENTS:
+                drop(c->u.events[i].texts.user);
+                drop(c->u.events[i].texts.address);
+                drop(c->u.events[i].texts.action);
+                drop(c->u.events[i].texts.resource);
+                drop(c->u.events[i].texts.detail);
                 break;
             case CHANGE_PRODUCER_IDS:
             case CHANGE_REGISTER:

@@ -17,14 +17,14 @@ enum change_kind {
     CHANGE_ALTER_CONFIGS,
     CHANGE_PRODUCER_IDS, /* also an item each: none */
     CHANGE_REGISTER,
-    CHANGE_SYNC,       /* changes nothing: how far must one have applied */
-    CHANGE_UNREGISTER, /* a broker that is gone for good */
-    CHANGE_FEATURES,   /* LEVEL_FEATURES: older brokers refuse it */
-    CHANGE_MOVE,       /* LEVEL_MEMBERS, as is all below */
-    CHANGE_JOIN,       /* a broker that the cluster does not know */
-    CHANGE_ACLS,       /* LEVEL_ACLS */
-    CHANGE_TOKENS,     /* LEVEL_AUDIT */
-    CHANGE_DEEDS       /* the same; changes nothing but what is remembered */
+    CHANGE_SYNC,        /* changes nothing: how far must one have applied */
+    CHANGE_UNREGISTER,  /* a broker that is gone for good */
+    CHANGE_FEATURES,    /* LEVEL_FEATURES: older brokers refuse it */
+    CHANGE_MOVE,        /* LEVEL_MEMBERS, as is all below */
+    CHANGE_JOIN,        /* a broker that the cluster does not know */
+    CHANGE_ACLS,        /* LEVEL_ACLS */
+    CHANGE_TOKENS,      /* LEVEL_AUDIT */
+    CHANGE_AUDIT_EVENTS /* the same; changes nothing but what is remembered */
 };
 
 /* One change; texts and arrays are owned when decoded (change_free), the
@@ -45,7 +45,7 @@ struct change {
         const struct metadata_move *moves;
         const struct metadata_acl_change *acls;
         const struct metadata_token_change *tokens;
-        const struct metadata_deed *deeds;
+        const struct metadata_audit_event *events;
         int64_t producer_ids;       /* how many */
         struct image_broker broker; /* live, epoch: not sent */
         node_id unregister;

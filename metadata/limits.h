@@ -5,8 +5,8 @@
 
 /* Users that a cluster begins with, and bytes of their file: each password
  * takes some milliseconds of the start. */
-#define LIMIT_FIRST_USERS 16
-#define LIMIT_FIRST_USERS_FILE ((size_t)64 << 10)
+#define LIMIT_BOOTSTRAP_USERS 16
+#define LIMIT_BOOTSTRAP_USERS_FILE ((size_t)64 << 10)
 /* Partitions of one topic: its record stays far below what the log takes in
  * one entry (Kafka's own advice ends at about 4000 a broker). */
 #define LIMIT_TOPIC_PARTITIONS 10000
@@ -22,9 +22,10 @@
  * shard of a broker: weeks of what people do; the log has all. */
 #define LIMIT_AUDIT_EVENTS 5000
 #define LIMIT_AUDIT_BYTES ((size_t)1 << 20)
-/* The share of deeds (metadata/security/audit.h), which programs do all day. */
-#define LIMIT_AUDIT_DEEDS 2000
-#define LIMIT_AUDIT_DEEDS_BYTES (LIMIT_AUDIT_BYTES / 2)
+/* The share of reported events (metadata/security/audit.h), which applications
+ * can cause all day. */
+#define LIMIT_AUDIT_REPORTED 2000
+#define LIMIT_AUDIT_REPORTED_BYTES (LIMIT_AUDIT_BYTES / 2)
 /* Bytes of a text of one: what is longer is cut. */
 #define LIMIT_AUDIT_TEXT 512
 /* Delegation tokens of a cluster, their bytes in every shard of a broker, and

@@ -496,7 +496,7 @@ static enum err open_known(struct metadata *m)
             m->options.dir, err_text(e));
         return e;
     }
-    alone_read(m);
+    quorum_recovery_load(m);
     begin_life(m);
     return ERR_OK;
 }
@@ -589,7 +589,7 @@ enum err metadata_new(const struct metadata_options *options,
     m->image = image_new();
     image_set_levels(m->image, m->levels);
     m->leadership = leadership_new();
-    m->membership = membership_new();
+    m->replica_reports = replica_reports_new();
     m->turn.cb = turn;
     m->turn.arg = m;
     prng_seed(&m->random, env_random(m->env));
@@ -643,11 +643,11 @@ void metadata_free(struct metadata *m)
     heartbeat_stop(m);
     controller_free(m);
     calls_free(m);
-    change_parts_free(m);
-    deeds_free(m);
+    split_change_free(m);
+    audit_queue_free(m);
     formation_stop(m); /* a worker may still write what it decided */
     leadership_free(m->leadership);
-    membership_free(m->membership);
+    replica_reports_free(m->replica_reports);
     image_free(m->image);
     m->dead = true;
     metadata_destroy(m);

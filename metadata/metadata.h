@@ -43,7 +43,7 @@ struct metadata_options {
     const struct levels *levels;
     /* Records of credentials, which go into the first entry of a new cluster if
      * this broker writes it; the owner's, looked at then. NULL: none. */
-    const struct buffer *first_users;
+    const struct buffer *bootstrap_users;
 };
 
 /* What is told to the owner. `changed` and `applied` are already called inside
@@ -286,11 +286,12 @@ void metadata_change_token(struct metadata *m,
 /* What this broker has done for a user without the metadata (audit.h); none of
  * its texts is NULL. Fire and forget; repeated until recorded, and nothing
  * before LEVEL_AUDIT. */
-struct metadata_deed {
+struct metadata_audit_event {
     int64_t at_ms;
     struct audit_texts texts;
 };
-void metadata_tell_deed(struct metadata *m, const struct metadata_deed *deed);
+void metadata_report_audit_event(struct metadata *m,
+                                 const struct metadata_audit_event *event);
 /* A block of `producer_id_block` ids that nobody else gets. */
 void metadata_allocate_producer_ids(struct metadata *m, uint32_t timeout_ms,
                                     struct metadata_call *call);
@@ -305,9 +306,9 @@ void metadata_report_leader(struct metadata *m,
                             int32_t epoch);
 /* The same of who has the replicas of a partition that is led here: each
  * committed configuration of its group while they change. */
-struct membership_report;
+struct replica_report;
 void metadata_report_members(struct metadata *m,
-                             const struct membership_report *report);
+                             const struct replica_report *report);
 /* Calls back when the image's version is at least what the metadata leader
  * has committed now (an unknown topic is looked up this way before it is
  * called unknown); and tells what that leader knows of the quorum. */

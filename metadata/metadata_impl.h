@@ -116,10 +116,10 @@ struct metadata {
     struct call *calls;
     int n_calls;
     bool calls_stopped;
-    struct change_parts *parts; /* split_change.c */
+    struct split_change *parts; /* split_change.c */
     uint64_t next_request, next_order;
 
-    struct deeds *deeds; /* audit_queue.c; NULL: there were none */
+    struct audit_queue *audit_queue; /* audit_queue.c; NULL: there were none */
 
     /* heartbeat.c */
     struct uuid registration; /* request id */
@@ -136,7 +136,7 @@ struct metadata {
     bool beating, beat_again;
     node_id beat_to;
     struct leadership *leadership;
-    struct membership *membership;
+    struct replica_reports *replica_reports;
 
     /* level_report.c */
     struct levels levels; /* that this broker supports */
@@ -181,15 +181,15 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
 void calls_free(struct metadata *m);
 /* split_change.c: begins a change of many items in parts; false: it is to be
  * made whole. */
-bool change_parts_begin(struct metadata *m, const struct change *change,
+bool split_change_begin(struct metadata *m, const struct change *change,
                         uint32_t timeout_ms, struct metadata_call *user);
-void change_parts_free(struct metadata *m);
+void split_change_free(struct metadata *m);
 /* The order of the change in parts that `user` belongs to, or else a new one.
  */
-uint64_t change_parts_order(struct metadata *m,
+uint64_t split_change_order(struct metadata *m,
                             const struct metadata_call *user);
 /* Whether the call of a client must wait for an earlier change in parts. */
-bool change_parts_precede(const struct call *call, enum change_kind kind);
+bool split_change_precedes(const struct call *call, enum change_kind kind);
 /* call.c: whether the order of two changes can matter. */
 bool changes_may_conflict(enum change_kind a, enum change_kind b);
 /* Something that calls wait for happened: a leader, an entry applied. */
@@ -199,7 +199,7 @@ void calls_finish(struct metadata *m); /* at the end of the turn */
 void call_drop(struct call *call);
 
 /* audit_queue.c; after calls_free */
-void deeds_free(struct metadata *m);
+void audit_queue_free(struct metadata *m);
 
 /* heartbeat.c */
 void heartbeat_start(struct metadata *m);

@@ -216,7 +216,7 @@ void shard_limit_newcomers(struct broker_shard *s)
     if (s->host == NULL || s->closing) {
         return;
     }
-    bool paused = upkeep_read(s->image, config, self).paused;
+    bool paused = replica_policy_read(s->image, config, self).paused;
     raft_host_pause_newcomers(s->host, paused);
     if (paused) {
         raft_host_limit_newcomers(s->host, 0);
@@ -261,7 +261,7 @@ void shard_relieve(struct broker_shard *s)
 struct members_news {
     struct env_post post;
     struct broker *broker;
-    struct membership_report report;
+    struct replica_report report;
 };
 
 static void news_arrived(struct env_post *post)
@@ -277,7 +277,7 @@ static void news_arrived(struct env_post *post)
  * others be on their way. All else once. */
 static bool is_to_tell(const struct broker_shard *s, const struct group *group,
                        const struct image_move *move,
-                       const struct membership_report *report)
+                       const struct replica_report *report)
 {
     const struct image_partition *p =
         &image_topic_by_id(s->image, &report->id.topic)
@@ -285,8 +285,8 @@ static bool is_to_tell(const struct broker_shard *s, const struct group *group,
     if (move == NULL) {
         return is_unheard(s, &report->id, p);
     }
-    if (moves_same(move->target, move->n_target, report->replicas,
-                   report->n_replicas)) {
+    if (replica_lists_equal(move->target, move->n_target, report->replicas,
+                            report->n_replicas)) {
         return group_change(group).done;
     }
     /* to clients nothing changes while a lost replica gets a successor */
@@ -297,7 +297,7 @@ static bool is_to_tell(const struct broker_shard *s, const struct group *group,
 }
 
 static void tell(const struct broker_shard *s,
-                 const struct membership_report *report)
+                 const struct replica_report *report)
 {
     struct members_news *news = mem_zalloc(sizeof *news);
     news->post = (struct env_post){.cb = news_arrived, .arg = news};
@@ -308,7 +308,7 @@ static void tell(const struct broker_shard *s,
 
 /* False: there is no list that could be told. */
 static bool read_members(const struct shard_partition *sp,
-                         struct membership_report *out)
+                         struct replica_report *out)
 {
     struct group_seat seats[GROUP_MEMBERS_MAX];
     const struct group *g = partition_group(sp->partition); /* NULL: closed */
@@ -317,7 +317,7 @@ static bool read_members(const struct shard_partition *sp,
     if (n == 0 || n > GROUP_REPLICAS_MAX) {
         return false;
     }
-    *out = (struct membership_report){
+    *out = (struct replica_report){
         .id = sp->id, .index = index.v, .n_replicas = n};
     for (int i = 0; i < n; i++) {
         out->replicas[i] = (struct group_replica){seats[i].id, seats[i].node};
@@ -329,7 +329,7 @@ static void report(struct broker_shard *s, const struct shard_partition *sp,
                    const struct image_move *move)
 {
     struct group_role role = partition_role(sp->partition);
-    struct membership_report now;
+    struct replica_report now;
     if (!s->caught_up || !role.is_leader || !role.ready ||
         !read_members(sp, &now)) {
         return;
@@ -346,7 +346,7 @@ static void report(struct broker_shard *s, const struct shard_partition *sp,
  * it. */
 static bool tell_unled(const struct broker_shard *s, struct shard_partition *sp)
 {
-    struct membership_report now;
+    struct replica_report now;
     uint64_t now_ms = env_now_ms(s->env);
     if (image_move(s->image, &sp->id) != NULL) {
         return false; /* see go_alone */

@@ -205,7 +205,7 @@ static bool has_room(const struct classic_group *g,
 static void join_group(struct classic_group *g, struct coordinator_join *req)
 {
     struct coordinator *c = g->owner->c;
-    ASSERT(!mixed_is(g)); /* one protocol at a time */
+    ASSERT(!classic_members_handles(g)); /* one protocol at a time */
     struct group_member *known = group_member_find(g, req->member_id);
     if (known == NULL) {
         known = group_member_by_instance(g, req->instance_id);
@@ -248,8 +248,8 @@ void coordinator_join(struct coordinator *c, struct coordinator_join *req)
         return;
     }
     int32_t index = req->index;
-    if (mixed_is(g)) {
-        mixed_join(g, req);
+    if (classic_members_handles(g)) {
+        classic_members_join(g, req);
         coordinator_check(c, index);
         return;
     }

@@ -54,8 +54,8 @@ void coordinator_sync(struct coordinator *c, struct coordinator_sync *req)
                              : partition_live(c, req->index, &gp);
     struct classic_group *g =
         e == KAFKA_NONE ? classic_group_find(gp, req->group_id) : NULL;
-    if (e == KAFKA_NONE && mixed_is(g)) {
-        mixed_sync(g, req);
+    if (e == KAFKA_NONE && classic_members_handles(g)) {
+        classic_members_sync(g, req);
         return;
     }
     if (e == KAFKA_NONE) {
@@ -111,8 +111,9 @@ enum kafka_error coordinator_heartbeat(struct coordinator *c, int32_t index,
         return e == KAFKA_COORDINATOR_LOAD_IN_PROGRESS ? KAFKA_NONE : e;
     }
     struct classic_group *g = classic_group_find(gp, group_id);
-    if (mixed_is(g)) {
-        return mixed_heartbeat(g, member_id, instance_id, generation_id);
+    if (classic_members_handles(g)) {
+        return classic_members_heartbeat(g, member_id, instance_id,
+                                         generation_id);
     }
     e = group_member_check(g, member_id, instance_id, &m);
     if (e != KAFKA_NONE) {
@@ -173,8 +174,8 @@ void coordinator_leave(struct coordinator *c, struct coordinator_leave *req)
     }
     struct classic_group *g =
         req->error == KAFKA_NONE ? classic_group_find(gp, req->group_id) : NULL;
-    if (mixed_is(g)) {
-        mixed_leave(g, req);
+    if (classic_members_handles(g)) {
+        classic_members_leave(g, req);
         return;
     }
     for (int i = 0; i < req->n_members && req->error == KAFKA_NONE; i++) {

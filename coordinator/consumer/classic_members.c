@@ -1,18 +1,18 @@
-/* Members of the classic protocol in a group of the newer one: so applications
- * go from the one to the other, one process after the other.
+/* Classic protocol members in a consumer group, which let an application
+ * migrate one process at a time.
  *
- *   JoinGroup  is a heartbeat of the newer protocol that joins or goes on: its
- *              subscription says what the member has
- *   SyncGroup  says what it has now
- *   Heartbeat  REBALANCE_IN_PROGRESS while there is another plan than its own:
- *              it gives up what it must, and joins again
+ *   JoinGroup  acts as a ConsumerGroupHeartbeat; its subscription lists the
+ *              partitions that the member owns
+ *   SyncGroup  returns the member's current assignment
+ *   Heartbeat  returns REBALANCE_IN_PROGRESS while the target assignment
+ *              differs; the member then revokes what it must and rejoins
  *
- * Nobody leads: the coordinator makes the plan, as for all. A generation is the
- * member's epoch. Sources: KIP-848, Kafka's answers. */
+ * There is no group leader: the coordinator computes the assignment. A member's
+ * generation is its epoch. Sources: KIP-848, Kafka's responses. */
 #include "base/assert.h"
 #include "coordinator/consumer/consumer.h"
 
-bool mixed_is(const struct classic_group *g)
+bool classic_members_handles(const struct classic_group *g)
 {
     return g != NULL && g->consumer != NULL && g->consumer->members != NULL &&
            g->state == GROUP_EMPTY;
@@ -31,9 +31,9 @@ static const struct coordinator_protocol *protocol_of(
     return NULL;
 }
 
-bool mixed_supports(const struct consumer_group *cg,
-                    const struct coordinator_join *req,
-                    const struct consumer_member *but)
+bool classic_members_supports(const struct consumer_group *cg,
+                              const struct coordinator_join *req,
+                              const struct consumer_member *but)
 {
     for (int i = 0; i < req->n_protocols; i++) {
         const struct consumer_member *m = cg->members;
@@ -104,9 +104,9 @@ static void joined(struct coordinator_consumer_heartbeat *beat)
     mem_free(j);
 }
 
-void mixed_join(struct classic_group *g, struct coordinator_join *req)
+void classic_members_join(struct classic_group *g, struct coordinator_join *req)
 {
-    ASSERT(mixed_is(g) && req->n_protocols > 0);
+    ASSERT(classic_members_handles(g) && req->n_protocols > 0);
     struct coordinator *c = g->owner->c;
     struct joining *j = mem_zalloc(sizeof *j);
     struct classic_subscription s;
@@ -173,7 +173,7 @@ static enum kafka_error sync_decide(struct replicated_write *w,
     const struct group_partition *gp = state;
     const struct classic_group *g = classic_group_find(gp, req->group_id);
     struct consumer_member *m = NULL;
-    if (!mixed_is(g)) {
+    if (!classic_members_handles(g)) {
         return KAFKA_REBALANCE_IN_PROGRESS;
     }
     enum kafka_error e =
@@ -208,8 +208,9 @@ static void sync_done(struct replicated_write *w, void *state)
     struct coordinator_sync *req = s->req;
     const struct classic_group *g =
         state == NULL ? NULL : classic_group_find(state, req->group_id);
-    struct consumer_member *m =
-        mixed_is(g) ? consumer_find(g->consumer, req->member_id) : NULL;
+    struct consumer_member *m = classic_members_handles(g)
+                                    ? consumer_find(g->consumer, req->member_id)
+                                    : NULL;
     req->error = w->error;
     if (w->error != KAFKA_NONE) {
         req->out_protocol_type = req->out_protocol_name = WIRE_NULL_STR;
@@ -223,7 +224,7 @@ static void sync_done(struct replicated_write *w, void *state)
     mem_free(s);
 }
 
-void mixed_sync(struct classic_group *g, struct coordinator_sync *req)
+void classic_members_sync(struct classic_group *g, struct coordinator_sync *req)
 {
     struct syncing *s = mem_zalloc(sizeof *s);
     arena_init(&s->memory, 0);
@@ -247,8 +248,10 @@ static bool may_have_more(const struct consumer_member *m)
     return false;
 }
 
-enum kafka_error mixed_heartbeat(struct classic_group *g, struct wire_str id,
-                                 struct wire_str instance, int32_t generation)
+enum kafka_error classic_members_heartbeat(struct classic_group *g,
+                                           struct wire_str id,
+                                           struct wire_str instance,
+                                           int32_t generation)
 {
     struct consumer_group *cg = g->consumer;
     struct consumer_member *m = NULL;
@@ -337,7 +340,7 @@ static enum kafka_error leave_decide(struct replicated_write *w,
     const struct classic_group *g = classic_group_find(gp, req->group_id);
     struct left *left = NULL;
     for (int i = 0; i < req->n_members; i++) {
-        req->member_errors[i] = mixed_is(g)
+        req->member_errors[i] = classic_members_handles(g)
                                     ? leave_one(w, g, &req->members[i], &left)
                                     : KAFKA_UNKNOWN_MEMBER_ID;
     }
@@ -364,7 +367,8 @@ static void leave_done(struct replicated_write *w, void *state)
     mem_free(l);
 }
 
-void mixed_leave(struct classic_group *g, struct coordinator_leave *req)
+void classic_members_leave(struct classic_group *g,
+                           struct coordinator_leave *req)
 {
     struct leaving *l = mem_zalloc(sizeof *l);
     l->req = req;

@@ -105,7 +105,7 @@ const char *consumer_state(const struct consumer_group *cg);
 /* Marks those that any member subscribes to. Each expression is compiled once,
  * and one at a time. False: they take too long, and may mean any topic. */
 bool consumer_mark_subscribed(const struct consumer_group *cg,
-                              struct topic_marks *marks);
+                              struct topic_set *marks);
 /* May these offsets be committed? */
 enum kafka_error consumer_check_commit(const struct consumer_group *cg,
                                        const struct coordinator_commit *req);
@@ -166,17 +166,22 @@ void consumer_ask(struct coordinator *c,
 
 /* ---- classic_members.c: members of the classic protocol in these groups -- */
 /* Has the group members, and the newer protocol? Then these answer for it. */
-bool mixed_is(const struct classic_group *g);
-void mixed_join(struct classic_group *g, struct coordinator_join *req);
-void mixed_sync(struct classic_group *g, struct coordinator_sync *req);
-enum kafka_error mixed_heartbeat(struct classic_group *g, struct wire_str id,
-                                 struct wire_str instance, int32_t generation);
-void mixed_leave(struct classic_group *g, struct coordinator_leave *req);
+bool classic_members_handles(const struct classic_group *g);
+void classic_members_join(struct classic_group *g,
+                          struct coordinator_join *req);
+void classic_members_sync(struct classic_group *g,
+                          struct coordinator_sync *req);
+enum kafka_error classic_members_heartbeat(struct classic_group *g,
+                                           struct wire_str id,
+                                           struct wire_str instance,
+                                           int32_t generation);
+void classic_members_leave(struct classic_group *g,
+                           struct coordinator_leave *req);
 /* Do the classic members, `but` this one, and who joins have a protocol in
  * common? */
-bool mixed_supports(const struct consumer_group *cg,
-                    const struct coordinator_join *req,
-                    const struct consumer_member *but);
+bool classic_members_supports(const struct consumer_group *cg,
+                              const struct coordinator_join *req,
+                              const struct consumer_member *but);
 
 /* ---- migrate.c: from one protocol to the other, with all members --------- */
 /* The first member of the newer protocol is here. False: it may not be, or the

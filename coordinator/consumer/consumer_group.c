@@ -159,8 +159,8 @@ int32_t consumer_heartbeat_ms(const struct consumer_member *m)
     if (own > 0 || least == 0) {
         return (int32_t)(own > 0 ? own : most);
     }
-    return (int32_t)beat_interval_ms(waits(m) ? c->n_waiting : c->n_consumers,
-                                     least, most);
+    return (int32_t)heartbeat_interval_choose(
+        waits(m) ? c->n_waiting : c->n_consumers, least, most);
 }
 
 void consumer_touch(struct consumer_member *m)
@@ -362,7 +362,7 @@ const char *consumer_state(const struct consumer_group *cg)
 /* Steps that the expressions of all members may take together. */
 #define MARKING_WORK (10 * (uint64_t)LIMIT_PATTERN_WORK)
 
-static void mark_matching(struct wire_str regex, struct topic_marks *marks,
+static void mark_matching(struct wire_str regex, struct topic_set *marks,
                           uint64_t *work)
 {
     struct topic_pattern *p = topic_pattern_new(regex);
@@ -376,7 +376,7 @@ static void mark_matching(struct wire_str regex, struct topic_marks *marks,
 }
 
 bool consumer_mark_subscribed(const struct consumer_group *cg,
-                              struct topic_marks *marks)
+                              struct topic_set *marks)
 {
     struct wire_str *said =
         mem_alloc((HASH_COUNT(cg->members) + 1) * sizeof *said);
@@ -385,7 +385,7 @@ bool consumer_mark_subscribed(const struct consumer_group *cg,
     for (const struct consumer_member *m = cg->members; m != NULL;
          m = m->hh.next) {
         for (int i = 0; i < m->subscription.n_topics; i++) {
-            topic_marks_set(marks, m->subscription.topics[i]);
+            topic_set_mark(marks, m->subscription.topics[i]);
         }
         if (m->subscription.regex.n > 0) {
             said[n_said++] = m->subscription.regex;

@@ -105,7 +105,7 @@ static enum kafka_error check_classic(const struct draft *d)
         return d->was == NULL ? KAFKA_UNKNOWN_MEMBER_ID
                               : KAFKA_FENCED_INSTANCE_ID;
     }
-    return mixed_supports(d->cg, join, d->was)
+    return classic_members_supports(d->cg, join, d->was)
                ? KAFKA_NONE
                : KAFKA_INCONSISTENT_GROUP_PROTOCOL;
 }

@@ -2,7 +2,8 @@
 
 #include "coordinator/limits.h"
 
-uint32_t beat_interval_ms(uint32_t members, uint32_t least_ms, uint32_t most_ms)
+uint32_t heartbeat_interval_choose(uint32_t members, uint32_t least_ms,
+                                   uint32_t most_ms)
 {
     uint64_t seconds = ((uint64_t)members + LIMIT_BEATS_PER_SECOND - 1) /
                        LIMIT_BEATS_PER_SECOND;

@@ -1,7 +1,6 @@
-/* How long members of consumer groups are told to wait between heartbeats.
- * They hear of a new plan by these alone, so they beat often where few do.
- * Pure.
- */
+/* Chooses the heartbeat interval of consumer group members. They learn of a new
+ * assignment only from heartbeats, so the interval is short while a shard has
+ * few members. Pure. */
 #ifndef COORDINATOR_CONSUMER_HEARTBEAT_INTERVAL_H
 #define COORDINATOR_CONSUMER_HEARTBEAT_INTERVAL_H
 
@@ -9,7 +8,7 @@
 
 /* `members` of a shard that are told the same; the rest in milliseconds. Whole
  * seconds: clients log each change. */
-uint32_t beat_interval_ms(uint32_t members, uint32_t least_ms,
-                          uint32_t most_ms);
+uint32_t heartbeat_interval_choose(uint32_t members, uint32_t least_ms,
+                                   uint32_t most_ms);
 
 #endif

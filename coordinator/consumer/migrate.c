@@ -175,7 +175,7 @@ static void migrated(struct replicated_write *w, void *state)
     struct migration *m = w->arg;
     struct classic_group *g =
         state == NULL ? NULL : classic_group_find(state, bytes_text(&m->group));
-    if (mixed_is(g)) {
+    if (classic_members_handles(g)) {
         consumer_live(g->consumer);
     } else if (g != NULL) {
         g->stays = w->error == KAFKA_MESSAGE_TOO_LARGE ||
@@ -318,7 +318,8 @@ bool migrate_up(struct classic_group *g)
 /* ---- to the classic protocol --------------------------------------------- */
 static bool may_go_down(const struct classic_group *g)
 {
-    return g->owner->c->options.groups_downgrade && mixed_is(g) &&
+    return g->owner->c->options.groups_downgrade &&
+           classic_members_handles(g) &&
            g->consumer->n_classic == HASH_COUNT(g->consumer->members);
 }
 
@@ -329,7 +330,7 @@ static struct wire_str common_protocol(const struct consumer_group *cg)
     for (int i = 0; i < s->n_protocols; i++) {
         const struct coordinator_join as = {.n_protocols = 1,
                                             .protocols = &s->protocols[i]};
-        if (mixed_supports(cg, &as, NULL)) {
+        if (classic_members_supports(cg, &as, NULL)) {
             return s->protocols[i].name;
         }
     }

@@ -2,8 +2,8 @@
 
 #include "coordinator/impl.h"
 
-void topic_marks_init(struct topic_marks *marks, const struct wire_str *names,
-                      size_t n)
+void topic_set_init(struct topic_set *marks, const struct wire_str *names,
+                    size_t n)
 {
     struct wire_str *all = mem_alloc(n * sizeof *all);
     size_t kept = 0;
@@ -15,23 +15,23 @@ void topic_marks_init(struct topic_marks *marks, const struct wire_str *names,
         }
     }
     *marks =
-        (struct topic_marks){.names = all, .set = mem_zalloc(kept), .n = kept};
+        (struct topic_set){.names = all, .set = mem_zalloc(kept), .n = kept};
 }
 
-void topic_marks_free(struct topic_marks *marks)
+void topic_set_free(struct topic_set *marks)
 {
     mem_free(marks->names);
     mem_free(marks->set);
 }
 
-static bool *mark_of(const struct topic_marks *marks, struct wire_str name)
+static bool *mark_of(const struct topic_set *marks, struct wire_str name)
 {
     const struct wire_str *found =
         bsearch(&name, marks->names, marks->n, sizeof name, text_compare);
     return found == NULL ? NULL : &marks->set[found - marks->names];
 }
 
-void topic_marks_set(struct topic_marks *marks, struct wire_str name)
+void topic_set_mark(struct topic_set *marks, struct wire_str name)
 {
     bool *mark = mark_of(marks, name);
     if (mark != NULL) {
@@ -39,7 +39,7 @@ void topic_marks_set(struct topic_marks *marks, struct wire_str name)
     }
 }
 
-bool topic_marks_has(const struct topic_marks *marks, struct wire_str name)
+bool topic_set_is_marked(const struct topic_set *marks, struct wire_str name)
 {
     const bool *mark = mark_of(marks, name);
     return mark != NULL && *mark;

@@ -1,5 +1,5 @@
-/* What is always true of a replicated state, looked at when a turn ends and
- * when something is committed. */
+/* Invariants of a replicated state machine, checked at the end of an event loop
+ * iteration and after each commit. */
 #include <utlist.h>
 
 #include "base/assert.h"

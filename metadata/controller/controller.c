@@ -236,7 +236,7 @@ static bool is_done(struct work *w, log_index all)
         case CHANGE_PRODUCER_IDS:
         case CHANGE_SYNC:
         case CHANGE_JOIN:
-        case CHANGE_DEEDS:
+        case CHANGE_AUDIT_EVENTS:
             return true;
         case CHANGE_CREATE_TOPICS:
         case CHANGE_CREATE_PARTITIONS:
@@ -529,17 +529,19 @@ static bool all_usable(struct metadata *m)
     return true;
 }
 
-static void relocate_as_kept_up(struct metadata *m, struct decide *d)
+static void apply_replica_policy(struct metadata *m, struct decide *d)
 {
     struct controller *c = &m->controller;
     const struct broker_config *config =
         m->ops->config != NULL ? m->ops->config(m->arg) : NULL;
-    struct upkeep upkeep = upkeep_read(m->image, config, m->options.node);
+    struct replica_policy policy =
+        replica_policy_read(m->image, config, m->options.node);
     uint64_t now = env_now_ms(m->env);
-    c->dead_after_ms = upkeep.dead_after_ms;
-    d->dead = upkeep.does != UPKEEP_NONE ? broker_dead : NULL;
-    d->evens = upkeep.does == UPKEEP_AUTO && now >= c->even_ms && all_usable(m);
-    d->paused = upkeep.paused;
+    c->dead_after_ms = policy.dead_after_ms;
+    d->dead = policy.upkeep != UPKEEP_NONE ? broker_dead : NULL;
+    d->evens =
+        policy.upkeep == UPKEEP_AUTO && now >= c->even_ms && all_usable(m);
+    d->paused = policy.paused;
 }
 
 /* What is done about brokers that are to be empty, and about evenness, without
@@ -560,7 +562,7 @@ static void relocate(struct metadata *m)
     d.awaited = broker_awaited;
     d.usable_arg = m;
     d.wall_ms = env_wall_ms(m->env);
-    relocate_as_kept_up(m, &d);
+    apply_replica_policy(m, &d);
     decide_drains(&d);
     if (d.records.size == 0) {
         decide_restore(&d);
@@ -585,7 +587,7 @@ static void relocate(struct metadata *m)
 static bool may_decide(struct metadata *m)
 {
     struct buffer records = {0};
-    bool may = alone_ids_are_new(m, &records);
+    bool may = quorum_recovery_ids_are_safe(m, &records);
     if (!may) {
         (void)propose(m, &records, &m->controller.relocated); /* or later */
     }
@@ -687,7 +689,7 @@ static void add_report(void *arg, const struct leadership_report *report)
  * (quorum_recovery.h): what its group has is what was wanted. Else a leader
  * went on with what had been taken back. */
 static bool is_of_before(const struct metadata *m,
-                         const struct membership_report *report)
+                         const struct replica_report *report)
 {
     const struct image_partition *p =
         &image_topic_by_id(m->image, &report->id.topic)
@@ -713,7 +715,7 @@ static bool is_of_before(const struct metadata *m,
 }
 
 static void put_as_wanted(struct metadata *m,
-                          const struct membership_report *report)
+                          const struct replica_report *report)
 {
     struct image_move move = {.id = report->id,
                               .n_target = report->n_replicas,
@@ -723,7 +725,7 @@ static void put_as_wanted(struct metadata *m,
     record_put_move(reports(&m->controller), &move);
 }
 
-static void add_members(void *arg, const struct membership_report *report)
+static void add_members(void *arg, const struct replica_report *report)
 {
     struct metadata *m = arg;
     if (m->controller.reports.size < LIMIT_METADATA_ENTRY / 2) {
@@ -812,7 +814,7 @@ void controller_serve_heartbeat(void *arg, struct rpc_request *request,
     /* of a level that is not reached yet nothing may be recorded */
     if (!leadership_read(&r, m->image, add_report, m) ||
         (image_level(m->image) >= LEVEL_MEMBERS && r.left > 0 &&
-         !membership_read(&r, m->image, add_members, m))) {
+         !replica_reports_read(&r, m->image, add_members, m))) {
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
@@ -904,10 +906,10 @@ static void deactivate(struct metadata *m)
     }
 }
 
-static void put_first_users(const struct metadata *m, unsigned level,
-                            struct buffer *b)
+static void put_bootstrap_users(const struct metadata *m, unsigned level,
+                                struct buffer *b)
 {
-    const struct buffer *users = m->options.first_users;
+    const struct buffer *users = m->options.bootstrap_users;
     if (users == NULL || users->size == 0) {
         return;
     }
@@ -930,7 +932,7 @@ static void begin_cluster(struct metadata *m)
         record_put_feature(b, FEATURE_LEVEL, (uint16_t)level, 0);
     }
     record_put_cluster(b, &m->identity.cluster);
-    put_first_users(m, level, b);
+    put_bootstrap_users(m, level, b);
 }
 
 static void activate(struct metadata *m)

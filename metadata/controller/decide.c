@@ -181,8 +181,8 @@ void decide_change(struct decide *d, const struct change *change)
         case CHANGE_TOKENS:
             decide_tokens(d, change);
             break;
-        case CHANGE_DEEDS:
-            decide_deeds(d, change);
+        case CHANGE_AUDIT_EVENTS:
+            decide_audit_events(d, change);
             break;
         case CHANGE_SYNC:
             UNREACHABLE("decides nothing");

@@ -113,7 +113,7 @@ void decide_acls(struct decide *d, const struct change *change);
 /* audit_change.c: to what is decided already. `change`: NULL of what the
  * cluster does by itself. */
 void decide_audit(struct decide *d, const struct change *change);
-void decide_deeds(struct decide *d, const struct change *change);
+void decide_audit_events(struct decide *d, const struct change *change);
 /* token_change.c */
 void decide_tokens(struct decide *d, const struct change *change);
 /* Those that expired long ago go. */

@@ -1,8 +1,7 @@
-/* A change of many items, made in parts: each is an entry of the log of its
- * own, so that neither the leader, who decides on it, nor anybody who applies
- * it is kept from other work for long, and a request may name as much as its
- * client likes. Who asked is told when the last part is done; where one fails
- * as a whole, what follows is not tried. */
+/* Splits a change with many items into parts, one log entry each, so that
+ * neither deciding nor applying it stalls an event loop, however large the
+ * request is. The call completes with the last part. If a part fails as a
+ * whole, the later ones are not tried. */
 #include <utlist.h>
 
 #include "base/arena.h"
@@ -17,7 +16,7 @@ struct named {
     UT_hash_handle hh;
 };
 
-struct change_parts {
+struct split_change {
     struct metadata *m;
     struct metadata_call *user;
     struct metadata_call call; /* of the part under way */
@@ -33,16 +32,16 @@ struct change_parts {
     int sent;
     struct metadata_topic_result *results;
     struct arena arena; /* has them */
-    struct change_parts *prev, *next;
+    struct split_change *prev, *next;
 };
 
-static void names_free(struct change_parts *p)
+static void names_free(struct split_change *p)
 {
     HASH_CLEAR(hh, p->names);
     arena_free(&p->names_arena);
 }
 
-static void parts_drop(struct change_parts *p)
+static void split_change_drop(struct split_change *p)
 {
     env_timer_stop(&p->timer);
     names_free(p);
@@ -51,18 +50,18 @@ static void parts_drop(struct change_parts *p)
     mem_free(p);
 }
 
-void change_parts_free(struct metadata *m)
+void split_change_free(struct metadata *m)
 {
     while (m->parts != NULL) {
-        parts_drop(m->parts);
+        split_change_drop(m->parts);
     }
 }
 
 /* ---- order --------------------------------------------------------------- */
-uint64_t change_parts_order(struct metadata *m,
+uint64_t split_change_order(struct metadata *m,
                             const struct metadata_call *user)
 {
-    for (const struct change_parts *p = m->parts; p != NULL; p = p->next) {
+    for (const struct split_change *p = m->parts; p != NULL; p = p->next) {
         if (user == &p->call || user == p->user) {
             return p->order;
         }
@@ -70,9 +69,9 @@ uint64_t change_parts_order(struct metadata *m,
     return m->next_order++;
 }
 
-bool change_parts_precede(const struct call *call, enum change_kind kind)
+bool split_change_precedes(const struct call *call, enum change_kind kind)
 {
-    const struct change_parts *p = call->m->parts;
+    const struct split_change *p = call->m->parts;
     for (; p != NULL && p->order < call->order; p = p->next) {
         if (p->connection == call->user->by.connection &&
             changes_may_conflict(p->change.kind, kind)) {
@@ -102,7 +101,7 @@ static const void *key_of(const struct change *c, int i, size_t *size)
 }
 
 /* Looks at the next names. True: one of them was there before. */
-static bool names_twice(struct change_parts *p)
+static bool names_twice(struct split_change *p)
 {
     int left = p->change.n - p->looked;
     int n = left < LIMIT_TURN_STEPS ? left : LIMIT_TURN_STEPS;
@@ -124,9 +123,9 @@ static bool names_twice(struct change_parts *p)
 }
 
 /* ---- part after part ----------------------------------------------------- */
-static void part_send(struct change_parts *p);
+static void part_send(struct split_change *p);
 
-static void parts_finish(struct change_parts *p, enum kafka_error error)
+static void parts_finish(struct split_change *p, enum kafka_error error)
 {
     struct metadata_call *user = p->user;
     ASSERT(error != KAFKA_NONE || p->sent == p->change.n);
@@ -139,12 +138,12 @@ static void parts_finish(struct change_parts *p, enum kafka_error error)
         arena_move(user->arena, &p->arena);
     }
     user->cb(user);
-    parts_drop(p);
+    split_change_drop(p);
 }
 
 static void part_done(struct metadata_call *call)
 {
-    struct change_parts *p = call->arg;
+    struct split_change *p = call->arg;
     ASSERT(call == &p->call && p->sent < p->change.n);
     int left = p->change.n - p->sent;
     int n = left < LIMIT_METADATA_PART ? left : LIMIT_METADATA_PART;
@@ -165,13 +164,13 @@ static void part_done(struct metadata_call *call)
     }
 }
 
-static uint32_t time_left(const struct change_parts *p)
+static uint32_t time_left(const struct split_change *p)
 {
     uint64_t now = env_now_ms(p->m->env);
     return now < p->deadline_ms ? (uint32_t)(p->deadline_ms - now) : 0;
 }
 
-static void part_send(struct change_parts *p)
+static void part_send(struct split_change *p)
 {
     const struct change *c = &p->change;
     uint32_t ms = time_left(p);
@@ -210,7 +209,7 @@ static void part_send(struct change_parts *p)
         case CHANGE_JOIN:
         case CHANGE_FEATURES:
         case CHANGE_TOKENS:
-        case CHANGE_DEEDS:
+        case CHANGE_AUDIT_EVENTS:
             UNREACHABLE("these are made whole");
     }
 }
@@ -219,10 +218,10 @@ static void part_send(struct change_parts *p)
  * is refused for both: that takes the whole. */
 static void go_on(struct env_timer *timer)
 {
-    struct change_parts *p = timer->arg;
+    struct split_change *p = timer->arg;
     if (names_twice(p)) {
         call_whole(p->m, &p->change, time_left(p), p->user);
-        parts_drop(p);
+        split_change_drop(p);
     } else if (p->looked < p->change.n) {
         env_timer_start(&p->timer, 0);
     } else if (p->sent > 0 && p->user->by.gone != NULL &&
@@ -235,7 +234,7 @@ static void go_on(struct env_timer *timer)
     }
 }
 
-bool change_parts_begin(struct metadata *m, const struct change *change,
+bool split_change_begin(struct metadata *m, const struct change *change,
                         uint32_t timeout_ms, struct metadata_call *user)
 {
     bool has_parts = change->kind == CHANGE_CREATE_TOPICS ||
@@ -246,7 +245,7 @@ bool change_parts_begin(struct metadata *m, const struct change *change,
     if (!has_parts || change->n <= LIMIT_METADATA_PART) {
         return false;
     }
-    struct change_parts *p = mem_zalloc(sizeof *p);
+    struct split_change *p = mem_zalloc(sizeof *p);
     p->m = m;
     p->user = user;
     p->order = m->next_order++;

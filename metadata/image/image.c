@@ -131,7 +131,7 @@ void image_free(struct image *image)
         mem_free(broker);
     }
     image_clear_lists(image);
-    moves_free(&image->moves);
+    reassignments_free(&image->moves);
     mem_free(image->topics);
     mem_free(image->brokers);
     mem_free(image);
@@ -225,7 +225,8 @@ int image_moves(const struct image *image, const struct image_move *const **out)
 const struct image_move *image_move(const struct image *image,
                                     const struct partition_id *id)
 {
-    const struct move_node *found = moves_find(&image->moves, id);
+    const struct reassignment_node *found =
+        reassignments_find(&image->moves, id);
     return found == NULL ? NULL : &found->move;
 }
 

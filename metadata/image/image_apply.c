@@ -212,9 +212,9 @@ static void moves_end(struct image *image, const struct image_topic *topic)
     struct partition_id id = {.topic = topic->id};
     for (; image->moves.n > 0 && id.partition < topic->n_partitions;
          id.partition++) {
-        struct move_node *move = moves_find(&image->moves, &id);
+        struct reassignment_node *move = reassignments_find(&image->moves, &id);
         if (move != NULL) {
-            moves_drop(&image->moves, move);
+            reassignments_drop(&image->moves, move);
         }
     }
 }
@@ -325,7 +325,7 @@ static void apply_move(const struct applying *a, const struct record *r)
     note_ids(a->image, move.given, move.n_given);
     if (partition_find(a->image, &move.id, &topic) != NULL) {
         move.since = move.since == 0 ? a->index.v : move.since;
-        moves_put(&a->image->moves, &move);
+        reassignments_put(&a->image->moves, &move);
         changed(a, IMAGE_MEMBERS, NULL, &topic->topic, move.id.partition);
     }
 }
@@ -364,7 +364,7 @@ static void move_back(const struct applying *a, const struct partition_id *id,
                               .n_origin = to->n_replicas};
     memcpy(back.target, to->replicas, sizeof back.target);
     memcpy(back.origin, to->replicas, sizeof back.origin);
-    moves_put(&a->image->moves, &back);
+    reassignments_put(&a->image->moves, &back);
 }
 
 static void apply_joined(const struct applying *a, const struct record *r)
@@ -425,15 +425,16 @@ static void apply_members(const struct applying *a, const struct record *r)
     p->members_index = r->u.members.index;
     p->n_replicas = r->u.members.n;
     memcpy(p->replicas, r->u.members.replicas, sizeof p->replicas);
-    struct move_node *move = moves_find(&a->image->moves, &r->u.members.id);
+    struct reassignment_node *move =
+        reassignments_find(&a->image->moves, &r->u.members.id);
     if (move != NULL) {
         given_up(&move->move, &had, p);
-        if (moves_same(move->move.target, move->move.n_target, p->replicas,
-                       p->n_replicas)) {
-            moves_drop(&a->image->moves, move);
+        if (replica_lists_equal(move->move.target, move->move.n_target,
+                                p->replicas, p->n_replicas)) {
+            reassignments_drop(&a->image->moves, move);
         }
-    } else if (!moves_same(had.replicas, had.n_replicas, p->replicas,
-                           p->n_replicas)) {
+    } else if (!replica_lists_equal(had.replicas, had.n_replicas, p->replicas,
+                                    p->n_replicas)) {
         move_back(a, &r->u.members.id, &had);
     }
     changed(a, IMAGE_MEMBERS, NULL, &topic->topic, r->u.members.id.partition);
@@ -668,7 +669,8 @@ static void apply_dump_begin(struct image *image)
         image_find_broker(image, image->brokers[i]->node)->stale = true;
     }
     for (int i = 0; i < image->moves.n; i++) {
-        moves_find(&image->moves, &image->moves.list[i]->id)->stale = true;
+        reassignments_find(&image->moves, &image->moves.list[i]->id)->stale =
+            true;
     }
     image_clear_lists(image);
 }
@@ -680,7 +682,7 @@ static void tell_members(const struct applying *a)
         struct partition_id id = {.topic = topic->id};
         for (; id.partition < topic->n_partitions; id.partition++) {
             if (topic->partitions[id.partition].members_index > 0 ||
-                moves_find(&a->image->moves, &id) != NULL) {
+                reassignments_find(&a->image->moves, &id) != NULL) {
                 changed(a, IMAGE_MEMBERS, NULL, topic, id.partition);
             }
         }
@@ -706,10 +708,10 @@ static void apply_dump_end(const struct applying *a)
         }
     }
     for (int i = image->moves.n; i-- > 0;) {
-        struct move_node *node =
-            moves_find(&image->moves, &image->moves.list[i]->id);
+        struct reassignment_node *node =
+            reassignments_find(&image->moves, &image->moves.list[i]->id);
         if (node->stale) {
-            moves_drop(&image->moves, node);
+            reassignments_drop(&image->moves, node);
         }
     }
     image->loading = false;

@@ -1,4 +1,4 @@
-/* What is always true of an image, whatever records it was made of. */
+/* Invariants of an image, which hold whatever records were applied. */
 #include "base/assert.h"
 #include "metadata/image/features.h"
 #include "metadata/image/image_impl.h"
@@ -73,7 +73,8 @@ static void check_moves(const struct image *image)
 {
     for (int i = 0; i < image->moves.n; i++) {
         const struct image_move *move = image->moves.list[i];
-        const struct move_node *node = moves_find(&image->moves, &move->id);
+        const struct reassignment_node *node =
+            reassignments_find(&image->moves, &move->id);
         const struct image_topic *topic =
             image_topic_by_id(image, &move->id.topic);
         ASSERT(node != NULL && &node->move == move && node->at == i);
@@ -164,7 +165,7 @@ void image_check(const struct image *image)
     ASSERT(image->n_joined <= LIMIT_JOINED);
     ASSERT(image->n_resources <= LIMIT_CONFIG_RESOURCES);
     ASSERT(image->audit.n <= LIMIT_AUDIT_EVENTS);
-    ASSERT(image->audit.n_deeds <= LIMIT_AUDIT_DEEDS);
+    ASSERT(image->audit.n_reported <= LIMIT_AUDIT_REPORTED);
     ASSERT(image->tokens.n <= LIMIT_TOKENS);
     ASSERT((image->audit.n == 0) == (image->audit.list == NULL));
     ASSERT(image->acls.n <= LIMIT_ACLS);

@@ -3,17 +3,18 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-struct move_node *moves_find(const struct moves *moves,
-                             const struct partition_id *id)
+struct reassignment_node *reassignments_find(const struct reassignments *moves,
+                                             const struct partition_id *id)
 {
-    struct move_node *found;
+    struct reassignment_node *found;
     HASH_FIND(hh, moves->by_id, id, sizeof *id, found);
     return found;
 }
 
-void moves_put(struct moves *moves, const struct image_move *move)
+void reassignments_put(struct reassignments *moves,
+                       const struct image_move *move)
 {
-    struct move_node *node = moves_find(moves, &move->id);
+    struct reassignment_node *node = reassignments_find(moves, &move->id);
     ASSERT(move->n_target > 0 && move->n_target <= GROUP_REPLICAS_MAX);
     ASSERT(move->n_origin > 0 && move->n_origin <= GROUP_REPLICAS_MAX);
     if (node != NULL) {
@@ -34,11 +35,12 @@ void moves_put(struct moves *moves, const struct image_move *move)
     ASSERT(HASH_COUNT(moves->by_id) == (unsigned)moves->n);
 }
 
-void moves_drop(struct moves *moves, struct move_node *node)
+void reassignments_drop(struct reassignments *moves,
+                        struct reassignment_node *node)
 {
     ASSERT(node->at < moves->n && moves->list[node->at] == &node->move);
     const struct image_move *last = moves->list[--moves->n];
-    struct move_node *moved = moves_find(moves, &last->id);
+    struct reassignment_node *moved = reassignments_find(moves, &last->id);
     ASSERT(moved != NULL);
     moved->at = node->at;
     moves->list[node->at] = last;
@@ -47,20 +49,20 @@ void moves_drop(struct moves *moves, struct move_node *node)
     mem_free(node);
 }
 
-void moves_free(struct moves *moves)
+void reassignments_free(struct reassignments *moves)
 {
-    struct move_node *node, *next;
+    struct reassignment_node *node, *next;
     HASH_ITER(hh, moves->by_id, node, next)
     {
         HASH_DEL(moves->by_id, node);
         mem_free(node);
     }
     mem_free(moves->list);
-    *moves = (struct moves){0};
+    *moves = (struct reassignments){0};
 }
 
-bool moves_same(const struct group_replica *a, int n,
-                const struct group_replica *b, int m)
+bool replica_lists_equal(const struct group_replica *a, int n,
+                         const struct group_replica *b, int m)
 {
     for (int i = 0; i < n && n == m; i++) {
         if (a[i].id != b[i].id || a[i].node != b[i].node) {

@@ -150,7 +150,7 @@ static bool waits_for_earlier(const struct call *call)
             return true;
         }
     }
-    return change_parts_precede(call, kind_of(call));
+    return split_change_precedes(call, kind_of(call));
 }
 
 static void call_send(struct call *call)
@@ -187,7 +187,7 @@ static struct call *call_begin(struct metadata *m, const struct change *change,
     struct change full = *change;
     call->m = m;
     call->user = user;
-    call->order = change_parts_order(m, user);
+    call->order = split_change_order(m, user);
     call->deadline_ms = env_now_ms(m->env) + timeout_ms;
     call->asked = -1;
     call->rpc.cb = call_answered;
@@ -411,7 +411,7 @@ static bool change_fits(const struct change *c)
                        text_fits(c->u.acls[i].acl.host);
                 break;
             case CHANGE_TOKENS: /* whoever asks here has looked */
-            case CHANGE_DEEDS:
+            case CHANGE_AUDIT_EVENTS:
             case CHANGE_PRODUCER_IDS:
             case CHANGE_REGISTER:
             case CHANGE_SYNC:
@@ -471,7 +471,7 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
 static void start(struct metadata *m, struct change *change,
                   uint32_t timeout_ms, struct metadata_call *user)
 {
-    if (!change_parts_begin(m, change, timeout_ms, user)) {
+    if (!split_change_begin(m, change, timeout_ms, user)) {
         call_whole(m, change, timeout_ms, user);
     }
 }

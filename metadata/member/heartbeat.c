@@ -153,7 +153,7 @@ static void beat_answered(struct rpc_call *rpc, enum err status,
         }
     } else {
         leadership_repeat(m->leadership);
-        membership_repeat(m->membership);
+        replica_reports_repeat(m->replica_reports);
     }
     if (m->beat_again && status == ERR_OK) {
         m->beat_again = false;
@@ -185,7 +185,8 @@ void heartbeat_now(struct metadata *m)
     codec_put_u64(&b, m->applied.v);
     leadership_write(m->leadership, m->image, env_now_ms(m->env), &b);
     if (image_level(m->image) >= LEVEL_MEMBERS) {
-        membership_write(m->membership, m->image, env_now_ms(m->env), &b);
+        replica_reports_write(m->replica_reports, m->image, env_now_ms(m->env),
+                              &b);
     }
     m->beating = true;
     m->beat_to = m->role.leader;
@@ -232,7 +233,7 @@ static void heartbeat_timer(struct env_timer *timer)
     env_timer_start(timer, m->options.heartbeat_ms);
     quorum_check_behind(m);
     heed_refusals(m);
-    alone_step(m);
+    quorum_recovery_step(m);
     if (!m->ready_told && !m->refused && seeds_are_ours(m)) {
         heartbeat_applied(m);
     }
@@ -270,7 +271,7 @@ void heartbeat_role_changed(struct metadata *m)
     }
     levels_tell_anew(m);
     leadership_repeat(m->leadership);
-    membership_repeat(m->membership);
+    replica_reports_repeat(m->replica_reports);
     m->beat_wanted = true;
     metadata_turn_later(m);
 }
@@ -287,9 +288,9 @@ void metadata_report_leader(struct metadata *m,
 }
 
 void metadata_report_members(struct metadata *m,
-                             const struct membership_report *report)
+                             const struct replica_report *report)
 {
-    if (membership_add(m->membership, m->image, report)) {
+    if (replica_reports_add(m->replica_reports, m->image, report)) {
         m->beat_wanted = true;
         metadata_turn_later(m);
     }

@@ -21,13 +21,13 @@
 
 static char *path_of(const char *dir)
 {
-    size_t size = strlen(dir) + sizeof "/" ALONE_FILE;
+    size_t size = strlen(dir) + sizeof "/" QUORUM_RECOVERY_FILE;
     char *path = mem_alloc(size);
-    snprintf(path, size, "%s/%s", dir, ALONE_FILE);
+    snprintf(path, size, "%s/%s", dir, QUORUM_RECOVERY_FILE);
     return path;
 }
 
-void alone_read(struct metadata *m)
+void quorum_recovery_load(struct metadata *m)
 {
     ASSERT(m->group != NULL && m->alone_term == 0);
     void *data = NULL;
@@ -96,7 +96,7 @@ replica_id replica_next_era(replica_id next)
     return ((next >> ERA_BITS) + 1) << ERA_BITS;
 }
 
-bool alone_ids_are_new(struct metadata *m, struct buffer *records)
+bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records)
 {
     replica_id next = image_next_replica(m->image);
     ASSERT(m->controller.active && records->size == 0);
@@ -130,7 +130,7 @@ static void file_remove(struct metadata *m)
     env_work_submit(m->env, ENV_POOL_IO, &r->work);
 }
 
-void alone_step(struct metadata *m)
+void quorum_recovery_step(struct metadata *m)
 {
     bool reached = m->role.term.v >= m->alone_term;
     if (m->group != NULL && group_is_contradicted(m->group)) {

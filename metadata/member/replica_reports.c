@@ -11,28 +11,28 @@
 #define REPEAT_MS 1000
 
 struct pending {
-    struct membership_report report;
+    struct replica_report report;
     uint64_t sent_ms;
     bool sent;
     UT_hash_handle hh;
 };
 
-struct membership {
+struct replica_reports {
     struct pending *pending; /* by report.id */
 };
 
-struct membership *membership_new(void)
+struct replica_reports *replica_reports_new(void)
 {
-    return mem_zalloc(sizeof(struct membership));
+    return mem_zalloc(sizeof(struct replica_reports));
 }
 
-static void pending_drop(struct membership *m, struct pending *p)
+static void pending_drop(struct replica_reports *m, struct pending *p)
 {
     HASH_DEL(m->pending, p);
     mem_free(p);
 }
 
-void membership_free(struct membership *m)
+void replica_reports_free(struct replica_reports *m)
 {
     struct pending *p, *next;
     HASH_ITER(hh, m->pending, p, next)
@@ -43,7 +43,7 @@ void membership_free(struct membership *m)
 }
 
 /* In any order. */
-static bool same_members(const struct membership_report *report,
+static bool same_members(const struct replica_report *report,
                          const struct image_partition *p)
 {
     int n = 0;
@@ -58,7 +58,7 @@ static bool same_members(const struct membership_report *report,
 /* Does it tell anything? Of a partition whose replicas are to change, that they
  * are those wanted now; else that they are others than recorded. */
 static bool is_news(const struct image *image,
-                    const struct membership_report *report)
+                    const struct replica_report *report)
 {
     const struct image_topic *topic =
         image_topic_by_id(image, &report->id.topic);
@@ -72,12 +72,13 @@ static bool is_news(const struct image *image,
         return false;
     }
     return !same_members(report, p) ||
-           (move != NULL && moves_same(move->target, move->n_target,
-                                       report->replicas, report->n_replicas));
+           (move != NULL &&
+            replica_lists_equal(move->target, move->n_target, report->replicas,
+                                report->n_replicas));
 }
 
-bool membership_add(struct membership *m, const struct image *image,
-                    const struct membership_report *report)
+bool replica_reports_add(struct replica_reports *m, const struct image *image,
+                         const struct replica_report *report)
 {
     struct pending *p;
     ASSERT(report->n_replicas <= GROUP_REPLICAS_MAX);
@@ -100,7 +101,7 @@ bool membership_add(struct membership *m, const struct image *image,
     return true;
 }
 
-static void put_report(struct buffer *b, const struct membership_report *report)
+static void put_report(struct buffer *b, const struct replica_report *report)
 {
     struct image_partition p = {.n_replicas = report->n_replicas,
                                 .members_term = report->term,
@@ -109,8 +110,8 @@ static void put_report(struct buffer *b, const struct membership_report *report)
     record_put_members(b, &report->id, &p);
 }
 
-void membership_write(struct membership *m, const struct image *image,
-                      uint64_t now_ms, struct buffer *out)
+void replica_reports_write(struct replica_reports *m, const struct image *image,
+                           uint64_t now_ms, struct buffer *out)
 {
     struct pending *p, *next;
     struct buffer batch = {0};
@@ -135,7 +136,7 @@ void membership_write(struct membership *m, const struct image *image,
     buffer_free(&batch);
 }
 
-void membership_repeat(struct membership *m)
+void replica_reports_repeat(struct replica_reports *m)
 {
     struct pending *p, *next;
     HASH_ITER(hh, m->pending, p, next)
@@ -144,10 +145,10 @@ void membership_repeat(struct membership *m)
     }
 }
 
-bool membership_read(struct reader *r, const struct image *image,
-                     void (*each)(void *arg,
-                                  const struct membership_report *report),
-                     void *arg)
+bool replica_reports_read(struct reader *r, const struct image *image,
+                          void (*each)(void *arg,
+                                       const struct replica_report *report),
+                          void *arg)
 {
     uint32_t size;
     struct reader batch;
@@ -164,10 +165,10 @@ bool membership_read(struct reader *r, const struct image *image,
             record_free(&record);
             return false;
         }
-        struct membership_report report = {.id = record.u.members.id,
-                                           .term = record.u.members.term,
-                                           .index = record.u.members.index,
-                                           .n_replicas = record.u.members.n};
+        struct replica_report report = {.id = record.u.members.id,
+                                        .term = record.u.members.term,
+                                        .index = record.u.members.index,
+                                        .n_replicas = record.u.members.n};
         memcpy(report.replicas, record.u.members.replicas,
                sizeof report.replicas);
         if (is_news(image, &report)) {

@@ -1,5 +1,6 @@
-/* Who has the replicas of partitions led here, on the way to the metadata
- * leader: kept until the image has recorded it, or something newer. */
+/* Reports of the committed Raft configurations of partitions led by this
+ * broker. Heartbeats carry each report to the controller until the image has
+ * recorded that configuration or a newer one. Runs on shard 0. */
 #ifndef METADATA_MEMBER_REPLICA_REPORTS_H
 #define METADATA_MEMBER_REPLICA_REPORTS_H
 
@@ -8,7 +9,7 @@
 #include "metadata/image/image.h"
 
 /* A committed configuration of a partition's group. */
-struct membership_report {
+struct replica_report {
     struct partition_id id;
     int32_t term;
     uint64_t index;
@@ -16,24 +17,24 @@ struct membership_report {
     struct group_replica replicas[GROUP_REPLICAS_MAX];
 };
 
-struct membership;
-struct membership *membership_new(void);
-void membership_free(struct membership *m);
+struct replica_reports;
+struct replica_reports *replica_reports_new(void);
+void replica_reports_free(struct replica_reports *m);
 /* True when it has to be sent. */
-bool membership_add(struct membership *m, const struct image *image,
-                    const struct membership_report *report);
+bool replica_reports_add(struct replica_reports *m, const struct image *image,
+                         const struct replica_report *report);
 /* Appends the reports that are due (never sent, or sent before `now_ms` - 1000
  * and still not recorded) as one blob; forgets what is recorded. */
-void membership_write(struct membership *m, const struct image *image,
-                      uint64_t now_ms, struct buffer *out);
+void replica_reports_write(struct replica_reports *m, const struct image *image,
+                           uint64_t now_ms, struct buffer *out);
 /* Another metadata leader: all are due again. */
-void membership_repeat(struct membership *m);
+void replica_reports_repeat(struct replica_reports *m);
 
 /* The other side: calls `each` for what the image does not have. False:
  * malformed. */
-bool membership_read(struct reader *r, const struct image *image,
-                     void (*each)(void *arg,
-                                  const struct membership_report *report),
-                     void *arg);
+bool replica_reports_read(struct reader *r, const struct image *image,
+                          void (*each)(void *arg,
+                                       const struct replica_report *report),
+                          void *arg);
 
 #endif

@@ -1,4 +1,4 @@
-/* Partitions that lost their majority for good. */
+/* Forced recovery of a partition that has permanently lost its majority. */
 #ifndef METADATA_PLACEMENT_FORCE_RECOVER_H
 #define METADATA_PLACEMENT_FORCE_RECOVER_H
 

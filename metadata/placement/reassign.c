@@ -1,7 +1,7 @@
-/* Other replicas for partitions that exist. Only what is wanted is decided
- * here: the partition's own leader takes the steps
- * (raft/membership/next_step.h) and tells when they are done. Codes and
- * sentences follow Kafka's controller. */
+/* Decides reassignments of existing partitions. Only the desired replicas are
+ * chosen here: the partition's leader takes the steps
+ * (raft/membership/next_step.h) and reports when they are done. Error codes and
+ * messages follow Kafka's controller. */
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -205,10 +205,10 @@ void decide_move(struct decide *d, const struct image_topic *topic,
         next.target[i].node = move->nodes[i];
         next.target[i].id = decide_replica_on(d, p, now, move->nodes[i]);
     }
-    bool same = now != NULL ? moves_same(now->target, now->n_target,
-                                         next.target, next.n_target)
-                            : moves_same(p->replicas, p->n_replicas,
-                                         next.target, next.n_target);
+    bool same = now != NULL ? replica_lists_equal(now->target, now->n_target,
+                                                  next.target, next.n_target)
+                            : replica_lists_equal(p->replicas, p->n_replicas,
+                                                  next.target, next.n_target);
     if (same) {
         return;
     }

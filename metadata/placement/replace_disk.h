@@ -1,9 +1,8 @@
-/* A broker whose disk is lost, and that comes back with an empty one: its place
- * in the cluster stays, all that it had there is given up, and it gets new
- * replicas in place of the old ones. Whether that may be is the operator's to
- * say: a disk that is only not mounted has everything still.
- * `broker.disk.replace` says it, for one broker once, or for good where nobody
- * needs the old disk. */
+/* A broker that lost its disk and returns with an empty one. It keeps its node
+ * id, its old replicas are declared lost, and new ones replace them. The
+ * operator must allow this, because a disk that is merely unmounted still has
+ * all its data: `broker.disk.replace` allows it once for one broker, or
+ * permanently where no partition needs the old disk. */
 #ifndef METADATA_PLACEMENT_REPLACE_DISK_H
 #define METADATA_PLACEMENT_REPLACE_DISK_H
 

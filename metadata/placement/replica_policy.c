@@ -21,14 +21,15 @@ static const char *value_of(const struct image *image,
                        : config_key_find(CONFIG_BROKER, name)->default_value;
 }
 
-struct upkeep upkeep_read(const struct image *image,
-                          const struct broker_config *config, node_id node)
+struct replica_policy replica_policy_read(const struct image *image,
+                                          const struct broker_config *config,
+                                          node_id node)
 {
-    const char *does = value_of(image, config, node, UPKEEP_KEY);
-    return (struct upkeep){
-        .does = strcmp(does, "auto") == 0     ? UPKEEP_AUTO
-                : strcmp(does, "repair") == 0 ? UPKEEP_REPAIR
-                                              : UPKEEP_NONE,
+    const char *upkeep = value_of(image, config, node, UPKEEP_KEY);
+    return (struct replica_policy){
+        .upkeep = strcmp(upkeep, "auto") == 0     ? UPKEEP_AUTO
+                  : strcmp(upkeep, "repair") == 0 ? UPKEEP_REPAIR
+                                                  : UPKEEP_NONE,
         .dead_after_ms =
             strtoull(value_of(image, config, node, DEAD_AFTER_KEY), NULL, 10),
         .paused =

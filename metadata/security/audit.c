@@ -10,14 +10,14 @@
 #include "base/mem.h"
 #include "metadata/limits.h"
 
-const char *const audit_deeds[DEED_END] = {
-    [DEED_TRIM] = "trim",
-    [DEED_DELETE_GROUP] = "delete-group",
-    [DEED_DELETE_OFFSETS] = "delete-offsets",
-    [DEED_ABORT] = "abort-txn",
-    [DEED_COMMIT] = "commit-txn",
-    [DEED_ELECT] = "elect",
-    [DEED_MOVE_DIR] = "move-dir"};
+const char *const audit_action_names[AUDIT_ACTION_COUNT] = {
+    [AUDIT_TRIM] = "trim",
+    [AUDIT_DELETE_GROUP] = "delete-group",
+    [AUDIT_DELETE_OFFSETS] = "delete-offsets",
+    [AUDIT_ABORT] = "abort-txn",
+    [AUDIT_COMMIT] = "commit-txn",
+    [AUDIT_ELECT] = "elect",
+    [AUDIT_MOVE_DIR] = "move-dir"};
 
 static size_t text_bytes(const char *text)
 {
@@ -40,10 +40,10 @@ static const char *text_keep(char **to, const char *text)
 static void drop(struct audit *audit, struct audit_event *e)
 {
     ASSERT(audit->n > 0 && audit->bytes >= e->bytes);
-    if (e->prev_deed != NULL) {
-        DL_DELETE2(audit->deeds, e, prev_deed, next_deed);
-        audit->n_deeds--;
-        audit->deeds_bytes -= e->bytes;
+    if (e->prev_reported != NULL) {
+        DL_DELETE2(audit->reported, e, prev_reported, next_reported);
+        audit->n_reported--;
+        audit->reported_bytes -= e->bytes;
     }
     DL_DELETE(audit->list, e);
     audit->n--;
@@ -56,10 +56,10 @@ void audit_drop_oldest(struct audit *audit)
     drop(audit, audit->list);
 }
 
-static bool is_deed(const char *action)
+static bool is_reported(const char *action)
 {
-    for (int i = 0; i < DEED_END; i++) {
-        if (strcmp(action, audit_deeds[i]) == 0) {
+    for (int i = 0; i < AUDIT_ACTION_COUNT; i++) {
+        if (strcmp(action, audit_action_names[i]) == 0) {
             return true;
         }
     }
@@ -75,20 +75,20 @@ static bool repeats(const struct audit_texts *a, const struct audit_texts *b)
 
 /* Kafka Streams trims its topics twice a minute: that shall push out neither
  * other changes, nor what somebody did once. */
-static void deed_add(struct audit *audit, struct audit_event *deed)
+static void add_reported(struct audit *audit, struct audit_event *event)
 {
     struct audit_event *e;
-    DL_FOREACH2(audit->deeds, e, next_deed)
+    DL_FOREACH2(audit->reported, e, next_reported)
     {
-        e->n_repeated += repeats(&e->texts, &deed->texts);
+        e->n_repeated += repeats(&e->texts, &event->texts);
     }
-    DL_APPEND2(audit->deeds, deed, prev_deed, next_deed);
-    audit->n_deeds++;
-    audit->deeds_bytes += deed->bytes;
-    while (audit->n_deeds > LIMIT_AUDIT_DEEDS ||
-           audit->deeds_bytes > LIMIT_AUDIT_DEEDS_BYTES) {
-        struct audit_event *most = audit->deeds;
-        DL_FOREACH2(audit->deeds, e, next_deed)
+    DL_APPEND2(audit->reported, event, prev_reported, next_reported);
+    audit->n_reported++;
+    audit->reported_bytes += event->bytes;
+    while (audit->n_reported > LIMIT_AUDIT_REPORTED ||
+           audit->reported_bytes > LIMIT_AUDIT_REPORTED_BYTES) {
+        struct audit_event *most = audit->reported;
+        DL_FOREACH2(audit->reported, e, next_reported)
         {
             most = e->n_repeated > most->n_repeated ? e : most;
         }
@@ -117,8 +117,8 @@ void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
     DL_APPEND(audit->list, e);
     audit->n++;
     audit->bytes += bytes;
-    if (is_deed(t->action)) {
-        deed_add(audit, e);
+    if (is_reported(t->action)) {
+        add_reported(audit, e);
     }
     while (audit->n > LIMIT_AUDIT_EVENTS ||
            (audit->bytes > LIMIT_AUDIT_BYTES && audit->n > 1)) {

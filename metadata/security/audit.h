@@ -2,26 +2,27 @@
  * administrative changes, each from the entry that made it. Secrets are never
  * in it.
  *
- * A deed is a change that the metadata have no part in, as deleting records:
- * the broker that did it tells of it afterwards (metadata_tell_deed). */
+ * A reported event describes an action that bypasses the controller, such as
+ * deleting records. The broker that performed it reports it afterwards
+ * (metadata_report_audit_event). */
 #ifndef METADATA_SECURITY_AUDIT_H
 #define METADATA_SECURITY_AUDIT_H
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* The actions that are deeds. */
-enum audit_deed {
-    DEED_TRIM,
-    DEED_DELETE_GROUP,
-    DEED_DELETE_OFFSETS,
-    DEED_ABORT,
-    DEED_COMMIT,
-    DEED_ELECT,
-    DEED_MOVE_DIR,
-    DEED_END
+/* The actions of reported events. */
+enum audit_action {
+    AUDIT_TRIM,
+    AUDIT_DELETE_GROUP,
+    AUDIT_DELETE_OFFSETS,
+    AUDIT_ABORT,
+    AUDIT_COMMIT,
+    AUDIT_ELECT,
+    AUDIT_MOVE_DIR,
+    AUDIT_ACTION_COUNT
 };
-extern const char *const audit_deeds[DEED_END];
+extern const char *const audit_action_names[AUDIT_ACTION_COUNT];
 
 /* All texts; they live and end together. */
 struct audit_texts {
@@ -37,8 +38,8 @@ struct audit_event {
     int64_t at_ms;  /* wall clock of the leader who decided */
     struct audit_texts texts;
     size_t bytes;
-    /* of a deed; else NULL */
-    struct audit_event *prev_deed, *next_deed;
+    /* NULL unless it is a reported event */
+    struct audit_event *prev_reported, *next_reported;
     int n_repeated; /* newer ones of its user, action and resource */
 };
 
@@ -47,12 +48,12 @@ struct audit {
     struct audit_event *list;
     int n;
     size_t bytes;
-    struct audit_event *deeds; /* among them */
-    int n_deeds;
-    size_t deeds_bytes;
+    struct audit_event *reported; /* among them */
+    int n_reported;
+    size_t reported_bytes;
 };
 /* Copies the texts; the oldest go beyond LIMIT_AUDIT_EVENTS or _BYTES. Beyond
- * the share of deeds, the oldest of what is repeated most does. */
+ * the share of reported events, the oldest of what is repeated most does. */
 void audit_add(struct audit *audit, uint64_t index, int64_t at_ms,
                const struct audit_texts *texts);
 void audit_drop_oldest(struct audit *audit);

@@ -307,11 +307,11 @@ void decide_audit(struct decide *d, const struct change *change)
     buffer_free(&t.out);
 }
 
-void decide_deeds(struct decide *d, const struct change *change)
+void decide_audit_events(struct decide *d, const struct change *change)
 {
     for (int i = 0; i < change->n && image_level(d->image) >= LEVEL_AUDIT;
          i++) {
-        const struct metadata_deed *deed = &change->u.deeds[i];
-        record_put_audit(decide_records(d), 0, deed->at_ms, &deed->texts);
+        const struct metadata_audit_event *event = &change->u.events[i];
+        record_put_audit(decide_records(d), 0, event->at_ms, &event->texts);
     }
 }

@@ -1,7 +1,7 @@
-/* Deeds of this broker on their way to the metadata (audit.h). Nobody waits for
- * that: they are kept, within the bounds of an audit, while there is no leader,
- * no room on its disk, or one too old to know CHANGE_DEEDS. However many there
- * are, they cost the metadata's log one entry a second. */
+/* Queues this broker's reported audit events (audit.h) and sends them to the
+ * controller. No request waits for that. Events stay queued, within the audit
+ * log's bounds, while there is no controller, its disk is full, or it is too
+ * old for CHANGE_AUDIT_EVENTS. They add at most one log entry per second. */
 #include "base/mem.h"
 #include "metadata/metadata_impl.h"
 
@@ -9,7 +9,7 @@
 #define TIMEOUT_MS 10000
 #define AT_ONCE 100
 
-struct deeds {
+struct audit_queue {
     struct metadata *m;
     struct audit waiting;
     /* Sent again with the same request id until they are recorded. */
@@ -21,67 +21,69 @@ struct deeds {
 
 static void answered(struct call *call)
 {
-    struct deeds *d = call->m->deeds;
+    struct audit_queue *q = call->m->audit_queue;
     const struct change_answer *a = &call->answer;
     if (a->error == KAFKA_NONE && a->n_results > 0 &&
         a->results[0].error == KAFKA_NONE) {
-        audit_clear(&d->sent);
+        audit_clear(&q->sent);
     }
-    d->calling = false;
-    env_timer_start(&d->pause, PAUSE_MS);
+    q->calling = false;
+    env_timer_start(&q->pause, PAUSE_MS);
 }
 
-static void take_oldest(struct deeds *d)
+static void take_oldest(struct audit_queue *q)
 {
-    d->request = call_request_id(d->m);
-    while (d->waiting.n > 0 && d->sent.n < AT_ONCE) {
-        audit_add(&d->sent, 0, d->waiting.list->at_ms, &d->waiting.list->texts);
-        audit_drop_oldest(&d->waiting);
+    q->request = call_request_id(q->m);
+    while (q->waiting.n > 0 && q->sent.n < AT_ONCE) {
+        audit_add(&q->sent, 0, q->waiting.list->at_ms, &q->waiting.list->texts);
+        audit_drop_oldest(&q->waiting);
     }
 }
 
 static void send_some(struct env_timer *timer)
 {
-    struct deeds *d = timer->arg;
-    struct metadata_deed items[AT_ONCE];
-    struct change change = {.kind = CHANGE_DEEDS, .u.deeds = items};
-    if (d->sent.n == 0) {
-        take_oldest(d);
+    struct audit_queue *q = timer->arg;
+    struct metadata_audit_event items[AT_ONCE];
+    struct change change = {.kind = CHANGE_AUDIT_EVENTS, .u.events = items};
+    if (q->sent.n == 0) {
+        take_oldest(q);
     }
-    for (const struct audit_event *e = d->sent.list; e != NULL; e = e->next) {
-        items[change.n++] = (struct metadata_deed){e->at_ms, e->texts};
+    for (const struct audit_event *e = q->sent.list; e != NULL; e = e->next) {
+        items[change.n++] = (struct metadata_audit_event){e->at_ms, e->texts};
     }
     if (change.n > 0) {
-        d->calling = true;
-        call_new(d->m, &change, &d->request, TIMEOUT_MS)->done = answered;
+        q->calling = true;
+        call_new(q->m, &change, &q->request, TIMEOUT_MS)->done = answered;
     }
 }
 
-void metadata_tell_deed(struct metadata *m, const struct metadata_deed *deed)
+void metadata_report_audit_event(struct metadata *m,
+                                 const struct metadata_audit_event *event)
 {
     if (image_level(m->image) < LEVEL_AUDIT) {
         return;
     }
-    if (m->deeds == NULL) {
-        m->deeds = mem_zalloc(sizeof *m->deeds);
-        m->deeds->m = m;
-        env_timer_init(m->env, &m->deeds->pause, send_some, m->deeds);
+    if (m->audit_queue == NULL) {
+        m->audit_queue = mem_zalloc(sizeof *m->audit_queue);
+        m->audit_queue->m = m;
+        env_timer_init(m->env, &m->audit_queue->pause, send_some,
+                       m->audit_queue);
     }
-    struct deeds *d = m->deeds;
-    audit_add(&d->waiting, 0, deed->at_ms, &deed->texts);
-    if (!d->calling && !env_timer_running(&d->pause)) {
-        env_timer_start(&d->pause, 0);
+    struct audit_queue *q = m->audit_queue;
+    audit_add(&q->waiting, 0, event->at_ms, &event->texts);
+    if (!q->calling && !env_timer_running(&q->pause)) {
+        env_timer_start(&q->pause, 0);
     }
 }
 
-void deeds_free(struct metadata *m)
+void audit_queue_free(struct metadata *m)
 {
-    struct deeds *d = m->deeds;
-    if (d != NULL) {
-        env_timer_stop(&d->pause);
-        audit_clear(&d->waiting);
-        audit_clear(&d->sent);
-        mem_free(d);
-        m->deeds = NULL;
+    struct audit_queue *q = m->audit_queue;
+    if (q != NULL) {
+        env_timer_stop(&q->pause);
+        audit_clear(&q->waiting);
+        audit_clear(&q->sent);
+        mem_free(q);
+        m->audit_queue = NULL;
     }
 }

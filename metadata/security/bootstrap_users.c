@@ -17,7 +17,7 @@
 struct reading {
     struct buffer *records;
     int n_users;
-    char names[LIMIT_FIRST_USERS][SCRAM_USER_MAX + 1];
+    char names[LIMIT_BOOTSTRAP_USERS][SCRAM_USER_MAX + 1];
     char problem[512]; /* "": none so far */
 };
 
@@ -126,11 +126,11 @@ static bool take_line(void *arg, const struct properties_line *line)
         snprintf(r->problem, sizeof r->problem, "%s: %s", line->where, problem);
         return false;
     }
-    if (++r->n_users > LIMIT_FIRST_USERS) {
+    if (++r->n_users > LIMIT_BOOTSTRAP_USERS) {
         snprintf(r->problem, sizeof r->problem,
                  "%s: more than %d users; make the others by `flotilla user "
                  "create`.",
-                 line->where, LIMIT_FIRST_USERS);
+                 line->where, LIMIT_BOOTSTRAP_USERS);
         return false;
     }
     snprintf(r->names[r->n_users - 1], sizeof r->names[0], "%s", line->key);
@@ -144,8 +144,8 @@ static void read_file(struct reading *r, struct env *env, const char *path)
 {
     void *text = NULL;
     size_t size = 0;
-    enum err e =
-        env_file_read_whole(env, path, LIMIT_FIRST_USERS_FILE, &text, &size);
+    enum err e = env_file_read_whole(env, path, LIMIT_BOOTSTRAP_USERS_FILE,
+                                     &text, &size);
     if (e != ERR_OK) {
         snprintf(r->problem, sizeof r->problem, "%.200s cannot be read: %s.",
                  path, err_text(e));
@@ -160,8 +160,9 @@ static void read_file(struct reading *r, struct env *env, const char *path)
     }
 }
 
-enum err first_users_read(const struct broker_config *config, struct env *env,
-                          struct buffer *records, char *why, size_t why_size)
+enum err bootstrap_users_read(const struct broker_config *config,
+                              struct env *env, struct buffer *records,
+                              char *why, size_t why_size)
 {
     struct reading r = {.records = records};
     char secret[SCRAM_SECRET_TEXT];

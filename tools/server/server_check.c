@@ -73,11 +73,11 @@ static bool check_directory(struct check *c)
     return ok;
 }
 
-static void check_first_users(struct check *c)
+static void check_bootstrap_users(struct check *c)
 {
     char why[1024];
     struct buffer records = {0};
-    if (first_users_read(c->config, c->env, &records, why, sizeof why) !=
+    if (bootstrap_users_read(c->config, c->env, &records, why, sizeof why) !=
         ERR_OK) {
         problem(c, why);
     }
@@ -119,7 +119,7 @@ static void check_data(struct check *c)
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
         problem(c, why);
     } else if (e == ERR_NOT_FOUND || identity.state != IDENTITY_FORMED) {
-        check_first_users(c);
+        check_bootstrap_users(c);
     }
     if (e == ERR_NOT_FOUND ||
         (e == ERR_OK && identity.state == IDENTITY_EMPTY)) {

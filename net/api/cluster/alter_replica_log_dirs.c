@@ -21,7 +21,7 @@ struct move_call {
     struct alter_replica_log_dirs_response out;
     struct move_part *parts;
     size_t n_parts;
-    struct deeds_done deeds;
+    struct request_audit audit;
     unsigned at; /* the shard that is asked */
 };
 
@@ -51,14 +51,14 @@ static void shard_back(struct group_step *step)
     for (size_t i = 0; i < call->n_parts; i++) {
         const struct move_part *part = &call->parts[i];
         if (*part->error == KAFKA_NONE) {
-            deeds_note(call->rq, &call->deeds, DEED_MOVE_DIR, ACL_TOPIC,
-                       part->topic, "%d>%d:%s", (int)part->id.partition,
-                       broker_node(b),
-                       data_dir(broker_data_dirs(b), part->dir)->path);
+            audit_event_add(call->rq, &call->audit, AUDIT_MOVE_DIR, ACL_TOPIC,
+                            part->topic, "%d>%d:%s", (int)part->id.partition,
+                            broker_node(b),
+                            data_dir(broker_data_dirs(b), part->dir)->path);
         }
     }
-    deeds_respond(call->rq, &call->deeds,
-                  &alter_replica_log_dirs_response_message, &call->out);
+    audit_event_respond(call->rq, &call->audit,
+                        &alter_replica_log_dirs_response_message, &call->out);
 }
 
 static bool is_here(const struct image_partition *p, node_id self)

@@ -15,7 +15,7 @@ struct delete_call {
     struct request *rq;
     struct delete_groups_request in;
     struct delete_groups_response out;
-    struct deeds_done deeds;
+    struct request_audit audit;
     int next; /* group to be asked */
 };
 
@@ -38,8 +38,8 @@ static void delete_back(struct group_step *step)
 {
     struct delete_one *one = (struct delete_one *)step;
     if (one->delete.error == KAFKA_NONE) {
-        deeds_note(step->rq, &one->call->deeds, DEED_DELETE_GROUP, ACL_GROUP,
-                   one->out->group_id, "%s", "");
+        audit_event_add(step->rq, &one->call->audit, AUDIT_DELETE_GROUP,
+                        ACL_GROUP, one->out->group_id, "%s", "");
     }
     call_go_on(one->call);
 }
@@ -70,8 +70,8 @@ static void call_go_on(struct delete_call *call)
         group_api_begin(rq, &one->step, owner);
         return;
     }
-    deeds_respond(rq, &call->deeds, &delete_groups_response_message,
-                  &call->out);
+    audit_event_respond(rq, &call->audit, &delete_groups_response_message,
+                        &call->out);
 }
 
 void api_delete_groups(struct request *rq)

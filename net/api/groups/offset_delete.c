@@ -9,7 +9,7 @@ struct delete_call {
     struct coordinator_deleted_offset *offsets;
     struct group_pieces pieces;
     struct coordinator_offset_delete delete; /* of one piece */
-    struct deeds_done deeds;
+    struct request_audit audit;
 };
 
 /* Also of a request that a later piece makes fail. */
@@ -18,9 +18,9 @@ static void note_piece(struct delete_call *call)
     for (int i = 0; i < call->delete.n_offsets; i++) {
         const struct coordinator_deleted_offset *o = &call->delete.offsets[i];
         if (o->error == KAFKA_NONE) {
-            deeds_note(call->step.rq, &call->deeds, DEED_DELETE_OFFSETS,
-                       ACL_GROUP, call->in.group_id, "%.*s/%d", (int)o->topic.n,
-                       o->topic.p, (int)o->partition);
+            audit_event_add(call->step.rq, &call->audit, AUDIT_DELETE_OFFSETS,
+                            ACL_GROUP, call->in.group_id, "%.*s/%d",
+                            (int)o->topic.n, o->topic.p, (int)o->partition);
         }
     }
 }
@@ -58,8 +58,8 @@ static void respond(struct group_step *step)
         }
     }
     call->out = out;
-    deeds_respond(rq, &call->deeds, &offset_delete_response_message,
-                  &call->out);
+    audit_event_respond(rq, &call->audit, &offset_delete_response_message,
+                        &call->out);
 }
 
 static void deleted(struct coordinator_offset_delete *delete)

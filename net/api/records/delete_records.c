@@ -17,7 +17,7 @@ struct delete_call {
     struct partition_fan fan;
     struct delete_records_request in;
     struct delete_records_response out;
-    struct deeds_done deeds;
+    struct request_audit audit;
     /* the topic gone through */
     const struct image_topic *topic;
     enum kafka_error error;
@@ -49,18 +49,18 @@ static void part_back(struct partition_step *step)
     }
     if (part->delete.proposed.v >= 0) {
         struct delete_call *call = (struct delete_call *)step->fan;
-        deeds_note(call->fan.rq, &call->deeds, DEED_TRIM, ACL_TOPIC,
-                   part->topic, "%d<%" PRId64 "%s", (int)step->id.partition,
-                   part->delete.proposed.v,
-                   part->delete.error == KAFKA_NONE ? "" : "?");
+        audit_event_add(call->fan.rq, &call->audit, AUDIT_TRIM, ACL_TOPIC,
+                        part->topic, "%d<%" PRId64 "%s",
+                        (int)step->id.partition, part->delete.proposed.v,
+                        part->delete.error == KAFKA_NONE ? "" : "?");
     }
 }
 
 static void respond(struct partition_fan *fan)
 {
     struct delete_call *call = (struct delete_call *)fan;
-    deeds_respond(fan->rq, &call->deeds, &delete_records_response_message,
-                  &call->out);
+    audit_event_respond(fan->rq, &call->audit, &delete_records_response_message,
+                        &call->out);
 }
 
 static void part_begin(struct delete_call *call, struct wire_str name,

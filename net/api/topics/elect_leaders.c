@@ -33,7 +33,7 @@ struct elect_call {
         *recovers; /* the same, where the election is unclean */
     struct survivors_asked survivors;
     struct api_metadata_step step;
-    struct deeds_done deeds;
+    struct request_audit audit;
 };
 
 static void result_is(struct elect_leaders_response_partition_result *out,
@@ -99,8 +99,8 @@ static enum kafka_error election_state(struct elect_call *call,
 static void respond(struct elect_call *call)
 {
     env_timer_stop(&call->timer);
-    deeds_respond(call->rq, &call->deeds, &elect_leaders_response_message,
-                  &call->out);
+    audit_event_respond(call->rq, &call->audit, &elect_leaders_response_message,
+                        &call->out);
 }
 
 /* True: nothing more is to be waited for about it. */
@@ -123,8 +123,9 @@ static bool wait_is_over(struct elect_call *call, const struct elect_wait *w,
     if (e == KAFKA_ELECTION_NOT_NEEDED) {
         result_is(w->out, KAFKA_NONE, NULL); /* it was when we began */
         if (call->in.election_type == ELECT_PREFERRED) {
-            deeds_note(call->rq, &call->deeds, DEED_ELECT, ACL_TOPIC,
-                       wire_str_of(topic->name), "%d", (int)w->id.partition);
+            audit_event_add(call->rq, &call->audit, AUDIT_ELECT, ACL_TOPIC,
+                            wire_str_of(topic->name), "%d",
+                            (int)w->id.partition);
         }
         return true;
     }

@@ -135,16 +135,16 @@ static void begun(struct transaction_step *step)
 {
     struct request *rq = step->rq;
     enum kafka_error error = step->req.error;
-    struct deeds_done *deeds = api_alloc(rq, 1, sizeof *deeds);
+    struct request_audit *audit = api_alloc(rq, 1, sizeof *audit);
     if (error == KAFKA_PRODUCER_FENCED && rq->api_version < FENCED_VERSION) {
         error = KAFKA_INVALID_PRODUCER_EPOCH;
     }
     if (step->req.aborted && step->req.producer.id == -1) { /* not its own */
-        deeds_note(rq, deeds, DEED_ABORT, ACL_TRANSACTIONAL_ID,
-                   step->req.transactional_id, "%s", "");
+        audit_event_add(rq, audit, AUDIT_ABORT, ACL_TRANSACTIONAL_ID,
+                        step->req.transactional_id, "%s", "");
     }
-    deeds_respond(rq, deeds, &init_producer_id_response_message,
-                  response_of(rq, error, step->req.next));
+    audit_event_respond(rq, audit, &init_producer_id_response_message,
+                        response_of(rq, error, step->req.next));
 }
 
 static void begin(struct request *rq, enum kafka_error error, int64_t id)

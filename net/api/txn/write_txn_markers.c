@@ -29,7 +29,7 @@ struct markers_call {
     struct write_txn_markers_request in;
     struct write_txn_markers_response out;
     struct marker_topic *topics;
-    struct deeds_done deeds;
+    struct request_audit audit;
     enum kafka_error refused; /* all of it; NONE: it is not */
     /* the topic gone through */
     const struct image_topic *topic;
@@ -59,19 +59,19 @@ static void part_back(struct partition_step *step)
     part->out->error_code = (int16_t)part->end.error;
     if (part->end.error == KAFKA_NONE) {
         struct markers_call *call = (struct markers_call *)step->fan;
-        deeds_note(
-            call->fan.rq, &call->deeds,
-            part->end.control.type == CONTROL_COMMIT ? DEED_COMMIT : DEED_ABORT,
-            ACL_TOPIC, part->topic, "%d:producer=%" PRId64,
-            (int)step->id.partition, part->end.producer_id);
+        audit_event_add(call->fan.rq, &call->audit,
+                        part->end.control.type == CONTROL_COMMIT ? AUDIT_COMMIT
+                                                                 : AUDIT_ABORT,
+                        ACL_TOPIC, part->topic, "%d:producer=%" PRId64,
+                        (int)step->id.partition, part->end.producer_id);
     }
 }
 
 static void respond(struct partition_fan *fan)
 {
     struct markers_call *call = (struct markers_call *)fan;
-    deeds_respond(fan->rq, &call->deeds, &write_txn_markers_response_message,
-                  &call->out);
+    audit_event_respond(fan->rq, &call->audit,
+                        &write_txn_markers_response_message, &call->out);
 }
 
 static int topic_begin(struct partition_fan *fan, int t)

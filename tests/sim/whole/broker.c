@@ -81,8 +81,8 @@ static void boot(struct env *env, void *arg)
         .arg = b,
     };
     if (b->goes_alone) {
-        if (env_file_write_whole(env, "/data/" ALONE_FILE, "0\n", 2) !=
-            ERR_OK) {
+        if (env_file_write_whole(env, "/data/" QUORUM_RECOVERY_FILE, "0\n",
+                                 2) != ERR_OK) {
             sim_fail(b->world->sim, "b%d cannot be told to go on alone", b->at);
         }
         b->goes_alone = false;

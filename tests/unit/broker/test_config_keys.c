@@ -416,29 +416,29 @@ static bool holds_newcomers(const struct config_key *key)
 }
 
 /* ---- what is done without being asked (test_drain plays it) -------------- */
-static struct upkeep upkeep(void)
+static struct replica_policy policy(void)
 {
-    return upkeep_read(metadata_image(broker_metadata(unit.broker)),
-                       broker_current_config(unit.broker), 1);
+    return replica_policy_read(metadata_image(broker_metadata(unit.broker)),
+                               broker_current_config(unit.broker), 1);
 }
 
 static bool keeps_up(const struct config_key *key)
 {
-    ck_assert_int_eq(upkeep().does, UPKEEP_NONE);
+    ck_assert_int_eq(policy().upkeep, UPKEEP_NONE);
     set(key, "repair");
-    ck_assert_int_eq(upkeep().does, UPKEEP_REPAIR);
+    ck_assert_int_eq(policy().upkeep, UPKEEP_REPAIR);
     set(key, "auto");
-    ck_assert_int_eq(upkeep().does, UPKEEP_AUTO);
+    ck_assert_int_eq(policy().upkeep, UPKEEP_AUTO);
     set(key, NULL);
-    return upkeep().does == UPKEEP_NONE;
+    return policy().upkeep == UPKEEP_NONE;
 }
 
 static bool takes_for_dead(const struct config_key *key)
 {
     set(key, "2000");
-    ck_assert_uint_eq(upkeep().dead_after_ms, 2000);
+    ck_assert_uint_eq(policy().dead_after_ms, 2000);
     set(key, NULL);
-    return upkeep().dead_after_ms == 900000;
+    return policy().dead_after_ms == 900000;
 }
 
 /* ---- what a broker is to have -------------------------------------------- */

@@ -281,8 +281,9 @@ static bool has_changed(void *arg)
 
 static void go_alone(struct env *env, void *arg)
 {
-    ck_assert_int_eq(env_file_write_whole(env, "/data/" ALONE_FILE, "0\n", 2),
-                     ERR_OK);
+    ck_assert_int_eq(
+        env_file_write_whole(env, "/data/" QUORUM_RECOVERY_FILE, "0\n", 2),
+        ERR_OK);
     unit_broker_boot(env, arg);
 }
 

@@ -1309,17 +1309,17 @@ static void watched_offset(void *arg, struct wire_str group,
              (int)partition);
 }
 
-static bool watch(struct coordinator_place *at, int most)
+static bool watch(struct group_stats_cursor *at, int most)
 {
-    static const struct coordinator_watcher watcher = {
+    static const struct group_stats_visitor watcher = {
         .group = watched_group, .offset = watched_offset};
-    return coordinator_watch(w.c, INDEX, at, &most, &watcher, NULL);
+    return coordinator_group_stats(w.c, INDEX, at, &most, &watcher, NULL);
 }
 
-START_TEST(test_coordinator__watched_in_parts)
+START_TEST(test_coordinator__group_stats_in_steps)
 {
     static const char *const groups[] = {"g", "", "h"};
-    struct coordinator_place at = {0};
+    struct group_stats_cursor at = {0};
     world_begin(49, 100);
     for (int i = 0; i < 9; i++) {
         ck_assert_int_eq(outcome(commit(groups[i / 3], "", -1, "t", i % 3, 5)),
@@ -1895,7 +1895,7 @@ int main(void)
     tcase_add_test(tc, test_coordinator__expiry_of_their_own);
     tcase_add_test(tc, test_coordinator__expiry_looked_for);
     tcase_add_test(tc, test_coordinator__offset_delete);
-    tcase_add_test(tc, test_coordinator__watched_in_parts);
+    tcase_add_test(tc, test_coordinator__group_stats_in_steps);
     tcase_add_test(tc, test_coordinator__delete);
     tcase_add_test(tc, test_coordinator__join_while_deleted);
     tcase_add_test(tc, test_coordinator__under_way);

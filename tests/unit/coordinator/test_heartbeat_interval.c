@@ -26,19 +26,20 @@ static const struct {
     {100 * PER_S, 60000, 60000, 60000},
 };
 
-START_TEST(test_beat_interval__fits_the_load_of_a_shard)
+START_TEST(test_heartbeat_interval__fits_the_load_of_a_shard)
 {
-    ck_assert_uint_eq(beat_interval_ms(table[_i].members, table[_i].least_ms,
-                                       table[_i].most_ms),
-                      table[_i].told_ms);
+    ck_assert_uint_eq(
+        heartbeat_interval_choose(table[_i].members, table[_i].least_ms,
+                                  table[_i].most_ms),
+        table[_i].told_ms);
 }
 END_TEST
 
 int main(void)
 {
-    Suite *s = suite_create("beat_interval");
+    Suite *s = suite_create("heartbeat_interval");
     TCase *t = tcase_create("all");
-    tcase_add_loop_test(t, test_beat_interval__fits_the_load_of_a_shard, 0,
+    tcase_add_loop_test(t, test_heartbeat_interval__fits_the_load_of_a_shard, 0,
                         (int)(sizeof table / sizeof table[0]));
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);

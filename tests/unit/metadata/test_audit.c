@@ -383,11 +383,14 @@ START_TEST(test_change__tells_who)
 }
 END_TEST
 
-static void do_deed(const char *user, const char *resource, const char *detail)
+static void report_trim(const char *user, const char *resource,
+                        const char *detail)
 {
-    const struct metadata_deed deed = {
-        WHEN - 5, {user, "10.0.0.7", audit_deeds[DEED_TRIM], resource, detail}};
-    run((struct change){.kind = CHANGE_DEEDS, .n = 1, .u.deeds = &deed});
+    const struct metadata_audit_event event = {
+        WHEN - 5,
+        {user, "10.0.0.7", audit_action_names[AUDIT_TRIM], resource, detail}};
+    run((struct change){
+        .kind = CHANGE_AUDIT_EVENTS, .n = 1, .u.events = &event});
 }
 
 static int n_told_of(const char *resource)
@@ -401,12 +404,12 @@ static int n_told_of(const char *resource)
     return n;
 }
 
-START_TEST(test_deeds__come_to_the_leader)
+START_TEST(test_reported__reach_the_controller)
 {
-    const struct metadata_deed deed = {
+    const struct metadata_audit_event event = {
         WHEN - 5, {"alice", "10.0.0.7", "trim", "topic:a", "0<7"}};
     struct buffer b = {0};
-    struct change c = {.kind = CHANGE_DEEDS, .n = 1, .u.deeds = &deed};
+    struct change c = {.kind = CHANGE_AUDIT_EVENTS, .n = 1, .u.events = &event};
     change_encode(&b, &c);
     for (size_t n = 0; n < b.size; n++) {
         ck_assert_int_eq(change_decode(b.data, n, &c), ERR_INVALID);
@@ -423,34 +426,34 @@ START_TEST(test_deeds__come_to_the_leader)
 }
 END_TEST
 
-START_TEST(test_deeds__not_at_an_older_level)
+START_TEST(test_reported__not_at_an_older_level)
 {
     image_free(image);
     image = image_new();
     put_level(LEVEL_AUDIT - 1);
-    do_deed("alice", "topic:a", "0<7");
+    report_trim("alice", "topic:a", "0<7");
     ck_assert_uint_eq(d.records.size, 0);
 }
 END_TEST
 
 /* With short details the bound is their number, with long ones their bytes. */
-START_TEST(test_deeds__a_flood_pushes_out_only_itself)
+START_TEST(test_reported__a_flood_evicts_only_itself)
 {
     char topic[32], detail[LIMIT_AUDIT_TEXT] = "0<1";
     memset(detail, 'x', _i == 0 ? 1 : sizeof detail - 1);
     create("made");
-    do_deed("alice", "topic:orders", "0<7");
-    do_deed("alice", "topic:orders", "1<9");
+    report_trim("alice", "topic:orders", "0<7");
+    report_trim("alice", "topic:orders", "1<9");
     for (int i = 0; i < LIMIT_AUDIT_EVENTS + 100; i++) {
         snprintf(topic, sizeof topic, "topic:repartition-%d", i % 100);
-        do_deed("streams", topic, detail);
+        report_trim("streams", topic, detail);
     }
     ck_assert_int_eq(n_told_of("topic:made"), 1);
     ck_assert_int_eq(n_told_of("topic:orders"), 2);
     ck_assert_int_gt(n_told_of("topic:repartition-0"), 2);
     for (int i = 0; i < LIMIT_AUDIT_EVENTS; i++) { /* none like another */
         snprintf(topic, sizeof topic, "topic:%d", i);
-        do_deed("streams", topic, detail);
+        report_trim("streams", topic, detail);
     }
     ck_assert_int_eq(n_told_of("topic:made"), 1);
     ck_assert_int_eq(n_told_of(topic), 1);
@@ -485,9 +488,9 @@ int main(void)
     tcase_add_test(t, test_long_texts);
     tcase_add_test(t, test_history__is_bounded_and_kept);
     tcase_add_test(t, test_change__tells_who);
-    tcase_add_test(t, test_deeds__come_to_the_leader);
-    tcase_add_test(t, test_deeds__not_at_an_older_level);
-    tcase_add_loop_test(t, test_deeds__a_flood_pushes_out_only_itself, 0, 2);
+    tcase_add_test(t, test_reported__reach_the_controller);
+    tcase_add_test(t, test_reported__not_at_an_older_level);
+    tcase_add_loop_test(t, test_reported__a_flood_evicts_only_itself, 0, 2);
     tcase_add_test(t, test_quote);
     suite_add_tcase(s, t);
     SRunner *r = srunner_create(s);

@@ -80,8 +80,8 @@ END_TEST
 
 int main(void)
 {
-    Suite *s = suite_create("first_users");
-    TCase *t = tcase_create("first_users");
+    Suite *s = suite_create("bootstrap_users");
+    TCase *t = tcase_create("bootstrap_users");
     tcase_set_timeout(t, 120);
     tcase_add_loop_test(t, test_power_is_lost_at_every_step, 1, 11);
     tcase_add_test(t, test_the_file_counts_once);

@@ -19,7 +19,7 @@ static struct prng prng;
 static uint64_t version;
 static unsigned down;  /* by node */
 static int moves_most; /* at a time */
-/* upkeep.h; `dead` by node */
+/* replica_policy.h; `dead` by node */
 static unsigned dead;
 static bool evens, paused;
 

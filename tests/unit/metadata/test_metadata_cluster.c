@@ -326,8 +326,9 @@ static void lose_log(struct env *env, void *arg)
 
 static void go_alone(struct env *env, void *arg)
 {
-    ck_assert_int_eq(env_file_write_whole(env, "data/" ALONE_FILE, "0\n", 2),
-                     ERR_OK);
+    ck_assert_int_eq(
+        env_file_write_whole(env, "data/" QUORUM_RECOVERY_FILE, "0\n", 2),
+        ERR_OK);
     boot(env, arg);
 }
 

@@ -91,16 +91,16 @@ static enum kafka_error move(int n, const node_id *nodes, bool same_factor)
     return error;
 }
 
-static struct membership_report report_of(int32_t term, uint64_t index, int n,
-                                          const struct group_replica *replicas)
+static struct replica_report report_of(int32_t term, uint64_t index, int n,
+                                       const struct group_replica *replicas)
 {
-    struct membership_report r = {
+    struct replica_report r = {
         .id = P0, .term = term, .index = index, .n_replicas = n};
     memcpy(r.replicas, replicas, (size_t)n * sizeof *replicas);
     return r;
 }
 
-static void note(void *arg, const struct membership_report *report)
+static void note(void *arg, const struct replica_report *report)
 {
     struct buffer *b = arg;
     struct image_partition p = {.n_replicas = report->n_replicas,
@@ -114,30 +114,31 @@ static void note(void *arg, const struct membership_report *report)
 static bool tell(int32_t term, uint64_t index, int n,
                  const struct group_replica *replicas)
 {
-    struct membership *m = membership_new();
-    struct membership_report r = report_of(term, index, n, replicas);
+    struct replica_reports *m = replica_reports_new();
+    struct replica_report r = report_of(term, index, n, replicas);
     struct buffer wire = {0}, records = {0};
-    bool news = membership_add(m, image, &r);
-    membership_write(m, image, 1, &wire);
+    bool news = replica_reports_add(m, image, &r);
+    replica_reports_write(m, image, 1, &wire);
     struct reader in = codec_reader(wire.data, wire.size);
     record_batch_begin(&records);
     size_t none = records.size;
-    ck_assert(membership_read(&in, image, note, &records));
+    ck_assert(replica_reports_read(&in, image, note, &records));
     ck_assert(codec_done(&in));
     ck_assert_int_eq(news, records.size > none);
     if (news) {
         apply(&records);
         buffer_clear(&wire);
-        membership_write(m, image, 5000, &wire); /* recorded: nothing is due */
+        replica_reports_write(m, image, 5000,
+                              &wire); /* recorded: nothing is due */
         in = codec_reader(wire.data, wire.size);
         buffer_clear(&records);
         record_batch_begin(&records);
-        ck_assert(membership_read(&in, image, note, &records));
+        ck_assert(replica_reports_read(&in, image, note, &records));
         ck_assert_uint_eq(records.size, none);
     }
     buffer_free(&wire);
     buffer_free(&records);
-    membership_free(m);
+    replica_reports_free(m);
     return news;
 }
 
@@ -188,7 +189,7 @@ START_TEST(test_move__ends_when_its_group_has_what_is_wanted)
     ck_assert_int_eq(partition()->n_replicas, 3);
     ck_assert(tell(3, 20, 4, on_the_way)); /* by who does not know that yet */
     ck_assert_int_eq(partition()->n_replicas, 4);
-    ck_assert(moves_same(image_move(image, &P0)->target, 3, done, 3));
+    ck_assert(replica_lists_equal(image_move(image, &P0)->target, 3, done, 3));
 }
 END_TEST
 

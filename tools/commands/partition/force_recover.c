@@ -259,7 +259,7 @@ int cluster_recover_run(struct cli *cli)
                               data)) {
         status = EXIT_REFUSED;
     } else {
-        snprintf(path, sizeof path, "%s/" ALONE_FILE, data);
+        snprintf(path, sizeof path, "%s/" QUORUM_RECOVERY_FILE, data);
         if (file_write_atomic(path, "0\n")) {
             tell_alone(cli, data, true);
         } else {
