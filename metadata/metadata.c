@@ -25,18 +25,9 @@ static void turn(struct env_deferred *d)
         metadata_destroy(m);
         return;
     }
-    if (m->check_wanted) {
-        m->check_wanted = false;
-        controller_check(m);
-    }
-    if (m->quorum_wanted) {
-        m->quorum_wanted = false;
-        quorum_follow(m);
-    }
-    if (m->beat_wanted) {
-        m->beat_wanted = false;
-        heartbeat_now(m);
-    }
+    controller_run(m);
+    quorum_run(m);
+    heartbeat_run(m);
     calls_finish(m);
     metadata_check(m);
 }
@@ -77,7 +68,7 @@ bool metadata_work_end(struct metadata *m)
 
 void metadata_when_idle(struct metadata *m, void (*idle)(void *arg), void *arg)
 {
-    ASSERT(m->idle == NULL && m->calls_stopped);
+    ASSERT(m->idle == NULL && calls_are_stopped(&m->calls));
     m->idle = idle;
     m->idle_arg = arg;
     tell_idle(m);
@@ -139,8 +130,7 @@ static void tell_change(void *arg, const struct image_change *change)
     }
     if (change->kind == IMAGE_BROKER || change->kind == IMAGE_BROKER_CONFIG ||
         change->kind == IMAGE_JOINED) {
-        m->quorum_wanted = true;
-        metadata_turn_later(m);
+        quorum_follow_soon(m);
     }
     if (change->kind == IMAGE_FEATURE) {
         log_info("metadata", "the cluster is at level %u",
@@ -173,8 +163,7 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
     struct metadata *m = sm;
     (void)term;
     m->applied = settled;
-    m->beat_wanted = true;
-    metadata_turn_later(m);
+    heartbeat_soon(m);
     if (blob_size == 0) { /* also when what was settled is lost */
         m->snapshot = m->snapshot_before = (struct snapshot_ref){0};
         return ERR_OK;
@@ -274,8 +263,7 @@ static void sm_applied(void *sm, const struct group_entry *entry)
             env_fatal(m->env, "metadata: entry %llu of the metadata log %s",
                       (unsigned long long)entry->index.v, not_applied(e));
         }
-        m->beat_wanted = true; /* somebody may wait for it */
-        metadata_turn_later(m);
+        heartbeat_soon(m); /* somebody may wait for it */
     }
     m->applied = entry->index;
     calls_applied(m);
@@ -343,7 +331,7 @@ static bool sm_settle_begin(void *sm, struct settle_job *job)
     s->ref = m->snapshot;
     s->keep[0] = m->snapshot.index;
     s->keep[1] = m->snapshot_before.index;
-    s->keep_all = m->leased;
+    s->keep_all = snapshot_transfer_is_leased(&m->transfer);
     if (image_version(m->image).v != m->snapshot.index.v) {
         snapshot_make(m->image, &s->bytes, &s->ref);
         job->dirs[0] = s->dir;
@@ -588,18 +576,16 @@ enum err metadata_new(const struct metadata_options *options,
     m->levels = levels_or_ours(options->levels);
     m->image = image_new();
     image_set_levels(m->image, m->levels);
-    m->leadership = leadership_new();
-    m->replica_reports = replica_reports_new();
     m->turn.cb = turn;
     m->turn.arg = m;
     prng_seed(&m->random, env_random(m->env));
-    env_timer_init(m->env, &m->heartbeat, NULL, m);
+    heartbeat_init(m);
     controller_init(m);
     struct transport *t = m->options.transport;
     transport_serve(t, RPC_FORMATION, formation_serve, m);
-    transport_serve(t, RPC_METADATA_PROPOSE, controller_serve, m);
-    transport_serve(t, RPC_BROKER_HEARTBEAT, controller_serve_heartbeat, m);
-    transport_serve(t, RPC_BROKER_LEVELS, controller_serve_levels, m);
+    transport_serve(t, RPC_METADATA_PROPOSE, change_queue_serve, m);
+    transport_serve(t, RPC_BROKER_HEARTBEAT, sessions_serve_heartbeat, m);
+    transport_serve(t, RPC_BROKER_LEVELS, level_report_serve, m);
     transport_serve(t, RPC_JOIN, join_serve, m);
     enum err e = begin(m);
     if (e != ERR_OK) {
@@ -618,7 +604,8 @@ static void metadata_destroy(struct metadata *m)
                  {m->options.peer_address}, {m->options.advertised_host},
                  {m->options.rack},         {m->options.listeners},
                  {m->options.dirs}};
-    ASSERT(m->dead && m->calls == NULL && m->parts == NULL);
+    ASSERT(m->dead && calls_are_empty(&m->calls) &&
+           split_changes_are_empty(&m->split_changes));
     if (m->turn_queued || m->n_works_out > 0) {
         return; /* comes again from there */
     }
@@ -646,8 +633,7 @@ void metadata_free(struct metadata *m)
     split_change_free(m);
     audit_queue_free(m);
     formation_stop(m); /* a worker may still write what it decided */
-    leadership_free(m->leadership);
-    replica_reports_free(m->replica_reports);
+    heartbeat_free(&m->heartbeat);
     image_free(m->image);
     m->dead = true;
     metadata_destroy(m);
@@ -692,9 +678,8 @@ const struct uuid *metadata_cluster_id(const struct metadata *m)
 void metadata_peer_changed(struct metadata *m, node_id node)
 {
     (void)node;
-    if (m->controller.active) {
-        m->check_wanted = true;
-        metadata_turn_later(m);
+    if (controller_is_active(&m->controller)) {
+        controller_wake(m);
     }
 }
 
@@ -702,7 +687,7 @@ enum err metadata_admit(const struct metadata *m, const struct uuid *cluster,
                         node_id node, const struct uuid *directory, char *why,
                         size_t why_size)
 {
-    if (m->behind) {
+    if (quorum_is_behind(&m->quorum)) {
         return ERR_OK;
     }
     const struct image_broker *broker = image_broker(m->image, node);
@@ -721,7 +706,7 @@ enum err metadata_admit(const struct metadata *m, const struct uuid *cluster,
                !quorum_refuses(m, node, why, why_size)) {
         return ERR_OK;
     }
-    if (!m->ready_told || !metadata_is_heard(m)) {
+    if (!heartbeat_is_ready(&m->heartbeat) || !metadata_is_heard(m)) {
         size_t n = strlen(why);
         snprintf(why + n, why_size - n, "%s", REFUSAL_UNCONFIRMED);
     }

@@ -35,7 +35,7 @@ static bool is_absent(struct metadata *m, const struct candidates *all,
     }
     for (int i = 0; i < all->n_seats; i++) {
         if (all->seats[i].id == replica.id && all->seats[i].votes) {
-            return controller_misses(m, replica.node, EXCHANGE_MS);
+            return maintenance_misses(m, replica.node, EXCHANGE_MS);
         }
     }
     return true;
@@ -131,7 +131,7 @@ static bool find_wish(struct metadata *m, struct quorum_wish *w)
     w->n = 0;
     w->n_voters = all_vote ? all.n : voters_count(all.list, all.n);
     if (all.n < w->n_voters || (as_formed && w->n_voters == all.n &&
-                                m->quorum_told.n == 0 && has_all_votes(m))) {
+                                m->quorum.told.n == 0 && has_all_votes(m))) {
         return false;
     }
     voters_choose(all.list, all.n, w->n_voters);
@@ -141,13 +141,28 @@ static bool find_wish(struct metadata *m, struct quorum_wish *w)
 
 static void tell(struct metadata *m, const struct quorum_wish *w)
 {
-    m->quorum_told = *w;
+    m->quorum.told = *w;
     enum err e = group_want(m->group, w->list, w->n, w->n_voters);
     ASSERT(e == ERR_OK);
 }
 
-void quorum_follow(struct metadata *m)
+void quorum_follow_soon(struct metadata *m)
 {
+    m->quorum.wanted = true;
+    metadata_turn_later(m);
+}
+
+void quorum_check(const struct metadata *m)
+{
+    ASSERT(IMPLIES(m->quorum.wanted, m->turn_queued));
+}
+
+void quorum_run(struct metadata *m)
+{
+    if (!m->quorum.wanted) {
+        return;
+    }
+    m->quorum.wanted = false;
     struct quorum_wish w = {.n = 0};
     if (find_wish(m, &w)) {
         tell(m, &w);
@@ -156,7 +171,7 @@ void quorum_follow(struct metadata *m)
 
 void quorum_review(struct metadata *m)
 {
-    const struct quorum_wish *told = &m->quorum_told;
+    const struct quorum_wish *told = &m->quorum.told;
     struct quorum_wish w = {.n = 0};
     if (!find_wish(m, &w)) {
         return;
@@ -174,7 +189,8 @@ bool metadata_knows_replica(const struct metadata *m, replica_id replica,
                             node_id node)
 {
     const struct image_joined *joined = image_joined(m->image, node);
-    if (image_version(m->image).v == 0 || m->role.leader < 0 || m->behind) {
+    if (image_version(m->image).v == 0 || m->role.leader < 0 ||
+        m->quorum.behind) {
         return true; /* who leads may have joined since it last heard of any */
     }
     return joined != NULL ? joined->replica == replica
@@ -188,10 +204,10 @@ bool metadata_knows_replica(const struct metadata *m, replica_id replica,
  * that would tell so. Once a leader answers, all are judged by what it told. */
 void quorum_check_behind(struct metadata *m)
 {
-    uint64_t heard = m->heard_ms > m->begun_ms ? m->heard_ms : m->begun_ms;
-    bool was_behind = m->behind;
-    m->behind = env_now_ms(m->env) - heard >= BEHIND_MS;
-    if (was_behind && !m->behind) {
+    uint64_t heard = heartbeat_last_contact_ms(&m->heartbeat);
+    bool was_behind = m->quorum.behind;
+    m->quorum.behind = env_now_ms(m->env) - heard >= BEHIND_MS;
+    if (was_behind && !m->quorum.behind) {
         transport_judge_anew(m->options.transport);
     }
 }
@@ -207,4 +223,59 @@ bool quorum_refuses(const struct metadata *m, node_id node, char *why,
              "%d` lets it come back",
              node, node);
     return true;
+}
+
+/* ---- DescribeQuorum ------------------------------------------------------ */
+static void fill_voter(struct metadata *m,
+                       const struct group_replica_state *state,
+                       struct metadata_voter *out)
+{
+    int64_t wall = env_wall_ms(m->env);
+    const struct image_broker *broker = image_broker(m->image, state->node);
+    bool self = state->node == m->options.node;
+    uint64_t silent_ms = sessions_silent_ms(m, state->node);
+    out->node = state->node;
+    if (broker != NULL) {
+        out->directory = broker->directory;
+    }
+    out->end = self ? group_last_index(m->group) : state->match;
+    out->heard_ms = self ? wall : wall - (int64_t)silent_ms;
+    if (!self && broker != NULL && !broker->live) {
+        out->heard_ms = -1; /* the session of a fenced node keeps no time */
+    }
+    out->caught_up_ms = self || state->caught_up ? out->heard_ms : -1;
+}
+
+static bool votes(const struct group_seat *seats, int n, replica_id id)
+{
+    for (int i = 0; i < n; i++) {
+        if (seats[i].id == id) {
+            return seats[i].votes;
+        }
+    }
+    return false;
+}
+
+void quorum_describe(struct metadata *m, bool observers,
+                     struct metadata_quorum *out)
+{
+    struct group_replica_state states[GROUP_MEMBERS_MAX];
+    struct group_seat seats[GROUP_MEMBERS_MAX];
+    log_index index;
+    int n = group_replicas(m->group, states);
+    int n_seats = group_seats(m->group, &index, seats);
+    out->leader = m->options.node;
+    out->epoch = (int32_t)m->role.term.v;
+    out->committed = group_commit_index(m->group);
+    for (int i = 0; i < n; i++) {
+        if (votes(seats, n_seats, states[i].id)) {
+            fill_voter(m, &states[i], &out->voters[out->n_voters++]);
+        }
+    }
+    for (int i = 0; i < n && observers; i++) {
+        if (!votes(seats, n_seats, states[i].id)) {
+            fill_voter(m, &states[i],
+                       &out->voters[out->n_voters + out->n_observers++]);
+        }
+    }
 }

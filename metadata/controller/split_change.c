@@ -1,7 +1,5 @@
-/* Splits a change with many items into parts, one log entry each, so that
- * neither deciding nor applying it stalls an event loop, however large the
- * request is. The call completes with the last part. If a part fails as a
- * whole, the later ones are not tried. */
+#include "metadata/controller/split_change.h"
+
 #include <utlist.h>
 
 #include "base/arena.h"
@@ -45,33 +43,39 @@ static void split_change_drop(struct split_change *p)
 {
     env_timer_stop(&p->timer);
     names_free(p);
-    DL_DELETE(p->m->parts, p);
+    DL_DELETE(p->m->split_changes.list, p);
     arena_free(&p->arena);
     mem_free(p);
 }
 
 void split_change_free(struct metadata *m)
 {
-    while (m->parts != NULL) {
-        split_change_drop(m->parts);
+    while (m->split_changes.list != NULL) {
+        split_change_drop(m->split_changes.list);
     }
+}
+
+bool split_changes_are_empty(const struct split_changes *changes)
+{
+    return changes->list == NULL;
 }
 
 /* ---- order --------------------------------------------------------------- */
 uint64_t split_change_order(struct metadata *m,
                             const struct metadata_call *user)
 {
-    for (const struct split_change *p = m->parts; p != NULL; p = p->next) {
+    for (const struct split_change *p = m->split_changes.list; p != NULL;
+         p = p->next) {
         if (user == &p->call || user == p->user) {
             return p->order;
         }
     }
-    return m->next_order++;
+    return calls_next_order(&m->calls);
 }
 
 bool split_change_precedes(const struct call *call, enum change_kind kind)
 {
-    const struct split_change *p = call->m->parts;
+    const struct split_change *p = call->m->split_changes.list;
     for (; p != NULL && p->order < call->order; p = p->next) {
         if (p->connection == call->user->by.connection &&
             changes_may_conflict(p->change.kind, kind)) {
@@ -248,7 +252,7 @@ bool split_change_begin(struct metadata *m, const struct change *change,
     struct split_change *p = mem_zalloc(sizeof *p);
     p->m = m;
     p->user = user;
-    p->order = m->next_order++;
+    p->order = calls_next_order(&m->calls);
     p->connection = user->by.connection;
     p->change = *change;
     p->deadline_ms = env_now_ms(m->env) + timeout_ms;
@@ -256,7 +260,7 @@ bool split_change_begin(struct metadata *m, const struct change *change,
     p->results = arena_alloc(&p->arena, (size_t)change->n * sizeof *p->results);
     arena_init(&p->names_arena, 0);
     env_timer_init(m->env, &p->timer, go_on, p);
-    DL_APPEND(m->parts, p);
+    DL_APPEND(m->split_changes.list, p);
     go_on(&p->timer);
     return true;
 }

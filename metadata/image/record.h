@@ -110,86 +110,118 @@ struct record_config {
     struct text value;
 };
 
-/* A decoded record; texts point into its bytes. */
+/* BROKER. BROKER_LIVE has node, epoch and live; BROKER_GONE has node and
+ * epoch. */
+struct record_broker {
+    node_id node;
+    struct uuid directory;
+    struct text host, peer_address, rack;
+    int32_t port;
+    bool live;
+    uint64_t epoch;
+};
+
+/* BROKER_LISTENERS, and BROKER_DIRS with the directories as `listeners`. */
+struct record_listeners {
+    node_id node;
+    struct text listeners;
+};
+
+/* TOPIC and TOPIC_MEMBERS. PARTITIONS has id, first and the partitions;
+ * TOPIC_DELETED has id. */
+struct record_topic {
+    struct uuid id;
+    struct text name;
+    bool internal;
+    int32_t first; /* PARTITIONS */
+    int32_t n_partitions;
+    struct image_partition *partitions; /* owned */
+    int n_configs;
+    struct record_config *configs; /* owned */
+};
+
+/* TOPIC_CONFIG, BROKER_CONFIG, CONFIG and CREDENTIAL. */
+struct record_config_change {
+    struct uuid topic;
+    node_id node;
+    enum config_scope scope; /* CONFIG alone has it, */
+    struct text resource;    /* and this */
+    struct text name, value;
+};
+
+struct record_leader {
+    struct uuid topic;
+    int32_t partition;
+    node_id leader;
+    int32_t epoch;
+};
+
+struct record_feature {
+    struct text name;
+    uint16_t version;
+    uint64_t epoch;
+};
+
+struct record_acl {
+    bool there; /* false: removed */
+    uint8_t resource, pattern, operation, permission;
+    struct text name, principal, host;
+};
+
+struct record_audit {
+    uint64_t index;
+    int64_t at_ms;
+    struct text user, address, action, resource, detail;
+};
+
+/* JOINED and REPLACED. */
+struct record_joined {
+    node_id node;
+    struct uuid directory;
+    replica_id replica;
+    struct text address;
+};
+
+struct record_members {
+    struct partition_id id;
+    int32_t term;
+    uint64_t index;
+    int n;
+    struct group_replica replicas[GROUP_REPLICAS_MAX];
+};
+
+struct record_counters {
+    uint64_t next_replica;
+    uint64_t next_producer;
+};
+
+struct record_request {
+    struct uuid id;
+    uint64_t index;
+    const uint8_t *answer;
+    uint32_t size;
+};
+
+/* A decoded record: `type` selects the member of `u`. Texts point into the
+ * bytes that it was decoded from. */
 struct record {
     enum record_type type;
     union {
         struct uuid cluster;
-        struct {
-            node_id node;
-            struct uuid directory;
-            struct text host, peer_address, rack;
-            int32_t port;
-            bool live;
-            uint64_t epoch;
-        } broker; /* BROKER_LIVE: node, epoch and live; GONE: the first two */
-        struct {
-            node_id node;
-            struct text listeners;
-        } listeners; /* BROKER_DIRS too: its directories */
-        struct {
-            struct uuid id;
-            struct text name;
-            bool internal;
-            int32_t first; /* PARTITIONS */
-            int32_t n_partitions;
-            struct image_partition *partitions; /* owned */
-            int n_configs;
-            struct record_config *configs; /* owned */
-        } topic; /* PARTITIONS: id, first, partitions; DELETED: id */
-        struct {
-            struct uuid topic;
-            node_id node;
-            enum config_scope scope; /* CONFIG alone has it, */
-            struct text resource;    /* and this */
-            struct text name, value;
-        } config;
-        struct {
-            struct uuid topic;
-            int32_t partition;
-            node_id leader;
-            int32_t epoch;
-        } leader;
-        struct {
-            struct text name;
-            uint16_t version;
-            uint64_t epoch;
-        } feature;
-        struct {
-            bool there; /* false: removed */
-            uint8_t resource, pattern, operation, permission;
-            struct text name, principal, host;
-        } acl;
-        struct {
-            uint64_t index;
-            int64_t at_ms;
-            struct text user, address, action, resource, detail;
-        } audit;
-        struct token token; /* owned; GONE: its id alone */
-        struct image_move move;
-        struct {
-            node_id node;
-            struct uuid directory;
-            replica_id replica;
-            struct text address;
-        } joined;
-        struct {
-            struct partition_id id;
-            int32_t term;
-            uint64_t index;
-            int n;
-            struct group_replica replicas[GROUP_REPLICAS_MAX];
-        } members;
-        struct {
-            uint64_t next_replica;
-            uint64_t next_producer;
-        } counters;
-        struct {
-            struct uuid id;
-            uint64_t index;
-            const uint8_t *answer;
-            uint32_t size;
-        } request;
+        struct record_broker broker;
+        struct record_listeners listeners;
+        struct record_topic topic;
+        struct record_config_change config;
+        struct record_leader leader;
+        struct record_feature feature;
+        struct record_acl acl;
+        struct record_audit audit;
+        struct token token;     /* owned; GONE: its id alone */
+        struct image_move move; /* MOVE and ALONE */
+        struct record_joined joined;
+        struct record_members members;
+        struct record_counters counters;
+        struct record_request request;
     } u;
 };
 

@@ -142,7 +142,7 @@ static bool waits_for_earlier(const struct call *call)
     if (call->user == NULL || call->user->by.connection == NULL) {
         return false;
     }
-    for (const struct call *c = call->m->calls; c != NULL; c = c->next) {
+    for (const struct call *c = call->m->calls.list; c != NULL; c = c->next) {
         if (c->order < call->order && c->state <= CALL_PAUSED &&
             c->user != NULL &&
             c->user->by.connection == call->user->by.connection &&
@@ -196,8 +196,8 @@ static struct call *call_begin(struct metadata *m, const struct change *change,
     full.request = *request;
     full.timeout_ms = timeout_ms;
     change_encode(&call->body, &full);
-    DL_APPEND(m->calls, call);
-    m->n_calls++;
+    DL_APPEND(m->calls.list, call);
+    m->calls.n++;
     if (timeout_ms == 0) {
         call_finish(call, KAFKA_REQUEST_TIMED_OUT);
     } else {
@@ -219,8 +219,8 @@ void call_drop(struct call *call)
         transport_cancel(m->options.transport, &call->rpc);
     }
     env_timer_stop(&call->timer);
-    DL_DELETE(m->calls, call);
-    m->n_calls--;
+    DL_DELETE(m->calls.list, call);
+    m->calls.n--;
     buffer_free(&call->body);
     change_answer_free(&call->answer);
     mem_free(call);
@@ -228,15 +228,15 @@ void call_drop(struct call *call)
 
 void calls_free(struct metadata *m)
 {
-    while (m->calls != NULL) {
-        call_drop(m->calls);
+    while (m->calls.list != NULL) {
+        call_drop(m->calls.list);
     }
 }
 
 void calls_kick(struct metadata *m)
 {
     struct call *call;
-    DL_FOREACH(m->calls, call)
+    DL_FOREACH(m->calls.list, call)
     {
         if (call->state == CALL_SENDING && call->asked != m->role.leader) {
             /* The one asked leads no more; asking twice does no harm. */
@@ -252,7 +252,7 @@ void calls_kick(struct metadata *m)
 void calls_applied(struct metadata *m)
 {
     struct call *call;
-    DL_FOREACH(m->calls, call)
+    DL_FOREACH(m->calls.list, call)
     {
         if (call->state == CALL_APPLYING &&
             m->applied.v >= call->answer.index.v) {
@@ -291,7 +291,7 @@ static void call_tell(struct call *call)
 static void calls_send_next(struct metadata *m)
 {
     struct call *call;
-    DL_FOREACH(m->calls, call)
+    DL_FOREACH(m->calls.list, call)
     {
         if (call->state == CALL_PAUSED && !call->sent && m->role.leader >= 0) {
             call_send(call);
@@ -303,11 +303,11 @@ void calls_finish(struct metadata *m)
 {
     struct call *done = NULL;
     struct call *call, *next;
-    DL_FOREACH_SAFE(m->calls, call, next)
+    DL_FOREACH_SAFE(m->calls.list, call, next)
     {
         if (call->state == CALL_DONE) {
-            DL_DELETE(m->calls, call);
-            m->n_calls--;
+            DL_DELETE(m->calls.list, call);
+            m->calls.n--;
             DL_APPEND(done, call);
         }
     }
@@ -327,8 +327,8 @@ void calls_finish(struct metadata *m)
 void metadata_stop_calls(struct metadata *m)
 {
     struct call *call;
-    m->calls_stopped = true;
-    DL_FOREACH(m->calls, call)
+    m->calls.stopped = true;
+    DL_FOREACH(m->calls.list, call)
     {
         if (call->user != NULL && call->state != CALL_DONE) {
             call_finish(call, KAFKA_REQUEST_TIMED_OUT);
@@ -430,7 +430,7 @@ struct uuid call_request_id(struct metadata *m)
 {
     struct uuid id;
     uint64_t random = prng_next(&m->random);
-    uint64_t n = ++m->next_request;
+    uint64_t n = ++m->calls.next_request;
     memcpy(&id.b[0], &random, 8);
     put_u64(&id.b[8], n);
     return id;
@@ -446,7 +446,7 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
     enum kafka_error refused = KAFKA_NONE;
     if (!change_fits(change)) {
         refused = KAFKA_INVALID_REQUEST;
-    } else if (m->n_calls >= LIMIT_METADATA_CALLS || m->calls_stopped) {
+    } else if (calls_are_full(&m->calls) || m->calls.stopped) {
         refused = KAFKA_REQUEST_TIMED_OUT; /* which is tried again */
     }
     if (refused != KAFKA_NONE) {
@@ -577,4 +577,45 @@ void metadata_sync(struct metadata *m, uint32_t timeout_ms,
     /* The flag asks for observers, too: earlier releases cannot read them. */
     struct change change = {.kind = CHANGE_SYNC, .validate_only = true};
     start(m, &change, timeout_ms, call);
+}
+
+uint64_t calls_next_order(struct calls *calls)
+{
+    return calls->next_order++;
+}
+
+bool calls_are_full(const struct calls *calls)
+{
+    return calls->n >= LIMIT_METADATA_CALLS;
+}
+
+bool calls_are_stopped(const struct calls *calls)
+{
+    return calls->stopped;
+}
+
+bool calls_are_empty(const struct calls *calls)
+{
+    return calls->list == NULL;
+}
+
+void calls_check(const struct metadata *m)
+{
+    const struct call *call;
+    int n = 0;
+    DL_FOREACH(m->calls.list, call)
+    {
+        n++;
+        ASSERT(call->m == m);
+        ASSERT((call->state != CALL_SENDING) || call->asked >= 0);
+        ASSERT(call->state != CALL_PAUSED || call->asked < 0);
+        ASSERT(call->state != CALL_APPLYING ||
+               call->answer.index.v > m->applied.v);
+        ASSERT(call->state != CALL_DONE || m->turn_queued);
+        ASSERT(env_timer_running(&call->timer) ==
+               (call->state == CALL_PAUSED || call->state == CALL_APPLYING));
+        /* one of them is told */
+        ASSERT((call->user == NULL) == (call->done != NULL));
+    }
+    ASSERT(m->calls.n == n);
 }

@@ -56,7 +56,7 @@ static enum err manifest_make(void *sm, log_index settled, struct buffer *out)
 static void lease(void *sm, bool held)
 {
     struct metadata *m = sm;
-    m->leased = held;
+    m->transfer.leased = held;
 }
 
 static enum err read_run(struct catchup_job *job)
@@ -105,11 +105,12 @@ static enum err receive_begin(void *sm, log_index index, raft_term_t term,
         ref.index.v > index.v) {
         return ERR_INVALID;
     }
-    if (ref.index.v != m->receiving.index.v || ref.crc != m->receiving.crc ||
-        ref.size != m->receiving.size) {
-        m->receiving = ref;
-        m->received = 0;
-        m->receive_next = 0;
+    if (ref.index.v != m->transfer.receiving.index.v ||
+        ref.crc != m->transfer.receiving.crc ||
+        ref.size != m->transfer.receiving.size) {
+        m->transfer.receiving = ref;
+        m->transfer.received = 0;
+        m->transfer.receive_next = 0;
     }
     return ERR_OK;
 }
@@ -117,23 +118,24 @@ static enum err receive_begin(void *sm, log_index index, raft_term_t term,
 static bool receive_next(void *sm, struct catchup_range *out)
 {
     struct metadata *m = sm;
-    ASSERT(m->receive_next <= file_size(&m->receiving));
-    uint64_t left = file_size(&m->receiving) - m->receive_next;
+    ASSERT(m->transfer.receive_next <= file_size(&m->transfer.receiving));
+    uint64_t left =
+        file_size(&m->transfer.receiving) - m->transfer.receive_next;
     if (left == 0) {
         return false;
     }
-    out->file = m->receiving.index.v;
-    out->offset = m->receive_next;
+    out->file = m->transfer.receiving.index.v;
+    out->offset = m->transfer.receive_next;
     out->size = left < CATCHUP_RANGE_MAX ? (uint32_t)left : CATCHUP_RANGE_MAX;
-    m->receive_next += out->size;
+    m->transfer.receive_next += out->size;
     return true;
 }
 
 static void receive_progress(const void *sm, uint64_t *left, uint64_t *all)
 {
     const struct metadata *m = sm;
-    *all = file_size(&m->receiving);
-    *left = *all - m->received;
+    *all = file_size(&m->transfer.receiving);
+    *left = *all - m->transfer.received;
 }
 
 static enum err write_run(struct catchup_job *job)
@@ -170,8 +172,8 @@ static void write_end(void *sm, struct catchup_job *job)
 {
     struct metadata *m = sm;
     if (m != NULL && job->status == ERR_OK &&
-        job->range.file == m->receiving.index.v) {
-        m->received += job->range.size;
+        job->range.file == m->transfer.receiving.index.v) {
+        m->transfer.received += job->range.size;
     }
     job_end(sm, job);
 }
@@ -231,7 +233,7 @@ static enum err finish_run(struct settle_job *job)
 
 static void finishing_free(struct metadata *m)
 {
-    struct finishing *f = m->finishing;
+    struct finishing *f = m->transfer.finishing;
     if (f == NULL) {
         return;
     }
@@ -240,20 +242,21 @@ static void finishing_free(struct metadata *m)
     }
     mem_free(f->dir);
     mem_free(f);
-    m->finishing = NULL;
+    m->transfer.finishing = NULL;
 }
 
 static void receive_finish(void *sm, struct settle_job *job)
 {
     struct metadata *m = sm;
-    ASSERT(m->receive_next == file_size(&m->receiving)); /* all was asked for */
+    ASSERT(m->transfer.receive_next ==
+           file_size(&m->transfer.receiving)); /* all was asked for */
     finishing_free(m); /* of a try that lacked space or descriptors */
     struct finishing *f = mem_zalloc(sizeof *f);
     f->env = m->env;
     f->dir = mem_strdup(m->options.dir);
-    f->ref = m->receiving;
+    f->ref = m->transfer.receiving;
     f->levels = m->levels;
-    m->finishing = f;
+    m->transfer.finishing = f;
     snapshot_blob_write(&f->ref, job->blob);
     job->blob_size = SNAPSHOT_BLOB;
     job->run = finish_run;
@@ -265,9 +268,9 @@ static void receive_end(void *sm, bool switched)
     struct metadata *m = sm;
     (void)switched; /* `restore` takes the new snapshot's name over */
     finishing_free(m);
-    memset(&m->receiving, 0, sizeof m->receiving);
-    m->received = 0;
-    m->receive_next = 0;
+    memset(&m->transfer.receiving, 0, sizeof m->transfer.receiving);
+    m->transfer.received = 0;
+    m->transfer.receive_next = 0;
 }
 
 static bool is_urgent(const void *sm)

@@ -348,7 +348,7 @@ static void saved(struct env_work *work)
     struct formation *f = work->arg;
     struct metadata *m = f->m;
     ASSERT(f->saving && m->formation == f);
-    if (!metadata_work_end(m) || m->calls_stopped) {
+    if (!metadata_work_end(m) || calls_are_stopped(&m->calls)) {
         return; /* the next start goes on with what was written */
     }
     if (f->saved != ERR_OK) {

@@ -7,12 +7,13 @@
 
 #include "base/assert.h"
 #include "base/log/log.h"
+#include "metadata/member/leadership.h"
 #include "metadata/member/quorum_recovery.h"
+#include "metadata/member/replica_reports.h"
 #include "metadata/metadata_impl.h"
 
 #define REGISTER_TIMEOUT_MS 5000
 #define BEAT_TIMEOUT_MS 1000
-#define BEAT_FORMAT 1
 /* A moment's patience with refusals. */
 #define OUTCAST_MS 1000
 /* How long a start waits to hear whether its seeds are of its cluster. */
@@ -37,8 +38,8 @@ static bool awaits_level(struct metadata *m)
 
 static void register_begin(struct metadata *m)
 {
-    if (m->registered.v != 0 || m->registering != NULL || m->refused ||
-        awaits_level(m)) {
+    if (m->heartbeat.registered.v != 0 || m->heartbeat.registering != NULL ||
+        m->refused || awaits_level(m)) {
         return;
     }
     struct change change = {.kind = CHANGE_REGISTER};
@@ -59,16 +60,16 @@ static void register_begin(struct metadata *m)
                                             .rack = rack.out,
                                             .listeners = listeners.out,
                                             .dirs = dirs.out};
-    m->registering =
-        call_new(m, &change, &m->registration, REGISTER_TIMEOUT_MS);
-    m->registering->done = registered;
+    m->heartbeat.registering =
+        call_new(m, &change, &m->heartbeat.registration, REGISTER_TIMEOUT_MS);
+    m->heartbeat.registering->done = registered;
 }
 
 static void registered(struct call *call)
 {
     struct metadata *m = call->m;
-    ASSERT(m->registering == call);
-    m->registering = NULL;
+    ASSERT(m->heartbeat.registering == call);
+    m->heartbeat.registering = NULL;
     if (call->answer.error == KAFKA_REQUEST_TIMED_OUT) {
         log_info("metadata", "not registered yet: leader=%d", m->role.leader);
         register_begin(m);
@@ -79,10 +80,9 @@ static void registered(struct call *call)
                             : "the cluster refused to register this "
                               "broker");
     } else {
-        m->registered = call->answer.index;
+        m->heartbeat.registered = call->answer.index;
         heartbeat_applied(m);
-        m->beat_wanted = true;
-        metadata_turn_later(m);
+        heartbeat_soon(m);
     }
 }
 
@@ -90,9 +90,9 @@ static void registered(struct call *call)
 static void registration_begin_anew(struct metadata *m)
 {
     uint64_t r[2] = {env_random(m->env), env_random(m->env)};
-    memcpy(m->registration.b, r, sizeof m->registration.b);
-    m->registered.v = 0;
-    levels_tell_anew(m);
+    memcpy(m->heartbeat.registration.b, r, sizeof m->heartbeat.registration.b);
+    m->heartbeat.registered.v = 0;
+    level_report_reset(m);
     register_begin(m);
 }
 
@@ -114,16 +114,18 @@ static bool seeds_are_ours(struct metadata *m)
                         m->options.dir, cluster, heard.foreign);
         return false;
     }
-    return heard.n_silent == 0 || env_now_ms(m->env) - m->begun_ms >= SEEDS_MS;
+    return heard.n_silent == 0 ||
+           env_now_ms(m->env) - m->heartbeat.begun_ms >= SEEDS_MS;
 }
 
 void heartbeat_applied(struct metadata *m)
 {
-    if (m->ready_told || m->registered.v == 0 ||
-        m->applied.v < m->registered.v || m->refused || !seeds_are_ours(m)) {
+    if (m->heartbeat.ready_told || m->heartbeat.registered.v == 0 ||
+        m->applied.v < m->heartbeat.registered.v || m->refused ||
+        !seeds_are_ours(m)) {
         return;
     }
-    m->ready_told = true;
+    m->heartbeat.ready_told = true;
     log_info("metadata", "registered node=%d leader=%d", m->options.node,
              m->role.leader);
     m->ops->ready(m->arg);
@@ -133,66 +135,66 @@ static void beat_answered(struct rpc_call *rpc, enum err status,
                           const uint8_t *body, size_t size)
 {
     struct metadata *m = rpc->arg;
-    ASSERT(m->beating);
+    ASSERT(m->heartbeat.in_flight);
     struct reader r = codec_reader(body, size);
-    m->beating = false;
+    m->heartbeat.in_flight = false;
     if (status == ERR_OK && codec_get_u8(&r) == BEAT_FORMAT) {
         uint8_t code = codec_get_u8(&r);
         struct text why = codec_get_text(&r);
-        m->heard = codec_done(&r) && code != HEARTBEAT_REFUSED &&
-                   code != HEARTBEAT_UNKNOWN;
-        m->heard_ms = env_now_ms(m->env);
+        m->heartbeat.heard = codec_done(&r) && code != HEARTBEAT_REFUSED &&
+                             code != HEARTBEAT_UNKNOWN;
+        m->heartbeat.heard_ms = env_now_ms(m->env);
         if (codec_done(&r) && code == HEARTBEAT_REFUSED) {
             metadata_refuse(m, "%.*s", (int)why.size, why.s);
         } else if (codec_done(&r) && code == HEARTBEAT_UNKNOWN &&
-                   m->registered.v != 0) {
+                   m->heartbeat.registered.v != 0) {
             log_warn("metadata",
                      "this broker was unregistered while it could not be "
                      "reached: it registers anew");
             registration_begin_anew(m);
         }
     } else {
-        leadership_repeat(m->leadership);
-        replica_reports_repeat(m->replica_reports);
+        leadership_repeat(m->heartbeat.leadership);
+        replica_reports_repeat(m->heartbeat.replica_reports);
     }
-    if (m->beat_again && status == ERR_OK) {
-        m->beat_again = false;
-        m->beat_wanted = true;
-        metadata_turn_later(m);
+    if (m->heartbeat.again && status == ERR_OK) {
+        m->heartbeat.again = false;
+        heartbeat_soon(m);
     }
 }
 
 bool metadata_is_heard(const struct metadata *m)
 {
-    return m->heard && env_now_ms(m->env) - m->heard_ms < m->options.session_ms;
+    return m->heartbeat.heard &&
+           env_now_ms(m->env) - m->heartbeat.heard_ms < m->options.session_ms;
 }
 
-void heartbeat_now(struct metadata *m)
+static void heartbeat_now(struct metadata *m)
 {
     struct buffer b = {0};
-    if (m->registered.v == 0 || m->role.leader < 0 || m->refused) {
+    if (m->heartbeat.registered.v == 0 || m->role.leader < 0 || m->refused) {
         return;
     }
     ASSERT(m->group != NULL); /* else it knows no leader */
-    levels_tell(m);
-    if (m->beating) {
-        m->beat_again = true;
+    level_report_send(m);
+    if (m->heartbeat.in_flight) {
+        m->heartbeat.again = true;
         return;
     }
     codec_put_u8(&b, BEAT_FORMAT);
     codec_put_i32(&b, m->options.node);
     codec_put_uuid(&b, &m->options.directory);
     codec_put_u64(&b, m->applied.v);
-    leadership_write(m->leadership, m->image, env_now_ms(m->env), &b);
+    leadership_write(m->heartbeat.leadership, m->image, env_now_ms(m->env), &b);
     if (image_level(m->image) >= LEVEL_MEMBERS) {
-        replica_reports_write(m->replica_reports, m->image, env_now_ms(m->env),
-                              &b);
+        replica_reports_write(m->heartbeat.replica_reports, m->image,
+                              env_now_ms(m->env), &b);
     }
-    m->beating = true;
-    m->beat_to = m->role.leader;
-    m->beat_again = false;
+    m->heartbeat.in_flight = true;
+    m->heartbeat.sent_to = m->role.leader;
+    m->heartbeat.again = false;
     transport_call(m->options.transport, m->role.leader, RPC_BROKER_HEARTBEAT,
-                   b.data, b.size, BEAT_TIMEOUT_MS, &m->beat);
+                   b.data, b.size, BEAT_TIMEOUT_MS, &m->heartbeat.rpc);
     buffer_free(&b);
 }
 
@@ -206,10 +208,10 @@ static void heed_refusals(struct metadata *m)
         formation_hear_seeds(m, &heard);
     }
     if (heard.n_refusing * 2 <= heard.n) {
-        m->outcast_ms = 0;
-    } else if (m->outcast_ms == 0) {
-        m->outcast_ms = now;
-    } else if (now - m->outcast_ms >= OUTCAST_MS) {
+        m->heartbeat.outcast_ms = 0;
+    } else if (m->heartbeat.outcast_ms == 0) {
+        m->heartbeat.outcast_ms = now;
+    } else if (now - m->heartbeat.outcast_ms >= OUTCAST_MS) {
         metadata_refuse(m, "the seeds refuse this broker, %s", heard.refusal);
     }
 }
@@ -219,8 +221,9 @@ static void heed_refusals(struct metadata *m)
 static void tell_dirs(struct metadata *m)
 {
     const struct image_broker *own = image_broker(m->image, m->options.node);
-    if (m->options.dirs != NULL && m->ready_told && m->registered.v != 0 &&
-        m->applied.v >= m->registered.v && own != NULL &&
+    if (m->options.dirs != NULL && m->heartbeat.ready_told &&
+        m->heartbeat.registered.v != 0 &&
+        m->applied.v >= m->heartbeat.registered.v && own != NULL &&
         image_level(m->image) >= LEVEL_DIRECTORIES &&
         (own->dirs == NULL || strcmp(own->dirs, m->options.dirs) != 0)) {
         registration_begin_anew(m);
@@ -234,7 +237,7 @@ static void heartbeat_timer(struct env_timer *timer)
     quorum_check_behind(m);
     heed_refusals(m);
     quorum_recovery_step(m);
-    if (!m->ready_told && !m->refused && seeds_are_ours(m)) {
+    if (!m->heartbeat.ready_told && !m->refused && seeds_are_ours(m)) {
         heartbeat_applied(m);
     }
     tell_dirs(m);
@@ -242,38 +245,63 @@ static void heartbeat_timer(struct env_timer *timer)
     heartbeat_now(m);
 }
 
+void heartbeat_soon(struct metadata *m)
+{
+    m->heartbeat.wanted = true;
+    metadata_turn_later(m);
+}
+
+void heartbeat_run(struct metadata *m)
+{
+    if (m->heartbeat.wanted) {
+        m->heartbeat.wanted = false;
+        heartbeat_now(m);
+    }
+}
+
+void heartbeat_init(struct metadata *m)
+{
+    m->heartbeat.leadership = leadership_new();
+    m->heartbeat.replica_reports = replica_reports_new();
+    env_timer_init(m->env, &m->heartbeat.timer, heartbeat_timer, m);
+}
+
+void heartbeat_free(struct heartbeat *h)
+{
+    leadership_free(h->leadership);
+    replica_reports_free(h->replica_reports);
+}
+
 void heartbeat_start(struct metadata *m)
 {
-    ASSERT(m->group != NULL && !m->beating);
-    m->beat.cb = beat_answered;
-    m->beat.arg = m;
-    m->begun_ms = env_now_ms(m->env);
-    env_timer_init(m->env, &m->heartbeat, heartbeat_timer, m);
-    env_timer_start(&m->heartbeat, m->options.heartbeat_ms);
+    ASSERT(m->group != NULL && !m->heartbeat.in_flight);
+    m->heartbeat.rpc.cb = beat_answered;
+    m->heartbeat.rpc.arg = m;
+    m->heartbeat.begun_ms = env_now_ms(m->env);
+    env_timer_start(&m->heartbeat.timer, m->options.heartbeat_ms);
     registration_begin_anew(m);
 }
 
 void heartbeat_stop(struct metadata *m)
 {
-    env_timer_stop(&m->heartbeat);
-    if (m->beating) {
-        transport_cancel(m->options.transport, &m->beat);
-        m->beating = false;
+    env_timer_stop(&m->heartbeat.timer);
+    if (m->heartbeat.in_flight) {
+        transport_cancel(m->options.transport, &m->heartbeat.rpc);
+        m->heartbeat.in_flight = false;
     }
-    levels_tell_anew(m);
+    level_report_reset(m);
 }
 
 void heartbeat_role_changed(struct metadata *m)
 {
-    if (m->beating && m->beat_to != m->role.leader) {
-        transport_cancel(m->options.transport, &m->beat);
-        m->beating = false;
+    if (m->heartbeat.in_flight && m->heartbeat.sent_to != m->role.leader) {
+        transport_cancel(m->options.transport, &m->heartbeat.rpc);
+        m->heartbeat.in_flight = false;
     }
-    levels_tell_anew(m);
-    leadership_repeat(m->leadership);
-    replica_reports_repeat(m->replica_reports);
-    m->beat_wanted = true;
-    metadata_turn_later(m);
+    level_report_reset(m);
+    leadership_repeat(m->heartbeat.leadership);
+    replica_reports_repeat(m->heartbeat.replica_reports);
+    heartbeat_soon(m);
 }
 
 void metadata_report_leader(struct metadata *m,
@@ -281,17 +309,29 @@ void metadata_report_leader(struct metadata *m,
                             int32_t epoch)
 {
     const struct leadership_report report = {*group, leader, epoch};
-    if (leadership_add(m->leadership, m->image, &report)) {
-        m->beat_wanted = true;
-        metadata_turn_later(m);
+    if (leadership_add(m->heartbeat.leadership, m->image, &report)) {
+        heartbeat_soon(m);
     }
 }
 
 void metadata_report_members(struct metadata *m,
                              const struct replica_report *report)
 {
-    if (replica_reports_add(m->replica_reports, m->image, report)) {
-        m->beat_wanted = true;
-        metadata_turn_later(m);
+    if (replica_reports_add(m->heartbeat.replica_reports, m->image, report)) {
+        heartbeat_soon(m);
     }
+}
+
+void heartbeat_check(const struct metadata *m)
+{
+    ASSERT(IMPLIES(m->heartbeat.wanted, m->turn_queued));
+    ASSERT(IMPLIES(m->heartbeat.registering != NULL,
+                   m->heartbeat.registered.v == 0));
+    ASSERT(IMPLIES(m->heartbeat.registering != NULL,
+                   m->heartbeat.registering->m == m));
+    ASSERT(IMPLIES(m->heartbeat.in_flight, m->heartbeat.sent_to >= 0));
+    /* one may be under way when the group closes */
+    ASSERT(IMPLIES(m->heartbeat.in_flight && m->group != NULL,
+                   m->heartbeat.sent_to == m->role.leader));
+    ASSERT(IMPLIES(m->heartbeat.heard, m->heartbeat.heard_ms > 0));
 }

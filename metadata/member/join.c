@@ -151,7 +151,7 @@ void join_serve(void *arg, struct rpc_request *request, node_id from,
         return;
     }
     /* a new cluster has no feature level until its first entry is applied */
-    if (m->group == NULL || m->refused || m->n_calls >= LIMIT_METADATA_CALLS ||
+    if (m->group == NULL || m->refused || calls_are_full(&m->calls) ||
         uuid_is_zero(image_cluster_id(m->image))) {
         rpc_respond(request, ERR_NOT_READY, NULL, 0);
         return;

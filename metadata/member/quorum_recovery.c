@@ -29,7 +29,7 @@ static char *path_of(const char *dir)
 
 void quorum_recovery_load(struct metadata *m)
 {
-    ASSERT(m->group != NULL && m->alone_term == 0);
+    ASSERT(m->group != NULL && m->quorum_recovery.term == 0);
     void *data = NULL;
     size_t size = 0;
     char *path = path_of(m->options.dir);
@@ -37,20 +37,20 @@ void quorum_recovery_load(struct metadata *m)
     if (e == ERR_OK) {
         char text[TEXT_MAX + 1] = "";
         memcpy(text, data, size);
-        m->alone_term = strtoull(text, NULL, 10);
+        m->quorum_recovery.term = strtoull(text, NULL, 10);
     }
-    if (e == ERR_OK && m->alone_term == 0) {
+    if (e == ERR_OK && m->quorum_recovery.term == 0) {
         char chosen[TEXT_MAX];
         uint64_t term = group_role(m->group).term.v + TERMS_LATER;
         int n =
             snprintf(chosen, sizeof chosen, "%llu\n", (unsigned long long)term);
         e = env_file_write_whole(m->env, path, chosen, (size_t)n);
-        m->alone_term = e == ERR_OK ? term : 0;
+        m->quorum_recovery.term = e == ERR_OK ? term : 0;
     }
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
         log_error("metadata", "%s: %s", path, err_text(e));
     }
-    if (m->alone_term != 0) {
+    if (m->quorum_recovery.term != 0) {
         log_warn("metadata",
                  "the majority was declared lost: this broker's copy of the "
                  "metadata goes on alone");
@@ -99,40 +99,40 @@ replica_id replica_next_era(replica_id next)
 bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records)
 {
     replica_id next = image_next_replica(m->image);
-    ASSERT(m->controller.active && records->size == 0);
-    if (m->alone_term == 0) {
+    ASSERT(controller_is_active(&m->controller) && records->size == 0);
+    if (m->quorum_recovery.term == 0) {
         return true;
     }
-    if (m->alone_ids == 0) {
-        m->alone_ids = replica_next_era(next);
+    if (m->quorum_recovery.first_id == 0) {
+        m->quorum_recovery.first_id = replica_next_era(next);
     }
-    if (next >= m->alone_ids) {
+    if (next >= m->quorum_recovery.first_id) {
         return true;
     }
     record_batch_begin(records);
     record_put_counters(
-        records, m->alone_ids,
+        records, m->quorum_recovery.first_id,
         (uint64_t)image_next_producer_id(m->image) + PRODUCERS_LATER);
     return false;
 }
 
 static void file_remove(struct metadata *m)
 {
-    ASSERT(m->alone_term != 0);
+    ASSERT(m->quorum_recovery.term != 0);
     struct removal *r = mem_zalloc(sizeof *r);
     r->m = m;
     r->path = path_of(m->options.dir);
     r->work.run = remove_run;
     r->work.done = remove_done;
     r->work.arg = r;
-    m->alone_term = 0;
+    m->quorum_recovery.term = 0;
     metadata_work_begin(m);
     env_work_submit(m->env, ENV_POOL_IO, &r->work);
 }
 
 void quorum_recovery_step(struct metadata *m)
 {
-    bool reached = m->role.term.v >= m->alone_term;
+    bool reached = m->role.term.v >= m->quorum_recovery.term;
     if (m->group != NULL && group_is_contradicted(m->group)) {
         metadata_refuse(
             m,
@@ -144,7 +144,7 @@ void quorum_recovery_step(struct metadata *m)
             m->options.node);
         return;
     }
-    if (m->alone_term == 0 || m->group == NULL) {
+    if (m->quorum_recovery.term == 0 || m->group == NULL) {
         return;
     }
     node_id more = group_who_has_more(m->group);
@@ -162,11 +162,14 @@ void quorum_recovery_step(struct metadata *m)
             more);
         file_remove(m);
     } else if (!m->role.is_leader || !m->role.ready) {
-        if (reached || env_now_ms(m->env) - m->begun_ms >= LISTEN_MS) {
-            (void)!group_go_alone(m->group, (raft_term_t){m->alone_term});
+        if (reached ||
+            env_now_ms(m->env) - heartbeat_started_ms(&m->heartbeat) >=
+                LISTEN_MS) {
+            (void)!group_go_alone(m->group,
+                                  (raft_term_t){m->quorum_recovery.term});
         }
-    } else if (m->alone_ids != 0 &&
-               image_next_replica(m->image) >= m->alone_ids) {
+    } else if (m->quorum_recovery.first_id != 0 &&
+               image_next_replica(m->image) >= m->quorum_recovery.first_id) {
         file_remove(m); /* else the leader is about to see to that */
     }
 }

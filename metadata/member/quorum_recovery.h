@@ -1,5 +1,7 @@
-/* The metadata's own group has lost its majority for good: a file in the data
- * directory of the one broker that is to go on says so. */
+/* Forced recovery of the metadata group after it has permanently lost its
+ * majority. A file in the data directory of one broker makes that broker
+ * continue as the only voter, unless it finds a leader or a newer copy. No
+ * replica or producer id is issued twice. Runs on shard 0. */
 #ifndef METADATA_MEMBER_QUORUM_RECOVERY_H
 #define METADATA_MEMBER_QUORUM_RECOVERY_H
 
@@ -7,24 +9,30 @@
 
 #include "base/types.h"
 
-/* Written by `flotilla cluster force-recover` while the broker is down: a
- * number, 0 until the broker has chosen the term in which it goes on; removed
- * once it leads. */
+struct metadata;
+
+/* Written by `flotilla cluster force-recover` while the broker is down. It
+ * holds 0 until the broker has chosen its new term, then that term, and is
+ * removed once the broker leads. */
 #define QUORUM_RECOVERY_FILE "force-recover"
 
+struct quorum_recovery {
+    uint64_t term;       /* in which to continue; 0: no recovery is pending */
+    replica_id first_id; /* of replicas created afterwards; 0: not chosen yet */
+};
+
 struct buffer;
-struct metadata;
-/* At the start, with the group open: what the file says. Blocking. */
+/* Reads the file at start-up, with the group open. Blocking. */
 void quorum_recovery_load(struct metadata *m);
-/* With each heartbeat: until the group goes on. */
+/* Advances the recovery; called on every heartbeat interval. */
 void quorum_recovery_step(struct metadata *m);
-/* Of who leads, before it decides anything: the majority may have given out ids
- * of replicas and producers that this copy does not know of, and none is given
- * out twice. False: `records`, a batch, is to be applied first. */
+/* The controller asks this before any decision, because the lost majority may
+ * have issued ids that this copy does not know. If false, the batch in
+ * `records` must be applied first. */
 bool quorum_recovery_ids_are_safe(struct metadata *m, struct buffer *records);
 
-/* Of the next id of a replica: whether this metadata gave out `id`, and would
- * know whose it is. After a lost majority they begin anew, at the next era. */
+/* Whether this copy of the metadata issued `id`, given its next replica id.
+ * After a forced recovery, ids start again in the next era. */
 bool replica_was_given(replica_id next, replica_id id);
 replica_id replica_next_era(replica_id next);
 

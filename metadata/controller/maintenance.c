@@ -1,0 +1,132 @@
+#include "metadata/controller/maintenance.h"
+
+#include "metadata/controller/decide.h"
+#include "metadata/limits.h"
+#include "metadata/metadata_impl.h"
+#include "metadata/placement/balance.h"
+#include "metadata/placement/drain.h"
+#include "metadata/placement/replace_disk.h"
+#include "metadata/placement/replica_policy.h"
+
+/* The time between two rounds. */
+#define ROUND_MS 250
+/* The time until the balance is checked again after it was found even. */
+#define BALANCE_MS 30000
+
+/* A new leader waits as long again: it does not know since when. */
+static bool broker_dead(void *arg, const struct image_broker *broker)
+{
+    struct metadata *m = arg;
+    return !broker->live && sessions_silent_ms(m, broker->node) >=
+                                m->controller.maintenance.dead_after_ms;
+}
+
+bool maintenance_misses(struct metadata *m, node_id node, uint64_t ms)
+{
+    const struct maintenance *t = &m->controller.maintenance;
+    if (!controller_is_active(&m->controller)) {
+        return false;
+    }
+    uint64_t silent = sessions_silent_ms(m, node);
+    return silent >= ms || (t->dead_after_ms > 0 && silent >= t->dead_after_ms);
+}
+
+static bool broker_awaited(void *arg, const struct image_broker *broker)
+{
+    return !maintenance_misses(arg, broker->node, LIMIT_DRAIN_AWAY_MS);
+}
+
+static void apply_replica_policy(struct metadata *m, struct decide *d)
+{
+    struct maintenance *t = &m->controller.maintenance;
+    const struct broker_config *config =
+        m->ops->config != NULL ? m->ops->config(m->arg) : NULL;
+    struct replica_policy policy =
+        replica_policy_read(m->image, config, m->options.node);
+    uint64_t now = env_now_ms(m->env);
+    t->dead_after_ms = policy.dead_after_ms;
+    d->dead = policy.upkeep != UPKEEP_NONE ? broker_dead : NULL;
+    /* Replicas moved because a broker is away would move back when it returns.
+     */
+    d->evens = policy.upkeep == UPKEEP_AUTO && now >= t->balance_ms &&
+               sessions_all_usable(m);
+    d->paused = policy.paused;
+}
+
+/* What is done about brokers that are to be empty, and about evenness, without
+ * being asked each time. */
+static void relocate(struct metadata *m)
+{
+    struct maintenance *t = &m->controller.maintenance;
+    struct decide d;
+    /* What is reported may end moves, and replicas that no other move may name
+     * again. */
+    if (!t->due || change_queue_in_flight(&m->controller.changes) ||
+        reports_in_flight(m)) {
+        return;
+    }
+    t->due = false;
+    decide_init(&d, m->image, &m->random);
+    d.usable = sessions_broker_usable;
+    d.awaited = broker_awaited;
+    d.usable_arg = m;
+    d.wall_ms = env_wall_ms(m->env);
+    apply_replica_policy(m, &d);
+    decide_drains(&d);
+    if (d.records.size == 0) {
+        decide_restore(&d);
+    }
+    if (d.records.size == 0) {
+        decide_old_tokens(&d);
+    }
+    if (d.records.size == 0) {
+        decide_balance(&d);
+        if (d.evens && d.records.size == 0) {
+            t->balance_ms = env_now_ms(m->env) + BALANCE_MS;
+        }
+    }
+    if (d.records.size > 0) {
+        decide_audit(&d, NULL);
+        (void)controller_propose(m, &d.records,
+                                 &t->proposed); /* else the next time */
+    }
+    decide_free(&d);
+}
+
+/* False: it is not known yet which ids are free. */
+static bool may_decide(struct metadata *m)
+{
+    struct buffer records = {0};
+    bool may = quorum_recovery_ids_are_safe(m, &records);
+    if (!may) {
+        (void)controller_propose(
+            m, &records, &m->controller.maintenance.proposed); /* or later */
+    }
+    buffer_free(&records);
+    return may;
+}
+
+bool maintenance_run(struct metadata *m)
+{
+    const struct maintenance *t = &m->controller.maintenance;
+    if (t->proposed.v > m->applied.v || !may_decide(m)) {
+        return false;
+    }
+    relocate(m);
+    return t->proposed.v <= m->applied.v;
+}
+
+bool maintenance_tick(struct maintenance *t, uint64_t now_ms)
+{
+    if (now_ms - t->round_ms < ROUND_MS) {
+        return false;
+    }
+    t->round_ms = now_ms;
+    t->due = true;
+    return true;
+}
+
+void maintenance_stop(struct maintenance *t)
+{
+    t->proposed.v = 0;
+}

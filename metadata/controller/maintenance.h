@@ -1,0 +1,31 @@
+/* The changes that the controller makes automatically, four times a second:
+ * draining brokers, replacing lost replicas, expiring tokens and balancing.
+ * A round is decided only when no other change is in flight, and holds back
+ * the change queue until its entry is applied. Runs on shard 0. */
+#ifndef METADATA_CONTROLLER_MAINTENANCE_H
+#define METADATA_CONTROLLER_MAINTENANCE_H
+
+#include <stdbool.h>
+
+#include "base/types.h"
+
+struct metadata;
+
+struct maintenance {
+    bool due;
+    uint64_t round_ms;      /* when a round last became due */
+    log_index proposed;     /* the entry of the last round */
+    uint64_t dead_after_ms; /* from replica_policy.h */
+    uint64_t balance_ms;    /* the balance is not checked before this time */
+};
+
+/* True if this tick makes a round due. */
+bool maintenance_tick(struct maintenance *t, uint64_t now_ms);
+/* Decides a round if one is due. False: no other change may be decided yet. */
+bool maintenance_run(struct metadata *m);
+void maintenance_stop(struct maintenance *t);
+/* This broker is the controller, and `node` has been silent for `ms`, or for
+ * long enough to count as dead. */
+bool maintenance_misses(struct metadata *m, node_id node, uint64_t ms);
+
+#endif

@@ -1,0 +1,49 @@
+/* The membership of the metadata group. Every member derives the desired
+ * replicas and voters from its own image and passes them to its Raft group,
+ * whose leader makes the change. Runs on shard 0. */
+#ifndef METADATA_CONTROLLER_QUORUM_H
+#define METADATA_CONTROLLER_QUORUM_H
+
+#include "metadata/limits.h"
+#include "metadata/metadata.h"
+
+struct metadata;
+
+/* The desired members; the first `n_voters` vote. */
+struct quorum_wish {
+    struct group_replica list[LIMIT_BROKERS];
+    int n, n_voters;
+};
+
+struct quorum {
+    struct quorum_wish told; /* last passed to the Raft group */
+    bool wanted;             /* quorum_run has work to do */
+    bool behind;
+};
+
+/* The desired members may have changed: quorum_run passes them on at the end of
+ * the event loop iteration. */
+void quorum_follow_soon(struct metadata *m);
+void quorum_run(struct metadata *m);
+void quorum_check(const struct metadata *m);
+/* Fills in a DescribeQuorum response. On the controller only. */
+void quorum_describe(struct metadata *m, bool observers,
+                     struct metadata_quorum *out);
+/* The leader, from time to time: a voter may have been down for too long. */
+void quorum_review(struct metadata *m);
+/* From time to time: may what this broker knows of the others be outdated? */
+void quorum_check_behind(struct metadata *m);
+/* Ends the refusal of a broker that has just started, or hears no leader: who
+ * is refused so goes on asking. */
+#define REFUSAL_UNCONFIRMED " (not confirmed by a controller)"
+/* True: the cluster has nothing to do with this broker any more. */
+bool quorum_refuses(const struct metadata *m, node_id node, char *why,
+                    size_t why_size);
+
+/* No controller has responded for so long that the image may be outdated. */
+static inline bool quorum_is_behind(const struct quorum *q)
+{
+    return q->behind;
+}
+
+#endif

@@ -1,0 +1,62 @@
+/* Sends this broker's changes to the controller, and retries each with the
+ * same request id until its deadline. A successful call completes only after
+ * this broker has applied its entry. Callbacks run at the end of an event
+ * loop iteration, never inside the call. Runs on shard 0. */
+#ifndef METADATA_MEMBER_CALL_H
+#define METADATA_MEMBER_CALL_H
+
+#include "metadata/change.h"
+#include "metadata/metadata.h"
+
+struct metadata;
+
+/* A change on its way: to the leader, again when it is lost, until its
+ * deadline; then until its effect is applied here. */
+enum call_state { CALL_SENDING, CALL_PAUSED, CALL_APPLYING, CALL_DONE };
+struct call {
+    struct call *prev, *next;
+    struct metadata *m;
+    struct metadata_call *user;      /* NULL: the broker's own registration */
+    void (*done)(struct call *call); /* instead of user's */
+    struct rpc_request *joiner;      /* join.c: who asked for it */
+    struct buffer body;
+    uint64_t order; /* of its request; all parts of a change share it */
+    uint64_t deadline_ms;
+    enum call_state state;
+    node_id asked; /* to whom it was sent, -1: nobody */
+    bool sent;     /* at least once, so it may be in some leader's log */
+    struct rpc_call rpc;
+    struct env_timer timer;
+    struct change_answer answer;
+};
+
+struct calls {
+    struct call *list; /* in order of creation */
+    int n;
+    bool stopped; /* the broker is shutting down */
+    uint64_t next_request, next_order;
+};
+
+/* `change` without request id and time-out is encoded at once. */
+struct call *call_new(struct metadata *m, const struct change *change,
+                      const struct uuid *request, uint32_t timeout_ms);
+struct uuid call_request_id(struct metadata *m);
+/* A user's change as one entry of the log, or its refusal. */
+void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
+                struct metadata_call *user);
+void calls_free(struct metadata *m);
+/* Whether the order of two changes can matter. */
+bool changes_may_conflict(enum change_kind a, enum change_kind b);
+/* Something that calls wait for happened: a leader, an entry applied. */
+void calls_kick(struct metadata *m);
+void calls_applied(struct metadata *m);
+void calls_finish(struct metadata *m); /* at the end of the turn */
+void call_drop(struct call *call);
+/* A new position in the order of this broker's changes. */
+uint64_t calls_next_order(struct calls *calls);
+bool calls_are_full(const struct calls *calls);
+bool calls_are_stopped(const struct calls *calls);
+bool calls_are_empty(const struct calls *calls);
+void calls_check(const struct metadata *m);
+
+#endif
