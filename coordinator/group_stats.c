@@ -1,6 +1,7 @@
-/* Iterates over a partition's groups and offsets for metrics, in bounded steps.
- */
+/* Read-only views of groups and offsets: iteration in bounded steps for
+ * metrics, and the details of one group for diagnosis. */
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/offsets.h"
 
 void group_stats_cursor_free(struct group_stats_cursor *at)
 {
@@ -70,4 +71,45 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
         cursor_set(at, g, o);
     }
     return g == NULL;
+}
+
+enum kafka_error coordinator_explain(
+    struct coordinator *c, int32_t index, struct wire_str group_id,
+    const struct coordinator_explainer *explainer, void *arg)
+{
+    struct group_partition *gp = NULL;
+    enum kafka_error error = partition_live(c, index, &gp);
+    const struct classic_group *g =
+        error == KAFKA_NONE ? classic_group_find(gp, group_id) : NULL;
+    int64_t wall_ms = env_wall_ms(c->options.env);
+    uint64_t now_ms = env_now_ms(c->options.env);
+    if (g == NULL) {
+        return error == KAFKA_NONE ? KAFKA_GROUP_ID_NOT_FOUND : error;
+    }
+    for (const struct group_member *m = g->members; m != NULL; m = m->hh.next) {
+        explainer->member(arg, bytes_text(&m->id),
+                          (int64_t)(now_ms - m->heard_ms));
+    }
+    for (const struct consumer_member *m =
+             g->consumer == NULL ? NULL : g->consumer->members;
+         m != NULL; m = m->hh.next) {
+        explainer->member(arg, bytes_text(&m->id),
+                          (int64_t)(now_ms - m->heard_ms));
+    }
+    for (const struct committed_offset *o = g->offsets; o != NULL;
+         o = o->hh.next) {
+        struct coordinator_explained e = {
+            .topic = bytes_text(&o->topic),
+            .partition = o->partition,
+            .offset = o->value.offset,
+            .committed_ms = wall_ms - o->value.commit_timestamp_ms,
+            .moved_ms = wall_ms - o->moved_ms,
+            .in_transaction = offset_is_unstable(
+                gp, group_id, bytes_text(&o->topic), o->partition),
+        };
+        e.committed_ms = e.committed_ms < 0 ? 0 : e.committed_ms;
+        e.moved_ms = e.moved_ms < 0 ? 0 : e.moved_ms;
+        explainer->offset(arg, &e);
+    }
+    return KAFKA_NONE;
 }

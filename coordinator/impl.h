@@ -289,6 +289,8 @@ void offset_replay(struct group_partition *gp, const struct offset_record *o,
                    bool tombstone, void **before);
 void offset_value_free(void *value);
 void offsets_free(struct classic_group *g);
+
+/* offset_expiry.c */
 void offsets_expire(struct group_partition *gp);
 /* What coordinator_topic_deleted gathered in a turn; the timer's callback, and
  * its end. */

@@ -101,6 +101,10 @@ void consumer_touch(struct consumer_member *m);
 /* How long it is to wait until its next heartbeat. */
 int32_t consumer_heartbeat_ms(const struct consumer_member *m);
 bool shares_have(struct shares s, const struct share *one);
+bool shares_equal(struct shares a, struct shares b);
+/* Both name the same topics and the same pattern. */
+bool consumer_same_topics(const struct consumer_subscription *a,
+                          const struct consumer_subscription *b);
 const char *consumer_state(const struct consumer_group *cg);
 /* Marks those that any member subscribes to. Each expression is compiled once,
  * and one at a time. False: they take too long, and may mean any topic. */
@@ -156,13 +160,21 @@ MUST_USE enum err consumer_record_read(const struct batch_record *record,
                                        struct consumer_record *out);
 
 /* ---- consumer_heartbeat.c ------------------------------------------------ */
-/* Silent, or holds on to what it shall give up. */
-void consumer_remove(struct consumer_member *m, const char *why);
 uint32_t consumer_size_max(const struct coordinator *c);
 void consumer_make_id(struct coordinator *c, char out[40]);
 /* A request that was checked. */
 void consumer_ask(struct coordinator *c,
                   struct coordinator_consumer_heartbeat *req);
+
+/* ---- consumer_remove.c --------------------------------------------------- */
+/* Silent, or holds on to what it shall give up. */
+void consumer_remove(struct consumer_member *m, const char *why);
+
+/* ---- target_assignment.c ------------------------------------------------- */
+/* +1 for the range assignor, -1 for the uniform one, 0 for no preference. */
+int consumer_assignor_vote(const struct consumer_subscription *s);
+/* Whether this sum of votes selects the range assignor. */
+bool consumer_range_wins(const struct coordinator *c, int votes);
 
 /* ---- classic_members.c: members of the classic protocol in these groups -- */
 /* Has the group members, and the newer protocol? Then these answer for it. */

@@ -464,3 +464,22 @@ enum kafka_error consumer_check_fetch(const struct consumer_group *cg,
            : req->member_epoch > m->current.epoch ? KAFKA_STALE_MEMBER_EPOCH
                                                   : KAFKA_NONE;
 }
+
+bool consumer_same_topics(const struct consumer_subscription *a,
+                          const struct consumer_subscription *b)
+{
+    bool same = a->n_topics == b->n_topics && text_equal(a->regex, b->regex);
+    for (int i = 0; i < a->n_topics && same; i++) {
+        same = text_equal(a->topics[i], b->topics[i]);
+    }
+    return same;
+}
+
+bool shares_equal(struct shares a, struct shares b)
+{
+    bool same = a.n == b.n;
+    for (int i = 0; i < a.n && same; i++) {
+        same = share_compare(&a.list[i], &b.list[i]) == 0;
+    }
+    return same;
+}

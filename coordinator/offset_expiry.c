@@ -1,0 +1,220 @@
+/* Deletes expired offsets and groups, and the offsets of deleted topics. */
+#include "base/assert.h"
+#include "coordinator/offsets.h"
+
+/* Of all groups of a partition; tried again at the next sweep when it is not
+ * committed. */
+struct forgetting {
+    struct replicated_write write;
+    struct deleted_topics *topics; /* NULL: what is too old */
+};
+
+/* Names of deleted topics: groups are gone through once for many of them. */
+struct deleted_topics {
+    struct deleted_topic {
+        size_t size;
+        UT_hash_handle hh;
+        char name[]; /* key */
+    } * names;
+    unsigned refs;
+};
+
+static void deleted_topics_unref(struct deleted_topics *topics)
+{
+    struct deleted_topic *t = NULL;
+    struct deleted_topic *next = NULL;
+    ASSERT(topics == NULL || topics->refs > 0);
+    if (topics == NULL || --topics->refs > 0) {
+        return;
+    }
+    HASH_ITER(hh, topics->names, t, next)
+    {
+        HASH_DEL(topics->names, t);
+        mem_free(t);
+    }
+    mem_free(topics);
+}
+
+static void forgetting_done(struct replicated_write *w, void *state)
+{
+    struct forgetting *f = w->arg;
+    struct group_partition *gp = state;
+    struct classic_group *groups = gp == NULL ? NULL : gp->groups;
+    struct classic_group *g = NULL;
+    struct classic_group *next = NULL;
+    HASH_ITER(hh, groups, g, next)
+    {
+        classic_group_forget_deleted(g);
+    }
+    deleted_topics_unref(f->topics);
+    mem_free(f);
+}
+
+static void forgetting_begin(
+    struct group_partition *gp, struct deleted_topics *topics,
+    enum kafka_error (*decide)(struct replicated_write *w, const void *state))
+{
+    ASSERT(gp->live);
+    struct forgetting *f = mem_zalloc(sizeof *f);
+    f->topics = topics;
+    if (topics != NULL) {
+        topics->refs++;
+    }
+    f->write = (struct replicated_write){
+        .decide = decide, .done = forgetting_done, .arg = f};
+    replicated_write(gp->c->log, gp->index, &f->write);
+}
+
+/* `before`: the newest commit that is too old, where it has no time of its own.
+ */
+static bool offset_expired(const struct committed_offset *o, int64_t before,
+                           int64_t now)
+{
+    const struct offset_value *v = &o->value;
+    return v->expire_timestamp_ms > 0 ? v->expire_timestamp_ms <= now
+                                      : v->commit_timestamp_ms <= before;
+}
+
+/* As in Kafka not while a transaction may replace it: as the newer record, that
+ * it is gone would outlive what the transaction commits. */
+static bool may_expire(const struct classic_group *g,
+                       const struct committed_offset *o, int64_t before,
+                       int64_t now)
+{
+    return offset_expired(o, before, now) &&
+           !offset_is_unstable(g->owner, bytes_text(&g->id),
+                               bytes_text(&o->topic), o->partition);
+}
+
+/* Offsets that nobody committed for long enough, and groups without any. Those
+ * of a group that had members count from when it became empty at the earliest,
+ * but for those with a time of their own. */
+static void group_expire(struct replicated_write *w,
+                         const struct classic_group *g, int64_t before,
+                         int64_t now)
+{
+    bool all = true;
+    bool rested = g->state_since_ms <= before;
+    if ((g->protocol_type.n > 0 || g->consumer != NULL) && !rested) {
+        before = -1;
+    }
+    for (struct committed_offset *o = g->offsets; o != NULL; o = o->hh.next) {
+        if (may_expire(g, o, before, now)) {
+            offset_put_tombstone(w, g, o, now);
+        } else {
+            all = false;
+        }
+    }
+    if (all && (rested || g->offsets != NULL)) {
+        offsets_put_group_tombstone(w, g, now);
+    }
+}
+
+/* Consumers that work: offsets of topics they do not subscribe to any more. */
+static void group_expire_unsubscribed(struct replicated_write *w,
+                                      const struct classic_group *g,
+                                      int64_t before, int64_t now)
+{
+    size_t most = HASH_COUNT(g->offsets), n = 0;
+    const struct committed_offset **old = mem_alloc((most + 1) * sizeof *old);
+    for (struct committed_offset *o = g->offsets; o != NULL; o = o->hh.next) {
+        if (may_expire(g, o, before, now)) {
+            old[n++] = o;
+        }
+    }
+    struct wire_str *topics = mem_alloc((n + 1) * sizeof *topics);
+    bool *subscribed = mem_zalloc(n + 1);
+    for (size_t i = 0; i < n; i++) {
+        topics[i] = bytes_text(&old[i]->topic);
+    }
+    offsets_find_subscribed(g, topics, (int)n, subscribed);
+    for (size_t i = 0; i < n; i++) {
+        if (!subscribed[i]) {
+            offset_put_tombstone(w, g, old[i], now);
+        }
+    }
+    mem_free(old);
+    mem_free(topics);
+    mem_free(subscribed);
+}
+
+static enum kafka_error expire_decide(struct replicated_write *w,
+                                      const void *state)
+{
+    const struct group_partition *gp = state;
+    int64_t now = env_wall_ms(gp->c->options.env);
+    int64_t before = now - gp->c->options.offsets_retention_ms;
+    for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
+        if (group_is_empty(g) && g->pending == NULL) {
+            group_expire(w, g, before, now);
+        } else if (g->consumer != NULL ||
+                   (g->state == GROUP_STABLE &&
+                    bytes_is(&g->protocol_type, TEXT("consumer")))) {
+            group_expire_unsubscribed(w, g, before, now);
+        }
+    }
+    return KAFKA_NONE;
+}
+
+void offsets_expire(struct group_partition *gp)
+{
+    forgetting_begin(gp, NULL, expire_decide);
+}
+
+static enum kafka_error topic_deleted_decide(struct replicated_write *w,
+                                             const void *state)
+{
+    const struct group_partition *gp = state;
+    const struct forgetting *f = w->arg;
+    int64_t now = env_wall_ms(gp->c->options.env);
+    for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
+        for (struct committed_offset *o = g->offsets; o != NULL;
+             o = o->hh.next) {
+            struct deleted_topic *t = NULL;
+            HASH_FIND(hh, f->topics->names, o->topic.p, (size_t)o->topic.n, t);
+            if (t != NULL) {
+                offset_put_tombstone(w, g, o, now);
+            }
+        }
+    }
+    return KAFKA_NONE;
+}
+
+static void forget_topics(void *arg, void *state)
+{
+    forgetting_begin(state, arg, topic_deleted_decide);
+}
+
+void offsets_forget_deleted(struct env_timer *timer)
+{
+    struct coordinator *c = timer->arg;
+    struct deleted_topics *topics = c->deleted;
+    c->deleted = NULL;
+    (void)replicated_each(c->log, forget_topics, topics);
+    deleted_topics_unref(topics);
+}
+
+void offsets_forget_stop(struct coordinator *c)
+{
+    env_timer_stop(&c->forget_deleted);
+    deleted_topics_unref(c->deleted);
+    c->deleted = NULL;
+}
+
+void coordinator_topic_deleted(struct coordinator *c, const char *topic)
+{
+    size_t size = strlen(topic);
+    struct deleted_topic *t = NULL;
+    if (c->deleted == NULL) {
+        c->deleted = mem_zalloc(sizeof *c->deleted);
+        c->deleted->refs = 1;
+        env_timer_start(&c->forget_deleted, 0);
+    }
+    HASH_FIND(hh, c->deleted->names, topic, size, t);
+    if (t == NULL) {
+        t = mem_zalloc(sizeof *t + size);
+        t->size = size;
+        memcpy(t->name, topic, size);
+        HASH_ADD_KEYPTR(hh, c->deleted->names, t->name, size, t);
+    }
+}

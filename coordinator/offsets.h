@@ -1,0 +1,32 @@
+/* A group's table of committed offsets, and what the offset_*.c files share.
+ * Only replayed records change the table. Runs on the group's shard. */
+#ifndef COORDINATOR_OFFSETS_H
+#define COORDINATOR_OFFSETS_H
+
+#include "coordinator/impl.h"
+#include "coordinator/limits.h"
+
+/* NULL if there is none; `g` may be NULL. */
+struct committed_offset *offset_find(const struct classic_group *g,
+                                     struct wire_str topic, int32_t partition);
+/* An open transaction has committed a new value for this offset. */
+bool offset_is_unstable(const struct group_partition *gp, struct wire_str group,
+                        struct wire_str topic, int32_t partition);
+/* These append tombstones to a write. */
+void offset_put_tombstone(struct replicated_write *w,
+                          const struct classic_group *g,
+                          const struct committed_offset *o, int64_t now);
+void offsets_put_group_tombstone(struct replicated_write *w,
+                                 const struct classic_group *g, int64_t now);
+/* Sets out[i] if some member subscribes to topics[i], or might. */
+void offsets_find_subscribed(const struct classic_group *g,
+                             const struct wire_str *topics, int n, bool *out);
+
+/* The keys of so many offsets of this group exceed one request's bound. */
+static inline bool offsets_exceed_key_limit(struct wire_str group_id,
+                                            int n_offsets)
+{
+    return (int64_t)n_offsets * group_id.n > LIMIT_OFFSET_KEYS;
+}
+
+#endif
