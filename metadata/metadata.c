@@ -650,11 +650,6 @@ node_id metadata_leader(const struct metadata *m)
     return m->role.leader;
 }
 
-bool metadata_is_leader(const struct metadata *m)
-{
-    return m->role.is_leader;
-}
-
 bool metadata_is_ready_leader(const struct metadata *m)
 {
     return m->group != NULL && m->role.is_leader && m->role.ready;

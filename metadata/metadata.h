@@ -106,7 +106,6 @@ void metadata_finalize_after(struct metadata *m, int64_t ms);
 const struct uuid *metadata_cluster_id(const struct metadata *m);
 const struct image *metadata_image(const struct metadata *m);
 node_id metadata_leader(const struct metadata *m); /* -1: none known */
-bool metadata_is_leader(const struct metadata *m);
 /* Has the leader answered this broker within session_ms? Else the cluster takes
  * it for gone, or will soon. */
 bool metadata_is_heard(const struct metadata *m);

@@ -200,15 +200,6 @@ int32_t wire_read_count(struct wire_reader *r, bool compact, bool nullable,
     return read_length(r, compact, nullable, false, element_min);
 }
 
-void wire_skip_tags(struct wire_reader *r)
-{
-    uint32_t n = wire_read_uvarint(r);
-    for (uint32_t i = 0; i < n && r->err == ERR_OK; i++) {
-        wire_read_uvarint(r);
-        wire_read_raw(r, wire_read_uvarint(r));
-    }
-}
-
 /* ---- writing ------------------------------------------------------------ */
 void wire_writer_init(struct wire_writer *w, size_t reserve)
 {

@@ -90,8 +90,6 @@ struct wire_bytes wire_read_bytes(struct wire_reader *r, bool compact,
  * a count that the rest of the frame cannot hold is ERR_INVALID. -1: null. */
 int32_t wire_read_count(struct wire_reader *r, bool compact, bool nullable,
                         size_t element_min);
-/* Skips a section of tagged fields of which none is known. */
-void wire_skip_tags(struct wire_reader *r);
 
 /* ---- writing ------------------------------------------------------------ */
 struct wire_ref {

@@ -22,6 +22,7 @@
 #include "schema/api_versions.h"
 #include "schema/header.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/unit/support/wire_tags.h"
 
 #define STEPS_MAX 24
 #define ASKED_MAX 64

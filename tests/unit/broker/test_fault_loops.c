@@ -19,6 +19,7 @@
 #include "tests/sim/sim_env.h"
 #include "tests/unit/support/in_child.h"
 #include "tests/unit/support/unit_broker.h"
+#include "tests/unit/support/wire_tags.h"
 
 #define BATCHES 12
 /* Faults of each kind that are tried, spread over all there could be. */

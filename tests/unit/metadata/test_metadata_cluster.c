@@ -19,6 +19,12 @@
 #define PARTITIONS_MAX 400
 #define AWAY_CHANGES 10000
 
+static bool is_controller(const struct metadata *m)
+{
+    const struct group *g = metadata_group(m);
+    return g != NULL && group_role(g).is_leader;
+}
+
 static struct sim *sim;
 
 struct partition {
@@ -399,7 +405,7 @@ static struct broker *metadata_leader_broker(void)
 {
     for (int i = 0; i < n_brokers; i++) {
         if (sim_node_up(brokers[i].node) && brokers[i].m != NULL &&
-            metadata_is_leader(brokers[i].m)) {
+            is_controller(brokers[i].m)) {
             return &brokers[i];
         }
     }
@@ -409,7 +415,7 @@ static struct broker *metadata_leader_broker(void)
 static struct broker *a_follower(void)
 {
     for (int i = 0; i < n_brokers; i++) {
-        if (sim_node_up(brokers[i].node) && !metadata_is_leader(brokers[i].m)) {
+        if (sim_node_up(brokers[i].node) && !is_controller(brokers[i].m)) {
             return &brokers[i];
         }
     }
@@ -1003,7 +1009,7 @@ START_TEST(test_join__the_first_is_repaired_by_those_that_joined)
         sim_node_restart(b->node);
         sim_run_for(sim, (uint64_t)k * 40 * SIM_MS + SIM_MS);
         ck_assert_str_eq(b->refused, "");
-        ck_assert(!metadata_is_leader(b->m));
+        ck_assert(!is_controller(b->m));
         sim_node_crash(b->node, SIM_KILL);
     }
     sim_node_restart(b->node);
@@ -1134,7 +1140,7 @@ END_TEST
 static bool leads_alone(void *arg)
 {
     const struct broker *b = arg;
-    return b->ready && metadata_is_leader(b->m);
+    return b->ready && is_controller(b->m);
 }
 
 /* Two of three lose their disks. The third goes on when it is told to, however
