@@ -132,7 +132,7 @@ static void put_items(struct buffer *b, const struct change *c)
             case CHANGE_SYNC:
             case CHANGE_UNREGISTER:
             case CHANGE_JOIN:
-                UNREACHABLE("these have no items");
+                UNREACHABLE("these kinds of change have no items");
         }
     }
 }

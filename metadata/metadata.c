@@ -93,9 +93,10 @@ void metadata_refuse(struct metadata *m, const char *format, ...)
 static const char *not_applied(enum err e)
 {
     return e == ERR_UNSUPPORTED
-               ? "was written by a newer release of flotilla, at a level that "
-                 "this one does not know: start the newer one again"
-               : "makes no sense: it is damaged";
+               ? "was written by a newer release of Flotilla, at a feature "
+                 "level that this release does not support: start the broker "
+                 "with the newer release"
+               : "is corrupt and cannot be parsed";
 }
 
 /* A peer is dialled by what it registered, unless the seeds found it: those
@@ -133,7 +134,7 @@ static void tell_change(void *arg, const struct image_change *change)
         quorum_follow_soon(m);
     }
     if (change->kind == IMAGE_FEATURE) {
-        log_info("metadata", "the cluster is at level %u",
+        log_info("metadata", "the cluster is at feature level %u",
                  image_level(m->image));
     }
     if (m->ops->changed != NULL) {
@@ -185,7 +186,8 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
                         not_applied(e));
     }
     if (e != ERR_OK) {
-        log_error("metadata", "snapshot lost index=%llu: %s",
+        log_error("metadata",
+                  "cannot load the metadata snapshot index=%llu: %s",
                   (unsigned long long)m->snapshot.index.v, err_text(e));
         /* what a newer release wrote is not lost, nor what could not be opened
          * for want of descriptors: nothing is begun anew */
@@ -227,8 +229,10 @@ static void saved_formed(struct env_work *work)
 {
     struct formed_work *f = work->arg;
     if (f->saved != ERR_OK) {
-        log_warn("metadata", "meta.properties not written: %s",
-                 err_text(f->saved));
+        log_warn(
+            "metadata",
+            "cannot record in meta.properties that the cluster has formed: %s",
+            err_text(f->saved));
     }
     (void)metadata_work_end(f->m);
     mem_free(f->dir);
@@ -260,7 +264,7 @@ static void sm_applied(void *sm, const struct group_entry *entry)
     if (entry->type == ENTRY_DATA) {
         enum err e = apply_batch(m, entry->index, entry->payload, entry->size);
         if (e != ERR_OK) {
-            env_fatal(m->env, "metadata: entry %llu of the metadata log %s",
+            env_fatal(m->env, "entry %llu of the metadata log %s",
                       (unsigned long long)entry->index.v, not_applied(e));
         }
         heartbeat_soon(m); /* somebody may wait for it */
@@ -444,7 +448,7 @@ void metadata_formed(struct metadata *m)
              m->identity.n_members);
     enum err e = create_group(m);
     if (e != ERR_OK) {
-        metadata_refuse(m, "the metadata log cannot be begun: %s", err_text(e));
+        metadata_refuse(m, "cannot create the metadata log: %s", err_text(e));
         return;
     }
     begin_life(m);
@@ -457,10 +461,11 @@ static enum err open_known(struct metadata *m)
     raft_host_recovered(m->options.host, find_group, &finding);
     if (finding.found &&
         !uuid_equal(&finding.directory, &m->identity.directory)) {
-        metadata_refuse(m,
-                        "the metadata log in %s was not written in this data "
-                        "directory",
-                        m->options.dir);
+        metadata_refuse(
+            m,
+            "the metadata log in %s was written in a different data directory: "
+            "its directory id does not match meta.properties",
+            m->options.dir);
         return ERR_REFUSED;
     }
     if (finding.found) {
@@ -472,15 +477,15 @@ static enum err open_known(struct metadata *m)
         e = ERR_LOST;
     }
     if (err_is_shortage(e)) {
-        metadata_refuse(m, "the metadata in %s cannot be read: %s",
-                        m->options.dir, err_text(e));
+        metadata_refuse(m, "cannot read the metadata in %s: %s", m->options.dir,
+                        err_text(e));
         return e;
     }
     if (e != ERR_OK) {
         metadata_refuse(
             m,
-            "the metadata log of the data directory %s is gone or "
-            "damaged (%s): this broker may not vote with it. " HOT_COPY_HINT,
+            "the metadata log in the data directory %s is missing or corrupt "
+            "(%s), so this broker cannot vote safely. " HOT_COPY_HINT,
             m->options.dir, err_text(e));
         return e;
     }
@@ -520,8 +525,7 @@ static enum err begin(struct metadata *m)
     if (e == ERR_OK &&
         !uuid_equal(&m->identity.directory, &m->options.directory)) {
         snprintf(why, sizeof why,
-                 "meta.properties in %s is of another data "
-                 "directory",
+                 "meta.properties in %s belongs to a different data directory",
                  m->options.dir);
         e = ERR_REFUSED;
     }
@@ -529,10 +533,11 @@ static enum err begin(struct metadata *m)
         raft_host_recovered(m->options.host, find_group, &finding);
     }
     if (finding.found) {
-        snprintf(why, sizeof why,
-                 "%s has a metadata log but meta.properties "
-                 "knows no cluster: it was replaced",
-                 m->options.dir);
+        snprintf(
+            why, sizeof why,
+            "%s has a metadata log, but its meta.properties names no cluster: "
+            "the file was replaced or deleted; restore the original",
+            m->options.dir);
         e = ERR_REFUSED;
     }
     if (e == ERR_OK && m->identity.state == IDENTITY_EMPTY &&
@@ -695,8 +700,8 @@ enum err metadata_admit(const struct metadata *m, const struct uuid *cluster,
                                                 : NULL;
     if (!uuid_is_zero(cluster) && known != NULL &&
         !uuid_equal(known, directory)) {
-        snprintf(why, why_size, "node id %d belongs to another data directory",
-                 node);
+        snprintf(why, why_size,
+                 "node.id %d is registered with another data directory", node);
     } else if (uuid_is_zero(cluster) ||
                !quorum_refuses(m, node, why, why_size)) {
         return ERR_OK;

@@ -153,9 +153,9 @@ bool produce_may_append(struct partition *p, struct partition_produce *req)
         return false;
     }
     if (req->acks == -1 && !enough_replicas(p)) {
-        produce_turn_away(
-            req, KAFKA_NOT_ENOUGH_REPLICAS,
-            "Fewer replicas are in sync than min.insync.replicas asks for");
+        produce_turn_away(req, KAFKA_NOT_ENOUGH_REPLICAS,
+                          "The partition has fewer in-sync replicas than "
+                          "min.insync.replicas requires");
         return false;
     }
     if (!req->own && o->refuses != NULL) {
@@ -200,12 +200,14 @@ static bool comes_late(const struct partition *p,
 static const char *producer_message(enum kafka_error error)
 {
     return error == KAFKA_INVALID_PRODUCER_EPOCH
-               ? "A newer epoch of this producer has written here"
+               ? "The producer is fenced: a newer epoch of its producer id has "
+                 "written to this partition"
            : error == KAFKA_INVALID_TXN_STATE
-               ? "The producer has an open transaction here, of which the "
-                 "batch is not"
+               ? "The producer has an open transaction in this partition, but "
+                 "the record batch is not part of it"
            : error == KAFKA_CONCURRENT_TRANSACTIONS
-               ? "The producer's transaction before has not ended here"
+               ? "The producer's previous transaction has not yet completed in "
+                 "this partition"
                : "Out of order sequence number";
 }
 
@@ -284,12 +286,13 @@ static enum err propose(struct partition *p, struct partition_produce *req)
 static void refuse(struct partition_produce *req, enum err status)
 {
     if (status == ERR_TOO_LARGE) {
-        produce_fail(req, KAFKA_MESSAGE_TOO_LARGE,
-                     "Record batch is larger than the log takes: half of "
-                     "wal.file.bytes, and 8 MiB until an upgrade of the "
-                     "cluster is finalized");
+        produce_fail(
+            req, KAFKA_MESSAGE_TOO_LARGE,
+            "Record batch exceeds the broker's limit: half of wal.file.bytes, "
+            "and 8 MiB until the cluster upgrade is finalized");
     } else if (status == ERR_NOSPACE) {
-        produce_turn_away(req, KAFKA_KAFKA_STORAGE_ERROR, "The disk is full");
+        produce_turn_away(req, KAFKA_KAFKA_STORAGE_ERROR,
+                          "The broker's disk is full");
     } else { /* ERR_NOT_LEADER, ERR_NOT_READY */
         produce_turn_away(req, KAFKA_NOT_LEADER_OR_FOLLOWER, NULL);
     }
@@ -388,7 +391,8 @@ static void wait_for_room(struct partition *p, struct partition_produce *req)
 {
     if (p->n_wait_room == LIMIT_PRODUCE_WAITING) {
         produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
-                          "Too many requests wait for room in the log");
+                          "Too many produce requests are waiting for space in "
+                          "the write-ahead log; retry later");
         return;
     }
     ASSERT(req->link.next == NULL);
@@ -426,10 +430,9 @@ static void room_made(struct group_room_wait *wait)
 void produce_checked(struct partition *p, struct partition_produce *req)
 {
     if (req->given_up) {
-        produce_turn_away(
-            req, KAFKA_REQUEST_TIMED_OUT,
-            "the record batch was not checked within the request's "
-            "time-out");
+        produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
+                          "The request timed out before the record batch was "
+                          "validated; the batch was not written");
     } else if (req->verdict.error == KAFKA_REQUEST_TIMED_OUT) {
         produce_turn_away(req, req->verdict.error, req->verdict.message);
     } else if (req->verdict.error != KAFKA_NONE) {

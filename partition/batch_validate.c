@@ -104,15 +104,16 @@ static void pack(struct partition_produce *req, enum batch_codec codec)
     enum err status =
         batch_repack(req->batch, req->size, codec, level, &req->packed);
     if (status != ERR_OK) {
-        refuse_packed(req,
-                      "Decompressed records are too large to be "
-                      "compressed as the topic's compression.type says");
+        refuse_packed(
+            req,
+            "The decompressed records are too large to recompress with the "
+            "topic's compression.type; send smaller batches");
     } else if (req->packed.size > (size_t)req->limits.max_message_bytes ||
                req->packed.size > (size_t)req->limits.segment_bytes) {
-        refuse_packed(req,
-                      "Compressed as the topic's compression.type says, "
-                      "the record batch is larger than "
-                      "max.message.bytes or segment.bytes");
+        refuse_packed(
+            req,
+            "After recompression with the topic's compression.type, the record "
+            "batch is larger than max.message.bytes or segment.bytes");
     }
 }
 
@@ -151,7 +152,8 @@ static void count_packed(struct partition_produce *req)
     if (shard->packed_bytes + req->packed.capacity > LIMIT_PACKED_BYTES) {
         buffer_free(&req->packed);
         req->verdict.error = KAFKA_REQUEST_TIMED_OUT;
-        req->verdict.message = "Too many record batches are being compressed";
+        req->verdict.message =
+            "The broker is recompressing too many record batches; retry later";
     }
     shard->packed_bytes += req->packed.capacity;
 }

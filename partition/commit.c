@@ -17,9 +17,7 @@ static struct control_batch control_of(const struct partition *p,
     struct control_batch control;
     if (control_batch_read(entry->payload, entry->size, h, &control) !=
         ERR_OK) {
-        env_fatal(p->env,
-                  "%s: the control batch at offset %lld is not "
-                  "understood",
+        env_fatal(p->env, "%s: cannot parse the control batch at offset %lld",
                   p->name, (long long)h->base_offset.v);
     }
     return control;
@@ -54,11 +52,11 @@ static void append_batch(struct partition *p, const struct group_entry *entry,
     if (batch_header_read(entry->payload, entry->size, &h) != ERR_OK ||
         batch_size(&h) != entry->size || h.base_offset.v != p->end.v ||
         h.last_offset_delta < 0) {
-        env_fatal(p->env,
-                  "%s: entry %llu is not the batch that belongs at offset "
-                  "%lld: this replica's log differs from its leader's",
-                  p->name, (unsigned long long)entry->index.v,
-                  (long long)p->end.v);
+        env_fatal(
+            p->env,
+            "%s: Raft entry %llu is not the record batch expected at offset "
+            "%lld: this replica's log has diverged from the leader's",
+            p->name, (unsigned long long)entry->index.v, (long long)p->end.v);
     }
     struct control_batch control = control_of(p, entry, &h);
     e->last_delta = h.last_offset_delta;

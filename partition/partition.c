@@ -250,8 +250,8 @@ void partition_write_failed(struct partition *p, const char *what,
                             enum err status)
 {
     if (p->disk == NULL) {
-        env_fatal(p->env, "%s: %s in %s: %s", p->name, what, p->dir,
-                  err_text(status));
+        env_fatal(p->env, "%s: cannot write %s in %s: %s", p->name, what,
+                  p->dir, err_text(status));
     }
     raft_disk_fail(p->disk, status);
 }
@@ -302,11 +302,11 @@ static void removal_done(struct env_work *work)
     bool failed = p->removal.status != ERR_OK;
     if (failed && !p->removal.told) {
         log_warn("partition",
-                 "%s: files of the deleted replica stay in %s until they can "
-                 "be removed: %s",
+                 "%s: cannot remove the files of the deleted replica in %s, "
+                 "will retry: %s",
                  p->name, p->dir, err_text(p->removal.status));
     } else if (!failed && p->removal.told) {
-        log_info("partition", "%s: files of the deleted replica are removed",
+        log_info("partition", "%s: removed the files of the deleted replica",
                  p->name);
     }
     p->removal.told |= failed;
@@ -625,10 +625,11 @@ void partition_tell_damage(struct partition *p, kafka_offset offset)
 {
     if (!p->damage_told) {
         p->damage_told = true;
-        log_error("partition",
-                  "%s: damaged bytes in a segment at offset %lld; they are "
-                  "not served (directory %s)",
-                  p->name, (long long)offset.v, p->dir);
+        log_error(
+            "partition",
+            "%s: a segment is corrupt at offset %lld; the corrupt data is not "
+            "served until it is repaired from another replica (directory %s)",
+            p->name, (long long)offset.v, p->dir);
     }
     repair_found(p, offset);
 }

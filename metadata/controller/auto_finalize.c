@@ -76,7 +76,10 @@ void auto_finalize_tick(struct metadata *m)
         return;
     }
     ASSERT(level > image_level(m->image));
-    log_info("metadata", "all brokers support a newer level level=%u", level);
+    log_info("metadata",
+             "all brokers support a newer feature level; finalizing the "
+             "upgrade level=%u",
+             level);
     const struct metadata_feature_change item = {FEATURE_LEVEL, (uint16_t)level,
                                                  FEATURE_UPGRADE};
     const struct change change = {

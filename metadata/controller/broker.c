@@ -16,18 +16,18 @@ void decide_register(struct decide *d, const struct change *change)
     if (its != NULL && !uuid_equal(its, &change->u.broker.directory)) {
         char directory[UUID_TEXT_SIZE];
         uuid_format(its, directory);
-        snprintf(d->answer.sentence, sizeof d->answer.sentence,
-                 "node id %d belongs to another data directory (%s): start "
-                 "this broker with that directory, or give it a node id of "
-                 "its own",
-                 node, directory);
+        snprintf(
+            d->answer.sentence, sizeof d->answer.sentence,
+            "node.id %d is registered with another data directory (%s): start "
+            "this broker with that directory, or give it an unused node.id",
+            node, directory);
         d->answer.error = KAFKA_INVALID_REQUEST;
         return;
     }
     if (d->sender_level < image_level(d->image)) {
         snprintf(d->answer.sentence, sizeof d->answer.sentence,
-                 "the cluster is at level %u, this broker supports levels up "
-                 "to %u: start it with a newer release",
+                 "the cluster is at feature level %u, but this broker supports "
+                 "only levels up to %u: start it with a newer release",
                  image_level(d->image), d->sender_level);
         d->answer.error = KAFKA_INVALID_REQUEST;
         return;

@@ -70,8 +70,9 @@ static void work_deadline(struct env_timer *timer)
         for (int i = 0; creates(w) && i < w->answer.n_results; i++) {
             if (w->answer.results[i].error == KAFKA_NONE) {
                 decide_refuse(&w->answer.results[i], KAFKA_REQUEST_TIMED_OUT,
-                              "Created, but not usable on every broker in "
-                              "time; it may still become so.");
+                              "The topic or partitions were created, but the "
+                              "request timed out before all brokers had them "
+                              "ready. They may still become available.");
             }
         }
     } else {
@@ -247,7 +248,9 @@ static bool work_propose(struct work *w, struct decide *d)
     w->answer = d->answer;
     memset(&d->answer, 0, sizeof d->answer);
     if (e != ERR_OK) {
-        refuse_all(w, "The request asks for too much at once: divide it.");
+        refuse_all(w,
+                   "The request contains too many changes. Split it into "
+                   "smaller requests.");
         work_confirm(w);
         return true;
     }

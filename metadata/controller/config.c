@@ -128,8 +128,8 @@ static enum err check_lags(const struct settings *s,
         return ERR_OK;
     }
     decide_refuse(result, topic ? KAFKA_INVALID_CONFIG : KAFKA_INVALID_REQUEST,
-                  "%s (%lld) must not be above %s (%lld).", least->name, min,
-                  most->name, max);
+                  "%s (%lld) must not be greater than %s (%lld).", least->name,
+                  min, most->name, max);
     return ERR_INVALID;
 }
 
@@ -144,7 +144,9 @@ enum err decide_check_topic_configs(const struct decide *d,
                            .n_configs = n};
     if (n > LIMIT_TOPIC_CONFIGS) {
         decide_refuse(result, KAFKA_INVALID_CONFIG,
-                      "More than %d configurations.", LIMIT_TOPIC_CONFIGS);
+                      "Too many configs: at most %d can be set in one request "
+                      "for a resource.",
+                      LIMIT_TOPIC_CONFIGS);
         return ERR_INVALID;
     }
     for (int i = 0; i < n; i++) {
@@ -227,22 +229,24 @@ static enum err check_resource(struct decide *d,
         if (c->scope < CONFIG_GROUP ||
             (c->resource[0] == '\0' && !is_secret(c))) {
             decide_refuse(result, KAFKA_INVALID_REQUEST,
-                          "The resource needs a name.");
+                          "The config resource name must not be empty.");
             return ERR_INVALID;
         }
         if (c->scope == CONFIG_USER && image_level(d->image) < LEVEL_SECURITY) {
-            decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
-                          "Users have credentials once the upgrade of the "
-                          "cluster is finalized (flotilla cluster finalize).");
+            decide_refuse(
+                result, KAFKA_UNSUPPORTED_VERSION,
+                "SCRAM credentials are not available until the cluster upgrade "
+                "is finalized (flotilla cluster finalize).");
             return ERR_INVALID;
         }
         if (image_resource(d->image, c->scope, c->resource) == NULL &&
             d->n_new_resources++ + resources_known(d->image) >=
                 LIMIT_CONFIG_RESOURCES) {
-            decide_refuse(result, KAFKA_POLICY_VIOLATION,
-                          "More than %d groups, clients and users have "
-                          "settings.",
-                          LIMIT_CONFIG_RESOURCES);
+            decide_refuse(
+                result, KAFKA_POLICY_VIOLATION,
+                "The cluster has reached its limit of %d groups, clients and "
+                "users with configs, quotas or credentials.",
+                LIMIT_CONFIG_RESOURCES);
             return ERR_INVALID;
         }
     } else if (c->topic == NULL && c->node != -1 &&
@@ -254,7 +258,9 @@ static enum err check_resource(struct decide *d,
     }
     if (c->n_configs > LIMIT_TOPIC_CONFIGS) {
         decide_refuse(result, KAFKA_INVALID_CONFIG,
-                      "More than %d configurations.", LIMIT_TOPIC_CONFIGS);
+                      "Too many configs: at most %d can be set in one request "
+                      "for a resource.",
+                      LIMIT_TOPIC_CONFIGS);
         return ERR_INVALID;
     }
     return ERR_OK;
@@ -275,18 +281,18 @@ static enum err check_level(const struct decide *d,
                     strcmp(config->value, "ask") != 0;
     if (replaces && image_level(d->image) < LEVEL_DISKS) {
         decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
-                      "Disks can be replaced once every broker runs a release "
-                      "that can: see `flotilla cluster status`, then `flotilla "
-                      "cluster finalize`.");
+                      "Disks cannot be replaced until all brokers are upgraded "
+                      "and the upgrade is finalized: see `flotilla cluster "
+                      "status`, then run `flotilla cluster finalize`.");
         return ERR_INVALID;
     }
     if (!moves || image_level(d->image) >= LEVEL_MEMBERS) {
         return ERR_OK;
     }
     decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
-                  "Replicas can be moved once every broker runs a release that "
-                  "can: see `flotilla cluster status`, then `flotilla cluster "
-                  "finalize`.");
+                  "Replicas cannot be moved until all brokers are upgraded and "
+                  "the upgrade is finalized: see `flotilla cluster status`, "
+                  "then run `flotilla cluster finalize`.");
     return ERR_INVALID;
 }
 
@@ -302,8 +308,8 @@ static enum err check_addresses(const struct image_config *config,
     while (config_override_next(&list, &o)) {
         if (!config_is_address(o.host)) {
             decide_refuse(result, KAFKA_INVALID_REQUEST,
-                          "%.100s in %s is a name; write its address.", o.host,
-                          config->name);
+                          "%.100s in %s is a host name; use an IP address.",
+                          o.host, config->name);
             return ERR_INVALID;
         }
     }
@@ -340,14 +346,13 @@ static enum err check_store(const struct decide *d, node_id node,
     }
     if (image_level(d->image) < LEVEL_ROLES) {
         decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
-                      "Cannot update %.200s until the upgrade of the cluster "
-                      "is finalized "
-                      "(flotilla cluster finalize).",
+                      "Cannot update %.200s until the cluster upgrade is "
+                      "finalized (flotilla cluster finalize).",
                       config->name);
     } else if (node == -1) {
         decide_refuse(
             result, KAFKA_INVALID_REQUEST,
-            "Cannot update %.200s for all brokers: it is set for one.",
+            "Cannot update %.200s for all brokers: it is a per-broker config.",
             config->name);
     } else if (strlen(config->value) >= CONFIG_VALUE_MAX ||
                image_broker_configs(d->image, node, &set) >=
@@ -395,15 +400,16 @@ static enum err check_all(const struct decide *d,
               strcmp(config->value, "once") == 0))) {
             decide_refuse(
                 result, KAFKA_INVALID_REQUEST,
-                "Cannot update %s for all brokers: it is set for one.",
+                "Cannot update %s for all brokers: it is a per-broker config.",
                 config->name);
             return ERR_INVALID;
         }
         if (scope == CONFIG_BROKER && config->value != NULL && c->node != -1 &&
             strcmp(config->name, BALANCE_KEY) == 0) {
-            decide_refuse(result, KAFKA_INVALID_REQUEST,
-                          "Cannot update %s for one broker: it is set for all.",
-                          config->name);
+            decide_refuse(
+                result, KAFKA_INVALID_REQUEST,
+                "Cannot update %s for one broker: it is a cluster-wide config.",
+                config->name);
             return ERR_INVALID;
         }
         if (scope == CONFIG_BROKER && config->value != NULL &&

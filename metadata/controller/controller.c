@@ -60,8 +60,9 @@ static void put_bootstrap_users(const struct metadata *m, unsigned level,
     }
     if (level < LEVEL_SECURITY) {
         log_warn("metadata",
-                 "the users of bootstrap.users.file are not made: a seed runs "
-                 "a release that has no users");
+                 "the users in bootstrap.users.file were not created: a seed "
+                 "runs an older release that does not support users; upgrade "
+                 "it, then run `flotilla user create`");
         return;
     }
     record_batch_add(b, users);
@@ -88,7 +89,7 @@ static void activate(struct metadata *m)
     c->term = m->role.term;
     sessions_start(m);
     env_timer_start(&c->tick, CONTROLLER_TICK_MS);
-    log_info("metadata", "leads the metadata term=%llu",
+    log_info("metadata", "this broker is now the controller term=%llu",
              (unsigned long long)c->term.v);
     if (uuid_is_zero(image_cluster_id(m->image))) {
         begin_cluster(m);

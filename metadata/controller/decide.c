@@ -185,6 +185,6 @@ void decide_change(struct decide *d, const struct change *change)
             decide_audit_events(d, change);
             break;
         case CHANGE_SYNC:
-            UNREACHABLE("decides nothing");
+            UNREACHABLE("a sync needs no decision");
     }
 }

@@ -219,8 +219,8 @@ bool quorum_refuses(const struct metadata *m, node_id node, char *why,
         return false;
     }
     snprintf(why, why_size,
-             "broker %d was removed from the cluster: `flotilla node undrain "
-             "%d` lets it come back",
+             "broker %d was removed from the cluster: run `flotilla node "
+             "undrain %d` to let it rejoin",
              node, node);
     return true;
 }

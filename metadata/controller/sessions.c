@@ -158,7 +158,9 @@ static void set_live(struct metadata *m, const struct image_broker *broker,
         now - session->proposed_ms < REPEAT_MS) {
         return;
     }
-    log_info("metadata", "broker %s node=%d", live ? "back" : "fenced",
+    log_info("metadata", "broker %s node=%d",
+             live ? "unfenced: its heartbeats have resumed"
+                  : "fenced: the controller no longer receives its heartbeats",
              broker->node);
     session->proposed_ms = now;
     session->proposed_live = live;
@@ -196,7 +198,7 @@ void sessions_serve_heartbeat(void *arg, struct rpc_request *request,
     if (!uuid_equal(&broker->directory, &directory)) {
         char why[96];
         snprintf(why, sizeof why,
-                 "node id %d belongs to another data directory", node);
+                 "node.id %d is registered with another data directory", node);
         beat_respond(request, HEARTBEAT_REFUSED, why);
         return;
     }

@@ -214,7 +214,7 @@ static void part_send(struct split_change *p)
         case CHANGE_FEATURES:
         case CHANGE_TOKENS:
         case CHANGE_AUDIT_EVENTS:
-            UNREACHABLE("these are made whole");
+            UNREACHABLE("these kinds of change are never split");
     }
 }
 

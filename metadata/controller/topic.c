@@ -74,10 +74,10 @@ static enum err check_assignment(const struct decide *d,
                                  struct metadata_topic_result *result)
 {
     if (a->n_nodes == 0) {
-        decide_refuse(result, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                      "The manual partition assignment of partition %d names "
-                      "no broker.",
-                      partition);
+        decide_refuse(
+            result, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+            "The manual partition assignment of partition %d has no brokers.",
+            partition);
         return ERR_INVALID;
     }
     if (a->n_nodes != n_replicas) {
@@ -90,7 +90,7 @@ static enum err check_assignment(const struct decide *d,
     }
     if (a->n_nodes > GROUP_REPLICAS_MAX) {
         decide_refuse(result, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                      "A partition has at most %d replicas.",
+                      "A partition can have at most %d replicas.",
                       GROUP_REPLICAS_MAX);
         return ERR_INVALID;
     }
@@ -153,8 +153,8 @@ static enum err manual_partitions(const struct decide *d,
         if (a->partition < 0 || a->partition >= t->n_assignments ||
             named[a->partition]) {
             decide_refuse(result, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                          "Partitions of a manual assignment must be a "
-                          "consecutive 0-based sequence, each named once.");
+                          "The partitions of a manual assignment must be a "
+                          "consecutive 0-based sequence without duplicates.");
             e = ERR_INVALID;
             break;
         }
@@ -249,11 +249,11 @@ static enum err check_name(const struct decide *d, const char *name,
                            struct metadata_topic_result *result)
 {
     if (!topic_name_is_valid(name, strlen(name))) {
-        decide_refuse(result, KAFKA_INVALID_TOPIC_EXCEPTION,
-                      "Topic name '%.100s' is illegal: it must have 1 to %d "
-                      "characters out of a-z, A-Z, 0-9, '.', '_' and '-', and "
-                      "be neither '.' nor '..'.",
-                      name, TOPIC_NAME_MAX);
+        decide_refuse(
+            result, KAFKA_INVALID_TOPIC_EXCEPTION,
+            "Topic name '%.100s' is illegal: it must have 1 to %d characters "
+            "from a-z, A-Z, 0-9, '.', '_' and '-', and cannot be '.' or '..'.",
+            name, TOPIC_NAME_MAX);
         return ERR_INVALID;
     }
     if (image_topic(d->image, name, strlen(name)) != NULL) {
@@ -324,8 +324,9 @@ static enum err place(struct decide *d, const struct image_topic *held,
             candidates < d->n_brokers - image_count_controllers(d->image)
                 ? " and not cordoned"
                 : "",
-            n_replicas > GROUP_REPLICAS_MAX ? ", and 9 replicas are the most"
-                                            : "");
+            n_replicas > GROUP_REPLICAS_MAX
+                ? ", and the maximum replication factor is 9"
+                : "");
         return ERR_INVALID;
     }
     decide_doubt_reach(d);
@@ -334,7 +335,8 @@ static enum err place(struct decide *d, const struct image_topic *held,
         held == NULL ? 0 : held->n_partitions, n_replicas, n, out);
     if (e != ERR_OK) {
         decide_refuse(result, KAFKA_INVALID_REPLICATION_FACTOR,
-                      "All brokers that can be reached now are cordoned.");
+                      "Unable to place the replicas: all brokers that are "
+                      "currently reachable are cordoned.");
     }
     return e;
 }
@@ -503,7 +505,7 @@ void decide_delete_topics(struct decide *d, const struct change *change)
                                     "specified.");
         } else if (seen_ref_twice(seen, &change->u.delete[i], found[i])) {
             decide_refuse(result, KAFKA_INVALID_REQUEST,
-                          "The topic is named more than once.");
+                          "The topic appears more than once in the request.");
         } else if (found[i] == NULL) {
             decide_refuse(result,
                           by_name ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
@@ -534,15 +536,15 @@ static enum err check_more(const struct image_topic *topic,
     }
     if (is_of_coordinators(topic->name)) {
         decide_refuse(result, KAFKA_INVALID_PARTITIONS,
-                      "%s keeps its number of partitions: groups and "
-                      "transactions are found by it, and would lose their "
-                      "offsets and states.",
+                      "Cannot add partitions to %s: the partition count maps "
+                      "groups and transactions to their coordinators, so they "
+                      "would lose their offsets and state.",
                       topic->name);
         return ERR_INVALID;
     }
     if (m->count > LIMIT_TOPIC_PARTITIONS) {
         decide_refuse(result, KAFKA_INVALID_PARTITIONS,
-                      "A topic has at most %d partitions.",
+                      "A topic can have at most %d partitions.",
                       LIMIT_TOPIC_PARTITIONS);
         return ERR_INVALID;
     }

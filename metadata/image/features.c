@@ -168,8 +168,8 @@ static bool check_one(const struct decide *d,
                       c->version, f->name);
     } else if (c->version < now && f->rises_only) {
         decide_refuse(result, wrong,
-                      "Unsupported %s downgrade from %u to %u. What was "
-                      "written since could not be read.",
+                      "Unsupported %s downgrade from %u to %u. Data written "
+                      "since the upgrade would be unreadable.",
                       f->name, now, c->version);
     } else if (c->version > now && c->how != FEATURE_UPGRADE) {
         decide_refuse(result, wrong,
@@ -178,8 +178,8 @@ static bool check_one(const struct decide *d,
                       c->version, f->name);
     } else if (c->version != now && level < LEVEL_FEATURES) {
         decide_refuse(result, wrong,
-                      "%s can be changed once the cluster is at level %d: "
-                      "`flotilla cluster finalize`.",
+                      "%s cannot be changed until the cluster is at feature "
+                      "level %d: run `flotilla cluster finalize`.",
                       f->name, LEVEL_FEATURES);
     }
     return result->error == KAFKA_NONE;
@@ -195,9 +195,10 @@ static bool check_level(struct decide *d, unsigned level)
         return true;
     }
     for (int i = 0; i < d->answer.n_results; i++) {
-        decide_refuse(&d->answer.results[i], KAFKA_INVALID_UPDATE_VERSION,
-                      "The cluster cannot rise to level %u yet: %s.", level,
-                      why);
+        decide_refuse(
+            &d->answer.results[i], KAFKA_INVALID_UPDATE_VERSION,
+            "The cluster cannot be upgraded to feature level %u yet: %s.",
+            level, why);
     }
     return false;
 }
@@ -211,12 +212,12 @@ static void tell_rise(struct decide *d, unsigned level)
         return;
     }
     if (d->rises_ms >= 0) {
-        snprintf(when, sizeof when, "by itself in %lld h %lld min, or ",
+        snprintf(when, sizeof when, "automatically in %lld h %lld min, or ",
                  minutes / 60, minutes % 60);
     }
     snprintf(d->answer.sentence, sizeof d->answer.sentence,
-             "The cluster can rise to level %u: %sby `flotilla cluster "
-             "finalize`.",
+             "The cluster can be upgraded to feature level %u %swith `flotilla "
+             "cluster finalize`.",
              level, when);
 }
 

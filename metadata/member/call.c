@@ -115,8 +115,8 @@ static bool call_is_too_new(struct call *call)
     }
     call_finish(call, KAFKA_UNSUPPORTED_VERSION);
     snprintf(call->answer.sentence, sizeof call->answer.sentence,
-             "Broker %d, which decides this, runs an older release that does "
-             "not know it: upgrade all brokers first.",
+             "The controller, broker %d, runs an older release that does not "
+             "support this request: upgrade all brokers first.",
              leader);
     return true;
 }
@@ -460,7 +460,8 @@ void call_whole(struct metadata *m, struct change *change, uint32_t timeout_ms,
     user->quorum.leader = -1;
     snprintf(user->sentence, sizeof user->sentence, "%s",
              refused == KAFKA_INVALID_REQUEST
-                 ? "The request asks for too much at once: divide it."
+                 ? "The request contains too many changes. Split it into "
+                   "smaller requests."
                  : "");
     struct call *call = call_begin(m, change, &id, timeout_ms, user);
     if (refused != KAFKA_NONE) {

@@ -407,15 +407,16 @@ static void joined(struct rpc_call *rpc, enum err status, const uint8_t *body,
     if (replica == JOIN_LATER ||
         (replica == JOIN_TAKEN &&
          f->asked_ms - f->taken_ms < 2 * f->m->options.session_ms + 5000)) {
-        say(f, "the cluster: %s", why);
+        say(f, "waiting to join the cluster: %s", why);
         return;
     }
     if (replica == 0 || replica == JOIN_TAKEN) {
-        metadata_refuse(f->m, "the cluster does not let this broker in: %s",
-                        why);
+        metadata_refuse(
+            f->m, "the cluster rejected this broker's request to join: %s",
+            why);
         return;
     }
-    log_info("metadata", "joins the cluster replica=%llu",
+    log_info("metadata", "joining the cluster replica=%llu",
              (unsigned long long)replica);
     f->m->identity.replica = replica;
     decide(f, f->host.claim, f->host.n_claim, &f->host.cluster);
@@ -453,7 +454,7 @@ static void say(struct formation *f, const char *format, ...)
         f->said_ms = now; /* the first words after a moment's patience */
     } else if (now - f->said_ms >= SAY_MS) {
         f->said_ms = now;
-        log_info("metadata", "waiting for %s", m->waiting_for);
+        log_info("metadata", "%s", m->waiting_for);
     }
 }
 
@@ -470,7 +471,7 @@ static bool judge_refusals(struct formation *f)
             if (f->refused_ms == 0) {
                 f->refused_ms = now;
             } else if (now - f->refused_ms >= REFUSED_MS) {
-                metadata_refuse(f->m, "a seed refuses this broker, %s",
+                metadata_refuse(f->m, "a seed rejected this broker: %s",
                                 transport_seed_refusal(t, seed->address));
             }
             return f->m->refused;
@@ -482,7 +483,7 @@ static bool judge_refusals(struct formation *f)
 
 static void say_missing(struct formation *f)
 {
-    char missing[sizeof f->m->waiting_for - sizeof "seeds"] = "";
+    char missing[sizeof f->m->waiting_for - sizeof "waiting for seeds"] = "";
     size_t used = 0;
     for (int i = 0; i < f->n_seeds; i++) {
         const struct seed *seed = &f->seeds[i];
@@ -500,7 +501,7 @@ static void say_missing(struct formation *f)
                                      why, *why == '\0' ? "" : ")");
         }
     }
-    say(f, "seeds %s", missing);
+    say(f, "waiting for seeds %s", missing);
 }
 
 /* With process.roles=broker, the seeds are controllers that form without it. */
@@ -521,21 +522,22 @@ static void judge_claims(struct formation *f,
         self = self || claim[i].node == f->m->options.node;
         if (i > 0 && claim[i].node == claim[i - 1].node) {
             say(f,
-                "two brokers with node id %d, at %s and %s: give them "
-                "different ids",
+                "cannot form the cluster: two brokers have node.id %d, at %s "
+                "and %s; give each a different node.id",
                 claim[i].node, claim[i - 1].address, claim[i].address);
             return;
         }
     }
     if (!self && only_joins(f->m)) {
-        say(f, "the controllers to form the cluster");
+        say(f, "waiting for the controllers to form the cluster");
         return;
     }
     if (!self) {
-        metadata_refuse(f->m,
-                        "none of the seeds is this broker (node %d at %s): "
-                        "name all brokers of the new cluster, this one too",
-                        f->m->options.node, f->m->options.peer_address);
+        metadata_refuse(
+            f->m,
+            "this broker (node.id %d at %s) is not among the seeds: list all "
+            "brokers of the new cluster in `seeds`, including this one",
+            f->m->options.node, f->m->options.peer_address);
         return;
     }
     for (int i = 0; i < f->n_seeds; i++) {
@@ -546,8 +548,10 @@ static void judge_claims(struct formation *f,
         }
         if (!same) {
             say(f,
-                a->complete ? "node %d at %s to name the same seeds"
-                            : "node %d at %s to find all its seeds",
+                a->complete
+                    ? "waiting for broker %d at %s, which has different seeds: "
+                      "configure the same seeds on all brokers"
+                    : "waiting for broker %d at %s to reach all its seeds",
                 a->who.node, f->seeds[i].address);
             return;
         }
@@ -606,12 +610,14 @@ enum err formation_new(struct metadata *m, char *why, size_t why_size)
     m->formation = f;
     env_timer_init(m->env, &f->timer, ask, f);
     if (!seeds_each(m->options.seeds, add_seed, f)) {
-        snprintf(why, why_size,
-                 "seeds: at most %d addresses of at most %d characters",
-                 LIMIT_SEEDS, LIMIT_ADDRESS - 1);
+        snprintf(
+            why, why_size,
+            "`seeds` is limited to %d addresses of at most %d characters each",
+            LIMIT_SEEDS, LIMIT_ADDRESS - 1);
         return ERR_INVALID;
     }
-    snprintf(m->waiting_for, sizeof m->waiting_for, "its seeds");
+    snprintf(m->waiting_for, sizeof m->waiting_for,
+             "waiting for the seeds to respond");
     env_timer_start(&f->timer, 0);
     return ERR_OK;
 }

@@ -71,14 +71,17 @@ static void registered(struct call *call)
     ASSERT(m->heartbeat.registering == call);
     m->heartbeat.registering = NULL;
     if (call->answer.error == KAFKA_REQUEST_TIMED_OUT) {
-        log_info("metadata", "not registered yet: leader=%d", m->role.leader);
+        log_info("metadata",
+                 "this broker's registration with the controller timed out; "
+                 "retrying leader=%d",
+                 m->role.leader);
         register_begin(m);
     } else if (call->answer.error != KAFKA_NONE) {
-        metadata_refuse(m, "%s",
-                        call->answer.sentence[0] != '\0'
-                            ? call->answer.sentence
-                            : "the cluster refused to register this "
-                              "broker");
+        metadata_refuse(
+            m, "%s",
+            call->answer.sentence[0] != '\0'
+                ? call->answer.sentence
+                : "the controller rejected this broker's registration");
     } else {
         m->heartbeat.registered = call->answer.index;
         heartbeat_applied(m);
@@ -109,8 +112,8 @@ static bool seeds_are_ours(struct metadata *m)
         uuid_format(&m->identity.cluster, cluster);
         metadata_refuse(m,
                         "the data directory %s belongs to cluster %s, but the "
-                        "seed %s to another cluster: start with that "
-                        "cluster's directory, or change `seeds`",
+                        "seed %s belongs to another cluster: start the broker "
+                        "with that cluster's directory, or correct `seeds`",
                         m->options.dir, cluster, heard.foreign);
         return false;
     }
@@ -126,8 +129,8 @@ void heartbeat_applied(struct metadata *m)
         return;
     }
     m->heartbeat.ready_told = true;
-    log_info("metadata", "registered node=%d leader=%d", m->options.node,
-             m->role.leader);
+    log_info("metadata", "registered with the controller node=%d leader=%d",
+             m->options.node, m->role.leader);
     m->ops->ready(m->arg);
 }
 
@@ -149,8 +152,8 @@ static void beat_answered(struct rpc_call *rpc, enum err status,
         } else if (codec_done(&r) && code == HEARTBEAT_UNKNOWN &&
                    m->heartbeat.registered.v != 0) {
             log_warn("metadata",
-                     "this broker was unregistered while it could not be "
-                     "reached: it registers anew");
+                     "this broker was unregistered while it was unreachable; "
+                     "registering again");
             registration_begin_anew(m);
         }
     } else {
@@ -212,7 +215,7 @@ static void heed_refusals(struct metadata *m)
     } else if (m->heartbeat.outcast_ms == 0) {
         m->heartbeat.outcast_ms = now;
     } else if (now - m->heartbeat.outcast_ms >= OUTCAST_MS) {
-        metadata_refuse(m, "the seeds refuse this broker, %s", heard.refusal);
+        metadata_refuse(m, "the seeds rejected this broker: %s", heard.refusal);
     }
 }
 

@@ -353,19 +353,22 @@ static enum err read_either(struct env *env, const char *dir, bool look,
                    : e;
     }
     if (e == ERR_OK && e2 != ERR_OK) {
-        log_warn("metadata", "%s: %s; written again", copy, err_text(e2));
+        log_warn("metadata",
+                 "cannot read %s: %s; rewriting it from the original", copy,
+                 err_text(e2));
         return identity_save(env, dir, out);
     }
     if (e != ERR_OK && e2 == ERR_OK) {
-        log_warn("metadata", "%s: %s; its copy is used", path, err_text(e));
+        log_warn("metadata", "cannot read %s: %s; using its copy", path,
+                 err_text(e));
         *out = other;
         return identity_save(env, dir, out);
     }
     if (e == ERR_CORRUPT && e2 == ERR_CORRUPT &&
         merge_files(env, path, copy, out) == ERR_OK) {
         log_warn("metadata",
-                 "%s and its copy are damaged; made whole from "
-                 "both",
+                 "%s and its copy are both corrupt; rebuilt the file from "
+                 "their intact parts",
                  path);
         return identity_save(env, dir, out);
     }
@@ -379,11 +382,12 @@ static enum err judge(enum err e, const char *dir, node_id node,
     char path[LIMIT_PATH];
     path_of(dir, FILE_NAME, path);
     if (e == ERR_CORRUPT) {
-        snprintf(why, why_size,
-                 "%s and its copy make no sense: they are damaged at the same "
-                 "place, or of a newer version; without them it is not known "
-                 "whose votes this broker has given",
-                 path);
+        snprintf(
+            why, why_size,
+            "cannot parse %s or its copy: both are corrupt, or were written by "
+            "a newer release. The broker cannot vote safely without its "
+            "identity: use that release, restore the file, or replace the disk",
+            path);
         return e;
     }
     if (e != ERR_OK) {
@@ -391,11 +395,10 @@ static enum err judge(enum err e, const char *dir, node_id node,
         return e;
     }
     if (node != IDENTITY_ANY_NODE && out->node != node) {
-        snprintf(
-            why, why_size,
-            "the data directory %s belongs to node id %d, not %d: start with "
-            "that node.id, or give this broker an empty directory",
-            dir, out->node, node);
+        snprintf(why, why_size,
+                 "the data directory %s belongs to node.id %d, not %d: start "
+                 "with that node.id, or give this broker an empty directory",
+                 dir, out->node, node);
         return ERR_REFUSED;
     }
     return ERR_OK;

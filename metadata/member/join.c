@@ -74,17 +74,17 @@ void decide_join(struct decide *d, const struct change *change)
         decide_replace(d, new);
     } else if (other) {
         refuse(d,
-               "its node id belongs to another data directory: start it with "
-               "that directory, or give it a node id of its own");
+               "its node.id is registered with another data directory: start "
+               "it with that directory, or give it an unused node.id");
     } else if (image_level(d->image) < LEVEL_MEMBERS) {
         refuse(d,
-               "the cluster takes no more brokers before every one runs a "
-               "release that can: see `flotilla cluster status`, then "
+               "brokers cannot be added until all brokers are upgraded and the "
+               "upgrade is finalized: see `flotilla cluster status`, then run "
                "`flotilla cluster finalize`");
     } else if (joined != NULL) {
         d->answer.first_id = (int64_t)joined->replica;
     } else if (is_full(d->image)) {
-        refuse(d, "the cluster has as many brokers as it can have");
+        refuse(d, "the cluster has reached the maximum number of brokers");
     } else {
         /* ids up to LIMIT_SEEDS are of those that formed the cluster */
         replica_id id =
@@ -159,8 +159,8 @@ void join_serve(void *arg, struct rpc_request *request, node_id from,
     if (transport_peer_level(m->options.transport, from) <
         image_level(m->image)) {
         answer(request, 0,
-               "the cluster is at a newer level than this release supports: "
-               "start it with a newer one");
+               "the cluster's feature level is newer than this release "
+               "supports: start the broker with a newer release");
         return;
     }
     memcpy(address, text.s, text.size);

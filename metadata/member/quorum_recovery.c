@@ -48,12 +48,15 @@ void quorum_recovery_load(struct metadata *m)
         m->quorum_recovery.term = e == ERR_OK ? term : 0;
     }
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
-        log_error("metadata", "%s: %s", path, err_text(e));
+        log_error("metadata",
+                  "cannot read or update the forced recovery marker %s: %s",
+                  path, err_text(e));
     }
     if (m->quorum_recovery.term != 0) {
         log_warn("metadata",
-                 "the majority was declared lost: this broker's copy of the "
-                 "metadata goes on alone");
+                 "forced recovery: the majority was declared lost, so this "
+                 "broker becomes the only metadata voter, with its own copy of "
+                 "the metadata");
     }
     mem_free(data);
     mem_free(path);
@@ -76,7 +79,8 @@ static void remove_done(struct env_work *work)
 {
     struct removal *r = work->arg;
     if (r->e != ERR_OK) { /* harmless: the term is reached */
-        log_warn("metadata", "%s is not removed: %s", r->path, err_text(r->e));
+        log_warn("metadata", "cannot remove the forced recovery marker %s: %s",
+                 r->path, err_text(r->e));
     }
     (void)metadata_work_end(r->m);
     mem_free(r->path);
@@ -136,11 +140,11 @@ void quorum_recovery_step(struct metadata *m)
     if (m->group != NULL && group_is_contradicted(m->group)) {
         metadata_refuse(
             m,
-            "the cluster went on from a copy of the metadata that is older "
-            "than "
-            "this broker's: recover it from this one instead (stop the others; "
-            "flotilla cluster force-recover), or give up what only this one "
-            "has (an empty directory, and flotilla node replace-disk %d)",
+            "the cluster was force-recovered from a copy of the metadata that "
+            "is older than this broker's. Either stop the other brokers and "
+            "run `flotilla cluster force-recover` on this one, or discard the "
+            "changes that only this broker has: start it with an empty data "
+            "directory and run `flotilla node replace-disk %d`",
             m->options.node);
         return;
     }
@@ -150,16 +154,16 @@ void quorum_recovery_step(struct metadata *m)
     node_id more = group_who_has_more(m->group);
     if (m->role.leader >= 0 && !reached) {
         log_error("metadata",
-                  "broker %d leads the metadata: the majority is not lost, and "
-                  "this broker stays with it",
+                  "forced recovery cancelled: broker %d is the controller, so "
+                  "the majority is not lost; this broker stays in the cluster",
                   m->role.leader);
         file_remove(m);
     } else if (!reached && more >= 0) {
-        log_error(
-            "metadata",
-            "broker %d has a newer copy of the metadata: this broker does "
-            "not go on alone; recover the cluster from that one",
-            more);
+        log_error("metadata",
+                  "forced recovery cancelled: broker %d has a newer copy of "
+                  "the metadata; run `flotilla cluster force-recover` on that "
+                  "broker instead",
+                  more);
         file_remove(m);
     } else if (!m->role.is_leader || !m->role.ready) {
         if (reached ||

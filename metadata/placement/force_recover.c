@@ -132,26 +132,27 @@ static const struct group_replica *choose(const struct decide *d,
     const struct group_replica *chosen = n == 1 ? left : NULL;
     if (n == 0) {
         decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                      "No replica is left: delete the topic and make it anew.");
+                      "The partition has no surviving replica. Delete the "
+                      "topic and create it again.");
     }
     for (int i = 0; i < n; i++) {
         node_id node = left[i].node;
         const struct image_broker *b = image_broker(d->image, node);
         if (b == NULL ||
             !(d->usable == NULL ? b->live : d->usable(d->usable_arg, b))) {
-            decide_refuse(
-                result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                "No replica may lead: most of them are away. Start "
-                "broker %d; if its disk is lost, with an empty directory, "
-                "and say so: `flotilla node replace-disk %d`.",
-                node, node);
+            decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                          "No replica can become leader, because a majority of "
+                          "the replicas are unavailable. Start broker %d. If "
+                          "its disk is lost, start it with an empty directory "
+                          "and run `flotilla node replace-disk %d`.",
+                          node, node);
             return NULL;
         }
         if (n > 1 && !has_told(move, node)) {
             decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                          "%d replicas are left, and that on broker %d does "
-                          "not say how much it has: try again when it runs "
-                          "this release.",
+                          "%d replicas survive, but the replica on broker %d "
+                          "has not reported its log end offset. Upgrade that "
+                          "broker to this release and retry.",
                           n, node);
             return NULL;
         }
@@ -160,8 +161,9 @@ static const struct group_replica *choose(const struct decide *d,
         }
     }
     if (chosen == NULL && n > 0) { /* who asked knew another list */
-        decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                      "Its replicas have changed: ask again.");
+        decide_refuse(
+            result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+            "The partition's replicas changed during the request. Retry.");
     }
     return chosen;
 }
@@ -181,9 +183,10 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
     }
     if (decide_can_move(d, p) && move->majority != MAJORITY_LOST) {
         decide_refuse(result, KAFKA_ELECTION_NOT_NEEDED,
-                      "Most of its replicas are there. If nobody leads it, "
-                      "ask again in ten seconds: after `flotilla cluster "
-                      "force-recover` its replicas tell first who they are.");
+                      "A majority of the partition's replicas still exist. If "
+                      "it has no leader, retry in ten seconds: after `flotilla "
+                      "cluster force-recover`, the replicas must first report "
+                      "to the controller.");
         return;
     }
     int n = image_survivors(d->image, &id, left);
@@ -192,10 +195,10 @@ void decide_recover(struct decide *d, const struct image_topic *topic,
         return;
     }
     if (move->majority == MAJORITY_LEFT) {
-        decide_refuse(
-            result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-            "Its replicas say that most of them have their disks: they elect a "
-            "leader when they reach each other. If not, ask again.");
+        decide_refuse(result, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
+                      "A majority of the partition's replicas report that they "
+                      "still have their data, so they elect a leader once they "
+                      "can reach each other. If they do not, retry.");
         return;
     }
     ASSERT(one->id != 0 && term_beyond(p, now) > p->leader_epoch);

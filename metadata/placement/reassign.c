@@ -63,16 +63,16 @@ static bool nodes_are_fine(const struct decide *d,
     int most = move->n_nodes > p->n_replicas ? move->n_nodes : p->n_replicas;
     if (most + (n_new > 0) > GROUP_REPLICAS_MAX) {
         decide_refuse(result, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                      "A partition has at most %d replicas, and one more while "
-                      "they change.",
+                      "A partition can have at most %d replicas, plus one "
+                      "during a reassignment.",
                       GROUP_REPLICAS_MAX - 1);
         return false;
     }
     int factor = now != NULL ? now->n_target : p->n_replicas;
     if (move->same_factor && move->n_nodes != factor) {
         decide_refuse(result, KAFKA_INVALID_REPLICATION_FACTOR,
-                      "The replication factor is changed from %d to %d, which "
-                      "the request does not allow.",
+                      "The replication factor would change from %d to %d, but "
+                      "the request does not allow that.",
                       factor, move->n_nodes);
         return false;
     }
@@ -161,8 +161,8 @@ static void move_back(struct decide *d, const struct image_partition *p,
     for (int i = 0; i < now->n_origin; i++) {
         if (image_broker(d->image, now->origin[i].node) == NULL) {
             decide_refuse(result, KAFKA_INVALID_REPLICA_ASSIGNMENT,
-                          "It had a replica on broker %d, which is not "
-                          "registered any more.",
+                          "Cannot cancel the reassignment: an original replica "
+                          "was on broker %d, which is no longer registered.",
                           now->origin[i].node);
             return;
         }
@@ -214,9 +214,9 @@ void decide_move(struct decide *d, const struct image_topic *topic,
     }
     if (image_level(d->image) < LEVEL_MEMBERS) {
         decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
-                      "Replicas can be moved once every broker runs a release "
-                      "that can: see `flotilla cluster status`, then `flotilla "
-                      "cluster finalize`.");
+                      "Replicas cannot be moved until all brokers are upgraded "
+                      "and the upgrade is finalized: see `flotilla cluster "
+                      "status`, then run `flotilla cluster finalize`.");
         return;
     }
     next.n_origin = now != NULL ? now->n_origin : p->n_replicas;

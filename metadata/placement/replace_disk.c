@@ -141,16 +141,16 @@ static bool may_replace(struct decide *d, const struct image_broker *known)
     uuid_format(&known->directory, directory);
     const char *set = replacing(d, known->node);
     if (known->live && !has_spoken(d, known)) {
-        wait_for(
-            d,
-            "broker %d was there with another data directory (%s) a moment ago",
-            known->node, directory);
+        wait_for(d,
+                 "broker %d was running with another data directory (%s) a "
+                 "moment ago",
+                 known->node, directory);
         return false;
     }
     if (known->live) {
         wait_for(d,
-                 "broker %d runs with another data directory (%s): each broker "
-                 "needs a node.id of its own",
+                 "broker %d is running with another data directory (%s): each "
+                 "broker needs a unique node.id",
                  known->node, directory);
         d->answer.error = KAFKA_DUPLICATE_BROKER_REGISTRATION;
         return false;
@@ -164,12 +164,13 @@ static bool may_replace(struct decide *d, const struct image_broker *known)
     }
     char lost[80] = "";
     if (needing > 0) {
-        snprintf(lost, sizeof lost, ", and %d partitions need it", needing);
+        snprintf(lost, sizeof lost, ", and %d partitions depend on it",
+                 needing);
     }
     wait_for(d,
-             "broker %d is known with another data directory (%s)%s: start it "
-             "with that, or, if its disk is lost: `flotilla node replace-disk "
-             "%d`",
+             "broker %d is registered with another data directory (%s)%s: "
+             "start it with that directory or, if its disk is lost, run "
+             "`flotilla node replace-disk %d`",
              known->node, directory, lost, known->node);
     return false;
 }
@@ -181,9 +182,9 @@ static bool may_return(struct decide *d, node_id node)
         strcmp(replacing(d, node), "once") == 0 ? 0 : n_needing(d, node);
     if (needing > 0) {
         wait_for(d,
-                 "broker %d was unregistered, and %d partitions need what it "
-                 "had: start it with its data directory, or, if its disk is "
-                 "lost: `flotilla node replace-disk %d`",
+                 "broker %d was unregistered, and %d partitions depend on its "
+                 "replicas: start it with its data directory or, if its disk "
+                 "is lost, run `flotilla node replace-disk %d`",
                  node, needing, node);
     }
     return needing == 0;

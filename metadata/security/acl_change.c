@@ -25,7 +25,8 @@ static bool check_texts(const struct acl *acl,
                strlen(acl->principal) > ACL_TEXT_MAX ||
                strlen(acl->host) > ACL_TEXT_MAX) {
         decide_refuse(result, KAFKA_INVALID_REQUEST,
-                      "Name, principal and host have at most %d bytes each.",
+                      "The resource name, principal and host of an ACL must "
+                      "each be at most %d bytes.",
                       ACL_TEXT_MAX);
     }
     return result->error == KAFKA_NONE;
@@ -39,7 +40,7 @@ void decide_acls(struct decide *d, const struct change *change)
         struct metadata_topic_result *result = &d->answer.results[i];
         if (image_level(d->image) < LEVEL_ACLS) {
             decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
-                          "There are ACLs once the upgrade of the cluster is "
+                          "ACLs are not available until the cluster upgrade is "
                           "finalized (flotilla cluster finalize).");
         } else if (!c->there && acls_have(acls, &c->acl)) {
             record_put_acl(decide_records(d), &c->acl, false);
@@ -47,7 +48,9 @@ void decide_acls(struct decide *d, const struct change *change)
                    !acls_have(acls, &c->acl)) {
             if (acls->n + d->n_new_acls++ >= LIMIT_ACLS) {
                 decide_refuse(result, KAFKA_POLICY_VIOLATION,
-                              "There are at most %d ACLs.", LIMIT_ACLS);
+                              "Cannot create the ACL: the cluster has reached "
+                              "its limit of %d ACLs.",
+                              LIMIT_ACLS);
                 continue;
             }
             record_put_acl(decide_records(d), &c->acl, true);

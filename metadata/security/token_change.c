@@ -33,14 +33,17 @@ static int64_t create(struct decide *d, const struct token *wanted,
     const struct tokens *tokens = image_tokens(d->image);
     if (tokens->n + d->n_new_tokens >= LIMIT_TOKENS) {
         decide_refuse(result, KAFKA_POLICY_VIOLATION,
-                      "There are at most %d delegation tokens.", LIMIT_TOKENS);
+                      "The cluster has reached its limit of %d delegation "
+                      "tokens. Expire unused tokens.",
+                      LIMIT_TOKENS);
         return 0;
     }
     if (tokens->bytes + token_bytes(wanted) > LIMIT_TOKENS_BYTES) {
-        decide_refuse(result, KAFKA_POLICY_VIOLATION,
-                      "Delegation tokens and the names of who may renew them "
-                      "take up at most %d MiB.",
-                      (int)(LIMIT_TOKENS_BYTES >> 20));
+        decide_refuse(
+            result, KAFKA_POLICY_VIOLATION,
+            "The cluster has reached its limit of %d MiB for delegation tokens "
+            "and their renewers. Expire unused tokens.",
+            (int)(LIMIT_TOKENS_BYTES >> 20));
         return 0;
     }
     d->n_new_tokens++;
@@ -58,10 +61,11 @@ static int64_t change(struct decide *d, const struct token *wanted,
     bool now = wish == TOKEN_EXPIRE && wanted->expires_ms < 0;
     if (token == NULL) {
         decide_refuse(result, KAFKA_DELEGATION_TOKEN_NOT_FOUND,
-                      "There is no such delegation token.");
+                      "The delegation token does not exist.");
     } else if (user == NULL || !token_is_for(token, user)) {
         decide_refuse(result, KAFKA_DELEGATION_TOKEN_OWNER_MISMATCH,
-                      "The delegation token is of somebody else.");
+                      "The principal is not the owner or a renewer of the "
+                      "delegation token.");
     } else if (now) {
         record_put_token_gone(decide_records(d), token->id);
         return d->wall_ms;
@@ -80,9 +84,10 @@ void decide_tokens(struct decide *d, const struct change *c)
         const struct metadata_token_change *item = &c->u.tokens[i];
         struct metadata_topic_result *result = &d->answer.results[i];
         if (image_level(d->image) < LEVEL_AUDIT) {
-            decide_refuse(result, KAFKA_UNSUPPORTED_VERSION,
-                          "There are delegation tokens once the upgrade of the "
-                          "cluster is finalized (flotilla cluster finalize).");
+            decide_refuse(
+                result, KAFKA_UNSUPPORTED_VERSION,
+                "Delegation tokens are not available until the cluster upgrade "
+                "is finalized (flotilla cluster finalize).");
         } else if (item->wish == TOKEN_CREATE) {
             d->answer.first_id = create(d, &item->token, result);
         } else {

@@ -277,8 +277,8 @@ static void give_up(struct compaction *k, enum err status)
     if (status == ERR_CORRUPT && !partition_is_closed(p)) {
         partition_tell_damage(p, k->inputs[k->at].base);
     } else if (status != ERR_OK && !partition_is_closed(p)) {
-        log_warn("partition", "%s: compaction is given up for now: %s", p->name,
-                 err_text(status));
+        log_warn("partition", "%s: compaction failed and will be retried: %s",
+                 p->name, err_text(status));
     }
     compaction_end(k);
 }
@@ -383,7 +383,7 @@ static void work_run(struct env_work *work)
         case READY:
         case RETIRE:
         case END:
-            UNREACHABLE("not for workers");
+            UNREACHABLE("this step does not run on a worker thread");
     }
 }
 
@@ -562,7 +562,7 @@ void segments_written(struct partition *p, enum err status)
     ASSERT(p->switching && !p->settling);
     p->switching = false;
     if (status != ERR_OK && !err_is_shortage(status)) {
-        partition_write_failed(p, "the list of segments", status);
+        partition_write_failed(p, "the segment list", status);
     }
 }
 
@@ -607,13 +607,13 @@ static void marked(struct compaction *k)
     retention_remove(p);
     if (k->changed && k->c.frames_only) {
         log_info("partition",
-                 "%s: lz4 frames of an earlier release are written anew, so "
-                 "that every client reads them",
+                 "%s: rewrote the lz4 frames of an earlier release so that all "
+                 "clients can read them",
                  p->name);
     } else if (k->changed) {
         log_info("partition",
-                 "%s: compacted up to offset %lld: %llu bytes became %llu, "
-                 "%llu keys",
+                 "%s: compacted up to offset %lld, from %llu bytes to %llu "
+                 "bytes (%llu keys)",
                  p->name, (long long)p->compacted.v,
                  (unsigned long long)k->bytes_before,
                  (unsigned long long)k->bytes_after,
@@ -676,7 +676,7 @@ static void next(struct compaction *k)
             switch_next(k);
             break;
         case SWITCH:
-            UNREACHABLE("a switch is on a worker");
+            UNREACHABLE("the segment switch runs on a worker thread");
         case RETIRE:
             if (p->n_retired == 0 && p->removals == 0) {
                 go_on(k);
@@ -730,7 +730,7 @@ static void step_done(struct compaction *k)
         case READY:
         case RETIRE:
         case END:
-            UNREACHABLE("not for workers");
+            UNREACHABLE("this step does not run on a worker thread");
     }
 }
 

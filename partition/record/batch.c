@@ -271,7 +271,8 @@ static bool validate_frame(const uint8_t *batch, size_t size,
         return refuse(out,
                       batch[16] < BATCH_MAGIC ? KAFKA_INVALID_RECORD
                                               : KAFKA_CORRUPT_MESSAGE,
-                      "Only record batches of magic 2 are accepted");
+                      "Only record batches in message format v2 (magic 2) are "
+                      "supported; upgrade the client");
     }
     if (batch_header_read(batch, size, h) != ERR_OK) {
         return refuse(out, KAFKA_INVALID_RECORD,
@@ -282,7 +283,7 @@ static bool validate_frame(const uint8_t *batch, size_t size,
                       "Exactly one record batch per partition is accepted");
     }
     if (batch_size(h) > size) {
-        return refuse(out, KAFKA_INVALID_RECORD, "Record batch is cut off");
+        return refuse(out, KAFKA_INVALID_RECORD, "Record batch is truncated");
     }
     if (size > (size_t)limits->max_message_bytes) {
         return refuse(out, KAFKA_MESSAGE_TOO_LARGE,
@@ -307,12 +308,12 @@ static bool validate_header(const struct batch_header *h,
     }
     if ((h->attributes & BATCH_TRANSACTIONAL) != 0 && !limits->transactions) {
         return refuse(out, KAFKA_INVALID_TXN_STATE,
-                      "There are no transactions until an upgrade of the "
-                      "cluster is finalized");
+                      "Transactions are not available until the cluster "
+                      "upgrade is finalized (flotilla cluster finalize)");
     }
     if ((h->attributes & BATCH_TRANSACTIONAL) != 0 && h->producer_id < 0) {
         return refuse(out, KAFKA_INVALID_RECORD,
-                      "A transaction's batch needs a producer id");
+                      "A transactional record batch must have a producer id");
     }
     if (codec > CODEC_ZSTD) {
         return refuse(out, KAFKA_UNSUPPORTED_COMPRESSION_TYPE,
@@ -320,7 +321,7 @@ static bool validate_header(const struct batch_header *h,
     }
     if (codec == CODEC_ZSTD && limits->api_version < 7) {
         return refuse(out, KAFKA_UNSUPPORTED_COMPRESSION_TYPE,
-                      "zstd needs Produce version 7 or newer");
+                      "zstd compression requires Produce version 7 or newer");
     }
     if (h->base_offset.v != 0) {
         return refuse(out, KAFKA_INVALID_RECORD,
@@ -328,12 +329,14 @@ static bool validate_header(const struct batch_header *h,
     }
     if (h->record_count <= 0 || h->last_offset_delta != h->record_count - 1) {
         return refuse(out, KAFKA_INVALID_RECORD,
-                      "Record count and last offset delta do not agree");
+                      "The record count of the batch does not match its last "
+                      "offset delta");
     }
     if (h->producer_id >= 0 &&
         ((h->base_sequence < 0 && !limits->own) || h->producer_epoch < 0)) {
         return refuse(out, KAFKA_INVALID_RECORD,
-                      "A producer id needs an epoch and a base sequence");
+                      "A record batch with a producer id must have a producer "
+                      "epoch and a base sequence");
     }
     if (h->producer_id < -1) {
         return refuse(out, KAFKA_INVALID_RECORD, "Invalid producer id");
@@ -472,8 +475,9 @@ static void validate_record(const struct batch_record *record, int32_t i,
                             struct batch_verdict *out)
 {
     if (record->offset_delta != i) {
-        refuse_record(out, KAFKA_INVALID_RECORD, i,
-                      "Offset deltas are not 0, 1, 2, ...");
+        refuse_record(
+            out, KAFKA_INVALID_RECORD, i,
+            "The offset deltas in the record batch are not consecutive from 0");
     } else if (limits->needs_keys && record->key == NULL) {
         refuse_record(out, KAFKA_INVALID_RECORD, i,
                       "Compacted topic cannot accept message without key in "
@@ -481,8 +485,9 @@ static void validate_record(const struct batch_record *record, int32_t i,
     } else if (!limits->append_time &&
                !timestamp_fits(record->timestamp, limits)) {
         refuse_record(out, KAFKA_INVALID_TIMESTAMP, i,
-                      "Timestamp is out of the range that "
-                      "message.timestamp.before/after.max.ms allow");
+                      "Record timestamp is out of the range allowed by "
+                      "message.timestamp.before.max.ms and "
+                      "message.timestamp.after.max.ms");
     }
 }
 
@@ -536,7 +541,8 @@ static bool validate_records(const uint8_t *batch, size_t size,
     forget_bad_records(out);
     if (status == ERR_TOO_LARGE) {
         refuse(out, KAFKA_MESSAGE_TOO_LARGE,
-               "Decompressed records are too large to be checked");
+               "The decompressed records are too large to validate; send "
+               "smaller batches");
         return plain_max >= LIMIT_BATCH_CHECKED;
     }
     refuse(out, KAFKA_INVALID_RECORD,
@@ -555,7 +561,8 @@ bool batch_validate(const uint8_t *batch, size_t size,
         return true;
     }
     if (batch_crc(batch, size) != h->crc) {
-        refuse(out, KAFKA_CORRUPT_MESSAGE, "CRC of the record batch is wrong");
+        refuse(out, KAFKA_CORRUPT_MESSAGE,
+               "Record batch is corrupt: its CRC does not match");
         return true;
     }
     return !validate_header(h, limits, out) ||

@@ -235,7 +235,7 @@ static void renew_snapshot(struct partition *p, log_index bad)
     if (bad.v != p->bad_snapshot.v) {
         log_warn(
             "partition",
-            "%s: the snapshot of producers is damaged, and is written anew",
+            "%s: the producer state snapshot is corrupt; writing a new one",
             p->name);
     }
     p->bad_snapshot = bad;
@@ -1135,7 +1135,8 @@ static void receive_end(void *sm, bool switched)
     transfer_free(p->transfer);
     p->transfer = NULL;
     if (switched) { /* the segments are about to be others */
-        log_info("partition", "%s: caught up by transfer", p->name);
+        log_info("partition", "%s: caught up by state transfer from the leader",
+                 p->name);
     } else {
         compaction_poll(p);
     }

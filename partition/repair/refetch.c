@@ -144,9 +144,9 @@ static void give_up(struct refetch *r, enum err why)
     if (!partition_is_closed(p)) {
         repair_again(p, r->damaged.segment.base);
         log_error("partition",
-                  "%s: segment %lld is damaged and cannot be replaced by what "
-                  "other replicas have now (%s); it is tried again, what is "
-                  "damaged is not served",
+                  "%s: segment %lld is corrupt and could not be replaced with "
+                  "another replica's copy (%s); will retry, and the corrupt "
+                  "data is not served",
                   p->name, (long long)r->damaged.segment.base.v, err_text(why));
     }
     leave(r);
@@ -293,7 +293,7 @@ static void work_run(struct env_work *work)
         case ASK:
         case ASK_AGAIN:
         case READY:
-            UNREACHABLE("not for workers");
+            UNREACHABLE("this step does not run on a worker thread");
     }
 }
 
@@ -668,8 +668,8 @@ static void switched(struct refetch *r)
     retention_remove(p);
     repair_succeeded(p);
     log_info("partition",
-             "%s: segment %lld was damaged: offsets %lld to %lld are now as "
-             "another replica has them",
+             "%s: segment %lld was corrupt; replaced offsets %lld to %lld with "
+             "another replica's copy",
              p->name, (long long)r->damaged.segment.base.v,
              (long long)range_from(r).v, (long long)behind(r)->head.base.v - 1);
     leave(r);
@@ -701,7 +701,7 @@ static void next(struct refetch *r)
             ready(r);
             break;
         case SWITCH:
-            UNREACHABLE("a switch is on a worker");
+            UNREACHABLE("the segment switch runs on a worker thread");
     }
 }
 
@@ -739,7 +739,7 @@ static void step_done(struct refetch *r)
         case ASK:
         case ASK_AGAIN:
         case READY:
-            UNREACHABLE("not for workers");
+            UNREACHABLE("this step does not run on a worker thread");
     }
 }
 

@@ -381,8 +381,9 @@ static void repair_end(struct repair *r)
     } else if (r->failed > 0 || r->status != ERR_OK) {
         repair_again(p, r->view.segment.base);
         log_error("partition",
-                  "%s: segment %lld is damaged and could not be repaired now: "
-                  "%llu ranges repaired, %llu not%s%s; they are not served",
+                  "%s: segment %lld is corrupt and could not be fully "
+                  "repaired: %llu ranges repaired, %llu failed%s%s; will "
+                  "retry, and the corrupt ranges are not served",
                   p->name, (long long)r->view.segment.base.v,
                   (unsigned long long)r->repaired,
                   (unsigned long long)r->failed,
@@ -391,8 +392,8 @@ static void repair_end(struct repair *r)
     } else if (r->repaired > 0) {
         repair_succeeded(p);
         log_info("partition",
-                 "%s: segment %lld repaired: %llu damaged ranges fetched from "
-                 "peers",
+                 "%s: segment %lld repaired: fetched %llu corrupt ranges from "
+                 "other replicas",
                  p->name, (long long)r->view.segment.base.v,
                  (unsigned long long)r->repaired);
     }

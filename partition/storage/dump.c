@@ -139,7 +139,9 @@ static void dump_entries(struct dump *d, struct segment_view *v, bool last)
         d->sum->tail_left = true;
     } else if (status != ERR_NOT_FOUND) {
         d->broken = true;
-        tell(d, "the side file or the batches end before the segment does");
+        tell(d,
+             "the segment index or the record batches end before the end of "
+             "the segment");
     }
     side_cursor_free(&c);
     mem_free(buffer);
@@ -254,7 +256,7 @@ static enum err dump_segment(struct dump *d, const struct segment *segment,
         } else if (may_be_new && was_being_made(&v)) {
             d->sum->tail_left = true;
         } else {
-            tell(d, "the side file's head is damaged");
+            tell(d, "the header of the segment index is corrupt");
             d->broken = true;
             dump_entries(d, &v, last);
         }
@@ -263,7 +265,7 @@ static enum err dump_segment(struct dump *d, const struct segment *segment,
         d->sum->tail_left = true;
         status = ERR_OK;
     } else {
-        tell(d, "there is no side file");
+        tell(d, "the segment index is missing");
         status = dump_log(d, v.log.file);
     }
     env_file_close(v.log.file);

@@ -81,8 +81,10 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
         }
     }
     if (!good) {
-        env_fatal(p->env, "%s: a control entry of %u bytes is not understood",
-                  p->name, size);
+        env_fatal(
+            p->env,
+            "%s: cannot parse a control entry of %u bytes in the Raft log",
+            p->name, size);
     }
 }
 
@@ -267,8 +269,9 @@ static void retain(struct partition *p)
     ASSERT(start.v >= p->log_start.v && start.v <= p->end.v);
     if (start.v > p->log_start.v &&
         propose_log_start(p, start, &index) == ERR_OK) {
-        log_info("partition", "%s: retention moves the log start to %lld",
-                 p->name, (long long)start.v);
+        log_info("partition",
+                 "%s: retention advances the log start offset to %lld", p->name,
+                 (long long)start.v);
     }
 }
 

@@ -410,7 +410,7 @@ enum err settled_restore(void *sm, log_index settled, raft_term_t term,
         /* What could not be opened may be whole: it is tried again. */
         file_cache_close_unused(p->shard->files);
     } else if (status != ERR_OK) {
-        log_error("partition", "%s: the settled log in %s cannot be used: %s",
+        log_error("partition", "%s: the segments in %s cannot be used: %s",
                   p->name, p->dir, err_text(status));
         status = status == ERR_IO ? ERR_IO : ERR_CORRUPT;
     }

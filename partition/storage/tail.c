@@ -113,8 +113,8 @@ static enum err put_back(struct env_file *file, const uint8_t *bytes,
         return status;
     }
     log_info("partition",
-             "%s: the last block of a segment was cut off while it was "
-             "written; its %u bytes are put back",
+             "%s: the last block of a segment was torn by an interrupted "
+             "write; restored its %u bytes from the segment index",
              name, size);
     return env_file_pwritev(file, &iov, 1, end - size, true);
 }
@@ -127,7 +127,9 @@ enum err tail_repair(struct env_file *log, struct env_file *side,
     enum err status =
         env_file_pread(side, copy, TAIL_MAX, place_of(state), &got);
     if (status == ERR_OK && !copy_fits(copy, got, state)) {
-        log_warn("partition", "%s: the copy of a segment's tail is damaged",
+        log_warn("partition",
+                 "%s: the segment index has a corrupt copy of the segment's "
+                 "last block; the copy is ignored",
                  name);
     } else if (status == ERR_OK) {
         uint32_t log_bytes = get_u32(copy + 24);

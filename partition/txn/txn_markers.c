@@ -94,8 +94,9 @@ static void hold_late(struct env_timer *timer)
         }
         hold_take(req);
         produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
-                          "The producer's transaction before has not ended "
-                          "here, or its coordinator does not answer");
+                          "Timed out: the producer's previous transaction has "
+                          "not completed in this partition, or the transaction "
+                          "coordinator is not responding");
         partition_turn_later(p); /* which frees it when nobody is left */
     }
     env_timer_start(&d->timer, left_ms);
@@ -201,7 +202,9 @@ void partition_began(struct partition_begin *begin, enum kafka_error error)
 }
 
 /* ---- batches that wait --------------------------------------------------- */
-#define TOO_MANY "Too many requests wait for transactions to end"
+#define TOO_MANY                                                           \
+    "Too many produce requests are waiting for transactions to complete; " \
+    "retry later"
 
 /* All that the producer has waiting here, who has waited longest, for another
  * one. False: nobody but that one has waited for long. */

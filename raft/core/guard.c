@@ -114,7 +114,8 @@ static bool noop_after(struct group *g)
     g->noop = entry_table_next(&g->table);
     g->in_core++;
     if (raft_barrier(r, &g->barrier, barrier_done) != 0)
-        UNREACHABLE("a leader without transfer takes a barrier");
+        UNREACHABLE(
+            "a leader that is not transferring leadership accepts a barrier");
     ASSERT(group_last(g) == g->noop);
     g->in_core--;
     return true;
@@ -617,14 +618,14 @@ static const struct guard_rule rules[] = {
     {.id = GUARD_NOOP,
      .name = "G1 own-term no-op",
      .bugs = "S1",
-     .reason = "the core counts replicas of old terms' entries: nothing may "
-               "be counted before an entry of the own term is stored",
+     .reason = "libraft commits entries of older terms by counting replicas: "
+               "results must wait until an entry of the current term is stored",
      .recv = noop_recv,
      .after = noop_after},
     {.id = GUARD_ACK,
      .name = "G2 honest acknowledgement",
      .bugs = "S2",
-     .reason = "the core acknowledges its whole log where only prev + n "
+     .reason = "libraft acknowledges its whole log although only prev + n "
                "entries were compared",
      .send = ack_send},
     {.id = GUARD_DRAIN,
@@ -643,30 +644,32 @@ static const struct guard_rule rules[] = {
     {.id = GUARD_VOTE,
      .name = "G5 one vote a term",
      .bugs = "S4",
-     .reason = "during a transfer the core votes a second time",
+     .reason = "libraft votes a second time during a leadership transfer",
      .recv = vote_recv},
     {.id = GUARD_PACING,
      .name = "G6 commit pacing",
      .bugs = "L1",
-     .reason = "the core asks for a quorum at its newest stored entry only: "
-               "under load nothing would commit",
+     .reason = "libraft checks for a quorum only at its newest stored entry, "
+               "so nothing would commit under load",
      .complete = pacing_complete},
     {.id = GUARD_INPUT,
      .name = "G7 input",
      .bugs = "C3 C9 L12",
-     .reason = "the core trusts what it is sent",
+     .reason = "libraft does not validate incoming messages",
      .recv = input_recv,
      .deliver = input_deliver},
     {.id = GUARD_STORAGE,
      .name = "G8 storage never fails",
      .bugs = "S5 C4",
-     .reason = "a failed append leaves the core wrong: errors end the "
-               "process (wal.c), closing completes as success (io.c)"},
+     .reason =
+         "a failed append leaves libraft inconsistent: errors end the process "
+         "(wal.c), and closing completes appends successfully (io.c)"},
     {.id = GUARD_PRE_VOTE,
      .name = "G9 pre-vote",
      .bugs = "L4 L5 L6 L7",
-     .reason = "terms in refusals, a straw poll before every attempt, no "
-               "stale leaders, votes of those not yet promoted",
+     .reason = "rejections carry the term, every election starts with a "
+               "pre-vote, stale leaders are forgotten, and replicas that are "
+               "not yet promoted can vote",
      .deliver = pre_vote_deliver,
      .delivered = pre_vote_delivered,
      .send = pre_vote_send,
@@ -674,35 +677,35 @@ static const struct guard_rule rules[] = {
     {.id = GUARD_CLIP,
      .name = "G10 clip and window",
      .bugs = "L3 S13",
-     .reason = "the core sends everything it has, at once and again; what is "
-               "cut must not carry a commit index beyond its end",
+     .reason = "libraft sends its whole log at once, and repeatedly; a clipped "
+               "append must not carry a commit index beyond its end",
      .send = clip_send,
      .after = clip_after},
     {.id = GUARD_REJECT,
      .name = "G11 quick probing",
      .bugs = "L2",
-     .reason = "the core steps back one entry a heartbeat",
+     .reason = "libraft steps back only one entry per heartbeat",
      .deliver = reject_deliver,
      .send = reject_send,
      .after = reject_after},
     {.id = GUARD_CONFIG,
      .name = "G12 the log's configuration",
      .bugs = "S7 S10",
-     .reason = "the core keeps a configuration whose entry is truncated: it "
-               "always gets the newest one that is in the log",
+     .reason = "libraft keeps a configuration whose entry was truncated, so it "
+               "is always given the newest one in the log",
      .recv = config_recv,
      .after = config_after},
     {.id = GUARD_CHANGE,
      .name = "G13 one change at a time",
      .bugs = "S11",
-     .reason = "two majorities that do not know of each other: the one before "
-               "is committed first, and so is an entry of the own term "
-               "(member_change.c); whose vote is taken hears of it only then "
-               "(clip_end)",
+     .reason = "concurrent changes allow two disjoint majorities: the previous "
+               "change and an entry of the current term commit first "
+               "(member_change.c), and only then does a replica learn that it "
+               "lost its vote (clip_end)",
      .after = change_after},
     {.id = GUARD_PROOF,
      .name = "G14 no vote without proof",
-     .bugs = "none: damage",
+     .bugs = "none: corruption",
      .reason = "a replica that lost entries it acknowledged would elect a "
                "leader without them",
      .recv = proof_recv,
@@ -839,6 +842,8 @@ bool guard_library_ok(void)
         ok = ok && probe.beyond[i] == 0xa5;
     raft_close(&probe.raft, check_closed);
     if (!ok)
-        log_error("raft", "this libraft is not 0.15.0: refusing to start");
+        log_error("raft",
+                  "cannot start: the linked libraft is not version 0.15.0; "
+                  "rebuild Flotilla against that version");
     return ok;
 }

@@ -105,7 +105,7 @@ static struct raft_snapshot *load_snapshot(const struct group *g)
     s->index = g->settled;
     s->term = g->settled_term;
     if (!members_decode(config, size, &s->configuration))
-        UNREACHABLE("what was just encoded");
+        UNREACHABLE("a configuration that was just encoded can be decoded");
     mem_free(config);
     s->configuration_index = g->config.index;
     s->n_bufs = 1;
@@ -693,7 +693,7 @@ static int io_snapshot_put(struct raft_io *io, unsigned trailing,
                            raft_io_snapshot_put_cb cb)
 {
     (void)io, (void)trailing, (void)req, (void)snapshot, (void)cb;
-    UNREACHABLE("the core takes no snapshots of its own");
+    UNREACHABLE("libraft never takes snapshots itself");
 }
 
 /* Answered before the turn ends (L8): there is nothing to install yet, the

@@ -327,12 +327,15 @@ uint64_t group_cut(struct group *g, uint64_t first)
 {
     uint64_t position;
 
+    char topic[UUID_TEXT_SIZE];
+
     ASSERT(g->life == GROUP_OPEN && g->appends.count == 0);
     ASSERT(first > g->applied);
+    uuid_format(&g->creation.id.topic, topic);
     log_info("raft",
-             "entries dropped partition=%d from=%llu reason=\"they "
-             "contradict what is committed\"",
-             (int)g->creation.id.partition, (unsigned long long)first);
+             "truncated the Raft log topic=%s partition=%d from=%llu "
+             "reason=\"its entries conflict with committed entries\"",
+             topic, (int)g->creation.id.partition, (unsigned long long)first);
     group_stop(g);
     entry_table_truncate(&g->table, first);
     position = g->host->backend.append_truncate(

@@ -195,7 +195,7 @@ static void core_message(const struct message *m,
             out->timeout_now.last_log_term = m->last_term;
             break;
         case MESSAGE_OFFER:
-            UNREACHABLE("an offer is not for the core");
+            UNREACHABLE("a state transfer offer is never passed to libraft");
     }
 }
 

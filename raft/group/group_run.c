@@ -167,8 +167,15 @@ static bool run_once(struct group *g)
     any |= complete_appends(g);
     any |= follow_commit(g);
     any |= group_receive_held(g);
-    if (g->raft.state == RAFT_UNAVAILABLE)
-        env_fatal(g->host->env, "raft group failed: %s", raft_errmsg(&g->raft));
+    if (g->raft.state == RAFT_UNAVAILABLE) {
+        char topic[UUID_TEXT_SIZE];
+
+        uuid_format(&g->creation.id.topic, topic);
+        env_fatal(
+            g->host->env,
+            "libraft failed in the Raft group of topic %s partition %d: %s",
+            topic, (int)g->creation.id.partition, raft_errmsg(&g->raft));
+    }
     check_leadership(g);
     any |= guard_after(g);
     group_notify_log(g);

@@ -266,7 +266,7 @@ static void say_lost(const struct partition_id *id, const char *why)
     char topic[UUID_TEXT_SIZE];
 
     uuid_format(&id->topic, topic);
-    log_error("raft", "cannot recover group=%s-%d: %s", topic,
+    log_error("raft", "cannot recover a replica group=%s-%d: %s", topic,
               (int)id->partition, why);
 }
 
@@ -306,8 +306,8 @@ static void keep_unmade(struct raft_host *host, bool checkpoint_lost,
     size_t n = host->n_unmade + 1;
 
     say_lost(&w->id,
-             "the record of its creation is damaged; it is made again "
-             "from what the metadata know");
+             "its creation record is corrupt; the replica will be recreated "
+             "from the cluster metadata");
     host->unmade = mem_realloc(host->unmade, n * sizeof *host->unmade);
     host->unmade[host->n_unmade++] = (struct unmade_group){*w, checkpoint_lost};
     w->entries = NULL; /* ours now */
@@ -333,7 +333,9 @@ static enum err recover_group(struct raft_host *host, bool checkpoint_lost,
         return ERR_OK;
     }
     if (creation == NULL) {
-        say_lost(&w->id, "no record of its creation");
+        say_lost(
+            &w->id,
+            "its creation record is missing from the WAL and the checkpoint");
         /* with damage its record may be gone; raft_host_create refuses it */
         return wal_was_whole(host->wal) ? ERR_CORRUPT : ERR_OK;
     }
@@ -349,7 +351,7 @@ static enum err recover_group(struct raft_host *host, bool checkpoint_lost,
             found.settled_term = c->settled_term.v;
         }
         if (found_config(c, &found) != ERR_OK) {
-            say_lost(&creation->id, "damaged configuration");
+            say_lost(&creation->id, "its stored Raft configuration is corrupt");
             return ERR_CORRUPT;
         }
     }
@@ -361,7 +363,8 @@ static enum err recover_group(struct raft_host *host, bool checkpoint_lost,
     group_recover(g, &found);
     raft_host_add(host, g);
     if (w != NULL && recover_entries(g, w) != ERR_OK) {
-        say_lost(&creation->id, "its entries do not follow what is settled");
+        say_lost(&creation->id,
+                 "its WAL entries do not continue from the last checkpoint");
         return ERR_CORRUPT;
     }
     members_follow(g); /* others may have joined since its creation */
@@ -418,18 +421,22 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
     r->has_checkpoint = e == ERR_OK;
     if (r->has_checkpoint &&
         !levels_include(host->levels, r->checkpoint.level)) {
-        log_error("raft", "%s is of level %u, this broker supports %u to %u",
-                  host->dir, r->checkpoint.level, host->levels.oldest,
-                  host->levels.newest);
+        log_error(
+            "raft",
+            "%s was written at feature level %u, but this release supports "
+            "levels %u to %u; start the broker with a release that supports it",
+            host->dir, r->checkpoint.level, host->levels.oldest,
+            host->levels.newest);
         return ERR_UNSUPPORTED;
     }
     r->checkpoint_lost = r->checkpoint.newest_lost;
     options.expect.lost = r->checkpoint_lost;
     if (r->checkpoint_lost)
         log_error("raft",
-                  "the newest checkpoint in %s cannot be read: what is settled "
-                  "is taken from %s and fetched from peers",
-                  host->dir, r->has_checkpoint ? "an older one" : "the log");
+                  "cannot read the newest checkpoint in %s; recovering from "
+                  "%s, and fetching missing data from other replicas",
+                  host->dir,
+                  r->has_checkpoint ? "an older checkpoint" : "the WAL");
     if (r->has_checkpoint) {
         options.expect.log_id = r->checkpoint.log_id;
         options.expect.checkpoint_seq = r->checkpoint.seq;

@@ -199,10 +199,11 @@ static void look_whether_it_hangs(struct raft_host *host,
         raft_disk_fail(disk, ERR_TIMEOUT);
     } else if (ms >= HANGS_TOLD_MS && !round->told) {
         round->told = true;
-        log_warn("disk",
-                 "%s does not answer: partitions there wait, and it is given "
-                 "up after %d s without an answer",
-                 disk->dir, LIMIT_DISK_HANGS_MS / 1000);
+        log_warn(
+            "disk",
+            "I/O in %s is not completing: its partitions are blocked, and the "
+            "directory is marked as failed after %d s without progress",
+            disk->dir, LIMIT_DISK_HANGS_MS / 1000);
     }
 }
 
@@ -421,7 +422,7 @@ static void item_done(struct env_work *work)
     if (item->status != ERR_OK && !err_is_shortage(item->status) &&
         !(item->transferred && item->status == item->job.status))
         disk_failed(item->round->host, item->round->disk,
-                    "settling failed, log in", item->status);
+                    "cannot flush the WAL to segments in", item->status);
     round_next(item->round);
 }
 
@@ -505,10 +506,13 @@ static void round_over(struct settle_round *round, enum err status)
         item_over(item, status == ERR_OK && item->status == ERR_OK);
     }
     if (lacks != ERR_OK && lane->lacks != lacks)
-        log_warn("raft", "settling waits: %s dir=%s", err_text(lacks),
-                 LOG_VALUE(dir));
+        log_warn("raft",
+                 "flushing the WAL to segments is paused and will be retried: "
+                 "%s dir=%s",
+                 err_text(lacks), LOG_VALUE(dir));
     if (lacks == ERR_OK && lane->lacks != ERR_OK)
-        log_info("raft", "settling goes on dir=%s", LOG_VALUE(dir));
+        log_info("raft", "flushing the WAL to segments has resumed dir=%s",
+                 LOG_VALUE(dir));
     lane->lacks = lacks;
     if (lacks != ERR_OK)
         lane->next_ms = env_now_ms(host->env) + SHORT_RETRY_MS;
@@ -707,7 +711,8 @@ static void sync_done(struct env_work *work)
     for (uint32_t i = 0; i < round->n && status != ERR_OK; i++)
         round->items[i].status = status;
     if (status != ERR_OK && !err_is_shortage(status))
-        disk_failed(round->host, round->disk, "cannot sync", status);
+        disk_failed(round->host, round->disk,
+                    "cannot fsync the files flushed from the WAL in", status);
     round_synced(round);
 }
 

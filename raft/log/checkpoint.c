@@ -277,13 +277,16 @@ static enum err load_one(struct env *env, const char *dir, uint64_t seq,
     enum err e =
         env_file_read_whole(env, path, LIMIT_CHECKPOINT_BYTES, &bytes, &size);
     if (e != ERR_OK) {
-        log_error("wal", "cannot read %s: %s", path, err_text(e));
+        log_error("wal", "cannot read checkpoint %s: %s", path, err_text(e));
         return e == ERR_TOO_LARGE ? ERR_CORRUPT : e;
     }
     e = checkpoint_decode(bytes, size, out);
     if (e == ERR_OK && out->seq != seq) {
         checkpoint_free(out);
-        log_error("wal", "damaged: %s names another number", path);
+        log_error("wal",
+                  "checkpoint %s is corrupt: its sequence number does not "
+                  "match its file name",
+                  path);
         return ERR_CORRUPT;
     }
     if (e != ERR_OK) {
@@ -291,11 +294,12 @@ static enum err load_one(struct env *env, const char *dir, uint64_t seq,
     }
     if (e == ERR_UNSUPPORTED) {
         log_error("wal",
-                  "%s: written at level %u, this release supports levels %d to "
-                  "%d",
+                  "checkpoint %s was written at feature level %u, but this "
+                  "release supports levels %d to %d; start the broker with a "
+                  "release that supports it",
                   path, out->level, LEVEL_OLDEST, LEVEL_NEWEST);
     } else if (e != ERR_OK) {
-        log_error("wal", "%s: damaged", path);
+        log_error("wal", "checkpoint %s is corrupt", path);
     }
     return e;
 }

@@ -196,8 +196,13 @@ static struct moving *add_moving(struct reshard *job,
 static enum err move_logged(struct reshard *job, const struct source *from,
                             const struct wal_recovered_group *w)
 {
+    char topic[UUID_TEXT_SIZE];
+    uuid_format(&w->id.topic, topic);
     if (find_moving(job, &w->id) != NULL) {
-        log_error("raft", "the logs of two shards know the same group");
+        log_error("raft",
+                  "cannot change the number of shards: partition %d of topic "
+                  "%s is in the WALs of two shards",
+                  (int)w->id.partition, topic);
         return ERR_CORRUPT;
     }
     struct moving *m = add_moving(job, &w->id);
@@ -210,7 +215,10 @@ static enum err move_logged(struct reshard *job, const struct source *from,
         from->has_checkpoint ? checkpoint_find(&from->checkpoint, &w->id)
                              : NULL;
     if (c == NULL && !w->created) {
-        log_error("raft", "a group without a record of its creation");
+        log_error("raft",
+                  "cannot change the number of shards: partition %d of topic "
+                  "%s has no creation record in the WAL or the checkpoint",
+                  (int)w->id.partition, topic);
         return ERR_CORRUPT;
     }
     if (c != NULL && w->created && c->creation.self != w->creation.self) {
@@ -349,7 +357,9 @@ static void on_room(void *arg)
 static void patience_over(struct env_timer *timer)
 {
     struct reshard *job = timer->arg;
-    log_error("raft", "%s cannot hold all that is not settled yet",
+    log_error("raft",
+              "cannot change the number of shards: the new WAL in %s has no "
+              "space for all entries that are not yet flushed to segments",
               job->names[job->options.n_from + job->to]);
     job->status = ERR_NOSPACE;
     wal_close(job->wal, new_closed, job);

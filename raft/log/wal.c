@@ -347,7 +347,9 @@ static void file_grow(struct wal *wal, struct wal_file *file, uint64_t bytes)
 {
     ASSERT(file == wal_file_current(wal) && bytes % WAL_BLOCK == 0);
     if (!wal->relogging) {
-        log_warn("wal", "log file grows beyond its size file=%u bytes=%llu",
+        log_warn("wal",
+                 "a WAL file is growing beyond wal.file.bytes, because no "
+                 "other file is free file=%u bytes=%llu",
                  file->number, (unsigned long long)(file->bytes + bytes));
     }
     file->bytes += bytes;
@@ -715,11 +717,10 @@ static void queue_drop(struct wal *wal)
 static void flush_waits(struct wal *wal)
 {
     if (!wal->no_space) {
-        log_error(
-            "wal",
-            "no space on the device for log file %s/wal-%08u.log: nothing "
-            "is logged until there is some",
-            wal->dir, wal->queue->file->number);
+        log_error("wal",
+                  "cannot write WAL file %s/wal-%08u.log: no space left on "
+                  "device; writes are blocked until you free disk space",
+                  wal->dir, wal->queue->file->number);
     }
     wal->no_space = true;
     if (wal->life == WAL_CLOSING) {
@@ -744,11 +745,15 @@ static void flush_done(struct env_work *work)
     }
     if (wal->no_space) {
         wal->no_space = false;
-        log_info("wal", "there is space for log files again");
+        log_info(
+            "wal",
+            "the disk has free space again; writes to the WAL resume dir=%s",
+            LOG_VALUE(wal->dir));
         wal_room_changed(wal);
     }
     if (wal->work_status != ERR_OK) {
-        env_fatal(wal->env, "cannot write log file %s/wal-%08u.log at %llu: %s",
+        env_fatal(wal->env,
+                  "cannot write WAL file %s/wal-%08u.log at byte %llu: %s",
                   wal->dir, wal->queue->file->number,
                   (unsigned long long)wal->queue->file_offset,
                   err_text(wal->work_status));
@@ -1079,7 +1084,7 @@ enum err wal_open(const struct wal_options *options, const struct wal_ops *ops,
          * what was discarded never comes back. */
         e = wal_attest_blocking(wal);
         if (e != ERR_OK) {
-            log_error("wal", "cannot write the log in %s: %s", wal->dir,
+            log_error("wal", "cannot write the WAL in %s: %s", wal->dir,
                       err_text(e));
         }
     }

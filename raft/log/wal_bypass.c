@@ -351,7 +351,7 @@ enum err wal_apart_replay(struct replay *replay, struct wal_file *file,
     whole.type = WAL_FRAME_ENTRY;
     if (!entry_read(replay->wal, frame, &entry)) {
         snprintf(replay->why, sizeof replay->why,
-                 "a malformed entry that lies apart");
+                 "a malformed reference to an entry that bypassed the WAL");
         return ERR_CORRUPT;
     }
     whole.size = entry.size;
@@ -364,7 +364,9 @@ enum err wal_apart_replay(struct replay *replay, struct wal_file *file,
         e = replay_frame(replay, file, &whole, data, position);
     } else if (e == ERR_CORRUPT) {
         /* Truncated since then, deleted with its group, or damaged. */
-        log_info("wal", "entry %llu is not in %s any more",
+        log_info("wal",
+                 "WAL recovery skips entry %llu, which is no longer in %s: it "
+                 "was truncated or deleted, or is corrupt",
                  (unsigned long long)frame->index, entry.path);
         replay->damaged = true;
         e = replay_faulty(replay, file, &whole, position);

@@ -58,8 +58,8 @@ static enum err damaged(const struct recover *r, const struct wal_file *file,
                         uint64_t at, const char *why)
 {
     log_error("wal",
-              "damaged: %s/wal-%08u.log at byte %llu (after position %llu): "
-              "%s; nothing was changed",
+              "WAL file %s/wal-%08u.log is corrupt at byte %llu (after "
+              "position %llu): %s; no data was changed",
               r->wal->dir, file->number, (unsigned long long)at,
               (unsigned long long)(r->last.any ? r->last.header.position +
                                                      r->last.header.n_frames - 1
@@ -90,9 +90,10 @@ static enum err read_at(struct recover *r, struct wal_file *file, uint64_t at,
         size_t got = 0;
         enum err e = env_file_pread(file->file, reader->data, want, at, &got);
         if (e != ERR_OK || got < size) {
-            log_error("wal", "cannot read %s/wal-%08u.log at byte %llu: %s",
+            log_error("wal",
+                      "cannot read WAL file %s/wal-%08u.log at byte %llu: %s",
                       r->wal->dir, file->number, (unsigned long long)at,
-                      e == ERR_OK ? "it is too short" : err_text(e));
+                      e == ERR_OK ? "unexpected end of file" : err_text(e));
             return e == ERR_OK ? ERR_CORRUPT : e;
         }
         reader->file = file;
@@ -114,19 +115,19 @@ static enum err flush_at(struct recover *r, struct wal_file *file, uint64_t at,
         return e;
     }
     if (!wal_flush_read(*data, header)) {
-        *why = "no flush header";
+        *why = "a write has no valid header";
     } else if (header->log_id != r->wal->log_id) {
-        *why = "a flush of another log";
+        *why = "a write belongs to a different WAL";
     } else if ((uint64_t)header->length + header->free > file->bytes - at ||
                header->length > FLUSH_BYTES_MAX) {
-        *why = "a flush longer than possible";
+        *why = "a write has an invalid length";
     }
     if (*why != NULL) {
         return ERR_OK;
     }
     e = read_at(r, file, at, header->length, data);
     if (e == ERR_OK && !wal_flush_check(*data, header)) {
-        *why = "wrong checksum of a flush";
+        *why = "a write fails its checksum";
     }
     return e;
 }
@@ -181,7 +182,8 @@ static enum err replay_flush(struct recover *r, struct wal_file *file,
         uint64_t length = wal_frame_read(data + from, header->length - from,
                                          header->generation, position, &frame);
         if (length == 0) {
-            return damaged(r, file, at + from, "a damaged frame");
+            return damaged(r, file, at + from,
+                           "a frame is invalid or fails its checksum");
         }
         enum err e =
             wal_apart_replay(&r->replay, file, &frame, data + from, position);
@@ -207,13 +209,13 @@ static const char *chain_fault(const struct last_flush *last,
     }
     if (header->prev_position != last->header.position ||
         header->prev_crc != last->header.crc) {
-        return "a flush that does not follow the one before it";
+        return "a write does not follow the previous write";
     }
     if (header->position < last->header.position + last->header.n_frames ||
         header->generation < last->header.generation ||
         header->oldest < last->header.oldest ||
         header->checkpoint < last->header.checkpoint) {
-        return "a flush whose numbers go back";
+        return "a write has lower sequence numbers than the previous write";
     }
     return NULL;
 }
@@ -236,7 +238,8 @@ static enum err salvage_region(struct recover *r, struct wal_file *file,
         .next = next,
     };
     if (s.size > SALVAGE_BYTES_MAX) {
-        return damaged(r, file, at, "too much of it");
+        return damaged(r, file, at,
+                       "the corrupt region is too large to salvage");
     }
     r->replay.damaged = true;
     enum err e = read_at(r, file, at, s.size, &s.data);
@@ -248,13 +251,14 @@ static enum err salvage_region(struct recover *r, struct wal_file *file,
     }
     if (e == ERR_OK && replay) {
         r->wal->progress = next->position - 1; /* damage is not a rollback */
-        log_error("wal",
-                  "damaged: %s/wal-%08u.log at bytes %llu to %llu: of its "
-                  "records %llu are good, %llu have damaged content, %llu are "
-                  "lost; what is missing is fetched from peers",
-                  r->wal->dir, file->number, (unsigned long long)at,
-                  (unsigned long long)end, (unsigned long long)s.kept,
-                  (unsigned long long)s.faulty, (unsigned long long)s.unknown);
+        log_error(
+            "wal",
+            "WAL file %s/wal-%08u.log is corrupt at bytes %llu to %llu: %llu "
+            "records are intact, %llu have a corrupt payload and %llu are "
+            "lost; missing data will be fetched from other replicas",
+            r->wal->dir, file->number, (unsigned long long)at,
+            (unsigned long long)end, (unsigned long long)s.kept,
+            (unsigned long long)s.faulty, (unsigned long long)s.unknown);
     }
     return e;
 }
@@ -334,7 +338,9 @@ static enum err walk_file(struct recover *r, struct wal_file *before,
             if (e == ERR_OK && header.generation != file->generation) {
                 /* A lap begins at the file's beginning, so later ones lie in
                  * front of older ones: what it began with was never written. */
-                return damaged(r, file, found, "a flush of a later lap");
+                return damaged(
+                    r, file, found,
+                    "a write belongs to a later generation of the file");
             }
             if (e == ERR_OK) {
                 e = salvage_region(r, file, at, found, &header, replay);
@@ -405,9 +411,10 @@ static enum err file_open(struct recover *r, uint32_t number, uint64_t bytes,
         return e;
     }
     if (e != ERR_OK) {
-        log_error("wal", "log file %s: %s", path,
-                  e == ERR_NOT_FOUND ? "it is missing; the log is not whole"
-                                     : err_text(e));
+        log_error("wal", "cannot open WAL file %s: %s", path,
+                  e == ERR_NOT_FOUND
+                      ? "the file is missing, so the WAL is incomplete"
+                      : err_text(e));
         return e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
     }
     e = env_file_size(file, &size);
@@ -417,7 +424,8 @@ static enum err file_open(struct recover *r, uint32_t number, uint64_t bytes,
         return ERR_OK;
     }
     if (e == ERR_OK && (size < bytes || r->unmade)) {
-        log_error("wal", "log file %s has %llu bytes and should have %llu",
+        log_error("wal",
+                  "WAL file %s has the wrong size: %llu bytes instead of %llu",
                   path, (unsigned long long)size, (unsigned long long)bytes);
         e = ERR_CORRUPT;
     }
@@ -440,11 +448,12 @@ static enum err meta_read(struct recover *r, uint32_t *n, uint64_t *bytes)
     enum err e = env_file_read_whole(
         r->wal->env, path, wal_meta_bytes(WAL_FILES_MAX), &data, &size);
     if (e != ERR_OK) {
-        log_error("wal", "cannot read %s: %s", path, err_text(e));
+        log_error("wal", "cannot read the WAL's file list %s: %s", path,
+                  err_text(e));
         return e == ERR_TOO_LARGE ? ERR_CORRUPT : e;
     }
     if (!wal_meta_decode(data, size, &meta, bytes) || meta.n_files == 0) {
-        log_error("wal", "damaged: %s; it is made again from the log files",
+        log_error("wal", "%s is corrupt; rebuilding it from the WAL files",
                   path);
         mem_free(data);
         *n = r->n_names;
@@ -502,7 +511,9 @@ static enum err log_id_find(struct recover *r)
     if (wal->log_id != 0) {
         return files_make_durable(wal, 0);
     }
-    log_error("wal", "no file of the log in %s begins with a whole flush",
+    log_error("wal",
+              "the WAL in %s is corrupt: none of its files begins with a "
+              "complete write",
               wal->dir);
     return ERR_CORRUPT;
 }
@@ -561,8 +572,8 @@ static enum err extras_open(struct recover *r, uint32_t n)
     }
     if (used > n) {
         log_error("wal",
-                  "damaged: %s/wal.meta is older than the log: it names %u of "
-                  "its %u files; it is made again from them",
+                  "%s/wal.meta is out of date: it lists %u of the %u WAL "
+                  "files; rebuilding it from the WAL files",
                   wal->dir, n, used);
         e = files_make_durable(wal, n);
     }
@@ -610,7 +621,8 @@ static enum err files_order(struct recover *r, struct wal_file **v, uint32_t *n)
     qsort(v, *n, sizeof(struct wal_file *), by_generation);
     for (uint32_t k = 1; k < *n; k++) {
         if (v[k]->generation == v[k - 1]->generation) {
-            return damaged(r, v[k], 0, "two files have the same generation");
+            return damaged(r, v[k], 0,
+                           "two WAL files have the same generation");
         }
     }
     return ERR_OK;
@@ -622,12 +634,14 @@ static enum err check_expected(struct recover *r)
     const struct wal_flush_header *last = &r->last.header;
     uint64_t position = r->last.any ? last->position + last->n_frames - 1 : 0;
     if (expect->log_id != 0 && expect->log_id != r->wal->log_id) {
-        log_error("wal", "the checkpoint in %s is of another log", r->wal->dir);
+        log_error("wal", "the checkpoint in %s belongs to a different WAL",
+                  r->wal->dir);
         return ERR_CORRUPT;
     }
     if (position < expect->position) {
         log_error("wal",
-                  "the log in %s ends at position %llu, but %llu was durable",
+                  "the WAL in %s is truncated: it ends at position %llu, but "
+                  "position %llu had been fsynced",
                   r->wal->dir, (unsigned long long)position,
                   (unsigned long long)expect->position);
         return ERR_CORRUPT;
@@ -635,8 +649,8 @@ static enum err check_expected(struct recover *r)
     if (r->last.any && last->checkpoint > expect->checkpoint_seq &&
         !expect->lost) {
         log_error("wal",
-                  "the log in %s relies on checkpoint %llu, the newest that "
-                  "can be read is %llu",
+                  "the WAL in %s requires checkpoint %llu, but the newest "
+                  "readable checkpoint is %llu",
                   r->wal->dir, (unsigned long long)last->checkpoint,
                   (unsigned long long)expect->checkpoint_seq);
         return ERR_CORRUPT;
@@ -661,7 +675,8 @@ static enum err find_oldest(struct recover *r, struct wal_file **v, uint32_t n,
     }
     if (e == ERR_OK && (*from == n || v[*from]->generation != oldest)) {
         log_error("wal",
-                  "the log in %s is not whole: no file has generation %llu",
+                  "the WAL in %s is incomplete: the file of generation %llu is "
+                  "missing",
                   r->wal->dir, (unsigned long long)oldest);
         e = ERR_CORRUPT;
     }
@@ -778,7 +793,7 @@ static enum err check_unmade(struct recover *r)
     }
     if (e == ERR_OK && (!blank || wal->options.expect.log_id != 0 ||
                         wal->options.expect.checkpoint_seq != 0)) {
-        log_error("wal", "%s/wal.meta is missing; the log is not whole",
+        log_error("wal", "%s/wal.meta is missing, so the WAL is incomplete",
                   wal->dir);
         e = ERR_CORRUPT;
     }
@@ -791,8 +806,8 @@ static enum err make_log(struct recover *r)
     enum err e = check_unmade(r);
     if (e == ERR_OK && wal->options.must_exist) {
         log_error("wal",
-                  "there is no log in %s, but there was one: what it held is "
-                  "lost",
+                  "the WAL in %s is missing although this shard had one; its "
+                  "contents are lost",
                   wal->dir);
         e = ERR_LOST;
     }

@@ -201,7 +201,9 @@ void wal_relog(struct wal *wal)
         wal->over_asked = true;
         return;
     }
-    log_debug("wal", "logging again what is not settled file=%u bytes=%llu",
+    log_debug("wal",
+              "rewriting unflushed entries to free the oldest WAL file file=%u "
+              "bytes=%llu",
               oldest->number, (unsigned long long)bytes);
     wal->bytes_relogged += bytes;
     relog_all(wal, oldest, true);

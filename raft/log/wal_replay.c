@@ -30,7 +30,7 @@ static enum err corrupt(struct replay *replay, const struct replay_group *group,
 {
     char text[UUID_TEXT_SIZE];
     uuid_format(&group->id.topic, text);
-    snprintf(replay->why, sizeof replay->why, "group %s-%d: %s %llu", text,
+    snprintf(replay->why, sizeof replay->why, "Raft group %s-%d: %s %llu", text,
              (int)group->id.partition, what, (unsigned long long)index);
     return ERR_CORRUPT;
 }
@@ -144,7 +144,7 @@ static enum err replay_entry(struct replay *replay, struct replay_group *group,
                              const uint8_t *bytes, uint64_t position)
 {
     if (frame->index == 0 || frame->term == 0) {
-        return corrupt(replay, group, "an entry without index or term", 0);
+        return corrupt(replay, group, "an entry has an index or term of", 0);
     }
     if (frame->entry_type == ENTRY_CONFIG) {
         configs_note(group, frame);
@@ -153,7 +153,7 @@ static enum err replay_entry(struct replay *replay, struct replay_group *group,
         return ERR_OK;
     }
     if (!slots_reserve(replay, group, frame->index)) {
-        return corrupt(replay, group, "entries are missing before",
+        return corrupt(replay, group, "entries are missing before index",
                        frame->index);
     }
     struct wal_group *pinned = wal_group_get(replay->wal, &group->id);
@@ -215,7 +215,7 @@ static enum err replay_term(struct replay *replay, struct replay_group *group,
                             const struct wal_frame *frame)
 {
     if (frame->term < group->term.v) {
-        return corrupt(replay, group, "the term goes back to", frame->term);
+        return corrupt(replay, group, "the term decreases to", frame->term);
     }
     if (frame->term == group->term.v && group->vote != 0) {
         if (frame->index != 0 && frame->index != group->vote) {
@@ -233,7 +233,7 @@ static enum err replay_create(struct replay *replay, struct replay_group *group,
 {
     struct group_creation creation = {.id = group->id};
     if (!wal_create_decode(frame->payload, frame->size, &creation)) {
-        return corrupt(replay, group, "a malformed creation of size",
+        return corrupt(replay, group, "a malformed creation record of size",
                        frame->size);
     }
     bool other = group->deleted ||
@@ -415,7 +415,8 @@ static enum err group_check(struct replay *replay, struct replay_group *group)
     }
     if (group->early_index != 0 && !holes) {
         /* The creation comes before any entry, see wal.h. */
-        return corrupt(replay, group, "an entry before the creation",
+        return corrupt(replay, group,
+                       "an entry precedes the creation record, at index",
                        group->early_index);
     }
     if (is_empty(group)) {
@@ -438,7 +439,7 @@ static enum err group_check(struct replay *replay, struct replay_group *group)
             return corrupt(replay, group, "missing entry", i);
         }
         if (slot->term.v < term) {
-            return corrupt(replay, group, "the term goes back at entry", i);
+            return corrupt(replay, group, "the term decreases at entry", i);
         }
         term = slot->term.v;
     }

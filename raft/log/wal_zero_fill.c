@@ -63,7 +63,7 @@ static void file_remove(struct env *env, const char *path,
     if (file != NULL) {
         env_file_close(file);
         if (env_file_unlink(env, path) != ERR_OK) {
-            log_warn("wal", "cannot remove %s", path);
+            log_warn("wal", "cannot delete the unused WAL file %s", path);
         }
     }
 }
@@ -112,7 +112,7 @@ static void fill_ok(struct wal *wal, struct wal_fill *fill)
 {
     if (wal->fill_told) {
         wal->fill_told = false;
-        log_info("wal", "another log file could be made path=%s",
+        log_info("wal", "created a new WAL file after earlier failures path=%s",
                  LOG_VALUE(fill->path));
     }
     if (fill->extends == NULL) {
@@ -127,16 +127,16 @@ static void fill_ok(struct wal *wal, struct wal_fill *fill)
 static void fill_failed(struct wal *wal, struct wal_fill *fill)
 {
     if (!err_is_shortage(fill->status)) {
-        env_fatal(wal->env, "cannot make log file %s: %s", fill->path,
+        env_fatal(wal->env, "cannot create WAL file %s: %s", fill->path,
                   err_text(fill->status));
     }
     /* Room comes by recycling, or when space does; tried again and again, told
      * once. */
     if (!wal->fill_told) {
         log_warn("wal",
-                 "no other log file can be made: %s; what is there is used "
-                 "again as it settles, writing may have to wait path=%s "
-                 "bytes=%llu",
+                 "cannot create another WAL file: %s; existing files are "
+                 "reused once they are flushed to segments, so writes may be "
+                 "delayed path=%s bytes=%llu",
                  err_text(fill->status), LOG_VALUE(fill->path),
                  (unsigned long long)fill->bytes);
     }

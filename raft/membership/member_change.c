@@ -239,7 +239,7 @@ static void take(struct group *g, const struct step *step,
     int n = step_members(step, members, g->members.n, p->list, p->n, after);
 
     if (group_log_members(g, after, n) != ERR_OK)
-        UNREACHABLE("it was asked before the step");
+        UNREACHABLE("the membership change was checked before this step");
 }
 
 /* The limit holds back files only: a log that is all in memory would get

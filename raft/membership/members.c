@@ -176,14 +176,14 @@ static struct group_member *list_read(const struct group *g,
     struct group_member *list;
 
     if (!members_decode(data, size, &c))
-        UNREACHABLE("a configuration is checked before it is in the log");
+        UNREACHABLE("a configuration is validated before it enters the log");
     list = mem_zalloc((c.n + 1) * sizeof *list);
     *n = (int)c.n;
     for (unsigned i = 0; i < c.n; i++) {
         list[i].id = c.servers[i].id;
         list[i].role = (enum member_role)c.servers[i].role;
         if (!address_read(c.servers[i].address, list[i].id, &list[i].node))
-            UNREACHABLE("decoding has checked it");
+            UNREACHABLE("the address was validated when it was decoded");
         if (list[i].node < 0)
             list[i].node = created_on(g, list[i].id);
     }
@@ -223,7 +223,7 @@ void members_configuration(const struct group_member *list, int n,
         address_write(address, list[i].id, list[i].node);
         if (raft_configuration_add(out, list[i].id, address,
                                    (int)list[i].role) != 0)
-            UNREACHABLE("each member is there once");
+            UNREACHABLE("a configuration has no duplicate members");
     }
 }
 

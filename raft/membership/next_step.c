@@ -104,7 +104,7 @@ static void wait_for_majority(struct view *v)
             wait_for(v, GROUP_WAIT_MAJORITY, v->members[i].m.id);
             return;
         }
-    UNREACHABLE("all voters are no majority");
+    UNREACHABLE("some voter is unfit when there is no majority");
 }
 
 /* ---- the steps, in the order in which they are tried --------------------- */

@@ -361,14 +361,15 @@ static bool conn_take_frame(struct peer_conn *conn)
         return false;
     }
     if (!conn->admitted && frame.size > PEER_HELLO_MAX) {
-        conn_lose(conn, false, "a stranger's first frame is too large");
+        conn_lose(conn, false,
+                  "the first frame from an unidentified peer is too large");
         return false;
     }
     conn->in_want += frame.size;
     if (held < conn->in_want)
         return false;
     if (!peer_frame_body_intact(&frame, p + PEER_FRAME_HEADER)) {
-        conn_lose(conn, false, "a frame's body is damaged");
+        conn_lose(conn, false, "a frame's body fails its checksum");
         return false;
     }
     conn->in_begin += conn->in_want;
@@ -387,8 +388,8 @@ static const char *read_sentence(const struct peer_conn *conn, enum err status,
     if (out[0] != '\0')
         return out;
     if (conn->received == 0)
-        return "it ends the connection without a word; is that the port of a "
-               "broker's peer.listener?";
+        return "the peer closed the connection without sending data; check "
+               "that this port is a broker's peer.listener";
     return status == ERR_CLOSED ? "the peer closed the connection"
                                 : "the connection was reset";
 }
@@ -432,8 +433,8 @@ uint64_t peer_conn_heard_ms(const struct peer_conn *conn)
 static const char *why_not_connected(enum err status)
 {
     return status == ERR_REFUSED       ? "the connection was refused"
-           : status == ERR_NOT_FOUND   ? "its host name does not resolve"
-           : status == ERR_UNREACHABLE ? "its host cannot be reached"
+           : status == ERR_NOT_FOUND   ? "the host name does not resolve"
+           : status == ERR_UNREACHABLE ? "the host is unreachable"
                                        : err_text(status);
 }
 
@@ -446,8 +447,9 @@ static void conn_not_open(struct peer_conn *conn, enum err status)
     if (why[0] != '\0')
         conn_lose(conn, false, why);
     else if (conn->tls && status == ERR_CLOSED)
-        conn_lose(conn, false,
-                  "it does not answer in TLS: set peer.tls=accept there");
+        conn_lose(
+            conn, false,
+            "the peer does not accept TLS: set peer.tls=accept on that broker");
     else
         conn_lose(conn, true, why_not_connected(status));
 }

@@ -45,19 +45,19 @@ enum err peer_frame_read(const uint8_t in[PEER_FRAME_HEADER],
                          struct peer_frame *out, const char **why)
 {
     if (in[0] != 'F' || in[1] != 'L') {
-        *why = "what arrived is no frame of a broker";
+        *why = "the received data is not Flotilla's peer protocol";
         return ERR_CORRUPT;
     }
     if (le_get32(in + 24) != crc32c(0, in, 24)) {
-        *why = "a frame's header is damaged";
+        *why = "a frame's header fails its checksum";
         return ERR_CORRUPT;
     }
     if (in[2] != PEER_VERSION) {
-        *why = "the peer speaks another version of the protocol";
+        *why = "the peer uses a different version of the peer protocol";
         return ERR_UNSUPPORTED;
     }
     if (in[3] == 0 || in[3] >= PEER_KIND_END) {
-        *why = "a frame is of an unknown kind";
+        *why = "received a frame of an unknown type";
         return ERR_UNSUPPORTED;
     }
     out->kind = (enum peer_kind)in[3];
@@ -66,7 +66,7 @@ enum err peer_frame_read(const uint8_t in[PEER_FRAME_HEADER],
     out->code = le_get16(in + 16);
     out->body_crc = le_get32(in + 20);
     if (out->size > body_max(out->kind)) {
-        *why = "a frame is larger than its kind may be";
+        *why = "a frame exceeds the size limit of its type";
         return ERR_TOO_LARGE;
     }
     return ERR_OK;

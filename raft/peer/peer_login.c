@@ -6,14 +6,16 @@
 
 enum type { BEGIN = 1, CHALLENGE, PROOF, CONFIRM, UNEXPECTED, REJECTED };
 
-static const char malformed[] = "a malformed authentication message";
+static const char malformed[] =
+    "received a malformed SASL authentication message";
 static const char mismatch[] =
     "SASL authentication failed: all nodes need the same username and password";
 static const char unexpected[] =
     "one node uses SASL between brokers, and the other is configured without "
     "it";
 static const char other_address[] =
-    "SASL authentication needs the node's advertised address, which is another";
+    "SASL authentication requires the node's advertised peer address, but the "
+    "connection used a different address";
 
 static void derive(const struct peer_secret *secret, const uint8_t *salt,
                    uint8_t *key)

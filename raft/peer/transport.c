@@ -147,7 +147,10 @@ void transport_set_peer(struct transport *transport, node_id node,
     else if (peer == NULL && transport->n_peers < LIMIT_PEERS)
         peer = peer_new(transport, node, address);
     else if (peer == NULL)
-        log_error("transport", "no room for a peer node=%d", node);
+        log_error("transport",
+                  "cannot connect to another broker: the limit on the number "
+                  "of peers is reached node=%d",
+                  node);
     if (peer != NULL) {
         drop_previous_address(peer, address);
         snprintf(peer->told_address, sizeof peer->told_address, "%s", address);
@@ -202,7 +205,10 @@ void transport_add_seed(struct transport *transport, const char *address)
     if (seed_find(transport, address) != NULL)
         return;
     if (transport->n_peers >= LIMIT_PEERS) {
-        log_error("transport", "no room for a seed address=%s", address);
+        log_error("transport",
+                  "ignoring a seed: the limit on the number of peers is "
+                  "reached address=%s",
+                  address);
         return;
     }
     struct seed *seed = mem_zalloc(sizeof *seed);

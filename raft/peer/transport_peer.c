@@ -77,8 +77,8 @@ static void level_refusal(const struct transport *t, node_id node,
                           struct levels theirs, char *why, size_t why_size)
 {
     snprintf(why, why_size,
-             "the cluster is at level %u, the release of broker %d supports "
-             "levels %u to %u: start it with a newer one",
+             "the cluster is at feature level %u, but broker %d supports only "
+             "levels %u to %u; upgrade that broker",
              t->level, node, theirs.oldest, theirs.newest);
 }
 
@@ -89,8 +89,8 @@ static enum err hello_judge(const struct transport *t,
 {
     if (hello->version != PEER_VERSION) {
         snprintf(why, why_size,
-                 "broker %d speaks version %u of the peer protocol, broker %d "
-                 "version %d",
+                 "broker %d uses version %u of the peer protocol, but broker "
+                 "%d uses version %d",
                  hello->node, hello->version, t->options.node, PEER_VERSION);
         return ERR_UNSUPPORTED;
     }
@@ -99,7 +99,8 @@ static enum err hello_judge(const struct transport *t,
         uuid_format(&hello->cluster, theirs);
         uuid_format(&t->cluster, ours);
         snprintf(why, why_size,
-                 "broker %d belongs to cluster %s, broker %d to cluster %s",
+                 "broker %d belongs to cluster %s, but broker %d belongs to "
+                 "cluster %s",
                  hello->node, theirs, t->options.node, ours);
         return ERR_REFUSED;
     }
@@ -108,8 +109,9 @@ static enum err hello_judge(const struct transport *t,
         return ERR_REFUSED;
     }
     if (expected >= 0 && hello->node != expected) {
-        snprintf(why, why_size, "broker %d answers where broker %d should be",
-                 hello->node, expected);
+        snprintf(why, why_size,
+                 "broker %d responded at the address of broker %d", hello->node,
+                 expected);
         return ERR_REFUSED;
     }
     if (hello_is_self(t, hello) && hello->incarnation == t->incarnation)
@@ -127,7 +129,8 @@ static enum err hello_judge(const struct transport *t,
     }
     if (t->ops == NULL || t->ops->admit == NULL)
         return ERR_OK;
-    snprintf(why, why_size, "broker %d is not admitted", hello->node);
+    snprintf(why, why_size, "broker %d is not allowed to join the cluster",
+             hello->node);
     return t->ops->admit(t->arg, &hello->cluster, hello->node,
                          &hello->directory, why, why_size);
 }
@@ -228,7 +231,8 @@ static void peer_note(struct peer *peer, const char *why)
         now - peer->logged_ms < note_again_ms(peer))
         return;
     peer->logged_ms = now == 0 ? 1 : now;
-    log_warn("transport", "not connected node=%d address=%s reason=\"%s\"",
+    log_warn("transport",
+             "cannot connect to peer node=%d address=%s reason=\"%s\"",
              peer->node, peer->address, why);
 }
 
@@ -278,7 +282,8 @@ static void link_down(struct link *link, const char *why)
 static void link_to_plain(struct link *link, const char *why)
 {
     uint32_t backoff_ms = link->backoff_ms;
-    tls_complain(link->peer->t, "brokers talk in plain text",
+    tls_complain(link->peer->t,
+                 "TLS to a peer failed; falling back to plaintext",
                  link->peer->address, why);
     link->backoff_ms = 0;
     link_reset(link);
@@ -434,7 +439,7 @@ static void link_accepted(struct link *link, const struct peer_hello *hello)
     peer->why[0] = 0;
     peer->refused = peer->absent = false;
     if (restarted)
-        peer_lose(peer, "it was restarted");
+        peer_lose(peer, "the peer restarted");
     for (int i = 0; i < LANE_COUNT; i++)
         if (peer->links[i].state == LINK_IDLE)
             link_dial(&peer->links[i]);
@@ -449,11 +454,11 @@ static void link_answered(struct link *link, const struct peer_frame *frame,
     struct peer_hello hello;
     char why[PEER_WHY_SIZE + 64];
     if (peer_hello_read(body, frame->size, &hello) != ERR_OK) {
-        link_close(link, "the answer to our hello makes no sense");
+        link_close(link, "the peer's handshake response is malformed");
         return;
     }
     if (link->metadata_only && frame->code != 1) {
-        link_close(link, "it is a broker, not a dedicated controller");
+        link_close(link, "the peer is a broker, not a dedicated controller");
         return;
     }
     /* a controller may also accept the brokers' protection */
@@ -461,7 +466,7 @@ static void link_answered(struct link *link, const struct peer_frame *frame,
         frame->code == 1 && peer->t->options.security.has_controllers;
     peer->foreign = clusters_differ(peer->t, &hello);
     if (!hello.accepted)
-        snprintf(why, sizeof why, "refused: %s", hello.why);
+        snprintf(why, sizeof why, "rejected by the peer: %s", hello.why);
     bool accepted = hello.accepted && hello_judge(peer->t, &hello, peer->node,
                                                   why, sizeof why) == ERR_OK;
     bool duplicate =
@@ -526,7 +531,7 @@ static void link_frame(struct peer_conn *conn, void *arg,
     else if (frame->kind == PEER_RPC_RESPONSE && up)
         rpc_response_received(link, frame, body);
     else
-        link_close(link, "a frame of a kind that must not come this way");
+        link_close(link, "the peer sent an unexpected type of frame");
 }
 
 static const struct peer_conn_ops link_ops = {
@@ -582,7 +587,7 @@ static void link_timer(struct env_timer *timer)
     if (link->state == LINK_WAITING)
         link_dial(link);
     else if (link->state == LINK_DIALLING)
-        link_close(link, "no answer");
+        link_close(link, "the connection attempt timed out");
 }
 
 /* ---- peers --------------------------------------------------------------- */
@@ -631,8 +636,8 @@ struct peer *peer_new(struct transport *t, node_id node, const char *address)
 /* Dials there from now on. */
 static void peer_move(struct peer *peer, const char *address)
 {
-    log_info("transport", "peer moved node=%d from=%s to=%s", peer->node,
-             peer->address, address);
+    log_info("transport", "peer address changed node=%d from=%s to=%s",
+             peer->node, peer->address, address);
     peer->absent = false;
     memcpy(peer->spare, peer->address, sizeof peer->spare);
     snprintf(peer->address, sizeof peer->address, "%s", address);
@@ -843,8 +848,8 @@ static void peer_check_restarted(struct peer *peer,
         struct link *link = &peer->links[i];
         if (link->state != LINK_UP || link->incarnation == hello->incarnation)
             continue;
-        link_close(link, "it was restarted");
-        peer_lose(peer, "it was restarted");
+        link_close(link, "the peer restarted");
+        peer_lose(peer, "the peer restarted");
     }
 }
 
@@ -1032,8 +1037,9 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
         return;
     }
     if (hello_judge(t, &hello, -1, why, sizeof why) != ERR_OK) {
-        log_info("transport", "connection refused node=%d reason=\"%s\"",
-                 hello.node, why);
+        log_info("transport",
+                 "rejected a peer connection node=%d reason=\"%s\"", hello.node,
+                 why);
         incoming_refuse(in, hello.lane, why);
         return;
     }
@@ -1045,7 +1051,8 @@ static void incoming_hello(struct incoming *in, const struct peer_frame *frame,
         return;
     }
     if (peer_find(t, hello.node) == NULL && t->n_peers >= LIMIT_PEERS) {
-        incoming_refuse(in, hello.lane, "no room for one more peer");
+        incoming_refuse(in, hello.lane,
+                        "the limit on the number of peers is reached");
         return;
     }
     incoming_claim(in, &hello, env_now_ns(t->env));
@@ -1085,7 +1092,9 @@ static void incoming_frame(struct peer_conn *conn, void *arg,
     } else if (frame->kind == PEER_RPC_REQUEST) {
         rpc_request_received(in, frame, body);
     } else {
-        log_warn("transport", "unexpected frame node=%d kind=%d",
+        log_warn("transport",
+                 "closing a peer connection that sent an unexpected type of "
+                 "frame node=%d kind=%d",
                  in->peer->node, (int)frame->kind);
         incoming_close(in, false);
     }
@@ -1098,10 +1107,13 @@ static void incoming_lost(struct peer_conn *conn, void *arg, bool refused,
     (void)conn;
     (void)refused;
     if (in->peer == NULL)
-        log_info("transport", "connection without hello ended reason=\"%s\"",
+        log_info("transport",
+                 "an incoming peer connection closed before its handshake "
+                 "reason=\"%s\"",
                  why);
     else
-        log_debug("transport", "connection ended node=%d reason=\"%s\"",
+        log_debug("transport",
+                  "incoming peer connection closed node=%d reason=\"%s\"",
                   in->peer->node, why);
     if (in->peer != NULL)
         progress_tell(in->peer);
@@ -1157,7 +1169,8 @@ static void link_tick(struct link *link, uint64_t now)
     if (!link->ping_sent) {
         link_ping(link);
     } else if (link_is_dead(link, now, heard)) {
-        link_close(link, "the connection is dead");
+        link_close(link,
+                   "the peer stopped responding to pings on this connection");
     }
 }
 
@@ -1173,7 +1186,7 @@ static void peer_judge(struct peer *peer)
 {
     struct transport *t = peer->t;
     struct incoming *in, *next;
-    char why[PEER_WHY_SIZE] = "it is not admitted any more";
+    char why[PEER_WHY_SIZE] = "the peer is no longer allowed in the cluster";
     if (peer->node < 0 || peer->links[LANE_MAIN].state != LINK_UP ||
         t->ops->admit(t->arg, &t->cluster, peer->node, &peer->directory, why,
                       sizeof why) == ERR_OK)
@@ -1208,7 +1221,7 @@ static void peer_tick(struct peer *peer, uint64_t now)
     if (peer->n_incoming > 0)
         peer->incoming_ms = now;
     if (silence_of(peer) >= limit) {
-        snprintf(why, sizeof why, "nothing heard for %llu ms",
+        snprintf(why, sizeof why, "no response for %llu ms",
                  (unsigned long long)silence_of(peer));
         peer_lose(peer, why);
         for (int i = 0; i < LANE_COUNT; i++)
@@ -1220,10 +1233,10 @@ static void peer_tick(struct peer *peer, uint64_t now)
         return;
     }
     if (incoming_expected(peer) && now - peer->incoming_ms >= limit)
-        peer_lose(peer, "it does not connect to us");
+        peer_lose(peer, "the peer does not connect back to this broker");
     for (int i = 0; i < LANE_COUNT; i++)
         if (now - peer->links[i].up_ms >= 2 * limit)
-            peer_lose(peer, "it cannot be connected to");
+            peer_lose(peer, "this broker cannot connect to the peer");
 }
 
 static bool is_seed(const struct peer *peer)

@@ -51,9 +51,9 @@ static void check_seen(const struct transport *transport, node_id by,
     if (incarnation == transport->incarnation &&
         progress > progress_own(transport))
         env_fatal(transport->env,
-                  "broker %d has seen this process write more than it now "
-                  "holds: it was resumed from a snapshot of its memory. Start "
-                  "the broker again; it then catches up from the others",
+                  "broker %d has seen this process write more data than it now "
+                  "holds, so it was resumed from a memory snapshot. Restart "
+                  "this broker; it then catches up from the other brokers",
                   by);
 }
 

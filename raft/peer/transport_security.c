@@ -27,8 +27,8 @@ static bool subject_is_broker(const struct transport *t,
                security->is_broker(security->arg, subject));
     if (!is) {
         snprintf(why, why_size,
-                 "the certificate %.120s is not a broker's: add its principal "
-                 "to super.users",
+                 "the certificate %.120s does not identify a broker: if it "
+                 "belongs to one, add its principal to super.users",
                  subject == NULL ? "without a subject" : subject);
     }
     tls_context_free(own);

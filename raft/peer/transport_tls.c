@@ -19,7 +19,7 @@
 #include "raft/peer/transport_impl.h"
 
 #define COMPLAIN_AGAIN_MS 10000
-static const char refused[] = "a broker is refused";
+static const char refused[] = "rejected a peer connection";
 
 void tls_begin(struct transport *t)
 {
@@ -154,8 +154,8 @@ static bool is_believed(const struct transport *t,
          (is_at(stream, peer->address) || is_at(stream, peer->spare))))
         return true;
     snprintf(why, why_size,
-             "broker %d is at %.100s, and shows no certificate of a server for "
-             "that host: its subjectAltName must have it",
+             "broker %d is at %.100s, but has no server certificate for that "
+             "host: add the host to the certificate's subjectAltName",
              hello->node, where);
     return false;
 }
@@ -166,8 +166,8 @@ bool tls_judge(struct transport *t, const struct env_stream *stream,
     bool required = t->options.tls == TRANSPORT_TLS_REQUIRED;
     if (env_tls_is_plain(stream)) {
         snprintf(why, why_size,
-                 "broker %d takes only TLS (peer.tls=required), and broker %d "
-                 "came in plain text: set peer.tls=accept there",
+                 "broker %d requires TLS (peer.tls=required), but broker %d "
+                 "connected in plaintext: set peer.tls=accept on that broker",
                  t->options.node, hello->node);
         return !required;
     }
@@ -175,7 +175,7 @@ bool tls_judge(struct transport *t, const struct env_stream *stream,
         is_believed(t, stream, hello, why, why_size))
         return true;
     if (!required)
-        tls_complain(t, "peer.tls=required would refuse a broker",
+        tls_complain(t, "peer.tls=required would reject this peer",
                      hello->address, why);
     return !required;
 }

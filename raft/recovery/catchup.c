@@ -138,8 +138,8 @@ static void transfer_say(const struct transfer *t, const char *what,
 
     uuid_format(&t->g->creation.id.topic, topic);
     log_info("catchup",
-             "%s topic=%s partition=%d from=%d index=%llu ms=%llu "
-             "reason=\"%s\"",
+             "state transfer %s topic=%s partition=%d from=%d index=%llu "
+             "ms=%llu reason=\"%s\"",
              what, topic, t->g->creation.id.partition, t->from,
              (unsigned long long)t->index,
              (unsigned long long)(group_now(t->g) - t->begun_ms), why);
@@ -151,7 +151,7 @@ static void transfer_end(struct transfer *t, const char *why)
     struct group *g = t->g;
 
     if (t->state != T_END && t->told)
-        transfer_say(t, "given up", why);
+        transfer_say(t, "cancelled", why);
     t->state = T_END;
     transfer_cancel(t);
     if (is_working(t) || g->settling)
@@ -171,7 +171,7 @@ void catchup_group_closing(struct group *g)
 
     if (t == NULL)
         return;
-    transfer_end(t, "the group is closed");
+    transfer_end(t, "the replica was closed");
 }
 
 void catchup_round_over(struct group *g)
@@ -494,7 +494,7 @@ static void transfer_ready(struct transfer *t)
 
     ASSERT(t->began && is_idle(t));
     if (contains(g, t->index, t->term)) {
-        transfer_end(t, "the log has it");
+        transfer_end(t, "the local log already has these entries");
         return;
     }
     t->state = T_READY;
@@ -522,11 +522,11 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
     uint32_t n;
 
     if (contains(g, index, term)) {
-        transfer_end(t, "the log has it");
+        transfer_end(t, "the local log already has these entries");
         return;
     }
     if (!config_take(t, body, size)) {
-        transfer_end(t, "the configuration makes no sense");
+        transfer_end(t, "the received Raft configuration is invalid");
         return;
     }
     if (g->settling)
@@ -548,12 +548,14 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
     t->state = T_FETCH;
     group_catchup_progress(g, &left, &all);
     if (!disk_space_fits(group_space(g), left)) {
-        transfer_end(t, "the disk has no room for it");
+        transfer_end(t, "not enough free disk space");
         return;
     }
     disk_space_take(group_space(g), g->host->options.shard, left);
     if (!t->told)
-        transfer_say(t, "begun", "behind the leader's memory");
+        transfer_say(t, "started",
+                     "the replica needs entries that the leader no longer has "
+                     "in memory");
     t->told = true;
     transfer_step(t);
 }
@@ -608,11 +610,11 @@ static void transfer_step(struct transfer *t)
         return;
     }
     if (t->began && contains(g, t->index, t->term)) {
-        transfer_end(t, "the log has it");
+        transfer_end(t, "the local log already has these entries");
         return;
     }
     if (group_now(g) - t->offered_ms > FORGET_MS) {
-        transfer_end(t, "nobody offers it any more");
+        transfer_end(t, "the leader stopped offering its state");
         return;
     }
     if (t->state == T_FETCH && t->from != t->manifest_from)
@@ -834,12 +836,18 @@ void catchup_switch(struct group *g, struct settle_job *job)
     group_recover(g, &found);
     g->truncated = 0;
     ops_of(t)->receive_end(g->sm, true);
-    transfer_say(t, "switched", "done");
+    transfer_say(t, "completed", "the replica now uses the received state");
     transfer_free(t);
     enum err e = restore_received(g);
-    if (e != ERR_OK && g->disk == NULL)
-        env_fatal(g->host->env, "group %d: what was received is not usable: %s",
-                  g->creation.id.partition, err_text(e));
+    if (e != ERR_OK && g->disk == NULL) {
+        char topic[UUID_TEXT_SIZE];
+
+        uuid_format(&g->creation.id.topic, topic);
+        env_fatal(
+            g->host->env,
+            "the state received for topic %s partition %d cannot be used: %s",
+            topic, g->creation.id.partition, err_text(e));
+    }
     if (e != ERR_OK) {
         raft_disk_fail(g->disk, e);
         group_shelve(g);

@@ -47,8 +47,8 @@ void proof_withhold(struct group *g, uint64_t term, uint64_t index)
     if (index == PROOF_UNKNOWN)
         p->state = PROOF_AIMLESS;
     say(g,
-        "a replica cannot prove its log: it does not vote until it has what "
-        "its peers have");
+        "the replica may have lost acknowledged entries; it does not vote "
+        "until it has recovered its log from other replicas");
 }
 
 void proof_check(struct group *g)
@@ -64,7 +64,7 @@ void proof_check(struct group *g)
         return;
     p->state = PROOF_HELD;
     proof_cancel(g);
-    say(g, "a replica has proven its log again");
+    say(g, "the replica has recovered its log and votes again");
 }
 
 void proof_cancel(struct group *g)

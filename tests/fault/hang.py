@@ -160,7 +160,7 @@ class Hang:
     def given_up(self):
         until(lambda: "has failed: " in self.cluster.logs(100000),
               lambda: "it was not given up")
-        expect("does not answer" in self.cluster.logs(100000), "it was not told")
+        expect("is not completing" in self.cluster.logs(100000), "it was not told")
         for partition in self.held:
             self.finish(partition)
         run(["kcat", "-P", "-b", self.cluster.bootstrap, "-t", TOPIC, "-p",

@@ -203,7 +203,7 @@ def test_restored_broker_does_not_outvote_the_broker_with_the_records(machines, 
     if case == "witness restarted":
         m.stop(1)
         m.start(1)
-        until(lambda: "not connected" in m.log(1), lambda: m.log(1))
+        until(lambda: "cannot connect to peer" in m.log(1), lambda: m.log(1))
     m.run(2, 3)
     m.healthy(1)
     assert m.read(1) == list(range(200))

@@ -167,10 +167,12 @@ def test_a_broker_needs_a_trusted_certificate_and_principal(containers, tmp_path
     )
     stranger = Authority(tmp_path, "other").issue("stranger")
 
-    expect_rejection(setup, "takes only TLS", protocol="PLAINTEXT")
-    expect_rejection(setup, "a broker is refused", KAFKA_SSL_KEYSTORE_LOCATION=stranger)
+    expect_rejection(setup, "requires TLS", protocol="PLAINTEXT")
+    expect_rejection(setup, "rejected a peer connection", KAFKA_SSL_KEYSTORE_LOCATION=stranger)
     expect_rejection(
-        setup, "CN=app is not a broker's", KAFKA_SSL_KEYSTORE_LOCATION=setup.ca.issue("app")
+        setup,
+        "CN=app does not identify a broker",
+        KAFKA_SSL_KEYSTORE_LOCATION=setup.ca.issue("app"),
     )
     setup.start_node(7, KAFKA_SSL_KEYSTORE_LOCATION=setup.ca.issue("newcomer", usage="serverAuth"))
     containers.wait_ready(7)

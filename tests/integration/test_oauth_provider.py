@@ -56,7 +56,7 @@ def wait_for_keys(containers):
 def test_a_silent_provider_delays_the_listeners_only_briefly(containers, provider, ca):
     provider.may_respond.clear()
     start(containers, provider.url + "/realm/keys", ca.pem)
-    containers.wait_log(1, 'msg="registered"')
+    containers.wait_log(1, 'msg="registered with the controller"')
 
     assert try_login(containers, provider) in ("not listening", "disconnected")
     assert containers.http(1, "/readyz")[0] == 503

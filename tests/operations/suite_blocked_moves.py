@@ -104,7 +104,7 @@ class Reasons:
         try:
             comes_to(self.waits, lambda w: "throttled by follower." in w["slow"] and
                      "see the logs of brokers 1 and 2" in w["hurt"], 30)
-            expect("damaged" in c.log(1), c.log(1))
+            expect("corrupt" in c.log(1), c.log(1))
         finally:
             c.call("topic delete hurt --yes")
             c.call("config set --node 2 -u follower.replication.throttled.rate")

@@ -1842,7 +1842,7 @@ class Starting:
             ["--seeds", self.seeds(), "-D", "node.id=1", "-D", "log.dirs=%s/data" % d,
              "-D", "listeners=PLAINTEXT://127.0.0.1:%d" % (PORT + 97), "-D",
              "peer.listener=127.0.0.1:%d" % (PORT + 98)],
-            "broker 1 runs", "node.id of its own")
+            "broker 1 is running", "a unique node.id")
 
     def empty_directory(self):
         """It waits, says for what, and takes no part."""

@@ -204,8 +204,8 @@ class PeerTls:
         return run([self.flotilla, "node", "list", "-b", self.brokers.bootstrap("PLAINTEXT")])
 
     def plain_refused(self):
-        self.refused("off", None, "takes only TLS (peer.tls=required)")
-        self.brokers.says(0, 'a broker is refused" address=127.0.0.1 ')
+        self.refused("off", None, "requires TLS (peer.tls=required)")
+        self.brokers.says(0, 'rejected a peer connection" address=127.0.0.1 ')
 
     def stranger_refused(self):
         stranger = Authority(os.path.join(self.brokers.folder, "stranger")).sign("stranger")

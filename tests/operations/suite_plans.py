@@ -177,7 +177,10 @@ class Plans:
     def transfers(self, node):
         with open(self.cluster.path(node, "broker.log"), encoding="utf-8") as log:
             text = log.read()
-        return text.count('msg="begun"') - text.count('msg="switched"') - text.count('"given up"')
+        started, completed, cancelled = (
+            text.count('msg="state transfer %s"' % event)
+            for event in ("started", "completed", "cancelled"))
+        return started - completed - cancelled
 
     def repair(self):
         self.call("config set broker.dead.after.ms=4000 cluster.upkeep=repair")

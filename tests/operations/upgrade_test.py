@@ -218,7 +218,8 @@ class UpgradeTest(KillTest):
         if self.old_level == NEWEST_LEVEL:
             self.level_is(NEWEST_LEVEL)
         else:
-            self.level_is(self.old_level, "rise to level %d: by itself in 2" % NEWEST_LEVEL,
+            self.level_is(self.old_level,
+                          "upgraded to feature level %d automatically in 2" % NEWEST_LEVEL,
                           "`flotilla cluster finalize`")
         return note
 
@@ -249,7 +250,7 @@ class UpgradeTest(KillTest):
              self.cluster.bootstrap], status=REFUSED)
         self.swap(3, self.new)
         self.healthy()
-        self.level_is(self.old_level, "rise to level %d" % NEWEST_LEVEL)
+        self.level_is(self.old_level, "can be upgraded to feature level %d" % NEWEST_LEVEL)
         self.tool("cluster", "finalize", "--yes")
         self.level_is(NEWEST_LEVEL)
         self.administer(self.new)

@@ -113,7 +113,7 @@ class KubernetesTest:
             if self.set.get("podManagementPolicy") != "Parallel":
                 self.wait_for("readiness", n)
         self.wait_for("startup", *self.ordinals)
-        self.wait_until_told(0, "its host name does not resolve")
+        self.wait_until_told(0, "the host name does not resolve")
         expect(not self.pods.passes(0, "readiness"), "ready without a cluster")
         self.wait_for("readiness", *self.ordinals)
         self.brokers_are(self.ordinals)

@@ -312,7 +312,7 @@ static void describe_named(struct describe *d)
     }
     if (name.n <= 0) {
         describe_error(d, KAFKA_INVALID_REQUEST,
-                       WIRE_STR("The resource needs a name."));
+                       WIRE_STR("The config resource name must not be empty."));
         return;
     }
     if (d->resource->resource_type == API_RESOURCE_GROUP) {

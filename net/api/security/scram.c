@@ -230,7 +230,7 @@ static void alter_user(struct alter_call *call, const struct alteration *a,
         image_level(rq->shard->image) < LEVEL_SECURITY) {
         item->error = KAFKA_UNSUPPORTED_VERSION;
         item->message =
-            "Users have credentials once the upgrade of the cluster is "
+            "SCRAM credentials are not available until the cluster upgrade is "
             "finalized (flotilla cluster finalize).";
     }
     char *user = api_cstr(rq, a->user);

@@ -112,10 +112,11 @@ START_TEST(test_level__rises_when_all_support_it)
     brokers[3].levels.newest = LEVEL_NONE;
     r = finalize();
     ck_assert_int_eq(r.error, KAFKA_INVALID_UPDATE_VERSION);
-    ck_assert_str_eq(r.message,
-                     "The cluster cannot rise to level 13 yet: broker 1 "
-                     "runs an older release, broker 2 is down, broker 3 "
-                     "supports levels 0 to 0.");
+    ck_assert_str_eq(
+        r.message,
+        "The cluster cannot be upgraded to feature level 13 yet: broker 1 "
+        "runs an older release, broker 2 is down, broker 3 "
+        "supports levels 0 to 0.");
     ck_assert_uint_eq(image_level(image), LEVEL_NONE);
     for (int n = 1; n <= 3; n++) {
         ck_assert_int_eq(finalize().error, KAFKA_INVALID_UPDATE_VERSION);

@@ -599,7 +599,7 @@ START_TEST(test_start__refusals)
     start(b);
     sim_run_for(sim, SIM_S);
     ck_assert_int_eq(b->started, ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(b->refused, "at most 7"));
+    ck_assert_ptr_nonnull(strstr(b->refused, "limited to 7"));
 
     b = add(2, "");
     start(b);
@@ -609,7 +609,7 @@ START_TEST(test_start__refusals)
     b->id = 3; /* the same directory, another node id */
     sim_node_restart(b->node);
     sim_run_for(sim, SIM_S);
-    ck_assert_ptr_nonnull(strstr(b->refused, "belongs to node id 2"));
+    ck_assert_ptr_nonnull(strstr(b->refused, "belongs to node.id 2"));
 }
 END_TEST
 
@@ -681,8 +681,7 @@ START_TEST(test_formation__not_among_its_seeds)
     start(&brokers[0]);
     start(&brokers[1]);
     ck_assert(sim_run_while_not(sim, is_refused, &brokers[0], 5 * SIM_S));
-    ck_assert_ptr_nonnull(
-        strstr(brokers[0].refused, "none of the seeds is this broker"));
+    ck_assert_ptr_nonnull(strstr(brokers[0].refused, "is not among the seeds"));
 }
 END_TEST
 
@@ -695,7 +694,7 @@ START_TEST(test_formation__other_seeds_named)
     sim_run_for(sim, 5 * SIM_S);
     ck_assert(!brokers[0].ready && !brokers[1].ready);
     ck_assert_ptr_nonnull(
-        strstr(metadata_waiting_for(brokers[0].m), "find all its seeds"));
+        strstr(metadata_waiting_for(brokers[0].m), "reach all its seeds"));
     add(3, "b1:9000,b2:9000,b3:9000");
     start(&brokers[2]);
     sim_run_for(sim, 5 * SIM_S);
@@ -1325,8 +1324,8 @@ START_TEST(test_wiped_directory__is_not_heard)
     sim_disk_wipe(brokers[2].node);
     sim_node_restart(brokers[2].node);
     ck_assert(sim_run_while_not(sim, is_refused, &brokers[2], 10 * SIM_S));
-    ck_assert_ptr_nonnull(
-        strstr(brokers[2].refused, "refused: another data directory"));
+    ck_assert_ptr_nonnull(strstr(
+        brokers[2].refused, "rejected by the peer: another data directory"));
     ck_assert_ptr_null(metadata_group(brokers[2].m));
 }
 END_TEST
@@ -1369,7 +1368,7 @@ START_TEST(test_lost_log__is_refused)
     sim_run_for(sim, SIM_S);
     ck_assert_int_eq(brokers[1].started, ERR_LOST);
     ck_assert_ptr_nonnull(
-        strstr(brokers[1].refused, "the metadata log of the data directory"));
+        strstr(brokers[1].refused, "the metadata log in the data directory"));
 }
 END_TEST
 

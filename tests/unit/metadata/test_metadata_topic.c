@@ -479,7 +479,7 @@ START_TEST(test_alter_configs__compaction_lags)
     struct metadata_topic_result r = create(&t);
     ck_assert_int_eq(r.error, KAFKA_INVALID_CONFIG);
     ck_assert_str_eq(r.message,
-                     "min.compaction.lag.ms (3600000) must not be above "
+                     "min.compaction.lag.ms (3600000) must not be greater than "
                      "max.compaction.lag.ms (1000).");
     create_plain("a", 1, 1);
     ck_assert_int_eq(alter("a", max, "1000").error, KAFKA_NONE);
@@ -597,8 +597,9 @@ START_TEST(test_register)
     c.u.broker.directory.b[0] = 77;
     run(&c);
     ck_assert_int_ne(d.answer.error, KAFKA_NONE);
-    ck_assert_ptr_nonnull(strstr(
-        d.answer.sentence, "node id 2 belongs to another data directory"));
+    ck_assert_ptr_nonnull(
+        strstr(d.answer.sentence,
+               "node.id 2 is registered with another data directory"));
     ck_assert_uint_eq(d.records.size, 0);
 }
 END_TEST

@@ -198,7 +198,7 @@ START_TEST(test_replace__by_itself_where_nobody_needs_the_disk)
     put_broker(2, 2, false);
     put_broker(3, 3, false);
     ck_assert_int_eq(join(2, 9), 0);
-    ck_assert_ptr_nonnull(strstr(answer.sentence, "3 partitions need it"));
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "3 partitions depend on it"));
     put_broker(3, 3, true);
     ck_assert_int_gt(join(2, 9), 0);
 }
@@ -267,7 +267,7 @@ START_TEST(test_replace__of_who_was_unregistered_and_is_needed)
     ck_assert_int_eq(set(4, "once"), KAFKA_INVALID_REQUEST); /* never there */
     ck_assert_int_eq(join(3, 9), 0);
     ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_RESOURCE);
-    ck_assert_ptr_nonnull(strstr(answer.sentence, "1 partitions need"));
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "1 partitions depend on"));
     ck_assert_int_eq(set(3, "once"), KAFKA_NONE);
     ck_assert_int_gt(join(3, 9), 0);
     ck_assert_ptr_null(image_broker_config(image, 3, REPLACE_KEY));

@@ -750,7 +750,7 @@ START_TEST(test_hello__another_cluster_is_refused)
     ck_assert_int_eq(brokers[2].ups, 0);
     expect_refusal(&brokers[0], 2, "belongs to cluster");
     expect_refusal(&brokers[2], 0, "belongs to cluster");
-    expect_refusal(&brokers[2], 0, "refused");
+    expect_refusal(&brokers[2], 0, "rejected by the peer");
     ck_assert_str_eq(read_of(&brokers[0], 1).why, "");
 }
 END_TEST
@@ -823,7 +823,8 @@ START_TEST(test_peer__a_wrong_address_is_told_and_it_is_found_when_it_comes)
     p.address = "b1:9000";
     sim_node_call(brokers[0].node, 0, do_set_peer, &p);
     sim_run_for(sim, SIM_S);
-    expect_refusal(&brokers[0], 2, "broker 1 answers where broker 2");
+    expect_refusal(&brokers[0], 2,
+                   "broker 1 responded at the address of broker 2");
     sim_node_restart(brokers[2].node);
     sim_run_for(sim, 300 * SIM_MS);
     ck_assert_int_eq(brokers[0].ups, 3);
@@ -954,7 +955,7 @@ static void on_resumed_fatal(void *arg, struct sim_node *node, const char *line)
 {
     (void)arg;
     ck_assert_ptr_eq(node, brokers[2].node);
-    ck_assert_ptr_nonnull(strstr(line, "snapshot of its memory"));
+    ck_assert_ptr_nonnull(strstr(line, "memory snapshot"));
 }
 
 START_TEST(test_progress__that_goes_back_within_a_run_ends_the_process)

@@ -399,8 +399,8 @@ START_TEST(test_refused__who_comes_in_plain_text)
     expect_up(0, 1);
     expect_up(1, 1);
     expect_up(2, 0);
-    expect_why(0, 2, "set peer.tls=accept there");
-    expect_why(2, 0, "takes only TLS (peer.tls=required)");
+    expect_why(0, 2, "set peer.tls=accept on that broker");
+    expect_why(2, 0, "requires TLS (peer.tls=required)");
 }
 END_TEST
 
@@ -417,11 +417,11 @@ START_TEST(test_refused__whose_certificate_is_no_good)
         {"DNS:b2", NULL, false, 0, "expired): renew it there",
          "the certificate of this broker has expired"},
         {"DNS:b7", NULL, false, DAYS, "not for the host of this address",
-         "its subjectAltName must have it"},
+         "add the host to the certificate's subjectAltName"},
         {NULL, NULL, false, DAYS, "not for the host of this address",
-         "its subjectAltName must have it"},
+         "add the host to the certificate's subjectAltName"},
         {"DNS:b2", "clientAuth", false, DAYS, "extendedKeyUsage",
-         "of a server"},
+         "no server certificate"},
         {"DNS:b2", "serverAuth", false, DAYS, "", "extendedKeyUsage"},
     };
     show_new(2, cases[_i].hosts, cases[_i].usage,
