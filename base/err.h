@@ -5,32 +5,32 @@
 
 #include <stdbool.h>
 
-#define ERR_MAP(X)                                    \
-    X(OK, "ok")                                       \
-    X(NOMEM, "out of memory")                         \
-    X(IO, "input/output error")                       \
-    X(NOSPACE, "no space left on device")             \
-    X(CORRUPT, "damaged data")                        \
-    X(CANCELED, "canceled")                           \
-    X(CLOSED, "closed")                               \
-    X(TIMEOUT, "timed out")                           \
-    X(INVALID, "invalid argument or malformed input") \
-    X(EXISTS, "already exists")                       \
-    X(NOT_FOUND, "not found")                         \
-    X(BUSY, "no room now, try again later")           \
-    X(TOO_LARGE, "larger than its limit")             \
-    X(REFUSED, "refused")                             \
-    X(UNREACHABLE, "peer cannot be reached")          \
-    X(NOT_LEADER, "not the leader")                   \
-    X(NOT_READY, "not ready yet")                     \
-    X(FENCED, "stale epoch")                          \
-    X(OUT_OF_ORDER, "sequence out of order")          \
-    X(DUPLICATE, "duplicate")                         \
-    X(UNSUPPORTED, "unsupported")                     \
-    X(LOST, "state lost")                             \
-    X(NO_FILES,                                       \
-      "too many open files: raise their limit "       \
-      "(ulimit -n, LimitNOFILE of a unit)")
+#define ERR_MAP(X)                                                          \
+    X(OK, "ok")                                                             \
+    X(NOMEM, "out of memory")                                               \
+    X(IO, "input/output error")                                             \
+    X(NOSPACE, "no space left on device")                                   \
+    X(CORRUPT, "corrupt data")                                              \
+    X(CANCELED, "canceled")                                                 \
+    X(CLOSED, "closed")                                                     \
+    X(TIMEOUT, "timed out")                                                 \
+    X(INVALID, "invalid argument or malformed input")                       \
+    X(EXISTS, "already exists")                                             \
+    X(NOT_FOUND, "not found")                                               \
+    X(BUSY, "resource busy, try again later")                               \
+    X(TOO_LARGE, "size limit exceeded")                                     \
+    X(REFUSED, "refused")                                                   \
+    X(UNREACHABLE, "peer unreachable")                                      \
+    X(NOT_LEADER, "not the leader")                                         \
+    X(NOT_READY, "not ready yet")                                           \
+    X(FENCED, "stale epoch")                                                \
+    X(OUT_OF_ORDER, "sequence out of order")                                \
+    X(DUPLICATE, "duplicate")                                               \
+    X(UNSUPPORTED, "unsupported")                                           \
+    X(LOST, "stored state is missing")                                      \
+    X(NO_FILES,                                                             \
+      "too many open files: raise the limit (ulimit -n, or LimitNOFILE in " \
+      "the systemd unit)")
 
 enum err {
 #define X(name, text) ERR_##name,

@@ -364,8 +364,8 @@ static void bound_messages(const struct config_key *key, char *text,
         return;
     }
     snprintf(sentence, sizeof sentence,
-             "message.max.bytes=%lld in %.128s is more than works: %" PRId64
-             " is used.",
+             "message.max.bytes=%lld in %.128s exceeds the maximum record "
+             "batch size: %" PRId64 " is used.",
              v, source, (int64_t)LIMIT_ENTRY_BYTES);
     snprintf(text, strlen(text) + 1, "%" PRId64,
              (int64_t)LIMIT_ENTRY_BYTES); /* no longer */
@@ -600,8 +600,9 @@ static bool parse_rest_of_secret(struct parse *p, const char *where)
 {
     char sentence[512];
     snprintf(sentence, sizeof sentence,
-             "%.200s is no setting, and not shown since a secret stands before "
-             "it: where a value goes on, end its line with a backslash.",
+             "%.200s is not a valid setting. It is not shown, because it "
+             "follows a secret. To continue a value on the next line, end its "
+             "line with a backslash.",
              where);
     if (!p->config->strict) {
         warn_sentence(p->warn, sentence);
@@ -649,8 +650,10 @@ enum err broker_config_parse(struct broker_config *c, const char *text,
     properties_read(text, size, source, parse_line, &p);
     if (!p.any) {
         char sentence[256];
-        snprintf(sentence, sizeof sentence,
-                 "%.200s sets nothing: every key has its default.", source);
+        snprintf(
+            sentence, sizeof sentence,
+            "%.200s contains no settings: every key has its default value.",
+            source);
         warn_sentence(warn, sentence);
     }
     return p.status;
@@ -672,7 +675,7 @@ static enum err smaller(const struct broker_config *c, const char *small,
         return ERR_OK;
     }
     if (times == 1) {
-        snprintf(why, why_size, "%s=%s must not be above %s=%s.", small,
+        snprintf(why, why_size, "%s=%s must not be greater than %s=%s.", small,
                  broker_config_get(c, small), large,
                  broker_config_get(c, large));
     } else {
@@ -727,8 +730,8 @@ static enum err ids_agree(const struct broker_config *c, char *why,
         return ERR_OK;
     }
     snprintf(why, why_size,
-             "node.id=%s and broker.id=%s are two names of one key: set one of "
-             "them.",
+             "node.id=%s and broker.id=%s conflict, because they are two names "
+             "for the same setting: set only one of them.",
              setting_of(c, "node.id")->value,
              setting_of(c, "broker.id")->value);
     return ERR_INVALID;
@@ -743,8 +746,8 @@ static enum err seeds_have_ids(const struct broker_config *c, char *why,
         return ERR_OK;
     }
     snprintf(why, why_size,
-             "node.id is not set: with seeds, every broker needs a number of "
-             "its own.");
+             "node.id is not set: when seeds is set, every broker needs a "
+             "unique node.id.");
     return ERR_INVALID;
 }
 

@@ -27,7 +27,7 @@ int config_keys(enum config_scope scope, const struct config_key **out)
             *out = config_user_table;
             return config_user_table_size;
     }
-    UNREACHABLE("scope of a configuration");
+    UNREACHABLE("unknown configuration scope");
 }
 
 const char *config_scope_name(enum config_scope scope)
@@ -44,7 +44,7 @@ const char *config_scope_name(enum config_scope scope)
         case CONFIG_USER:
             return "user";
     }
-    UNREACHABLE("scope of a configuration");
+    UNREACHABLE("unknown configuration scope");
 }
 
 static int key_compare(const void *name, const void *key)

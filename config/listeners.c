@@ -210,8 +210,8 @@ static enum err listeners_parse(const struct broker_config *c, const char *key,
         struct config_listener l = {.port = 0};
         if (!listener_parse(item, &l)) {
             snprintf(why, why_size,
-                     "Cannot read \"%.120s\" in %s: write NAME://HOST:PORT, "
-                     "such as PLAINTEXT://localhost:9092.",
+                     "Cannot parse \"%.120s\" in %s: expected "
+                     "NAME://HOST:PORT, such as PLAINTEXT://localhost:9092.",
                      item, key);
             return ERR_INVALID;
         }
@@ -226,9 +226,9 @@ static enum err listeners_parse(const struct broker_config *c, const char *key,
             is_protocol(protocol, "SSL") || is_protocol(protocol, "SASL_SSL");
         if (!l.tls && !l.sasl && !is_protocol(protocol, "PLAINTEXT")) {
             snprintf(why, why_size,
-                     "Listener %s in %s has no protocol that there is: "
-                     "listener.security.protocol.map says PLAINTEXT, SSL, "
-                     "SASL_PLAINTEXT or SASL_SSL of each name.",
+                     "Listener %s in %s has no valid security protocol: map "
+                     "its name to PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL "
+                     "in listener.security.protocol.map.",
                      l.name, key);
             return ERR_INVALID;
         }
@@ -279,8 +279,8 @@ static enum err advertised_read(const struct broker_config *c,
     for (int i = 0; i < n_said; i++) {
         if (listener_named(out->listen, out->n, said[i].name) == NULL) {
             snprintf(why, why_size,
-                     "advertised.listeners names %s, which listeners does "
-                     "not have.",
+                     "advertised.listeners contains the listener %s, which is "
+                     "not defined in listeners.",
                      said[i].name);
             return ERR_INVALID;
         }
@@ -294,9 +294,9 @@ static enum err advertised_read(const struct broker_config *c,
             address_join(address, out->advertised[i].host,
                          out->advertised[i].port);
             snprintf(why, why_size,
-                     "%s://%s can be listened on but clients cannot be "
-                     "sent there: set advertised.listeners to an address they "
-                     "reach.",
+                     "%s://%s cannot be advertised, because clients cannot "
+                     "connect to it: set advertised.listeners to an address "
+                     "that they can reach.",
                      out->advertised[i].name, address);
             return ERR_INVALID;
         }
@@ -367,8 +367,9 @@ static enum err peer_read(const struct broker_config *c,
         if (address != NULL &&
             !config_address_split(address, peer.host, sizeof peer.host,
                                   &peer.port)) {
-            snprintf(why, why_size, "Cannot read %s=%.120s: write HOST:PORT.",
-                     keys[i], address);
+            snprintf(why, why_size,
+                     "Cannot parse %s=%.120s: expected HOST:PORT.", keys[i],
+                     address);
             return ERR_INVALID;
         }
         if (i == 1 && address == NULL && certified >= 0) {
@@ -417,12 +418,12 @@ static enum err ports_check(const struct config_listeners *l, char *why,
     for (int i = 0; i < l->n; i++) {
         for (int k = i + 1; k <= l->n; k++) {
             if (clash(&l->listen[i], k < l->n ? &l->listen[k] : &peer)) {
-                snprintf(
-                    why, why_size,
-                    "Listener %s and %s both have port %d: give each its own.",
-                    l->listen[i].name,
-                    k < l->n ? l->listen[k].name : "peer.listener",
-                    (int)l->listen[i].port);
+                snprintf(why, why_size,
+                         "Listener %s and %s both use port %d: give each its "
+                         "own port.",
+                         l->listen[i].name,
+                         k < l->n ? l->listen[k].name : "peer.listener",
+                         (int)l->listen[i].port);
                 return ERR_INVALID;
             }
         }
@@ -442,16 +443,16 @@ static enum err admin_read(const struct broker_config *c,
     if (!config_address_split(address, admin.host, sizeof admin.host,
                               &admin.port)) {
         snprintf(why, why_size,
-                 "Cannot read admin.listener=%.120s: write HOST:PORT, or "
-                 "nothing for no admin port.",
+                 "Cannot parse admin.listener=%.120s: expected HOST:PORT, or "
+                 "an empty value to disable the admin port.",
                  address);
         return ERR_INVALID;
     }
     for (int i = 0; i < out->n; i++) {
         if (clash(&out->listen[i], &admin)) {
             snprintf(why, why_size,
-                     "Listener %s and admin.listener both have port %d: give "
-                     "each its own.",
+                     "Listener %s and admin.listener both use port %d: give "
+                     "each its own port.",
                      out->listen[i].name, (int)admin.port);
             return ERR_INVALID;
         }
@@ -469,8 +470,8 @@ static enum err seeds_check(const struct broker_config *c, char *why,
         if (!config_address_split(seed, host, sizeof host, &port) ||
             host[0] == '\0' || port == 0) {
             snprintf(why, why_size,
-                     "Cannot read \"%.120s\" in seeds: write HOST:PORT of the "
-                     "brokers' peer listeners.",
+                     "Cannot parse \"%.120s\" in seeds: expected the HOST:PORT "
+                     "of a broker's peer listener.",
                      seed);
             return ERR_INVALID;
         }
@@ -490,7 +491,9 @@ enum err config_listeners_read(const struct broker_config *c,
         controller.name[0] != '\0' &&
         strcmp(broker_config_get(c, "process.roles"), "controller") == 0;
     if (e == ERR_OK && out->n == 0 && !dedicated) {
-        snprintf(why, why_size, "listeners names no address for clients.");
+        snprintf(why, why_size,
+                 "listeners contains no listener for clients: add one, such as "
+                 "PLAINTEXT://:9092.");
         e = ERR_INVALID;
     }
     if (e == ERR_OK) {

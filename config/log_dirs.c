@@ -78,7 +78,7 @@ enum err config_cordon_check(const char *list, const char *dirs, char *why,
     while (next_dir(&list, &item, &size)) {
         if ((size != 1 || *item != '*') && !lists(dirs, item, size)) {
             snprintf(why, why_size,
-                     "cordoned.log.dirs names %.*s, which is not among that "
+                     "cordoned.log.dirs contains %.*s, which is not among that "
                      "broker's log.dirs: %.200s",
                      (int)(size < 100 ? size : 100), item, dirs);
             return ERR_INVALID;
@@ -103,24 +103,26 @@ enum err config_log_dirs_check(const struct broker_config *c, char *why,
     int n = 0;
     for (; config_log_dir(c, n, path); n++) {
         if (strlen(path) >= LIMIT_PATH / 2) {
-            snprintf(why, why_size, "log.dirs has too long a path.");
+            snprintf(why, why_size, "A path in log.dirs is too long.");
             return ERR_INVALID;
         }
         for (int i = 0; i < n; i++) {
             (void)config_log_dir(c, i, before);
             if (overlap(before, path)) {
-                snprintf(why, why_size,
-                         "log.dirs names %.300s and %.300s: each disk needs a "
-                         "directory of its own, outside of the others.",
-                         before, path);
+                snprintf(
+                    why, why_size,
+                    "log.dirs contains %.300s and %.300s, which overlap: each "
+                    "disk needs its own directory, outside the others.",
+                    before, path);
                 return ERR_INVALID;
             }
         }
     }
     if (n == 0 || n > LIMIT_DATA_DIRS) {
-        snprintf(why, why_size,
-                 "log.dirs names %d directories; 1 to %d can be.", n,
-                 LIMIT_DATA_DIRS);
+        snprintf(
+            why, why_size,
+            "log.dirs contains %d directories, but it must contain 1 to %d.", n,
+            LIMIT_DATA_DIRS);
         return ERR_INVALID;
     }
     return ERR_OK;

@@ -8,8 +8,8 @@
  * be a new directory of that name. One that is meant is "./~". Quotes around
  * a path and a comment behind it would be part of the name, too. */
 bool config_path_is_for_shell(const char *path);
-#define CONFIG_PATH_FOR_SHELL                                                \
-    "only a shell understands ~, $, quotes or a # comment there; write the " \
-    "path out"
+#define CONFIG_PATH_FOR_SHELL                                               \
+    "~, $, quotes and # comments are not interpreted as in a shell; write " \
+    "the full path"
 
 #endif

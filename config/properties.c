@@ -304,7 +304,8 @@ static const char *unescape(char *from, size_t n)
     for (size_t i = 0; i < n; i++) {
         char ch = from[i];
         if (ch == '\0') {
-            return "it has a zero byte; save the file as text, in UTF-8.";
+            return "the line contains a zero byte; save the file as UTF-8 "
+                   "text.";
         }
         if (ch != '\\' || i + 1 == n) {
             from[w++] = ch;
@@ -315,9 +316,8 @@ static const char *unescape(char *from, size_t n)
             size_t put = 0;
             size_t taken = unicode_unescape(from + i, n - i, out, &put);
             if (taken == 0) {
-                return "malformed escape: \\u is followed by the four "
-                       "hexadecimal digits of a character; a backslash itself "
-                       "is written \\\\.";
+                return "malformed escape: \\u must be followed by four "
+                       "hexadecimal digits; write a literal backslash as \\\\.";
             }
             memcpy(from + w, out, put);
             w += put;
@@ -358,8 +358,8 @@ static const char *doubt_of(const char *key, const char *value)
 {
     static const char no_break[] = "\xc2\xa0";
     if (strstr(key, no_break) != NULL || strstr(value, no_break) != NULL) {
-        return "it has a no-break space, as word processors write; type an "
-               "ordinary one.";
+        return "the line contains a no-break space; replace it with an "
+               "ordinary space.";
     }
     size_t n = strlen(value);
     while (n > 0 && isspace((unsigned char)value[n - 1])) {
@@ -367,12 +367,12 @@ static const char *doubt_of(const char *key, const char *value)
     }
     if (n >= 2 && (value[0] == '"' || value[0] == '\'') &&
         value[n - 1] == value[0]) {
-        return "the quotes are part of the value; leave them out if they are "
-               "not meant.";
+        return "the quotes are part of the value; remove them if that is "
+               "unintended.";
     }
     if (strstr(value, " #") != NULL || strstr(value, "\t#") != NULL) {
-        return "what follows the # is part of the value too; write comments on "
-               "lines of their own.";
+        return "the # and the text after it are part of the value; put "
+               "comments on their own lines.";
     }
     return NULL;
 }
@@ -389,22 +389,20 @@ static void read_line(struct reading *g, struct properties_line *line)
     size_t n = g->r.n, key_n = 0, value_at = 0;
     if (g->r.blank_behind) {
         line->problem =
-            "the backslash at its end has blanks behind it, so "
-            "that the next line does not belong to it; remove "
-            "them.";
+            "the trailing backslash is followed by whitespace, so it does not "
+            "continue the line; remove the whitespace.";
         return;
     }
     if (!is_utf8(text, n)) {
         if (!latin1_decode(text, n, g->latin1, &n)) {
             line->problem =
-                "it is not UTF-8 text; save the file in that "
-                "encoding.";
+                "the line is not UTF-8 text; save the file as UTF-8.";
             return;
         }
         text = g->latin1;
         line->doubt =
-            "it is not UTF-8 and was read as Latin-1; save the file "
-            "as UTF-8 if it was written in another encoding.";
+            "the line is not UTF-8 and was read as Latin-1; save the file as "
+            "UTF-8 if it was written in another encoding.";
     }
     split(text, n, &key_n, &value_at);
     line->raw = text;

@@ -198,12 +198,12 @@ const struct config_key config_group_table[] = {
         "group.consumer.max.heartbeat.interval.ms."),
     GROUP_READ("consumer.session.timeout.ms", INT, "45000",
         "group.consumer.session.timeout.ms", 1, INT32_MAX,
-        "Silence after which a consumer group's member is removed. It must be "
-        "between the brokers' group.consumer.min.session.timeout.ms and "
+        "Session timeout of a consumer group's members. It must be between "
+        "the brokers' group.consumer.min.session.timeout.ms and "
         "group.consumer.max.session.timeout.ms."),
     GROUP("share.assignment.interval.ms", INT, "1000",
         "group.share.assignment.interval.ms", 0, 15000, NULL,
-        "Least time between two assignments of a share group."
+        "Minimum interval between assignments of a share group."
         NO_SHARE_GROUPS),
     GROUP("share.auto.offset.reset", STRING, "latest", NULL, INT64_MIN,
         INT64_MAX, "latest|earliest|by_duration:*",
@@ -211,7 +211,7 @@ const struct config_key config_group_table[] = {
         NO_SHARE_GROUPS),
     GROUP("share.delivery.count.limit", INT, "5",
         "group.share.delivery.count.limit", 2, 10, NULL,
-        "How often a share group is given a record before it is given up."
+        "Maximum delivery attempts for a record in a share group."
         NO_SHARE_GROUPS),
     GROUP("share.heartbeat.interval.ms", INT, "5000",
         "group.share.heartbeat.interval.ms", 5000, 15000, NULL,
@@ -223,23 +223,23 @@ const struct config_key config_group_table[] = {
         NO_SHARE_GROUPS),
     GROUP("share.partition.max.record.locks", INT, "2000",
         "group.share.partition.max.record.locks", 100, 10000, NULL,
-        "Most records of a partition that a share group has under way."
+        "Maximum in-flight records per partition in a share group."
         NO_SHARE_GROUPS),
     GROUP("share.record.lock.duration.ms", INT, "30000",
         "group.share.record.lock.duration.ms", 15000, 60000, NULL,
-        "How long a record is given to one member of a share group."
+        "How long a member of a share group holds the lock on a record."
         NO_SHARE_GROUPS),
     GROUP("share.renew.acknowledge.enable", BOOLEAN, "true", NULL, INT64_MIN,
         INT64_MAX, NULL,
-        "Whether members of a share group may keep a record longer."
+        "Whether members of a share group may renew the lock on a record."
         NO_SHARE_GROUPS),
     GROUP("share.session.timeout.ms", INT, "45000",
         "group.share.session.timeout.ms", 45000, 60000, NULL,
-        "Silence after which a share group's member is removed."
+        "Session timeout of a share group's members."
         NO_SHARE_GROUPS),
     GROUP("streams.assignment.interval.ms", INT, "1000",
         "group.streams.assignment.interval.ms", 0, 15000, NULL,
-        "Least time between two assignments of a streams group."
+        "Minimum interval between assignments of a streams group."
         NO_STREAMS_GROUPS),
     GROUP("streams.heartbeat.interval.ms", INT, "5000",
         "group.streams.heartbeat.interval.ms", 5000, 15000, NULL,
@@ -255,7 +255,7 @@ const struct config_key config_group_table[] = {
         NO_STREAMS_GROUPS),
     GROUP("streams.session.timeout.ms", INT, "45000",
         "group.streams.session.timeout.ms", 45000, 60000, NULL,
-        "Silence after which a streams group's member is removed."
+        "Session timeout of a streams group's members."
         NO_STREAMS_GROUPS),
 };
 const int config_group_table_size =
@@ -282,7 +282,8 @@ const struct config_key config_user_table[] = {
     USER("SCRAM-SHA-512"),
     { CONFIG_SECRET, CONFIG_USER, CONFIG_PASSWORD, NULL, NULL, false, false,
         INT64_MIN, INT64_MAX, NULL,
-        "Of no user: what salts are made of for those who do not exist." },
+        "Internal secret from which SCRAM salts are derived for users that do "
+        "not exist." },
 };
 const int config_user_table_size =
     (int)(sizeof config_user_table / sizeof config_user_table[0]);
@@ -1053,7 +1054,9 @@ const struct config_key config_broker_table[] = {
         "The username and password with which brokers authenticate to each "
         "other, if their mechanism is SCRAM-SHA-256."),
     STATIC("scram-sha-512.sasl.jaas.config", PASSWORD, NULL, INT64_MIN,
-        INT64_MAX, NULL, "The same for SCRAM-SHA-512."),
+        INT64_MAX, NULL,
+        "The username and password with which brokers authenticate to each "
+        "other, if their mechanism is SCRAM-SHA-512."),
     STATIC("security.inter.broker.protocol", STRING, "PLAINTEXT", INT64_MIN,
         INT64_MAX, NULL,
         "The protocol between brokers, instead of inter.broker.listener.name."),
@@ -1203,7 +1206,8 @@ const struct config_key config_broker_table[] = {
     STATIC("wal.file.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,
         "Size of one file of the write-ahead log."),
     STATIC("zookeeper.connect", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
-        "ZooKeeper is not used: brokers find each other through seeds. A broker "
+        "ZooKeeper is not used: brokers find each other through seeds. A "
+        "broker"
         "with this key and no seeds warns that it is a cluster of its own."),
     NO_OP("zookeeper.connection.timeout.ms", INT, NULL, true, INT64_MIN,
         INT32_MAX, NULL,

@@ -313,7 +313,7 @@ static enum err spelled_check(const struct config_key *key, const char *value,
         case CONFIG_PASSWORD:
             return words_check(key, value, why, why_size);
     }
-    UNREACHABLE("type of a configuration key");
+    UNREACHABLE("unknown configuration key type");
 }
 
 enum err config_value_check(const struct config_key *key, const char *value,

@@ -193,9 +193,9 @@ static enum err open_library(struct gss **out, char *why, size_t why_size)
     struct gss *g = mem_zalloc(sizeof *g);
     if (!load(g)) {
         snprintf(why, why_size,
-                 "Kerberos needs " LIBRARY
-                 ", which is not installed here "
-                 "(Debian's package libgssapi-krb5-2).");
+                 "Kerberos requires " LIBRARY
+                 ", which is not installed. On Debian, install the package "
+                 "libgssapi-krb5-2.");
         gss_free(g);
         return ERR_INVALID;
     }
@@ -245,8 +245,8 @@ enum err gss_service_new(const struct gss_service *s, struct gss **out,
     if (acquire(g, who, s->principal != NULL ? &name_principal : &name_service,
                 FOR_SERVICE, &settings, said, sizeof said) != ERR_OK) {
         snprintf(why, why_size,
-                 "There is no key of Kerberos for %.200s in %s: %s.", who,
-                 s->keytab != NULL ? s->keytab : "the system's keytab", said);
+                 "Cannot load a Kerberos key for %.200s from %s: %s.", who,
+                 s->keytab != NULL ? s->keytab : "the system keytab", said);
         gss_free(g);
         return ERR_INVALID;
     }
@@ -267,7 +267,7 @@ enum err gss_client_new(const char *principal, const char *keytab,
     }
     if (acquire(g, principal, &name_principal, FOR_CALLING, &settings, said,
                 sizeof said) != ERR_OK) {
-        snprintf(why, why_size, "Kerberos gives no ticket: %s", said);
+        snprintf(why, why_size, "Cannot obtain a Kerberos ticket: %s", said);
         gss_free(g);
         return ERR_INVALID;
     }

@@ -219,10 +219,11 @@ struct jws_keys *jws_keys_read(const char *json, size_t size, char *why,
     }
     if (keys->n == 0) {
         snprintf(why, why_size, "%s",
-                 whole == NULL        ? "it is no JSON"
-                 : list == NULL       ? "it is no set of keys (JWKS)"
-                 : n > LIMIT_JWS_KEYS ? "it has too many keys"
-                                      : "it has no key that signs tokens");
+                 whole == NULL  ? "the content is not JSON"
+                 : list == NULL ? "the content is not a JSON Web Key Set (JWKS)"
+                 : n > LIMIT_JWS_KEYS
+                     ? "the key set has too many keys"
+                     : "the key set has no supported signing key");
         jws_keys_free(keys);
         keys = NULL;
     }

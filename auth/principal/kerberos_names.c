@@ -64,7 +64,7 @@ static bool read_pattern(struct pattern **out, char *text, char *why,
     if (text != NULL) {
         *out = pattern_new(text, why, why_size);
     } else {
-        snprintf(why, why_size, "it ends too early");
+        snprintf(why, why_size, "the rule is incomplete");
     }
     mem_free(text);
     return *out != NULL;
@@ -83,9 +83,9 @@ static bool read_rule(struct rule *r, const char *at, char *why,
     r->format = digits > 0 && *at++ == ':' ? take_until(&at, ']') : NULL;
     if (r->format == NULL || !format_is_valid(r->format, r->n_parts)) {
         snprintf(why, why_size, "%s",
-                 r->format == NULL
-                     ? "it does not begin like RULE:[1:$1]"
-                     : "its format asks for a part that such names have not");
+                 r->format == NULL ? "the rule must begin like RULE:[1:$1]"
+                                   : "its format refers to a component that "
+                                     "such principals do not have");
         return false;
     }
     if (*at == '(') {
@@ -102,9 +102,9 @@ static bool read_rule(struct rule *r, const char *at, char *why,
         r->to = take_until(&at, '/');
         if (r->to == NULL || !pattern_takes(r->from, r->to, false)) {
             snprintf(why, why_size, "%s",
-                     r->to == NULL ? "it ends too early"
-                                   : "its replacement names a group that the "
-                                     "pattern has not");
+                     r->to == NULL ? "the rule is incomplete"
+                                   : "its replacement refers to a group that "
+                                     "the pattern does not have");
             return false;
         }
         r->everywhere = *at == 'g';
@@ -114,7 +114,7 @@ static bool read_rule(struct rule *r, const char *at, char *why,
     if (*at == 'L' || *at == 'U') {
         r->fold = *at++;
     }
-    snprintf(why, why_size, "more stands behind it");
+    snprintf(why, why_size, "unexpected text follows the rule");
     return *at == '\0';
 }
 
@@ -122,7 +122,7 @@ struct kerberos_names *kerberos_names_new(const char *text, char *why,
                                           size_t why_size)
 {
     struct kerberos_names *names = mem_zalloc(sizeof *names);
-    char problem[256] = "there is none";
+    char problem[256] = "the rule is empty";
     bool good = true;
     char *whole = mem_strdup(text), *left = whole;
     for (char *one; good && (one = strsep(&left, ",")) != NULL;) {
@@ -138,9 +138,7 @@ struct kerberos_names *kerberos_names_new(const char *text, char *why,
                                   (size_t)(names->n + 1) * sizeof *names->list);
         struct rule *r = &names->list[names->n++];
         *r = (struct rule){0};
-        snprintf(problem, sizeof problem,
-                 "it is neither RULE:[...] nor "
-                 "DEFAULT");
+        snprintf(problem, sizeof problem, "expected RULE:[...] or DEFAULT");
         good = strcmp(one, "DEFAULT") == 0 ||
                (strncmp(one, "RULE:[", 6) == 0 &&
                 read_rule(r, one + 6, problem, sizeof problem));
@@ -151,7 +149,9 @@ struct kerberos_names *kerberos_names_new(const char *text, char *why,
     }
     mem_free(whole);
     if (good && names->n == 0) {
-        snprintf(why, why_size, "There is no rule: expected DEFAULT.");
+        snprintf(why, why_size,
+                 "The list of rules is empty: expected at least one rule, such "
+                 "as DEFAULT.");
     }
     if (!good || names->n == 0) {
         kerberos_names_free(names);

@@ -41,7 +41,7 @@ static pcre2_code *compile(const char *pattern, char *why, size_t why_size)
     int error = 0;
     PCRE2_SIZE at = 0;
     if (has_java_sets(pattern)) {
-        snprintf(why, why_size, "sets within sets are not known here");
+        snprintf(why, why_size, "nested character classes are not supported");
         return NULL;
     }
     pcre2_compile_context *context = pcre2_compile_context_create(NULL);

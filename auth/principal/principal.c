@@ -40,7 +40,7 @@ static bool rule_read(struct rule *r, const char **at, char *why,
     char *pattern = take_part(at);
     r->replacement = pattern == NULL ? NULL : take_part(at);
     if (r->replacement == NULL) {
-        snprintf(why, why_size, "it is not RULE:PATTERN/REPLACEMENT/");
+        snprintf(why, why_size, "expected RULE:PATTERN/REPLACEMENT/");
     } else {
         r->pattern = pattern_new(pattern, why, why_size);
     }
@@ -49,8 +49,9 @@ static bool rule_read(struct rule *r, const char **at, char *why,
         return false;
     }
     if (!pattern_takes(r->pattern, r->replacement, true)) {
-        snprintf(why, why_size,
-                 "its replacement names a group that the pattern has not");
+        snprintf(
+            why, why_size,
+            "its replacement refers to a group that the pattern does not have");
         return false;
     }
     if (**at == 'L' || **at == 'U') {
@@ -67,7 +68,7 @@ static const char *skip_blanks(const char *at)
 static bool rules_read(struct principal_rules *rules, const char *text,
                        char *why, size_t why_size)
 {
-    char problem[256] = "it is neither RULE:PATTERN/REPLACEMENT/ nor DEFAULT";
+    char problem[256] = "expected RULE:PATTERN/REPLACEMENT/ or DEFAULT";
     for (const char *at = skip_blanks(text); *at != '\0';) {
         const char *from = at;
         bool good = *at == ','; /* nothing: Kafka goes on, too */
@@ -87,7 +88,7 @@ static bool rules_read(struct principal_rules *rules, const char *text,
         at = skip_blanks(at);
         if (!good || (*at != ',' && *at != '\0')) {
             snprintf(why, why_size, "Invalid rule \"%.200s\": %s.", from,
-                     good ? "more stands behind it" : problem);
+                     good ? "unexpected text follows the rule" : problem);
             return false;
         }
         at = skip_blanks(at + (*at == ','));

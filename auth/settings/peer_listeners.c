@@ -202,28 +202,25 @@ static enum err listener_check(const struct broker_config *c,
     char credentials[2 * CONFIG_CREDENTIAL_MAX];
     if (l->tls && config_peer_tls(c) != PEER_TLS_REQUIRED) {
         snprintf(why, why_size,
-                 "Listener %s asks for TLS between brokers, but peer.tls=%s "
-                 "allows plaintext. "
-                 "Remove peer.tls, or set peer.tls=required. While a running "
-                 "cluster migrates "
-                 "with peer.tls=accept, keep that listener PLAINTEXT.",
+                 "Listener %s requires TLS between brokers, but peer.tls=%s "
+                 "allows plaintext. Remove peer.tls, or set peer.tls=required. "
+                 "While a running cluster migrates with peer.tls=accept, keep "
+                 "that listener PLAINTEXT.",
                  l->name, broker_config_get(c, "peer.tls"));
     } else if (l->sasl && jaas_key_of(c, l) == NULL) {
         snprintf(why, why_size,
-                 "Listener %s asks for SASL between brokers with %s=%.100s. "
-                 "Set it to PLAIN, "
-                 "SCRAM-SHA-256 or SCRAM-SHA-512, or use an SSL listener "
-                 "between brokers.",
+                 "Listener %s requires SASL between brokers, but %s=%.100s is "
+                 "not supported there. Set it to PLAIN, SCRAM-SHA-256 or "
+                 "SCRAM-SHA-512, or use an SSL listener between brokers.",
                  l->name, l->mechanism_key,
                  broker_config_of_listener(c, l->name, l->mechanism_key));
     } else if (l->sasl && config_peer_credentials(c, l, credentials) == 0) {
-        snprintf(why, why_size,
-                 "Listener %s asks for SASL between brokers, but has no "
-                 "credentials. Set "
-                 "username and password in listener.name.%s.%s, or in the "
-                 "KafkaServer section "
-                 "of the JAAS file.",
-                 l->name, l->name, jaas_key_of(c, l));
+        snprintf(
+            why, why_size,
+            "Listener %s requires SASL between brokers, but has no "
+            "credentials. Set username and password in listener.name.%s.%s, or "
+            "in the KafkaServer section of the JAAS file.",
+            l->name, l->name, jaas_key_of(c, l));
     } else {
         return ERR_OK;
     }
@@ -250,9 +247,9 @@ enum err config_peer_listeners_check(const struct broker_config *c, char *why,
             listener_named(c, name, used.mechanism_key);
         if ((other.sasl && !used.sasl) || (other.tls && !used.tls)) {
             snprintf(why, why_size,
-                     "Controller listeners %s and %s ask for different "
-                     "protection between brokers, "
-                     "which use one port: keep one of them.",
+                     "Controller listeners %s and %s require different "
+                     "security protocols, but brokers use one port between "
+                     "them: keep only one of these listeners.",
                      used.name, other.name);
             return ERR_INVALID;
         }

@@ -113,8 +113,8 @@ static enum err store_check(const struct config_store *s, const char *listener,
     }
     if (s->location != NULL && s->text != NULL) {
         snprintf(why, why_size,
-                 "Listener %s has certificates in %s.location and in the "
-                 "configuration itself: set one of them.",
+                 "Listener %s has certificates both in %s.location and inline "
+                 "in the configuration: set only one of them.",
                  listener, key);
         return ERR_INVALID;
     }
@@ -152,19 +152,19 @@ static enum err listener_check(const struct broker_config *c,
     if (e == ERR_OK && tls.keys.location == NULL &&
         (tls.keys.text == NULL || tls.keys.key == NULL)) {
         snprintf(why, why_size,
-                 "Listener %s is SSL and has no certificate: set "
-                 "ssl.keystore.location to a JKS, PKCS12 or PEM file, or both "
-                 "ssl.keystore.certificate.chain and ssl.keystore.key.",
+                 "Listener %s uses SSL but has no certificate: set "
+                 "ssl.keystore.location to a JKS, PKCS12 or PEM file, or set "
+                 "both ssl.keystore.certificate.chain and ssl.keystore.key.",
                  listener);
         e = ERR_INVALID;
     }
     if (e == ERR_OK && strcmp(tls.client_auth, "none") != 0 &&
         tls.trust.location == NULL && tls.trust.text == NULL) {
-        snprintf(why, why_size,
-                 "Clients of listener %s shall show certificates "
-                 "(ssl.client.auth), and nothing says who signs them: set "
-                 "ssl.truststore.location.",
-                 listener);
+        snprintf(
+            why, why_size,
+            "Listener %s enables client certificates (ssl.client.auth), but "
+            "has no truststore to verify them: set ssl.truststore.location.",
+            listener);
         e = ERR_INVALID;
     }
     return e != ERR_OK
@@ -326,9 +326,8 @@ static enum err plain_check(const struct config_sasl *sasl,
         return ERR_OK;
     }
     snprintf(why, why_size,
-             "Listener %s takes PLAIN, and plain.sasl.jaas.config does not say "
-             "who may log in: it must be like %s required "
-             "user_NAME=\"PASSWORD\";",
+             "Listener %s enables PLAIN, but plain.sasl.jaas.config defines no "
+             "users. Expected: %s required user_NAME=\"PASSWORD\";",
              listener, PLAIN_MODULE);
     return ERR_INVALID;
 }
@@ -348,8 +347,9 @@ static enum err validator_check(const struct broker_config *c,
         return ERR_OK;
     }
     snprintf(why, why_size,
-             "There is no %.200s here, which %s of listener %s asks for, but "
-             "Kafka's DefaultJwtValidator.",
+             "The class %.200s in %s of listener %s is not supported: Java "
+             "classes cannot be loaded. Remove the setting, or use Kafka's "
+             "DefaultJwtValidator.",
              class, key, listener);
     return ERR_INVALID;
 }
@@ -367,8 +367,9 @@ static enum err tokens_check(const struct broker_config *c,
     if (class != NULL && (strncmp(class, "org.apache.kafka.", 17) != 0 ||
                           n < end || strcmp(class + n - end, known) != 0)) {
         snprintf(why, why_size,
-                 "There is no %.200s here, which %s of listener %s asks for, "
-                 "but Kafka's OAuthBearerValidatorCallbackHandler.",
+                 "The class %.200s in %s of listener %s is not supported: Java "
+                 "classes cannot be loaded. Remove the setting, or use Kafka's "
+                 "OAuthBearerValidatorCallbackHandler.",
                  class, handler, listener);
         return ERR_INVALID;
     }
@@ -378,12 +379,12 @@ static enum err tokens_check(const struct broker_config *c,
          strncmp(tokens.keys_url, "http://", 7) == 0)) {
         return validator_check(c, listener, why, why_size);
     }
-    snprintf(why, why_size,
-             "Listener %s takes OAUTHBEARER, and nothing says who signs the "
-             "tokens: set sasl.oauthbearer.jwks.endpoint.url to where their "
-             "provider publishes its keys (https://...), or to a file of them "
-             "(file:///etc/flotilla/keys.json).",
-             listener);
+    snprintf(
+        why, why_size,
+        "Listener %s enables OAUTHBEARER, but has no keys to verify tokens: "
+        "set sasl.oauthbearer.jwks.endpoint.url to the provider's JWKS URL "
+        "(https://...), or to a JWKS file (file:///etc/flotilla/keys.json).",
+        listener);
     return ERR_INVALID;
 }
 
@@ -393,11 +394,12 @@ static enum err kerberos_check(const struct broker_config *c,
     struct config_kerberos kerberos;
     char problem[400];
     if (!config_kerberos_read(c, listener, &kerberos)) {
-        snprintf(why, why_size,
-                 "Listener %s takes GSSAPI, and gssapi.sasl.jaas.config is not "
-                 "like com.sun.security.auth.module.Krb5LoginModule required "
-                 "keyTab=\"FILE\" principal=\"kafka/HOST@REALM\";",
-                 listener);
+        snprintf(
+            why, why_size,
+            "Listener %s enables GSSAPI, but gssapi.sasl.jaas.config is "
+            "invalid. Expected: com.sun.security.auth.module.Krb5LoginModule "
+            "required keyTab=\"FILE\" principal=\"kafka/HOST@REALM\";",
+            listener);
         return ERR_INVALID;
     }
     struct kerberos_names *names =
@@ -433,9 +435,9 @@ static enum err sasl_check(const struct broker_config *c, const char *listener,
     }
     if (n > 0 || sasl.mechanisms[0] == '\0') {
         snprintf(why, why_size,
-                 "sasl.enabled.mechanisms=%.200s of listener %s has one that "
-                 "there is not: it must be of PLAIN, SCRAM-SHA-256, "
-                 "SCRAM-SHA-512, OAUTHBEARER, GSSAPI.",
+                 "sasl.enabled.mechanisms=%.200s of listener %s is empty or "
+                 "has an unsupported mechanism. Supported: PLAIN, "
+                 "SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI.",
                  sasl.mechanisms, listener);
         return ERR_INVALID;
     }
@@ -443,8 +445,8 @@ static enum err sasl_check(const struct broker_config *c, const char *listener,
         const char *class = broker_config_of_listener(c, listener, handlers[i]);
         if (class != NULL) {
             snprintf(why, why_size,
-                     "There is no %.200s here, which %s of listener %s asks "
-                     "for.",
+                     "The class %.200s in %s of listener %s is not supported: "
+                     "Java classes cannot be loaded. Remove the setting.",
                      class, handlers[i], listener);
             return ERR_INVALID;
         }
@@ -486,7 +488,8 @@ static enum err classes_check(const struct broker_config *c,
         if (value != NULL && value[0] != '\0' &&
             strcmp(value, classes[i].known) != 0) {
             snprintf(why, why_size,
-                     "There is no %.200s here, which %s%s%s asks for, but %s.",
+                     "The class %.200s in %s%s%s is not supported: Java "
+                     "classes cannot be loaded. Remove the setting, or use %s.",
                      value, key, listener == NULL ? "" : " of listener ",
                      listener == NULL ? "" : listener, classes[i].known);
             return ERR_INVALID;
@@ -511,8 +514,8 @@ static enum err trust_check(const struct broker_config *c, const char *listener,
         }
     }
     snprintf(why, why_size,
-             "There is no %.200s here, which %s of listener %s asks for, but "
-             "PKIX.",
+             "The algorithm %.200s in %s of listener %s is not supported. "
+             "Remove the setting, or use PKIX.",
              value, key, listener);
     return ERR_INVALID;
 }
@@ -554,18 +557,17 @@ static enum err peer_tls_check(const struct broker_config *c, char *why,
     struct peer_listener kafka;
     if (config_peer_tls_listener(c, &kafka)) {
         snprintf(why, why_size,
-                 "Listener %s asks for TLS between brokers, which needs a "
-                 "keystore and a "
-                 "truststore: set ssl.%s.location.",
+                 "Listener %s requires TLS between brokers, which needs a "
+                 "keystore and a truststore: set ssl.%s.location.",
                  kafka.name, keys ? "truststore" : "keystore");
         return ERR_INVALID;
     }
     snprintf(why, why_size,
-             "peer.tls=%s, and nothing says %s: set "
-             "listener.name.peer.ssl.%s.location to a JKS, PKCS12 or PEM file.",
+             "peer.tls=%s requires %s: set listener.name.peer.ssl.%s.location "
+             "to a JKS, PKCS12 or PEM file.",
              broker_config_get(c, "peer.tls"),
-             keys ? "who signs the certificates of brokers"
-                  : "which certificate this broker shows to others",
+             keys ? "a truststore to verify the certificates of other brokers"
+                  : "a keystore with this broker's certificate",
              keys ? "truststore" : "keystore");
     return ERR_INVALID;
 }
@@ -600,8 +602,8 @@ static enum err peer_trust_check(const struct broker_config *c,
         return ERR_OK;
     }
     snprintf(why, why_size,
-             "%s of listener %.100s does not say who is a broker here: set "
-             "listener.name.peer.%s to the same.",
+             "%s of listener %.100s is not used to verify other brokers: set "
+             "listener.name.peer.%s to the same value.",
              lost, listener, lost);
     return ERR_INVALID;
 }
@@ -659,11 +661,10 @@ static enum err super_users_check(const struct broker_config *c, char *why,
     for (size_t n; *(at += strspn(at, "; \t")) != '\0'; at += n) {
         n = strcspn(at, ";");
         if (!is_principal(at, n)) {
-            snprintf(
-                why, why_size,
-                "super.users: \"%.*s\" names nobody: expected User:NAME, and "
-                "a semicolon between several.",
-                (int)(n < 200 ? n : 200), at);
+            snprintf(why, why_size,
+                     "super.users: \"%.*s\" is not a valid principal: expected "
+                     "User:NAME, with semicolons between principals.",
+                     (int)(n < 200 ? n : 200), at);
             return ERR_INVALID;
         }
     }
@@ -690,8 +691,8 @@ enum err config_security_check(const struct broker_config *c, char *why,
         if (config_peer_tls(c) != PEER_TLS_OFF &&
             strcasecmp(l.listen[i].name, CONFIG_PEER_LISTENER) == 0) {
             snprintf(why, why_size,
-                     "Listener %s has the name that keys of peer.tls go by: "
-                     "give it another.",
+                     "The listener name %s is reserved for the settings of "
+                     "peer.tls: rename the listener.",
                      l.listen[i].name);
             return ERR_INVALID;
         }

@@ -196,7 +196,7 @@ static bool is_default(const struct codec_field *f, const void *object)
             }
             return is_default_struct(f->type, p);
     }
-    UNREACHABLE("kind of a field");
+    UNREACHABLE("unknown field kind");
 }
 
 /* ---- decoding ----------------------------------------------------------- */
@@ -423,7 +423,7 @@ static size_t size_value(const struct codec_field *f, const struct context *c,
         case CODEC_STRUCT:
             return size_struct(f->type, c, p);
     }
-    UNREACHABLE("kind of a field");
+    UNREACHABLE("unknown field kind");
 }
 
 static size_t size_field(const struct codec_field *f, const struct context *c,

@@ -137,15 +137,15 @@ static void say(struct disk_space *s)
     bool due = s->said_ms == 0 || now - s->said_ms >= SAY_AGAIN_MS;
     if (due && s->look.refuses) {
         log_warn("disk",
-                 "the disk is full: it has free bytes, but takes no more files "
-                 "(`df -i`, `quota`); no records are taken until it does "
-                 "dir=%s",
+                 "the disk is full: it has free space, but no more files can "
+                 "be created (check `df -i` and `quota`); writes are rejected "
+                 "until they can dir=%s",
                  LOG_VALUE(s->dir));
         s->said_ms = now == 0 ? 1 : now;
     } else if (due && low) {
         log_warn("disk",
-                 "the disk is full: no records are taken until there is room; "
-                 "trim or delete topics, or enlarge it dir=%s "
+                 "the disk is full: writes are rejected until there is free "
+                 "space; trim or delete topics, or enlarge the disk dir=%s "
                  "bytes_available=%llu bytes_needed=%lld bytes=%llu",
                  LOG_VALUE(s->dir), (unsigned long long)s->look.available,
                  (long long)s->look.available - (long long)left_now(s) +
@@ -153,7 +153,9 @@ static void say(struct disk_space *s)
                  (unsigned long long)s->look.total);
         s->said_ms = now == 0 ? 1 : now;
     } else if (!low && s->said_ms != 0) {
-        log_info("disk", "there is room again dir=%s bytes_available=%llu",
+        log_info("disk",
+                 "the disk has free space again; writes are accepted dir=%s "
+                 "bytes_available=%llu",
                  LOG_VALUE(s->dir), (unsigned long long)s->look.available);
         s->said_ms = 0;
     }
@@ -163,7 +165,7 @@ static void look_over(struct disk_space *s)
 {
     const struct disk_look *look = &s->look;
     if (look->status != ERR_OK) {
-        log_warn("disk", "cannot tell how much room there is: %s dir=%s",
+        log_warn("disk", "cannot determine the free disk space: %s dir=%s",
                  err_text(look->status), LOG_VALUE(s->dir));
         return;
     }

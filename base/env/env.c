@@ -63,7 +63,7 @@ void env_fatal(struct env *env, const char *format, ...)
     va_end(args);
     log_error("fatal", "%s", line);
     env->ops->fatal(env, line);
-    UNREACHABLE("an environment came back from its end");
+    UNREACHABLE("the environment's fatal handler returned");
 }
 
 /* ---- timers: a binary heap ----------------------------------------------- */

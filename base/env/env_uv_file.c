@@ -65,8 +65,8 @@ static bool go_buffered(struct uv_file *file, bool was_direct)
     file->direct = false;
     if (!atomic_exchange(&told, true)) {
         log_warn("disk",
-                 "the disk has blocks above %d bytes: files go through the "
-                 "system's cache, which is slower",
+                 "direct I/O is not possible, because the disk's block size "
+                 "exceeds %d bytes; using the page cache, which is slower",
                  ENV_BLOCK_SIZE);
     }
     return true;

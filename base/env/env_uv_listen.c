@@ -117,7 +117,7 @@ static void tell_refused(struct tcp_listener *l, const char *why)
     if (l->told && now - l->told_ms < TOLD_MS) {
         return;
     }
-    log_warn("net", "connections are not accepted: %s address=%s refused=%llu",
+    log_warn("net", "cannot accept connections: %s address=%s refused=%llu",
              why, l->base.address, (unsigned long long)l->n_refused);
     l->told = true;
     l->told_ms = now;

@@ -109,10 +109,10 @@ static void queue_put_lost(void)
 {
     char text[TEXT_MAX], line[LIMIT_LOG_LINE];
     if (queue.lost > 0) {
-        snprintf(
-            line, sizeof line,
-            "lines of the log were lost, since nobody took them lines=%llu",
-            (unsigned long long)queue.lost);
+        snprintf(line, sizeof line,
+                 "log lines were dropped, because the log output was not read "
+                 "fast enough lines=%llu",
+                 (unsigned long long)queue.lost);
         queue_put(STDERR_FILENO, queue.lost, text,
                   format(text, LOG_WARN, "log", line));
         queue.lost = 0;
@@ -181,8 +181,7 @@ static void on_assert(void *arg, const char *file, int line, const char *what)
 
 static void on_exhausted(size_t size)
 {
-    log_error("memory",
-              "out of memory: what could not be allocated has bytes=%zu", size);
+    log_error("memory", "out of memory: an allocation failed bytes=%zu", size);
     env_uv_log_flush();
 }
 

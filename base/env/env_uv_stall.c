@@ -41,8 +41,8 @@ static void tell(struct uv_env *env, uint64_t now)
 {
     struct turn_watch *t = &env->turn;
     log_warn("shards",
-             "a turn of the loop took long, and everybody waited for it "
-             "shard=%u ms=%llu work_ms=%llu turns=%u",
+             "event loop stalled, delaying all requests on this shard shard=%u "
+             "ms=%llu work_ms=%llu turns=%u",
              env->options.shard, (unsigned long long)t->longest_ms,
              (unsigned long long)t->longest_cpu_ms, t->n);
     t->told_at_ms = now;

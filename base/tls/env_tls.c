@@ -372,7 +372,7 @@ static void give_up(struct tls_stream *s, enum err status, const char *why)
 
 static void on_deadline(struct env_timer *timer)
 {
-    give_up(timer->arg, ERR_TIMEOUT, "the TLS handshake took too long");
+    give_up(timer->arg, ERR_TIMEOUT, "the TLS handshake timed out");
 }
 
 static void shaken(struct tls_stream *s)
@@ -546,7 +546,7 @@ static void tls_move(struct env_stream *stream, struct env *to,
                      env_accept_cb accept, void *arg)
 {
     (void)stream, (void)to, (void)accept, (void)arg;
-    UNREACHABLE("env_tls_move has to know who wraps it there");
+    UNREACHABLE("a TLS stream must be moved with env_tls_move");
 }
 
 static const struct env_stream_impl tls_impl = {

@@ -16,7 +16,7 @@ const char *tls_error_text(void)
     unsigned long e = ERR_peek_last_error();
     const char *text = e == 0 ? NULL : ERR_reason_error_string(e);
     ERR_clear_error();
-    return text == NULL ? "its bytes make no sense" : text;
+    return text == NULL ? "malformed data" : text;
 }
 
 /* ---- own certificate ----------------------------------------------------- */
@@ -81,8 +81,7 @@ static enum err use_own(struct tls_context *c, const struct tls_options *o,
         e = ERR_INVALID;
     } else if (e == ERR_OK && !own_first(&found)) {
         snprintf(why, why_size,
-                 "The private key belongs to no certificate in %.300s: they "
-                 "are of two pairs.",
+                 "The private key does not match any certificate in %.300s.",
                  o->chain.name);
         e = ERR_INVALID;
     }
@@ -90,8 +89,9 @@ static enum err use_own(struct tls_context *c, const struct tls_options *o,
         X509 *own = sk_X509_shift(found.certificates);
         if (SSL_CTX_use_cert_and_key(c->ctx, own, found.key, found.certificates,
                                      1) != 1) {
-            snprintf(why, why_size, "%.300s cannot be used: %s.", o->chain.name,
-                     tls_error_text());
+            snprintf(why, why_size,
+                     "The certificate in %.300s cannot be used: %s.",
+                     o->chain.name, tls_error_text());
             e = ERR_INVALID;
         }
         c->subject = tls_name_text(X509_get_subject_name(own));
@@ -112,9 +112,10 @@ static enum err use_trust(const struct tls_context *c,
         return ERR_OK;
     }
     if (o->trust.data == NULL) {
-        snprintf(why, why_size,
-                 "Clients shall show certificates (ssl.client.auth), and "
-                 "nothing says who signs them: set ssl.truststore.location.");
+        snprintf(
+            why, why_size,
+            "ssl.client.auth enables client certificates, but no truststore is "
+            "configured to verify them: set ssl.truststore.location.");
         return ERR_INVALID;
     }
     struct tls_found found = {0};
@@ -195,15 +196,15 @@ static enum err use_ciphers(const struct tls_context *c,
     }
     if (!known) {
         snprintf(why, why_size,
-                 "ssl.cipher.suites names %.100s, which does not exist here or "
-                 "is no longer safe.",
+                 "ssl.cipher.suites contains %.100s, which is unknown or no "
+                 "longer secure.",
                  name);
         return ERR_INVALID;
     }
     if (!use_1_2 && !use_1_3) {
         snprintf(why, why_size,
-                 "ssl.cipher.suites has no cipher of the versions in "
-                 "ssl.enabled.protocols.");
+                 "ssl.cipher.suites contains no cipher suite for the TLS "
+                 "versions in ssl.enabled.protocols.");
         return ERR_INVALID;
     }
     SSL_CTX_set_min_proto_version(c->ctx,
@@ -222,8 +223,7 @@ enum err tls_context_new(const struct tls_options *o, struct tls_context **out,
     c->ctx = SSL_CTX_new(TLS_method());
     c->bio = tls_bio_new();
     if (c->ctx == NULL || c->bio == NULL) {
-        snprintf(why, why_size, "There is no TLS on this machine: %s.",
-                 tls_error_text());
+        snprintf(why, why_size, "Cannot initialize TLS: %s.", tls_error_text());
         tls_context_free(c);
         return ERR_INVALID;
     }

@@ -19,25 +19,25 @@ static const char *library_text(int reason)
 {
     const char *text =
         ERR_reason_error_string(ERR_PACK(ERR_LIB_SSL, 0, (unsigned)reason));
-    return text != NULL ? text : "damaged bytes";
+    return text != NULL ? text : "malformed data";
 }
 
 static void client_text(const struct tls_failure *f, char *out, size_t size)
 {
     if (f->no_tls) {
         snprintf(out, size,
-                 "bytes that are no TLS; this listener is SSL "
-                 "(security.protocol of the client)");
+                 "the client sent data that is not TLS, but this listener is "
+                 "SSL: check the client's security.protocol");
     } else if (is_disbelief(f->reason)) {
         snprintf(out, size,
-                 "the client does not believe this broker's certificate "
-                 "(its truststore, or the name it connected to)");
+                 "the client rejected this broker's certificate: check the "
+                 "client's truststore, and the host name that it connects to");
     } else if (f->reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
         snprintf(out, size,
-                 "the client shows no certificate, which ssl.client.auth "
-                 "requires");
+                 "the client presented no certificate, but ssl.client.auth "
+                 "requires one");
     } else if (f->reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
-        snprintf(out, size, "the client's certificate is refused: %s",
+        snprintf(out, size, "the client's certificate failed verification: %s",
                  X509_verify_cert_error_string(f->unbelieved));
     } else {
         snprintf(out, size, "the TLS handshake failed: %s",
@@ -46,40 +46,43 @@ static void client_text(const struct tls_failure *f, char *out, size_t size)
 }
 
 static const char one_sided[] =
-    "not for both sides of a connection: its extendedKeyUsage needs serverAuth "
-    "and clientAuth";
+    "not valid for both ends of a connection: its extendedKeyUsage needs "
+    "serverAuth and clientAuth";
 
 static void unbelieved_text(long unbelieved, char *out, size_t size)
 {
     if (unbelieved == X509_V_ERR_HOSTNAME_MISMATCH ||
         unbelieved == X509_V_ERR_IP_ADDRESS_MISMATCH) {
         snprintf(out, size,
-                 "its certificate is not for the host of this address: it "
-                 "needs one whose subjectAltName has it");
+                 "the peer's certificate does not match the host of this "
+                 "address: its subjectAltName must include that host");
         return;
     }
     if (unbelieved == X509_V_ERR_INVALID_PURPOSE) {
-        snprintf(out, size, "its certificate is %s", one_sided);
+        snprintf(out, size, "the peer's certificate is %s", one_sided);
         return;
     }
     if (unbelieved == X509_V_ERR_CERT_HAS_EXPIRED ||
         unbelieved == X509_V_ERR_CERT_NOT_YET_VALID) {
-        snprintf(out, size, "its certificate is refused (%s): renew it there",
+        snprintf(out, size,
+                 "the peer's certificate failed verification (%s): renew it",
                  X509_verify_cert_error_string(unbelieved));
         return;
     }
     snprintf(out, size,
-             "its certificate is refused (%s): ssl.truststore here must have "
-             "who signed it",
+             "the peer's certificate failed verification (%s): add its CA to "
+             "this broker's truststore",
              X509_verify_cert_error_string(unbelieved));
 }
 
 static void broker_text(const struct tls_failure *f, char *out, size_t size)
 {
     if (f->no_tls) {
-        snprintf(out, size, "it answers with bytes that are no TLS");
+        snprintf(out, size, "the peer responded with data that is not TLS");
     } else if (f->cut) {
-        snprintf(out, size, "it broke off the TLS handshake: its log says why");
+        snprintf(
+            out, size,
+            "the peer aborted the TLS handshake: see its log for the reason");
     } else if (f->reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED) {
         snprintf(out, size,
                  "the certificate of this broker has expired: "
@@ -88,12 +91,12 @@ static void broker_text(const struct tls_failure *f, char *out, size_t size)
         snprintf(out, size, "the certificate of this broker is %s", one_sided);
     } else if (is_disbelief(f->reason)) {
         snprintf(out, size,
-                 "it does not believe the certificate of this broker: "
-                 "ssl.truststore there must have who signed it");
+                 "the peer rejected the certificate of this broker: add its CA "
+                 "to the peer's truststore");
     } else if (f->reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
         snprintf(out, size,
-                 "it shows no certificate, and only brokers that do are let "
-                 "in");
+                 "the peer presented no certificate, but brokers must "
+                 "authenticate with one");
     } else if (f->reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
         unbelieved_text(f->unbelieved, out, size);
     } else {

@@ -149,22 +149,24 @@ static enum err pem_read(const struct tls_store *store, struct tls_found *found,
     if (key == NULL && asked.was) {
         snprintf(why, why_size,
                  "The private key in %.300s is encrypted, and %s.", store->name,
-                 store->password == NULL ? "ssl.key.password is not set"
-                                         : "ssl.key.password does not open it");
+                 store->password == NULL
+                     ? "ssl.key.password is not set"
+                     : "ssl.key.password does not decrypt it");
         return ERR_INVALID;
     }
     if (key == NULL && (found->certificates == NULL ||
                         sk_X509_num(found->certificates) == had)) {
-        snprintf(why, why_size,
-                 "There is no certificate or private key in %.300s that can be "
-                 "read: PEM has them between lines -----BEGIN ...----- and "
-                 "-----END ...-----.",
-                 store->name);
+        snprintf(
+            why, why_size,
+            "There is no certificate or private key that can be read in "
+            "%.300s: PEM data "
+            "must be between -----BEGIN ...----- and -----END ...----- lines.",
+            store->name);
         return ERR_INVALID;
     }
     if (!whole) { /* perhaps it is just being written */
         snprintf(why, why_size,
-                 "A certificate or key in %.300s is damaged or has no end.",
+                 "A certificate or key in %.300s is corrupt or truncated.",
                  store->name);
         return ERR_INVALID;
     }
@@ -202,13 +204,13 @@ static enum err pkcs12_refuse(const struct tls_store *store, char *why,
 {
     if (lacks_algorithm()) {
         snprintf(why, why_size,
-                 "%.300s is encrypted in a way that is no longer safe (%s). "
-                 "Write it anew: openssl pkcs12 -legacy -in OLD -nodes | "
-                 "openssl pkcs12 -export -out NEW.",
+                 "%.300s is encrypted with an algorithm that is no longer "
+                 "secure (%s). Convert it: openssl pkcs12 -legacy -in OLD "
+                 "-nodes | openssl pkcs12 -export -out NEW.",
                  store->name, tls_error_text());
     } else {
-        snprintf(why, why_size, "%.300s cannot be read: %s.", store->name,
-                 tls_error_text());
+        snprintf(why, why_size, "The PKCS12 store %.300s cannot be read: %s.",
+                 store->name, tls_error_text());
     }
     ERR_clear_error();
     return ERR_INVALID;
@@ -236,10 +238,10 @@ static enum err pkcs12_read(const struct tls_store *store,
             return pkcs12_refuse(store, why, why_size);
         }
         ERR_clear_error();
-        snprintf(why, why_size, "%s does not open %.300s.",
-                 store->password == NULL ? "No password (none is set)"
-                                         : "The password that is set",
-                 store->name);
+        snprintf(why, why_size, "Cannot open the PKCS12 store %.300s: %s.",
+                 store->name,
+                 store->password == NULL ? "no password is configured"
+                                         : "the configured password is wrong");
         return ERR_INVALID;
     }
     EVP_PKEY *key = NULL;
@@ -301,8 +303,10 @@ enum err tls_store_read(const struct tls_store *store, struct tls_found *found,
     }
     bool is_der = tls_store_is_pkcs12(store);
     if (store->format == (is_der ? TLS_PEM : TLS_PKCS12)) {
-        snprintf(why, why_size, "%.300s is no %s store, as its type says.",
-                 store->name, is_der ? "PEM" : "PKCS12");
+        snprintf(
+            why, why_size,
+            "%.300s is not a %s store, although that is its configured type.",
+            store->name, is_der ? "PEM" : "PKCS12");
         return ERR_INVALID;
     }
     return is_der ? pkcs12_read(store, found, why, why_size)

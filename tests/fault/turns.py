@@ -20,7 +20,7 @@ from suite_wire import batch
 
 TOLD_EVERY = 1.2  # seconds: a broker tells of turns once a second
 LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (admin/limits.h)
-LONG = re.compile(r"a turn of the loop took long.* shard=(\d+) ms=(\d+) "
+LONG = re.compile(r"event loop stalled.* shard=(\d+) ms=(\d+) "
                   r"work_ms=(\d+) turns=(\d+)")
 
 

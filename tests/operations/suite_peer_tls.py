@@ -158,7 +158,7 @@ class PeerTls:
         """New trust, new certificates, and the old trust away; no restart. Then all connect
         anew, since a broker is killed."""
         b = self.brokers
-        used = 'a new certificate is used from now on" listener=peer'
+        used = 'loaded a new certificate" listener=peer'
         b.trust(b.authority, b.other)
         for i in range(N):
             b.says(i, used, 1)
@@ -209,4 +209,4 @@ class PeerTls:
 
     def stranger_refused(self):
         stranger = Authority(os.path.join(self.brokers.folder, "stranger")).sign("stranger")
-        self.refused("required", stranger, "does not believe the certificate of this broker")
+        self.refused("required", stranger, "rejected the certificate of this broker")

@@ -477,7 +477,7 @@ START_TEST(test_handshake__silence_has_an_end)
     sim_run_for(sim, 200 * SIM_MS);
     ck_assert_uint_eq(env_tls_shaking(all), 0);
     ck_assert(plain_ended);
-    expect_refused("too long");
+    expect_refused("timed out");
     finish();
 }
 END_TEST
@@ -512,12 +512,13 @@ START_TEST(test_handshake__certificates_of_clients)
         const char *subject, *refused;
     } cases[] = {
         {TLS_CLIENT_MUST, &alice, "CN=alice,O=Example", NULL},
-        {TLS_CLIENT_MUST, NULL, "", "shows no certificate"},
+        {TLS_CLIENT_MUST, NULL, "", "presented no certificate"},
         {TLS_CLIENT_MUST, &expired, "", "expired"},
-        {TLS_CLIENT_MUST, &stranger, "", "certificate is refused"},
+        {TLS_CLIENT_MUST, &stranger, "", "certificate failed verification"},
         {TLS_CLIENT_REQUESTED, NULL, "-", NULL},
         {TLS_CLIENT_REQUESTED, &alice, "CN=alice,O=Example", NULL},
-        {TLS_CLIENT_REQUESTED, &stranger, "", "certificate is refused"},
+        {TLS_CLIENT_REQUESTED, &stranger, "",
+         "certificate failed verification"},
         {TLS_CLIENT_NONE, &alice, "-", NULL},
     };
     begin(1, cases[_i].auth);
@@ -569,7 +570,7 @@ START_TEST(test_handshake__the_client_does_not_believe)
 {
     begin(1, TLS_CLIENT_NONE);
     try_client(NULL, &stranger);
-    expect_refused("does not believe this broker's certificate");
+    expect_refused("rejected this broker's certificate");
     finish();
 }
 END_TEST

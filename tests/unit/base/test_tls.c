@@ -122,7 +122,7 @@ START_TEST(test_pem__with_a_password)
     expect(NULL);
     tls_context_free(context);
     options.chain.password = "another";
-    expect("ssl.key.password does not open it");
+    expect("ssl.key.password does not decrypt it");
     options.chain.password = NULL;
     expect("ssl.key.password is not set");
 }
@@ -134,7 +134,7 @@ START_TEST(test_pem__that_is_no_good)
     tls_put_certificate(&chain, &own);
     expect("no private key");
     tls_put_key(&chain, &other, NULL);
-    expect("two pairs");
+    expect("does not match any certificate");
     buffer_clear(&chain);
     tls_put_key(&chain, &own, NULL);
     expect("no certificate");
@@ -173,10 +173,10 @@ START_TEST(test_pem__of_which_some_is_damaged)
     size_t whole = chain.size;
     tls_put_certificate(&chain, &authority);
     chain.size -= 100;
-    expect("damaged or has no end");
+    expect("corrupt or truncated");
     chain.size += 100;
     chain.data[whole + 100] = '!';
-    expect("damaged or has no end");
+    expect("corrupt or truncated");
 }
 END_TEST
 
@@ -188,11 +188,11 @@ START_TEST(test_pkcs12__with_a_password)
     ck_assert_int_eq(tls_context_expires_ms(context), NOW_MS + 20 * TLS_DAY_MS);
     tls_context_free(context);
     options.chain.password = "another";
-    expect("does not open FILE");
+    expect("FILE: the configured password is wrong");
     options.chain.password = NULL;
-    expect("none is set");
+    expect("no password is configured");
     options.chain.format = TLS_PEM;
-    expect("no PEM store");
+    expect("not a PEM store");
     options.chain.format = TLS_ANY;
     options.chain.password = "open sesame";
     chain.size /= 2;
@@ -269,7 +269,7 @@ START_TEST(test_trust__of_clients)
     tls_put_certificate(&chain, &own);
     tls_put_key(&chain, &own, NULL);
     options.client_auth = TLS_CLIENT_MUST;
-    expect("who signs them");
+    expect("no truststore is configured");
     tls_put_pkcs12(&trust, NULL, &authority, "open sesame");
     options.trust = (struct tls_store){.name = "TRUST",
                                        .data = trust.data,

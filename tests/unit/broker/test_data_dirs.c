@@ -176,7 +176,7 @@ static void watch_log(void *arg, enum log_level level, const char *component,
                       const char *line)
 {
     (void)arg, (void)level, (void)component;
-    if (strstr(line, "cannot be used: damaged") != NULL) {
+    if (strstr(line, "cannot be used: corrupt") != NULL) {
         ck_abort_msg("%s", line);
     }
 }

@@ -620,7 +620,7 @@ static int stderr_is_a_pipe(void)
 /* Reads lines until all are there or told lost; gives the latter. */
 static unsigned long read_lines(int from, unsigned long all)
 {
-    static const char told[] = "lines of the log were lost";
+    static const char told[] = "log lines were dropped";
     unsigned long n = 0, lost = 0;
     char line[4096];
     FILE *f = fdopen(from, "r");

@@ -368,32 +368,35 @@ START_TEST(test_parse__letters_beyond_ascii)
     ck_assert_str_eq(warnings, "");
     /* as Java reads it, and says so */
     ck_assert_str_eq(rack_of("# \xfc\nbroker.rack=\xe9", 17), "\xc3\xa9");
-    ck_assert_ptr_nonnull(strstr(warnings, "file line 2: it is not UTF-8"));
+    ck_assert_ptr_nonnull(
+        strstr(warnings, "file line 2: the line is not UTF-8"));
     /* of Windows' code page: not to be guessed */
     ck_assert_int_eq(parse("broker.rack=\x80"), ERR_INVALID);
-    ck_assert_str_eq(why,
-                     "file line 1: it is not UTF-8 text; save the file in that "
-                     "encoding.");
+    ck_assert_str_eq(
+        why,
+        "file line 1: the line is not UTF-8 text; save the file as UTF-8.");
 }
 END_TEST
 
 START_TEST(test_parse__what_was_not_meant_is_told)
 {
     ck_assert_int_eq(parse("\nseeds=a:1,\\ \n  b:2\n"), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(why, "file line 2: the backslash"));
+    ck_assert_ptr_nonnull(strstr(why, "file line 2: the trailing backslash"));
     ck_assert_int_eq(parse("log.dirs=\"/data\""), ERR_OK);
     ck_assert_ptr_nonnull(strstr(warnings, "file line 1: the quotes"));
     warnings[0] = '\0';
     ck_assert_int_eq(parse("log.dirs=/data # the disk"), ERR_OK);
-    ck_assert_ptr_nonnull(strstr(warnings, "file line 1: what follows the #"));
+    ck_assert_ptr_nonnull(
+        strstr(warnings, "file line 1: the # and the text after it"));
     warnings[0] = '\0';
     ck_assert_int_eq(parse("broker.rack=r\xc2\xa0"
                            "1"),
                      ERR_OK);
-    ck_assert_ptr_nonnull(strstr(warnings, "file line 1: it has a no-break"));
+    ck_assert_ptr_nonnull(
+        strstr(warnings, "file line 1: the line contains a no-break"));
     warnings[0] = '\0';
     ck_assert_int_eq(parse("# nothing as yet\n"), ERR_OK);
-    ck_assert_ptr_nonnull(strstr(warnings, "file sets nothing"));
+    ck_assert_ptr_nonnull(strstr(warnings, "file contains no settings"));
     warnings[0] = '\0';
     /* files put together, and the mark of an end that DOS left */
     ck_assert_int_eq(parse("node.id=7\n\xef\xbb\xbfnum.partitions=3\n\x1a"),
@@ -469,12 +472,12 @@ START_TEST(test_parse__the_rest_of_a_secret_is_not_told)
         "seeds=h:1\nsedes=h:1\n";
     ck_assert_int_eq(parse(text), ERR_OK);
     ck_assert_ptr_null(strstr(warnings, "hush"));
-    ck_assert_ptr_nonnull(strstr(warnings, "line 2 is no setting"));
-    ck_assert_ptr_nonnull(strstr(warnings, "line 6 is no setting"));
+    ck_assert_ptr_nonnull(strstr(warnings, "line 2 is not a valid setting"));
+    ck_assert_ptr_nonnull(strstr(warnings, "line 6 is not a valid setting"));
     ck_assert_ptr_nonnull(strstr(warnings, "Unknown key \"sedes\""));
     broker_config_strict(config, true);
     ck_assert_int_eq(parse(text), ERR_INVALID);
-    ck_assert_ptr_nonnull(strstr(why, "line 2 is no setting"));
+    ck_assert_ptr_nonnull(strstr(why, "line 2 is not a valid setting"));
 }
 END_TEST
 
@@ -597,7 +600,7 @@ START_TEST(test_validate__what_guards_a_broker)
          NULL},
         {"listeners=SSL://h:1\nssl.keystore.location=/a\n"
          "ssl.keystore.certificate.chain=x\n",
-         "set one of them"},
+         "set only one of them"},
         {"listeners=SSL://h:1\nssl.keystore.location=/a\n"
          "ssl.keystore.type=BCFKS\n",
          "JKS, PKCS12 or PEM"},
@@ -626,7 +629,7 @@ START_TEST(test_validate__what_guards_a_broker)
          "gssapi.sasl.server.callback.handler.class=a.b.C\n",
          "a.b.C"},
         {"listeners=SASL_PLAINTEXT://h:1\nsasl.enabled.mechanisms=DIGEST-MD5\n",
-         "there is not"},
+         "unsupported mechanism"},
         {"listeners=SASL_PLAINTEXT://h:1\n"
          "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512\n",
          NULL},
@@ -634,7 +637,7 @@ START_TEST(test_validate__what_guards_a_broker)
          NULL},
         {"listeners=SASL_PLAINTEXT://h:1\nsasl.enabled.mechanisms=PLAIN\n"
          "plain.sasl.jaas.config=a.B required user_a=b;\n",
-         "who may log in"},
+         "defines no users"},
         {"listeners=SASL_PLAINTEXT://h:1\nsasl.enabled.mechanisms=PLAIN\n"
          "plain.sasl.jaas.config=org.apache.kafka.common.security.plain."
          "PlainLoginModule required user_a=b;\n",
@@ -644,7 +647,7 @@ START_TEST(test_validate__what_guards_a_broker)
          "a.b.C"},
         {"listeners=SASL_PLAINTEXT://h:1\n"
          "sasl.enabled.mechanisms=OAUTHBEARER\n",
-         "who signs the tokens"},
+         "no keys to verify tokens"},
         {"listeners=SASL_PLAINTEXT://h:1\n"
          "sasl.enabled.mechanisms=OAUTHBEARER\n"
          "sasl.oauthbearer.jwks.endpoint.url=file:///keys\n",
@@ -682,38 +685,39 @@ START_TEST(test_validate__what_guards_a_broker)
         {PEER_TLS("accept"), NULL},
         {PEER_TLS("accept") "listeners=PEER://h:1\n"
                             "listener.security.protocol.map=PEER:PLAINTEXT\n",
-         "give it another"},
+         "rename the listener"},
         {"peer.tls=required\nssl.keystore.location=/a\n"
          "ssl.truststore.location=/b\n",
          NULL},
-        {"peer.tls=required\n", "which certificate"},
+        {"peer.tls=required\n", "requires a keystore"},
         {"peer.tls=required\nlistener.name.peer.ssl.keystore.location=/a\n",
-         "who signs"},
+         "requires a truststore"},
         {PEER_TLS("accept") "listener.name.peer.ssl.truststore.type=X\n",
          "JKS, PKCS12 or PEM"},
         {"security.inter.broker.protocol=PLAINTEXT\n", NULL},
         {"inter.broker.listener.name=SSL\n", "between brokers"},
         {"inter.broker.listener.name=PLAINTEXT\n", NULL},
         {CONTROLLER("PLAINTEXT"), NULL},
-        {CONTROLLER("SSL"), "Listener C asks for TLS"},
+        {CONTROLLER("SSL"), "Listener C requires TLS"},
         {CONTROLLER("SSL") PEER_TLS("accept"), "peer.tls=required"},
         {CONTROLLER("SSL") PEER_TLS("required"), NULL},
         {CONTROLLER("SSL") ALL_TRUST("/b", "c"), NULL},
-        {CONTROLLER("SSL") ALL_TRUST("/narrow", "c"), "who is a broker"},
+        {CONTROLLER("SSL") ALL_TRUST("/narrow", "c"),
+         "not used to verify other brokers"},
         {CONTROLLER("SSL") ALL_TRUST("/narrow", "c") PEER_TLS("required"),
          NULL},
         {"inter.broker.listener.name=SSL\n" ALL_TRUST("/narrow", "ssl"),
-         "who is a broker"},
+         "not used to verify other brokers"},
         {"security.inter.broker.protocol=SSL\n" ALL_TRUST("/narrow", "ssl"),
-         "who is a broker"},
-        {CONTROLLER("SASL_PLAINTEXT"), "asks for SASL"},
-        {CONTROLLER("SASL_SSL") PEER_TLS("required"), "asks for SASL"},
+         "not used to verify other brokers"},
+        {CONTROLLER("SASL_PLAINTEXT"), "requires SASL"},
+        {CONTROLLER("SASL_SSL") PEER_TLS("required"), "requires SASL"},
         {CONTROLLER("SSL") STORES, NULL},
         {CONTROLLER("SSL") STORES "peer.tls=off\n", "allows plaintext"},
         {CONTROLLER("SSL") STORES
          "inter.broker.listener.name=SSL\n"
          "listener.name.ssl.ssl.truststore.location=/other\n",
-         "who is a broker"},
+         "not used to verify other brokers"},
         {CONTROLLER(
              "SASL_PLAINTEXT") "sasl.mechanism.controller.protocol=PLAIN\n",
          "no credentials"},
@@ -723,15 +727,17 @@ START_TEST(test_validate__what_guards_a_broker)
                                "listener.name.c.scram-sha-256.sasl.jaas.config="
                                "a.B required username=a password=b;\n",
          NULL},
-        {CONTROLLER("SASL_PLAINTEXT,B:SSL") STORES, "different protection"},
+        {CONTROLLER("SASL_PLAINTEXT,B:SSL") STORES,
+         "different security protocols"},
         {"inter.broker.listener.name=UNKNOWN\n", "has no protocol"},
         {"super.users=admin\n", NULL}, /* nobody asks for it */
         {ACLS "super.users=User:a; User:CN=b,O=c ;;\n", NULL},
         {ACLS "super.users=Group:a;User:b\n", NULL},
         {ACLS "super.users=\n", NULL},
-        {ACLS "super.users=User:a;admin\n", "\"admin\" names nobody"},
-        {ACLS "super.users=User:a,User:b\n", "a semicolon between"},
-        {ACLS "super.users=User:a, User:b\n", "a semicolon between"},
+        {ACLS "super.users=User:a;admin\n",
+         "\"admin\" is not a valid principal"},
+        {ACLS "super.users=User:a,User:b\n", "semicolons between"},
+        {ACLS "super.users=User:a, User:b\n", "semicolons between"},
         {ACLS "super.users=user:a\n", "expected User:NAME"},
     };
     _Static_assert(sizeof cases / sizeof *cases == N_GUARDS, "all are run");
@@ -965,8 +971,8 @@ START_TEST(test_validate__largest_messages)
     ck_assert_int_eq(set("message.max.bytes", "104857600"), ERR_OK);
     ck_assert_str_eq(get("message.max.bytes"), "33554432");
     ck_assert_str_eq(warnings,
-                     "message.max.bytes=104857600 in -D is more than "
-                     "works: 33554432 is used.\n");
+                     "message.max.bytes=104857600 in -D exceeds the maximum "
+                     "record batch size: 33554432 is used.\n");
     warnings[0] = '\0';
     ck_assert_int_eq(broker_config_validate(config, &on_warn, why, sizeof why),
                      ERR_OK);
@@ -1184,8 +1190,8 @@ START_TEST(test_listeners__refused)
                      ERR_OK);
     ck_assert_int_eq(read_listeners(), ERR_INVALID);
     ck_assert_str_eq(why,
-                     "advertised.listeners names OTHER, which listeners "
-                     "does not have.");
+                     "advertised.listeners contains the listener OTHER, which "
+                     "is not defined in listeners.");
 }
 END_TEST
 

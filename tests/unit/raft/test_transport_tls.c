@@ -263,7 +263,7 @@ static bool says(int i, node_id to, const char *why)
  * tells. */
 static void expect_why(int i, node_id to, const char *why)
 {
-    for (int n = 0; n < 3 && says(i, to, "broke off"); n++) {
+    for (int n = 0; n < 3 && says(i, to, "aborted"); n++) {
         sim_run_for(sim, SIM_S);
     }
     ck_assert_msg(says(i, to, why), "%s", brokers[i].why);
@@ -412,13 +412,13 @@ START_TEST(test_refused__whose_certificate_is_no_good)
         int days;
         const char *here, *there; /* what others say, and what it says */
     } cases[] = {
-        {"DNS:b2", NULL, true, DAYS, "here must have who signed it",
-         "does not believe the certificate of this broker"},
-        {"DNS:b2", NULL, false, 0, "expired): renew it there",
+        {"DNS:b2", NULL, true, DAYS, "add its CA to this broker's truststore",
+         "rejected the certificate of this broker"},
+        {"DNS:b2", NULL, false, 0, "expired): renew it",
          "the certificate of this broker has expired"},
-        {"DNS:b7", NULL, false, DAYS, "not for the host of this address",
+        {"DNS:b7", NULL, false, DAYS, "does not match the host of this address",
          "add the host to the certificate's subjectAltName"},
-        {NULL, NULL, false, DAYS, "not for the host of this address",
+        {NULL, NULL, false, DAYS, "does not match the host of this address",
          "add the host to the certificate's subjectAltName"},
         {"DNS:b2", "clientAuth", false, DAYS, "extendedKeyUsage",
          "no server certificate"},
@@ -449,7 +449,7 @@ START_TEST(test_refused__in_the_middle_of_the_handshake)
         sim_run_for(sim, ms * SIM_MS);
         sim_net_reset(sim, brokers[0].node, brokers[2].node);
         sim_run_for(sim, 25 * SIM_MS);
-        told = says(2, 0, "it broke off the TLS handshake");
+        told = says(2, 0, "the peer aborted the TLS handshake");
     }
     ck_assert(told);
 }
