@@ -28,7 +28,7 @@ static const struct route {
 static void answer_unknown(struct http_exchange *exchange)
 {
     struct buffer body = {0};
-    text_add(&body, "Not found. There is:\n");
+    text_add(&body, "Not found. Available paths:\n");
     for (size_t i = 0; i < N_ROUTES; i++) {
         text_add(&body, "  %s\n", routes[i].path);
     }
@@ -58,11 +58,11 @@ static void listen_at(struct admin *a, const char *address, const char *what,
 {
     enum err e = http_server_listen(a->http, address);
     if (e == ERR_OK) {
-        log_info("admin", "listens address=%s",
+        log_info("admin", "listening address=%s",
                  LOG_VALUE(http_server_address(a->http)));
     } else {
-        log_warn("admin", "no %s: cannot listen on %s: %s%s", what, address,
-                 broker_listen_why(e), key);
+        log_warn("admin", "%s will not be available: cannot listen on %s: %s%s",
+                 what, address, broker_listen_why(e), key);
     }
 }
 
@@ -79,7 +79,7 @@ struct admin *admin_new(const struct admin_options *options)
     snprintf(local, sizeof local, "unix:%s", options->socket);
     listen_at(a, local, "`flotilla cluster health --local`", "");
     if (options->address[0] != '\0') {
-        listen_at(a, options->address, "metrics and probes over HTTP",
+        listen_at(a, options->address, "HTTP metrics and health checks",
                   ", or change `admin.listener`");
     }
     a->options.address = a->options.socket = NULL; /* they were the caller's */

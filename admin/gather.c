@@ -58,7 +58,7 @@ static void tell_metrics(struct waiter *w, bool in_time)
         page_add(&page, exporter ? &exporter_metrics[i] : &metrics[i], n);
     }
     if (!in_time) {
-        text_add(&page.text, "The broker's shards do not answer.\n");
+        text_add(&page.text, "The broker's shards did not respond in time.\n");
     }
     http_answer(w->exchange, in_time ? HTTP_OK : HTTP_UNAVAILABLE,
                 in_time ? "text/plain; version=0.0.4; charset=utf-8" : NULL,

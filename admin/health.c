@@ -24,8 +24,8 @@ static void answer_health(struct waiter *w, bool in_time)
     bool ok = in_time;
     if (!in_time) {
         text_add(&body,
-                 "[-]loop failed: the broker does not answer; it may be "
-                 "reading its log\n");
+                 "[-]loop failed: the broker's event loop is not responding; "
+                 "it may be recovering its write-ahead log\n");
     }
     for (int i = 0; in_time && i < HEALTH_CHECKS; i++) {
         const struct health_check *c = &h->checks[i];

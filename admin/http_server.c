@@ -97,7 +97,8 @@ static void enter(struct http_exchange *c, enum state state)
 static void refuse(struct http_exchange *c, enum http_status status)
 {
     c->refused = true;
-    static const char hint[] = "This port answers GET, HEAD and OPTIONS.\n";
+    static const char hint[] =
+        "This port supports only GET, HEAD and OPTIONS requests.\n";
     struct buffer body = {0};
     buffer_append(&body, hint, sizeof hint - 1);
     http_answer(c, status, NULL, &body);

@@ -50,7 +50,7 @@ static void answer_turning(struct waiter *w, bool in_time)
         const struct loop *l = &a->loops[i];
         if (l->asked && now - l->asked_ms >= LIMIT_LOOP_STUCK_MS) {
             status = HTTP_UNAVAILABLE;
-            text_add(&body, "shard %u has not answered for %llu s\n", i,
+            text_add(&body, "shard %u has not responded for %llu s\n", i,
                      (unsigned long long)((now - l->asked_ms) / 1000));
         }
     }

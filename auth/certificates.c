@@ -260,12 +260,12 @@ static void warn_of_end(struct certificate *c, int64_t now_ms)
     c->warned_ms = now_ms;
     if (left <= 0) {
         log_error("net",
-                  "the certificate has expired, and nobody believes it: put a "
-                  "new one in its place listener=%s subject=\"%s\"",
+                  "the listener's certificate has expired, and clients will "
+                  "reject it: replace it listener=%s subject=\"%s\"",
                   c->listener.name, tls_context_subject(c->context));
     } else {
         log_warn("net",
-                 "the certificate expires soon: put a new one in its place "
+                 "the listener's certificate expires soon: replace it "
                  "listener=%s subject=\"%s\" days_left=%" PRId64,
                  c->listener.name, tls_context_subject(c->context),
                  left / DAY_MS);
@@ -309,7 +309,7 @@ static void exchange(struct certificate *c)
     c->crc = c->read.crc;
     c->warned_ms = 0;
     log_info("net",
-             "a new certificate is used from now on listener=%s subject=\"%s\" "
+             "loaded a new certificate listener=%s subject=\"%s\" "
              "expires_ms=%" PRId64,
              c->listener.name, tls_context_subject(c->context),
              tls_context_expires_ms(c->context));
@@ -324,8 +324,8 @@ static void refused(struct certificate *c, bool asked)
     if ((again || asked) && !c->told) {
         c->told = true;
         log_error("net",
-                  "the certificate is not exchanged, and the one before is "
-                  "used: %s listener=%s",
+                  "cannot reload the certificate, so the previous one stays in "
+                  "use: %s listener=%s",
                   c->read.why, c->listener.name);
     }
 }

@@ -210,7 +210,7 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
         s->refusal = NULL; /* was told */
         return SASL_REFUSED;
     }
-    s->refusal = "its message is none of OAUTHBEARER";
+    s->refusal = "the client's message is not a valid OAUTHBEARER message";
     if (!oauthbearer_read(message, size, &shown)) {
         return SASL_REFUSED;
     }
@@ -229,7 +229,8 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
     s->expires_ms = token.expires_ms;
     s->refusal = oauthbearer_is_user(&shown, token.user)
                      ? NULL
-                     : "it is of another user than who comes with it";
+                     : "the authorization id that the client sent does not "
+                       "match the token's subject";
     return s->refusal == NULL ? SASL_DONE : SASL_REFUSED;
 }
 
@@ -283,16 +284,13 @@ void sasl_work(struct sasl *s, const void *message, size_t size,
     }
 }
 
-/* Names in it are the client's, who must not write lines of the log. */
+/* The client chooses the names in the text, so it is logged with LOG_VALUE. */
 static enum sasl_state kerberos_refuse(struct sasl *s, const char *why,
                                        const char *name)
 {
     char *text = s->kerberos->why;
     snprintf(text, sizeof s->kerberos->why, "%s%.*s", why, SCRAM_USER_MAX,
              name);
-    for (char *at = text; *at != '\0'; at++) {
-        *at = *at < ' ' || *at > '~' || *at == '=' || *at == '"' ? '?' : *at;
-    }
     s->refusal = text;
     return SASL_REFUSED;
 }
@@ -306,14 +304,18 @@ static enum sasl_state kerberos_result(struct sasl *s)
     }
     if (k->result == GSS_FAILED) {
         return kerberos_refuse(
-            s, why[0] == '\0' ? "its message is none of GSSAPI" : why, "");
+            s,
+            why[0] == '\0'
+                ? "the client's message is not a valid GSSAPI message"
+                : why,
+            "");
     }
     size_t size = k->user == NULL ? 0 : strlen(k->user);
     if (size == 0 || size > SCRAM_USER_MAX) {
         return kerberos_refuse(
             s,
-            "no rule of sasl.kerberos.principal.to.local.rules makes a user "
-            "of ",
+            "no rule of sasl.kerberos.principal.to.local.rules matches the "
+            "principal ",
             gss_caller(k->exchange.talk));
     }
     memcpy(s->user, k->user, size + 1);
@@ -456,7 +458,7 @@ static enum sasl_state settle(struct sasl *s, enum sasl_state state,
     s->state = state;
     if (s->state == SASL_DONE && s->again && strcmp(s->user, s->before) != 0) {
         s->state = SASL_REFUSED;
-        s->refusal = "somebody else logs in again";
+        s->refusal = "the client reauthenticated as a different user";
     }
     if (s->state == SASL_DONE) {
         let_in(s, world);
@@ -512,6 +514,7 @@ void sasl_why(const struct sasl *s, char *out, size_t size)
                  "credentials with SASL mechanism %s",
                  s->mechanism);
     } else {
-        snprintf(out, size, "SaslHandshake comes first");
+        snprintf(out, size,
+                 "SaslAuthenticate request received before SaslHandshake");
     }
 }

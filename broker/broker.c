@@ -107,12 +107,13 @@ const char *broker_listen_why(enum err e)
 {
     switch ((int)e) {
         case ERR_BUSY:
-            return "the port is in use; stop what uses it";
+            return "the port is in use; stop the process that uses it";
         case ERR_UNREACHABLE:
-            return "this machine has no such address; name one of its own";
+            return "this machine has no such address; use one of its own "
+                   "addresses";
         case ERR_REFUSED:
-            return "ports below 1024 take a right that this process lacks; "
-                   "give it CAP_NET_BIND_SERVICE";
+            return "permission denied for a port below 1024; grant this "
+                   "process CAP_NET_BIND_SERVICE";
         default:
             return err_text(e);
     }
@@ -332,26 +333,26 @@ static void shard_is_up(struct env_post *post)
     mem_free(start);
     if (e == ERR_NOSPACE) {
         broker_fail(b,
-                    "the disk of the data in %s is full: %s. A start writes "
-                    "some blocks before anything can be served. Nothing is "
-                    "lost: make room there (remove what is not the broker's, "
-                    "or enlarge the disk) and start again",
+                    "cannot start, because the disk of %s is full: %s. The "
+                    "broker must write a few blocks at startup. No data is "
+                    "lost: free some space (remove files that are not the "
+                    "broker's, or enlarge the disk) and start it again",
                     b->dir, err_text(e));
         return;
     }
     if (e == ERR_UNSUPPORTED) {
         broker_fail(b,
-                    "the data in %s was written by a newer release of "
-                    "flotilla, as the lines above say: start that one again; "
-                    "nothing was changed",
+                    "the data in %s was written by a newer release of Flotilla "
+                    "(see the errors above): start the broker with that "
+                    "release; nothing was changed",
                     b->dir);
         return;
     }
     if (e != ERR_OK) {
         broker_fail(
             b,
-            "the data in %s cannot be used: %s (the lines above say where); "
-            "nothing was changed%s",
+            "the data in %s cannot be used: %s (see the errors above); nothing "
+            "was changed%s",
             b->dir, err_text(e),
             e == ERR_CORRUPT || e == ERR_LOST ? ". " HOT_COPY_HINT : "");
         return;
@@ -423,18 +424,21 @@ static bool open_data_dirs(struct broker *b)
     snprintf(b->dir, sizeof b->dir, "%.*s", (int)sizeof b->dir - 1, first);
     enum err e = env_dir_make(b->env, b->dir);
     if (e != ERR_OK) {
-        broker_fail(b, "the data directory %s cannot be made: %s", b->dir,
+        broker_fail(b, "cannot create the data directory %s: %s", b->dir,
                     err_text(e));
         return false;
     }
     e = env_dir_lock(b->env, b->dir);
     if (e != ERR_OK) {
-        broker_fail(b,
-                    e == ERR_BUSY
-                        ? "the data directory %s is in use by another "
-                          "running broker; stop that one or change log.dirs"
-                        : "the data directory %s cannot be locked",
-                    b->dir);
+        if (e == ERR_BUSY) {
+            broker_fail(b,
+                        "the data directory %s is in use by another running "
+                        "broker; stop that broker or change log.dirs",
+                        b->dir);
+        } else {
+            broker_fail(b, "cannot lock the data directory %s: %s", b->dir,
+                        err_text(e));
+        }
         return false;
     }
     node_id node = (node_id)broker_config_int(b->config, "node.id");
@@ -462,12 +466,12 @@ static void layout_known(void *arg, const struct layout *layout,
     }
     b->layout = *layout;
     if (!layout->recorded && b->identity.state == IDENTITY_FORMED) {
-        broker_fail(
-            b,
-            "The data directory %s has lost its file `shards`, and perhaps "
-            "more; restore it from a copy, since an empty directory cannot "
-            "take its place.",
-            b->dir);
+        broker_fail(b,
+                    "The file `shards` is missing from the data directory %s, "
+                    "and other files may be missing too. Restore the directory "
+                    "from a backup, or start with an empty directory and run "
+                    "`flotilla node replace-disk`.",
+                    b->dir);
         return;
     }
     for (unsigned i = 0; i < b->options.n_shards; i++) {
@@ -521,8 +525,8 @@ static void begin(struct env_deferred *d)
 static void tell_memory(const struct broker *b)
 {
     log_info("net",
-             "memory is bounded bytes_max=%llu bytes_for_each_connection=%llu "
-             "bytes_for_each_partition=%llu",
+             "memory limit computed from the configuration bytes_max=%llu "
+             "bytes_for_each_connection=%llu bytes_for_each_partition=%llu",
              (unsigned long long)memory_bound(b->config, b->options.n_shards,
                                               memory_peers(b->config), 0, 0),
              (unsigned long long)memory_connection(b->config),
@@ -539,7 +543,7 @@ struct broker *broker_start(const struct broker_options *options)
     b->env = options->envs[0];
     atomic_init(&b->controller, -1);
     atomic_init(&b->hurry, false);
-    snprintf(b->waiting, sizeof b->waiting, "recovers its log");
+    snprintf(b->waiting, sizeof b->waiting, "recovering the write-ahead log");
     tell_memory(b);
     b->begin = (struct env_deferred){.cb = begin, .arg = b};
     env_defer(b->env, &b->begin);

@@ -118,7 +118,8 @@ void broker_image_apply(void *arg, log_index index, const uint8_t *record,
     struct broker_shard *first = b->shards[0];
     if (image_apply(first->own_image, index, record, size, image_changed,
                     first) != ERR_OK) {
-        env_fatal(b->env, "a metadata record cannot be applied");
+        env_fatal(b->env,
+                  "a committed metadata record cannot be applied on shard 0");
     }
     for (unsigned i = 1; i < b->options.n_shards; i++) {
         struct image_news *news = mem_alloc(sizeof *news + size);

@@ -114,19 +114,19 @@ void broker_health(struct broker *b, struct health *out)
     if (!c[HEALTH_STARTED].ok) {
         const char *what = b->stopping ? "" : broker_waiting_for(b);
         snprintf(c[HEALTH_STARTED].why, sizeof c->why, "%s",
-                 b->stopping       ? "it is being stopped"
-                 : what[0] != '\0' ? what
-                                   : "most of the brokers that formed the "
-                                     "cluster are waited for");
+                 b->stopping ? "the broker is shutting down"
+                 : what[0] != '\0'
+                     ? what
+                     : "waiting for a majority of the metadata voters");
     }
     if (!c[HEALTH_REGISTERED].ok) {
         snprintf(c[HEALTH_REGISTERED].why, sizeof c->why,
-                 "the cluster's controller does not answer");
+                 "the controller is not responding");
     }
     if (!c[HEALTH_IN_SYNC].ok && b->ready) {
         name_behind(b, c[HEALTH_IN_SYNC].why, sizeof c->why);
     }
     if (!c[HEALTH_IN_SYNC].ok && c[HEALTH_IN_SYNC].why[0] == '\0') {
-        snprintf(c[HEALTH_IN_SYNC].why, sizeof c->why, "not looked at yet");
+        snprintf(c[HEALTH_IN_SYNC].why, sizeof c->why, "not checked yet");
     }
 }

@@ -60,9 +60,9 @@ static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
     value = value > least ? value : least;
     value = value < whole ? value : whole;
     snprintf(text, sizeof text, "%" PRId64, value);
-    enum err e =
-        broker_config_set(c, fitted[i].key, text, "the memory that there is",
-                          NULL, why, sizeof why);
+    enum err e = broker_config_set(c, fitted[i].key, text,
+                                   "automatic sizing to the available memory",
+                                   NULL, why, sizeof why);
     ASSERT(e == ERR_OK); /* the default would be allowed, too */
 }
 
@@ -84,12 +84,13 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
         }
     }
     if (!memory_is_there(m, c, n_shards)) {
-        log_warn("server",
-                 "this broker may take more memory than it should of what "
-                 "there is: give it more, fewer `shards`, or lower "
-                 "log.buffer.bytes, request.memory.bytes and read.memory.bytes "
-                 "bytes_max=%" PRIu64 " bytes_there=%" PRIu64,
-                 memory_bound(c, n_shards, memory_peers(c), 0, 0), m->memory);
+        log_warn(
+            "server",
+            "the broker's memory limit is too high for the available memory: "
+            "add memory, use fewer `shards`, or lower log.buffer.bytes, "
+            "request.memory.bytes and read.memory.bytes bytes_max=%" PRIu64
+            " bytes_there=%" PRIu64,
+            memory_bound(c, n_shards, memory_peers(c), 0, 0), m->memory);
     }
 }
 
@@ -115,9 +116,9 @@ static void descriptors_fit(const struct machine *m, struct broker_config *c,
         return;
     }
     snprintf(text, sizeof text, "%" PRIu64, most);
-    enum err e =
-        broker_config_set(c, "open.files.max", text, "the limit of open files",
-                          NULL, why, sizeof why);
+    enum err e = broker_config_set(c, "open.files.max", text,
+                                   "automatic sizing to the open file limit",
+                                   NULL, why, sizeof why);
     ASSERT(e == ERR_OK);
 }
 
@@ -130,10 +131,11 @@ uint64_t machine_streams(const struct machine *m, const struct broker_config *c,
     uint64_t left = m->descriptors > files ? m->descriptors - files : 0;
     uint64_t room = m->memory / 8 * CONNECTIONS_EIGHTHS / memory_connection(c);
     uint64_t n = left < room ? left : room;
-    *why = left < room
-               ? "too many open files, the rest is for data: raise their limit "
-                 "(ulimit -n, LimitNOFILE of a unit)"
-               : "there is no memory for more of them; give this broker more";
+    *why = left < room ? "too many open files (the remaining descriptors are "
+                         "reserved for data): raise the limit (ulimit -n, or "
+                         "LimitNOFILE in the systemd unit)"
+                       : "not enough memory for more connections; give the "
+                         "broker more memory";
     return n > STREAMS_LEAST ? n : STREAMS_LEAST;
 }
 

@@ -249,7 +249,9 @@ static void live(void *state)
         }
     }
     if (gp->groups != NULL) {
-        log_info("coordinator", "coordinates groups of partition %d groups=%u",
+        log_info("coordinator",
+                 "loaded the consumer groups of " OFFSETS_TOPIC
+                 " partition %d groups=%u",
                  (int)gp->index, HASH_COUNT(gp->groups));
     }
 }

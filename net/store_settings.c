@@ -35,8 +35,9 @@ static void apply(const struct broker_shard *s,
         *c = broker_config_copy(broker_static_config(s->broker));
     }
     /* the controller rejects invalid values */
-    (void)!broker_config_set(*c, setting->name, setting->value, "the cluster",
-                             NULL, why, sizeof why);
+    (void)!broker_config_set(*c, setting->name, setting->value,
+                             "the dynamic broker configuration", NULL, why,
+                             sizeof why);
 }
 
 struct broker_config *store_settings_apply(const struct broker_shard *s,

@@ -74,7 +74,7 @@ enum err kerberos_load(struct kerberos *k, char *why, size_t why_size)
         if (gss_service_new(&service, &k->services[i], problem,
                             sizeof problem) != ERR_OK) {
             snprintf(why, why_size,
-                     "Listener %s takes GSSAPI (sasl.enabled.mechanisms): %s",
+                     "Listener %s enables GSSAPI (sasl.enabled.mechanisms): %s",
                      listener, problem);
             return ERR_INVALID;
         }

@@ -100,14 +100,14 @@ static void on_closed(struct env_stream *stream)
 
 static void on_deadline(struct env_timer *timer)
 {
-    end(timer->arg, "there is no answer in time");
+    end(timer->arg, "the request timed out");
 }
 
 void https_get_stop(struct https_get *g)
 {
     mem_free(g->next_url);
     g->next_url = NULL;
-    end(g, "nobody wants it any more");
+    end(g, "the request was cancelled");
 }
 
 /* ---- the answer ---------------------------------------------------------- */
@@ -166,14 +166,15 @@ static void look(struct https_get *g, bool ended)
         return;
     }
     if (p == HTTP_WRONG) {
-        end(g, "the answer is not whole, or none of HTTP");
+        end(g, "the response is incomplete or is not HTTP");
         return;
     }
     if (answer.status / 100 == 3 && answer.location_size > 0) {
         redirect(g, &answer);
     } else if (answer.status != 200) {
         char why[64];
-        snprintf(why, sizeof why, "the answer's status is %d", answer.status);
+        snprintf(why, sizeof why, "the server returned HTTP status %d",
+                 answer.status);
         end(g, why);
     } else if (!g->over) {
         /* never longer than what came, in whose place it goes */
@@ -208,11 +209,11 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     }
     g->size += size;
     if (g->size > g->limit) {
-        end(g, "the answer is too long");
+        end(g, "the response is too large");
     } else if (status == ERR_OK || status == ERR_CLOSED) {
         look(g, status == ERR_CLOSED);
     } else {
-        end(g, "the connection broke");
+        end(g, "the connection was lost");
     }
 }
 

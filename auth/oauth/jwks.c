@@ -134,7 +134,8 @@ static void set_make(struct set *set, const void *data, size_t size)
         if (set->fresh == NULL) {
             set->status = ERR_INVALID;
             snprintf(set->why, sizeof set->why,
-                     "%.300s has no keys of tokens: %s.", set->url, problem);
+                     "Cannot load OAuth keys from %.300s: %s.", set->url,
+                     problem);
         }
     }
 }
@@ -203,9 +204,9 @@ static enum err trust_read(struct env *env, struct set *set, char *why,
     }
     if (e != ERR_OK) {
         snprintf(why, why_size,
-                 "Nothing says who may have the keys of tokens: %.300s cannot "
-                 "be read (%s). Set ssl.truststore.location in "
-                 "oauthbearer.sasl.jaas.config.",
+                 "Cannot verify the certificate of the JWKS endpoint: the "
+                 "truststore %.300s cannot be read (%s). Set "
+                 "ssl.truststore.location in oauthbearer.sasl.jaas.config.",
                  path[0] == '\0' ? systems[0] : path, err_text(e));
         return ERR_INVALID;
     }
@@ -242,7 +243,9 @@ enum err jwks_load(struct jwks *all, struct env *env, char *why,
         const char *path;
         if (set->file == NULL &&
             !https_url_read(set->url, address, sizeof address, &path)) {
-            snprintf(why, why_size, "Listener %s: %.300s is no URL.",
+            snprintf(why, why_size,
+                     "Listener %s: %.300s in "
+                     "sasl.oauthbearer.jwks.endpoint.url is not a valid URL.",
                      set->listener, set->url);
             return ERR_INVALID;
         }
@@ -344,15 +347,14 @@ static void look_done(struct env_work *work)
             set->failed = set->status == ERR_OK ? 0 : set->failed + 1;
         }
         if (set->fresh != NULL) {
-            log_info("net",
-                     "new keys of tokens count from now on listener=%s keys=%d",
+            log_info("net", "loaded new OAuth keys listener=%s keys=%d",
                      set->listener, jws_keys_count(set->fresh));
             set_take(set);
         } else if (set->looked && set->failed == (set->file != NULL ? 2 : 1)) {
             /* once; a file may have been half written at the first look */
             log_error("net",
-                      "the keys of tokens are not exchanged, and those before "
-                      "count: %s listener=%s",
+                      "cannot reload the OAuth keys, so any previous keys stay "
+                      "in use: %s listener=%s",
                       set->why, set->listener);
         }
     }
@@ -385,8 +387,8 @@ static void on_got(struct https_get *get, const void *data, size_t size,
         set->failed++;
         set->unreached = true;
         log_error("net",
-                  "the keys of tokens cannot be fetched, and those before "
-                  "count: %s url=%s listener=%s",
+                  "the OAuth keys cannot be fetched, so any previous keys stay "
+                  "in use: %s url=%s listener=%s",
                   why, set->url, set->listener);
         set->tried = true;
         notify_if_all_tried(all);

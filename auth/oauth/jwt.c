@@ -62,21 +62,23 @@ static const char *signature_check(const struct jws_keys *keys,
     const json_t *id = json_object_get(header, "kid");
     if (algorithm == NULL || (id != NULL && !json_is_string(id)) ||
         json_object_get(header, "crit") != NULL) {
-        return "its header is not one that is known here";
+        return "the token's header is invalid or unsupported (alg, kid or "
+               "crit)";
     }
     if (!base64url_read(p->signature, p->n_signature, signature,
                         sizeof signature, &n)) {
-        return "its signature is none";
+        return "the token's signature is malformed";
     }
     enum jws_result r = keys == NULL
                             ? JWS_NO_KEY
                             : jws_check(keys, algorithm, json_string_value(id),
                                         token, p->n_signed, signature, n);
     *missed = r == JWS_NO_KEY;
-    return r == JWS_RIGHT    ? NULL
-           : r == JWS_WRONG  ? "its signature is wrong"
-           : r == JWS_NO_KEY ? "it is signed by a key that nobody published"
-                             : "its algorithm is none that is believed";
+    return r == JWS_RIGHT   ? NULL
+           : r == JWS_WRONG ? "the token's signature is invalid"
+           : r == JWS_NO_KEY
+               ? "the token is signed with a key that is not in the JWKS"
+               : "the token's signature algorithm is not supported";
 }
 
 /* ---- claims -------------------------------------------------------------- */
@@ -99,21 +101,21 @@ static const char *times_check(const struct jwt_rules *rules,
 {
     int64_t issued, begins;
     if (!time_of(claims, "exp", &out->expires_ms)) {
-        return "it does not say until when it holds (exp)";
+        return "the token has no valid expiration time (exp)";
     }
     if (!time_of(claims, "iat", &issued)) {
-        return "it does not say since when there is it (iat)";
+        return "the token has no valid issue time (iat)";
     }
     if (now_ms - rules->skew_ms >= out->expires_ms) {
-        return "it has expired";
+        return "the token has expired";
     }
     if (out->expires_ms < issued) {
-        return "it ends before it begins";
+        return "the token expires (exp) before it was issued (iat)";
     }
     if (json_object_get(claims, "nbf") != NULL &&
         (!time_of(claims, "nbf", &begins) ||
          now_ms + rules->skew_ms < begins)) {
-        return "it does not hold yet (nbf)";
+        return "the token is not valid yet (nbf)";
     }
     return NULL;
 }
@@ -161,11 +163,13 @@ static const char *user_check(const struct jwt_rules *rules,
     size_t n = json_string_length(user);
     if (text == NULL || n == 0 || n > SCRAM_USER_MAX || strlen(text) != n ||
         strspn(text, " \t\r\n") == n) {
-        return "it does not say who it is of (sasl.oauthbearer.sub.claim.name)";
+        return "the token has no valid subject claim "
+               "(sasl.oauthbearer.sub.claim.name)";
     }
     if (scope != NULL && !json_is_string(scope) && !json_is_array(scope) &&
         !json_is_null(scope)) {
-        return "its scope is none (sasl.oauthbearer.scope.claim.name)";
+        return "the token's scope claim is not a string or a list "
+               "(sasl.oauthbearer.scope.claim.name)";
     }
     memcpy(out->user, text, n + 1);
     return NULL;
@@ -179,10 +183,14 @@ static const char *claims_check(const struct jwt_rules *rules,
     const char *why = times_check(rules, claims, now_ms, out);
     if (why == NULL && rules->issuer != NULL &&
         (issuer == NULL || strcmp(issuer, rules->issuer) != 0)) {
-        why = "somebody else issued it (sasl.oauthbearer.expected.issuer)";
+        why =
+            "the token's issuer does not match "
+            "sasl.oauthbearer.expected.issuer";
     }
     if (why == NULL && !is_for_us(rules, json_object_get(claims, "aud"))) {
-        why = "it is for somebody else (sasl.oauthbearer.expected.audience)";
+        why =
+            "the token's audience does not match "
+            "sasl.oauthbearer.expected.audience";
     }
     return why != NULL ? why : user_check(rules, claims, out);
 }
@@ -195,7 +203,7 @@ bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
     struct parts p;
     json_t *header = NULL, *claims = NULL;
     *missed = false;
-    *why = "it is no signed token";
+    *why = "the token is not a signed JWT";
     if (parts_find(token, size, &p)) {
         header = part_read(p.header, p.n_header);
     }
@@ -204,7 +212,7 @@ bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
     }
     if (*why == NULL) {
         claims = part_read(p.claims, p.n_claims);
-        *why = claims == NULL ? "it says nothing"
+        *why = claims == NULL ? "the token's claims are not a valid JSON object"
                               : claims_check(rules, claims, now_ms, out);
     }
     json_decref(header);

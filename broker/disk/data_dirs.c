@@ -121,7 +121,8 @@ static void list_load(struct env *env, struct data_dirs *dirs)
     }
     if (e != ERR_OK || !list_parse(dirs, text)) {
         log_warn("disk",
-                 "damaged: %s; replicas whose files are nowhere stay offline",
+                 "the list of data directories, %s, is unreadable or corrupt; "
+                 "replicas whose files are not found stay offline",
                  path);
         list_forget(dirs);
         dirs->lacks_one = true;
@@ -202,9 +203,9 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
         }
         if (uuid_is_zero(&id.first)) {
             snprintf(why, why_size,
-                     "log.dirs names %.300s first, but the write-ahead log and "
-                     "the metadata are in %.300s: put that one first; nothing "
-                     "was changed",
+                     "log.dirs lists %.300s first, but the write-ahead log and "
+                     "the metadata are in %.300s: list that directory first; "
+                     "nothing was changed",
                      path, other);
             return ERR_REFUSED;
         }
@@ -213,19 +214,19 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
     if (e == ERR_OK) {
         snprintf(
             why, why_size,
-            "log.dirs names %.300s first, which has replicas only: the "
-            "write-ahead log and the metadata that belong to them are in "
-            "a directory that log.dirs does not name, or whose disk is not "
-            "mounted; nothing was changed",
+            "log.dirs lists %.300s first, but it holds only replicas: their "
+            "write-ahead log and metadata are in a directory that is missing "
+            "from log.dirs, or whose disk is not mounted; nothing was changed",
             path);
         return ERR_REFUSED;
     }
     if (any) {
         snprintf(why, why_size,
-                 "%.300s, the first of log.dirs, is empty, but others have "
-                 "replicas whose write-ahead log was there: is its disk "
-                 "mounted? If it is lost for good, empty the others too, since "
-                 "nothing in them can be used without it; nothing was changed",
+                 "%.300s, the first directory in log.dirs, is empty, but the "
+                 "others hold replicas whose write-ahead log was stored there: "
+                 "is its disk mounted? If the disk is lost permanently, empty "
+                 "the other directories too, because they are unusable without "
+                 "it; nothing was changed",
                  path);
         return ERR_REFUSED;
     }
@@ -238,9 +239,9 @@ static enum err check_belongs(const char *path, const struct identity *own,
 {
     if (!uuid_equal(&own->first, &first->directory)) {
         snprintf(why, why_size,
-                 "%.400s, one of log.dirs, belongs to another broker, or to a "
-                 "first directory that this one had before; empty it if nobody "
-                 "needs what is there, or take it out of log.dirs",
+                 "%.400s in log.dirs belongs to another broker, or to a "
+                 "previous first directory of this broker; remove it from "
+                 "log.dirs, or empty it if its data is not needed",
                  path);
         return ERR_REFUSED;
     }
@@ -270,8 +271,9 @@ static enum err open_empty(struct env *env, struct data_dirs *dirs,
     for (int i = 0; i < dirs->n_listed; i++) {
         if (strcmp(dirs->listed[i].path, dir->path) == 0) {
             log_error("disk",
-                      "%s had replicas of this broker and is empty now: is its "
-                      "disk mounted? They stay offline, others lead",
+                      "the data directory %s held replicas of this broker but "
+                      "is now empty: is its disk mounted? Its replicas stay "
+                      "offline, and other brokers lead their partitions",
                       dir->path);
             return ERR_LOST;
         }
@@ -329,12 +331,12 @@ static enum err open_one(struct env *env, struct data_dirs *dirs,
     if (e == ERR_BUSY) {
         snprintf(why, why_size,
                  "the data directory %.400s is in use by another running "
-                 "broker; stop that one or change log.dirs",
+                 "broker; stop that broker or change log.dirs",
                  dir->path);
     } else if (e != ERR_OK && e != ERR_REFUSED && e != ERR_LOST) {
         log_error("disk",
-                  "%s cannot be used: %s; its replicas stay offline, others "
-                  "lead",
+                  "the data directory %s cannot be used: %s; its replicas stay "
+                  "offline, and other brokers lead their partitions",
                   dir->path, reason[0] != '\0' ? reason : err_text(e));
     }
     return e;
@@ -412,8 +414,10 @@ static void remove_copy(struct env *env, const struct data_dirs *dirs, int dir,
     }
     snprintf(path, sizeof path, "%s/%s", dirs->all[dir].partitions, name);
     enum err e = env_dir_remove(env, path);
-    log_info("disk", "what was left of a replica's move: %s %s", path,
-             e == ERR_OK ? "is removed" : err_text(e));
+    log_info("disk",
+             "removing %s, left over from a replica's move between data "
+             "directories: %s",
+             path, e == ERR_OK ? "done" : err_text(e));
 }
 
 static void note_replica(void *arg, const char *name)
@@ -486,8 +490,8 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
             e = env_fs_sync(env, dirs->all[i].path);
         }
         if (e != ERR_OK && e != ERR_NOT_FOUND) {
-            log_error("disk", "%s cannot be read: %s", dirs->all[i].partitions,
-                      err_text(e));
+            log_error("disk", "cannot list the replicas in %s: %s",
+                      dirs->all[i].partitions, err_text(e));
             atomic_store(&dirs->all[i].failed, i > 0);
             dirs->lacks_one = true;
         }
@@ -539,8 +543,8 @@ void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs)
     if (n > 0) {
         if (!dirs->told) {
             log_warn("disk",
-                     "replicas are offline, for their directories cannot be "
-                     "used replicas=%d",
+                     "replicas are offline, because their data directories are "
+                     "missing or have failed replicas=%d",
                      n);
         }
         dirs->told = true;
@@ -552,14 +556,17 @@ void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs)
             dirs->listed[kept++] = one;
             continue;
         }
-        log_info("disk", "nothing is missing of what %s had: it is forgotten",
+        log_info("disk",
+                 "the former data directory %s is no longer tracked: all its "
+                 "replicas were found elsewhere or deleted",
                  one.path);
         mem_free(one.path);
     }
     if (kept < dirs->n_listed) {
         dirs->n_listed = kept;
         if (list_save(env, dirs) != ERR_OK) {
-            log_warn("disk", "%s cannot be written", dirs->all[0].path);
+            log_warn("disk", "cannot update the list of data directories in %s",
+                     dirs->all[0].path);
         }
     }
 }
@@ -645,8 +652,9 @@ static void tell_missing(struct data_dirs *dirs)
         dirs->lacks_one = dirs->lacks_one || !one->seen;
         if (!one->seen && !named) {
             log_warn("disk",
-                     "log.dirs does not name %s any more, which may have "
-                     "replicas of this broker: those stay offline, others lead",
+                     "log.dirs no longer lists %s, which may hold replicas of "
+                     "this broker: they stay offline, and other brokers lead "
+                     "their partitions",
                      one->path);
         }
     }

@@ -73,8 +73,9 @@ static enum err names_read(struct env *env, const char *dir, struct layout *out)
     out->n_shards = names.n;
     out->lap = names.lap;
     log_warn("shards",
-             "damaged: %s/" FILE_NAME "; its directories say %u shards", dir,
-             out->n_shards);
+             "the file %s/" FILE_NAME
+             " is corrupt; using the number of shard directories, %u",
+             dir, out->n_shards);
     return layout_record(env, dir, out);
 }
 
@@ -197,11 +198,12 @@ static void not_moved(struct adopt *a, enum err e)
     char sentence[SENTENCE_SIZE];
     snprintf(sentence, sizeof sentence,
              "The data in %.600s was written with %u shards and cannot be "
-             "moved to %u: %s%s; nothing was changed. Set shards=%u%s.",
+             "redistributed to %u: %s%s; nothing was changed. Set shards=%u%s.",
              a->dir, a->old.n_shards, a->next.n_shards, err_text(e),
-             e == ERR_CORRUPT ? " (the lines above say where)" : "",
-             a->old.n_shards,
-             e == ERR_NOSPACE ? ", start and stop once, and try again" : "");
+             e == ERR_CORRUPT ? " (see the errors above)" : "", a->old.n_shards,
+             e == ERR_NOSPACE
+                 ? ", start and stop the broker once, and try again"
+                 : "");
     adopt_end(a, NULL, sentence);
 }
 
@@ -211,7 +213,10 @@ static void moved(void *arg, enum err status)
     struct env *env = a->options.env;
     if (status != ERR_OK) {
         if (sweep(env, a->dir, &a->old) != ERR_OK) {
-            log_warn("shards", "what was begun in %s is left behind", a->dir);
+            log_warn("shards",
+                     "cannot remove the files of a failed change of the number "
+                     "of shards in %s",
+                     a->dir);
         }
         not_moved(a, status);
         return;
@@ -223,11 +228,13 @@ static void moved(void *arg, enum err status)
     }
     e = sweep(env, a->dir, &a->next);
     if (e != ERR_OK) {
-        log_warn("shards", "old logs in %s are left until the next start: %s",
+        log_warn("shards",
+                 "cannot remove the old write-ahead logs in %s, will retry at "
+                 "the next start: %s",
                  a->dir, err_text(e));
     }
-    log_info("shards", "%s: %u shards are %u now", a->dir, a->old.n_shards,
-             a->next.n_shards);
+    log_info("shards", "%s: changed the number of shards from %u to %u", a->dir,
+             a->old.n_shards, a->next.n_shards);
     adopt_end(a, &a->next, NULL);
 }
 
@@ -272,12 +279,12 @@ void layout_adopt(const struct layout_options *options,
     a->arg = arg;
     enum err e = layout_read(options->env, a->dir, &a->old);
     if (e != ERR_OK) {
-        adopt_failed(a, e, "has a file `" FILE_NAME "` that cannot be used");
+        adopt_failed(a, e, "has a file `" FILE_NAME "` that cannot be read");
         return;
     }
     e = sweep(options->env, a->dir, &a->old);
     if (e != ERR_OK) {
-        adopt_failed(a, e, "cannot be used");
+        adopt_failed(a, e, "cannot be cleaned of unused shard directories");
         return;
     }
     a->next =

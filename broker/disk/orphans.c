@@ -124,31 +124,33 @@ static bool is_stray(struct env *env, const struct orphan *o, const char *path)
 
 static const char *whose(bool moved)
 {
-    return moved ? "a replica that moved away" : "a deleted topic";
+    return moved ? "a replica that was moved to another broker"
+                 : "a deleted topic";
 }
 
 static void remove_one(struct orphans *all, struct orphan *o, const char *path)
 {
     o->done = true;
     if (is_stray(all->env, o, path)) {
-        log_warn("broker",
-                 "stray: %s is of a topic that this cluster's metadata has "
-                 "never known; it is kept and not served. If the metadata "
-                 "was restored from an older copy, restore the newest one; "
-                 "else remove the directory when nobody needs it",
-                 path);
+        log_warn(
+            "broker",
+            "stray replica: %s belongs to a topic that is unknown to this "
+            "cluster's metadata; it is kept but not served. If the metadata "
+            "was restored from an older backup, restore the newest one; "
+            "otherwise remove the directory if its data is not needed",
+            path);
         return;
     }
     enum err e = env_dir_remove(all->env, path);
     if (e == ERR_OK || e == ERR_NOT_FOUND) {
-        log_info("broker", "files of %s were left: removed %s", whose(o->moved),
-                 path);
+        log_info("broker", "removed the leftover files of %s: %s",
+                 whose(o->moved), path);
         return;
     }
     o->done = false;
     if (!o->told) {
         log_warn("broker",
-                 "files of %s stay in %s until they can be removed: %s",
+                 "cannot remove the leftover files of %s in %s, will retry: %s",
                  whose(o->moved), path, err_text(e));
     }
     o->told = true;
@@ -398,11 +400,11 @@ static void tell_stray(const struct left_group *left)
 {
     char topic[UUID_TEXT_SIZE];
     uuid_format(&left->id.topic, topic);
-    log_warn("broker",
-             "stray: the log has a replica of topic %s, partition %d, that "
-             "this cluster's metadata has never known; it is kept and not "
-             "served",
-             topic, (int)left->id.partition);
+    log_warn(
+        "broker",
+        "stray replica: the write-ahead log holds topic %s partition %d, which "
+        "is unknown to this cluster's metadata; it is kept but not served",
+        topic, (int)left->id.partition);
 }
 
 /* The groups that recovery found here and no topic has, without strays. */
@@ -440,9 +442,11 @@ static bool groups_delete(struct orphans *all, struct broker_shard *s)
             continue;
         }
         uuid_format(&left->id.topic, topic);
-        log_info("broker", "%s left a replica in the log: %s-%d",
-                 whose(image_topic_by_id(s->image, &left->id.topic) != NULL),
-                 topic, (int)left->id.partition);
+        log_info(
+            "broker",
+            "deleting the leftover state of %s from the write-ahead log: %s-%d",
+            whose(image_topic_by_id(s->image, &left->id.topic) != NULL), topic,
+            (int)left->id.partition);
         (void)!raft_host_delete(s->host, g); /* stopping: at the next start */
         shard_offline_forget(s, &left->id);
     }

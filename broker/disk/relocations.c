@@ -124,7 +124,7 @@ static void work_run(struct env_work *work)
         case WAITING:
         case LEAVING:
         case OPENING:
-            UNREACHABLE("nothing for a worker");
+            UNREACHABLE("this step does not run on a worker thread");
     }
 }
 
@@ -133,8 +133,10 @@ static void work_run(struct env_work *work)
 static void failed(struct relocating *m)
 {
     const char *to = data_dir(m->shard->broker->dirs, m->to)->path;
-    log_warn("disk", "a replica cannot go to %s: %s topic_partition=%d", to,
-             err_text(m->status), (int)m->id.partition);
+    log_warn(
+        "disk",
+        "cannot move a replica to the data directory %s: %s topic_partition=%d",
+        to, err_text(m->status), (int)m->id.partition);
     m->given_up = true;
 }
 
@@ -277,7 +279,7 @@ static void open_again(struct relocating *m)
     }
     if (m->files->counts) {
         shard_place_changed(s, &m->id, m->replica, m->to);
-        log_info("disk", "a replica has gone from %s to %s", m->files->from,
+        log_info("disk", "moved a replica from %s to %s", m->files->from,
                  m->files->to);
     }
     m->stage = CLEANING;

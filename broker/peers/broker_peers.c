@@ -26,7 +26,8 @@ static enum err peer_admit(void *arg, const struct uuid *cluster, node_id node,
     }
     const struct image_broker *known = image_broker(s->image, node);
     if (known != NULL && !uuid_equal(&known->directory, directory)) {
-        snprintf(why, why_size, "node.id %d has another data directory",
+        snprintf(why, why_size,
+                 "node.id %d is registered with another data directory",
                  (int)node); /* shard 0 tells the whole story */
         return ERR_REFUSED;
     }

@@ -49,7 +49,7 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
     if (disk_space_level(data_dir(dirs, 0)->space) != DISK_ROOM ||
         (own > 0 &&
          disk_space_level(data_dir(dirs, own)->space) != DISK_ROOM)) {
-        return "The disk of this broker is full";
+        return "The broker's disk is full";
     }
     if (!standing_any_full(s->standing)) {
         return NULL;
@@ -64,7 +64,7 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
         full += standing_is_full(s->standing, p->replicas[i].node);
     }
     return full > (p->n_replicas - 1) / 2
-               ? "The disks of most of the partition's replicas are full"
+               ? "The disks of a majority of the partition's replicas are full"
                : NULL;
 }
 

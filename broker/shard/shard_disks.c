@@ -280,8 +280,9 @@ void shard_disks_fail(struct broker_shard *s, int dir, enum err status)
         return;
     }
     log_error("disk",
-              "%s has failed: %s; its replicas are offline until the broker is "
-              "started again with a directory that works, others lead",
+              "the data directory %s has failed: %s; its replicas are offline, "
+              "and other brokers lead their partitions. Repair or replace the "
+              "disk, then restart the broker",
               d->path, err_text(status));
     for (unsigned i = 0; i < b->options.n_shards; i++) {
         struct disk_news *news = mem_zalloc(sizeof *news);

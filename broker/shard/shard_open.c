@@ -71,7 +71,7 @@ static enum transport_tls peers_tls(const struct broker_config *c)
         case PEER_TLS_REQUIRED:
             return TRANSPORT_TLS_REQUIRED;
     }
-    UNREACHABLE("a value that the key does not take");
+    UNREACHABLE("unknown value of peer.tls");
 }
 
 enum err shard_open(struct broker_shard *s)

@@ -193,7 +193,8 @@ static enum err open_partition(struct broker_shard *s,
                                        : &partition_callbacks,
                        sp, &sp->partition);
     if (e != ERR_OK) {
-        log_error("broker", "partition %s cannot be opened here: %s%s", name,
+        log_error("broker",
+                  "cannot open the local replica of partition %s: %s%s", name,
                   err_text(e), e == ERR_CORRUPT ? ". " HOT_COPY_HINT : "");
         HASH_DEL(s->partitions, sp);
         mem_free(sp);

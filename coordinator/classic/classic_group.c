@@ -29,7 +29,7 @@ const char *classic_group_state(const struct classic_group *g)
         case GROUP_STABLE:
             return "Stable";
     }
-    UNREACHABLE("a state of a group");
+    UNREACHABLE("unknown consumer group state");
 }
 
 static bool may_become(const struct classic_group *g, enum group_state state)
@@ -143,11 +143,10 @@ static enum kafka_error group_decide(struct replicated_write *write,
 static void tell_too_large(const struct classic_group *g, uint32_t bytes)
 {
     log_error("coordinator",
-              "a group cannot become stable: what must be kept of its members "
-              "is larger than max.message.bytes of " OFFSETS_TOPIC
-              " lets in; set that to bytes_needed or more, or let members "
-              "subscribe to less group=%s members=%u bytes_needed=%u "
-              "max.message.bytes=%u",
+              "a consumer group cannot complete its rebalance: its member "
+              "metadata exceeds max.message.bytes of " OFFSETS_TOPIC
+              "; raise that to at least bytes_needed, or subscribe to fewer "
+              "topics group=%s members=%u bytes_needed=%u max.message.bytes=%u",
               LOG_VALUE(g->id.p), HASH_COUNT(g->members), bytes,
               replicated_batch_bytes_max(g->owner->log));
 }
@@ -345,7 +344,7 @@ static void become_empty(struct classic_group *g)
     bytes_set(&g->leader, NULL, -1);
     set_state(g, GROUP_EMPTY);
     classic_group_write(g, empty_written, NULL);
-    log_info("coordinator", "group is empty group=%s generation=%d",
+    log_info("coordinator", "consumer group is empty group=%s generation=%d",
              LOG_VALUE(g->id.p), (int)g->generation);
 }
 
@@ -365,7 +364,7 @@ static void elect_leader(struct classic_group *g)
         }
     }
     if (first == NULL) {
-        UNREACHABLE("a generation of nobody");
+        UNREACHABLE("a generation has at least one member");
     }
     bytes_set(&g->leader, first->id.p, first->id.n);
 }
@@ -393,7 +392,8 @@ static void next_generation(struct classic_group *g)
     ASSERT(g->n_joined == 0);
     env_timer_start(&g->timer, (uint64_t)rebalance_timeout(g));
     log_info("coordinator",
-             "rebalanced group=%s generation=%d members=%u protocol=%s",
+             "consumer group rebalanced group=%s generation=%d members=%u "
+             "protocol=%s",
              LOG_VALUE(g->id.p), (int)g->generation, HASH_COUNT(g->members),
              LOG_VALUE(g->protocol.p));
 }
@@ -512,7 +512,7 @@ void classic_group_remove(struct classic_group *g, struct group_member *m)
     group_member_free(m);
     switch (g->state) {
         case GROUP_EMPTY:
-            UNREACHABLE("a member of an empty group");
+            UNREACHABLE("an empty consumer group has no members");
         case GROUP_PREPARING:
             classic_group_maybe_complete(g);
             break;

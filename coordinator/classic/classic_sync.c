@@ -132,7 +132,7 @@ enum kafka_error coordinator_heartbeat(struct coordinator *c, int32_t index,
         case GROUP_STABLE:
             return KAFKA_NONE;
     }
-    UNREACHABLE("a state of a group");
+    UNREACHABLE("unknown consumer group state");
 }
 
 static void leave_fire(struct answer *a)

@@ -121,7 +121,9 @@ static void session_expired(struct env_timer *timer)
         group_member_touch(m); /* who waits for us is alive */
         return;
     }
-    log_info("coordinator", "member is silent and removed group=%s member=%s",
+    log_info("coordinator",
+             "removed a consumer group member: its session timed out group=%s "
+             "member=%s",
              LOG_VALUE(m->group->id.p), LOG_VALUE(m->id.p));
     classic_group_remove(m->group, m);
 }

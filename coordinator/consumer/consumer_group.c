@@ -62,15 +62,17 @@ static struct env *env_of(const struct consumer_group *cg)
 
 static void silent(struct env_timer *timer)
 {
-    consumer_remove(timer->arg, "is silent");
+    consumer_remove(timer->arg, "its session timed out");
 }
 
 static void holds_on(struct env_timer *timer)
 {
     struct consumer_member *m = timer->arg;
-    consumer_remove(m, consumer_is_classic(m)
-                           ? "does not join again"
-                           : "does not give up its partitions");
+    consumer_remove(
+        m,
+        consumer_is_classic(m)
+            ? "it did not rejoin within the rebalance timeout"
+            : "it did not revoke its partitions within the rebalance timeout");
 }
 
 /* Counts who waits; before and after what it has changes. */

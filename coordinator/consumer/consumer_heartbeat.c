@@ -353,10 +353,11 @@ static enum kafka_error heartbeat_decide(struct replicated_write *w,
     }
     go_on(&d, g);
     if (d.costs_too_much) {
-        log_warn("coordinator",
-                 "a member's expression takes too long over the names of all "
-                 "topics, and is refused group=%.*s member=%.*s",
-                 (int)req->group_id.n, req->group_id.p, (int)d.id.n, d.id.p);
+        log_warn(
+            "coordinator",
+            "rejected a member's subscription: matching its regular expression "
+            "against all topic names takes too long group=%.*s member=%.*s",
+            (int)req->group_id.n, req->group_id.p, (int)d.id.n, d.id.p);
         return KAFKA_INVALID_REGULAR_EXPRESSION;
     }
     tell(&d);

@@ -54,8 +54,9 @@ void consumer_remove(struct consumer_member *m, const char *why)
 {
     const struct classic_group *g = m->group->group;
     struct removing *r = mem_zalloc(sizeof *r);
-    log_info("coordinator", "a member %s and is removed group=%s member=%s",
-             why, LOG_VALUE(g->id.p), LOG_VALUE(m->id.p));
+    log_info("coordinator",
+             "removed a consumer group member: %s group=%s member=%s", why,
+             LOG_VALUE(g->id.p), LOG_VALUE(m->id.p));
     bytes_set(&r->group, g->id.p, g->id.n);
     bytes_set(&r->member, m->id.p, m->id.n);
     r->epoch = m->current.epoch;

@@ -183,7 +183,8 @@ static void migrated(struct replicated_write *w, void *state)
     }
     if (w->error != KAFKA_NONE) {
         log_warn("coordinator",
-                 "a group keeps the protocol that it has group=%s error=%s",
+                 "cannot migrate a consumer group between the classic and "
+                 "consumer protocols; it keeps its protocol group=%s error=%s",
                  LOG_VALUE(m->group.p), kafka_error_name((int16_t)w->error));
     }
     bytes_free(&m->group);
@@ -309,7 +310,8 @@ bool migrate_up(struct classic_group *g)
         return false;
     }
     log_info("coordinator",
-             "a group takes the consumer protocol group=%s members=%u",
+             "upgrading a classic group to the consumer protocol group=%s "
+             "members=%u",
              LOG_VALUE(g->id.p), HASH_COUNT(g->members));
     migrate(g, up_decide);
     return true;
@@ -412,7 +414,8 @@ void migrate_down(struct classic_group *g)
 {
     if (may_go_down(g)) {
         log_info("coordinator",
-                 "a group takes the classic protocol again group=%s members=%u",
+                 "downgrading a consumer group to the classic protocol "
+                 "group=%s members=%u",
                  LOG_VALUE(g->id.p), HASH_COUNT(g->consumer->members));
         migrate(g, down_decide);
     }

@@ -149,8 +149,7 @@ void replicated_replay_batch(struct replicated *r, const uint8_t *batch,
     }
     if (e != ERR_OK || records.status != ERR_OK) {
         log_error("coordinator",
-                  "a record of %s partition %d cannot be read and is passed "
-                  "over",
+                  "skipping a record of %s partition %d that cannot be parsed",
                   r->topic->name, (int)r->index);
     }
     batch_records_close(&records);
@@ -216,9 +215,9 @@ static void load_again(struct replicated *r)
     if (!r->trouble_told) {
         r->trouble_told = true;
         log_error("coordinator",
-                  "%s partition %d cannot be read at offset %lld (%s): clients "
-                  "are told to wait until it can; it is tried again, and what "
-                  "is damaged is fetched from other replicas",
+                  "cannot load %s partition %d at offset %lld (%s): retrying, "
+                  "and repairing corrupt data from other replicas; its clients "
+                  "must wait until it is loaded",
                   r->topic->name, (int)r->index, (long long)r->replayed.v,
                   kafka_error_name((int16_t)r->fetch.error));
     }

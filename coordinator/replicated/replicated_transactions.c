@@ -176,13 +176,12 @@ enum kafka_error replicated_transaction_check(struct replicated *r,
     if (o != NULL && o->batches.size >= LIMIT_TRANSACTION_OFFSETS) {
         if (!o->full_told) {
             o->full_told = true;
-            log_warn(
-                "coordinator",
-                "the transaction of producer %lld has %zu bytes of records "
-                "in %s partition %d, which is the most: it can only be "
-                "ended",
-                (long long)producer_id, o->batches.size, r->topic->name,
-                (int)r->index);
+            log_warn("coordinator",
+                     "the transaction of producer %lld has reached the limit "
+                     "for offset commits, with %zu bytes in %s partition %d: "
+                     "it can only be committed or aborted",
+                     (long long)producer_id, o->batches.size, r->topic->name,
+                     (int)r->index);
         }
         return KAFKA_TRANSACTION_ABORTABLE;
     }

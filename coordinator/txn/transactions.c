@@ -784,8 +784,8 @@ static void late_done(struct replicated_write *w, void *state)
     if (w->error == KAFKA_NONE && t != NULL &&
         transaction_is_ending(&t->state)) {
         log_info("coordinator",
-                 "the transaction of %.*s has taken longer than its time-out "
-                 "and is aborted",
+                 "aborting the transaction of transactional.id %.*s, because "
+                 "it exceeded its timeout",
                  (int)own->id.n, own->id.p);
         end_begin(t);
     }

@@ -46,9 +46,10 @@ static const char *problem_of(const struct properties_line *line)
     }
     /* a colon ends a key: User:admin=x would be the user User */
     if (strcmp(line->key, "User") == 0 && strchr(line->value, '=') != NULL) {
-        return "write the name without User:.";
+        return "write the user name without the prefix User:.";
     }
-    return strlen(line->key) > SCRAM_USER_MAX ? "the name is too long." : NULL;
+    return strlen(line->key) > SCRAM_USER_MAX ? "the user name is too long."
+                                              : NULL;
 }
 
 /* A backslash that protects nothing: it is dropped, or makes a control
@@ -96,20 +97,20 @@ static void warn_if_misread(const struct reading *r,
     } doubts[] = {
         {line->doubt != NULL, line->doubt},
         {isspace((unsigned char)line->value[strlen(line->value) - 1]) != 0,
-         "the password ends with whitespace, which is part of it; remove it if "
-         "it is not meant."},
+         "the password ends with whitespace, which is part of it; remove the "
+         "whitespace if it is unintended."},
         {has_stray_backslash(line),
          "a backslash starts an escape and is not part of the name or "
-         "password; write two for one."},
+         "password; write two backslashes for a literal one."},
         {line->continued,
-         "the backslash at its end joins it with the next line; write two if "
-         "the password ends with one."},
+         "the trailing backslash joins this line with the next; write two "
+         "backslashes if the password ends with one."},
         {name_ends_early(line),
          "the user name ends at the first space or colon, and the rest is the "
          "password; put a backslash before a space or colon in a name."},
         {is_repeated(r, line->key),
-         "an earlier line has the same user name; only the last password "
-         "counts."},
+         "an earlier line has the same user name; only the last password is "
+         "used."},
     };
     for (size_t i = 0; i < sizeof doubts / sizeof *doubts; i++) {
         if (doubts[i].applies) {
@@ -128,8 +129,8 @@ static bool take_line(void *arg, const struct properties_line *line)
     }
     if (++r->n_users > LIMIT_BOOTSTRAP_USERS) {
         snprintf(r->problem, sizeof r->problem,
-                 "%s: more than %d users; make the others by `flotilla user "
-                 "create`.",
+                 "%s: more than %d users; create the others with `flotilla "
+                 "user create`.",
                  line->where, LIMIT_BOOTSTRAP_USERS);
         return false;
     }
@@ -156,7 +157,8 @@ static void read_file(struct reading *r, struct env *env, const char *path)
     mem_free(text);
     if (r->problem[0] == '\0' && r->n_users == 0) {
         snprintf(r->problem, sizeof r->problem,
-                 "%.200s names nobody: expected lines of NAME=PASSWORD.", path);
+                 "%.200s contains no users: expected lines of NAME=PASSWORD.",
+                 path);
     }
 }
 
@@ -175,7 +177,8 @@ enum err bootstrap_users_read(const struct broker_config *config,
     read_file(&r, env, path);
     if (r.problem[0] != '\0') {
         buffer_free(records);
-        snprintf(why, why_size, "The first users (" KEY "): %s", r.problem);
+        snprintf(why, why_size, "Cannot load the initial users (" KEY "): %s",
+                 r.problem);
         return ERR_INVALID;
     }
     scram_secret_new(secret);

@@ -20,7 +20,9 @@ bool api_ends_outgrown(struct request *rq)
     if (!api_is_outgrown(rq)) {
         return false;
     }
-    request_close(rq, "a request that asks for too much at once; ask in parts");
+    request_close(
+        rq,
+        "the request needs too much memory; split it into smaller requests");
     return true;
 }
 

@@ -96,7 +96,7 @@ static void told(struct api_metadata_step *step)
          d = d->next) {
         const struct audit_texts texts = texts_of(audit, d);
         if (connections_may_complain(step->rq->shard->clients->connections)) {
-            audit_log_one("done here: ", &texts);
+            audit_log_one("applied on this broker: ", &texts);
         }
     }
     request_respond(step->rq, audit->message, audit->response);

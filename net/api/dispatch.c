@@ -95,5 +95,5 @@ void request_dispatch(struct request *rq)
             return;
         }
     }
-    request_close(rq, "an API that is not offered");
+    request_close(rq, "unsupported API");
 }

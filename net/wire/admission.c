@@ -119,8 +119,8 @@ static void refuse(struct refusals *r, uint64_t now_ms, const char *key,
         return;
     }
     log_warn("net",
-             "connections refused, as many are open as are allowed; raise the "
-             "limit, or let clients share connections %s=%" PRId64
+             "rejected connections, because the connection limit is reached; "
+             "raise the limit, or make clients reuse connections %s=%" PRId64
              " refused=%u newest=%s",
              key, limit, r->n, host);
     r->told_ms = now_ms > 0 ? now_ms : 1;

@@ -295,19 +295,20 @@ static const char *too_large(const uint8_t head[4])
 {
     static const char http[][5] = {"GET ", "HEAD", "POST", "PUT ", "OPTI"};
     if (head[0] == 0x16 && head[1] == 0x03) { /* a handshake, version 3.x */
-        return "a TLS handshake; this listener is PLAINTEXT "
-               "(security.protocol of the client)";
+        return "received a TLS handshake, but this listener is PLAINTEXT: "
+               "check the client's security.protocol";
     }
     if (head[0] == 'F' && head[1] == 'L') { /* raft/peer/peer_frame.h */
-        return "another broker, whose seeds must name the port of "
-               "peer.listener, not this one for clients";
+        return "another broker connected to this client listener: its seeds "
+               "must use the port of peer.listener";
     }
     for (size_t i = 0; i < sizeof http / sizeof http[0]; i++) {
         if (memcmp(head, http[i], 4) == 0) {
-            return "an HTTP request; this port speaks Kafka's protocol";
+            return "received an HTTP request, but this port serves the Kafka "
+                   "protocol";
         }
     }
-    return "a request larger than socket.request.max.bytes";
+    return "the request is larger than socket.request.max.bytes";
 }
 
 static size_t request_max(const struct connection *c)
@@ -333,9 +334,10 @@ static bool frame_begin(struct connection *c)
     int32_t size = wire_read_i32(&r);
     c->n_head = 0;
     if (size < request_min(c) || (uint32_t)size > request_max(c)) {
-        connection_add_close(c, size < request_min(c)
-                                    ? "bytes that are no request"
-                                    : too_large(c->head));
+        connection_add_close(c,
+                             size < request_min(c)
+                                 ? "received data that is not a Kafka request"
+                                 : too_large(c->head));
         return false;
     }
     if (size == 0) {
@@ -520,7 +522,9 @@ bool connections_may_complain(struct connections *all)
     uint64_t now = env_now_ms(all->env);
     if (now - all->log_from_ms >= 1000) {
         if (all->log_left_out > 0) {
-            log_warn("net", "more lines about connections left_out=%u",
+            log_warn("net",
+                     "suppressed further log lines about client connections "
+                     "left_out=%u",
                      all->log_left_out);
         }
         all->log_from_ms = now;
@@ -570,7 +574,7 @@ void connections_complain(struct connections *all, const char *client,
 {
     all->numbers->faults++;
     if (connections_may_complain(all)) {
-        log_warn("net", "connection refused: %s client=%s", why, client);
+        log_warn("net", "connection rejected: %s client=%s", why, client);
     }
 }
 
@@ -745,9 +749,10 @@ static void end_who_waits_with_much(struct connections *all)
     DL_FOREACH_SAFE(all->list, c, tmp)
     {
         if (held_by_waiting(c) >= sum / n) {
-            connection_complain(c, NULL,
-                                "large requests that wait, and others wait for "
-                                "their memory");
+            connection_complain(
+                c, NULL,
+                "the client's large pending requests hold memory that other "
+                "clients need (request.memory.bytes)");
             connection_end(c);
         }
     }
@@ -788,14 +793,16 @@ static void tick(struct env_timer *timer)
         /* Only a response that is being written can keep others paused. */
         bool may_block = all->paused != NULL && c->writing;
         if (has_stalled(c, now)) {
-            connection_complain(c, NULL,
-                                "half a request, and others wait for "
-                                "its memory");
+            connection_complain(
+                c, NULL,
+                "the client stalled in the middle of a request, which holds "
+                "memory that other clients need (request.memory.bytes)");
             connection_end(c);
         } else if (is_not_taking(c, now, wanted || may_block)) {
-            connection_complain(c, NULL,
-                                "it does not take its answer, and others "
-                                "wait for its memory");
+            connection_complain(
+                c, NULL,
+                "the client is not reading its response, which holds memory "
+                "that other clients need (request.memory.bytes)");
             connection_end(c);
         } else if (is_idle(c, now, crowded) ||
                    (is_outside(c) &&

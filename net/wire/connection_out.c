@@ -83,7 +83,7 @@ void connection_add_request(struct connection *c, uint8_t *frame, size_t size,
         s->rq.body_size = size;
     } else if (frame_parse(&s->rq, frame, size) != ERR_OK) {
         s->state = SLOT_CLOSING;
-        s->why = "a malformed request header";
+        s->why = "malformed request header";
         c->doomed = true;
         connection_turn_soon(c);
     }
@@ -105,8 +105,9 @@ static void tell_parked(struct connections *all)
     if (now >= all->parked_tell_ms) {
         all->parked_tell_ms = now + PARKED_TOLD_MS;
         log_warn("net",
-                 "members of groups are turned away: those that wait for a "
-                 "rebalance hold too much of request.memory.bytes bytes=%zu",
+                 "rejecting JoinGroup and SyncGroup requests: members that are "
+                 "waiting for a rebalance hold too much of "
+                 "request.memory.bytes bytes=%zu",
                  all->parked);
     }
 }
@@ -187,14 +188,16 @@ static bool take_header(const struct connection *c, struct request *rq)
 static bool may_dispatch(const struct connection *c, struct request *rq)
 {
     if (!take_header(c, rq)) {
-        request_close(rq, "a malformed request header");
+        request_close(rq, "malformed request header");
         return false;
     }
     if (c->client.sasl != NULL &&
         !sasl_allows(c->client.sasl, rq->api_key, env_now_ms(c->all->env))) {
         request_close(rq, sasl_is_inside(c->client.sasl)
-                              ? "a login that has expired"
-                              : "a request before SASL has let the client in");
+                              ? "the SASL session expired, and the client did "
+                                "not reauthenticate"
+                              : "the client sent a request before completing "
+                                "SASL authentication");
         return false;
     }
     return rq->raw || frame_check(rq, c->all->options.has_handler);

@@ -61,7 +61,7 @@ bool frame_check(struct request *rq, bool (*has_handler)(int16_t api_key))
 {
     const struct codec_api *api = codec_api_find(rq->api_key);
     if (api == NULL || !api->now || !has_handler(rq->api_key)) {
-        request_close(rq, "an API that is not offered");
+        request_close(rq, "unsupported API");
         return false;
     }
     if (codec_api_served(api, rq->api_version)) {
@@ -71,6 +71,6 @@ bool frame_check(struct request *rq, bool (*has_handler)(int16_t api_key))
         answer_api_versions_v0(rq, api);
         return false;
     }
-    request_close(rq, "a version that is not served");
+    request_close(rq, "unsupported API version");
     return false;
 }

@@ -92,8 +92,8 @@ static bool find_user(const struct move *m, const struct env_stream *stream,
     }
     mem_free(names);
     *why =
-        "no rule of ssl.principal.mapping.rules makes a user of the names in "
-        "the client's certificate";
+        "no rule of ssl.principal.mapping.rules maps the names in the client's "
+        "certificate to a user";
     return !counts || *user != NULL;
 }
 
@@ -244,9 +244,9 @@ static bool is_in_time(struct listener *l, struct env_stream *stream)
     if (wait_ms == 0) {
         return true;
     }
-    connections_complain(first->clients->connections, host,
-                         "its address opens more connections a second than its "
-                         "quota, connection_creation_rate, allows");
+    connections_complain(
+        first->clients->connections, host,
+        "the client's address exceeds its connection_creation_rate quota");
     if (l->n_late == LIMIT_LATE_CLOSES) {
         env_stream_close(stream);
         return false;
@@ -270,9 +270,9 @@ static void let_in_turn(struct listener *l, struct env_stream *stream,
     wait_ms = own_ms > wait_ms ? own_ms : wait_ms;
     if (wait_ms > LIMIT_LATE_MS ||
         (wait_ms > 0 && l->n_late == LIMIT_LATE_CLOSES)) {
-        connections_complain(first->clients->connections,
-                             env_stream_peer(stream),
-                             "too many wait for their turn by " RATE_KEY);
+        connections_complain(
+            first->clients->connections, env_stream_peer(stream),
+            "too many new connections are waiting because of " RATE_KEY);
         admission_leave(place);
         env_stream_close(stream);
         return;

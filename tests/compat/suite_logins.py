@@ -378,7 +378,7 @@ class Logins(Security):
 
     def is_told(self, why):
         until(
-            lambda: any("a ticket is refused" in log and why in log for log in self.logs()),
+            lambda: any("rejected a Kerberos ticket" in log and why in log for log in self.logs()),
             lambda: "no broker says: %s\n%s" % (why, self.brokers.log(0)[-800:]),
             10,
         )
@@ -401,6 +401,10 @@ class Logins(Security):
         realm.keytab("other/localhost")
         self.knocks(comes(), service="other")
         self.is_told("other/localhost")
+        # unusual characters in a name reach the log inside a quoted value
+        realm.keytab("a=b/localhost", "unusual.keytab")
+        self.knocks(comes(), service="a=b")
+        self.is_told("a=b/localhost")
         self.knocks(comes(), service="unknown")
         self.knocks(living(comes(cache="future", service=service), 1200))
         self.is_told("Clock skew too great")

@@ -331,7 +331,7 @@ class Security:
             other = self.brokers.authority.sign(name, subject=subject)
             shows = ["-X", "ssl.certificate.location=" + other, "-X", "ssl.key.location=" + other]
             kcat_is_refused([*at, *shows])
-        for why in ("shows no certificate", "no rule of ssl.principal", "neither a subject"):
+        for why in ("presented no certificate", "no rule of ssl.principal", "neither a subject"):
             until(
                 lambda why=why: any(why in self.brokers.log(i) for i in range(N)),
                 lambda why=why: "no broker says of a client it refused: " + why,
@@ -724,19 +724,19 @@ class Security:
         expect(told["written"] > 100 and told["left"] == 0, repr(told)[:600])
         expect(told["tokens"] >= 3 and not told["errors"], repr(told)[:600])
         logs = [self.brokers.log(i) for i in range(N)]
-        expect(not any("a login that has expired" in log for log in logs), "a login expired")
+        expect(not any("SASL session expired" in log for log in logs), "a login expired")
         return "%d records, %d tokens" % (told["written"], told["tokens"])
 
     def token_refused(self):
         good, other = self.brokers.issuer, Issuer(self.brokers.folder, "other")
         for token, why in (
-            (other.token("admin", aud="kafka"), "its signature is wrong"),
+            (other.token("admin", aud="kafka"), "signature is invalid"),
             (good.token("admin", aud="others"), "sasl.oauthbearer.expected.audience"),
             (good.token("admin", aud="kafka", nbf=int(time.time()) + 3600), "(nbf)"),
         ):
             self.by_token(token, status=1)
             expect(
-                any("a token is refused" in log and why in log for log in self.logs()),
+                any("rejected a token" in log and why in log for log in self.logs()),
                 "no broker says: " + why,
             )
 
@@ -985,7 +985,7 @@ class Security:
             f.write("nonsense\n")
         self.brokers.processes[2].send_signal(signal.SIGHUP)
         until(
-            lambda: "the certificate is not exchanged" in self.brokers.log(2),
+            lambda: "cannot reload the certificate" in self.brokers.log(2),
             lambda: self.brokers.log(2)[-600:],
             seconds=20,
         )

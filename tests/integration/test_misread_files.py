@@ -13,7 +13,7 @@ USERS = [
     ("admin=s3cret", "same user name"),
     (r"Carl\ Jones = s3c\\ret=\u00e4", None),
     ("dora: s3cret", None),
-    ("erin=s3cret\\", "joins it with the next line"),
+    ("erin=s3cret\\", "joins this line with the next"),
     ("fred=s3cret", None),
 ]
 

@@ -172,7 +172,7 @@ class Deeds:
         for i in (1, 2):
             self.brokers.kill(i)
         self.delete_records(0, "single", 2)
-        line = 'done here: trim" resource="topic:single" detail="0<2"'
+        line = 'applied on this broker: trim" resource="topic:single" detail="0<2"'
         until(lambda: line in self.brokers.log(0), lambda: "its broker's log does not tell")
         for i in (1, 2):
             self.brokers.begin(i)

@@ -89,9 +89,9 @@ class FirstUsers:
         server = [self.brokers.flotilla, "server", "--config", self.brokers.properties(0)]
         for text, why in (
             (None, "cannot be read"),
-            ("# nobody\n", "names nobody"),
+            ("# nobody\n", "contains no users"),
             ("admin=hush\nhush\n", "line 2: expected NAME=PASSWORD"),
-            ("User:admin=hush\n", "without User:"),
+            ("User:admin=hush\n", "without the prefix User:"),
             ("".join("u%d=hush\n" % i for i in range(17)), "more than 16 users"),
         ):
             if text is not None:

@@ -1529,14 +1529,14 @@ class Starting:
                 "-D", "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,PLAINTEXT:PLAINTEXT",
                 *self.ports(), "-D"]
         self.refused(args + ["listeners=A://127.0.0.1:%d,B://127.0.0.1:%d" % (port, port)],
-                     "A and B both have port %d" % port)
+                     "A and B both use port %d" % port)
         run([self.flotilla, "server", *args, "peer.listener=127.0.0.2:%d" % port])
         self.refused(args + ["admin.listener=127.0.0.1:%d" % port],
-                     "PLAINTEXT and admin.listener both have port")
+                     "PLAINTEXT and admin.listener both use port")
         self.refused(args + ["seeds=" + ",".join("127.0.0.%d:%d" % (i, port) for i in range(1, 9)),
                              "-D", "node.id=1"], "too many addresses: the limit is 7")
         return self.refused(args + ["peer.listener=0.0.0.0:%d" % port],
-                            "PLAINTEXT and peer.listener both have port")
+                            "PLAINTEXT and peer.listener both use port")
 
     def directory_in_use(self):
         return self.refused(
@@ -1556,10 +1556,10 @@ class Starting:
                 + self.ports(),
                 stderr=subprocess.PIPE)
             try:
-                own = line_with(server, b"peer.listener?")
+                own = line_with(server, b"this port is a broker's peer.listener")
                 comes_to(lambda: run([self.flotilla, "cluster", "health", "--local", "-D", data],
-                                     status=1), lambda said: b"peer.listener?)" in said)
-                until(lambda: b"seeds must name the port of peer.listener" in theirs.read(),
+                                     status=1), lambda said: b"peer.listener)" in said)
+                until(lambda: b"seeds must use the port of peer.listener" in theirs.read(),
                       lambda: "it says nothing of that")
             finally:
                 server.terminate()
@@ -1672,8 +1672,9 @@ class Starting:
                 server.terminate()
                 server.communicate()
         run([self.flotilla, "server", "--check"] + args("abe"))
-        for names, words in (("ba", "put that one first"), ("b", "has replicas only"),
-                             ("eb", "is empty, but others"), ("ad", "another broker")):
+        for names, words in (("ba", "list that directory first"),
+                             ("b", "holds only replicas"),
+                             ("eb", "is empty, but the others"), ("ad", "another broker")):
             self.refused(["--check"] + args(names), words)
             self.refused(args(names), words)
 
@@ -1694,7 +1695,7 @@ class Starting:
         theirs = self.cluster.path(1, "server.properties")
         run([self.flotilla, "server", "--check", "--config", theirs])
         self.refused(["--check", "--config", theirs, "-D", "node.id=77"],
-                     "belongs to node id 1")
+                     "belongs to node.id 1")
         with open(path, "a") as f:
             f.write("num.partitions=x\nnode.id=-1\nraft.tick.interval.ms=600\n")
         return self.refused(

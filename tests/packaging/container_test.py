@@ -280,7 +280,7 @@ class ContainerTest(KillTest):
             metrics = docker("exec", name, "wget", "-qO-", "http://127.0.0.1:9644/metrics")
         finally:
             docker("rm", "-f", "-v", name)
-        bound = int(re.search(rb"memory is bounded.* bytes_max=(\d+)", said)[1])
+        bound = int(re.search(rb"memory limit computed.* bytes_max=(\d+)", said)[1])
         log = int(re.search(rb"\nflotilla_wal_max_bytes (\d+)", metrics)[1])
         text = "memory %d MiB, write-ahead log %d MiB" % (bound >> 20, log >> 20)
         expect(bound <= memory and log <= 512 << 20, text)

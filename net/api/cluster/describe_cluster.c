@@ -15,7 +15,9 @@ void api_describe_cluster(struct request *rq)
         out.error_code = in.endpoint_type == 2
                              ? KAFKA_MISMATCHED_ENDPOINT_TYPE
                              : KAFKA_UNSUPPORTED_ENDPOINT_TYPE;
-        out.error_message = WIRE_STR("This listener serves brokers.");
+        out.error_message = WIRE_STR(
+            "This is a broker endpoint: only the endpoint type for brokers is "
+            "supported.");
         request_respond(rq, &describe_cluster_response_message, &out);
         return;
     }

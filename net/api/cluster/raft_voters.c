@@ -72,15 +72,16 @@ static enum kafka_error check_add(const struct voter_call *call,
     const struct image *image = call->rq->shard->image;
     const struct image_broker *broker = image_broker(image, call->node);
     if (votes(call)) {
-        *why = "The broker is a voter already.";
+        *why = "The broker is already a metadata voter.";
         return KAFKA_DUPLICATE_VOTER;
     }
-    *why = broker == NULL || place_of(call) < 0
-               ? "No broker with this id and directory has joined the cluster."
-           : !broker->live ? "The broker is down: start it first."
-           : image_drain(image, call->node) >= DRAIN_REPLICAS
-               ? "The broker is drained: see `flotilla node undrain`."
-               : NULL;
+    *why =
+        broker == NULL || place_of(call) < 0
+            ? "No broker with this id and directory id has joined the cluster."
+        : !broker->live ? "The broker is down: start it first."
+        : image_drain(image, call->node) >= DRAIN_REPLICAS
+            ? "The broker is drained: run `flotilla node undrain` first."
+            : NULL;
     return *why == NULL ? KAFKA_NONE : KAFKA_INVALID_REQUEST;
 }
 
@@ -95,7 +96,7 @@ static enum kafka_error check_remove(const struct voter_call *call,
     if (place_of(call) < 0 ||
         (!votes(call) &&
          image_voter_setting(image, call->node) == VOTER_NEVER)) {
-        *why = "No voter has this id and directory.";
+        *why = "No metadata voter has this id and directory id.";
         return KAFKA_VOTER_NOT_FOUND;
     }
     for (int i = 0; i < n; i++) {
@@ -104,7 +105,8 @@ static enum kafka_error check_remove(const struct voter_call *call,
             return KAFKA_NONE;
         }
     }
-    *why = "No other broker that runs may vote.";
+    *why =
+        "Cannot remove the voter: no other running broker is allowed to vote.";
     return KAFKA_INVALID_REQUEST;
 }
 
@@ -177,8 +179,9 @@ static void step_next(struct env_timer *timer)
     if (now >= call->deadline_ms) {
         respond(call, KAFKA_REQUEST_TIMED_OUT,
                 call->state == VOTER_WAITING
-                    ? "The change is recorded. It is made when most voters, "
-                      "before and after it, are up and have caught up."
+                    ? "The voter change is recorded, but not yet complete. It "
+                      "completes once a majority of both the old and the new "
+                      "voters are up and have caught up."
                     : NULL);
         return;
     }

@@ -86,7 +86,7 @@ static void check_ways(struct features_call *call)
         if (how < FEATURE_UPGRADE || how > FEATURE_UNSAFE_DOWNGRADE) {
             to->error = KAFKA_INVALID_UPDATE_VERSION;
             snprintf(to->sentence, sizeof to->sentence,
-                     "Feature %.100s: there is no upgrade type %d.",
+                     "Feature %.100s: unknown upgrade type %d.",
                      call->changes[i].name, how);
             return;
         }

@@ -13,7 +13,8 @@
 #include "schema/alter_configs.h"
 #include "schema/incremental_alter_configs.h"
 
-#define TOO_MUCH "The request changes too much at once; send it in parts."
+#define TOO_MUCH \
+    "The request contains too many changes. Split it into smaller requests."
 #define SYNC_WAIT_MS 5000
 
 enum { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2, OP_SUBTRACT = 3 };
@@ -155,7 +156,8 @@ static void refuse_twice(struct alter_call *call)
     qsort(order, (size_t)call->n, sizeof(struct alter_one *), by_resource);
     for (int i = 1; i < call->n; i++) {
         if (by_resource(&order[i - 1], &order[i]) == 0) {
-            const char *why = "A resource is named more than once.";
+            const char *why =
+                "The resource appears more than once in the request.";
             refuse(order[i - 1], KAFKA_INVALID_REQUEST, why);
             refuse(order[i], KAFKA_INVALID_REQUEST, why);
         }
@@ -218,7 +220,8 @@ static struct metadata_config_change *change_for(struct alter_call *call,
         long id = name[0] == '\0' ? -1 : strtol(name, &end, 10);
         if (end != NULL && (*end != '\0' || id < 0)) {
             refuse(a, KAFKA_INVALID_REQUEST,
-                   "A broker resource is named by its id.");
+                   "The name of a broker resource must be a broker id, or "
+                   "empty for the cluster default.");
             return NULL;
         }
         c->node = (node_id)id;
@@ -232,7 +235,8 @@ static struct metadata_config_change *change_for(struct alter_call *call,
         c->scope = CONFIG_GROUP;
     } else {
         refuse(a, KAFKA_INVALID_REQUEST,
-               "Only topics, brokers and groups have configurations here.");
+               "Unsupported resource type: only the configs of topics, brokers "
+               "and groups can be altered.");
         return NULL;
     }
     a->item.sent = call->n_changes++;
@@ -345,12 +349,17 @@ static void alter_incremental_one(
             config_key_find(scope_of(c), configs[i].name);
         bool list_op = op == OP_APPEND || op == OP_SUBTRACT;
         if (op < OP_SET || op > OP_SUBTRACT) {
-            refuse(a, KAFKA_INVALID_REQUEST, "Unknown operation.");
+            refuse(a, KAFKA_INVALID_REQUEST,
+                   "Unknown config operation: expected SET, DELETE, APPEND or "
+                   "SUBTRACT.");
         } else if (list_op && (k == NULL || k->type != CONFIG_LIST)) {
             refuse(a, KAFKA_INVALID_CONFIG,
-                   "APPEND and SUBTRACT are for lists only.");
+                   "APPEND and SUBTRACT are allowed only for configs of type "
+                   "list.");
         } else if (op != OP_DELETE && configs[i].value == NULL) {
-            refuse(a, KAFKA_INVALID_REQUEST, "A value is needed.");
+            refuse(a, KAFKA_INVALID_REQUEST,
+                   "A config value must not be null, except in a DELETE "
+                   "operation.");
         } else if (list_op && api_is_outgrown(rq)) {
             refuse(a, KAFKA_INVALID_REQUEST, TOO_MUCH);
         } else if (list_op) {
@@ -361,7 +370,8 @@ static void alter_incremental_one(
     }
     if (a->item.error == KAFKA_NONE &&
         names_a_key_twice(rq, configs, in->n_configs)) {
-        refuse(a, KAFKA_INVALID_REQUEST, "A key is named more than once.");
+        refuse(a, KAFKA_INVALID_REQUEST,
+               "A config key appears more than once for this resource.");
     }
     if (a->item.error != KAFKA_NONE) {
         withdraw(call, a, a->item.error, a->item.message);
@@ -438,7 +448,7 @@ static void alter_whole_one(struct alter_call *call, struct alter_one *a,
     }
     if (names_a_key_twice(rq, configs, in->n_configs)) {
         withdraw(call, a, KAFKA_INVALID_REQUEST,
-                 "A key is named more than once.");
+                 "A config key appears more than once for this resource.");
         return;
     }
     c->configs = configs;
@@ -465,8 +475,8 @@ static void call_begin(struct alter_call *call)
         a->item.sent = -1;
         if (call->unsynced != KAFKA_NONE) {
             refuse(a, call->unsynced,
-                   "This broker could not learn from the controller what is "
-                   "set now.");
+                   "The broker could not get the current configuration from "
+                   "the controller. Retry later.");
         }
     }
 }

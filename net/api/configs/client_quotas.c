@@ -49,7 +49,9 @@ static enum kafka_error filter_error(
             return KAFKA_INVALID_REQUEST;
         }
         if ((c->match_type == MATCH_EXACT) != (c->match.n >= 0)) {
-            *message = "A name is given with an exact match, and only then.";
+            *message =
+                "A filter component must have a name if its match type is "
+                "exact, and no name otherwise.";
             return KAFKA_INVALID_REQUEST;
         }
         if (!entity_known(c->entity_type)) {
@@ -222,7 +224,9 @@ static enum kafka_error entity_of(
     if (out->has_address && out->address.n > 0) {
         const char *host = api_cstr(rq, out->address);
         if (!config_is_address(host)) {
-            *message = "The name of an ip is an address, such as 10.0.0.7.";
+            *message =
+                "The name of an ip entity must be an IP address, such as "
+                "10.0.0.7.";
             return KAFKA_INVALID_REQUEST;
         }
     }
@@ -310,7 +314,7 @@ static void alter_one(struct alter_call *call,
     }
     if (!quota_entity_write(&entity, name)) {
         a->error = KAFKA_INVALID_REQUEST;
-        a->message = "The name is longer than 1024 bytes.";
+        a->message = "The client quota entity name is longer than 1024 bytes.";
     } else if (in->n_ops > 0) {
         a->sent = call->n_changes;
         call->changes[call->n_changes++] = (struct metadata_config_change){

@@ -262,8 +262,10 @@ static void describe_broker(struct describe *d)
     char *end = NULL;
     long id = strtol(text, &end, 10);
     if (*end != '\0' || id < 0) {
-        describe_error(d, KAFKA_INVALID_REQUEST,
-                       WIRE_STR("A broker resource is named by its id."));
+        describe_error(
+            d, KAFKA_INVALID_REQUEST,
+            WIRE_STR("The name of a broker resource must be a broker id, or "
+                     "empty for the cluster default."));
         return;
     }
     if (id != broker_node(d->rq->shard->broker) && id <= INT32_MAX &&
@@ -352,8 +354,8 @@ static void describe_resource(struct describe *d)
             /* fall through */
         default:
             describe_error(d, KAFKA_INVALID_REQUEST,
-                           WIRE_STR("Resources of this type have no "
-                                    "configuration here."));
+                           WIRE_STR("Unsupported resource type: resources of "
+                                    "this type have no configs."));
     }
 }
 

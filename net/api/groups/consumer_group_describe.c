@@ -116,8 +116,8 @@ static void hide(struct consumer_group_describe_response_group *group)
         .group_state = WIRE_STR(""),
         .assignor_name = WIRE_STR(""),
         .error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED,
-        .error_message = WIRE_STR("A member of the group has a topic that the "
-                                  "client may not describe."),
+        .error_message = WIRE_STR("The group has a member with a topic that "
+                                  "the client is not authorized to describe."),
         .authorized_operations = INT32_MIN};
 }
 

@@ -39,8 +39,9 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
     out->error_message = WIRE_NULL_STR;
     if (type != KEY_GROUP && type != KEY_TRANSACTION) {
         out->error_code = KAFKA_INVALID_REQUEST;
-        out->error_message =
-            WIRE_STR("This kind of coordinator is not supported.");
+        out->error_message = WIRE_STR(
+            "Unsupported coordinator key type: only group and transaction "
+            "coordinators exist.");
         return;
     }
     const struct image_topic *topic = topic_of(rq, type);
@@ -51,8 +52,8 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
         /* of the errors a producer takes for final, this is the one */
         e = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         out->error_message = WIRE_STR(
-            "There are no transactions until an upgrade of the "
-            "cluster is finalized.");
+            "Transactions are not available until the cluster upgrade is "
+            "finalized (flotilla cluster finalize).");
     }
     if (e != KAFKA_NONE) {
         out->error_code = (int16_t)e;

@@ -144,7 +144,7 @@ static void call_finish(struct produce_call *call)
         const struct produce_response_topic *topic = &call->out.responses[t];
         for (int p = 0; p < topic->n_partition_responses; p++) {
             if (topic->partition_responses[p].error_code != 0) {
-                request_close(rq, "a produce with acks=0 failed");
+                request_close(rq, "a produce request with acks=0 failed");
                 return;
             }
         }
@@ -187,8 +187,8 @@ static void part_cancel(struct shard_task *task)
         part->done = true;
         part->produce.error = KAFKA_REQUEST_TIMED_OUT;
         part->produce.message =
-            "not committed within the request's time-out; "
-            "it may still be committed";
+            "The record batch was not committed within the request timeout; it "
+            "may still be committed";
         shard_task_end(&part->task);
     }
     shard_task_end(task);
@@ -232,10 +232,10 @@ static void part_begin(struct produce_call *call,
     } else if (error == KAFKA_NONE && topic->internal &&
                !wire_str_is(rq->client_id, "__admin_client")) {
         error = KAFKA_INVALID_TOPIC_EXCEPTION;
-        message = "internal topics cannot be written to";
+        message = "Clients cannot produce to an internal topic";
     } else if (error == KAFKA_NONE && in->records.n <= 0) {
         error = KAFKA_INVALID_RECORD;
-        message = "no record batch";
+        message = "The request contains no record batch for this partition";
     }
     if (error != KAFKA_NONE) {
         part_error(call->rq, out, error, message);

@@ -75,7 +75,9 @@ void api_describe_acls(struct request *rq)
     }
     if (!is_named(in.resource_type_filter, in.pattern_type_filter, in.operation,
                   in.permission_type)) {
-        request_close(rq, "a filter of ACLs with unknown parts");
+        request_close(rq,
+                      "the ACL filter has an unknown resource type, pattern "
+                      "type, operation or permission type");
         return;
     }
     describe_acls_response_init(&out);
@@ -163,7 +165,9 @@ static void create_one(struct request *rq,
     if (!acl_is_whole(&acl) || has_nul(in->resource_name) ||
         has_nul(in->principal) || has_nul(in->host)) {
         item->error = KAFKA_INVALID_REQUEST;
-        item->message = "This is a filter, or no text, but no ACL.";
+        item->message =
+            "Invalid ACL: it has a value that is valid only in a filter, such "
+            "as ANY or MATCH, or a string with a NUL character.";
         return;
     }
     item->sent = call->n_changes;
@@ -187,7 +191,9 @@ void api_create_acls(struct request *rq)
         const struct create_acls_request_creation *c = &in.creations[i];
         if (!is_named(c->resource_type, c->resource_pattern_type, c->operation,
                       c->permission_type)) {
-            request_close(rq, "an ACL with unknown parts");
+            request_close(rq,
+                          "the ACL has an unknown resource type, pattern type, "
+                          "operation or permission type");
             return;
         }
         create_one(rq, c, &call->each[i]);
@@ -253,8 +259,9 @@ static void match_all(struct request *rq, const struct acl_filter *filter,
     }
     if (n > LIMIT_METADATA_ITEMS - call->n_changes) {
         to->error_code = KAFKA_POLICY_VIOLATION;
-        to->error_message =
-            WIRE_STR("Too many ACLs to be removed by one request.");
+        to->error_message = WIRE_STR(
+            "The filters match too many ACLs to delete in one request. Use "
+            "narrower filters.");
         return;
     }
     to->matching_acls = api_alloc(rq, (size_t)n, sizeof *to->matching_acls);
@@ -337,7 +344,9 @@ void api_delete_acls(struct request *rq)
         const struct delete_acls_request_filter *f = &call->in.filters[i];
         if (!is_named(f->resource_type_filter, f->pattern_type_filter,
                       f->operation, f->permission_type)) {
-            request_close(rq, "a filter of ACLs with unknown parts");
+            request_close(rq,
+                          "the ACL filter has an unknown resource type, "
+                          "pattern type, operation or permission type");
             return;
         }
     }

@@ -42,8 +42,8 @@ void api_describe_audit(struct request *rq)
     if (e == KAFKA_NONE && image_level(rq->shard->image) < LEVEL_AUDIT) {
         e = KAFKA_UNSUPPORTED_VERSION;
         out.error_message = WIRE_STR(
-            "Changes are remembered once the upgrade of the cluster "
-            "is finalized (flotilla cluster finalize).");
+            "The audit log is not available until the cluster upgrade is "
+            "finalized (flotilla cluster finalize).");
     }
     out.error_code = (int16_t)e;
     if (e == KAFKA_NONE) {

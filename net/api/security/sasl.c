@@ -14,7 +14,7 @@
 #include "schema/sasl_authenticate.h"
 #include "schema/sasl_handshake.h"
 
-static const char refused[] = "it is not let in by SASL";
+static const char refused[] = "SASL authentication failed";
 
 void api_sasl_handshake(struct request *rq)
 {
@@ -168,9 +168,9 @@ static void answer(struct request *rq, enum sasl_state state,
     char why[160];
     if (state != SASL_DONE && sasl->refusal != NULL &&
         connections_may_complain(rq->shard->clients->connections)) {
-        log_warn("net", "a %s is refused: %s client=%s",
-                 sasl->kerberos != NULL ? "ticket" : "token", sasl->refusal,
-                 rq->client->host);
+        log_warn("net", "rejected %s client=%s reason=%s",
+                 sasl->kerberos != NULL ? "a Kerberos ticket" : "a token",
+                 rq->client->host, LOG_VALUE(sasl->refusal));
     }
     if (state == SASL_REFUSED) {
         sasl_why(sasl, why, sizeof why);

@@ -170,7 +170,8 @@ static enum kafka_error check_set(
     } else if (set->salt.n <= 0 || set->salt.n > SCRAM_SALT_MAX) {
         *message = "The salt is empty or longer than 256 bytes";
     } else if (set->salted_password.n != (int32_t)digest_size(d)) {
-        *message = "The salted password has not the mechanism's length";
+        *message =
+            "The salted password has the wrong length for the SCRAM mechanism";
     } else {
         return KAFKA_NONE;
     }
@@ -188,7 +189,9 @@ static enum kafka_error check_one(const struct request *rq,
     }
     if (a->user.n > SCRAM_USER_MAX ||
         memchr(a->user.p, '\0', (size_t)a->user.n) != NULL) {
-        *message = "The name is longer than 1024 bytes, or no text";
+        *message =
+            "The username is longer than 1024 bytes, or contains a NUL "
+            "character";
         return KAFKA_UNACCEPTABLE_CREDENTIAL;
     }
     if (mechanism == NULL) {

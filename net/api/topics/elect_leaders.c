@@ -390,7 +390,8 @@ void api_elect_leaders(struct request *rq)
         }
         for (int i = 0; i < call->n_waiting; i++) {
             result_is(call->waits[i].out, KAFKA_ELIGIBLE_LEADERS_NOT_AVAILABLE,
-                      "No replica may lead: most of them are away.");
+                      "No replica can become leader, because a majority of the "
+                      "replicas are unavailable.");
         }
         respond(call);
         return;

@@ -61,7 +61,7 @@ static void take_topic(
         }
         if (error != KAFKA_NONE || topic == NULL) {
             p->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-            p->error_message = api_copy(rq, "There is no such topic.");
+            p->error_message = api_copy(rq, "The topic does not exist.");
             continue;
         }
         call->results[call->n] = p;

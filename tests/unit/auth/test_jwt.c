@@ -117,20 +117,22 @@ START_TEST(test_headers)
     ck_assert_str_eq(says(NULL, GOOD), "");
     ck_assert_str_eq(says("{\"alg\":\"ES256\"}", GOOD), "");
     ck_assert_str_eq(says("{\"alg\":\"none\"}", GOOD),
-                     "its algorithm is none that is believed");
+                     "the token's signature algorithm is not supported");
     ck_assert_str_eq(says("{\"alg\":\"HS256\",\"kid\":\"one\"}", GOOD),
-                     "its algorithm is none that is believed");
+                     "the token's signature algorithm is not supported");
     ck_assert(!missed);
     ck_assert_str_eq(says("{\"alg\":\"ES256\",\"kid\":\"two\"}", GOOD),
-                     "it is signed by a key that nobody published");
+                     "the token is signed with a key that is not in the JWKS");
     ck_assert(missed);
     ck_assert_str_eq(says("{\"alg\":\"RS256\",\"kid\":\"one\"}", GOOD),
-                     "it is signed by a key that nobody published");
-    ck_assert_str_eq(says("{\"alg\":\"ES256\",\"crit\":[\"b64\"]}", GOOD),
-                     "its header is not one that is known here");
-    ck_assert_str_eq(says("{}", GOOD),
-                     "its header is not one that is known here");
-    ck_assert_str_eq(says("[]", GOOD), "it is no signed token");
+                     "the token is signed with a key that is not in the JWKS");
+    ck_assert_str_eq(
+        says("{\"alg\":\"ES256\",\"crit\":[\"b64\"]}", GOOD),
+        "the token's header is invalid or unsupported (alg, kid or crit)");
+    ck_assert_str_eq(
+        says("{}", GOOD),
+        "the token's header is invalid or unsupported (alg, kid or crit)");
+    ck_assert_str_eq(says("[]", GOOD), "the token is not a signed JWT");
 }
 END_TEST
 
@@ -150,16 +152,16 @@ START_TEST(test_claims)
         {"{\"sub\":\"alice\",\"nbf\":1800000030," TIMES "}", ""},
         {"{\"sub\":\"alice\",\"nbf\":1800000031," TIMES "}", "(nbf)"},
         {"{\"sub\":\"alice\",\"nbf\":\"x\"," TIMES "}", "(nbf)"},
-        {"{" TIMES "}", "who it is of"},
-        {"{\"sub\":\"\"," TIMES "}", "who it is of"},
-        {"{\"sub\":\" \"," TIMES "}", "who it is of"},
-        {"{\"sub\":7," TIMES "}", "who it is of"},
-        {"{\"sub\":\"a\\u0000b\"," TIMES "}", "it says nothing"},
-        {"{\"sub\":\"a\",\"sub\":\"b\"," TIMES "}", "it says nothing"},
+        {"{" TIMES "}", "no valid subject"},
+        {"{\"sub\":\"\"," TIMES "}", "no valid subject"},
+        {"{\"sub\":\" \"," TIMES "}", "no valid subject"},
+        {"{\"sub\":7," TIMES "}", "no valid subject"},
+        {"{\"sub\":\"a\\u0000b\"," TIMES "}", "not a valid JSON object"},
+        {"{\"sub\":\"a\",\"sub\":\"b\"," TIMES "}", "not a valid JSON object"},
         {"{\"sub\":\"a\",\"scope\":\"x y\"," TIMES "}", ""},
         {"{\"sub\":\"a\",\"scope\":[\"x\"]," TIMES "}", ""},
-        {"{\"sub\":\"a\",\"scope\":7," TIMES "}", "its scope"},
-        {"\"alice\"", "it says nothing"},
+        {"{\"sub\":\"a\",\"scope\":7," TIMES "}", "scope claim"},
+        {"\"alice\"", "not a valid JSON object"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *why = says(NULL, cases[i].claims);
@@ -235,30 +237,31 @@ static const char *unread(const char *json)
 
 START_TEST(test_keys__that_are_none)
 {
-    ck_assert_str_eq(unread("nonsense"), "it is no JSON");
-    ck_assert_str_eq(unread("{}"), "it is no set of keys (JWKS)");
+    ck_assert_str_eq(unread("nonsense"), "the content is not JSON");
+    ck_assert_str_eq(unread("{}"),
+                     "the content is not a JSON Web Key Set (JWKS)");
     ck_assert_str_eq(unread("{\"keys\":[]}"),
-                     "it has no key that signs tokens");
+                     "the key set has no supported signing key");
     /* known to who makes tokens and who checks them alike */
     ck_assert_str_eq(unread("{\"keys\":[{\"kty\":\"oct\",\"k\":\"YWJj\"}]}"),
-                     "it has no key that signs tokens");
+                     "the key set has no supported signing key");
     /* no point of the curve; a modulus of 8 bits */
     ck_assert_str_eq(
         unread("{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\","
                "\"x\":\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\","
                "\"y\":\"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"}"
                "]}"),
-        "it has no key that signs tokens");
+        "the key set has no supported signing key");
     ck_assert_str_eq(
         unread("{\"keys\":[{\"kty\":\"RSA\",\"n\":\"_w\",\"e\":\"AQAB\"}]}"),
-        "it has no key that signs tokens");
+        "the key set has no supported signing key");
     struct buffer b = {0};
     jwt_put_key(&b, &key);
     char *text = strstr((char *)b.data, "\"sig\"");
     memcpy(text, "\"enc\"", 5);
     char whole[1000];
     snprintf(whole, sizeof whole, "{\"keys\":[%s]}", (const char *)b.data);
-    ck_assert_str_eq(unread(whole), "it has no key that signs tokens");
+    ck_assert_str_eq(unread(whole), "the key set has no supported signing key");
     buffer_free(&b);
 }
 END_TEST

@@ -474,7 +474,7 @@ static void expect_closed_with(struct client *c, const char *words)
 START_TEST(test_ends__size_that_cannot_be)
 {
     client_send(&one, "\xff\xff\xff\xff", 4);
-    expect_closed_with(&one, "no request");
+    expect_closed_with(&one, "not a Kafka request");
 }
 END_TEST
 
@@ -524,11 +524,11 @@ END_TEST
 START_TEST(test_ends__unknown_api_and_version)
 {
     client_send(&one, "\0\0\0\x08\0\x04\0\0\0\0\0\x02", 12);
-    expect_closed_with(&one, "not offered");
+    expect_closed_with(&one, "unsupported API client=");
     client_open(&two);
     run_until(is_true, &two.connected);
     client_send(&two, "\0\0\0\x08\0\x00\0\x02\0\0\0\x02", 12); /* Produce v2 */
-    expect_closed_with(&two, "not served");
+    expect_closed_with(&two, "unsupported API version");
     ck_assert_ptr_nonnull(strstr(last_line, "api_version=2"));
     ck_assert_uint_eq(n_begun, 0);
 }
