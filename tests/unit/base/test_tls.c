@@ -74,7 +74,7 @@ START_TEST(test_pem__in_any_order)
     tls_context_free(context);
     tls_context_free(second);
     options.chain.format = TLS_PKCS12;
-    expect("no PKCS12 store");
+    expect("not a PKCS12 store");
 }
 END_TEST
 

@@ -147,7 +147,7 @@ START_TEST(test_replace__is_asked_for)
     create("a", 3, 3);
     ck_assert_int_eq(join(2, 9), 0);
     ck_assert_int_eq(answer.error, KAFKA_DUPLICATE_BROKER_REGISTRATION);
-    ck_assert_ptr_nonnull(strstr(answer.sentence, "runs"));
+    ck_assert_ptr_nonnull(strstr(answer.sentence, "is running"));
     all_silent = true; /* it was killed, and its session is not over yet */
     ck_assert_int_eq(join(2, 9), 0);
     all_silent = false;
