@@ -47,7 +47,7 @@ static bool is_dead(void *arg, const struct image_broker *broker)
 /* ---- a cluster ----------------------------------------------------------- */
 static void put_broker(struct buffer *b, node_id node, int n_racks)
 {
-    char host[] = "localhost", peer[] = "localhost:9095", rack[8];
+    char host[] = "localhost", peer[] = "localhost:9095", rack[16];
     snprintf(rack, sizeof rack, "r%d", n_racks == 0 ? 0 : node % n_racks);
     struct image_broker broker = {.node = node,
                                   .directory = {{(uint8_t)node}},
