@@ -3,6 +3,9 @@
 #ifndef COORDINATOR_LIMITS_H
 #define COORDINATOR_LIMITS_H
 
+#include "coordinator/replicated/limits.h"
+#include "coordinator/txn/limits.h"
+
 /* Members of one consumer group, and ids given out to those that may come.
  * What a rebalance says about all of them must fit into one batch, compressed
  * if it must be: at Kafka's default of 1 MiB some 100 bytes for each. */
@@ -15,22 +18,6 @@
 /* Steps that a new expression of a group's member may take over the names of
  * all topics, some nanoseconds each: the shard does nothing else meanwhile. */
 #define LIMIT_PATTERN_WORK 10000000
-/* Partitions of one transaction, and how long a request of its producer waits
- * for the one before to end. */
-#define LIMIT_TRANSACTION_PARTITIONS 100000
-#define LIMIT_TRANSACTION_WAIT_MS 5000
-/* Bytes of offsets that wait for the end of their transactions: of one, some
- * 100,000 offsets, and of all in one partition of __consumer_offsets. */
-#define LIMIT_TRANSACTION_OFFSETS ((size_t)16 << 20)
-#define LIMIT_PENDING_OFFSETS ((size_t)64 << 20)
-/* Requests of one partition that wait for room in the log. */
-#define LIMIT_REPLICATED_WAITING 256
-/* Bytes of records in one batch, of those that need not stay together: far
- * below what the log takes. */
-#define LIMIT_REPLICATED_BATCH ((size_t)256 << 10)
-/* Structs decoded from one request, beside its frame: a hundred thousand
- * topics in a Metadata request take 4 MiB. */
-#define LIMIT_REQUEST_DECODED ((size_t)64 << 20)
 /* The key of each offset has the name of its group, of up to 32 KiB: bytes of
  * the keys that one request may make of it. */
 #define LIMIT_OFFSET_KEYS ((int64_t)64 << 20)

@@ -1,6 +1,6 @@
 /* The life of a replicated state: loaded when its partition is led, fed by what
  * is appended, dropped when leadership or partition go. */
-#include "coordinator/limits.h"
+#include "coordinator/replicated/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"

@@ -3,7 +3,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
-#include "coordinator/limits.h"
+#include "coordinator/replicated/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
 static void check_tail(const struct replicated *r)

@@ -1,7 +1,7 @@
 /* Records that belong to a transaction: they are no part of the state until its
  * marker commits them. Their batches are kept as they are, and replayed then;
  * what key they will change is known meanwhile. */
-#include "coordinator/limits.h"
+#include "coordinator/replicated/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"

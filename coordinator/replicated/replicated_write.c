@@ -2,7 +2,7 @@
  * answered when these are committed. */
 #include <utlist.h>
 
-#include "coordinator/limits.h"
+#include "coordinator/replicated/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
 #include "base/assert.h"

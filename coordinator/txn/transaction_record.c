@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/assert.h"
-#include "coordinator/limits.h"
+#include "coordinator/txn/limits.h"
 #include "schema/transaction_state.h"
 
 #define VALUE_VERSION 1

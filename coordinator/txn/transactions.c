@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/log/log.h"
-#include "coordinator/limits.h"
+#include "coordinator/txn/limits.h"
 #include "coordinator/txn/transaction_record.h"
 
 /* How often it is looked for what is late: well within the second in which a
