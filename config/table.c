@@ -888,7 +888,7 @@ const struct config_key config_broker_table[] = {
         "broker|controller",
         "controller, with only a controller listener: the node votes on the "
         "metadata, gets no partitions and is not shown to clients. Any other "
-        "node is a broker, and votes where controllers are too few."),
+        "node is a broker, and may vote if there are fewer than three controllers."),
     NO_OP("producer.id.expiration.check.interval.ms", INT, "600000", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: the broker decides when to check; "

@@ -132,24 +132,26 @@ def read_frame(sock):
     return head + sock.recv(struct.unpack(">i", head)[0], socket.MSG_WAITALL)
 
 
-def relay(client, port):
+def relay(client, port, is_lost):
     """Forwards requests, but disconnects instead of returning a change's response."""
     with client, socket.create_connection(("127.0.0.1", port)) as broker:
         with contextlib.suppress(OSError):
             while request := read_frame(client):
                 broker.sendall(request)
                 response = read_frame(broker)
-                if struct.unpack_from(">h", request, 4)[0] == INCREMENTAL_ALTER_CONFIGS:
+                api = struct.unpack_from(">h", request, 4)[0]
+                if api == INCREMENTAL_ALTER_CONFIGS and is_lost():
                     return
                 client.sendall(response)
 
 
 @contextlib.contextmanager
-def lossy_proxy(port):
+def lossy_proxy(port, is_lost=lambda: True):
     def serve():
         with contextlib.suppress(OSError):
             while True:
-                threading.Thread(target=relay, args=(server.accept()[0], port), daemon=True).start()
+                args = (server.accept()[0], port, is_lost)
+                threading.Thread(target=relay, args=args, daemon=True).start()
 
     with socket.create_server(("127.0.0.1", 0)) as server:
         threading.Thread(target=serve, daemon=True).start()
@@ -164,6 +166,17 @@ def test_change_with_a_lost_response_is_unknown_and_made_once(start_cluster):
         done = tool(cluster, "topic alter orders -c retention.ms=1000 --wait 10 -b " + proxy)
     assert done.returncode == TIMED_OUT
     assert "outcome is unknown" in done.stderr
+    assert retention_changes(cluster) == ["retention.ms=1000"]
+
+
+def test_resent_change_warns_that_the_first_attempt_may_still_apply(start_cluster):
+    cluster = start_cluster(1, "offsets.topic.replication.factor=1")
+    cluster.call("topic create orders -p 1")
+    losses = iter([True])
+    with lossy_proxy(cluster.ports[1], lambda: next(losses, False)) as proxy:
+        done = tool(cluster, "topic alter orders -c retention.ms=1000 --wait 60 -b " + proxy)
+    assert done.returncode == 0
+    assert "outcome of the first attempt is unknown" in done.stderr
     assert retention_changes(cluster) == ["retention.ms=1000"]
 
 

@@ -195,6 +195,14 @@ class ContainerTest(KillTest):
         expect(told["Config"]["User"] == "1000:0", told["Config"])
         return "%.1f MB" % (size / 1e6)
 
+    def authorities(self):
+        """OpenSSL's default file, which fetching an OAuth provider's keys depends on."""
+        read = "cat /usr/lib/ssl/cert.pem"
+        bundle = run(["docker", "run", "--rm", "--entrypoint", "sh", "flotilla", "-c", read])
+        n = bundle.count(b"-----BEGIN CERTIFICATE-----")
+        expect(n > 50, "%d certificates" % n)
+        return "%d certificates" % n
+
     def alone(self):
         """Any user, a read-only root, no capability."""
         name = PROJECT + "-alone"
@@ -350,6 +358,7 @@ class ContainerTest(KillTest):
         try:
             if not (check("an engine", self.engine.start) and check("the image", self.image)):
                 return self.report.finish()
+            check("the public certificate authorities", self.authorities)
             check("one container, locked down", self.alone)
             check("a volume that is not writable is told", self.unwritable)
             check("three nodes as Bitnami's image has them", self.bitnami)

@@ -71,6 +71,13 @@ class KubernetesTest:
             selector = o["spec"]["selector"]
             expect(selector.get("matchLabels", selector).items() <= labels.items(), kind)
 
+    def peer_names(self):
+        """Otherwise a certificate for peer.tls would need both names."""
+        for ordinal in self.ordinals:
+            env = dict(option.split("=", 2)[1:] for option in self.pods.environment(ordinal))
+            advertised = env.get("FLOTILLA_ADVERTISED_PEER_LISTENER")
+            expect(advertised == env["FLOTILLA_SEEDS"].split(",")[ordinal], repr(env))
+
     def image(self, archive):
         loaded = docker("load", "-q", "-i", archive, timeout=120).decode()
         expect(self.pods.container["image"] in loaded.split(), loaded)
@@ -192,6 +199,7 @@ class KubernetesTest:
         report.suite("Kubernetes")
         report.check("the manifest fits the schemas", self.schemas)
         report.check("its selectors select its pods", self.selectors)
+        report.check("each pod advertises its name in the seeds", self.peer_names)
         if not report.check("an engine", engine.start):
             return report.finish()
         try:

@@ -9,6 +9,11 @@
 
 #define ATTEMPTS_MAX 3
 #define RETRY_MS_MIN 1000
+/* Brokers keep the order of changes only within one connection. */
+#define RESENT                                                              \
+    "Warning: A connection broke, so the request was sent again. The "      \
+    "outcome of the first attempt is unknown: until --wait has passed, it " \
+    "may still be applied, and overwrite a later change."
 
 /* Sending these again gives the same state and the same response, and the audit
  * log omits a value or an ACL that is set already. */
@@ -38,6 +43,9 @@ bool change_call(const struct wire_call *call, const void *request,
         *frame = NULL;
         if (wire_call(&once, request, arena, response, frame, why,
                       sizeof why)) {
+            if (sent && !cli_has(call->cli, "dry-run")) {
+                (void)cli_fail(call->cli, EXIT_DONE, RESENT);
+            }
             return true;
         }
         sent = sent || sent_now;

@@ -56,6 +56,16 @@ static void tell(json_t *row,
                         "not detected that yet. Retry in ten seconds."));
         return;
     }
+    if (idle && json_array_size(json_object_get(row, "left")) == 0) {
+        /* The last leader is up, but its replica is offline. */
+        *status = EXIT_REFUSED;
+        json_object_set_new(row, "state", json_string("refused"));
+        json_object_set_new(
+            row, "why",
+            json_string("No broker that responded has a usable replica of this "
+                        "partition. `flotilla cluster health` shows why."));
+        return;
+    }
     if (p->error_code == KAFKA_REQUEST_TIMED_OUT) {
         *status = EXIT_TIMED_OUT;
         json_object_set_new(row, "state", json_string("unknown"));

@@ -125,8 +125,8 @@ const struct cli_option topic_trim_options[] = {
     CLI_WAIT_OPTION,
     {0}};
 const char topic_trim_more[] = WHERE_TIMES WHERE_OFFSETS
-    "BEFORE and START are the old and the new start offset, and OFFSETS is\n"
-    "their difference.\n"
+    "In the output, BEFORE is the old start offset, START is the new one, and\n"
+    "OFFSETS is their difference.\n"
     "Examples:\n"
     "  flotilla topic trim orders --before @-1d --dry-run\n"
     "  flotilla topic trim orders --before @2026-11-21T13:30 --yes\n";
