@@ -10,6 +10,7 @@ from harness import comes_to
 from suite_wire import batch
 from wire_client import WireClient
 
+REFUSED = 4
 NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR = 6, 56
 
 
@@ -38,7 +39,7 @@ def cluster(start_cluster):
 
 def test_force_recover_is_rejected_and_the_topic_can_be_recreated(cluster):
     done = tool(cluster, "partition force-recover lost --yes -o json")
-    assert done.returncode == 1
+    assert done.returncode == REFUSED
     assert [row["state"] for row in json.loads(done.stdout)] == ["refused"]
 
     cluster.call("topic delete lost --yes")

@@ -148,7 +148,7 @@ PARTS = [
          f"{{make}} -j1 fuzz-corpus fuzz FUZZ_SEED=1 TIME={FUZZ_SECONDS or 10}"),
     target("flips", COMPUTE, "every byte of every kind of file flipped"),
     target("lint-cppcheck", COMPUTE, "cppcheck"),
-    target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.3.1"),
+    target("schema-check", COMPUTE, "our message schemas equal Kafka's", "KAFKA_VERSION=4.4.0"),
 
     target("deb-test", ALONE, "the Debian package under systemd", root=True),
     target("distro-test", ALONE, "the README in fresh Debian 12 and 13 systems", root=True),

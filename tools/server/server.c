@@ -104,7 +104,7 @@ static void on_ready(void *arg, struct broker *broker)
     /* tools that start Kafka in containers wait for this wording */
     log_info("server", "Transitioning from RECOVERY to RUNNING");
     log_info("server",
-             "ready, acks=all records are fsynced on a majority of replicas "
+             "ready, committed records are fsynced on a majority of replicas "
              "address=%s",
              broker_address(broker));
     char line[LIMIT_ADDRESS + 32];

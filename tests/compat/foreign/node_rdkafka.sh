@@ -3,6 +3,7 @@
 #   tests/compat/foreign/node_rdkafka.sh DIR
 # DIR/package/e2e and DIR/package/node_modules/.bin/mocha are then there.
 set -eu
+unset MAKEFLAGS MAKELEVEL # its build needs make's built-in rules
 cd "$1"
 npm pack --silent node-rdkafka@3.6.1 >/dev/null 2>&1
 tar xzf ./*.tgz
