@@ -308,8 +308,8 @@ const struct group_ops partition_group_ops = {
     .evicted = on_evicted,
     .settle_begin = settle_begin,
     .settled = settle_end,
-    .apart = apart_begin,
-    .apart_failed = apart_fail,
+    .bypass = apart_begin,
+    .bypass_failed = apart_fail,
     .catchup = &partition_catchup_ops,
     .closed = on_closed,
 };

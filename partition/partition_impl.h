@@ -321,7 +321,7 @@ void check_forget_packed(struct partition_produce *req);
 extern const struct group_ops partition_group_ops;
 
 /* wal_bypass.c */
-/* group_ops.apart and apart_failed. */
+/* group_ops.bypass and bypass_failed. */
 bool apart_begin(void *sm, log_index index, raft_term_t term,
                  struct settle_place *out);
 void apart_fail(void *sm, log_index index, raft_term_t term);

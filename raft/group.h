@@ -155,10 +155,10 @@ struct group_ops {
     /* A large entry, told by `appended`, is about to be written: may it go to
      * where it will be settled, so that it is written once? True: those bytes
      * are left alone until it is settled or truncated. May be NULL. */
-    bool (*apart)(void *sm, log_index index, raft_term_t term,
-                  struct settle_place *out);
+    bool (*bypass)(void *sm, log_index index, raft_term_t term,
+                   struct settle_place *out);
     /* It was logged like any other after all. */
-    void (*apart_failed)(void *sm, log_index index, raft_term_t term);
+    void (*bypass_failed)(void *sm, log_index index, raft_term_t term);
     /* Transfer of settled state to a replica that is behind the window: see
      * raft/recovery/catchup.h. May be NULL until the state machine supports it.
      */
@@ -210,7 +210,7 @@ struct raft_host_options {
     uint64_t log_buffer_bytes; /* bound of the log buffer */
     uint64_t wal_file_bytes;   /* of one log file */
     uint64_t wal_bytes_max;    /* of all of them */
-    uint32_t apart_bytes;      /* entries from here on may lie apart; 0: none */
+    uint32_t bypass_bytes;     /* larger entries may bypass the WAL; 0: none */
     uint32_t settle_ms;        /* oldest unsettled entry, 2000 */
     uint32_t settle_bytes;     /* at most; 4 MiB */
     struct disk_space *space;  /* NULL: without end */

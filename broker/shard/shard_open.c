@@ -126,7 +126,7 @@ enum err shard_open(struct broker_shard *s)
         .lag_ms = lag_ms(c),
         .log_buffer_bytes = (uint64_t)broker_config_int(c, "log.buffer.bytes"),
         .wal_file_bytes = (uint64_t)broker_config_int(c, "wal.file.bytes"),
-        .apart_bytes = (uint32_t)broker_config_int(c, "wal.apart.bytes"),
+        .bypass_bytes = (uint32_t)broker_config_int(c, "wal.apart.bytes"),
         .wal_bytes_max = (uint64_t)broker_config_int(c, "wal.bytes.max"),
         .settle_ms = (uint32_t)broker_config_int(c, "settle.interval.ms"),
         .settle_bytes = (uint32_t)broker_config_int(c, "settle.bytes"),

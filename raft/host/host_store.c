@@ -193,33 +193,33 @@ static bool on_served(void *arg, const struct partition_id *id)
     return g != NULL && g->life != GROUP_FOUND;
 }
 
-static bool on_apart(void *arg, const struct partition_id *id, log_index index,
-                     raft_term_t term, struct settle_place *out)
+static bool on_bypass(void *arg, const struct partition_id *id, log_index index,
+                      raft_term_t term, struct settle_place *out)
 {
     struct raft_host *host = arg;
     struct group *g = raft_host_find(host, id);
 
     /* Where the disk is short, room is made by cutting what is not settled. */
     if (g == NULL || g->disk != NULL || g->life != GROUP_OPEN ||
-        g->ops->apart == NULL || host->level_saved < LEVEL_APART ||
+        g->ops->bypass == NULL || host->level_saved < LEVEL_APART ||
         !disk_space_is_ample(host->options.space))
         return false;
     group_notify_log(g); /* this turn's entries may be new to it */
-    return g->life == GROUP_OPEN && g->ops->apart(g->sm, index, term, out);
+    return g->life == GROUP_OPEN && g->ops->bypass(g->sm, index, term, out);
 }
 
-static void on_apart_failed(void *arg, const struct partition_id *id,
-                            log_index index, raft_term_t term)
+static void on_bypass_failed(void *arg, const struct partition_id *id,
+                             log_index index, raft_term_t term)
 {
     struct group *g = raft_host_find(arg, id);
 
     if (g != NULL && g->life == GROUP_OPEN)
-        g->ops->apart_failed(g->sm, index, term);
+        g->ops->bypass_failed(g->sm, index, term);
 }
 
 static const struct wal_ops log_ops = {
-    .apart = on_apart,
-    .apart_failed = on_apart_failed,
+    .bypass = on_bypass,
+    .bypass_failed = on_bypass_failed,
     .durable = on_durable,
     .file_begins = on_file_begins,
     .wants_settled = on_wants_settled,
@@ -412,7 +412,7 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         .bytes_max = host->options.wal_bytes_max,
         .space = host->options.space,
         .buffer_bytes_max = host->options.log_buffer_bytes,
-        .apart_bytes = host->options.apart_bytes,
+        .bypass_bytes = host->options.bypass_bytes,
     };
     enum err e = checkpoint_load(host->env, host->dir, &r->checkpoint);
 

@@ -27,8 +27,8 @@ struct wal_options {
                                 * used, 16 MiB until load asks for more */
     bool must_exist; /* this log was made before; ERR_LOST if it is missing */
     struct disk_space *space; /* NULL: without end */
-    uint32_t apart_bytes; /* payloads from here on, two blocks at least, may lie
-                           * apart; 0: none */
+    uint32_t bypass_bytes;    /* payloads of this size (two blocks at least) may
+                                 bypass the WAL; 0: none */
     /* What the newest readable checkpoint says of this log; all zero when
      * there is none. A log that does not fit it is ERR_CORRUPT. */
     struct wal_expect {
@@ -74,11 +74,11 @@ struct wal_ops {
     /* A large entry is about to be written: where will it be settled? True: it
      * is written there instead, once, and the owner leaves those bytes alone
      * until it is settled or gone. NULL: nowhere. */
-    bool (*apart)(void *arg, const struct partition_id *group, log_index index,
-                  raft_term_t term, struct settle_place *out);
+    bool (*bypass)(void *arg, const struct partition_id *group, log_index index,
+                   raft_term_t term, struct settle_place *out);
     /* It was logged like any other after all; before it is durable. */
-    void (*apart_failed)(void *arg, const struct partition_id *group,
-                         log_index index, raft_term_t term);
+    void (*bypass_failed)(void *arg, const struct partition_id *group,
+                          log_index index, raft_term_t term);
     /* An entry that holds a chunk nearly alone, because its group does not
      * settle, was copied: it lies at `place` from now on, whose reference is
      * the owner's; the owner drops the old place. Its position is the one it
@@ -225,7 +225,7 @@ struct wal_stats {
     uint64_t files_begun;    /* switches to another file, recycled or new */
     uint64_t bytes_relogged; /* entries logged again to free a file */
     uint64_t entries_moved;  /* within the log buffer */
-    uint64_t bytes_apart;    /* written to where they are settled */
+    uint64_t bytes_bypassed; /* written to where they are settled */
     /* of flushes, from giving one to the disk until it is durable */
     struct histogram flush;
 };

@@ -6,21 +6,22 @@
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/log/log.h"
+#include "raft/log/wal_replay.h"
 
 /* What a frame has in place of the payload, see wal_format.h. */
 enum {
-    APART_AT_SIZE = 0,
-    APART_AT_CRC = 4,
-    APART_AT_OFFSET = 8,
-    APART_AT_PATH = 16,
-    APART_AT_HEAD = 18,
-    APART_AT_TAIL = 20,
-    APART_AT_ZERO = 22,
-    APART_HEADER = 24
+    BYPASS_AT_SIZE = 0,
+    BYPASS_AT_CRC = 4,
+    BYPASS_AT_OFFSET = 8,
+    BYPASS_AT_PATH = 16,
+    BYPASS_AT_HEAD = 18,
+    BYPASS_AT_TAIL = 20,
+    BYPASS_AT_ZERO = 22,
+    BYPASS_HEADER = 24
 };
 
 /* So that no frame is longer than that of the whole entry. */
-#define PATH_MAX_BYTES ((size_t)(WAL_BLOCK - APART_HEADER))
+#define PATH_MAX_BYTES ((size_t)(WAL_BLOCK - BYPASS_HEADER))
 
 /* Which bytes of a payload fill whole blocks of its file. */
 struct cut {
@@ -51,10 +52,10 @@ static size_t root_bytes(const struct wal *wal)
 void wal_parts_note(struct wal *wal, const struct wal_frame *frame,
                     const uint8_t *at)
 {
-    uint32_t least = wal->options.apart_bytes;
-    struct wal_flush *flush = wal->open;
+    uint32_t least = wal->options.bypass_bytes;
+    struct wal_flush *flush = wal_writer_open_flush(&wal->writer);
     if (least == 0 || frame->size < least || frame->entry_type != ENTRY_DATA ||
-        wal->ops.apart == NULL) {
+        wal->ops.bypass == NULL) {
         return;
     }
     struct wal_parts *parts = &flush->parts;
@@ -79,14 +80,14 @@ void wal_parts_ask(struct wal *wal, struct wal_flush *flush)
     flush->parts.asked = true;
     for (uint32_t k = 0; k < flush->parts.n; k++) {
         struct wal_part *part = &flush->parts.v[k];
-        if (!wal->ops.apart(wal->arg, &part->group, part->index, part->term,
-                            &place)) {
+        if (!wal->ops.bypass(wal->arg, &part->group, part->index, part->term,
+                             &place)) {
             continue;
         }
         if (strncmp(place.path, wal->dir, root) != 0 || /* another disk */
             strlen(place.path) - root > PATH_MAX_BYTES) {
-            wal->ops.apart_failed(wal->arg, &part->group, part->index,
-                                  part->term);
+            wal->ops.bypass_failed(wal->arg, &part->group, part->index,
+                                   part->term);
             continue;
         }
         part->path = mem_strdup(place.path);
@@ -99,8 +100,8 @@ void wal_parts_give_up(struct wal *wal, struct wal_flush *flush)
     for (uint32_t k = 0; k < flush->parts.n; k++) {
         struct wal_part *part = &flush->parts.v[k];
         if (part->path != NULL) {
-            wal->ops.apart_failed(wal->arg, &part->group, part->index,
-                                  part->term);
+            wal->ops.bypass_failed(wal->arg, &part->group, part->index,
+                                   part->term);
             mem_free(part->path);
             part->path = NULL;
         }
@@ -116,17 +117,17 @@ void wal_parts_free(struct wal_parts *parts)
     *parts = (struct wal_parts){0};
 }
 
-void wal_apart_free(struct wal_apart *apart)
+void wal_bypass_free(struct wal_bypass *bypass)
 {
-    mem_free_aligned(apart->image);
-    mem_free_aligned(apart->step);
-    *apart = (struct wal_apart){0};
+    mem_free_aligned(bypass->image);
+    mem_free_aligned(bypass->step);
+    *bypass = (struct wal_bypass){0};
 }
 
 /* ---- writing ------------------------------------------------------------- */
 /* The blocks that the payload fills; the others belong to its neighbours, too.
  */
-static enum err blocks_write(struct wal_apart *apart, struct env_file *file,
+static enum err blocks_write(struct wal_bypass *bypass, struct env_file *file,
                              const struct wal_part *part,
                              const struct wal_frame *frame)
 {
@@ -134,9 +135,9 @@ static enum err blocks_write(struct wal_apart *apart, struct env_file *file,
     enum err e = ERR_OK;
     for (uint32_t done = 0; done < cut.blocks && e == ERR_OK;) {
         uint32_t n = cut.blocks - done;
-        n = n < WAL_APART_STEP ? n : (uint32_t)WAL_APART_STEP;
-        memcpy(apart->step, frame->payload + cut.head + done, n);
-        struct iovec iov = {apart->step, n};
+        n = n < WAL_BYPASS_STEP ? n : (uint32_t)WAL_BYPASS_STEP;
+        memcpy(bypass->step, frame->payload + cut.head + done, n);
+        struct iovec iov = {bypass->step, n};
         e = env_file_pwritev(file, &iov, 1, part->offset + cut.head + done,
                              false);
         done += n;
@@ -166,7 +167,7 @@ static enum err file_write(struct wal *wal, const struct wal_flush *flush,
             break;
         }
         wal_frame_peek(flush->data + part->at, &frame);
-        e = blocks_write(&wal->apart, file, part, &frame);
+        e = blocks_write(&wal->bypass, file, part, &frame);
     }
     if (e == ERR_OK) {
         e = env_file_sync(file);
@@ -175,7 +176,7 @@ static enum err file_write(struct wal *wal, const struct wal_flush *flush,
     return e;
 }
 
-/* The frame that stands for an entry that lies apart: its length. */
+/* The frame that stands for a bypassed entry: its length. */
 static uint32_t frame_make(const struct wal *wal, const struct wal_part *part,
                            const struct wal_frame *whole, uint64_t generation,
                            uint64_t position, uint8_t *out)
@@ -184,28 +185,28 @@ static uint32_t frame_make(const struct wal *wal, const struct wal_part *part,
     size_t path_bytes = strlen(path);
     struct cut cut = cut_of(part->offset, whole->size);
     uint8_t *to = out + WAL_FRAME_HEADER;
-    le_put32(to + APART_AT_SIZE, whole->size);
-    le_put32(to + APART_AT_CRC, whole->payload_crc);
-    le_put64(to + APART_AT_OFFSET, part->offset);
-    le_put16(to + APART_AT_PATH, (uint16_t)path_bytes);
-    le_put16(to + APART_AT_HEAD, (uint16_t)cut.head);
-    le_put16(to + APART_AT_TAIL, (uint16_t)cut.tail);
-    le_put16(to + APART_AT_ZERO, 0);
-    to += APART_HEADER;
+    le_put32(to + BYPASS_AT_SIZE, whole->size);
+    le_put32(to + BYPASS_AT_CRC, whole->payload_crc);
+    le_put64(to + BYPASS_AT_OFFSET, part->offset);
+    le_put16(to + BYPASS_AT_PATH, (uint16_t)path_bytes);
+    le_put16(to + BYPASS_AT_HEAD, (uint16_t)cut.head);
+    le_put16(to + BYPASS_AT_TAIL, (uint16_t)cut.tail);
+    le_put16(to + BYPASS_AT_ZERO, 0);
+    to += BYPASS_HEADER;
     memcpy(to, path, path_bytes);
     to += path_bytes;
     memcpy(to, whole->payload, cut.head);
     to += cut.head;
     memcpy(to, whole->payload + cut.head + cut.blocks, cut.tail);
     struct wal_frame frame = *whole;
-    frame.type = WAL_FRAME_APART;
-    frame.size = (uint32_t)(APART_HEADER + path_bytes + cut.head + cut.tail);
+    frame.type = WAL_FRAME_BYPASS;
+    frame.size = (uint32_t)(BYPASS_HEADER + path_bytes + cut.head + cut.tail);
     frame.payload_crc = crc32c(0, out + WAL_FRAME_HEADER, frame.size);
     wal_frame_write(out, &frame, generation, position);
     return (uint32_t)wal_frame_bytes(frame.size);
 }
 
-/* The flush without the blocks that lie apart; a frame that says where takes no
+/* The flush without the bypassed blocks; a frame that says where takes no
  * more than the rest of the entry, a path and some words. */
 static uint32_t image_bytes_max(const struct wal_flush *flush)
 {
@@ -216,7 +217,7 @@ static uint32_t image_bytes_max(const struct wal_flush *flush)
         if (part->path != NULL) {
             wal_frame_peek(flush->data + part->at, &frame);
             bytes -= cut_of(part->offset, frame.size).blocks;
-            bytes += APART_HEADER + WAL_FRAME_ALIGN + strlen(part->path);
+            bytes += BYPASS_HEADER + WAL_FRAME_ALIGN + strlen(part->path);
         }
     }
     return (uint32_t)wal_align(bytes, WAL_BLOCK);
@@ -224,15 +225,15 @@ static uint32_t image_bytes_max(const struct wal_flush *flush)
 
 static void image_make(struct wal *wal, const struct wal_flush *flush)
 {
-    struct wal_apart *apart = &wal->apart;
+    struct wal_bypass *bypass = &wal->bypass;
     const struct wal_part *part = flush->parts.v;
     const struct wal_part *end = part + flush->parts.n;
     uint32_t from = WAL_FLUSH_HEADER, to = WAL_FLUSH_HEADER;
     uint32_t most = image_bytes_max(flush);
-    if (apart->capacity < most) {
-        mem_free_aligned(apart->image);
-        apart->image = mem_alloc_aligned(WAL_BLOCK, most);
-        apart->capacity = most;
+    if (bypass->capacity < most) {
+        mem_free_aligned(bypass->image);
+        bypass->image = mem_alloc_aligned(WAL_BLOCK, most);
+        bypass->capacity = most;
     }
     for (uint32_t k = 0; k < flush->n_frames; k++) {
         struct wal_frame frame;
@@ -242,26 +243,26 @@ static void image_make(struct wal *wal, const struct wal_flush *flush)
         }
         if (part < end && part->at == from) {
             to += frame_make(wal, part, &frame, flush->file->generation,
-                             flush->position + k, apart->image + to);
+                             flush->position + k, bypass->image + to);
         } else {
-            memcpy(apart->image + to, flush->data + from, n);
+            memcpy(bypass->image + to, flush->data + from, n);
             to += n;
         }
         from += n;
     }
-    apart->length = (uint32_t)wal_align(to, WAL_BLOCK);
-    ASSERT(apart->length <= flush->length && apart->length <= most);
-    memset(apart->image + to, 0, apart->length - to);
-    apart->free = flush->length - apart->length;
+    bypass->length = (uint32_t)wal_align(to, WAL_BLOCK);
+    ASSERT(bypass->length <= flush->length && bypass->length <= most);
+    memset(bypass->image + to, 0, bypass->length - to);
+    bypass->free = flush->length - bypass->length;
 }
 
-enum err wal_apart_write(struct wal *wal, const struct wal_flush *flush)
+enum err wal_bypass_write(struct wal *wal, const struct wal_flush *flush)
 {
     bool any = false;
     enum err e = ERR_OK;
-    wal->apart.length = wal->apart.free = 0;
-    if (flush->parts.n > 0 && wal->apart.step == NULL) {
-        wal->apart.step = mem_alloc_aligned(WAL_BLOCK, WAL_APART_STEP);
+    wal_bypass_clear(&wal->bypass);
+    if (flush->parts.n > 0 && wal->bypass.step == NULL) {
+        wal->bypass.step = mem_alloc_aligned(WAL_BLOCK, WAL_BYPASS_STEP);
     }
     for (uint32_t k = 0; k < flush->parts.n && e == ERR_OK;) {
         if (flush->parts.v[k].path == NULL) {
@@ -279,7 +280,7 @@ enum err wal_apart_write(struct wal *wal, const struct wal_flush *flush)
 
 /* ---- reading ------------------------------------------------------------- */
 /* What a frame says of its entry; false: nothing that could be. */
-struct apart_entry {
+struct bypassed_entry {
     char path[LIMIT_PATH];
     uint32_t size, crc;
     uint64_t offset;
@@ -288,36 +289,36 @@ struct apart_entry {
 };
 
 static bool entry_read(const struct wal *wal, const struct wal_frame *frame,
-                       struct apart_entry *out)
+                       struct bypassed_entry *out)
 {
     const uint8_t *p = frame->payload;
     size_t root = root_bytes(wal);
-    if (frame->size < APART_HEADER) {
+    if (frame->size < BYPASS_HEADER) {
         return false;
     }
-    size_t path = le_get16(p + APART_AT_PATH);
-    out->size = le_get32(p + APART_AT_SIZE);
-    out->crc = le_get32(p + APART_AT_CRC);
-    out->offset = le_get64(p + APART_AT_OFFSET);
+    size_t path = le_get16(p + BYPASS_AT_PATH);
+    out->size = le_get32(p + BYPASS_AT_SIZE);
+    out->crc = le_get32(p + BYPASS_AT_CRC);
+    out->offset = le_get64(p + BYPASS_AT_OFFSET);
     out->cut = cut_of(out->offset, out->size);
     /* files may have been larger than they are to be now */
     if (out->size > LIMIT_ENTRY_BYTES || root + path >= sizeof out->path ||
-        frame->size != APART_HEADER + path + out->cut.head + out->cut.tail ||
-        le_get16(p + APART_AT_HEAD) != out->cut.head ||
-        le_get16(p + APART_AT_TAIL) != out->cut.tail) {
+        frame->size != BYPASS_HEADER + path + out->cut.head + out->cut.tail ||
+        le_get16(p + BYPASS_AT_HEAD) != out->cut.head ||
+        le_get16(p + BYPASS_AT_TAIL) != out->cut.tail) {
         return false;
     }
     memcpy(out->path, wal->dir, root);
-    memcpy(out->path + root, p + APART_HEADER, path);
+    memcpy(out->path + root, p + BYPASS_HEADER, path);
     out->path[root + path] = '\0';
-    out->head = p + APART_HEADER + path;
+    out->head = p + BYPASS_HEADER + path;
     out->tail = out->head + out->cut.head;
     return true;
 }
 
 /* The whole payload; ERR_CORRUPT: it is not there any more. */
-static enum err payload_read(const struct wal *wal, const struct apart_entry *e,
-                             uint8_t *to)
+static enum err payload_read(const struct wal *wal,
+                             const struct bypassed_entry *e, uint8_t *to)
 {
     struct env_file *file;
     size_t got = 0;
@@ -336,13 +337,13 @@ static enum err payload_read(const struct wal *wal, const struct apart_entry *e,
     return err_is_shortage(status) ? status : ERR_CORRUPT;
 }
 
-enum err wal_apart_replay(struct replay *replay, struct wal_file *file,
-                          const struct wal_frame *frame, const uint8_t *bytes,
-                          uint64_t position)
+enum err wal_bypass_replay(struct replay *replay, struct wal_file *file,
+                           const struct wal_frame *frame, const uint8_t *bytes,
+                           uint64_t position)
 {
-    struct apart_entry entry;
+    struct bypassed_entry entry;
     struct wal_frame whole = *frame;
-    if (frame->type != WAL_FRAME_APART) {
+    if (frame->type != WAL_FRAME_BYPASS) {
         return replay_frame(replay, file, frame, bytes, position);
     }
     if (!replay_wants(replay, frame)) {

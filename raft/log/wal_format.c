@@ -88,7 +88,7 @@ static uint32_t frame_crc(const uint8_t *frame, uint64_t generation,
 void wal_frame_write(uint8_t *out, const struct wal_frame *frame,
                      uint64_t generation, uint64_t position)
 {
-    ASSERT(frame->type >= WAL_FRAME_ENTRY && frame->type <= WAL_FRAME_APART);
+    ASSERT(frame->type >= WAL_FRAME_ENTRY && frame->type <= WAL_FRAME_BYPASS);
     ASSERT(generation > 0 && position > 0);
     out[WAL_FRAME_AT_TYPE] = (uint8_t)frame->type;
     out[WAL_FRAME_AT_ENTRY_TYPE] = frame->entry_type;
@@ -129,7 +129,7 @@ bool wal_frame_head_read(const uint8_t *data, uint64_t generation,
         return false;
     }
     wal_frame_peek(data, out);
-    return out->type >= WAL_FRAME_ENTRY && out->type <= WAL_FRAME_APART;
+    return out->type >= WAL_FRAME_ENTRY && out->type <= WAL_FRAME_BYPASS;
 }
 
 uint64_t wal_frame_read(const uint8_t *data, uint64_t size, uint64_t generation,
@@ -141,7 +141,7 @@ uint64_t wal_frame_read(const uint8_t *data, uint64_t size, uint64_t generation,
     }
     uint64_t length = wal_frame_peek(data, out);
     if (length > size || out->type < WAL_FRAME_ENTRY ||
-        out->type > WAL_FRAME_APART ||
+        out->type > WAL_FRAME_BYPASS ||
         crc32c(0, out->payload, out->size) != out->payload_crc) {
         return 0;
     }

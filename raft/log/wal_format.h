@@ -22,7 +22,7 @@
  *   56  u32  CRC of the previous flush; 0: none
  *   60  u32  number of frames, at least 1
  *   64  u32  length in bytes with header and padding, in whole blocks
- *   68  u32  bytes left free behind this flush, whole blocks: what lies apart
+ *   68  u32  bytes left free behind this flush, whole blocks: bypassed bytes
  *            would have been there (zero before LEVEL_APART)
  *   72  u32  zero
  *   76  u32  CRC-32C over everything else of the flush, padding included
@@ -41,8 +41,8 @@
  *   52  u32  zero
  *   56       payload, padded with zeros to a multiple of 8
  *
- * An entry *lies apart* when its payload was written, before this flush, to the
- * file where its state machine settles it. Its frame has, in place of that:
+ * An entry *bypasses* the WAL if its payload was written, before this flush, to
+ * the file where its state machine settles it. Its frame has instead:
  *    0  u32  bytes of the entry's payload
  *    4  u32  CRC-32C of it
  *    8  u64  where it begins in that file
@@ -124,7 +124,7 @@ enum wal_frame_type {
     WAL_FRAME_CONFIG = 6, /* payload: the configuration of `index`, `term` */
     WAL_FRAME_ATTEST = 7, /* no group; `index` is the position, `term` the CRC
                            * of the flush before this one */
-    WAL_FRAME_APART = 8   /* an entry that lies apart, see above */
+    WAL_FRAME_BYPASS = 8  /* a bypassed entry, see above */
 };
 
 /* Payload of a creation: directory 16 B, own replica id u64, number of

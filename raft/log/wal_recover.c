@@ -186,7 +186,7 @@ static enum err replay_flush(struct recover *r, struct wal_file *file,
                            "a frame is invalid or fails its checksum");
         }
         enum err e =
-            wal_apart_replay(&r->replay, file, &frame, data + from, position);
+            wal_bypass_replay(&r->replay, file, &frame, data + from, position);
         if (e != ERR_OK && e != ERR_CORRUPT) {
             return e;
         }
@@ -194,7 +194,7 @@ static enum err replay_flush(struct recover *r, struct wal_file *file,
             return damaged(r, file, at + from, r->replay.why);
         }
         if (frame.type != WAL_FRAME_ATTEST) {
-            r->wal->progress = position;
+            wal_writer_replayed(r->wal, position);
         }
         from += length;
     }
@@ -250,7 +250,8 @@ static enum err salvage_region(struct recover *r, struct wal_file *file,
         return damaged(r, file, at, r->replay.why);
     }
     if (e == ERR_OK && replay) {
-        r->wal->progress = next->position - 1; /* damage is not a rollback */
+        wal_writer_replayed(r->wal,
+                            next->position - 1); /* damage is not a rollback */
         log_error(
             "wal",
             "WAL file %s/wal-%08u.log is corrupt at bytes %llu to %llu: %llu "
@@ -473,12 +474,13 @@ static enum err meta_read(struct recover *r, uint32_t *n, uint64_t *bytes)
  * not be durable yet: a power loss would leave a name with nothing behind. */
 static enum err files_make_durable(struct wal *wal, uint32_t from)
 {
-    for (uint32_t k = from; k < wal->n_files; k++) {
-        enum err e = env_file_sync(wal->files[k]->file);
+    for (uint32_t k = from; k < wal_files_count(&wal->files); k++) {
+        enum err e = env_file_sync(wal_files_at(&wal->files, k)->file);
         if (e != ERR_OK) {
             return e;
         }
-        wal->files[k]->made = wal->files[k]->bytes;
+        wal_files_at(&wal->files, k)->made =
+            wal_files_at(&wal->files, k)->bytes;
     }
     return env_dir_sync(wal->env, wal->dir);
 }
@@ -488,9 +490,9 @@ static enum err files_make_durable(struct wal *wal, uint32_t from)
 static enum err log_id_find(struct recover *r)
 {
     struct wal *wal = r->wal;
-    for (uint32_t k = 0; k < wal->n_files; k++) {
+    for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
         struct wal_flush_header header;
-        struct wal_file *file = wal->files[k];
+        struct wal_file *file = wal_files_at(&wal->files, k);
         const uint8_t *data;
         if (wal->log_id != 0 || file->bytes < WAL_BLOCK) {
             continue;
@@ -557,9 +559,9 @@ static enum err extras_open(struct recover *r, uint32_t n)
             break;
         }
         if (e == ERR_OK) {
-            e = generation_read(r, wal->files[k]);
+            e = generation_read(r, wal_files_at(&wal->files, k));
         }
-        if (e == ERR_OK && wal->files[k]->generation != 0) {
+        if (e == ERR_OK && wal_files_at(&wal->files, k)->generation != 0) {
             used = k + 1;
         }
     }
@@ -567,7 +569,7 @@ static enum err extras_open(struct recover *r, uint32_t n)
         return e;
     }
     r->reader.file = NULL;
-    while (wal->n_files > used) {
+    while (wal_files_count(&wal->files) > used) {
         wal_file_drop_last(wal);
     }
     if (used > n) {
@@ -609,13 +611,13 @@ static enum err files_order(struct recover *r, struct wal_file **v, uint32_t *n)
 {
     struct wal *wal = r->wal;
     *n = 0;
-    for (uint32_t k = 0; k < wal->n_files; k++) {
-        enum err e = generation_read(r, wal->files[k]);
+    for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
+        enum err e = generation_read(r, wal_files_at(&wal->files, k));
         if (e != ERR_OK) {
             return e;
         }
-        if (wal->files[k]->generation != 0) {
-            v[(*n)++] = wal->files[k];
+        if (wal_files_at(&wal->files, k)->generation != 0) {
+            v[(*n)++] = wal_files_at(&wal->files, k);
         }
     }
     qsort(v, *n, sizeof(struct wal_file *), by_generation);
@@ -705,17 +707,10 @@ static enum err continue_log(struct recover *r)
 {
     struct wal *wal = r->wal;
     const struct wal_flush_header *last = &r->last.header;
-    uint64_t position = last->position + last->n_frames - 1;
     ASSERT(r->last.any);
-    wal->file_at = r->last.end;
-    wal->prev_position = last->position;
-    wal->prev_crc = last->crc;
-    wal->durable = position;
-    wal->next_position = (position / WAL_POSITION_STEP + 1) * WAL_POSITION_STEP;
-    wal->oldest = wal->oldest_wanted = last->oldest;
-    wal->checkpoint = wal->checkpoint_wanted = last->checkpoint;
-    wal->checkpoint_seq = wal->options.expect.checkpoint_seq;
-    wal->begin_bytes = 512 * (uint64_t)HASH_COUNT(r->replay.groups);
+    wal_writer_resume(wal, last);
+    wal_files_resume(wal, last, r->last.end,
+                     512 * (uint64_t)HASH_COUNT(r->replay.groups));
     /* The last flush, and the name of wal.meta, may not be durable yet if only
      * the process died. */
     enum err e = env_file_sync(wal_file_current(wal)->file);
@@ -726,16 +721,15 @@ static enum err recover_files(struct recover *r)
 {
     struct wal *wal = r->wal;
     uint32_t n = 0, from = 0;
-    struct wal_file **v =
-        mem_alloc(sizeof(struct wal_file *) * (wal->n_files + (size_t)1));
+    struct wal_file **v = mem_alloc(sizeof(struct wal_file *) *
+                                    (wal_files_count(&wal->files) + (size_t)1));
     /* What was made just now holds nothing that could be found. */
     enum err e = wal->is_new ? ERR_OK : files_order(r, v, &n);
     if (e == ERR_OK && n == 0) {
         e = check_expected(r);
         if (e == ERR_OK) {
-            wal_file_use(wal, wal->files[0], 1);
-            wal->next_position = 1;
-            wal->oldest = wal->oldest_wanted = 1;
+            wal_files_start(wal);
+            wal_writer_start(wal);
         }
     } else if (e == ERR_OK) {
         e = find_oldest(r, v, n, &from);
@@ -785,7 +779,7 @@ static enum err check_unmade(struct recover *r)
     if (r->n_names == 1) {
         e = file_open(r, 1, 0, true);
         if (e == ERR_OK) {
-            e = file_is_blank(r, wal->files[0], &blank);
+            e = file_is_blank(r, wal_files_at(&wal->files, 0), &blank);
         }
         if (e == ERR_OK) {
             wal_files_close(wal);

@@ -7,6 +7,8 @@
  * Which frames of a chunk are alive follows from its pins: of a group, those
  * within [first, upto] that are not settled; where an index was written twice
  * (truncated in between), the later one. */
+#include "raft/log/wal_relog.h"
+
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -35,11 +37,11 @@ struct relog_list {
 /* What the chunk's pins say, where a frame can find it. */
 static void chunk_mark(struct wal *wal, const struct log_chunk *chunk)
 {
-    wal->mark++; /* older marks are void */
+    wal->relog.mark++; /* older marks are void */
     for (uint32_t k = 0; k < chunk->pins.n; k++) {
         const struct wal_pin *pin = &chunk->pins.v[k];
         if (pin->group != NULL) {
-            pin->group->marked = wal->mark;
+            pin->group->marked = wal->relog.mark;
             pin->group->marked_first = pin->first.v;
             pin->group->marked_upto = pin->upto.v;
         }
@@ -48,11 +50,11 @@ static void chunk_mark(struct wal *wal, const struct log_chunk *chunk)
 
 static void file_mark(struct wal *wal, const struct wal_file *file)
 {
-    wal->file_mark++;
+    wal->relog.file_mark++;
     for (uint32_t k = 0; k < file->pins.n; k++) {
         const struct wal_pin *pin = &file->pins.v[k];
         if (pin->group != NULL) {
-            pin->group->file_marked = wal->file_mark;
+            pin->group->file_marked = wal->relog.file_mark;
             pin->group->file_first = pin->first.v;
             pin->group->file_upto = pin->upto.v;
         }
@@ -63,10 +65,10 @@ static bool is_alive(const struct wal *wal, const struct wal_group *group,
                      const struct wal_file *file, uint64_t index)
 {
     return group != NULL && index > group->settled.v &&
-           group->marked == wal->mark && index >= group->marked_first &&
+           group->marked == wal->relog.mark && index >= group->marked_first &&
            index <= group->marked_upto &&
            (file == NULL ||
-            (group->file_marked == wal->file_mark &&
+            (group->file_marked == wal->relog.file_mark &&
              index >= group->file_first && index <= group->file_upto));
 }
 
@@ -143,9 +145,9 @@ static void relog_one(struct wal *wal, const struct log_chunk *chunk,
         void *out;
     } p = {frame.payload};
     struct iovec iov = {p.out, frame.size};
-    wal->relogging = true;
+    wal->relog.appending = true;
     wal_append_frame(wal, &frame, &iov, 1, NULL);
-    wal->relogging = false;
+    wal->relog.appending = false;
     wal_pin(entry->group, NULL, wal_file_current(wal),
             (log_index){entry->index});
 }
@@ -166,8 +168,8 @@ static uint64_t relog_all(struct wal *wal, const struct wal_file *file,
                           bool append)
 {
     struct relog_list list = {NULL, 0, 0};
-    uint64_t bytes = 0, last = wal->buffer->newest->id;
-    struct log_chunk *chunk = wal->buffer->oldest;
+    uint64_t bytes = 0, last = wal_buffer_chunks(&wal->buffer)->newest->id;
+    struct log_chunk *chunk = wal_buffer_chunks(&wal->buffer)->oldest;
     file_mark(wal, file);
     for (; chunk != NULL && chunk->id <= last; chunk = chunk->next) {
         chunk_alive(wal, chunk, file, &list);
@@ -180,10 +182,11 @@ static uint64_t relog_all(struct wal *wal, const struct wal_file *file,
     return bytes;
 }
 
-void wal_relog(struct wal *wal)
+static void relog_oldest(struct wal *wal)
 {
-    struct wal_file *oldest = wal->used[0];
-    if (wal->n_used < 2 || wal->buffer->newest == NULL ||
+    struct wal_file *oldest = wal_files_used_at(&wal->files, 0);
+    if (wal_files_used_count(&wal->files) < 2 ||
+        wal_buffer_chunks(&wal->buffer)->newest == NULL ||
         wal_file_is_settled(oldest)) {
         return;
     }
@@ -194,20 +197,30 @@ void wal_relog(struct wal *wal)
     uint64_t end = wal_file_end(wal);
     uint64_t most = limit > end ? limit - end : 0;
     uint64_t bytes = relog_all(wal, oldest, false);
-    bool stuck = wal->n_asked >= ASKED_IN_VAIN &&
+    bool stuck = wal_files_repeats(&wal->files) >= ASKED_IN_VAIN &&
                  disk_space_fits(wal->options.space, 2 * bytes);
-    if (wal_record_bytes(wal, bytes, 0) > most && !wal->relog_forced &&
+    if (wal_record_bytes(wal, bytes, 0) > most && !wal->relog.forced &&
         !stuck) {
-        wal->over_asked = true;
+        wal_files_need_oldest(&wal->files);
         return;
     }
     log_debug("wal",
               "rewriting unflushed entries to free the oldest WAL file file=%u "
               "bytes=%llu",
               oldest->number, (unsigned long long)bytes);
-    wal->bytes_relogged += bytes;
+    wal->relog.bytes_relogged += bytes;
     relog_all(wal, oldest, true);
     wal_pins_clear(&oldest->pins);
+}
+
+void wal_relog_turn(struct wal *wal)
+{
+    if (wal->relog.wanted && wal->life == WAL_OPEN) {
+        wal->relog.wanted = false;
+        relog_oldest(wal);
+        wal->relog.forced = false;
+        wal_files_retire(wal);
+    }
 }
 
 /* ---- within the log buffer ----------------------------------------------- */
@@ -218,10 +231,10 @@ static void move_one(struct wal *wal, const struct log_chunk *from,
     struct wal_frame frame;
     uint64_t length = wal_frame_peek(from->data + entry->at, &frame);
     ASSERT(frame.type == WAL_FRAME_ENTRY && frame.index == entry->index);
-    ASSERT(wal->open == NULL);
-    struct log_chunk *to = wal->buffer->newest;
+    ASSERT(wal_writer_open_flush(&wal->writer) == NULL);
+    struct log_chunk *to = wal_buffer_chunks(&wal->buffer)->newest;
     if (to->size - to->fill < length) {
-        to = log_buffer_add(wal->buffer, length);
+        to = log_buffer_add(wal_buffer_chunks(&wal->buffer), length);
     }
     uint32_t at = to->fill;
     memcpy(to->data + at, from->data + entry->at, length);
@@ -234,21 +247,23 @@ static void move_one(struct wal *wal, const struct log_chunk *from,
                               .crc = frame.payload_crc,
                               .chunk = to};
     struct partition_id id = entry->group->id;
-    wal->entries_moved++;
+    wal->relog.entries_moved++;
     wal->ops.moved(wal->arg, &id, (log_index){entry->index}, &place);
 }
 
 /* The next chunk worth looking at: something in it is settled. */
 static struct log_chunk *move_candidate(struct wal *wal)
 {
-    struct log_chunk *chunk = wal->buffer->oldest;
-    for (; chunk != wal->buffer->newest; chunk = chunk->next) {
+    struct log_chunk *chunk = wal_buffer_chunks(&wal->buffer)->oldest;
+    for (; chunk != wal_buffer_chunks(&wal->buffer)->newest;
+         chunk = chunk->next) {
         uint32_t held = 0;
         for (uint32_t k = 0; k < chunk->pins.n; k++) {
             const struct wal_pin *pin = &chunk->pins.v[k];
             held += pin->group != NULL && pin->group->settled.v < pin->upto.v;
         }
-        if (chunk->id > wal->moved_from && held > 0 && held < chunk->pins.n) {
+        if (chunk->id > wal->relog.moved_from && held > 0 &&
+            held < chunk->pins.n) {
             return chunk;
         }
     }
@@ -258,15 +273,16 @@ static struct log_chunk *move_candidate(struct wal *wal)
 void wal_move(struct wal *wal)
 {
     struct relog_list list = {NULL, 0, 0};
-    if (wal->ops.moved == NULL || wal->buffer->newest == NULL) {
+    if (wal->ops.moved == NULL ||
+        wal_buffer_chunks(&wal->buffer)->newest == NULL) {
         return;
     }
     struct log_chunk *chunk = move_candidate(wal);
     if (chunk == NULL) {
-        wal->moved_from = 0;
+        wal->relog.moved_from = 0;
         return;
     }
-    wal->moved_from = chunk->id;
+    wal->relog.moved_from = chunk->id;
     chunk_alive(wal, chunk, NULL, &list);
     if (list_bytes(chunk, &list) <= chunk->size / MOVE_PART) {
         wal_open_end(wal);
@@ -281,7 +297,7 @@ void wal_move(struct wal *wal)
             }
         }
         log_chunk_unref(chunk);
-        wal->evict_due = true;
+        wal_buffer_unpinned(&wal->buffer);
         wal_room_changed(wal);
     }
     mem_free(list.v);
@@ -306,11 +322,12 @@ static bool is_held_by_unserved(const struct wal *wal,
 
 void wal_excuse(struct wal *wal)
 {
-    struct log_chunk *chunk = wal->buffer->oldest;
-    for (; wal->ops.served != NULL && chunk != wal->buffer->newest;
+    struct log_chunk *chunk = wal_buffer_chunks(&wal->buffer)->oldest;
+    for (; wal->ops.served != NULL &&
+           chunk != wal_buffer_chunks(&wal->buffer)->newest;
          chunk = chunk->next) {
         if (chunk->counts > 0 && is_held_by_unserved(wal, chunk)) {
-            log_buffer_excuse(wal->buffer, chunk);
+            log_buffer_excuse(wal_buffer_chunks(&wal->buffer), chunk);
             wal_room_changed(wal);
         }
     }

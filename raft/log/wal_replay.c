@@ -121,7 +121,7 @@ static uint8_t *frame_keep(struct replay *replay, const struct wal_file *file,
                            const uint8_t *bytes, uint64_t length,
                            struct log_chunk **out)
 {
-    struct log_buffer *buffer = replay->wal->buffer;
+    struct log_buffer *buffer = wal_buffer_chunks(&replay->wal->buffer);
     struct log_chunk *chunk = buffer->newest;
     if (chunk == NULL || chunk->size - chunk->fill < length) {
         chunk = log_buffer_add(buffer, length);
@@ -309,7 +309,7 @@ enum err replay_frame(struct replay *replay, struct wal_file *file,
             configs_note(group, frame);
             return ERR_OK;
         case WAL_FRAME_ATTEST:
-        case WAL_FRAME_APART: /* its payload was to be read before */
+        case WAL_FRAME_BYPASS: /* its payload was to be read before */
             break;
     }
     return corrupt(replay, group, "unknown frame type", frame->type);
@@ -341,7 +341,7 @@ enum err replay_faulty(struct replay *replay, struct wal_file *file,
         creation_lose(replay, group, position);
         return ERR_OK;
     }
-    if (frame->type != WAL_FRAME_ENTRY && frame->type != WAL_FRAME_APART) {
+    if (frame->type != WAL_FRAME_ENTRY && frame->type != WAL_FRAME_BYPASS) {
         /* A creation or a configuration: repeated at each file's beginning,
          * and in the checkpoint. */
         replay->unknown++;

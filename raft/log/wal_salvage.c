@@ -109,7 +109,7 @@ static enum err take_frame(struct salvage *s, const struct wal_frame *frame,
     if (s->replay == NULL) {
         return ERR_OK;
     }
-    return good ? wal_apart_replay(s->replay, s->file, &whole, bytes, position)
+    return good ? wal_bypass_replay(s->replay, s->file, &whole, bytes, position)
                 : replay_faulty(s->replay, s->file, frame, position);
 }
 

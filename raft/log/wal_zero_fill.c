@@ -1,12 +1,5 @@
-/* The log's files are filled with zeros once, so that writing them changes
- * nothing but their bytes.
- *
- * Happy path: one file is free ahead of need. It is filled piece by piece, with
- * pauses in which others write; the first one soon after the start, when nobody
- * writes yet. Failure modes: the log gets on fast, then there are no pauses; it
- * needs the file before that is done, then the file is used with the size that
- * it has, and gets the rest when it is free again. With no space what is there
- * must do, and it is tried again. */
+#include "raft/log/wal_zero_fill.h"
+
 #include <stdio.h>
 
 #include "base/assert.h"
@@ -27,7 +20,26 @@
 /* With no space on the device another file is tried again after this. Nor is
  * one made longer earlier: who waited for it uses it first, also who is only
  * told by others to try again. */
-#define FILL_REST_MS 1000
+#define FILL_COOLDOWN_MS 1000
+
+/* A file being made, or made longer, by a worker, piece by piece. */
+struct wal_fill {
+    struct env_work work;
+    struct wal *wal;
+    char path[512];
+    char meta_path[512];
+    char dir[512];
+    uint64_t from, at, bytes; /* filled until now, and in the end */
+    uint64_t logged;          /* bytes written to the WAL when it began */
+    struct wal_file *extends; /* NULL: a new one */
+    struct env_file *file;
+    /* what the worker does now */
+    bool running;
+    uint64_t step;
+    uint8_t *meta; /* NULL: it is not the last piece */
+    size_t meta_size;
+    enum err status;
+};
 
 /* ---- on a worker --------------------------------------------------------- */
 static enum err fill_zeros(struct env_file *file, uint64_t from, uint64_t bytes)
@@ -110,17 +122,15 @@ static void fill_free(struct wal_fill *fill)
 
 static void fill_ok(struct wal *wal, struct wal_fill *fill)
 {
-    if (wal->fill_told) {
-        wal->fill_told = false;
+    if (wal->zero_fill.no_space_logged) {
+        wal->zero_fill.no_space_logged = false;
         log_info("wal", "created a new WAL file after earlier failures path=%s",
                  LOG_VALUE(fill->path));
     }
     if (fill->extends == NULL) {
         wal_file_add(wal, fill->file, fill->at);
     } else {
-        wal->bytes_total += fill->at - fill->extends->bytes;
-        fill->extends->bytes = fill->at;
-        fill->extends->made = fill->at;
+        wal_file_extended(wal, fill->extends, fill->at);
     }
 }
 
@@ -132,7 +142,7 @@ static void fill_failed(struct wal *wal, struct wal_fill *fill)
     }
     /* Room comes by recycling, or when space does; tried again and again, told
      * once. */
-    if (!wal->fill_told) {
+    if (!wal->zero_fill.no_space_logged) {
         log_warn("wal",
                  "cannot create another WAL file: %s; existing files are "
                  "reused once they are flushed to segments, so writes may be "
@@ -140,33 +150,33 @@ static void fill_failed(struct wal *wal, struct wal_fill *fill)
                  err_text(fill->status), LOG_VALUE(fill->path),
                  (unsigned long long)fill->bytes);
     }
-    wal->fill_told = true;
-    wal->fill_pause = WAL_FILL_WAITS;
-    wal->relog_wanted = wal_files_free(wal) == 0;
+    wal->zero_fill.no_space_logged = true;
+    wal->zero_fill.pause = WAL_FILL_NO_SPACE;
+    wal_relog_set_wanted(&wal->relog, wal_files_free(wal) == 0);
 }
 
 /* Done, failed, or not to be gone on with: what is there of a new file is
  * nobody's, as after a crash. */
 static void fill_end(struct wal *wal)
 {
-    struct wal_fill *fill = wal->fill;
+    struct wal_fill *fill = wal->zero_fill.job;
     if (fill->extends != NULL) {
         fill->extends->state = WAL_FILE_FREE;
     }
-    wal->fill = NULL;
-    wal->fill_asked = 0;
+    wal->zero_fill.job = NULL;
+    wal->zero_fill.requested_bytes = 0;
     fill_free(fill);
     if (wal->life != WAL_CLOSING) {
-        if (wal->fill_pause == WAL_FILL_GOES) {
-            wal->fill_pause = WAL_FILL_RESTS;
+        if (wal->zero_fill.pause == WAL_FILL_NO_PAUSE) {
+            wal->zero_fill.pause = WAL_FILL_COOLDOWN;
         }
-        env_timer_start(&wal->fill_timer, FILL_REST_MS);
+        env_timer_start(&wal->zero_fill.timer, FILL_COOLDOWN_MS);
     }
 }
 
 void wal_fill_drop(struct wal *wal)
 {
-    struct wal_fill *fill = wal->fill;
+    struct wal_fill *fill = wal->zero_fill.job;
     if (fill == NULL || fill->running) {
         return;
     }
@@ -181,23 +191,25 @@ void wal_fill_drop(struct wal *wal)
 static bool is_wanted(const struct wal *wal)
 {
     const struct wal_file *current = wal_file_current(wal);
-    return wal->fill_asked > 0 ||
+    return wal->zero_fill.requested_bytes > 0 ||
            (wal_files_free(wal) == 0 &&
-            wal->file_at > current->bytes - current->bytes / 4);
+            wal_files_offset(&wal->files) >
+                current->bytes - current->bytes / 4);
 }
 
 /* It would not be done in time if the log goes on like that. */
 static bool is_behind(const struct wal *wal)
 {
-    const struct wal_fill *fill = wal->fill;
-    return fill->at - fill->from < 2 * (wal->bytes_written - fill->logged);
+    const struct wal_fill *fill = wal->zero_fill.job;
+    return fill->at - fill->from <
+           2 * (wal_writer_bytes_written(&wal->writer) - fill->logged);
 }
 
 static void fill_done(struct env_work *work);
 
-static void fill_go_on(struct wal *wal)
+static void fill_continue(struct wal *wal)
 {
-    struct wal_fill *fill = wal->fill;
+    struct wal_fill *fill = wal->zero_fill.job;
     ASSERT(!fill->running);
     bool wanted = is_wanted(wal);
     uint64_t rest = fill->bytes - fill->at;
@@ -206,9 +218,10 @@ static void fill_go_on(struct wal *wal)
     uint64_t size = fill->at + fill->step;
     if (size == fill->bytes ||
         (wanted && size - fill->from >= wal->options.file_bytes / 4 &&
-         size >= wal->fill_asked)) {
-        uint32_t number =
-            fill->extends != NULL ? fill->extends->number : wal->n_files + 1;
+         size >= wal->zero_fill.requested_bytes)) {
+        uint32_t number = fill->extends != NULL
+                              ? fill->extends->number
+                              : wal_files_count(&wal->files) + 1;
         fill->meta = wal_meta_make(wal, number, size, &fill->meta_size);
     }
     fill->running = true;
@@ -221,7 +234,7 @@ static void fill_done(struct env_work *work)
 {
     struct wal_fill *fill = work->arg;
     struct wal *wal = fill->wal;
-    ASSERT(wal->fill == fill);
+    ASSERT(wal->zero_fill.job == fill);
     bool over = fill->status != ERR_OK || fill->meta != NULL;
     fill->running = false;
     fill->at += fill->step;
@@ -240,9 +253,9 @@ static void fill_done(struct env_work *work)
         wal_room_changed(wal);
         wal_turn_defer(wal);
     } else if (is_wanted(wal) || is_behind(wal)) {
-        fill_go_on(wal);
+        fill_continue(wal);
     } else {
-        env_timer_start(&wal->fill_timer, FILL_PAUSE_MS);
+        env_timer_start(&wal->zero_fill.timer, FILL_PAUSE_MS);
     }
 }
 
@@ -251,15 +264,16 @@ static void fill_done(struct env_work *work)
  * they are settled into. */
 static bool fill_fits(const struct wal *wal, uint64_t more)
 {
-    return wal->n_files < 2 ||
-           disk_space_for_log(wal->options.space, wal->bytes_total, more);
+    return wal_files_count(&wal->files) < 2 ||
+           disk_space_for_log(wal->options.space, wal_file_bytes(wal), more);
 }
 
 bool wal_fill_possible(const struct wal *wal)
 {
-    return wal->fill != NULL ||
-           (wal->fill_pause != WAL_FILL_WAITS && wal->n_files < WAL_FILES_MAX &&
-            wal->bytes_total + wal->options.file_bytes <=
+    return wal->zero_fill.job != NULL ||
+           (wal->zero_fill.pause != WAL_FILL_NO_SPACE &&
+            wal_files_count(&wal->files) < WAL_FILES_MAX &&
+            wal_file_bytes(wal) + wal->options.file_bytes <=
                 wal->options.bytes_max &&
             fill_fits(wal, wal->options.file_bytes));
 }
@@ -267,18 +281,21 @@ bool wal_fill_possible(const struct wal *wal)
 static bool fill_needed(const struct wal *wal)
 {
     const struct wal_file *current = wal_file_current(wal);
-    if (wal->n_files > 1 && wal->fill_asked == 0 &&
-        wal->file_at < current->bytes / 4 &&
+    if (wal_files_count(&wal->files) > 1 &&
+        wal->zero_fill.requested_bytes == 0 &&
+        wal_files_offset(&wal->files) < current->bytes / 4 &&
         current->bytes >= wal->options.file_bytes) {
         return false; /* the one before it may be free soon */
     }
-    if (wal->n_files == 1 && wal->fill_asked == 0 && !wal->fill_due &&
-        wal->file_at < FILL_AFTER_BYTES &&
-        wal->file_at < wal->files[0]->bytes / 4) {
+    if (wal_files_count(&wal->files) == 1 &&
+        wal->zero_fill.requested_bytes == 0 && !wal->zero_fill.due &&
+        wal_files_offset(&wal->files) < FILL_AFTER_BYTES &&
+        wal_files_offset(&wal->files) <
+            wal_files_at(&wal->files, 0)->bytes / 4) {
         return false;
     }
-    for (uint32_t k = 0; k < wal->n_files; k++) {
-        if (wal->files[k]->state != WAL_FILE_USED) {
+    for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
+        if (wal_files_at(&wal->files, k)->state != WAL_FILE_USED) {
             return false;
         }
     }
@@ -289,17 +306,20 @@ static bool fill_needed(const struct wal *wal)
  * small for what waits. */
 static struct wal_file *fill_extends(const struct wal *wal)
 {
-    uint64_t full = wal->options.file_bytes, asked = wal->fill_asked;
-    bool soon = wal_files_free(wal) == 1 &&
-                wal->file_at > wal_file_current(wal)->bytes / 2;
-    if (asked == 0 && (soon || wal->fill_pause == WAL_FILL_RESTS)) {
+    uint64_t full = wal->options.file_bytes,
+             asked = wal->zero_fill.requested_bytes;
+    bool soon =
+        wal_files_free(wal) == 1 &&
+        wal_files_offset(&wal->files) > wal_file_current(wal)->bytes / 2;
+    if (asked == 0 && (soon || wal->zero_fill.pause == WAL_FILL_COOLDOWN)) {
         return NULL;
     }
-    for (uint32_t k = 0; k < wal->n_files; k++) {
-        struct wal_file *file = wal->files[k];
+    for (uint32_t k = 0; k < wal_files_count(&wal->files); k++) {
+        struct wal_file *file = wal_files_at(&wal->files, k);
         if (file->state == WAL_FILE_FREE && file->bytes < full &&
             (asked == 0 || file->bytes < asked) &&
-            wal->bytes_total - file->bytes + full <= wal->options.bytes_max &&
+            wal_file_bytes(wal) - file->bytes + full <=
+                wal->options.bytes_max &&
             fill_fits(wal, full - file->bytes)) {
             return file;
         }
@@ -311,7 +331,8 @@ static struct wal_file *fill_extends(const struct wal *wal)
 static uint64_t fill_size(const struct wal *wal)
 {
     uint64_t bytes = wal->options.file_bytes;
-    while (wal->n_files < 2 && bytes / 2 >= LIMIT_WAL_FIRST_FILE_BYTES &&
+    while (wal_files_count(&wal->files) < 2 &&
+           bytes / 2 >= LIMIT_WAL_FIRST_FILE_BYTES &&
            !disk_space_fits(wal->options.space, bytes + bytes / 4)) {
         bytes = wal_align(bytes / 2, WAL_BLOCK);
     }
@@ -320,36 +341,38 @@ static uint64_t fill_size(const struct wal *wal)
 
 static void fill_begin(struct wal *wal, struct wal_file *extends)
 {
-    ASSERT(wal->fill == NULL && wal->life != WAL_CLOSING);
+    ASSERT(wal->zero_fill.job == NULL && wal->life != WAL_CLOSING);
     struct wal_fill *fill = mem_zalloc(sizeof *fill);
     fill->wal = wal;
     fill->bytes = extends != NULL ? wal->options.file_bytes : fill_size(wal);
-    fill->logged = wal->bytes_written;
+    fill->logged = wal_writer_bytes_written(&wal->writer);
     if (extends != NULL) {
         extends->state = WAL_FILE_FILLING;
         fill->extends = extends;
         fill->file = extends->file;
         fill->from = fill->at = extends->bytes;
     }
-    wal_file_path(wal->dir,
-                  extends != NULL ? extends->number : wal->n_files + 1,
-                  fill->path);
+    wal_file_path(
+        wal->dir,
+        extends != NULL ? extends->number : wal_files_count(&wal->files) + 1,
+        fill->path);
     wal_meta_path(wal->dir, fill->meta_path);
     memcpy(fill->dir, wal->dir, sizeof fill->dir);
-    wal->fill = fill;
-    fill_go_on(wal);
+    wal->zero_fill.job = fill;
+    fill_continue(wal);
 }
 
 void wal_fill_maybe(struct wal *wal)
 {
-    if (wal->fill != NULL) {
-        if (!wal->fill->running && (is_wanted(wal) || is_behind(wal))) {
-            env_timer_stop(&wal->fill_timer);
-            fill_go_on(wal);
+    if (wal->zero_fill.job != NULL) {
+        if (!wal->zero_fill.job->running &&
+            (is_wanted(wal) || is_behind(wal))) {
+            env_timer_stop(&wal->zero_fill.timer);
+            fill_continue(wal);
         }
         return;
     }
-    if (wal->fill_pause == WAL_FILL_WAITS) {
+    if (wal->zero_fill.pause == WAL_FILL_NO_SPACE) {
         return;
     }
     struct wal_file *extends = fill_extends(wal);
@@ -360,19 +383,51 @@ void wal_fill_maybe(struct wal *wal)
 
 void wal_fill_start(struct wal *wal)
 {
-    env_timer_start(&wal->fill_timer, FILL_AFTER_MS);
+    env_timer_start(&wal->zero_fill.timer, FILL_AFTER_MS);
 }
 
-void wal_fill_timer(struct env_timer *timer)
+static void fill_timer_due(struct env_timer *timer)
 {
     struct wal *wal = timer->arg;
-    wal->fill_pause = WAL_FILL_GOES;
-    wal->fill_due = true;
-    if (wal->fill != NULL && !wal->fill->running) {
-        fill_go_on(wal);
+    wal->zero_fill.pause = WAL_FILL_NO_PAUSE;
+    wal->zero_fill.due = true;
+    if (wal->zero_fill.job != NULL && !wal->zero_fill.job->running) {
+        fill_continue(wal);
     } else {
         wal_turn_defer(wal);
     }
+}
+
+void wal_fill_init(struct wal *wal)
+{
+    env_timer_init(wal->env, &wal->zero_fill.timer, fill_timer_due, wal);
+}
+
+void wal_fill_stop(struct wal *wal)
+{
+    env_timer_stop(&wal->zero_fill.timer);
+}
+
+void wal_fill_request(struct wal *wal, uint64_t bytes)
+{
+    wal->zero_fill.requested_bytes = bytes > wal->zero_fill.requested_bytes
+                                         ? bytes
+                                         : wal->zero_fill.requested_bytes;
+}
+
+void wal_fill_clear_request(struct wal *wal)
+{
+    wal->zero_fill.requested_bytes = 0;
+}
+
+bool wal_fill_in_progress(const struct wal *wal)
+{
+    return wal->zero_fill.job != NULL;
+}
+
+bool wal_fill_is_extending(const struct wal *wal, const struct wal_file *file)
+{
+    return wal->zero_fill.job != NULL && wal->zero_fill.job->extends == file;
 }
 
 /* ---- the first one ------------------------------------------------------- */

@@ -683,7 +683,7 @@ static void write_large(struct env *env, void *arg)
 START_TEST(test_wal__every_flipped_byte_of_what_lies_apart)
 {
     uint64_t last = 0, counts[4] = {0};
-    m.options.apart_bytes = 2 * WAL_BLOCK;
+    m.options.bypass_bytes = 2 * WAL_BLOCK;
     ck_assert_int_eq(reopen(), ERR_OK);
     in_node(write_large, NULL);
     model_run_us(&m, 20000);
@@ -724,7 +724,7 @@ static void wide_entry(struct env *env, void *arg)
 START_TEST(test_wal__larger_than_the_files_of_now)
 {
     uint64_t apart;
-    m.options.apart_bytes = 2 * WAL_BLOCK;
+    m.options.bypass_bytes = 2 * WAL_BLOCK;
     ck_assert_int_eq(reopen(), ERR_OK);
     in_node(write_some, NULL);
     do {
@@ -770,12 +770,12 @@ static int frames_find(enum wal_frame_type type, uint64_t *at, int max)
 START_TEST(test_wal__damage_of_what_lies_apart_is_one_groups)
 {
     uint64_t at[1];
-    m.options.apart_bytes = 2 * WAL_BLOCK;
+    m.options.bypass_bytes = 2 * WAL_BLOCK;
     ck_assert_int_eq(reopen(), ERR_OK);
     in_node(write_large, NULL);
     model_run_us(&m, 20000);
     model_crash(&m, SIM_DROP_ALL);
-    ck_assert_int_eq(frames_find(WAL_FRAME_APART, at, 1), 1);
+    ck_assert_int_eq(frames_find(WAL_FRAME_BYPASS, at, 1), 1);
     flip(FILE1, at[0] + WAL_FRAME_HEADER, 0);
     ck_assert_int_eq(model_open_damaged(&m), MODEL_LACKS);
     ck_assert_int_eq(m.lacking, 1);

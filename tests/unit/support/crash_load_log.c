@@ -30,7 +30,7 @@ static void run(uint64_t seed)
     static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_KEEP_ALL,
                                          SIM_RANDOM, SIM_TORN};
     model_begin(&m, seed);
-    m.options.apart_bytes = seed % 2 == 0 ? 2 * ENV_BLOCK_SIZE : 0;
+    m.options.bypass_bytes = seed % 2 == 0 ? 2 * ENV_BLOCK_SIZE : 0;
     crash_points_watch(m.node);
     open_whole();
     for (int round = 0; round < 40 && !crash_points_done(); round++) {

@@ -151,7 +151,7 @@ static void boot(struct env *env, void *arg)
                                      .log_buffer_bytes = 64 << 10,
                                      .wal_file_bytes = 64 << 10,
                                      .wal_bytes_max = 256 << 10,
-                                     .apart_bytes = w.large ? 9000 : 0,
+                                     .bypass_bytes = w.large ? 9000 : 0,
                                      .settle_ms = 5,
                                      .settle_bytes = 2000};
     w.status = raft_host_new(&host, &w.host);

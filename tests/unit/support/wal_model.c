@@ -213,8 +213,8 @@ static void on_moved(void *arg, const struct partition_id *id, log_index index,
 
 /* One file for all, of which no byte is used twice. */
 #define APART_PATH "/data/apart"
-static bool on_apart(void *arg, const struct partition_id *id, log_index index,
-                     raft_term_t term, struct settle_place *out)
+static bool on_bypass(void *arg, const struct partition_id *id, log_index index,
+                      raft_term_t term, struct settle_place *out)
 {
     struct model *m = arg;
     const struct model_group *g = &m->now.groups[id->partition];
@@ -230,8 +230,8 @@ static bool on_apart(void *arg, const struct partition_id *id, log_index index,
     return true;
 }
 
-static void on_apart_failed(void *arg, const struct partition_id *id,
-                            log_index index, raft_term_t term)
+static void on_bypass_failed(void *arg, const struct partition_id *id,
+                             log_index index, raft_term_t term)
 {
     struct model *m = arg;
     (void)id, (void)index, (void)term;
@@ -535,13 +535,13 @@ static void open_inside(struct env *env, void *arg)
                                        .evict = on_evict,
                                        .room = on_room,
                                        .moved = on_moved,
-                                       .apart = on_apart,
-                                       .apart_failed = on_apart_failed};
+                                       .bypass = on_bypass,
+                                       .bypass_failed = on_bypass_failed};
     struct env_file *file;
     struct opening *o = arg;
     struct model *m = o->m;
     m->options.env = env;
-    if (m->options.apart_bytes > 0) {
+    if (m->options.bypass_bytes > 0) {
         ck_assert_int_eq(env_dir_make(env, "/data"), ERR_OK);
         ck_assert_int_eq(env_file_open(env, APART_PATH,
                                        ENV_FILE_WRITE | ENV_FILE_CREATE, &file),

@@ -1,0 +1,191 @@
+#include "raft/log/wal_buffer.h"
+
+#include "base/assert.h"
+#include "raft/limits.h"
+#include "raft/log/wal_internal.h"
+
+/* The owner would not let go of settled entries: asked again after this. Nor
+ * is more than one chunk looked through for what to move out of it in so much
+ * time. */
+#define EVICT_AGAIN_MS 10
+/* Free chunks beyond those that are kept are looked at in this time. */
+#define TRIM_MS 1000
+
+/* ---- eviction ------------------------------------------------------------ */
+static void chunk_released(void *arg)
+{
+    struct wal *wal = arg;
+    wal_room_changed(wal);
+    if (wal->buffer.chunks->n_free > LIMIT_LOG_CHUNKS_FREE &&
+        wal->life != WAL_CLOSING &&
+        !env_timer_running(&wal->buffer.trim_timer)) {
+        env_timer_start(&wal->buffer.trim_timer, TRIM_MS);
+    }
+}
+
+/* Gives back chunks that the load does not need any more, slowly. */
+static void trim_due(struct env_timer *timer)
+{
+    struct wal *wal = timer->arg;
+    log_buffer_trim(wal->buffer.chunks, LIMIT_LOG_CHUNKS_FREE);
+    if (wal->buffer.chunks->n_free > LIMIT_LOG_CHUNKS_FREE) {
+        env_timer_start(&wal->buffer.trim_timer, TRIM_MS);
+    }
+}
+
+static bool chunk_is_settled(const struct log_chunk *chunk)
+{
+    for (uint32_t k = chunk->pins.done; k < chunk->pins.n; k++) {
+        const struct wal_pin *pin = &chunk->pins.v[k];
+        if (pin->group != NULL && pin->group->settled.v < pin->upto.v) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The owner lets go of all entries in a settled chunk? */
+static bool chunk_let_go(struct wal *wal, struct log_chunk *chunk)
+{
+    struct wal_pins *pins = &chunk->pins;
+    for (; pins->done < pins->n; pins->done++) {
+        struct wal_pin *pin = &pins->v[pins->done];
+        if (pin->group != NULL && !pin->group->forgotten &&
+            !wal->ops.evict(wal->arg, &pin->group->id, pin->upto)) {
+            env_timer_start(&wal->buffer.retry_timer, EVICT_AGAIN_MS);
+            return false;
+        }
+        pin->group = NULL;
+    }
+    return true;
+}
+
+/* Drops the oldest chunk whose entries are all settled and that the owner lets
+ * go of; a group that does not settle shall hold only its own chunks. */
+static bool evict_one(struct wal *wal)
+{
+    struct log_chunk *before = NULL;
+    if (!wal->buffer.evict_due) {
+        return false; /* nothing was settled since it was tried */
+    }
+    struct log_chunk *chunk = wal->buffer.chunks->oldest;
+    for (; chunk != wal->buffer.chunks->newest; chunk = chunk->next) {
+        if (chunk_is_settled(chunk) && chunk_let_go(wal, chunk)) {
+            log_buffer_drop(wal->buffer.chunks, before);
+            return true;
+        }
+        before = chunk;
+    }
+    wal->buffer.evict_due = false;
+    return false;
+}
+
+uint32_t wal_buffer_rest(const struct wal *wal)
+{
+    const struct log_chunk *chunk = wal->buffer.chunks->newest;
+    if (chunk == NULL) {
+        return 0;
+    }
+    return chunk->size - (uint32_t)wal_align(chunk->fill, WAL_BLOCK);
+}
+
+/* What must still be allocated for `need` more, as it counts; 0: they fit. */
+static uint64_t buffer_extra(const struct wal *wal, uint64_t need)
+{
+    if (need <= wal_buffer_rest(wal)) {
+        return 0;
+    }
+    return wal_min(wal_align(need, wal->buffer.chunks->chunk_bytes),
+                   wal->buffer.chunks->counts_max);
+}
+
+/* A record lies in one flush, however large. */
+uint64_t wal_record_bytes(const struct wal *wal, uint64_t bytes,
+                          uint64_t records)
+{
+    uint64_t frames = bytes + records * (WAL_FRAME_HEADER + WAL_FRAME_ALIGN);
+    uint64_t flushes = frames / wal->buffer.chunks->chunk_bytes;
+    flushes = 1 + (records > 0 ? wal_min(flushes, records) : flushes);
+    return wal_align(frames, WAL_BLOCK) + flushes * 2 * WAL_BLOCK;
+}
+
+bool wal_buffer_has_room(struct wal *wal, uint64_t need)
+{
+    uint64_t extra = buffer_extra(wal, need);
+    while (extra > 0 && wal->buffer.chunks->bytes_count + extra >
+                            wal->options.buffer_bytes_max) {
+        if (!evict_one(wal)) {
+            wal->buffer.full = true;
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- life cycle ---------------------------------------------------------- */
+static void retry_due(struct env_timer *timer)
+{
+    struct wal *wal = timer->arg;
+    wal->buffer.evict_due = true;
+    wal_turn_defer(wal);
+    wal_room_changed(wal);
+}
+
+void wal_buffer_init(struct wal *wal)
+{
+    uint64_t chunk =
+        wal_min(LIMIT_LOG_CHUNK_BYTES, wal->options.buffer_bytes_max / 8);
+    chunk = chunk < 2 * WAL_BLOCK ? 2 * WAL_BLOCK : chunk;
+    chunk -= chunk % WAL_BLOCK;
+    wal->buffer.bytes_low =
+        wal_min(wal->options.buffer_bytes_max, LIMIT_LOG_BUFFER_LOW);
+    uint64_t quarter = wal_min(wal->options.buffer_bytes_max / 4, UINT32_MAX);
+    wal->buffer.chunks =
+        log_buffer_new((uint32_t)chunk, (uint32_t)quarter, chunk_released, wal);
+    wal->buffer.evict_due = true;
+    env_timer_init(wal->env, &wal->buffer.retry_timer, retry_due, wal);
+    env_timer_init(wal->env, &wal->buffer.trim_timer, trim_due, wal);
+}
+
+void wal_buffer_turn(struct wal *wal)
+{
+    if (wal->buffer.full &&
+        env_now_ms(wal->env) >= wal->buffer.moved_ms + EVICT_AGAIN_MS) {
+        wal->buffer.full = false;
+        wal->buffer.moved_ms = env_now_ms(wal->env);
+        env_timer_start(&wal->buffer.retry_timer, EVICT_AGAIN_MS);
+        wal_move(wal);
+        wal_excuse(wal);
+    }
+    while (wal->buffer.chunks->bytes_live > wal->buffer.bytes_low &&
+           evict_one(wal)) {
+    }
+}
+
+void wal_buffer_stop(struct wal *wal)
+{
+    env_timer_stop(&wal->buffer.retry_timer);
+    env_timer_stop(&wal->buffer.trim_timer);
+}
+
+void wal_buffer_check(const struct wal *wal)
+{
+    const struct log_buffer *buffer = wal->buffer.chunks;
+    uint64_t bytes = 0;
+    uint32_t n_free = 0;
+    for (const struct log_chunk *c = buffer->oldest; c != NULL; c = c->next) {
+        bytes += c->size;
+        ASSERT(c->refs > 0 && c->lent < c->refs && c->fill <= c->size);
+        ASSERT(c->pins.done <= c->pins.n);
+        ASSERT(c->next == NULL ? c == buffer->newest : c->id < c->next->id);
+    }
+    for (const struct log_chunk *c = buffer->free; c != NULL; c = c->next) {
+        n_free++;
+        ASSERT(c->refs == 0 && c->lent == 0);
+    }
+    /* evicted chunks live as long as somebody reads them */
+    ASSERT(bytes <= buffer->bytes_live);
+    ASSERT(buffer->bytes_lent <= buffer->bytes_live);
+    ASSERT(buffer->bytes_count <= buffer->bytes_live);
+    ASSERT(n_free == buffer->n_free && buffer->n_free_least <= n_free);
+}

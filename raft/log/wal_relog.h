@@ -1,0 +1,57 @@
+/* Releases the space that a Raft group holds when it cannot flush to its
+ * segments. The group's entries in the oldest WAL file are logged again in
+ * the newest, and its entries in nearly empty chunks are moved to the newest
+ * chunk. An entry keeps its index, term and payload. Runs on the shard's
+ * thread, at the end of an event loop iteration. */
+#ifndef RAFT_LOG_WAL_RELOG_H
+#define RAFT_LOG_WAL_RELOG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct wal;
+
+struct wal_relog {
+    bool wanted;
+    bool forced;              /* even if the newest file must grow */
+    bool appending;           /* the frame being appended is a copy */
+    uint64_t mark, file_mark; /* the current marks in struct wal_group */
+    uint64_t moved_from;      /* the last chunk that wal_move examined */
+    uint64_t bytes_relogged, entries_moved;
+};
+
+static inline bool wal_relog_is_appending(const struct wal_relog *r)
+{
+    return r->appending;
+}
+
+static inline void wal_relog_set_wanted(struct wal_relog *r, bool wanted)
+{
+    r->wanted = wanted;
+}
+
+/* The newest file grew beyond its size. That forces relogging, unless
+ * relogging caused it. */
+static inline void wal_relog_file_grew(struct wal_relog *r)
+{
+    r->wanted = r->forced = !r->appending;
+}
+
+static inline uint64_t wal_relog_bytes(const struct wal_relog *r)
+{
+    return r->bytes_relogged;
+}
+
+static inline uint64_t wal_relog_entries_moved(const struct wal_relog *r)
+{
+    return r->entries_moved;
+}
+
+/* If wanted, logs the live entries of the oldest file again. */
+void wal_relog_turn(struct wal *wal);
+/* Examines one chunk, and moves its live entries out if they are few. */
+void wal_move(struct wal *wal);
+/* Takes chunks that only unserved groups hold out of the memory budget. */
+void wal_excuse(struct wal *wal);
+
+#endif

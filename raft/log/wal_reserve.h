@@ -1,0 +1,26 @@
+/* Reservations of space in the WAL files and the log buffer (wal_reserve in
+ * wal.h). An append that is covered by a reservation cannot fail. After a
+ * failed reservation, the WAL's owner is notified once, at the end of the
+ * event loop iteration in which space was freed. Runs on the shard's thread. */
+#ifndef RAFT_LOG_WAL_RESERVE_H
+#define RAFT_LOG_WAL_RESERVE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct wal;
+
+struct wal_reservations {
+    uint64_t bytes, records; /* reserved and not appended yet */
+    bool room_wanted;        /* a reservation failed */
+    bool room_changed;       /* space was freed since then */
+};
+
+/* An append has used this much of what was reserved. */
+void wal_reserve_consume(struct wal *wal, uint64_t bytes, uint64_t records);
+/* Space was freed, so a failed reservation may succeed now. */
+void wal_room_changed(struct wal *wal);
+/* Calls wal_ops.room if it is due. */
+void wal_room_notify(struct wal *wal);
+
+#endif
