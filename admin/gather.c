@@ -239,7 +239,7 @@ static void add_shard(struct env_post *post)
         raft_host_numbers(s->host, &g->n->raft);
     }
     if (s->partitions_of != NULL) {
-        partition_shard_numbers(s->partitions_of, &g->n->partitions);
+        partition_shard_add_stats(s->partitions_of, &g->n->partitions);
     }
     go_on(post);
 }

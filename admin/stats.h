@@ -22,7 +22,7 @@ struct numbers {
     struct net_numbers *net;
     struct certificate_numbers certificates[CONFIG_LISTENERS_MAX];
     struct raft_numbers raft;
-    struct partition_numbers partitions;
+    struct partition_shard_stats partitions;
     struct topics topics;
     struct lags lags;
     uint64_t leaderless; /* of the whole cluster, as this broker knows */

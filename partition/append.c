@@ -9,18 +9,26 @@
  * Failure modes: no room in the log (waits, in order, in a bounded queue, and
  * everything behind it too); leadership lost or the entry truncated
  * (NOT_LEADER_OR_FOLLOWER; the entry may still commit); too few replicas. */
+#include "partition/append.h"
+
 #include "base/assert.h"
 #include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 
+/* A partition in the host's queue for room; outlives it if it must. */
+struct produce_room {
+    struct group_room_wait wait;
+    struct partition *partition; /* NULL: closed meanwhile */
+};
+
 /* ---- answers ------------------------------------------------------------- */
 static void produce_done(struct partition_produce *req)
 {
     ASSERT(req->link.next == NULL); /* it waits nowhere any more */
-    check_forget_packed(req);
-    link_add(&req->partition->done, &req->link);
+    validate_release(req);
+    link_add(&req->partition->produces.done, &req->link);
     partition_turn_later(req->partition);
 }
 
@@ -38,8 +46,8 @@ void produce_fail(struct partition_produce *req, enum kafka_error error,
 
 static void note_turned_away(struct partition *p)
 {
-    p->turned_away = true;
-    p->turned_away_ms = env_now_ms(p->env);
+    p->produces.turned_away = true;
+    p->produces.turned_away_ms = env_now_ms(p->env);
 }
 
 void produce_turn_away(struct partition_produce *req, enum kafka_error error,
@@ -49,7 +57,7 @@ void produce_turn_away(struct partition_produce *req, enum kafka_error error,
     produce_fail(req, error, message);
 }
 
-void produce_succeed(struct partition_produce *req)
+static void produce_succeed(struct partition_produce *req)
 {
     req->error = KAFKA_NONE;
     req->log_start = req->partition->log_start;
@@ -71,16 +79,53 @@ static void finish_upto(struct partition_link *list, log_index upto)
 
 void produce_finish_turn(struct partition *p)
 {
-    finish_upto(&p->wait_commit, p->applied);
-    if (p->group != NULL && !list_empty(&p->wait_durable)) {
-        finish_upto(&p->wait_durable, group_durable_index(p->group));
+    finish_upto(&p->produces.wait_commit, p->applied);
+    if (p->group != NULL && !list_empty(&p->produces.wait_durable)) {
+        finish_upto(&p->produces.wait_durable, group_durable_index(p->group));
     }
-    while (!list_empty(&p->done)) {
+    while (!list_empty(&p->produces.done)) {
         struct partition_produce *req =
-            LINK_OF(struct partition_produce, link, p->done.next);
+            LINK_OF(struct partition_produce, link, p->produces.done.next);
         link_remove(&req->link);
         req->cb(req);
     }
+}
+
+static void fail_from(struct partition_link *list, log_index first)
+{
+    for (struct partition_link *l = list->next, *next; l != list; l = next) {
+        struct partition_produce *req =
+            LINK_OF(struct partition_produce, link, l);
+        next = l->next;
+        if (req->index.v >= first.v) {
+            link_remove(l);
+            produce_turn_away(req, KAFKA_NOT_LEADER_OR_FOLLOWER, NULL);
+        }
+    }
+}
+
+static void fail_all(struct partition_link *list, enum kafka_error error)
+{
+    while (!list_empty(list)) {
+        struct partition_produce *req =
+            LINK_OF(struct partition_produce, link, list->next);
+        link_remove(&req->link);
+        produce_turn_away(req, error, NULL);
+    }
+}
+
+void produce_truncated(struct partition *p, log_index first)
+{
+    fail_from(&p->produces.wait_commit, first);
+    fail_from(&p->produces.wait_durable, first);
+}
+
+void produce_fail_waiting(struct partition *p, enum kafka_error error)
+{
+    fail_all(&p->produces.wait_commit, error);
+    fail_all(&p->produces.wait_durable, error);
+    fail_all(&p->produces.wait_room, error);
+    p->produces.n_wait_room = 0;
 }
 
 /* Puts a request among those that wait, by index; nearly always last. */
@@ -102,12 +147,12 @@ static void wait_for_entry(struct partition *p, struct partition_produce *req)
         if (req->index.v <= p->applied.v) {
             produce_succeed(req);
         } else {
-            wait_for(&p->wait_commit, req);
+            wait_for(&p->produces.wait_commit, req);
         }
     } else if (req->index.v <= group_durable_index(p->group).v) {
         produce_succeed(req);
     } else {
-        wait_for(&p->wait_durable, req);
+        wait_for(&p->produces.wait_durable, req);
     }
 }
 
@@ -120,8 +165,8 @@ static void wait_for_entry(struct partition *p, struct partition_produce *req)
 static bool gap_is_ours(const struct partition *p,
                         const struct partition_produce *req)
 {
-    return p->turned_away &&
-           req->came_ms < p->turned_away_ms + LIMIT_PRODUCE_GAP_MS;
+    return p->produces.turned_away &&
+           req->came_ms < p->produces.turned_away_ms + LIMIT_PRODUCE_GAP_MS;
 }
 
 /* More than there are replicas cannot be in sync: as in Kafka such a setting
@@ -278,7 +323,7 @@ static enum err propose(struct partition *p, struct partition_produce *req)
         req->log_append_time_ms = append_time;
         p->traffic.records_in += (uint64_t)(p->end.v - base.v);
         p->traffic.bytes_in += size;
-        check_forget_packed(req); /* the log has a copy */
+        validate_release(req); /* the log has a copy */
     }
     return status;
 }
@@ -378,18 +423,18 @@ static void room_made(struct group_room_wait *wait);
 
 static void ask_for_room(struct partition *p)
 {
-    if (p->room == NULL) {
-        p->room = mem_zalloc(sizeof *p->room);
-        p->room->partition = p;
-        p->room->wait.room = room_made;
-        p->room->wait.arg = p->room;
-        raft_host_on_room(p->shard->options.host, &p->room->wait);
+    if (p->produces.room == NULL) {
+        p->produces.room = mem_zalloc(sizeof *p->produces.room);
+        p->produces.room->partition = p;
+        p->produces.room->wait.room = room_made;
+        p->produces.room->wait.arg = p->produces.room;
+        raft_host_on_room(p->shard->options.host, &p->produces.room->wait);
     }
 }
 
 static void wait_for_room(struct partition *p, struct partition_produce *req)
 {
-    if (p->n_wait_room == LIMIT_PRODUCE_WAITING) {
+    if (p->produces.n_wait_room == LIMIT_PRODUCE_WAITING) {
         produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT,
                           "Too many produce requests are waiting for space in "
                           "the write-ahead log; retry later");
@@ -397,8 +442,8 @@ static void wait_for_room(struct partition *p, struct partition_produce *req)
     }
     ASSERT(req->link.next == NULL);
     req->keeps = true;
-    link_add(&p->wait_room, &req->link);
-    p->n_wait_room++;
+    link_add(&p->produces.wait_room, &req->link);
+    p->produces.n_wait_room++;
     ask_for_room(p);
 }
 
@@ -410,17 +455,17 @@ static void room_made(struct group_room_wait *wait)
         mem_free(room);
         return;
     }
-    ASSERT(p->room == room && !partition_is_closed(p));
+    ASSERT(p->produces.room == room && !partition_is_closed(p));
     mem_free(room);
-    p->room = NULL;
-    while (!list_empty(&p->wait_room)) {
+    p->produces.room = NULL;
+    while (!list_empty(&p->produces.wait_room)) {
         struct partition_produce *req =
-            LINK_OF(struct partition_produce, link, p->wait_room.next);
+            LINK_OF(struct partition_produce, link, p->produces.wait_room.next);
         link_remove(&req->link);
-        p->n_wait_room--;
+        p->produces.n_wait_room--;
         if (!append(p, req)) {
-            link_add(p->wait_room.next, &req->link);
-            p->n_wait_room++;
+            link_add(p->produces.wait_room.next, &req->link);
+            p->produces.n_wait_room++;
             ask_for_room(p);
             return;
         }
@@ -437,7 +482,7 @@ void produce_checked(struct partition *p, struct partition_produce *req)
         produce_turn_away(req, req->verdict.error, req->verdict.message);
     } else if (req->verdict.error != KAFKA_NONE) {
         produce_fail(req, req->verdict.error, req->verdict.message);
-    } else if (!list_empty(&p->wait_room) || !append(p, req)) {
+    } else if (!list_empty(&p->produces.wait_room) || !append(p, req)) {
         wait_for_room(p, req);
     }
 }
@@ -466,7 +511,7 @@ void partition_produce(struct partition *p, struct partition_produce *req)
     if (req->acks < -1 || req->acks > 1) {
         produce_fail(req, KAFKA_INVALID_REQUIRED_ACKS, NULL);
     } else if (produce_may_append(p, req)) {
-        check_begin(p, req);
+        validate_begin(p, req);
     }
 }
 
@@ -480,20 +525,88 @@ bool partition_produce_cancel(struct partition_produce *req)
     if (req->index.v == 0 && req->doubt == NULL) { /* it leaves a gap */
         note_turned_away(p);
     }
-    check_forget_packed(req);
+    validate_release(req);
     hold_cancel(req);
     if (req->doubt != NULL) {
         req->doubt->req = NULL;
         req->doubt = NULL;
     }
     /* Those that wait for room are counted. */
-    for (struct partition_link *l = p->wait_room.next; l != &p->wait_room;
-         l = l->next) {
+    for (struct partition_link *l = p->produces.wait_room.next;
+         l != &p->produces.wait_room; l = l->next) {
         if (l == &req->link) {
-            p->n_wait_room--;
+            p->produces.n_wait_room--;
             break;
         }
     }
     link_remove(&req->link);
     return true;
+}
+
+/* ---- life cycle ---------------------------------------------------------- */
+void produce_init(struct partition *p)
+{
+    link_init(&p->produces.wait_commit);
+    link_init(&p->produces.wait_durable);
+    link_init(&p->produces.wait_room);
+    link_init(&p->produces.done);
+}
+
+void produce_closed(struct partition *p)
+{
+    if (p->produces.room != NULL) {
+        p->produces.room->partition = NULL; /* the host may still call it */
+        p->produces.room = NULL;
+    }
+}
+
+bool produce_is_idle(const struct partition *p)
+{
+    return list_empty(&p->produces.done) && p->produces.room == NULL &&
+           p->produces.n_wait_room == 0;
+}
+
+/* ---- invariants ---------------------------------------------------------- */
+static const struct partition_produce *first_of(
+    const struct partition_link *list)
+{
+    return LINK_OF(struct partition_produce, link, list->next);
+}
+
+static uint32_t check_order(const struct partition *p,
+                            const struct partition_link *list)
+{
+    uint32_t n = 0;
+    uint64_t before = 0;
+    for (struct partition_link *l = list->next; l != list; l = l->next) {
+        const struct partition_produce *req =
+            LINK_OF(struct partition_produce, link, l);
+        ASSERT(req->partition == p && !req->on_worker);
+        ASSERT(before <= req->index.v);
+        before = req->index.v;
+        n++;
+    }
+    return n;
+}
+
+void produce_check(const struct partition *p)
+{
+    bool closed = partition_is_closed(p);
+    ASSERT(IMPLIES(!list_empty(&p->produces.wait_commit),
+                   first_of(&p->produces.wait_commit)->index.v > p->applied.v));
+    ASSERT((p->produces.n_wait_room == 0) ==
+           list_empty(&p->produces.wait_room));
+    ASSERT(IMPLIES(p->produces.n_wait_room > 0, p->produces.room != NULL));
+    ASSERT(p->produces.room == NULL || p->produces.room->partition == p);
+    ASSERT(p->produces.n_wait_room <= LIMIT_PRODUCE_WAITING);
+    ASSERT(IMPLIES(!list_empty(&p->produces.done), p->turn_queued));
+    ASSERT(IMPLIES(closed, p->produces.room == NULL));
+    ASSERT(IMPLIES(closed, list_empty(&p->produces.wait_commit)));
+    ASSERT(IMPLIES(closed, list_empty(&p->produces.wait_durable)));
+    if (assert_is_thorough()) {
+        (void)check_order(p, &p->produces.wait_commit);
+        (void)check_order(p, &p->produces.wait_durable);
+        ASSERT(check_order(p, &p->produces.wait_room) ==
+               p->produces.n_wait_room);
+    }
 }

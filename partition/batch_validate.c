@@ -1,14 +1,5 @@
-/* Produced batches are checked before anything else is decided about them, and
- * where the topic names a codec, packed in it.
- *
- * Happy path: what is small is looked at at once, within a share of the loop's
- * turn. What is large, is beyond that share or has to be packed anew is given
- * to a worker. Then the batches that come to this partition behind it wait too:
- * the sequences of an idempotent producer have to arrive in order.
- *
- * Failure modes: a client that gives up while a worker has its batch is
- * answered when the worker is done; batches packed anew beyond what they may
- * take of memory are turned away, to be sent again. */
+#include "partition/batch_validate.h"
+
 #include "base/assert.h"
 #include "base/feature_level.h"
 #include "base/mem.h"
@@ -56,17 +47,17 @@ static struct batch_limits limits_of(const struct partition *p,
 static size_t turn_budget(struct partition_shard *shard)
 {
     uint64_t now_ms = env_now_ms(shard->options.env);
-    if (shard->check_ms != now_ms) {
-        shard->check_ms = now_ms;
-        shard->checked_bytes = 0;
+    if (shard->validation.budget_ms != now_ms) {
+        shard->validation.budget_ms = now_ms;
+        shard->validation.checked_bytes = 0;
     }
-    return shard->checked_bytes < LIMIT_CHECK_TURN_BYTES
-               ? LIMIT_CHECK_TURN_BYTES - shard->checked_bytes
+    return shard->validation.checked_bytes < LIMIT_CHECK_TURN_BYTES
+               ? LIMIT_CHECK_TURN_BYTES - shard->validation.checked_bytes
                : 0;
 }
 
 /* False: a worker has to do it. */
-static bool check_here(struct partition *p, struct partition_produce *req)
+static bool validate_inline(struct partition *p, struct partition_produce *req)
 {
     struct partition_shard *shard = p->shard;
     enum batch_codec codec = codec_of(req);
@@ -80,9 +71,10 @@ static bool check_here(struct partition *p, struct partition_produce *req)
             return false;
         }
     }
-    bool decided = batch_validate(req->batch, req->size, &req->limits,
-                                  plain_max, &shard->window, &req->verdict);
-    shard->checked_bytes += req->verdict.plain_bytes;
+    bool decided =
+        batch_validate(req->batch, req->size, &req->limits, plain_max,
+                       &shard->validation.window, &req->verdict);
+    shard->validation.checked_bytes += req->verdict.plain_bytes;
     return decided;
 }
 
@@ -117,7 +109,7 @@ static void pack(struct partition_produce *req, enum batch_codec codec)
     }
 }
 
-static void check_run(struct env_work *work)
+static void validate_run(struct env_work *work)
 {
     struct partition_produce *req = work->arg;
     struct buffer window = {0};
@@ -132,11 +124,11 @@ static void check_run(struct env_work *work)
 }
 
 /* What was decided is told in the order in which the batches came. */
-static void checks_drain(struct partition *p)
+static void queue_drain(struct partition *p)
 {
-    while (!list_empty(&p->checks)) {
+    while (!list_empty(&p->validation.queue)) {
         struct partition_produce *req =
-            LINK_OF(struct partition_produce, link, p->checks.next);
+            LINK_OF(struct partition_produce, link, p->validation.queue.next);
         if (!req->checked) {
             return;
         }
@@ -149,16 +141,17 @@ static void checks_drain(struct partition *p)
 static void count_packed(struct partition_produce *req)
 {
     struct partition_shard *shard = req->partition->shard;
-    if (shard->packed_bytes + req->packed.capacity > LIMIT_PACKED_BYTES) {
+    if (shard->validation.packed_bytes + req->packed.capacity >
+        LIMIT_PACKED_BYTES) {
         buffer_free(&req->packed);
         req->verdict.error = KAFKA_REQUEST_TIMED_OUT;
         req->verdict.message =
             "The broker is recompressing too many record batches; retry later";
     }
-    shard->packed_bytes += req->packed.capacity;
+    shard->validation.packed_bytes += req->packed.capacity;
 }
 
-static void check_done(struct env_work *work)
+static void validate_done(struct env_work *work)
 {
     struct partition_produce *req = work->arg;
     struct partition *p = req->partition;
@@ -166,36 +159,54 @@ static void check_done(struct env_work *work)
     req->checked = true;
     req->on_worker = false;
     count_packed(req);
-    checks_drain(p);
+    queue_drain(p);
     partition_unref(p);
 }
 
 /* ---- from outside -------------------------------------------------------- */
-void check_begin(struct partition *p, struct partition_produce *req)
+void validate_begin(struct partition *p, struct partition_produce *req)
 {
     ASSERT(!req->keeps && req->link.next == NULL);
     req->limits = limits_of(p, req);
     req->packs = p->config.packs;
     req->codec = p->config.codec;
     req->codec_level = p->config.codec_level;
-    req->checked = check_here(p, req);
-    if (req->checked && list_empty(&p->checks)) {
+    req->checked = validate_inline(p, req);
+    if (req->checked && list_empty(&p->validation.queue)) {
         produce_checked(p, req);
         return;
     }
     req->keeps = true;
-    link_add(&p->checks, &req->link);
+    link_add(&p->validation.queue, &req->link);
     if (!req->checked) {
         req->on_worker = true;
         partition_ref(p);
-        partition_work(p->env, &req->work, check_run, check_done, req);
+        partition_work(p->env, &req->work, validate_run, validate_done, req);
     }
 }
 
-void check_forget_packed(struct partition_produce *req)
+void validate_release(struct partition_produce *req)
 {
     struct partition_shard *shard = req->partition->shard;
-    ASSERT(shard->packed_bytes >= req->packed.capacity);
-    shard->packed_bytes -= req->packed.capacity;
+    ASSERT(shard->validation.packed_bytes >= req->packed.capacity);
+    shard->validation.packed_bytes -= req->packed.capacity;
     buffer_free(&req->packed);
+}
+
+void validate_init(struct partition *p)
+{
+    link_init(&p->validation.queue);
+}
+
+void validate_free_shard(struct partition_shard *shard)
+{
+    ASSERT(shard->validation.packed_bytes == 0);
+    buffer_free(&shard->validation.window);
+}
+
+void validate_check(const struct partition *p)
+{
+    ASSERT(list_empty(&p->validation.queue) ||
+           LINK_OF(struct partition_produce, link, p->validation.queue.next)
+               ->on_worker);
 }

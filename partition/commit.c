@@ -96,7 +96,7 @@ static void on_appended(void *sm, const struct group_entry *entry)
     if (entry->type == ENTRY_DATA) {
         append_batch(p, entry, e);
         if (p->group == NULL || group_entry_is_stored(p->group, entry->index)) {
-            apart_recovered(p, entry->index, e);
+            bypass_recovered(p, entry->index, e);
         }
     }
 }
@@ -116,19 +116,6 @@ static void producers_rebuild(struct partition *p)
     }
 }
 
-static void fail_from(struct partition_link *list, log_index first)
-{
-    for (struct partition_link *l = list->next, *next; l != list; l = next) {
-        struct partition_produce *req =
-            LINK_OF(struct partition_produce, link, l);
-        next = l->next;
-        if (req->index.v >= first.v) {
-            link_remove(l);
-            produce_turn_away(req, KAFKA_NOT_LEADER_OR_FOLLOWER, NULL);
-        }
-    }
-}
-
 static void on_truncated(void *sm, log_index first)
 {
     struct partition *p = sm;
@@ -144,11 +131,10 @@ static void on_truncated(void *sm, log_index first)
         p->last.v--;
     }
     ASSERT(p->last.v == first.v - 1);
-    apart_truncated(p, first);
+    bypass_truncated(p, first);
     epochs_truncate(&p->epochs, first);
     producers_rebuild(p);
-    fail_from(&p->wait_commit, first);
-    fail_from(&p->wait_durable, first);
+    produce_truncated(p, first);
 }
 
 /* ---- commit -------------------------------------------------------------- */
@@ -172,7 +158,7 @@ static void apply_batch(struct partition *p, const struct group_entry *entry)
     if (p->ops.applied != NULL) {
         p->ops.applied(p->arg, p, h.base_offset);
     }
-    p->wake = true;
+    waiters_signal(&p->waiters);
 }
 
 static void on_applied(void *sm, const struct group_entry *entry)
@@ -200,7 +186,7 @@ static void on_durable(void *sm, log_index upto)
 {
     struct partition *p = sm;
     (void)upto;
-    if (!list_empty(&p->wait_durable)) {
+    if (produce_awaits_durable(&p->produces)) {
         partition_turn_later(p);
     }
 }
@@ -220,28 +206,11 @@ static void on_evicted(void *sm, log_index upto)
 }
 
 /* ---- role ---------------------------------------------------------------- */
-static void fail_all(struct partition_link *list, enum kafka_error error)
-{
-    while (!list_empty(list)) {
-        struct partition_produce *req =
-            LINK_OF(struct partition_produce, link, list->next);
-        link_remove(&req->link);
-        produce_turn_away(req, error, NULL);
-    }
-}
-
 void partition_fail_waiting(struct partition *p, enum kafka_error error)
 {
-    fail_all(&p->wait_commit, error);
-    fail_all(&p->wait_durable, error);
-    fail_all(&p->wait_room, error);
-    p->n_wait_room = 0;
+    produce_fail_waiting(p, error);
     hold_fail(p, error);
-    for (struct partition_link *l = p->deletes.next; l != &p->deletes;
-         l = l->next) {
-        LINK_OF(struct partition_delete_records, link, l)->error = error;
-    }
-    list_move(&p->deletes_done, &p->deletes);
+    delete_records_fail(p, error);
     partition_turn_later(p);
 }
 
@@ -270,7 +239,7 @@ static void on_role_changed(void *sm, const struct group_role *role)
         partition_fail_waiting(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
     }
     p->led_term = role->is_leader ? role->term : (raft_term_t){0};
-    p->wake = true;
+    waiters_signal(&p->waiters);
     partition_turn_later(p);
     if (p->ops.role_changed != NULL) {
         p->ops.role_changed(p->arg, p, role);
@@ -284,11 +253,8 @@ static void on_closed(void *sm)
     p->group = NULL;
     p->life =
         p->life == PARTITION_DELETING ? PARTITION_REMOVING : PARTITION_CLOSED;
-    if (p->room != NULL) {
-        p->room->partition = NULL; /* the host may still call it */
-        p->room = NULL;
-    }
-    p->wake = true;
+    produce_closed(p);
+    waiters_signal(&p->waiters);
     env_timer_stop(&p->leaderless);
     partition_fail_waiting(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
     compaction_closed(p);
@@ -308,8 +274,8 @@ const struct group_ops partition_group_ops = {
     .evicted = on_evicted,
     .settle_begin = settle_begin,
     .settled = settle_end,
-    .bypass = apart_begin,
-    .bypass_failed = apart_fail,
+    .bypass = bypass_begin,
+    .bypass_failed = bypass_fail,
     .catchup = &partition_catchup_ops,
     .closed = on_closed,
 };

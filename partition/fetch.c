@@ -8,6 +8,8 @@
  * offset, and beside the batches a list of those that were aborted (aborted.h);
  * a read from files looks for these only if it found a batch of a transaction.
  */
+#include "partition/fetch.h"
+
 #include <string.h>
 
 #include "base/assert.h"
@@ -19,17 +21,18 @@
 struct fetch_pins {
     struct partition_shard *shard;
     uint8_t *memory; /* read from a file, or NULL */
-    uint64_t budget; /* of shard->read_bytes */
+    uint64_t budget; /* of shard->fetch.read_bytes */
     struct aborted_list aborted;
     uint32_t n_chunks;
     struct log_chunk **chunks;
     struct iovec iov[];
 };
 
-/* A read of a file, waiting or under way; or read ahead, p->ahead. */
+/* A read of a file, waiting or under way; or read ahead, p->read_ahead.next. */
 struct fetch_read {
     struct env_work work;
-    struct partition_link link; /* in shard->reads, or shard->aheads */
+    struct partition_link
+        link; /* in shard->fetch.reads, or shard->fetch.aheads */
     struct partition *partition;
     struct partition_fetch *req; /* NULL: read ahead, nobody asked for it yet */
     struct segment_view view;
@@ -59,7 +62,7 @@ static void aheads_give_up(struct partition_shard *shard);
  * does. */
 static uint32_t memory_find(const struct partition *p, kafka_offset offset)
 {
-    if (offset.v < p->compacted.v) {
+    if (offset.v < segments_compacted(&p->segments).v) {
         return p->ring.count;
     }
     uint32_t at = ring_find_offset(&p->ring, offset);
@@ -115,7 +118,7 @@ static bool pin_chunk(struct fetch_pins *pins, struct log_chunk *chunk)
     }
     if (!log_chunk_is_lent(chunk) &&
         log_chunk_lent_bytes(chunk) >= pins->shard->options.lent_bytes_max) {
-        pins->shard->is_short = true;
+        pins->shard->fetch.is_short = true;
         return false;
     }
     log_chunk_lend(chunk);
@@ -141,17 +144,17 @@ static void fetch_copies(struct partition *p, struct partition_fetch *req,
         }
         size += more;
     }
-    if (shard->read_bytes + size > shard->options.read_bytes_max) {
+    if (shard->fetch.read_bytes + size > shard->options.read_bytes_max) {
         aheads_give_up(shard);
     }
-    if (shard->read_bytes > 0 &&
-        shard->read_bytes + size > 2 * shard->options.read_bytes_max) {
+    if (shard->fetch.read_bytes > 0 &&
+        shard->fetch.read_bytes + size > 2 * shard->options.read_bytes_max) {
         return;
     }
     struct fetch_pins *pins = pins_new(shard, 1);
     pins->memory = mem_alloc(size);
     pins->budget = size;
-    shard->read_bytes += size;
+    shard->fetch.read_bytes += size;
     uint8_t *to = pins->memory;
     for (uint32_t k = from; k < at; k++) {
         struct group_entry view = ring_view(p, k);
@@ -292,8 +295,8 @@ static void fetch_refuse(struct partition_fetch *req, enum kafka_error error)
 
 static void read_drop(struct fetch_read *r)
 {
-    ASSERT(r->partition->shard->read_bytes >= r->budget);
-    r->partition->shard->read_bytes -= r->budget;
+    ASSERT(r->partition->shard->fetch.read_bytes >= r->budget);
+    r->partition->shard->fetch.read_bytes -= r->budget;
     mem_free(r->memory);
 }
 
@@ -301,11 +304,11 @@ static void read_keep(struct fetch_read *r)
 {
     struct partition_fetch *req = r->req;
     struct partition_shard *shard = r->partition->shard;
-    ASSERT(r->size <= r->held && shard->read_bytes >= r->budget);
+    ASSERT(r->size <= r->held && shard->fetch.read_bytes >= r->budget);
     struct fetch_pins *pins = pins_new(shard, 1);
     pins->memory = r->memory;
     pins->budget = r->held; /* a first batch may be larger than was asked */
-    shard->read_bytes = shard->read_bytes - r->budget + r->held;
+    shard->fetch.read_bytes = shard->fetch.read_bytes - r->budget + r->held;
     pins->iov[0] = (struct iovec){r->data, r->size};
     req->pins = pins;
     req->iov = pins->iov;
@@ -378,7 +381,7 @@ static void read_over(struct fetch_read *r);
  * gets none, and asks again. False: it has not. */
 static bool read_is_outdated(struct fetch_read *r)
 {
-    if (r->era == r->partition->era) {
+    if (r->era == segments_era(&r->partition->segments)) {
         return false;
     }
     partition_fetch_release(r->req);
@@ -442,17 +445,18 @@ static bool is_first_read(const struct fetch_read *r)
 {
     const struct partition *p = r->partition;
     return r->max_bytes >= LIMIT_FETCH_READ_CACHED &&
-           (r->offset.v < p->read_from.v || r->offset.v >= p->read_to.v);
+           (r->offset.v < p->read_ahead.from.v ||
+            r->offset.v >= p->read_ahead.to.v);
 }
 
 static void read_remember(const struct fetch_read *r)
 {
     struct partition *p = r->partition;
-    if (r->offset.v != p->read_to.v) {
-        p->read_from = r->offset;
+    if (r->offset.v != p->read_ahead.to.v) {
+        p->read_ahead.from = r->offset;
     }
-    p->read_to = r->end;
-    p->read_ms = env_now_ms(p->env);
+    p->read_ahead.to = r->end;
+    p->read_ahead.served_ms = env_now_ms(p->env);
 }
 
 static void read_segment(struct fetch_read *r);
@@ -461,8 +465,8 @@ static void read_done(struct env_work *work);
 /* ---- reading ahead ------------------------------------------------------- */
 static void ahead_drop(struct fetch_read *a)
 {
-    ASSERT(a->partition->ahead == a && a->req == NULL);
-    a->partition->ahead = NULL;
+    ASSERT(a->partition->read_ahead.next == a && a->req == NULL);
+    a->partition->read_ahead.next = NULL;
     env_timer_stop(&a->unwanted);
     link_remove(&a->link);
     read_drop(a);
@@ -480,16 +484,31 @@ static void ahead_unwanted(struct env_timer *timer)
 /* For those who ask now. */
 static void aheads_give_up(struct partition_shard *shard)
 {
-    while (!list_empty(&shard->aheads)) {
-        ahead_drop(LINK_OF(struct fetch_read, link, shard->aheads.next));
+    while (!list_empty(&shard->fetch.aheads)) {
+        ahead_drop(LINK_OF(struct fetch_read, link, shard->fetch.aheads.next));
     }
+}
+
+void fetch_init_shard(struct partition_shard *shard)
+{
+    link_init(&shard->fetch.reads);
+    link_init(&shard->fetch.aheads);
+    if (shard->options.lent_bytes_max == 0) {
+        shard->options.lent_bytes_max = shard->options.read_bytes_max;
+    }
+}
+
+bool fetch_shard_is_idle(const struct partition_shard *shard)
+{
+    return list_empty(&shard->fetch.reads) &&
+           list_empty(&shard->fetch.aheads) && shard->fetch.read_bytes == 0;
 }
 
 void fetch_closed(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
-    if (p->ahead != NULL && p->ahead->ready) {
-        ahead_drop(p->ahead);
+    if (p->read_ahead.next != NULL && p->read_ahead.next->ready) {
+        ahead_drop(p->read_ahead.next);
         fetch_next_waiting(shard);
     }
 }
@@ -502,11 +521,12 @@ static void ahead_begin(const struct fetch_read *r)
     struct partition *p = r->partition;
     struct partition_shard *shard = p->shard;
     size_t max = r->limit < LIMIT_FETCH_READ ? r->limit : LIMIT_FETCH_READ;
-    if (!r->follows || !r->view.past_cache || p->ahead != NULL ||
+    if (!r->follows || !r->view.past_cache || p->read_ahead.next != NULL ||
         partition_is_closed(p) || max < LIMIT_FETCH_READ_CACHED ||
-        r->size == 0 || !list_empty(&shard->reads) ||
-        shard->read_bytes + max > shard->options.read_bytes_max / 2 ||
-        r->end.v < p->log_start.v || r->end.v >= p->settled.next.v ||
+        r->size == 0 || !list_empty(&shard->fetch.reads) ||
+        shard->fetch.read_bytes + max > shard->options.read_bytes_max / 2 ||
+        r->end.v < p->log_start.v ||
+        r->end.v >= flush_state(&p->flush)->next.v ||
         memory_find(p, r->end) < p->ring.count) {
         return;
     }
@@ -516,10 +536,10 @@ static void ahead_begin(const struct fetch_read *r)
     a->max_bytes = a->budget = max;
     a->at_least_one = true;
     env_timer_init(p->env, &a->unwanted, ahead_unwanted, a);
-    shard->read_bytes += a->budget;
-    p->ahead = a;
+    shard->fetch.read_bytes += a->budget;
+    p->read_ahead.next = a;
     partition_ref(p);
-    a->era = p->era;
+    a->era = segments_era(&p->segments);
     partition_view_take_direct(p, partition_segment_find(p, a->offset),
                                &a->view);
     partition_work(p->env, &a->work, read_run, read_done, a);
@@ -531,15 +551,15 @@ static void ahead_done(struct fetch_read *a)
     struct partition *p = a->partition;
     struct partition_shard *shard = p->shard;
     if (partition_is_closed(p) || a->status != ERR_OK || a->size == 0 ||
-        !list_empty(&shard->reads)) {
+        !list_empty(&shard->fetch.reads)) {
         ahead_drop(a);
         fetch_next_waiting(shard);
         return;
     }
-    shard->read_bytes = shard->read_bytes - a->budget + a->held;
+    shard->fetch.read_bytes = shard->fetch.read_bytes - a->budget + a->held;
     a->budget = a->held;
     a->ready = true;
-    link_add(&shard->aheads, &a->link);
+    link_add(&shard->fetch.aheads, &a->link);
     env_timer_start(&a->unwanted, LIMIT_FETCH_AHEAD_MS);
 }
 
@@ -557,11 +577,11 @@ static bool ahead_has_for(const struct fetch_read *a,
 static bool ahead_take(struct partition *p, struct partition_fetch *req,
                        bool *at_once)
 {
-    struct fetch_read *a = p->ahead;
+    struct fetch_read *a = p->read_ahead.next;
     if (a == NULL || a->offset.v != req->offset.v || !ahead_has_for(a, req)) {
         return false;
     }
-    p->ahead = NULL;
+    p->read_ahead.next = NULL;
     a->req = req;
     a->limit = req->max_bytes > 0 ? (size_t)req->max_bytes : 0;
     a->follows = true;
@@ -597,7 +617,7 @@ static void fetch_nothing_left(struct partition *p, struct partition_fetch *req,
     struct fetch_pins *pins = pins_new(p->shard, 1);
     pins->memory = mem_alloc(BATCH_HEADER_SIZE);
     pins->budget = BATCH_HEADER_SIZE;
-    p->shard->read_bytes += pins->budget;
+    p->shard->fetch.read_bytes += pins->budget;
     batch_write_empty(last, epochs_at(&p->epochs, last), pins->memory);
     pins->iov[0] = (struct iovec){pins->memory, BATCH_HEADER_SIZE};
     req->pins = pins;
@@ -616,7 +636,7 @@ static bool read_behind_gap(struct fetch_read *r)
     kafka_offset limit = partition_limit(p, req->isolation);
     uint32_t at = memory_find(p, r->offset);
     if (r->offset.v < limit.v && at == p->ring.count &&
-        r->offset.v < p->settled.next.v) {
+        r->offset.v < flush_state(&p->flush)->next.v) {
         read_segment(r);
         return true;
     }
@@ -675,21 +695,22 @@ static bool read_reserve(struct fetch_read *r)
 {
     struct partition_shard *shard = r->partition->shard;
     uint64_t max = shard->options.read_bytes_max;
-    if (shard->read_bytes + r->max_bytes > max) {
+    if (shard->fetch.read_bytes + r->max_bytes > max) {
         aheads_give_up(shard);
     }
-    if (shard->read_bytes > 0 && shard->read_bytes + r->max_bytes > max) {
+    if (shard->fetch.read_bytes > 0 &&
+        shard->fetch.read_bytes + r->max_bytes > max) {
         if (r->max_bytes > LIMIT_FETCH_READ_SHORT) {
             r->max_bytes = LIMIT_FETCH_READ_SHORT;
         }
-        shard->is_short = true;
-        if (shard->read_bytes + r->max_bytes > 2 * max) {
+        shard->fetch.is_short = true;
+        if (shard->fetch.read_bytes + r->max_bytes > 2 * max) {
             return false;
         }
     }
     ASSERT(r->budget == 0);
     r->budget = r->max_bytes;
-    shard->read_bytes += r->budget;
+    shard->fetch.read_bytes += r->budget;
     return true;
 }
 
@@ -702,7 +723,7 @@ static void read_segment(struct fetch_read *r)
         return;
     }
     size_t i = partition_segment_find(p, r->offset);
-    r->era = p->era;
+    r->era = segments_era(&p->segments);
     if (is_first_read(r)) {
         partition_view_take_direct(p, i, &r->view);
     } else {
@@ -723,12 +744,12 @@ static bool read_begin(struct fetch_read *r)
 
 void fetch_next_waiting(struct partition_shard *shard)
 {
-    while (!list_empty(&shard->reads)) {
+    while (!list_empty(&shard->fetch.reads)) {
         struct fetch_read *r =
-            LINK_OF(struct fetch_read, link, shard->reads.next);
+            LINK_OF(struct fetch_read, link, shard->fetch.reads.next);
         link_remove(&r->link);
         if (!read_begin(r)) {
-            link_add(shard->reads.next, &r->link);
+            link_add(shard->fetch.reads.next, &r->link);
             return;
         }
     }
@@ -752,10 +773,11 @@ static bool fetch_file(struct partition *p, struct partition_fetch *req)
     r->max_bytes = max > 0 ? (size_t)max : 0;
     r->limit = r->max_bytes;
     r->at_least_one = req->at_least_one;
-    r->follows = req->offset.v == p->read_to.v && req->offset.v > 0 &&
-                 env_now_ms(p->env) - p->read_ms <= LIMIT_FETCH_AHEAD_MS;
+    r->follows =
+        req->offset.v == p->read_ahead.to.v && req->offset.v > 0 &&
+        env_now_ms(p->env) - p->read_ahead.served_ms <= LIMIT_FETCH_AHEAD_MS;
     partition_ref(p);
-    if (list_empty(&p->shard->reads) && read_begin(r)) {
+    if (list_empty(&p->shard->fetch.reads) && read_begin(r)) {
         return false;
     }
     if (!req->at_least_one) {
@@ -763,7 +785,7 @@ static bool fetch_file(struct partition *p, struct partition_fetch *req)
         partition_unref(p);
         return true;
     }
-    link_add(&p->shard->reads, &r->link);
+    link_add(&p->shard->fetch.reads, &r->link);
     return false;
 }
 
@@ -886,7 +908,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
 
 bool partition_shard_is_short(const struct partition_shard *shard)
 {
-    return shard->is_short;
+    return shard->fetch.is_short;
 }
 
 void partition_fetch_release(struct partition_fetch *req)
@@ -895,15 +917,15 @@ void partition_fetch_release(struct partition_fetch *req)
     if (pins == NULL) {
         return;
     }
-    ASSERT(pins->shard->read_bytes >= pins->budget);
+    ASSERT(pins->shard->fetch.read_bytes >= pins->budget);
     for (uint32_t i = 0; i < pins->n_chunks; i++) {
         log_chunk_return(pins->chunks[i]);
     }
     mem_free(pins->memory);
     aborted_free(&pins->aborted);
-    pins->shard->read_bytes -= pins->budget;
-    if (list_empty(&pins->shard->reads)) {
-        pins->shard->is_short = false; /* the next one finds out */
+    pins->shard->fetch.read_bytes -= pins->budget;
+    if (list_empty(&pins->shard->fetch.reads)) {
+        pins->shard->fetch.is_short = false; /* the next one finds out */
     }
     req->pins = NULL;
     req->iov = NULL;

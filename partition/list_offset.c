@@ -1,6 +1,8 @@
 /* ListOffsets. What must be current waits for a read barrier; what must look
  * into batches does so on a worker: closed segments are told by their maximum
  * timestamp, then one side file is bisected, then one batch is read. */
+#include "partition/list_offset.h"
+
 #include "base/assert.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -47,7 +49,7 @@ static void answer(struct partition_list_offset *req, enum kafka_error error)
         req->offset.v = req->found_timestamp = -1;
         req->leader_epoch = -1;
     }
-    link_add(&req->partition->offsets_done, &req->link);
+    link_add(&req->partition->list_offsets.done, &req->link);
     partition_turn_later(req->partition);
 }
 
@@ -69,11 +71,21 @@ static void answer_none(struct partition_list_offset *req)
     answer(req, KAFKA_NONE);
 }
 
+void list_offset_init(struct partition *p)
+{
+    link_init(&p->list_offsets.done);
+}
+
+void list_offset_check(const struct partition *p)
+{
+    ASSERT(IMPLIES(!list_empty(&p->list_offsets.done), p->turn_queued));
+}
+
 void list_offset_turn(struct partition *p)
 {
-    while (!list_empty(&p->offsets_done)) {
-        struct partition_list_offset *req =
-            LINK_OF(struct partition_list_offset, link, p->offsets_done.next);
+    while (!list_empty(&p->list_offsets.done)) {
+        struct partition_list_offset *req = LINK_OF(
+            struct partition_list_offset, link, p->list_offsets.done.next);
         link_remove(&req->link);
         req->cb(req);
     }
@@ -175,7 +187,7 @@ static bool search_files(struct partition_list_offset *req)
     struct partition *p = req->partition;
     struct offset_search *s = req->search;
     size_t n = partition_segment_count(p);
-    if (s->from.v >= p->settled.next.v) {
+    if (s->from.v >= flush_state(&p->flush)->next.v) {
         return false;
     }
     for (size_t i = partition_segment_find(p, s->from); i < n; i++) {
@@ -183,13 +195,13 @@ static bool search_files(struct partition_list_offset *req)
         if (segment.max_timestamp >= s->timestamp && segment.bytes > 0) {
             s->in_file = true;
             s->upto = i + 1 < n ? partition_segment_at(p, i + 1).base
-                                : p->settled.next;
+                                : flush_state(&p->flush)->next;
             partition_view_take(p, i, &s->view);
             search_submit(req);
             return true;
         }
     }
-    s->from = p->settled.next;
+    s->from = flush_state(&p->flush)->next;
     return false;
 }
 

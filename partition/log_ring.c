@@ -1,5 +1,7 @@
 /* Entries in memory, in a ring that grows by doubling: no allocation for an
  * entry once it is as large as the window it holds. */
+#include "partition/log_ring.h"
+
 #include "base/assert.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"

@@ -1,12 +1,11 @@
-/* When was the oldest record that somebody has not read written? Told by its
- * batch: from memory, else by the segment's side file, which a worker bisects.
- * Who does not read asks for the same again and again; that is remembered. */
+#include "partition/offset_timestamp.h"
+
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 
-static void look_run(struct env_work *work)
+static void lookup_run(struct env_work *work)
 {
-    struct partition_when *req = work->arg;
+    struct partition_timestamp *req = work->arg;
     struct side_entry e;
     uint64_t slot;
     req->status = segment_view_open(req->view, false);
@@ -18,18 +17,18 @@ static void look_run(struct env_work *work)
     }
 }
 
-static bool look(struct partition_when *req);
+static bool lookup(struct partition_timestamp *req);
 
-static void remember(struct partition_when *req)
+static void cache_result(struct partition_timestamp *req)
 {
     struct partition *p = req->partition;
-    p->when_offset = req->offset;
-    p->when_ms = req->timestamp_ms;
+    p->timestamp_cache.offset = req->offset;
+    p->timestamp_cache.timestamp_ms = req->timestamp_ms;
 }
 
-static void look_done(struct env_work *work)
+static void lookup_done(struct env_work *work)
 {
-    struct partition_when *req = work->arg;
+    struct partition_timestamp *req = work->arg;
     struct partition *p = req->partition;
     kafka_offset end = req->view->segment.end;
     partition_view_give(p, req->view);
@@ -38,24 +37,24 @@ static void look_done(struct env_work *work)
     /* compaction may have left nothing there */
     if (req->status == ERR_NOT_FOUND && end.v > req->from.v) {
         req->from = end;
-        if (!look(req)) {
+        if (!lookup(req)) {
             return;
         }
     }
     if (req->status == ERR_OK) {
-        remember(req);
+        cache_result(req);
     }
     partition_unref(p);
     req->cb(req);
 }
 
-/* False: a worker looks. */
-static bool look(struct partition_when *req)
+/* False if a worker continues the lookup. */
+static bool lookup(struct partition_timestamp *req)
 {
     struct partition *p = req->partition;
     uint32_t i = ring_find_offset(&p->ring, req->from);
     const struct log_entry *e = i < p->ring.count ? ring_at(&p->ring, i) : NULL;
-    if (req->from.v >= p->settled.next.v ||
+    if (req->from.v >= flush_state(&p->flush)->next.v ||
         (e != NULL && e->base_offset.v <= req->from.v)) {
         req->status = e != NULL ? ERR_OK : ERR_NOT_FOUND;
         req->timestamp_ms = e != NULL ? e->max_timestamp : -1;
@@ -64,11 +63,11 @@ static bool look(struct partition_when *req)
     size_t segment = partition_segment_find(p, req->from);
     req->view = mem_zalloc(sizeof *req->view);
     partition_view_take(p, segment, req->view);
-    partition_work(p->env, &req->work, look_run, look_done, req);
+    partition_work(p->env, &req->work, lookup_run, lookup_done, req);
     return false;
 }
 
-int64_t partition_uncommitted_when(const struct partition *p)
+int64_t partition_uncommitted_timestamp(const struct partition *p)
 {
     if (p->end.v == p->high_watermark.v) {
         return -1;
@@ -77,7 +76,8 @@ int64_t partition_uncommitted_when(const struct partition *p)
     return i < p->ring.count ? ring_at(&p->ring, i)->max_timestamp : -1;
 }
 
-bool partition_when(struct partition *p, struct partition_when *req)
+bool partition_timestamp_at(struct partition *p,
+                            struct partition_timestamp *req)
 {
     req->partition = p;
     req->timestamp_ms = -1;
@@ -85,14 +85,15 @@ bool partition_when(struct partition *p, struct partition_when *req)
     if (req->from.v >= p->high_watermark.v) {
         return true;
     }
-    if (p->when_ms >= 0 && p->when_offset.v == req->offset.v &&
+    if (p->timestamp_cache.timestamp_ms >= 0 &&
+        p->timestamp_cache.offset.v == req->offset.v &&
         req->offset.v >= p->log_start.v) {
-        req->timestamp_ms = p->when_ms;
+        req->timestamp_ms = p->timestamp_cache.timestamp_ms;
         return true;
     }
-    if (look(req)) {
+    if (lookup(req)) {
         if (req->status == ERR_OK) {
-            remember(req);
+            cache_result(req);
         }
         return true;
     }

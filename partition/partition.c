@@ -10,9 +10,6 @@
 #include "base/mem.h"
 #include "partition/partition_impl.h"
 
-/* How often retention and expiry are looked at: well below any time a user
- * would set, and cheap (no file is touched). */
-#define MAINTENANCE_MS 5000
 /* A directory's name begins with this much of the partition's. */
 #define DIR_NAME_PART 180
 
@@ -29,13 +26,6 @@ void list_move(struct partition_link *to, struct partition_link *from)
 }
 
 #define REMOVAL_AGAIN_MS 1000
-#define SCRUB_MS 250 /* as repair.c counts its rate */
-
-static void scrub_tick(struct env_timer *timer)
-{
-    repair_scrub(timer->arg);
-    env_timer_start(timer, SCRUB_MS);
-}
 
 /* ---- shard --------------------------------------------------------------- */
 struct partition_shard *partition_shard_new(
@@ -46,33 +36,22 @@ struct partition_shard *partition_shard_new(
     shard->dir = mem_strdup(options->dir);
     shard->files = file_cache_new(options->env, options->open_files_max);
     link_init(&shard->partitions);
-    link_init(&shard->reads);
-    link_init(&shard->aheads);
-    if (shard->options.lent_bytes_max == 0) {
-        shard->options.lent_bytes_max = options->read_bytes_max;
-    }
-    env_timer_init(options->env, &shard->maintenance, retention_run, shard);
-    if (options->retention_check_ms == 0 ||
-        options->retention_check_ms > MAINTENANCE_MS) {
-        shard->options.retention_check_ms = MAINTENANCE_MS;
-    }
-    env_timer_start(&shard->maintenance, shard->options.retention_check_ms);
-    env_timer_init(options->env, &shard->scrub, scrub_tick, shard);
-    env_timer_start(&shard->scrub, SCRUB_MS);
+    fetch_init_shard(shard);
+    retention_start_shard(shard);
+    scrub_start(shard);
     return shard;
 }
 
 void partition_shard_free(struct partition_shard *shard)
 {
     ASSERT(list_empty(&shard->partitions) && shard->by_replica == NULL);
-    ASSERT(list_empty(&shard->reads) && list_empty(&shard->aheads));
-    ASSERT(shard->read_bytes == 0 && shard->packed_bytes == 0);
-    ASSERT(shard->compacting == NULL && shard->refetching == NULL);
-    ASSERT(shard->scrubbing == NULL && shard->repairs_wanted == 0);
-    env_timer_stop(&shard->maintenance);
-    env_timer_stop(&shard->scrub);
+    ASSERT(fetch_shard_is_idle(shard));
+    ASSERT(compaction_current(&shard->compaction) == NULL &&
+           refetch_current(&shard->refetch) == NULL);
+    retention_stop_shard(shard);
+    scrub_stop(shard);
     file_cache_free(shard->files);
-    buffer_free(&shard->window);
+    validate_free_shard(shard);
     mem_free(shard->dir);
     mem_free(shard);
 }
@@ -167,20 +146,15 @@ static struct partition *partition_new(struct partition_shard *shard,
     p->dir = dir_of(place == NULL ? shard->dir : place->dir, creation, name);
     p->producers = producers_new();
     p->leader_epoch = -1;
-    p->when_ms = -1;
-    p->next_generation = 1;
-    p->era = 1;
+    timestamp_cache_init(&p->timestamp_cache);
+    segments_init(p);
+    produce_init(p);
+    validate_init(p);
+    hold_init(p);
+    waiters_init(p);
+    list_offset_init(p);
+    delete_records_init(p);
     p->refs = 1;
-    link_init(&p->wait_commit);
-    link_init(&p->wait_durable);
-    link_init(&p->wait_room);
-    link_init(&p->held);
-    link_init(&p->checks);
-    link_init(&p->done);
-    link_init(&p->deletes);
-    link_init(&p->deletes_done);
-    link_init(&p->offsets_done);
-    link_init(&p->waiters);
     env_timer_init(p->env, &p->leaderless, partition_leaderless, p);
     p->turn.cb = partition_turn;
     p->turn.arg = p;
@@ -192,23 +166,22 @@ static struct partition *partition_new(struct partition_shard *shard,
 static void partition_free(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
-    ASSERT(!p->turn_queued && list_empty(&p->done));
-    ASSERT(p->group == NULL && p->room == NULL && p->ahead == NULL);
-    ASSERT(p->n_wait_room == 0 && p->n_held == 0);
-    ASSERT(!p->settling && !p->switching && p->removals == 0);
-    ASSERT(p->views == 0 && p->views_before == 0);
-    ASSERT(p->refetch == NULL && p->transfer == NULL);
+    ASSERT(!p->turn_queued && p->group == NULL);
+    ASSERT(produce_is_idle(p) && hold_count(&p->holds) == 0);
+    ASSERT(!fetch_is_reading_ahead(&p->read_ahead) &&
+           !flush_is_running(&p->flush));
+    ASSERT(!refetch_is_running(&p->refetch) &&
+           !transfer_is_receiving(&p->catchup));
     repair_forget(p);
     retention_skip(p);
+    compaction_forget(p);
     link_remove(&p->link);
     HASH_DELETE(hh, shard->by_replica, p);
     file_cache_forget(p->shard->files, p->number, -1);
     epochs_free(&p->epochs);
     producers_free(p->producers);
-    ASSERT(p->compaction == NULL);
     aborted_free(&p->aborted);
-    mem_free(p->closed_segments);
-    mem_free(p->retired);
+    segments_free(p);
     mem_free(p->ring.entries);
     mem_free(p->name);
     mem_free(p->dir);
@@ -364,19 +337,6 @@ void partition_unref(struct partition *p)
 }
 
 /* ---- the end of a turn --------------------------------------------------- */
-static void wake_waiters(struct partition *p)
-{
-    struct partition_link woken;
-    link_init(&woken);
-    list_move(&woken, &p->waiters);
-    while (!list_empty(&woken)) {
-        struct partition_waiter *w =
-            LINK_OF(struct partition_waiter, link, woken.next);
-        link_remove(&w->link);
-        w->wake(w);
-    }
-}
-
 static void partition_turn(struct env_deferred *d)
 {
     struct partition *p = d->arg;
@@ -386,10 +346,7 @@ static void partition_turn(struct env_deferred *d)
     produce_finish_turn(p);
     delete_records_turn(p);
     list_offset_turn(p);
-    if (p->wake) {
-        p->wake = false;
-        wake_waiters(p);
-    }
+    waiters_turn(p);
     partition_check(p);
     partition_unref(p);
 }
@@ -401,21 +358,6 @@ void partition_turn_later(struct partition *p)
         partition_ref(p);
         env_defer(p->env, &p->turn);
     }
-}
-
-void partition_wait(struct partition *p, struct partition_waiter *waiter)
-{
-    link_remove(&waiter->link);
-    link_add(&p->waiters, &waiter->link);
-    if (partition_is_closed(p)) {
-        p->wake = true;
-        partition_turn_later(p);
-    }
-}
-
-void partition_unwait(struct partition_waiter *waiter)
-{
-    link_remove(&waiter->link);
 }
 
 /* ---- what it is ---------------------------------------------------------- */
@@ -433,11 +375,6 @@ struct group_role partition_role(const struct partition *p)
 {
     struct group_role none = {.leader = -1};
     return p->group == NULL ? none : group_role(p->group);
-}
-
-int32_t partition_leader_epoch(const struct partition *p)
-{
-    return p->leader_epoch;
 }
 
 kafka_offset partition_log_start(const struct partition *p)
@@ -471,14 +408,15 @@ kafka_offset partition_limit(const struct partition *p, int8_t isolation)
 
 uint32_t partition_rewritten(const struct partition *p)
 {
-    return p->rewritten;
+    return segments_rewritten(&p->segments);
 }
 
 int64_t partition_size_bytes(const struct partition *p)
 {
-    uint64_t bytes = p->end_bytes - p->settled.bytes + p->settled.position;
-    for (size_t i = 0; i < p->n_closed_segments; i++) {
-        bytes += p->closed_segments[i].bytes;
+    uint64_t bytes = p->end_bytes - flush_state(&p->flush)->bytes +
+                     flush_state(&p->flush)->position;
+    for (size_t i = 0; i < segments_closed_count(&p->segments); i++) {
+        bytes += segments_closed(&p->segments)[i].bytes;
     }
     return (int64_t)bytes;
 }
@@ -523,113 +461,4 @@ enum kafka_error partition_offset_for_epoch(const struct partition *p,
     }
     (void)epochs_end(&p->epochs, epoch, p->log_start, p->end, found_epoch, end);
     return KAFKA_NONE;
-}
-
-/* ---- segments ------------------------------------------------------------ */
-size_t partition_segment_count(const struct partition *p)
-{
-    return p->n_closed_segments + (p->settled.slots > 0 ? 1 : 0);
-}
-
-struct segment partition_segment_at(const struct partition *p, size_t i)
-{
-    ASSERT(i < partition_segment_count(p));
-    if (i < p->n_closed_segments) {
-        return p->closed_segments[i];
-    }
-    return (struct segment){.base = p->settled.base,
-                            .end = p->settled.next,
-                            .bytes = p->settled.position,
-                            .slots = p->settled.slots,
-                            .max_timestamp = p->settled.running_max,
-                            .first_ms = p->settled.first_timestamp,
-                            .written_ms = p->settled.written_ms};
-}
-
-size_t partition_segment_find(const struct partition *p, kafka_offset offset)
-{
-    size_t i = partition_segment_count(p);
-    ASSERT(i > 0);
-    while (i > 1 && partition_segment_at(p, i - 1).base.v > offset.v) {
-        i--;
-    }
-    return i - 1;
-}
-
-static void view_take(struct partition *p, size_t i, bool past_cache,
-                      struct segment_view *view)
-{
-    ASSERT(view->era == 0 && view->log.cached == NULL); /* given back */
-    view->env = p->env;
-    view->dir = p->dir;
-    view->segment = partition_segment_at(p, i);
-    view->era = p->era;
-    view->past_cache = past_cache;
-    p->views++;
-    struct file_key key = {p->number, view->segment.base.v,
-                           past_cache ? FILE_LOG_DIRECT : FILE_LOG,
-                           view->segment.generation};
-    file_cache_take(p->shard->files, &key, &view->log);
-    key.kind = FILE_SIDE;
-    file_cache_take(p->shard->files, &key, &view->side);
-}
-
-void partition_view_take(struct partition *p, size_t i,
-                         struct segment_view *view)
-{
-    view_take(p, i, false, view);
-}
-
-void partition_view_take_direct(struct partition *p, size_t i,
-                                struct segment_view *view)
-{
-    view_take(p, i, true, view);
-}
-
-void partition_view_give(struct partition *p, struct segment_view *view)
-{
-    file_cache_give(p->shard->files, &view->log);
-    file_cache_give(p->shard->files, &view->side);
-    if (view->era == 0) {
-        return; /* was not taken */
-    }
-    uint32_t *views = view->era == p->era ? &p->views : &p->views_before;
-    ASSERT(*views > 0);
-    (*views)--;
-    view->era = 0;
-    retired_remove(p);
-}
-
-void segments_retire(struct partition *p, struct segment *segments, size_t n)
-{
-    ASSERT(n > 0 && p->n_retired == 0 && p->views_before == 0);
-    p->retired = segments;
-    p->n_retired = n;
-    p->views_before = p->views;
-    p->views = 0;
-    p->era = p->era + 1 == 0 ? 1 : p->era + 1;
-    retired_remove(p);
-}
-
-void retired_remove(struct partition *p)
-{
-    if (p->n_retired > 0 && p->views_before == 0) {
-        segments_remove(p, p->retired, p->n_retired);
-        mem_free(p->retired);
-        p->retired = NULL;
-        p->n_retired = 0;
-    }
-}
-
-void partition_tell_damage(struct partition *p, kafka_offset offset)
-{
-    if (!p->damage_told) {
-        p->damage_told = true;
-        log_error(
-            "partition",
-            "%s: a segment is corrupt at offset %lld; the corrupt data is not "
-            "served until it is repaired from another replica (directory %s)",
-            p->name, (long long)offset.v, p->dir);
-    }
-    repair_found(p, offset);
 }

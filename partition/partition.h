@@ -139,8 +139,6 @@ struct group *partition_group(struct partition *p);
 /* Its own directory. */
 const char *partition_dir(const struct partition *p);
 struct group_role partition_role(const struct partition *p);
-int32_t partition_leader_epoch(
-    const struct partition *p); /* the term; -1 none */
 kafka_offset partition_log_start(const struct partition *p);
 kafka_offset partition_high_watermark(const struct partition *p);
 kafka_offset partition_last_stable(const struct partition *p);
@@ -328,12 +326,12 @@ struct partition_list_offset {
 void partition_list_offset(struct partition *p,
                            struct partition_list_offset *req);
 
-/* When was the first record at or behind `offset` written? By the timestamp of
- * its batch; -1: there is none below the high watermark, or it cannot be read.
- * True: told at once; false: `cb` comes later. */
-struct partition_when {
+/* Finds the batch timestamp of the first record at or after `offset`. It is
+ * -1 if there is no such record below the high watermark, or if it cannot be
+ * read. Returns true if the result is ready; otherwise `cb` is called later. */
+struct partition_timestamp {
     kafka_offset offset;
-    void (*cb)(struct partition_when *req);
+    void (*cb)(struct partition_timestamp *req);
     void *arg;
     int64_t timestamp_ms; /* out */
     /* private */
@@ -343,9 +341,10 @@ struct partition_when {
     enum err status;
     struct env_work work;
 };
-MUST_USE bool partition_when(struct partition *p, struct partition_when *req);
+MUST_USE bool partition_timestamp_at(struct partition *p,
+                                     struct partition_timestamp *req);
 /* The same of the last record above the high watermark; -1: there is none. */
-int64_t partition_uncommitted_when(const struct partition *p);
+int64_t partition_uncommitted_timestamp(const struct partition *p);
 
 /* End offset of `epoch`: the largest epoch <= it and the start of the next; for
  * the current epoch the log end. Of one before the oldest known: itself and

@@ -12,9 +12,9 @@ uint64_t partition_open_transaction_ms(const struct partition *p)
     return producers_open_for_ms(p->producers, env_now_ms(p->env));
 }
 
-void partition_shard_numbers(const struct partition_shard *shard,
-                             struct partition_numbers *sum)
+void partition_shard_add_stats(const struct partition_shard *shard,
+                               struct partition_shard_stats *sum)
 {
-    sum->read_bytes += shard->read_bytes;
+    sum->read_bytes += fetch_read_bytes(&shard->fetch);
     sum->read_bytes_max += 2 * shard->options.read_bytes_max;
 }

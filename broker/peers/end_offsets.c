@@ -19,7 +19,7 @@
 /* ---- answering others ---------------------------------------------------- */
 struct part;
 struct moment {
-    struct partition_when when;
+    struct partition_timestamp lookup;
     struct part *part;
     struct end *end;
     bool used;
@@ -86,11 +86,11 @@ static void part_post(struct part *part, struct env *env,
     env_post(env, &part->post);
 }
 
-static void moment_told(struct partition_when *when)
+static void moment_told(struct partition_timestamp *lookup)
 {
-    struct moment *m = when->arg;
+    struct moment *m = lookup->arg;
     struct part *part = m->part;
-    m->end->timestamp_ms = when->timestamp_ms;
+    m->end->timestamp_ms = lookup->timestamp_ms;
     m->used = false;
     part->n_used--;
     if (!part->posted) {
@@ -125,10 +125,10 @@ static void look(struct part *part, struct end *end)
     end->high_watermark = partition_high_watermark(p);
     m->part = part;
     m->end = end;
-    m->when = (struct partition_when){
+    m->lookup = (struct partition_timestamp){
         .offset = end->offset, .cb = moment_told, .arg = m};
-    if (partition_when(p, &m->when)) {
-        end->timestamp_ms = m->when.timestamp_ms;
+    if (partition_timestamp_at(p, &m->lookup)) {
+        end->timestamp_ms = m->lookup.timestamp_ms;
     } else {
         m->used = true;
         part->n_used++;

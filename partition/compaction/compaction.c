@@ -16,6 +16,8 @@
  * A crash before a switch leaves files that the list does not name, one behind
  * it those it no longer names; the next start removes both. What was begun is
  * given up when the list becomes another meanwhile (a transfer, retention). */
+#include "partition/compaction/compaction.h"
+
 #include <math.h>
 #include <stdlib.h>
 
@@ -78,10 +80,10 @@ static size_t compactable(const struct partition *p, int64_t now_ms)
 {
     size_t n = 0;
     kafka_offset stable = partition_last_stable(p);
-    while (n < p->n_closed_segments &&
-           p->closed_segments[n].end.v <= stable.v &&
+    while (n < segments_closed_count(&p->segments) &&
+           segments_closed(&p->segments)[n].end.v <= stable.v &&
            (p->config.min_compaction_lag_ms <= 0 ||
-            segment_time(&p->closed_segments[n]) <=
+            segment_time(&segments_closed(&p->segments)[n]) <=
                 now_ms - p->config.min_compaction_lag_ms)) {
         n++;
     }
@@ -96,8 +98,8 @@ static double need(const struct partition *p, int64_t now_ms)
     bool due = false;
     size_t n = compactable(p, now_ms);
     for (size_t i = 0; i < n; i++) {
-        const struct segment *s = &p->closed_segments[i];
-        if (s->end.v > p->compacted.v) {
+        const struct segment *s = &segments_closed(&p->segments)[i];
+        if (s->end.v > segments_compacted(&p->segments).v) {
             dirty += s->bytes;
             due =
                 due || (p->config.max_compaction_lag_ms > 0 &&
@@ -115,10 +117,13 @@ static double need(const struct partition *p, int64_t now_ms)
 
 static bool may_begin(const struct partition *p)
 {
-    return p->n_closed_segments > 0 && p->group != NULL &&
-           !partition_is_closed(p) && !p->leased && p->transfer == NULL &&
-           p->compaction == NULL && p->n_retired == 0 && p->removals == 0 &&
-           p->refetch == NULL && env_now_ms(p->env) >= p->compact_again_ms;
+    return segments_closed_count(&p->segments) > 0 && p->group != NULL &&
+           !partition_is_closed(p) && !transfer_is_leased(&p->catchup) &&
+           !transfer_is_receiving(&p->catchup) && p->compaction.run == NULL &&
+           segments_retired_count(&p->segments) == 0 &&
+           segments_removals(&p->segments) == 0 &&
+           !refetch_is_running(&p->refetch) &&
+           env_now_ms(p->env) >= p->compaction.not_before_ms;
 }
 
 static bool wants_compaction(const struct partition *p)
@@ -130,10 +135,12 @@ static bool wants_compaction(const struct partition *p)
 static bool wants_frames(struct partition *p)
 {
     bool any = false;
-    for (size_t i = 0; i < p->n_closed_segments && !p->frames_good; i++) {
-        any = any || p->closed_segments[i].compaction != 0;
+    for (size_t i = 0; i < segments_closed_count(&p->segments) &&
+                       !segments_frames_good(&p->segments);
+         i++) {
+        any = any || segments_closed(&p->segments)[i].compaction != 0;
     }
-    p->frames_good = !any;
+    segments_set_frames_good(&p->segments, !any);
     return any;
 }
 
@@ -178,12 +185,12 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
 {
     struct compaction *k = mem_zalloc(sizeof *k);
     struct compact *c = &k->c;
-    ASSERT(n > 0 && n <= p->n_closed_segments);
-    ASSERT(p->compaction == NULL && p->shard->compacting == NULL);
+    ASSERT(n > 0 && n <= segments_closed_count(&p->segments));
+    ASSERT(p->compaction.run == NULL && p->shard->compaction.current == NULL);
     k->partition = p;
     k->n_inputs = n;
     k->inputs = mem_alloc(n * sizeof *k->inputs);
-    memcpy(k->inputs, p->closed_segments, n * sizeof *k->inputs);
+    memcpy(k->inputs, segments_closed(&p->segments), n * sizeof *k->inputs);
     for (size_t i = 0; i < n; i++) {
         k->bytes_before += k->inputs[i].bytes;
     }
@@ -193,8 +200,8 @@ static struct compaction *compaction_new(struct partition *p, size_t n)
     c->id = env_random(p->env) | 1;
     c->now_ms = env_wall_ms(p->env);
     c->to = c->end = k->inputs[n - 1].end;
-    p->compaction = k;
-    p->shard->compacting = p;
+    p->compaction.run = k;
+    p->shard->compaction.current = p;
     partition_ref(p);
     return k;
 }
@@ -207,7 +214,9 @@ static void compaction_begin(struct partition *p)
     uint64_t secret[2] = {env_random(p->env), env_random(p->env)};
     size_t memory = p->shard->options.compaction_bytes;
     c->delete_retention_ms = p->config.delete_retention_ms;
-    c->from = p->compacted.v > p->log_start.v ? p->compacted : p->log_start;
+    c->from = segments_compacted(&p->segments).v > p->log_start.v
+                  ? segments_compacted(&p->segments)
+                  : p->log_start;
     c->map =
         offset_map_new(memory == 0 ? LIMIT_COMPACTION_MAP : memory, secret);
     take_producers(p, c);
@@ -220,7 +229,8 @@ static void compaction_begin(struct partition *p)
 
 static void frames_begin(struct partition *p)
 {
-    struct compaction *k = compaction_new(p, p->n_closed_segments);
+    struct compaction *k =
+        compaction_new(p, segments_closed_count(&p->segments));
     k->c.frames_only = true;
     k->phase = FIND;
     next(k);
@@ -251,7 +261,8 @@ static void compaction_end(struct compaction *k)
 {
     struct partition *p = k->partition;
     struct leaving *l = mem_zalloc(sizeof *l);
-    ASSERT(!k->working && p->compaction == k && p->shard->compacting == p);
+    ASSERT(!k->working && p->compaction.run == k &&
+           p->shard->compaction.current == p);
     if (k->output_waits) {
         segments_remove(p, &k->output, 1);
     }
@@ -259,10 +270,10 @@ static void compaction_end(struct compaction *k)
     l->c = k->c;
     bool further = k->phase == END && k->c.to.v > k->c.from.v;
     if (k->status != ERR_OK || (!k->changed && !further && !k->c.frames_only)) {
-        p->compact_again_ms = env_now_ms(p->env) + AGAIN_MS;
+        p->compaction.not_before_ms = env_now_ms(p->env) + AGAIN_MS;
     }
-    p->compaction = NULL;
-    p->shard->compacting = NULL;
+    p->compaction.run = NULL;
+    p->shard->compaction.current = NULL;
     retention_soon(p->shard); /* which finds the next one */
     mem_free(k->inputs);
     mem_free(k->list);
@@ -334,23 +345,6 @@ static void decide(struct compaction *k)
 }
 
 /* ---- steps --------------------------------------------------------------- */
-static bool segment_same(const struct segment *a, const struct segment *b)
-{
-    return a->base.v == b->base.v && a->generation == b->generation &&
-           a->end.v == b->end.v && a->bytes == b->bytes &&
-           a->slots == b->slots && a->compaction == b->compaction;
-}
-
-size_t segments_listed_at(const struct partition *p, const struct segment *s)
-{
-    size_t i = 0;
-    while (i < p->n_closed_segments &&
-           !segment_same(&p->closed_segments[i], s)) {
-        i++;
-    }
-    return i;
-}
-
 static void work_run(struct env_work *work)
 {
     struct compaction *k = work->arg;
@@ -403,7 +397,7 @@ static bool read_step(struct compaction *k)
     ASSERT(k->at < k->n_inputs);
     struct partition *p = k->partition;
     size_t i = segments_listed_at(p, &k->inputs[k->at]);
-    if (i == p->n_closed_segments) {
+    if (i == segments_closed_count(&p->segments)) {
         return false;
     }
     partition_view_take(p, i, &k->c.view);
@@ -418,7 +412,7 @@ static void copy_begin(struct compaction *k)
     k->phase = COPY;
     k->first = k->at;
     k->c.slot = 0;
-    k->generation = k->partition->next_generation++;
+    k->generation = segments_new_generation(&k->partition->segments);
     next(k);
 }
 
@@ -489,11 +483,6 @@ static void copied(struct compaction *k)
 }
 
 /* ---- the switch ---------------------------------------------------------- */
-static bool may_switch(const struct partition *p)
-{
-    return !p->settling && !p->switching && !p->leased && p->transfer == NULL;
-}
-
 /* The list with the output in place of what it was made of; false: those are
  * not in it any more. */
 static bool list_make(struct compaction *k, const struct segment *output)
@@ -502,12 +491,12 @@ static bool list_make(struct compaction *k, const struct segment *output)
     const struct partition *p = k->partition;
     size_t n = k->at - k->first,
            i = segments_listed_at(p, &k->inputs[k->first]);
-    size_t m = p->n_closed_segments;
+    size_t m = segments_closed_count(&p->segments);
     if (n > m - i) {
         return false;
     }
     for (size_t j = 0; j < n; j++) {
-        if (!segment_same(&p->closed_segments[i + j],
+        if (!segment_same(&segments_closed(&p->segments)[i + j],
                           &k->inputs[k->first + j])) {
             return false;
         }
@@ -515,9 +504,9 @@ static bool list_make(struct compaction *k, const struct segment *output)
     mem_free(k->list);
     k->n_list = m - n + 1;
     k->list = mem_alloc(k->n_list * sizeof *k->list);
-    memcpy(k->list, p->closed_segments, i * sizeof *k->list);
+    memcpy(k->list, segments_closed(&p->segments), i * sizeof *k->list);
     k->list[i] = *output;
-    memcpy(k->list + i + 1, p->closed_segments + i + n,
+    memcpy(k->list + i + 1, segments_closed(&p->segments) + i + n,
            (m - i - n) * sizeof *k->list);
     return true;
 }
@@ -526,7 +515,7 @@ static void switch_next(struct compaction *k)
 {
     ASSERT(k->output_waits);
     struct partition *p = k->partition;
-    if (!may_switch(p)) {
+    if (!segments_may_switch(p)) {
         return; /* compaction_poll */
     }
     if (!list_make(k, &k->output)) {
@@ -534,55 +523,36 @@ static void switch_next(struct compaction *k)
         return;
     }
     k->phase = SWITCH;
-    k->compacted = p->compacted;
-    k->frames_good = p->frames_good;
-    p->switching = true;
+    k->compacted = segments_compacted(&p->segments);
+    k->frames_good = segments_frames_good(&p->segments);
+    segments_switch_begin(p);
     submit(k);
 }
 
 static void mark_next(struct compaction *k)
 {
     struct partition *p = k->partition;
-    if (!may_switch(p)) {
+    if (!segments_may_switch(p)) {
         return;
     }
     mem_free(k->list);
-    k->n_list = p->n_closed_segments;
+    k->n_list = segments_closed_count(&p->segments);
     k->list = mem_alloc((k->n_list + 1) * sizeof *k->list);
-    memcpy(k->list, p->closed_segments, k->n_list * sizeof *k->list);
+    memcpy(k->list, segments_closed(&p->segments), k->n_list * sizeof *k->list);
     k->compacted =
-        p->compacted.v > k->c.to.v || k->c.frames_only ? p->compacted : k->c.to;
-    k->frames_good = p->frames_good || k->c.frames_only;
-    p->switching = true;
+        segments_compacted(&p->segments).v > k->c.to.v || k->c.frames_only
+            ? segments_compacted(&p->segments)
+            : k->c.to;
+    k->frames_good = segments_frames_good(&p->segments) || k->c.frames_only;
+    segments_switch_begin(p);
     submit(k);
-}
-
-void segments_written(struct partition *p, enum err status)
-{
-    ASSERT(p->switching && !p->settling);
-    p->switching = false;
-    if (status != ERR_OK && !err_is_shortage(status)) {
-        partition_write_failed(p, "the segment list", status);
-    }
-}
-
-void segments_adopt(struct partition *p, struct segment *list, size_t n,
-                    kafka_offset compacted)
-{
-    ASSERT(!p->settling && !p->switching && p->transfer == NULL);
-    ASSERT(p->compacted.v <= p->settled.base.v);
-    mem_free(p->closed_segments);
-    p->rewritten++;
-    p->closed_segments = list;
-    p->n_closed_segments = n;
-    p->compacted = compacted;
 }
 
 /* The new list is durable. */
 static void list_adopt(struct compaction *k)
 {
     segments_adopt(k->partition, k->list, k->n_list, k->compacted);
-    k->partition->frames_good = k->frames_good;
+    segments_set_frames_good(&k->partition->segments, k->frames_good);
     k->list = NULL;
 }
 
@@ -614,7 +584,7 @@ static void marked(struct compaction *k)
         log_info("partition",
                  "%s: compacted up to offset %lld, from %llu bytes to %llu "
                  "bytes (%llu keys)",
-                 p->name, (long long)p->compacted.v,
+                 p->name, (long long)segments_compacted(&p->segments).v,
                  (unsigned long long)k->bytes_before,
                  (unsigned long long)k->bytes_after,
                  (unsigned long long)offset_map_count(k->c.map));
@@ -678,7 +648,8 @@ static void next(struct compaction *k)
         case SWITCH:
             UNREACHABLE("the segment switch runs on a worker thread");
         case RETIRE:
-            if (p->n_retired == 0 && p->removals == 0) {
+            if (segments_retired_count(&p->segments) == 0 &&
+                segments_removals(&p->segments) == 0) {
                 go_on(k);
             }
             break;
@@ -738,14 +709,14 @@ static void work_done(struct env_work *work)
 {
     struct compaction *k = work->arg;
     struct partition *p = k->partition;
-    ASSERT(k->working && p->compaction == k);
+    ASSERT(k->working && p->compaction.run == k);
     k->working = false;
     partition_view_give(p, &k->c.view);
     if (k->phase == SWITCH || k->phase == MARK) {
         segments_written(p, k->status);
     }
-    if (k->status == ERR_CORRUPT &&
-        segments_listed_at(p, &k->inputs[k->at]) == p->n_closed_segments) {
+    if (k->status == ERR_CORRUPT && segments_listed_at(p, &k->inputs[k->at]) ==
+                                        segments_closed_count(&p->segments)) {
         k->status = ERR_OK; /* it was removed, not damaged */
         give_up(k, ERR_OK);
     } else if (k->status != ERR_OK) {
@@ -759,7 +730,7 @@ static void work_done(struct env_work *work)
 /* ---- from outside -------------------------------------------------------- */
 void compaction_poll(struct partition *p)
 {
-    struct compaction *k = p->compaction;
+    struct compaction *k = p->compaction.run;
     refetch_poll(p);
     if (k != NULL && !k->working) {
         next(k);
@@ -768,8 +739,8 @@ void compaction_poll(struct partition *p)
 
 void compaction_stop(struct partition *p)
 {
-    if (p->compaction != NULL) {
-        p->compaction->stopped = true;
+    if (p->compaction.run != NULL) {
+        p->compaction.run->stopped = true;
     }
 }
 
@@ -782,7 +753,7 @@ void compaction_look(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
     double n = 0;
-    if (shard->compacting != NULL || !may_begin(p)) {
+    if (shard->compaction.current != NULL || !may_begin(p)) {
         return;
     }
     if (wants_frames(p)) {
@@ -790,22 +761,22 @@ void compaction_look(struct partition *p)
     } else if (wants_compaction(p)) {
         n = need(p, env_wall_ms(p->env));
     }
-    if (n > shard->dirtiest_need) {
-        shard->dirtiest = p;
-        shard->dirtiest_need = n;
+    if (n > shard->compaction.dirtiest_need) {
+        shard->compaction.dirtiest = p;
+        shard->compaction.dirtiest_need = n;
     }
 }
 
 void compaction_consider(struct partition_shard *shard)
 {
-    struct partition *most = shard->dirtiest;
-    shard->dirtiest = NULL;
-    shard->dirtiest_need = 0;
-    if (shard->refetching != NULL) {
-        refetch_poll(shard->refetching);
+    struct partition *most = shard->compaction.dirtiest;
+    shard->compaction.dirtiest = NULL;
+    shard->compaction.dirtiest_need = 0;
+    if (refetch_current(&shard->refetch) != NULL) {
+        refetch_poll(refetch_current(&shard->refetch));
     }
-    if (shard->compacting != NULL) {
-        compaction_poll(shard->compacting);
+    if (shard->compaction.current != NULL) {
+        compaction_poll(shard->compaction.current);
         return;
     }
     if (most != NULL && may_begin(most)) {
@@ -816,4 +787,18 @@ void compaction_consider(struct partition_shard *shard)
             compaction_begin(most); /* it may have been set otherwise since */
         }
     }
+}
+
+void compaction_forget(struct partition *p)
+{
+    ASSERT(p->compaction.run == NULL);
+    if (p->shard->compaction.dirtiest == p) {
+        p->shard->compaction.dirtiest = NULL;
+    }
+}
+
+void compaction_check(const struct partition *p)
+{
+    ASSERT(p->compaction.run == NULL || p->shard->compaction.current == p);
+    ASSERT(p->compaction.run == NULL || !refetch_is_running(&p->refetch));
 }

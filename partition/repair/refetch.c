@@ -26,6 +26,8 @@
  *
  * Where neither has compacted all replicas have the same bytes, and repair.c
  * does it entry by entry. */
+#include "partition/repair/refetch.h"
+
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/limits.h"
@@ -104,9 +106,9 @@ static void leave_done(struct env_work *work)
 {
     struct refetch *r = work->arg;
     struct partition *p = r->partition;
-    ASSERT(p->refetch == r && p->shard->refetching == p);
-    p->refetch = NULL;
-    p->shard->refetching = NULL;
+    ASSERT(p->refetch.job == r && p->shard->refetch.current == p);
+    p->refetch.job = NULL;
+    p->shard->refetch.current = NULL;
     buffer_free(&r->bytes);
     mem_free(r->inputs);
     mem_free(r->told);
@@ -154,12 +156,12 @@ static void give_up(struct refetch *r, enum err why)
 
 void refetch_stop(struct partition *p)
 {
-    struct refetch *r = p->refetch;
+    struct refetch *r = p->refetch.job;
     if (r == NULL || r->stopped) {
         return;
     }
     /* no state is restored while the list is replaced: what it names stays */
-    ASSERT(partition_is_closed(p) || !p->switching);
+    ASSERT(partition_is_closed(p) || !segments_switching(&p->segments));
     group_fetch_cancel(&r->fetch);
     if (r->working) {
         r->stopped = true; /* the rest when the worker is done */
@@ -324,7 +326,8 @@ static void peer_next(struct refetch *r)
 {
     r->peer++;
     peer_ask(r, r->damaged.known && r->behind_damaged.known &&
-                    r->damaged.segment.end.v <= r->partition->compacted.v);
+                    r->damaged.segment.end.v <=
+                        segments_compacted(&r->partition->segments).v);
 }
 
 /* What is checked is checked when all is there. */
@@ -352,7 +355,8 @@ static void fetch(struct refetch *r, uint64_t file, uint64_t offset,
 
 static kafka_offset range_from(const struct refetch *r)
 {
-    return r->alone ? r->damaged.segment.base : r->partition->settled_log_start;
+    return r->alone ? r->damaged.segment.base
+                    : flush_log_start(&r->partition->flush);
 }
 
 /* The first that is to be asked for next. */
@@ -426,7 +430,7 @@ static void receive_begin(struct refetch *r)
     r->outputs = mem_alloc(r->n_theirs * sizeof *r->outputs);
     for (size_t i = 0; i < r->n_theirs; i++) {
         r->theirs[i] = r->told[i].segment;
-        r->theirs[i].generation = p->next_generation++;
+        r->theirs[i].generation = segments_new_generation(&p->segments);
     }
     r->phase = RECEIVE;
     r->at = 0;
@@ -471,7 +475,7 @@ static void ask(struct refetch *r)
             r->phase = COPY;
             r->at = 0;
             r->c.slot = 0;
-            r->generation = r->partition->next_generation++;
+            r->generation = segments_new_generation(&r->partition->segments);
             next(r);
         }
         return;
@@ -583,7 +587,7 @@ static void finished(struct refetch *r)
         r->phase = READY;
     } else {
         r->phase = COPY;
-        r->generation = r->partition->next_generation++;
+        r->generation = segments_new_generation(&r->partition->segments);
     }
     next(r);
 }
@@ -591,8 +595,7 @@ static void finished(struct refetch *r)
 /* ---- the switch ---------------------------------------------------------- */
 static bool may_switch(const struct partition *p)
 {
-    return !p->settling && !p->switching && !p->leased && p->transfer == NULL &&
-           p->n_retired == 0;
+    return segments_may_switch(p) && segments_retired_count(&p->segments) == 0;
 }
 
 /* Those of ours that are replaced. */
@@ -606,7 +609,7 @@ static const struct segment *replaced(const struct refetch *r, size_t *n)
 static bool list_make(struct refetch *r)
 {
     const struct partition *p = r->partition;
-    size_t n, m = p->n_closed_segments;
+    size_t n, m = segments_closed_count(&p->segments);
     const struct segment *old = replaced(r, &n);
     ASSERT(n > 0 && r->damaged_at < r->n_inputs);
     size_t i = segments_listed_at(p, &old[0]);
@@ -621,13 +624,13 @@ static bool list_make(struct refetch *r)
     r->list = mem_alloc((m + r->n_outputs) * sizeof *r->list);
     r->n_list = 0;
     for (size_t j = 0; j < i; j++) {
-        r->list[r->n_list++] = p->closed_segments[j];
+        r->list[r->n_list++] = segments_closed(&p->segments)[j];
     }
     for (size_t j = 0; j < r->n_outputs; j++) {
         r->list[r->n_list++] = r->outputs[j].segment;
     }
     for (size_t j = i + n; j < m; j++) {
-        r->list[r->n_list++] = p->closed_segments[j];
+        r->list[r->n_list++] = segments_closed(&p->segments)[j];
     }
     return true;
 }
@@ -643,12 +646,12 @@ static void ready(struct refetch *r)
         give_up(r, ERR_NOT_READY); /* retention took some */
         return;
     }
-    r->compacted_then = p->compacted;
+    r->compacted_then = segments_compacted(&p->segments);
     if (!r->alone) {
         r->compacted_then.v = r->compacted.v < to ? r->compacted.v : to;
     }
     r->phase = SWITCH;
-    p->switching = true;
+    segments_switch_begin(p);
     submit(r);
 }
 
@@ -661,7 +664,7 @@ static void switched(struct refetch *r)
     struct segment *old = mem_alloc(n * sizeof *old);
     memcpy(old, from, n * sizeof *old);
     segments_adopt(p, r->list, r->n_list, r->compacted_then);
-    p->frames_good = false; /* a peer's may be older */
+    segments_set_frames_good(&p->segments, false); /* a peer's may be older */
     r->list = NULL;
     r->n_outputs = 0; /* they stay */
     segments_retire(p, old, n);
@@ -747,7 +750,7 @@ static void work_done(struct env_work *work)
 {
     struct refetch *r = work->arg;
     struct partition *p = r->partition;
-    ASSERT(r->working && p->refetch == r);
+    ASSERT(r->working && p->refetch.job == r);
     r->working = false;
     if (r->phase == SWITCH) {
         segments_written(p, r->status);
@@ -764,12 +767,17 @@ static void work_done(struct env_work *work)
 /* ---- from outside -------------------------------------------------------- */
 bool refetch_waits(const struct partition *p)
 {
-    return p->refetch != NULL && p->refetch->phase == READY;
+    return p->refetch.job != NULL && p->refetch.job->phase == READY;
+}
+
+void refetch_check(const struct partition *p)
+{
+    ASSERT(p->refetch.job == NULL || p->shard->refetch.current == p);
 }
 
 void refetch_poll(struct partition *p)
 {
-    struct refetch *r = p->refetch;
+    struct refetch *r = p->refetch.job;
     if (r != NULL && !r->working && r->phase == READY) {
         next(r);
     }
@@ -782,21 +790,22 @@ static void take_inputs(struct refetch *r, size_t damaged_at)
 {
     struct partition *p = r->partition;
     size_t last = 0;
-    r->reached = p->compacted;
-    for (size_t i = 0; i < p->n_closed_segments; i++) {
-        const struct segment *s = &p->closed_segments[i];
+    r->reached = segments_compacted(&p->segments);
+    for (size_t i = 0; i < segments_closed_count(&p->segments); i++) {
+        const struct segment *s = &segments_closed(&p->segments)[i];
         if (s->compaction != 0) {
             last = i;
             r->reached.v = s->end.v > r->reached.v ? s->end.v : r->reached.v;
         }
     }
     if (last < damaged_at) {
-        last = p->n_closed_segments - 1;
+        last = segments_closed_count(&p->segments) - 1;
     }
     r->damaged_at = damaged_at;
     r->n_inputs = last + 1;
     r->inputs = mem_alloc(r->n_inputs * sizeof *r->inputs);
-    memcpy(r->inputs, p->closed_segments, r->n_inputs * sizeof *r->inputs);
+    memcpy(r->inputs, segments_closed(&p->segments),
+           r->n_inputs * sizeof *r->inputs);
     r->damaged.segment = r->inputs[damaged_at];
     r->behind_damaged.segment = partition_segment_at(p, damaged_at + 1);
     r->behind_all.segment = partition_segment_at(p, last + 1);
@@ -805,10 +814,12 @@ static void take_inputs(struct refetch *r, size_t damaged_at)
 bool refetch_begin(struct partition *p, const struct segment *damaged)
 {
     size_t at = segments_listed_at(p, damaged);
-    if (at == p->n_closed_segments || partition_is_closed(p) ||
-        p->group == NULL || p->refetch != NULL ||
-        p->shard->refetching != NULL || p->compaction != NULL ||
-        p->transfer != NULL || p->switching) {
+    if (at == segments_closed_count(&p->segments) || partition_is_closed(p) ||
+        p->group == NULL || p->refetch.job != NULL ||
+        p->shard->refetch.current != NULL ||
+        compaction_is_running(&p->compaction) ||
+        transfer_is_receiving(&p->catchup) ||
+        segments_switching(&p->segments)) {
         return false;
     }
     struct refetch *r = mem_zalloc(sizeof *r);
@@ -819,8 +830,8 @@ bool refetch_begin(struct partition *p, const struct segment *damaged)
     r->c.group = p->id;
     r->c.id = env_random(p->env) | 1;
     r->c.verbatim = true;
-    p->refetch = r;
-    p->shard->refetching = p;
+    p->refetch.job = r;
+    p->shard->refetch.current = p;
     partition_ref(p);
     next(r);
     return true;
@@ -841,7 +852,8 @@ enum err refetch_serve_begin(struct partition *p, struct catchup_job *job)
 {
     kafka_offset offset = {(int64_t)(job->range.file >> 2)};
     size_t n = partition_segment_count(p);
-    if (job->range.size != REFETCH_SEGMENT_SIZE || n == 0 || p->switching) {
+    if (job->range.size != REFETCH_SEGMENT_SIZE || n == 0 ||
+        segments_switching(&p->segments)) {
         return ERR_NOT_FOUND;
     }
     struct segment s =
@@ -855,7 +867,7 @@ enum err refetch_serve_begin(struct partition *p, struct catchup_job *job)
     put_u64(a->bytes + 16, s.bytes);
     put_u64(a->bytes + 24, s.slots);
     put_u64(a->bytes + 32, s.compaction);
-    put_i64(a->bytes + 40, p->compacted.v);
+    put_i64(a->bytes + 40, segments_compacted(&p->segments).v);
     job->run = answer_run;
     job->arg = a;
     return ERR_OK;

@@ -16,6 +16,8 @@
  * repaired where a peer has the same one, not rewritten or rewritten to the
  * same bytes. For other damage in them all of the range is taken over from a
  * peer (refetch.c). */
+#include "partition/repair/repair.h"
+
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/crc32c.h"
@@ -331,20 +333,20 @@ static void scan_run(struct env_work *work)
 /* Counted, so that a shard of many partitions need not look at each. */
 static void set_wanted(struct partition *p, bool wanted)
 {
-    if (p->repair_wanted != wanted) {
-        ASSERT(wanted || p->shard->repairs_wanted > 0);
-        p->repair_wanted = wanted;
-        p->shard->repairs_wanted += wanted ? 1u : -1u;
+    if (p->repair.wanted != wanted) {
+        ASSERT(wanted || p->shard->scrub.repairs_wanted > 0);
+        p->repair.wanted = wanted;
+        p->shard->scrub.repairs_wanted += wanted ? 1u : -1u;
     }
 }
 
 static void repair_free(struct repair *r)
 {
     struct partition *p = r->partition;
-    ASSERT(p->repair == r && !r->working);
-    p->repair = NULL;
-    if (p->shard->scrubbing == p) {
-        p->shard->scrubbing = NULL;
+    ASSERT(p->repair.job == r && !r->working);
+    p->repair.job = NULL;
+    if (p->shard->scrub.current == p) {
+        p->shard->scrub.current = NULL;
     }
     if (r->taken) {
         partition_view_give(p, &r->view);
@@ -356,18 +358,18 @@ static void repair_free(struct repair *r)
 
 void repair_again(struct partition *p, kafka_offset offset)
 {
-    uint64_t wait = (uint64_t)AGAIN_MS << p->repairs_failed;
-    p->repair_at_ms =
+    uint64_t wait = (uint64_t)AGAIN_MS << p->repair.failures;
+    p->repair.not_before_ms =
         env_now_ms(p->env) + (wait < AGAIN_MAX_MS ? wait : AGAIN_MAX_MS);
-    p->repairs_failed += wait < AGAIN_MAX_MS;
-    p->repair_offset = offset;
+    p->repair.failures += wait < AGAIN_MAX_MS;
+    p->repair.offset = offset;
     set_wanted(p, true);
 }
 
 void repair_succeeded(struct partition *p)
 {
-    p->repairs_failed = 0;
-    p->damage_told = false;
+    p->repair.failures = 0;
+    p->repair.corruption_logged = false;
 }
 
 static void repair_end(struct repair *r)
@@ -402,16 +404,16 @@ static void repair_end(struct repair *r)
 
 void repair_forget(struct partition *p)
 {
-    ASSERT(p->repair == NULL);
+    ASSERT(p->repair.job == NULL);
     set_wanted(p, false);
-    if (p->shard->scrub_at == &p->link) {
-        p->shard->scrub_at = p->link.next;
+    if (p->shard->scrub.next == &p->link) {
+        p->shard->scrub.next = p->link.next;
     }
 }
 
 void repair_stop(struct partition *p)
 {
-    struct repair *r = p->repair;
+    struct repair *r = p->repair.job;
     set_wanted(p, false);
     if (r == NULL) {
         return;
@@ -441,7 +443,7 @@ static void scan_done(struct env_work *work)
     struct partition *p = r->partition;
     ASSERT(r->working);
     r->working = false;
-    p->shard->scrub_debt += r->scan.bytes;
+    p->shard->scrub.debt += r->scan.bytes;
     if (r->stopped) {
         repair_free(r);
     } else if (r->status != ERR_OK) {
@@ -704,8 +706,8 @@ static void round_over(struct repair *r)
     r->n_items = r->at = 0;
     r->scan = (struct scan){0};
     r->scrubs = false;
-    if (r->partition->shard->scrubbing == r->partition) {
-        r->partition->shard->scrubbing = NULL; /* another one may */
+    if (r->partition->shard->scrub.current == r->partition) {
+        r->partition->shard->scrub.current = NULL; /* another one may */
     }
     submit(r, scan_run, scan_done);
 }
@@ -744,32 +746,46 @@ static void begin(struct partition *p, size_t segment, bool scrubs)
     r->partition = p;
     r->scrubs = scrubs;
     if (scrubs) {
-        p->shard->scrubbing = p;
+        p->shard->scrub.current = p;
     }
     r->taken = true;
     partition_view_take(p, segment, &r->view);
-    p->repair = r;
+    p->repair.job = r;
     partition_ref(p);
     submit(r, scan_run, scan_done);
 }
 
 static bool may_begin(const struct partition *p)
 {
-    return p->repair == NULL && p->refetch == NULL && p->group != NULL &&
-           p->life == PARTITION_OPEN && p->settled.slots > 0 &&
-           env_now_ms(p->env) >= p->repair_at_ms;
+    return p->repair.job == NULL && !refetch_is_running(&p->refetch) &&
+           p->group != NULL && p->life == PARTITION_OPEN &&
+           flush_state(&p->flush)->slots > 0 &&
+           env_now_ms(p->env) >= p->repair.not_before_ms;
 }
 
 void repair_found(struct partition *p, kafka_offset offset)
 {
-    if (p->repair != NULL && !p->repair->scrubs) {
+    if (p->repair.job != NULL && !p->repair.job->scrubs) {
         return; /* what it does not find is found by the next read */
     }
     set_wanted(p, true);
-    p->repair_offset = offset;
+    p->repair.offset = offset;
     if (may_begin(p)) {
         begin(p, partition_segment_find(p, offset), false);
     }
+}
+
+void partition_tell_damage(struct partition *p, kafka_offset offset)
+{
+    if (!p->repair.corruption_logged) {
+        p->repair.corruption_logged = true;
+        log_error(
+            "partition",
+            "%s: a segment is corrupt at offset %lld; the corrupt data is not "
+            "served until it is repaired from another replica (directory %s)",
+            p->name, (long long)offset.v, p->dir);
+    }
+    repair_found(p, offset);
 }
 
 /* The next segment of this partition, the one behind the last; false: it has
@@ -780,15 +796,17 @@ static bool scrub_partition(struct partition *p)
     if (!may_begin(p) || n == 0) {
         return false;
     }
-    size_t i =
-        p->scrub_next.v == 0 ? 0 : partition_segment_find(p, p->scrub_next);
-    if (i >= n || partition_segment_at(p, i).end.v < p->scrub_next.v ||
-        p->scrub_next.v >= p->settled.next.v) {
-        p->scrub_next.v = 0;
+    size_t i = p->repair.scrub_next.v == 0
+                   ? 0
+                   : partition_segment_find(p, p->repair.scrub_next);
+    if (i >= n || partition_segment_at(p, i).end.v < p->repair.scrub_next.v ||
+        p->repair.scrub_next.v >= flush_state(&p->flush)->next.v) {
+        p->repair.scrub_next.v = 0;
         return false;
     }
     int64_t end = partition_segment_at(p, i).end.v;
-    p->scrub_next.v = end > p->scrub_next.v ? end : p->settled.next.v;
+    p->repair.scrub_next.v =
+        end > p->repair.scrub_next.v ? end : flush_state(&p->flush)->next.v;
     begin(p, i, true);
     return true;
 }
@@ -796,16 +814,16 @@ static bool scrub_partition(struct partition *p)
 /* Those that a read found damaged, or that could not be repaired then. */
 static void begin_wanted(struct partition_shard *shard)
 {
-    uint32_t left = shard->repairs_wanted;
+    uint32_t left = shard->scrub.repairs_wanted;
     for (struct partition_link *l = shard->partitions.next;
          left > 0 && l != &shard->partitions; l = l->next) {
         struct partition *p = LINK_OF(struct partition, link, l);
-        if (!p->repair_wanted) {
+        if (!p->repair.wanted) {
             continue;
         }
         left--;
         if (may_begin(p)) {
-            begin(p, partition_segment_find(p, p->repair_offset), false);
+            begin(p, partition_segment_find(p, p->repair.offset), false);
         }
     }
 }
@@ -814,7 +832,7 @@ static void begin_wanted(struct partition_shard *shard)
  * after it, round and round. A few partitions are looked at a time. */
 static void scrub_next(struct partition_shard *shard)
 {
-    struct partition_link *l = shard->scrub_at;
+    struct partition_link *l = shard->scrub.next;
     for (int i = 0; i < SCRUB_LOOKS; i++, l = l->next) {
         if (l == NULL || l == &shard->partitions) {
             l = shard->partitions.next;
@@ -826,18 +844,18 @@ static void scrub_next(struct partition_shard *shard)
             break;
         }
     }
-    shard->scrub_at = l;
+    shard->scrub.next = l;
 }
 
-void repair_scrub(struct partition_shard *shard)
+static void repair_scrub(struct partition_shard *shard)
 {
     uint64_t allowed = shard->options.scrub_bytes_per_s * SCRUB_TICK_MS / 1000;
     struct repair *r =
-        shard->scrubbing == NULL ? NULL : shard->scrubbing->repair;
-    shard->scrub_debt -=
-        shard->scrub_debt < allowed ? shard->scrub_debt : allowed;
+        shard->scrub.current == NULL ? NULL : shard->scrub.current->repair.job;
+    shard->scrub.debt -=
+        shard->scrub.debt < allowed ? shard->scrub.debt : allowed;
     begin_wanted(shard);
-    if (shard->scrub_debt > 0) {
+    if (shard->scrub.debt > 0) {
         return;
     }
     if (r == NULL) {
@@ -847,6 +865,29 @@ void repair_scrub(struct partition_shard *shard)
     } else if (!r->working && r->n_items == 0) {
         submit(r, scan_run, scan_done);
     }
+}
+
+static void scrub_tick(struct env_timer *timer)
+{
+    repair_scrub(timer->arg);
+    env_timer_start(timer, SCRUB_TICK_MS);
+}
+
+void scrub_start(struct partition_shard *shard)
+{
+    env_timer_init(shard->options.env, &shard->scrub.timer, scrub_tick, shard);
+    env_timer_start(&shard->scrub.timer, SCRUB_TICK_MS);
+}
+
+void scrub_stop(struct partition_shard *shard)
+{
+    ASSERT(shard->scrub.current == NULL && shard->scrub.repairs_wanted == 0);
+    env_timer_stop(&shard->scrub.timer);
+}
+
+void repair_check(const struct partition *p)
+{
+    ASSERT(!p->repair.wanted || p->shard->scrub.repairs_wanted > 0);
 }
 
 /* ---- a peer asks --------------------------------------------------------- */

@@ -57,7 +57,7 @@ uint64_t relocation_plan(struct relocation *r, const struct partition *p)
     r->n_files = r->at = 0;
     for (size_t i = 0; i < n; i++) {
         struct segment s = partition_segment_at(p, i);
-        bool closed = i < p->n_closed_segments;
+        bool closed = i < segments_closed_count(&p->segments);
         /* the last block of the active one is written again */
         uint64_t bytes =
             closed ? s.bytes : s.bytes / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;

@@ -10,6 +10,8 @@
  * comes with a level (base/feature_level.h): no broker gets one that it does
  * not know.
  */
+#include "partition/storage/retention.h"
+
 #include "base/assert.h"
 #include "base/codec/be.h"
 #include "base/limits.h"
@@ -30,6 +32,9 @@
 /* Of producers, when there are too many. */
 #define FORGET_AGE_MS 5000
 
+/* How often retention and expiry are looked at: well below any time a user
+ * would set, and cheap (no file is touched). */
+#define MAINTENANCE_MS 5000
 /* Leaves the loop and the disk to others between rounds that hurry. */
 #define SOON_MS 50
 
@@ -43,7 +48,7 @@ static void apply_log_start(struct partition *p, kafka_offset offset)
         p->log_start = offset;
         epochs_trim(&p->epochs, offset);
     }
-    p->wake = true;
+    waiters_signal(&p->waiters);
 }
 
 static bool apply_forget(struct partition *p, const uint8_t *at, size_t size)
@@ -123,7 +128,7 @@ static void delete_done(struct partition *p,
                         enum kafka_error error)
 {
     req->error = error;
-    link_add(&p->deletes_done, &req->link);
+    link_add(&p->retention.deletes_done, &req->link);
     partition_turn_later(p);
 }
 
@@ -159,7 +164,7 @@ static void delete_decided(struct partition *p,
         delete_done(p, req, error);
     } else {
         req->error = KAFKA_NONE;
-        link_add(&p->deletes, &req->link);
+        link_add(&p->retention.deletes, &req->link);
     }
 }
 
@@ -191,24 +196,46 @@ void partition_delete_records(struct partition *p,
 
 void delete_records_turn(struct partition *p)
 {
-    while (!list_empty(&p->deletes)) {
-        struct partition_delete_records *req =
-            LINK_OF(struct partition_delete_records, link, p->deletes.next);
+    while (!list_empty(&p->retention.deletes)) {
+        struct partition_delete_records *req = LINK_OF(
+            struct partition_delete_records, link, p->retention.deletes.next);
         if (req->index.v > p->applied.v) {
             break;
         }
         link_remove(&req->link);
-        link_add(&p->deletes_done, &req->link);
+        link_add(&p->retention.deletes_done, &req->link);
     }
-    while (!list_empty(&p->deletes_done)) {
-        struct partition_delete_records *req = LINK_OF(
-            struct partition_delete_records, link, p->deletes_done.next);
+    while (!list_empty(&p->retention.deletes_done)) {
+        struct partition_delete_records *req =
+            LINK_OF(struct partition_delete_records, link,
+                    p->retention.deletes_done.next);
         link_remove(&req->link);
         if (req->error == KAFKA_NONE) {
             req->low_watermark = p->log_start;
         }
         req->cb(req);
     }
+}
+
+void delete_records_init(struct partition *p)
+{
+    link_init(&p->retention.deletes);
+    link_init(&p->retention.deletes_done);
+}
+
+void delete_records_fail(struct partition *p, enum kafka_error error)
+{
+    for (struct partition_link *l = p->retention.deletes.next;
+         l != &p->retention.deletes; l = l->next) {
+        LINK_OF(struct partition_delete_records, link, l)->error = error;
+    }
+    list_move(&p->retention.deletes_done, &p->retention.deletes);
+}
+
+void delete_records_check(const struct partition *p)
+{
+    ASSERT(IMPLIES(!list_empty(&p->retention.deletes_done), p->turn_queued));
+    ASSERT(IMPLIES(partition_is_closed(p), list_empty(&p->retention.deletes)));
 }
 
 /* ---- retention, decided by the leader ------------------------------------ */
@@ -229,11 +256,13 @@ static bool segment_empty(const struct segment *s)
 /* Everything there is lies in the active segment or before, and is old. */
 static bool active_expired(const struct partition *p, int64_t now_ms)
 {
-    if (p->settled.position == 0 || p->settled.next.v != p->end.v ||
+    if (flush_state(&p->flush)->position == 0 ||
+        flush_state(&p->flush)->next.v != p->end.v ||
         p->high_watermark.v != p->end.v) {
         return false;
     }
-    struct segment s = partition_segment_at(p, p->n_closed_segments);
+    struct segment s =
+        partition_segment_at(p, segments_closed_count(&p->segments));
     return segment_expired(p, &s, now_ms);
 }
 
@@ -245,8 +274,8 @@ static kafka_offset retention_start(struct partition *p)
     uint64_t size = (uint64_t)partition_size_bytes(p);
     kafka_offset start = p->log_start;
     bool all = true;
-    for (size_t i = 0; i < p->n_closed_segments && all; i++) {
-        const struct segment *s = &p->closed_segments[i];
+    for (size_t i = 0; i < segments_closed_count(&p->segments) && all; i++) {
+        const struct segment *s = &segments_closed(&p->segments)[i];
         bool large = p->config.retention_bytes >= 0 &&
                      size - s->bytes >= (uint64_t)p->config.retention_bytes;
         kafka_offset behind = partition_segment_at(p, i + 1).base;
@@ -314,11 +343,8 @@ static struct partition *behind(const struct partition_shard *shard,
 void retention_skip(struct partition *p)
 {
     struct partition_shard *shard = p->shard;
-    if (shard->maintained == p) {
-        shard->maintained = behind(shard, &p->link);
-    }
-    if (shard->dirtiest == p) {
-        shard->dirtiest = NULL;
+    if (shard->retention.next == p) {
+        shard->retention.next = behind(shard, &p->link);
     }
 }
 
@@ -333,18 +359,19 @@ static void maintain(struct partition *p)
 }
 
 /* All partitions, so many in a turn of the loop. */
-void retention_run(struct env_timer *timer)
+static void retention_run(struct env_timer *timer)
 {
     struct partition_shard *shard = timer->arg;
-    if (shard->maintained == NULL) {
-        shard->maintained = behind(shard, &shard->partitions);
+    if (shard->retention.next == NULL) {
+        shard->retention.next = behind(shard, &shard->partitions);
     }
-    for (int i = 0; i < LIMIT_TURN_STEPS && shard->maintained != NULL; i++) {
-        struct partition *p = shard->maintained;
-        shard->maintained = behind(shard, &p->link);
+    for (int i = 0; i < LIMIT_TURN_STEPS && shard->retention.next != NULL;
+         i++) {
+        struct partition *p = shard->retention.next;
+        shard->retention.next = behind(shard, &p->link);
         maintain(p);
     }
-    if (shard->maintained != NULL) {
+    if (shard->retention.next != NULL) {
         env_timer_start(timer, 0);
         return;
     }
@@ -352,89 +379,45 @@ void retention_run(struct env_timer *timer)
     env_timer_start(timer, shard->options.retention_check_ms);
 }
 
+void retention_start_shard(struct partition_shard *shard)
+{
+    struct partition_shard_options *o = &shard->options;
+    env_timer_init(o->env, &shard->retention.timer, retention_run, shard);
+    if (o->retention_check_ms == 0 || o->retention_check_ms > MAINTENANCE_MS) {
+        o->retention_check_ms = MAINTENANCE_MS;
+    }
+    env_timer_start(&shard->retention.timer, o->retention_check_ms);
+}
+
+void retention_stop_shard(struct partition_shard *shard)
+{
+    env_timer_stop(&shard->retention.timer);
+}
+
 void retention_soon(struct partition_shard *shard)
 {
-    if (shard->maintained == NULL &&
+    if (shard->retention.next == NULL &&
         shard->options.retention_check_ms > SOON_MS) {
-        env_timer_start(&shard->maintenance, SOON_MS);
+        env_timer_start(&shard->retention.timer, SOON_MS);
     }
 }
 
 /* ---- removal of files ---------------------------------------------------- */
-struct removal {
-    struct env_work work;
-    struct partition *partition;
-    size_t n;
-    struct segment segments[];
-};
-
-static void removal_run(struct env_work *work)
-{
-    struct removal *r = work->arg;
-    char path[LIMIT_PATH];
-    for (size_t i = 0; i < r->n; i++) {
-        /* Not synced, and a failure is no loss: at the next start whatever the
-         * checkpoint does not name is removed. */
-        segment_file(path, r->partition->dir, &r->segments[i], "log");
-        (void)!env_file_unlink(r->partition->env, path);
-        segment_file(path, r->partition->dir, &r->segments[i], "side");
-        (void)!env_file_unlink(r->partition->env, path);
-    }
-}
-
-static void removal_done(struct env_work *work)
-{
-    struct removal *r = work->arg;
-    struct partition *p = r->partition;
-    mem_free(r);
-    ASSERT(p->removals > 0);
-    p->removals--;
-    compaction_poll(p);
-    partition_unref(p);
-}
-
-void closed_segments_drop(struct partition *p, size_t n)
-{
-    ASSERT(n <= p->n_closed_segments);
-    p->n_closed_segments -= n;
-    if (n > 0) {
-        memmove(p->closed_segments, p->closed_segments + n,
-                p->n_closed_segments * sizeof *p->closed_segments);
-    }
-}
-
 void retention_remove(struct partition *p)
 {
     size_t n = 0;
-    while (n < p->n_closed_segments &&
-           partition_segment_at(p, n + 1).base.v <= p->settled_log_start.v) {
+    while (n < segments_closed_count(&p->segments) &&
+           partition_segment_at(p, n + 1).base.v <=
+               flush_log_start(&p->flush).v) {
         n++;
     }
-    if (n == 0 || p->leased || p->switching) {
+    if (n == 0 || transfer_is_leased(&p->catchup) ||
+        segments_switching(&p->segments)) {
         return;
     }
     struct segment *gone = mem_alloc(n * sizeof *gone);
-    memcpy(gone, p->closed_segments, n * sizeof *gone);
+    memcpy(gone, segments_closed(&p->segments), n * sizeof *gone);
     closed_segments_drop(p, n);
     segments_remove(p, gone, n);
     mem_free(gone);
-}
-
-void segments_remove(struct partition *p, const struct segment *segments,
-                     size_t n)
-{
-    ASSERT(n > 0);
-    if (raft_disk_is_dead(p->disk)) {
-        return; /* nobody knows which list of segments will be found there */
-    }
-    struct removal *r = mem_zalloc(sizeof *r + n * sizeof r->segments[0]);
-    r->partition = p;
-    r->n = n;
-    for (size_t i = 0; i < n; i++) {
-        r->segments[i] = segments[i];
-        file_cache_forget(p->shard->files, p->number, segments[i].base.v);
-    }
-    p->removals++;
-    partition_ref(p);
-    partition_work(p->env, &r->work, removal_run, removal_done, r);
 }

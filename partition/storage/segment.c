@@ -127,8 +127,8 @@ static bool blocks_are_there(struct writer *w, const uint8_t *data, size_t size)
     return true;
 }
 
-/* A batch that lies apart: its blocks are passed over. The rest is in blocks
- * that it shares with others. */
+/* A batch that bypassed the WAL: its blocks are passed over. The rest is in
+ * blocks that it shares with others. */
 static enum err writer_pass_over(struct writer *w, const struct settle_entry *e)
 {
     size_t head = (ENV_BLOCK_SIZE - w->fill % ENV_BLOCK_SIZE) % ENV_BLOCK_SIZE;
@@ -140,7 +140,7 @@ static enum err writer_pass_over(struct writer *w, const struct settle_entry *e)
         status = writer_flush_log(w);
     }
     size_t blocks = (e->size - head) / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;
-    if (status == ERR_OK && (e->apart == APART_THERE ||
+    if (status == ERR_OK && (e->bypass == BYPASS_WRITTEN ||
                              blocks_are_there(w, e->payload + head, blocks))) {
         w->log_from += blocks;
         head += blocks;
@@ -354,8 +354,8 @@ static enum err writer_add(struct writer *w, const struct settle_entry *e)
         if (out.max_timestamp > to->running_max) {
             to->running_max = out.max_timestamp;
         }
-        status = e->apart == APART_NOT ? writer_put(w, e->payload, e->size)
-                                       : writer_pass_over(w, e);
+        status = e->bypass == BYPASS_NONE ? writer_put(w, e->payload, e->size)
+                                          : writer_pass_over(w, e);
         to->position += e->size;
         to->bytes += e->size;
         to->next.v = side_last_offset(&out).v + 1;

@@ -84,17 +84,17 @@ void segment_path(char *path, const char *dir, int64_t number,
 
 /* ---- settling ------------------------------------------------------------ */
 /* Are the bytes of a batch in the active segment before it is settled? */
-enum apart {
-    APART_NOT,
-    APART_MAYBE, /* to be compared */
-    APART_THERE
+enum bypass_state {
+    BYPASS_NONE,
+    BYPASS_UNVERIFIED, /* to be compared */
+    BYPASS_WRITTEN
 };
 struct settle_entry {
     log_index index;
     raft_term_t term;
     enum entry_type type;
     bool roll; /* a new segment begins with this one */
-    enum apart apart;
+    enum bypass_state bypass;
     uint32_t size, crc;
     const uint8_t *payload;
     struct log_chunk *chunk;   /* pinned by the job; may be NULL */
@@ -129,7 +129,7 @@ struct settle {
     struct file_use log, side; /* of from.base, taken along; log is direct */
     struct env_file *new_log, *new_side; /* of to.base, when it rolled */
     bool may_cut;     /* after a shortage, of the log all behind */
-    uint64_t needed;  /* this position: `from` has it, or it lies apart */
+    uint64_t needed;  /* this position: `from` has it, or a bypass does */
     bool created;     /* files were made: the directory must be synced */
     uint8_t *scratch; /* SETTLE_SCRATCH bytes aligned to blocks */
 };

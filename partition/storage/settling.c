@@ -10,6 +10,8 @@
  *   72 i64 its first timestamp
  *   80 u64 snapshot index   88 u64 snapshot slot    96 u64 its bytes
  *  104 per epoch: i32 epoch, u64 first index, i64 first offset */
+#include "partition/storage/settling.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -152,7 +154,7 @@ static void remove_leftover(void *arg, const char *name)
         return;
     }
     if (strcmp(suffix, "producers") == 0) {
-        wanted = (uint64_t)number == p->settled.snapshot_index.v;
+        wanted = (uint64_t)number == p->flush.state.snapshot_index.v;
     } else {
         for (size_t i = 0; i < partition_segment_count(p) && !wanted; i++) {
             struct segment s = partition_segment_at(p, i);
@@ -170,16 +172,17 @@ static void remove_leftover(void *arg, const char *name)
 static enum err remove_leftovers(struct partition *p)
 {
     enum err status = env_dir_list(p->env, p->dir, remove_leftover, p);
-    return status == ERR_NOT_FOUND && p->settled.slots == 0 ? ERR_OK : status;
+    return status == ERR_NOT_FOUND && p->flush.state.slots == 0 ? ERR_OK
+                                                                : status;
 }
 
 /* The active segment's end must be what the checkpoint says. */
 static enum err check_active(struct partition *p)
 {
-    struct segment_view v = {
-        .env = p->env,
-        .dir = p->dir,
-        .segment = partition_segment_at(p, p->n_closed_segments)};
+    struct segment_view v = {.env = p->env,
+                             .dir = p->dir,
+                             .segment = partition_segment_at(
+                                 p, segments_closed_count(&p->segments))};
     uint64_t log_size, side_size;
     struct side_head head;
     enum err status = segment_view_open(&v, true);
@@ -189,18 +192,19 @@ static enum err check_active(struct partition *p)
     if (status == ERR_OK) {
         status = env_file_size(v.side.file, &side_size);
     }
-    p->apart.file_bytes = status == ERR_OK ? log_size : 0;
-    if (status == ERR_OK && (log_size < p->settled.position ||
-                             side_slots_in(side_size) < p->settled.slots)) {
+    bypass_set_file_bytes(&p->bypass, status == ERR_OK ? log_size : 0);
+    if (status == ERR_OK && (log_size < p->flush.state.position ||
+                             side_slots_in(side_size) < p->flush.state.slots)) {
         status = ERR_CORRUPT;
     }
     /* Slots behind it are of batches that may not have been written: who reads
      * the files without the checkpoint would take those for damaged. */
-    if (status == ERR_OK && side_size > side_offset(p->settled.slots)) {
-        status = env_file_truncate(v.side.file, side_offset(p->settled.slots));
+    if (status == ERR_OK && side_size > side_offset(p->flush.state.slots)) {
+        status =
+            env_file_truncate(v.side.file, side_offset(p->flush.state.slots));
     }
     if (status == ERR_OK) {
-        status = tail_repair(v.log.file, v.side.file, &p->settled, p->name);
+        status = tail_repair(v.log.file, v.side.file, &p->flush.state, p->name);
     }
     if (status == ERR_OK) {
         status = segment_read_head(&v, &head);
@@ -212,7 +216,7 @@ static enum err check_active(struct partition *p)
         struct side_entry last;
         uint64_t slot = v.segment.slots - 1;
         status = segment_read_entry(&v, &slot, &last);
-        p->settled.aborted_slot = side_newest_aborted(&last, slot);
+        p->flush.state.aborted_slot = side_newest_aborted(&last, slot);
     }
     segment_view_close(&v);
     return status;
@@ -223,10 +227,10 @@ static enum err load_snapshot(struct partition *p)
     char path[LIMIT_PATH];
     void *data;
     size_t size;
-    if (p->settled.snapshot_index.v == 0) {
+    if (p->flush.state.snapshot_index.v == 0) {
         return ERR_OK;
     }
-    segment_path(path, p->dir, (int64_t)p->settled.snapshot_index.v,
+    segment_path(path, p->dir, (int64_t)p->flush.state.snapshot_index.v,
                  "producers");
     enum err status =
         env_file_read_whole(p->env, path, LIMIT_PRODUCERS_BYTES, &data, &size);
@@ -241,14 +245,15 @@ static enum err load_snapshot(struct partition *p)
 static enum err load_producers(struct partition *p)
 {
     struct segment_view v = {.env = p->env, .dir = p->dir};
-    struct side_cursor c = {.next = p->settled.snapshot_slot};
+    struct side_cursor c = {.next = p->flush.state.snapshot_slot};
     struct side_entry e;
     enum err status = load_snapshot(p);
-    if (p->settled.slots == 0) {
+    if (p->flush.state.slots == 0) {
         return status;
     }
     if (status == ERR_OK) {
-        v.segment = partition_segment_at(p, p->n_closed_segments);
+        v.segment =
+            partition_segment_at(p, segments_closed_count(&p->segments));
         status = segment_view_open(&v, false);
     }
     while (status == ERR_OK) {
@@ -273,74 +278,21 @@ static enum err load_producers(struct partition *p)
     return status == ERR_NOT_FOUND ? ERR_OK : status;
 }
 
-/* When a segment was written whose records have no time. What cannot be asked
- * now is not known until the next start, and does not grow old until then. */
-static int64_t file_time(const struct partition *p, const struct segment *s)
-{
-    char path[LIMIT_PATH];
-    struct env_file *file;
-    int64_t ms = 0;
-    if (s->max_timestamp >= 0 || s->bytes == 0) {
-        return 0;
-    }
-    segment_file(path, p->dir, s, "log");
-    if (env_file_open(p->env, path, ENV_FILE_READ, &file) == ERR_OK) {
-        if (env_file_time(file, &ms) != ERR_OK) {
-            ms = 0;
-        }
-        env_file_close(file);
-    }
-    return ms;
-}
-
-static void learn_times(struct partition *p)
-{
-    for (size_t i = 0; i < p->n_closed_segments; i++) {
-        struct segment *s = &p->closed_segments[i];
-        s->written_ms = file_time(p, s);
-    }
-    struct segment active = partition_segment_at(p, p->n_closed_segments);
-    p->settled.written_ms = file_time(p, &active);
-}
-
 static enum err restore_files(struct partition *p)
 {
     enum err status;
-    if (p->settled.slots == 0) {
+    if (p->flush.state.slots == 0) {
         return remove_leftovers(p);
     }
-    p->dir_made = true; /* also if it cannot be read now */
-    status =
-        manifest_load(p->env, p->dir, p->settled.base, &p->closed_segments,
-                      &p->n_closed_segments, &p->compacted, &p->frames_good);
+    p->flush.dir_made = true; /* also if it cannot be read now */
+    status = segments_load(p);
     if (status != ERR_OK) {
         return status;
     }
-    for (size_t i = 0; i < p->n_closed_segments; i++) {
-        const struct segment *s = &p->closed_segments[i];
-        if (s->generation >= p->next_generation) {
-            p->next_generation = s->generation + 1;
-        }
-        /* The list may be that of a transfer which came to nothing: what never
-         * was compacted is looked at again. */
-        if (s->compaction == 0 && s->base.v < p->compacted.v) {
-            p->compacted = s->base;
-        }
-    }
-    if (p->compacted.v > p->settled.base.v) {
-        p->compacted = p->settled.base;
-    }
-    if (partition_segment_at(p, 0).base.v > p->log_start.v) {
-        return ERR_CORRUPT; /* a segment is missing */
-    }
-    /* Closed segments below the log start are gone or about to. */
-    size_t n = 0;
-    while (n < p->n_closed_segments &&
-           partition_segment_at(p, n + 1).base.v <= p->log_start.v) {
-        n++;
-    }
-    closed_segments_drop(p, n);
-    learn_times(p); /* before anything is written to them */
+    /* before anything is written to it */
+    struct segment active =
+        partition_segment_at(p, segments_closed_count(&p->segments));
+    p->flush.state.written_ms = segments_file_time(p, &active);
     status = remove_leftovers(p);
     if (status == ERR_OK) {
         status = check_active(p);
@@ -361,16 +313,11 @@ static void reset(struct partition *p)
     producers_free(p->producers);
     p->producers = producers_new();
     aborted_free(&p->aborted);
-    mem_free(p->closed_segments);
-    p->closed_segments = NULL;
-    p->n_closed_segments = 0;
-    file_cache_forget(p->shard->files, p->number, -1);
-    p->compacted.v = 0;
-    p->frames_good = true;
-    memset(&p->settled, 0, sizeof p->settled);
-    p->settled.running_max = p->settled.first_timestamp = -1;
-    memset(&p->apart, 0, sizeof p->apart);
-    p->dir_made = false;
+    segments_reset(p);
+    memset(&p->flush.state, 0, sizeof p->flush.state);
+    p->flush.state.running_max = p->flush.state.first_timestamp = -1;
+    bypass_reset(&p->bypass);
+    p->flush.dir_made = false;
     p->log_start.v = 0;
 }
 
@@ -379,22 +326,22 @@ static enum err restore(struct partition *p, log_index settled,
 {
     enum err status = ERR_OK;
     reset(p);
-    p->settled.index = settled;
+    p->flush.state.index = settled;
     if (size > 0) {
-        status = settled_decode(blob, size, term, &p->settled, &p->log_start,
-                                &p->epochs);
+        status = settled_decode(blob, size, term, &p->flush.state,
+                                &p->log_start, &p->epochs);
     }
     if (status == ERR_OK) {
         status = restore_files(p);
     }
-    p->settled_log_start = p->log_start;
+    p->flush.log_start = p->log_start;
     p->last = p->applied = settled;
-    p->end = p->high_watermark = p->settled.next;
-    p->end_bytes = p->applied_bytes = p->settled.bytes;
+    p->end = p->high_watermark = p->flush.state.next;
+    p->end_bytes = p->applied_bytes = p->flush.state.bytes;
     if (status == ERR_OK) {
         status = load_producers(p);
     }
-    p->settled.stable = partition_last_stable(p);
+    p->flush.state.stable = partition_last_stable(p);
     return status;
 }
 
@@ -463,15 +410,16 @@ static int64_t batch_time(const struct log_entry *e, const struct settle *s)
  * levels could not tell their followers. */
 static void plan_anew(struct partition *p, struct settle *s)
 {
-    if (p->apart.last.v > p->applied.v) {
+    if (bypass_last_index(&p->bypass).v > p->applied.v) {
         return; /* more than this job has is in the old segment alone */
     }
     bool no_files = s->from.slots == 0 && s->from.next.v > 0;
     uint64_t rest = 0;
     size_t first = s->n_entries;
     bool gone = false; /* something that is not written yet */
-    if (!no_files && (p->log_start.v < s->from.next.v || p->leased ||
-                      p->compaction != NULL)) {
+    if (!no_files &&
+        (p->log_start.v < s->from.next.v || transfer_is_leased(&p->catchup) ||
+         compaction_is_running(&p->compaction))) {
         return;
     }
     for (size_t i = 0; i < s->n_entries; i++) {
@@ -496,7 +444,7 @@ static void plan_anew(struct partition *p, struct settle *s)
     s->anew = true;
     s->n_gone = first;
     for (size_t i = first; i < s->n_entries; i++) {
-        s->entries[i].apart = APART_NOT; /* there, and not in the new one */
+        s->entries[i].bypass = BYPASS_NONE; /* there, and not in the new one */
     }
 }
 
@@ -505,10 +453,10 @@ bool settle_would_roll(const struct partition *p, const struct log_entry *e,
 {
     int64_t now = env_wall_ms(p->env);
     int64_t time = e->max_timestamp >= 0 ? e->max_timestamp : now;
-    int64_t first = p->settled.first_timestamp;
+    int64_t first = p->flush.state.first_timestamp;
     return position + e->size > (uint64_t)p->config.segment_bytes ||
            time - (first >= 0 ? first : now) >
-               segment_age_max(p, p->settled.base);
+               segment_age_max(p, p->flush.state.base);
 }
 
 /* Where segments begin: decided here, so that the worker only writes. */
@@ -531,9 +479,9 @@ static void plan_rolls(struct partition *p, struct settle *s)
         }
         bool full = position + e->size > (uint64_t)p->config.segment_bytes;
         bool old = batch_time(in, s) - first > age_max;
-        ASSERT(!e->apart || position == before + in->bytes);
+        ASSERT(!e->bypass || position == before + in->bytes);
         if (position > 0 && (full || old || gone) && !one &&
-            e->index.v > p->apart.last.v) {
+            e->index.v > bypass_last_index(&p->bypass).v) {
             e->roll = true;
             gone = false;
             position = 0;
@@ -560,10 +508,10 @@ static kafka_offset aborted_from(const struct partition *p,
 
 static void plan_entries(struct partition *p, struct settle *s)
 {
-    s->n_entries = (size_t)(p->applied.v - p->settled.index.v);
+    s->n_entries = (size_t)(p->applied.v - p->flush.state.index.v);
     s->entries = mem_zalloc(s->n_entries * sizeof *s->entries);
     for (size_t i = 0; i < s->n_entries; i++) {
-        log_index index = {p->settled.index.v + 1 + i};
+        log_index index = {p->flush.state.index.v + 1 + i};
         uint32_t at = ring_find(&p->ring, index);
         ASSERT(at < p->ring.count); /* not settled: in memory */
         const struct log_entry *e = ring_at(&p->ring, at);
@@ -577,7 +525,7 @@ static void plan_entries(struct partition *p, struct settle *s)
             .payload = view.payload,
             .chunk = view.chunk,
             .aborted_from = aborted_from(p, e),
-            .apart = e->apart,
+            .bypass = e->bypass,
         };
         if (view.chunk != NULL) {
             log_chunk_ref(view.chunk);
@@ -589,8 +537,8 @@ static void plan_snapshot(struct partition *p, struct settle *s)
 {
     bool rolls = s->n_closed > s->n_closed_before;
     uint64_t slots = s->from.slots + s->n_entries;
-    bool bad =
-        p->bad_snapshot.v != 0 && p->bad_snapshot.v == s->from.snapshot_index.v;
+    bool bad = p->flush.bad_snapshot.v != 0 &&
+               p->flush.bad_snapshot.v == s->from.snapshot_index.v;
     if (!rolls && !bad && !s->anew && s->from.slots > 0 &&
         slots - s->from.snapshot_slot < LIMIT_PRODUCER_SLOTS) {
         return;
@@ -611,10 +559,11 @@ static void plan_costs(const struct partition *p, const struct settle *s,
     for (size_t i = s->n_gone; i < s->n_entries; i++) {
         const struct settle_entry *e = &s->entries[i];
         uint64_t shared = (uint64_t)2 * ENV_BLOCK_SIZE;
-        job->bytes += SIDE_SLOT + (e->apart == APART_THERE ? shared : e->size);
+        job->bytes +=
+            SIDE_SLOT + (e->bypass == BYPASS_WRITTEN ? shared : e->size);
     }
     job->frees =
-        s->anew || (p->n_closed_segments > 0 &&
+        s->anew || (segments_closed_count(&p->segments) > 0 &&
                     partition_segment_at(p, 1).base.v <= p->log_start.v);
 }
 
@@ -645,8 +594,9 @@ static enum err settle_run(struct settle_job *job)
 bool settle_begin(void *sm, struct settle_job *job)
 {
     struct partition *p = sm;
-    ASSERT(p->transfer == NULL); /* files are being received */
-    if (p->settling || p->switching || p->applied.v == p->settled.index.v) {
+    ASSERT(!transfer_is_receiving(&p->catchup)); /* files are being received */
+    if (p->flush.running || segments_switching(&p->segments) ||
+        p->applied.v == p->flush.state.index.v) {
         return false;
     }
     struct settle_context *c = mem_zalloc(sizeof *c);
@@ -656,24 +606,24 @@ bool settle_begin(void *sm, struct settle_job *job)
     s->env = p->env;
     s->dir = p->dir;
     s->group = p->id;
-    s->make_dir = !p->dir_made;
+    s->make_dir = !p->flush.dir_made;
     s->now_ms = env_wall_ms(p->env);
-    s->from = p->settled;
+    s->from = p->flush.state;
     if (s->from.first_timestamp < 0) { /* an older release settled it */
         s->from.first_timestamp = s->now_ms;
     }
     s->stable = partition_last_stable(p);
     s->tells_stable = group_level(p->group) >= LEVEL_TRANSACTIONS;
     plan_entries(p, s);
-    s->n_closed = s->n_closed_before = p->n_closed_segments;
-    s->compacted = p->compacted;
-    s->frames_good = p->frames_good;
+    s->n_closed = s->n_closed_before = segments_closed_count(&p->segments);
+    s->compacted = segments_compacted(&p->segments);
+    s->frames_good = segments_frames_good(&p->segments);
     plan_anew(p, s);
     plan_rolls(p, s);
     plan_snapshot(p, s);
     s->closed = mem_alloc((s->n_closed + 1) * sizeof *s->closed);
     for (size_t i = 0; i < s->n_closed_before; i++) {
-        s->closed[i] = p->closed_segments[i];
+        s->closed[i] = segments_closed(&p->segments)[i];
     }
     for (uint32_t i = 0; i < p->epochs.count; i++) {
         epochs_append(&c->epochs, p->epochs.starts[i].epoch,
@@ -686,15 +636,15 @@ bool settle_begin(void *sm, struct settle_job *job)
         file_cache_take(p->shard->files, &key, &s->side);
     }
     job->upto = p->applied;
-    ASSERT(job->upto.v > p->settled.index.v);
+    ASSERT(job->upto.v > p->flush.state.index.v);
     plan_costs(p, s, job);
     job->run = settle_run;
     job->arg = c;
-    s->may_cut = !p->apart.wanted;
-    s->needed = apart_any(p) ? p->apart.end : s->from.position;
-    p->apart.wanted = false;
-    p->apart.held = s->may_cut || s->anew || s->n_closed > s->n_closed_before;
-    p->settling = true;
+    s->may_cut = !bypass_is_wanted(&p->bypass);
+    s->needed = bypass_needed_bytes(p);
+    bypass_flush_begins(
+        &p->bypass, s->may_cut || s->anew || s->n_closed > s->n_closed_before);
+    p->flush.running = true;
     partition_ref(p);
     return true;
 }
@@ -737,7 +687,8 @@ static void old_snapshot_done(struct env_work *work)
 static void remove_old_snapshot(struct partition *p, log_index old)
 {
     /* One that a replica may be reading goes at the next start. */
-    if (old.v == 0 || old.v == p->settled.snapshot_index.v || p->leased) {
+    if (old.v == 0 || old.v == p->flush.state.snapshot_index.v ||
+        transfer_is_leased(&p->catchup)) {
         return;
     }
     struct old_snapshot *o = mem_zalloc(sizeof *o);
@@ -757,7 +708,7 @@ static void remove_all(struct partition *p)
     for (size_t i = 0; i < n; i++) {
         gone[i] = partition_segment_at(p, i);
     }
-    closed_segments_drop(p, p->n_closed_segments);
+    closed_segments_drop(p, segments_closed_count(&p->segments));
     segments_remove(p, gone, n);
     mem_free(gone);
 }
@@ -765,21 +716,19 @@ static void remove_all(struct partition *p)
 static void settle_adopt(struct partition *p, struct settle_context *c)
 {
     struct settle *s = &c->settle;
-    log_index old = p->settled.snapshot_index;
+    log_index old = p->flush.state.snapshot_index;
     /* nobody else settles, and neither goes back */
-    ASSERT(s->from.index.v == p->settled.index.v &&
-           s->to.index.v > p->settled.index.v);
-    ASSERT(c->log_start.v >= p->settled_log_start.v);
+    ASSERT(s->from.index.v == p->flush.state.index.v &&
+           s->to.index.v > p->flush.state.index.v);
+    ASSERT(c->log_start.v >= p->flush.log_start.v);
     if (s->anew) {
         remove_all(p);
     }
-    p->settled = s->to;
-    p->settled_log_start = c->log_start;
-    p->dir_made = true;
+    p->flush.state = s->to;
+    p->flush.log_start = c->log_start;
+    p->flush.dir_made = true;
     if (s->n_closed > s->n_closed_before) {
-        mem_free(p->closed_segments);
-        p->closed_segments = s->closed;
-        p->n_closed_segments = s->n_closed;
+        segments_rolled(p, s->closed, s->n_closed);
         s->closed = NULL;
     }
     keep_new_files(p, s);
@@ -791,7 +740,7 @@ void settle_end(void *sm, struct settle_job *job)
 {
     struct partition *p = sm;
     struct settle_context *c = job->arg;
-    ASSERT(p->settling && p->transfer == NULL);
+    ASSERT(p->flush.running && !transfer_is_receiving(&p->catchup));
     struct settle *s = &c->settle;
     file_cache_give(p->shard->files, &s->log);
     file_cache_give(p->shard->files, &s->side);
@@ -811,7 +760,37 @@ void settle_end(void *sm, struct settle_job *job)
     buffer_free(&s->snapshot);
     epochs_free(&c->epochs);
     mem_free(c);
-    p->settling = p->apart.held = false;
+    p->flush.running = false;
+    bypass_flush_ended(&p->bypass);
     compaction_poll(p);
     partition_unref(p);
+}
+
+void flush_renew_snapshot(struct partition *p, log_index bad)
+{
+    if (bad.v != p->flush.state.snapshot_index.v) {
+        return;
+    }
+    if (bad.v != p->flush.bad_snapshot.v) {
+        log_warn(
+            "partition",
+            "%s: the producer state snapshot is corrupt; writing a new one",
+            p->name);
+    }
+    p->flush.bad_snapshot = bad;
+    retention_touch(p);
+}
+
+/* ---- invariants ---------------------------------------------------------- */
+void flush_check(const struct partition *p)
+{
+    const struct log_state *s = &p->flush.state;
+    ASSERT(!p->flush.running || !segments_switching(&p->segments));
+    ASSERT(!p->flush.running || !transfer_is_receiving(&p->catchup));
+    ASSERT(s->base.v <= s->next.v);
+    ASSERT(s->snapshot_index.v <= s->index.v);
+    ASSERT(s->snapshot_slot <= s->slots && s->aborted_slot <= s->slots);
+    ASSERT(IMPLIES(s->slots == 0, s->position == 0));
+
+    ASSERT(IMPLIES(s->slots > 0, p->flush.dir_made));
 }

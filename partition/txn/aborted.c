@@ -150,7 +150,8 @@ static kafka_offset memory_from(const struct partition *p)
 /* Memory may still have markers that compaction took out of a segment. */
 static bool is_in_files(const struct partition *p, kafka_offset offset)
 {
-    if (offset.v >= p->settled.next.v || partition_segment_count(p) == 0) {
+    if (offset.v >= flush_state(&p->flush)->next.v ||
+        partition_segment_count(p) == 0) {
         return false;
     }
     size_t at = partition_segment_find(p, offset);

@@ -1,24 +1,12 @@
-/* Transactions as the leader of a partition sees them: markers that end them,
- * and batches that must wait.
- *
- * Before the first batch of a transaction is appended its coordinator has to
- * know that the partition belongs to it, else no marker would ever come. And
- * producers that have a new epoch after each transaction write the next one
- * while the marker of the last is still on its way. Such a batch is held, with
- * those of its producer behind it, until the marker is in the log and the
- * coordinator has agreed, or until its time is up: its request's, or
- * LIMIT_PRODUCE_HELD_MS where that has none (acks 0); nobody else waits.
- * (Kafka refuses it, and the client comes back a tenth of a second later.)
- *
- * What the coordinator said counts for as long as the producer is held here: if
- * a marker comes meanwhile, it is asked again. */
+#include "partition/txn/txn_markers.h"
+
 #include "base/assert.h"
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
 
 struct hold {
-    struct partition_link link; /* in p->held */
+    struct partition_link link; /* in p->holds.producers */
     struct partition *partition;
     int64_t producer_id;
     struct partition_link waiting; /* requests, in order of arrival */
@@ -35,7 +23,8 @@ struct hold {
 
 static struct hold *hold_of(const struct partition *p, int64_t producer_id)
 {
-    for (struct partition_link *l = p->held.next; l != &p->held; l = l->next) {
+    for (struct partition_link *l = p->holds.producers.next;
+         l != &p->holds.producers; l = l->next) {
         struct hold *d = LINK_OF(struct hold, link, l);
         if (d->producer_id == producer_id) {
             return d;
@@ -60,7 +49,7 @@ static struct hold *hold_new(struct partition *p, int64_t producer_id)
     link_init(&d->waiting);
     env_timer_init(p->env, &d->timer, hold_late, d);
     env_timer_start(&d->timer, LIMIT_PRODUCE_HELD_MS);
-    link_add(&p->held, &d->link);
+    link_add(&p->holds.producers, &d->link);
     return d;
 }
 
@@ -75,10 +64,10 @@ static void hold_free(struct hold *d)
 
 static void hold_take(struct partition_produce *req)
 {
-    ASSERT(req->held && req->partition->n_held > 0);
+    ASSERT(req->held && req->partition->holds.n_requests > 0);
     link_remove(&req->link);
     req->held = false;
-    req->partition->n_held--;
+    req->partition->holds.n_requests--;
 }
 
 static void hold_late(struct env_timer *timer)
@@ -212,7 +201,8 @@ static bool hold_make_room(struct partition *p, const struct hold *but)
 {
     struct hold *oldest = NULL;
     uint64_t now_ms = env_now_ms(p->env);
-    for (struct partition_link *l = p->held.next; l != &p->held; l = l->next) {
+    for (struct partition_link *l = p->holds.producers.next;
+         l != &p->holds.producers; l = l->next) {
         struct hold *d = LINK_OF(struct hold, link, l);
         if (d != but && !list_empty(&d->waiting) &&
             hold_first(d)->held_ms + LIMIT_PRODUCE_HELD_ALONE_MS <= now_ms &&
@@ -234,7 +224,7 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
 {
     const struct batch_header *h = &req->verdict.header;
     bool transactional = (h->attributes & BATCH_TRANSACTIONAL) != 0;
-    if (req->own || (!transactional && list_empty(&p->held) &&
+    if (req->own || (!transactional && list_empty(&p->holds.producers) &&
                      error != KAFKA_CONCURRENT_TRANSACTIONS)) {
         return false; /* a coordinator's others would wait with it */
     }
@@ -248,7 +238,7 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     if (!queued && !asks && error != KAFKA_CONCURRENT_TRANSACTIONS) {
         return false;
     }
-    if (p->n_held == LIMIT_PRODUCE_WAITING && !hold_make_room(p, d)) {
+    if (p->holds.n_requests == LIMIT_PRODUCE_WAITING && !hold_make_room(p, d)) {
         produce_turn_away(req, KAFKA_REQUEST_TIMED_OUT, TOO_MANY);
         return true;
     }
@@ -257,7 +247,7 @@ bool hold_batch(struct partition *p, struct partition_produce *req,
     req->keeps = req->held = true;
     req->held_ms = req->held_ms > 0 ? req->held_ms : env_now_ms(p->env);
     link_add(queued || first ? &d->waiting : d->waiting.next, &req->link);
-    p->n_held++;
+    p->holds.n_requests++;
     if (!queued) {
         d->asks = asks;
         if (first && asks) {
@@ -280,8 +270,8 @@ void hold_marker(struct partition *p, int64_t producer_id)
 
 void hold_turn(struct partition *p)
 {
-    for (struct partition_link *l = p->held.next, *next; l != &p->held;
-         l = next) {
+    for (struct partition_link *l = p->holds.producers.next, *next;
+         l != &p->holds.producers; l = next) {
         struct hold *d = LINK_OF(struct hold, link, l);
         next = l->next;
         if ((d->again || list_empty(&d->waiting)) && !d->asking) {
@@ -292,8 +282,8 @@ void hold_turn(struct partition *p)
 
 void hold_fail(struct partition *p, enum kafka_error error)
 {
-    for (struct partition_link *l = p->held.next, *next; l != &p->held;
-         l = next) {
+    for (struct partition_link *l = p->holds.producers.next, *next;
+         l != &p->holds.producers; l = next) {
         struct hold *d = LINK_OF(struct hold, link, l);
         next = l->next;
         hold_refuse(d, error, NULL);
@@ -303,10 +293,11 @@ void hold_fail(struct partition *p, enum kafka_error error)
     }
 }
 
-void hold_check(const struct partition *p)
+static void check_holds(const struct partition *p)
 {
     uint32_t n = 0;
-    for (struct partition_link *l = p->held.next; l != &p->held; l = l->next) {
+    for (struct partition_link *l = p->holds.producers.next;
+         l != &p->holds.producers; l = l->next) {
         const struct hold *d = LINK_OF(struct hold, link, l);
         ASSERT(d->partition == p && hold_of(p, d->producer_id) == d);
         ASSERT(d->passing == NULL && env_timer_running(&d->timer));
@@ -320,7 +311,21 @@ void hold_check(const struct partition *p)
             n++;
         }
     }
-    ASSERT(p->n_held == n);
+    ASSERT(p->holds.n_requests == n);
+}
+
+void hold_check(const struct partition *p)
+{
+    ASSERT(p->holds.n_requests <= LIMIT_PRODUCE_WAITING);
+    ASSERT(IMPLIES(p->holds.n_requests > 0, !list_empty(&p->holds.producers)));
+    if (assert_is_thorough()) {
+        check_holds(p);
+    }
+}
+
+void hold_init(struct partition *p)
+{
+    link_init(&p->holds.producers);
 }
 
 void hold_cancel(struct partition_produce *req)

@@ -7,7 +7,7 @@
 
 struct replica_part {
     struct partition_step step;
-    struct partition_when when;
+    struct partition_timestamp lookup;
     struct describe_quorum_response_replica_state self;
     struct describe_quorum_response_partition *out;
 };
@@ -27,10 +27,10 @@ static void respond(struct partition_fan *fan)
     request_respond(fan->rq, &describe_quorum_response_message, &call->out);
 }
 
-static void when_told(struct partition_when *when)
+static void lookup_done(struct partition_timestamp *lookup)
 {
-    struct replica_part *part = when->arg;
-    part->self.last_caught_up_timestamp = when->timestamp_ms;
+    struct replica_part *part = lookup->arg;
+    part->self.last_caught_up_timestamp = lookup->timestamp_ms;
     shard_task_end(&part->step.task);
 }
 
@@ -49,16 +49,16 @@ static void part_start(struct partition_step *step, struct partition *p)
     part->self.log_end_offset = partition_end(p).v;
     part->out->current_voters = &part->self;
     part->out->n_current_voters = 1;
-    part->when = (struct partition_when){
-        .offset = {committed.v - 1}, .cb = when_told, .arg = part};
+    part->lookup = (struct partition_timestamp){
+        .offset = {committed.v - 1}, .cb = lookup_done, .arg = part};
     /* After a start without a leader, only what is settled is known committed.
      */
-    part->self.last_caught_up_timestamp = partition_uncommitted_when(p);
+    part->self.last_caught_up_timestamp = partition_uncommitted_timestamp(p);
     if (part->self.last_caught_up_timestamp >= 0 ||
         committed.v <= partition_log_start(p).v) {
         shard_task_end(&step->task);
-    } else if (partition_when(p, &part->when)) {
-        when_told(&part->when);
+    } else if (partition_timestamp_at(p, &part->lookup)) {
+        lookup_done(&part->lookup);
     }
 }
 

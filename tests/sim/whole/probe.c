@@ -804,7 +804,8 @@ bool probe_compacts(const struct whole_broker *b)
         const struct broker_shard *shard = broker_shard(b->broker, k);
         const struct partition_shard *of =
             shard == NULL ? NULL : shard->partitions_of;
-        if (of != NULL && (of->compacting != NULL || of->refetching != NULL)) {
+        if (of != NULL &&
+            (of->compaction.current != NULL || of->refetch.current != NULL)) {
             return true;
         }
     }

@@ -1816,7 +1816,7 @@ END_TEST
 static void call_read_on(struct env *env, void *arg)
 {
     (void)env;
-    w.shard->read_bytes = *(uint64_t *)arg;
+    w.shard->fetch.read_bytes = *(uint64_t *)arg;
     fetch_next_waiting(w.shard);
 }
 
@@ -1845,10 +1845,10 @@ START_TEST(test_offsets__compacted_while_loading)
         run_ms(1);
     } while (r->replayed.v < 2);
     ck_assert_int_lt(r->replayed.v, 102);
-    uint64_t read_bytes = w.shard->read_bytes;
-    w.shard->read_bytes = UINT32_MAX; /* the next read waits for memory */
+    uint64_t read_bytes = w.shard->fetch.read_bytes;
+    w.shard->fetch.read_bytes = UINT32_MAX; /* the next read waits for memory */
     run_ms(30000);
-    ck_assert_int_gt(w.p->compacted.v, 102);
+    ck_assert_int_gt(w.p->segments.compacted.v, 102);
     ck_assert_int_lt(r->replayed.v, 102);
     sim_node_call(w.node, 0, call_read_on, &read_bytes);
     run_ms(1000);

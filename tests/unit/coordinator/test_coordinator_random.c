@@ -448,7 +448,7 @@ START_TEST(test_coordinator_random__beside_model)
     }
     ck_assert_int_ge(n_ok(), 8); /* or nothing was tried */
     ck_assert_int_ge(n_generations, 20);
-    ck_assert(segment_bytes == 0 || w.p->compacted.v > 0);
+    ck_assert(segment_bytes == 0 || w.p->segments.compacted.v > 0);
     world_end();
     for (int i = 0; i < n_asks; i++) {
         free(to_free[i]);

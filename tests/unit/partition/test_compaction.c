@@ -296,7 +296,7 @@ static void read_batch(const uint8_t *at, size_t size)
             ck_assert(batch_record_header(&record, &header_at, &header));
             ck_assert_mem_eq(header.value, "12", 2);
         }
-        if (reading.seen[m->key] >= 0 && offset < w.p->compacted.v) {
+        if (reading.seen[m->key] >= 0 && offset < w.p->segments.compacted.v) {
             reading.twice++;
         }
         reading.seen[m->key] = offset;
@@ -408,16 +408,16 @@ static struct dump_summary verify(void)
     ck_assert_int_eq(partition_dump(w.p->env, w.p->dir, &ops, NULL, &sum),
                      ERR_OK);
     ck_assert_uint_eq(sum.damaged, 0);
-    ck_assert_uint_eq(sum.last.v, w.p->settled.index.v);
-    ck_assert_uint_eq(sum.chain, w.p->settled.chain);
+    ck_assert_uint_eq(sum.last.v, w.p->flush.state.index.v);
+    ck_assert_uint_eq(sum.chain, w.p->flush.state.chain);
     return sum;
 }
 
 static bool at_rest(void *arg)
 {
     (void)arg;
-    return w.shard->compacting == NULL && w.p->n_retired == 0 &&
-           w.p->removals == 0;
+    return w.shard->compaction.current == NULL &&
+           w.p->segments.n_retired == 0 && w.p->segments.removals == 0;
 }
 
 /* Runs until maintenance was there and everything it began has ended. */
@@ -430,7 +430,7 @@ static void compact_all(void)
 static bool is_compacting(void *arg)
 {
     (void)arg;
-    return w.shard->compacting != NULL;
+    return w.shard->compaction.current != NULL;
 }
 
 /* Runs until the next run has ended. */
@@ -455,15 +455,15 @@ START_TEST(test_compaction__newest_stay)
     produce_some(200, KEYS);
     settle();
     check_table();
-    size_t before = w.p->n_closed_segments;
+    size_t before = w.p->segments.n_closed;
     int records = reading.records;
     ck_assert_uint_gt(before, 5);
     compact_all();
     check_table();
-    ck_assert_int_gt(w.p->compacted.v, 0);
+    ck_assert_int_gt(w.p->segments.compacted.v, 0);
     ck_assert_int_eq(reading.twice, 0);
     ck_assert_int_lt(reading.records, records / 3);
-    ck_assert_uint_lt(w.p->n_closed_segments, before);
+    ck_assert_uint_lt(w.p->segments.n_closed, before);
     ck_assert_uint_gt(verify().gone, 100);
     check_producers();
     /* More of it: what is compacted and what is new become one again. */
@@ -493,7 +493,7 @@ START_TEST(test_compaction__in_memory)
     compact_all();
     ck_assert_uint_eq(w.p->ring.count, in_memory);
     check_table();
-    ck_assert_int_gt(w.p->compacted.v, 0);
+    ck_assert_int_gt(w.p->segments.compacted.v, 0);
     ck_assert_int_eq(reading.twice, 0);
     ck_assert_int_lt(reading.records, records / 3);
     check_producers();
@@ -554,10 +554,10 @@ START_TEST(test_compaction__ratio_and_lag)
     produce_some(100, KEYS);
     settle();
     compact_all();
-    ck_assert_int_eq(w.p->compacted.v, 0); /* too young */
+    ck_assert_int_eq(w.p->segments.compacted.v, 0); /* too young */
     sim_run_for(w.sim, 60 * SIM_S);
     compact_all();
-    int64_t compacted = w.p->compacted.v;
+    int64_t compacted = w.p->segments.compacted.v;
     ck_assert_int_gt(compacted, 0);
     w.config.min_compaction_lag_ms = 0;
     w.config.min_cleanable_dirty_ratio = 0.99;
@@ -566,11 +566,11 @@ START_TEST(test_compaction__ratio_and_lag)
     produce_some(50, KEYS);
     settle();
     compact_all();
-    ck_assert_int_eq(w.p->compacted.v, compacted);
+    ck_assert_int_eq(w.p->segments.compacted.v, compacted);
     w.config.max_compaction_lag_ms = 20000;
     partition_configure(w.p, &w.config);
     sim_run_for(w.sim, 90 * SIM_S);
-    ck_assert_int_gt(w.p->compacted.v, compacted);
+    ck_assert_int_gt(w.p->segments.compacted.v, compacted);
     check_table();
     ck_assert_int_eq(reading.twice, 0);
     ck_assert_uint_eq(verify().damaged, 0);
@@ -578,11 +578,11 @@ START_TEST(test_compaction__ratio_and_lag)
     w.config.cleanup_compact = false;
     w.config.cleanup_delete = true;
     partition_configure(w.p, &w.config);
-    compacted = w.p->compacted.v;
+    compacted = w.p->segments.compacted.v;
     produce_some(100, KEYS);
     settle();
     sim_run_for(w.sim, 90 * SIM_S);
-    ck_assert_int_eq(w.p->compacted.v, compacted);
+    ck_assert_int_eq(w.p->segments.compacted.v, compacted);
     world_end();
 }
 END_TEST
@@ -599,15 +599,15 @@ START_TEST(test_compaction__lag_of_the_oldest)
     sim_run_for(w.sim, 40 * SIM_S);
     produce_some(100, KEYS);
     settle();
-    ck_assert_uint_gt(w.p->n_closed_segments, 1);
+    ck_assert_uint_gt(w.p->segments.n_closed, 1);
     if (_i == 1) {
         crash(SIM_DROP_ALL);
     }
     sim_run_for(w.sim, 10 * SIM_S);
-    ck_assert_int_eq(w.p->compacted.v, 0);
+    ck_assert_int_eq(w.p->segments.compacted.v, 0);
     sim_run_for(w.sim, 10 * SIM_S);
     compact_all();
-    ck_assert_int_gt(w.p->compacted.v, 0);
+    ck_assert_int_gt(w.p->segments.compacted.v, 0);
     check_table();
     world_end();
 }
@@ -665,21 +665,21 @@ START_TEST(test_compaction__linked_frames_are_written_anew)
     compact_all();
     check_table();
     ck_assert_int_eq(reading.linked, 1);
-    ck_assert_uint_ne(w.p->closed_segments[0].compaction, 0);
-    ck_assert(w.p->frames_good);
+    ck_assert_uint_ne(w.p->segments.closed[0].compaction, 0);
+    ck_assert(w.p->segments.frames_good);
     int records = reading.records;
     w.config.cleanup_compact = _i == 0;
     partition_configure(w.p, &w.config);
-    w.p->frames_good = false;
+    w.p->segments.frames_good = false;
     compact_all();
-    ck_assert(w.p->frames_good);
+    ck_assert(w.p->segments.frames_good);
     for (int i = 0; i < 2; i++) {
         check_table();
         ck_assert_int_eq(reading.linked, 0);
         ck_assert_int_eq(reading.records, records);
         verify();
         crash(SIM_DROP_ALL);
-        ck_assert(w.p->frames_good);
+        ck_assert(w.p->segments.frames_good);
     }
     world_end();
 }
@@ -742,9 +742,9 @@ START_TEST(test_compaction__several_runs)
         compact_once();
         check_table();
         ck_assert_int_eq(reading.twice, 0);
-        ck_assert_int_ge(w.p->compacted.v, last);
-        runs += w.p->compacted.v > last;
-        last = w.p->compacted.v;
+        ck_assert_int_ge(w.p->segments.compacted.v, last);
+        runs += w.p->segments.compacted.v > last;
+        last = w.p->segments.compacted.v;
     }
     ck_assert_int_ge(runs, 4);
     sim_run_for(w.sim, 300 * SIM_S);
@@ -772,10 +772,10 @@ START_TEST(test_compaction__one_run_follows_the_other)
     settle();
     w.config.compaction_off = false;
     partition_configure(w.p, &w.config);
-    int64_t end = w.p->closed_segments[w.p->n_closed_segments - 1].end.v;
+    int64_t end = w.p->segments.closed[w.p->segments.n_closed - 1].end.v;
     compact_once();
-    ck_assert_int_lt(w.p->compacted.v, end); /* the map was full */
-    while (w.p->compacted.v < end) {
+    ck_assert_int_lt(w.p->segments.compacted.v, end); /* the map was full */
+    while (w.p->segments.compacted.v < end) {
         ck_assert(sim_run_while_not(w.sim, is_compacting, NULL, SIM_S / 10));
         ck_assert(sim_run_while_not(w.sim, at_rest, NULL, 60 * SIM_S));
     }
@@ -806,9 +806,9 @@ START_TEST(test_compaction__reader_under_way)
     memset(&held, 0, sizeof held);
     sim_node_call(w.node, 0, call_hold, &w);
     sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert_uint_gt(w.p->n_retired, 0);
+    ck_assert_uint_gt(w.p->segments.n_retired, 0);
     check_table(); /* others read what is new, and their files may go */
-    ck_assert_uint_gt(w.p->n_retired, 0);
+    ck_assert_uint_gt(w.p->segments.n_retired, 0);
     struct side_cursor c = {0};
     struct side_entry e;
     int n = 0;
@@ -840,14 +840,14 @@ START_TEST(test_compaction__crash_after_every_step)
         world_begin(100 + (uint64_t)_i);
         produce_some(60, 10);
         settle();
-        ck_assert(w.shard->compacting == NULL);
-        while (w.shard->compacting == NULL) {
+        ck_assert(w.shard->compaction.current == NULL);
+        while (w.shard->compaction.current == NULL) {
             ck_assert(sim_step(w.sim));
         }
         for (int i = 0; i < steps; i++) {
             ck_assert(sim_step(w.sim));
         }
-        ended = w.shard->compacting == NULL;
+        ended = w.shard->compaction.current == NULL;
         crash(how[(steps + _i) % 5]);
         check_table();
         check_producers();

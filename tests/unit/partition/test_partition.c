@@ -144,7 +144,7 @@ START_TEST(test_partition__fetch_across_segments)
     ck_assert_int_eq(read_all(0, end, 1 << 20), 60);
     (void)produce_plain(1, 1, 1);
     ck_assert_int_eq(read_all(0, end + 1, 1 << 20), 61);
-    ck_assert_uint_eq(w.shard->read_bytes, 0);
+    ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     world_end();
 }
 END_TEST
@@ -295,10 +295,10 @@ START_TEST(test_partition__packs)
         ck_assert_int_eq(f.last, base + 2);
         ck_assert_int_eq(f.max_timestamp, 1002);
     }
-    ck_assert_uint_eq(w.shard->packed_bytes, 0);
+    ck_assert_uint_eq(w.shard->validation.packed_bytes, 0);
     (void)produce(packed_new(CODEC_GZIP, 3, 1000, 1 << 20, -1, -1, -1),
                   _i == CODEC_NONE ? KAFKA_MESSAGE_TOO_LARGE : KAFKA_NONE);
-    ck_assert_uint_eq(w.shard->packed_bytes, 0);
+    ck_assert_uint_eq(w.shard->validation.packed_bytes, 0);
     world_end();
 }
 END_TEST
@@ -452,11 +452,11 @@ START_TEST(test_partition__truncated_epoch)
     kafka_offset end;
     world_begin(22);
     (void)produce_plain(2, 1, 1);
-    int32_t first = partition_leader_epoch(w.p);
+    int32_t first = w.p->leader_epoch;
     w.host->hold_commit = true;
     sim_node_call(w.node, 0, call_lead, NULL);
     run();
-    int32_t lost = partition_leader_epoch(w.p);
+    int32_t lost = w.p->leader_epoch;
     log_index noop = w.p->last;
     sim_node_call(w.node, 0, call_truncate, &noop);
     run();
@@ -476,7 +476,7 @@ START_TEST(test_partition__role_and_epochs)
     kafka_offset end;
     world_begin(7);
     (void)produce_plain(2, 1, 1);
-    int32_t old = partition_leader_epoch(w.p);
+    int32_t old = w.p->leader_epoch;
     sim_node_call(w.node, 0, call_follow, NULL);
     run();
     (void)produce(batch_new(1, 1, 1, -1, -1, -1), KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -499,7 +499,7 @@ START_TEST(test_partition__role_and_epochs)
     sim_node_call(w.node, 0, call_release, NULL);
     run();
     ck_assert_int_eq(produce_plain(3, 1, 1), 2);
-    int32_t now = partition_leader_epoch(w.p);
+    int32_t now = w.p->leader_epoch;
     ck_assert_int_gt(now, old);
     f = fetch_req(0, 100);
     f.req.current_leader_epoch = old;
@@ -543,7 +543,7 @@ START_TEST(test_partition__role_and_epochs)
     ck_assert_int_eq(f.error, KAFKA_NONE);
     ck_assert_int_eq(f.req.diverging_end.v, 2);
     f = fetch_req(5, 100);
-    f.req.last_fetched_epoch = partition_leader_epoch(w.p) + 1;
+    f.req.last_fetched_epoch = w.p->leader_epoch + 1;
     sim_node_call(w.node, 0, call_fetch, &f);
     run();
     ck_assert_int_eq(f.error, KAFKA_OFFSET_OUT_OF_RANGE);
@@ -594,11 +594,11 @@ END_TEST
 
 /* ---- how old is what is not read ----------------------------------------- */
 struct asked_when {
-    struct partition_when req;
+    struct partition_timestamp req;
     bool done;
 };
 
-static void when_cb(struct partition_when *req)
+static void when_cb(struct partition_timestamp *req)
 {
     ((struct asked_when *)req->arg)->done = true;
 }
@@ -607,7 +607,7 @@ static void call_when(struct env *env, void *arg)
 {
     struct asked_when *a = arg;
     (void)env;
-    a->done = partition_when(w.p, &a->req);
+    a->done = partition_timestamp_at(w.p, &a->req);
 }
 
 static int64_t when_written(int64_t offset)
@@ -683,10 +683,10 @@ START_TEST(test_partition__epoch_of_trimmed_records)
     kafka_offset end;
     world_begin(23);
     (void)produce_plain(5, 1, 1);
-    int32_t read = partition_leader_epoch(w.p);
+    int32_t read = w.p->leader_epoch;
     sim_node_call(w.node, 0, call_lead, NULL);
     run();
-    ck_assert_int_gt(partition_leader_epoch(w.p), read);
+    ck_assert_int_gt(w.p->leader_epoch, read);
     ck_assert_int_eq(delete_before(-1).req.low_watermark.v, 5);
     (void)produce_plain(5, 1, 1);
     ck_assert_int_eq(partition_offset_for_epoch(w.p, -1, read, &epoch, &end),
@@ -824,11 +824,11 @@ START_TEST(test_partition__delete_records_on_a_full_disk)
     uint64_t full = disk_used() + (64 << 10);
     sim_disk_capacity(w.node, full);
     settle();
-    ck_assert_int_eq(w.p->settled.next.v, 3);          /* there was no room */
+    ck_assert_int_eq(w.p->flush.state.next.v, 3);      /* there was no room */
     ck_assert_uint_le(disk_used(), full - (56 << 10)); /* nor is any taken */
     ck_assert_int_eq(delete_before(6).req.low_watermark.v, 6);
     settle_and_evict();
-    ck_assert_int_eq(w.p->settled.next.v, 6);
+    ck_assert_int_eq(w.p->flush.state.next.v, 6);
     ck_assert_int_eq(log_files(), 0);
     ck_assert_uint_lt(disk_used(), full - 300000); /* that of the log stays */
     sim_disk_capacity(w.node, 0);
@@ -863,7 +863,7 @@ START_TEST(test_partition__all_is_deleted_before_levels)
     ck_assert_int_eq(produce_plain(1, 1000, 1), 3);
     settle_and_evict();
     ck_assert_int_eq(log_files(), 1); /* that of what is new */
-    ck_assert_int_eq(w.p->settled.base.v, 3);
+    ck_assert_int_eq(w.p->flush.state.base.v, 3);
     fake_level = LEVEL_FEATURES;
     ck_assert_int_eq(delete_before(-1).req.low_watermark.v, 4);
     settle_and_evict();
@@ -1057,7 +1057,7 @@ END_TEST
 static char *active_path(const char *suffix)
 {
     static char path[LIMIT_PATH];
-    segment_path(path, w.p->dir, w.p->settled.base.v, suffix);
+    segment_path(path, w.p->dir, w.p->flush.state.base.v, suffix);
     return path;
 }
 
@@ -1069,7 +1069,7 @@ START_TEST(test_partition__damage)
         (void)produce_plain(1, 1000, 100);
     }
     settle_and_evict();
-    uint64_t size = w.p->settled.position / 4;
+    uint64_t size = w.p->flush.state.position / 4;
     ck_assert(sim_disk_flip(w.node, active_path("log"), 2 * size + 13, 3));
     struct fetched f = fetch(0, 1 << 20);
     ck_assert_int_eq(f.error, KAFKA_NONE);
@@ -1107,7 +1107,7 @@ START_TEST(test_partition__no_descriptors)
     settle_and_evict();
     sim_disk_short_files(w.node, 1);
     ck_assert_int_eq(fetch(0, 1000).error, KAFKA_KAFKA_STORAGE_ERROR);
-    ck_assert(!w.p->damage_told);
+    ck_assert(!w.p->repair.corruption_logged);
     sim_disk_short_files(w.node, 0);
     fake_before_restore = run_out_of_files;
     sim_node_crash(w.node, SIM_KILL);
@@ -1176,8 +1176,8 @@ START_TEST(test_partition__torn_tail)
             end++;
         }
         settle();
-        uint64_t log = w.p->settled.position;
-        uint64_t side = side_offset(w.p->settled.slots);
+        uint64_t log = w.p->flush.state.position;
+        uint64_t side = side_offset(w.p->flush.state.slots);
         if (round % 3 == 1) { /* one more settle that comes to no checkpoint */
             (void)produce_plain(1, 1000, 700);
             end++;
@@ -1247,7 +1247,7 @@ START_TEST(test_partition__reads_are_bounded)
                                           .arg = &done[n]};
         sim_node_call(w.node, 0, call_hold, &req[n]);
         run();
-        ck_assert_uint_le(w.shard->read_bytes, 2 << 20);
+        ck_assert_uint_le(w.shard->fetch.read_bytes, 2 << 20);
         if (done[n]) {
             ck_assert_int_eq(req[n].error, KAFKA_NONE);
             ck_assert_int_ge(req[n].bytes, 50000);
@@ -1265,15 +1265,15 @@ START_TEST(test_partition__reads_are_bounded)
     ck_assert(!more_done);
     ck_assert_int_eq(more.error, KAFKA_NONE);
     ck_assert_int_eq(more.bytes, 0);
-    ck_assert(list_empty(&w.shard->reads) == false);
-    ck_assert_ptr_eq(w.shard->reads.next, w.shard->reads.prev);
+    ck_assert(list_empty(&w.shard->fetch.reads) == false);
+    ck_assert_ptr_eq(w.shard->fetch.reads.next, w.shard->fetch.reads.prev);
     sim_node_call(w.node, 0, call_release_fetch, &req[0]);
     run();
     ck_assert(done[n - 1]);
     for (int i = 1; i < n; i++) {
         sim_node_call(w.node, 0, call_release_fetch, &req[i]);
     }
-    ck_assert_uint_eq(w.shard->read_bytes, 0);
+    ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     world_end();
 }
 END_TEST
@@ -1311,7 +1311,7 @@ START_TEST(test_partition__deleted_while_a_read_waits)
     run();
     ck_assert(done[n - 1]);
     ck_assert_int_eq(req[n - 1].error, KAFKA_OFFSET_OUT_OF_RANGE);
-    ck_assert_uint_eq(w.shard->read_bytes, 0);
+    ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     world_end();
 }
 END_TEST
@@ -1327,12 +1327,12 @@ START_TEST(test_partition__read_once_and_again)
     }
     settle_and_evict();
     for (int64_t from = 0; from < 30; from = once.last + 1) {
-        int64_t before = w.p->read_to.v;
+        int64_t before = w.p->read_ahead.to.v;
         once = fetch(from, 400000);
-        ck_assert_int_eq(w.p->read_from.v, 0);
-        ck_assert_int_eq(w.p->read_to.v, once.last + 1);
+        ck_assert_int_eq(w.p->read_ahead.from.v, 0);
+        ck_assert_int_eq(w.p->read_ahead.to.v, once.last + 1);
         again = fetch(from, 400000);
-        ck_assert_int_eq(w.p->read_to.v, once.last + 1);
+        ck_assert_int_eq(w.p->read_ahead.to.v, once.last + 1);
         ck_assert_int_eq(before, from);
         ck_assert(!once.at_once && !again.at_once);
         ck_assert_int_eq(once.error, KAFKA_NONE);
@@ -1342,10 +1342,10 @@ START_TEST(test_partition__read_once_and_again)
         ck_assert_int_eq(again.last, once.last);
     }
     (void)fetch(9, 400000); /* somebody else, who is slower */
-    ck_assert_int_eq(w.p->read_to.v, 30);
+    ck_assert_int_eq(w.p->read_ahead.to.v, 30);
     (void)fetch(9, 1000); /* little is read ahead by the kernel */
-    ck_assert_int_eq(w.p->read_to.v, 30);
-    ck_assert_uint_eq(w.shard->read_bytes, 0);
+    ck_assert_int_eq(w.p->read_ahead.to.v, 30);
+    ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     world_end();
 }
 END_TEST
@@ -1363,51 +1363,51 @@ START_TEST(test_partition__read_ahead)
     }
     settle_and_evict();
     ck_assert(!fetch(0, piece).at_once);
-    ck_assert_ptr_null(w.p->ahead); /* he may never come back */
+    ck_assert_ptr_null(w.p->read_ahead.next); /* he may never come back */
     ck_assert(!fetch(5, piece).at_once);
     for (int64_t from = 10; from < 30; from += 5) {
-        ck_assert_ptr_nonnull(w.p->ahead);
-        ck_assert_uint_gt(w.shard->read_bytes, 200000);
+        ck_assert_ptr_nonnull(w.p->read_ahead.next);
+        ck_assert_uint_gt(w.shard->fetch.read_bytes, 200000);
         ck_assert(!fetch(2, 60000).at_once); /* somebody else */
         f = fetch(from, piece);
         ck_assert(f.at_once);
         ck_assert_int_eq(f.first, from);
         ck_assert_int_eq(f.n_batches, 5);
-        ck_assert_int_eq(w.p->read_from.v, 0);
-        ck_assert_int_eq(w.p->read_to.v, from + 5);
+        ck_assert_int_eq(w.p->read_ahead.from.v, 0);
+        ck_assert_int_eq(w.p->read_ahead.to.v, from + 5);
     }
     /* less is asked for than was read ahead */
     f = fetch(30, 120000);
     ck_assert(f.at_once);
     ck_assert_int_eq(f.first, 30);
     ck_assert_int_eq(f.n_batches, 2);
-    ck_assert_ptr_null(w.p->ahead); /* so little is not worth it */
-    ck_assert_uint_eq(w.shard->read_bytes, 0);
+    ck_assert_ptr_null(w.p->read_ahead.next); /* so little is not worth it */
+    ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     /* it is asked for while it is being read */
     (void)fetch(32, piece);
     struct fetched soon = fetch_req(37, piece), sooner = fetch_req(42, piece);
     sim_node_call(w.node, 0, call_fetch, &soon);
     ck_assert(soon.done && soon.at_once);
-    ck_assert_ptr_nonnull(w.p->ahead);
+    ck_assert_ptr_nonnull(w.p->read_ahead.next);
     sim_node_call(w.node, 0, call_fetch, &sooner);
     ck_assert(!sooner.done);
-    ck_assert_ptr_null(w.p->ahead);
+    ck_assert_ptr_null(w.p->read_ahead.next);
     run();
     ck_assert(sooner.done);
     ck_assert_int_eq(sooner.first, 42);
     ck_assert_int_eq(sooner.n_batches, 5);
     /* he does not come back */
-    ck_assert_ptr_nonnull(w.p->ahead);
+    ck_assert_ptr_nonnull(w.p->read_ahead.next);
     sim_run_for(w.sim, 1100 * SIM_MS);
-    ck_assert_ptr_null(w.p->ahead);
-    ck_assert_uint_eq(w.shard->read_bytes, 0);
+    ck_assert_ptr_null(w.p->read_ahead.next);
+    ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     ck_assert(!fetch(47, piece).at_once);
-    ck_assert_ptr_null(w.p->ahead);
+    ck_assert_ptr_null(w.p->read_ahead.next);
     /* memory is short: who asks goes before */
     (void)fetch(54, piece); /* so that 0 is not what was just read */
     (void)fetch(0, piece);
     (void)fetch(5, piece);
-    ck_assert_ptr_nonnull(w.p->ahead);
+    ck_assert_ptr_nonnull(w.p->read_ahead.next);
     struct partition_fetch hold = {.offset = {30},
                                    .max_bytes = 1 << 20,
                                    .at_least_one = true,
@@ -1416,7 +1416,7 @@ START_TEST(test_partition__read_ahead)
                                    .cb = held_cb,
                                    .arg = &done};
     sim_node_call(w.node, 0, call_hold, &hold);
-    ck_assert_ptr_null(w.p->ahead);
+    ck_assert_ptr_null(w.p->read_ahead.next);
     run();
     ck_assert(done);
     ck_assert_int_gt(hold.bytes, 900000);
@@ -1424,11 +1424,11 @@ START_TEST(test_partition__read_ahead)
     /* it is closed with a piece read ahead */
     (void)fetch(10, piece);
     (void)fetch(15, piece);
-    ck_assert_ptr_nonnull(w.p->ahead);
+    ck_assert_ptr_nonnull(w.p->read_ahead.next);
     sim_node_call(w.node, 0, call_partition_delete, NULL);
     run();
     ck_assert_int_eq(w.n_closed, 1);
-    ck_assert_uint_eq(w.shard->read_bytes, 0);
+    ck_assert_uint_eq(w.shard->fetch.read_bytes, 0);
     world_end();
 }
 END_TEST
@@ -1554,7 +1554,7 @@ START_TEST(test_partition__records_without_time)
         settle();
         sim_run_for(w.sim, 4 * SIM_S);
     }
-    ck_assert_uint_eq(w.p->n_closed_segments, 3);
+    ck_assert_uint_eq(w.p->segments.n_closed, 3);
     crash(SIM_DROP_ALL);
     w.config.retention_ms = 60000;
     partition_configure(w.p, &w.config);
@@ -1639,8 +1639,8 @@ START_TEST(test_partition__dump)
     ck_assert_uint_eq(d.sum.others, 1);
     ck_assert_uint_eq(d.sum.damaged, 0);
     ck_assert(!d.sum.tail_left);
-    ck_assert_uint_eq(d.sum.chain, w.p->settled.chain);
-    ck_assert_uint_eq(d.sum.last.v, w.p->settled.index.v);
+    ck_assert_uint_eq(d.sum.chain, w.p->flush.state.chain);
+    ck_assert_uint_eq(d.sum.last.v, w.p->flush.state.index.v);
     ck_assert_uint_eq(d.sum.segments, partition_segment_count(w.p));
     ck_assert(sim_disk_flip(w.node, active_path("log"), 100, 3));
     struct dumped bad = dump();
@@ -1652,7 +1652,7 @@ START_TEST(test_partition__dump)
     ck_assert(sim_disk_flip(w.node, active_path("log"), 13, 3));
     ck_assert_uint_eq(dump().sum.damaged, 1);
     ck_assert(sim_disk_flip(w.node, active_path("log"), 13, 3));
-    uint64_t slots = w.p->settled.slots;
+    uint64_t slots = w.p->flush.state.slots;
     ck_assert(sim_disk_flip(w.node, active_path("side"),
                             side_offset(slots - 1) + 9, 3));
     ck_assert(dump().sum.tail_left);

@@ -86,11 +86,11 @@ START_TEST(test_cluster__tail_is_lent_within_bounds)
         n_held++;
     }
     ck_assert(partition_shard_is_short(n->shard));
-    ck_assert_uint_gt(n->shard->read_bytes, 0); /* copies */
+    ck_assert_uint_gt(n->shard->fetch.read_bytes, 0); /* copies */
     for (int i = 0; i < n_held; i++) {
         sim_node_call(n->sim_node, 0, call_let_go, &held[i]);
     }
-    ck_assert_uint_eq(n->shard->read_bytes, 0);
+    ck_assert_uint_eq(n->shard->fetch.read_bytes, 0);
     producer_end();
     sim_free(sim);
 }
@@ -191,7 +191,7 @@ START_TEST(test_cluster__catch_up_from_a_damaged_snapshot)
     crash(away, SIM_KILL);
     ck_assert(produce_until(producer.n + 250, 60));
     sim_run_for(sim, 8 * SIM_S);
-    ck_assert_uint_gt(leader()->p->settled.snapshot_index.v, 0);
+    ck_assert_uint_gt(leader()->p->flush.state.snapshot_index.v, 0);
     sim_disk_list(leader()->sim_node, spoil_snapshot, leader());
     sim_node_restart(away->sim_node);
     check_replicas();
@@ -215,7 +215,7 @@ static bool transfer_is_over(void *arg)
     const struct node *n = arg;
     int64_t received = n->p == NULL ? 0 : partition_received_bytes(n->p);
     most_received = received > most_received ? received : most_received;
-    return most_received > 0 && n->p->transfer == NULL;
+    return most_received > 0 && n->p->catchup.transfer == NULL;
 }
 
 /* Not at its end, where that would hold up the settling of all other groups. */
@@ -230,11 +230,11 @@ START_TEST(test_cluster__batches_are_checked_during_a_transfer)
     crash(away, SIM_KILL);
     ck_assert(produce_until(producer.n + 500, 120));
     sim_run_for(sim, 8 * SIM_S);
-    const struct log_state had = leader()->p->settled;
+    const struct log_state had = leader()->p->flush.state;
     sim_disk_list(leader()->sim_node, spoil_batches, leader());
     sim_node_restart(away->sim_node);
     ck_assert(sim_run_while_not(sim, transfer_is_over, away, 60 * SIM_S));
-    ck_assert_int_lt(away->p->settled.next.v, had.next.v);
+    ck_assert_int_lt(away->p->flush.state.next.v, had.next.v);
     ck_assert_int_lt(most_received, (int64_t)had.bytes / 2);
     producer_end();
     sim_free(sim);
@@ -259,12 +259,12 @@ START_TEST(test_cluster__a_failed_sync_ends_a_transfer)
     crash(away, SIM_KILL);
     ck_assert(produce_until(producer.n + 250, 60));
     sim_run_for(sim, 8 * SIM_S);
-    int64_t end = leader()->p->settled.next.v;
+    int64_t end = leader()->p->flush.state.next.v;
     sim_node_restart(away->sim_node);
     ck_assert(sim_run_while_not(sim, has_received, away, 60 * SIM_S));
     sim_disk_no_space_at_sync(away->sim_node, ".log");
     ck_assert(sim_run_while_not(sim, transfer_is_over, away, 60 * SIM_S));
-    ck_assert_int_lt(away->p->settled.next.v, end);
+    ck_assert_int_lt(away->p->flush.state.next.v, end);
     check_replicas();
     producer_end();
     sim_free(sim);
@@ -292,7 +292,8 @@ static void call_delete_all(struct env *env, void *arg)
 static bool has_no_files(void *arg)
 {
     const struct node *n = arg;
-    return n->p != NULL && n->p->settled.slots == 0 && n->p->settled.next.v > 0;
+    return n->p != NULL && n->p->flush.state.slots == 0 &&
+           n->p->flush.state.next.v > 0;
 }
 
 /* A follower that was away takes a log of which all is deleted, in place of its
@@ -420,7 +421,8 @@ START_TEST(test_cluster__compaction_and_kill)
         (void)produce_until(producer.first + 500, 2);
         /* About when maintenance runs: compaction is under way. */
         sim_run_for(sim, 3 * SIM_S);
-        for (int i = 0; i < 2000 && victim->shard->compacting == NULL; i++) {
+        for (int i = 0; i < 2000 && victim->shard->compaction.current == NULL;
+             i++) {
             ck_assert(sim_step(sim));
         }
         sim_run_for(sim, prng_below(prng, 20000) * SIM_MS / 1000);

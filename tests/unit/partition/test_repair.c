@@ -392,7 +392,7 @@ static uint64_t damage_in(struct node *n)
     struct dump_summary summary;
     enum err e = partition_dump(sim_env(n->sim_node, 0), n->p->dir, &ops, NULL,
                                 &summary);
-    if (e == ERR_NOT_FOUND && n->p->settled.slots == 0) {
+    if (e == ERR_NOT_FOUND && n->p->flush.state.slots == 0) {
         return 0;
     }
     ck_assert_int_eq(e, ERR_OK);
@@ -444,8 +444,8 @@ START_TEST(test_repair__compacted_batches)
     ck_assert(produce_until(600, 60));
     sim_run_for(sim, 120 * SIM_S); /* all have compacted */
     struct node *victim = leader() == &nodes[0] ? &nodes[1] : &nodes[0];
-    ck_assert_uint_gt(victim->p->n_closed_segments, 0);
-    ck_assert_uint_ne(victim->p->closed_segments[0].compaction, 0);
+    ck_assert_uint_gt(victim->p->segments.n_closed, 0);
+    ck_assert_uint_ne(victim->p->segments.closed[0].compaction, 0);
     ck_assert_int_gt(flip_two(victim, ".log", sim_prng(sim)), 0);
     ck_assert(!is_whole(victim));
     ck_assert(sim_run_while_not(sim, is_whole, victim, 60 * SIM_S));
@@ -478,9 +478,9 @@ static const char *const apart_parts[] = {".log", ".side", NULL};
 static void damage_one(struct node *n, bool first)
 {
     char path[LIMIT_PATH];
-    ck_assert_uint_gt(n->p->n_closed_segments, 0);
+    ck_assert_uint_gt(n->p->segments.n_closed, 0);
     const struct segment *s =
-        &n->p->closed_segments[first ? 0 : n->p->n_closed_segments - 1];
+        &n->p->segments.closed[first ? 0 : n->p->segments.n_closed - 1];
     segment_file(path, n->p->dir, s, "log");
     for (uint64_t at = 100; at < s->bytes; at += 700) {
         ck_assert(sim_disk_flip(n->sim_node, path, at, 3));
@@ -490,7 +490,7 @@ static void damage_one(struct node *n, bool first)
 static bool is_well(void *arg)
 {
     struct node *n = arg;
-    return proven(n) && n->p->repair == NULL && n->p->refetch == NULL &&
+    return proven(n) && n->p->repair.job == NULL && n->p->refetch.job == NULL &&
            is_whole(n);
 }
 
@@ -599,7 +599,7 @@ START_TEST(test_repair__a_leader_hears_of_what_it_sends)
     ck_assert_ptr_eq(leader(), sender);
     if (_i % 3 == 1) {
         char path[LIMIT_PATH];
-        segment_file(path, sender->p->dir, &sender->p->closed_segments[1],
+        segment_file(path, sender->p->dir, &sender->p->segments.closed[1],
                      "side");
         ck_assert(sim_disk_flip(sender->sim_node, path, side_offset(2) + 9, 3));
     } else {
@@ -631,7 +631,7 @@ START_TEST(test_repair__a_snapshot_of_producers_behind_an_election)
     crash(first, SIM_KILL);
     sim_node_restart(first->sim_node);
     sim_run_for(sim, 10 * SIM_S);
-    ck_assert_uint_gt(leader()->p->last.v, leader()->p->settled.index.v);
+    ck_assert_uint_gt(leader()->p->last.v, leader()->p->flush.state.index.v);
     ck_assert_int_gt(flip_two(leader(), ".producers", sim_prng(sim)), 0);
     sim_node_restart(late->sim_node);
     ck_assert(sim_run_while_not(sim, has_all, late, 60 * SIM_S));
@@ -684,7 +684,7 @@ static bool has_repaired(void *arg)
     struct node *n = arg;
     return n->refused || sweep_ended ||
            (proven(n) && partition_end(n->p).v == producer.value &&
-            n->p->repair == NULL && is_whole(n));
+            n->p->repair.job == NULL && is_whole(n));
 }
 
 static enum sweep_verdict sweep_judge(struct node *n)

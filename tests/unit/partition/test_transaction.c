@@ -130,12 +130,13 @@ static void read_committed(int64_t from, int32_t max, struct seen *seen)
     seen->n = 0;
     seen->next = from;
     for (;;) {
-        uint32_t era = w.p->era; /* compacted meanwhile, it is asked again */
+        uint32_t era =
+            w.p->segments.era; /* compacted meanwhile, it is asked again */
         struct fetched f = fetch_committed(seen->next, max);
         ck_assert_int_eq(f.error, KAFKA_NONE);
         filter(&f, seen);
         free(f.batches);
-        if (f.bytes == 0 && era == w.p->era) {
+        if (f.bytes == 0 && era == w.p->segments.era) {
             return;
         }
     }
@@ -800,8 +801,8 @@ START_TEST(test_transaction__compaction_forgets_it)
     settle_and_evict();
     ck_assert_int_eq(count_committed(0), 20);
     sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert_int_gt(w.p->compacted.v, 40);
-    ck_assert_int_le(w.p->compacted.v, 80);
+    ck_assert_int_gt(w.p->segments.compacted.v, 40);
+    ck_assert_int_le(w.p->segments.compacted.v, 80);
     ck_assert_int_eq(count_committed(0), 20);
     end(8, 0, true);
     ck_assert_int_eq(count_committed(0), 41);
@@ -841,7 +842,7 @@ START_TEST(test_transaction__reader_gets_to_the_open_one)
     }
     settle_and_evict();
     sim_run_for(w.sim, 20 * SIM_S);
-    ck_assert_int_eq(w.p->compacted.v, open);
+    ck_assert_int_eq(w.p->segments.compacted.v, open);
     for (int64_t from = 0; from < open; from++) {
         read_committed(from, 1 << 20, &seen);
         ck_assert_int_eq(seen.next, open);
@@ -888,7 +889,7 @@ START_TEST(test_transaction__abort_that_is_gone_hides_nothing)
         }
         ck_assert_int_eq(count_committed(0), 1 + n);
     }
-    ck_assert_int_gt(w.p->compacted.v, 40);
+    ck_assert_int_gt(w.p->segments.compacted.v, 40);
     world_end();
 }
 END_TEST

@@ -523,7 +523,7 @@ static int check_tables(void)
             ck_assert_int_eq(r.newest[key], newest[key]);
         }
         most = r.records > most ? r.records : most;
-        if (nodes[i].p->settled.slots > 0) {
+        if (nodes[i].p->flush.state.slots > 0) {
             ck_assert_int_eq(partition_dump(nodes[i].p->env, nodes[i].p->dir,
                                             &ops, NULL, &sum),
                              ERR_OK);

@@ -1,0 +1,50 @@
+/* Appends produced batches, and keeps the requests that wait for space in
+ * the WAL, for durability (acks=1) or for the commit (acks=all). A request
+ * is in at most one queue, and requests are appended in order of arrival.
+ * Callbacks run at the end of an event loop iteration, never inside a
+ * callback of the Raft group. Runs on the shard's thread. */
+#ifndef PARTITION_APPEND_H
+#define PARTITION_APPEND_H
+
+#include "partition/list.h"
+
+struct produce_room;
+
+struct produce_queues {
+    struct partition_link wait_commit, wait_durable; /* by index */
+    struct partition_link wait_room;                 /* in order of arrival */
+    struct partition_link done;                      /* to be called back */
+    struct produce_room *room; /* registered with the host, or NULL */
+    uint64_t turned_away_ms;   /* time of the last retriable error ... */
+    uint32_t n_wait_room;
+    bool turned_away; /* ... if there was one */
+};
+
+static inline bool produce_awaits_durable(const struct produce_queues *q)
+{
+    return !list_empty(&q->wait_durable);
+}
+
+/* Initializes the private fields of a request. */
+void produce_begin(struct partition *p, struct partition_produce *req);
+/* Whether this broker may append now. If not, the request is failed. */
+bool produce_may_append(struct partition *p, struct partition_produce *req);
+/* The batch has been validated: appends it, queues it or fails the request. */
+void produce_checked(struct partition *p, struct partition_produce *req);
+void produce_fail(struct partition_produce *req, enum kafka_error error,
+                  const char *message);
+/* The same for a retriable error, which may leave a gap in the sequence. */
+void produce_turn_away(struct partition_produce *req, enum kafka_error error,
+                       const char *message);
+
+void produce_init(struct partition *p);
+/* Calls back the requests that are complete. */
+void produce_finish_turn(struct partition *p);
+/* Fails the requests whose entries were truncated. */
+void produce_truncated(struct partition *p, log_index first);
+void produce_fail_waiting(struct partition *p, enum kafka_error error);
+void produce_closed(struct partition *p);
+bool produce_is_idle(const struct partition *p);
+void produce_check(const struct partition *p);
+
+#endif

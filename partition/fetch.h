@@ -1,0 +1,42 @@
+/* Serves fetches from the log buffer or from segments, and reads ahead for a
+ * consumer that works through a backlog. Reads from segments share the
+ * shard's memory budget and queue when it is used up. A partition has at
+ * most one read-ahead, which is dropped when a fetch needs its memory. The
+ * shard's thread decides; workers read and verify. */
+#ifndef PARTITION_FETCH_H
+#define PARTITION_FETCH_H
+
+#include "partition/partition.h"
+
+struct fetch_read;
+
+struct read_ahead {
+    kafka_offset from, to;   /* the range last read with direct I/O */
+    uint64_t served_ms;      /* when that fetch completed */
+    struct fetch_read *next; /* the read that continues it, or NULL */
+};
+
+struct shard_fetch {
+    uint64_t read_bytes;          /* in use */
+    struct partition_link reads;  /* waiting for memory */
+    struct partition_link aheads; /* read ahead and not requested yet */
+    _Atomic bool is_short; /* the budget is used up; other threads read this */
+};
+
+static inline bool fetch_is_reading_ahead(const struct read_ahead *r)
+{
+    return r->next != NULL;
+}
+
+static inline uint64_t fetch_read_bytes(const struct shard_fetch *f)
+{
+    return f->read_bytes;
+}
+
+void fetch_init_shard(struct partition_shard *shard);
+bool fetch_shard_is_idle(const struct partition_shard *shard);
+/* Starts the queued reads for which there is memory. */
+void fetch_next_waiting(struct partition_shard *shard);
+void fetch_closed(struct partition *p);
+
+#endif

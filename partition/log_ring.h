@@ -1,0 +1,48 @@
+/* The entries of a partition that are in the log buffer, from the oldest
+ * that is not evicted to the last appended. Indexes are consecutive, and
+ * every entry that is not flushed to segments is in the ring. Runs on the
+ * shard's thread. */
+#ifndef PARTITION_LOG_RING_H
+#define PARTITION_LOG_RING_H
+
+#include "partition/partition.h"
+#include "partition/storage/segment.h"
+
+/* An entry in the log buffer: from the first not yet evicted to the last
+ * appended. Where its payload lies is asked of the group when it is needed
+ * (ring_view): the log may move entries while the loop turns. */
+struct log_entry {
+    raft_term_t term;
+    enum entry_type type;
+    uint32_t size, crc;
+    int32_t last_delta;       /* not a batch: -1 */
+    kafka_offset base_offset; /* not a batch: the next offset */
+    int64_t max_timestamp;    /* not a batch: -1 */
+    uint64_t bytes;           /* of all batches before this entry */
+    enum bypass_state bypass;
+    /* what else of a batch's header its producer's state needs */
+    int64_t producer_id;
+    int32_t base_sequence;
+    int16_t producer_epoch, attributes;
+};
+
+struct log_ring {
+    struct log_entry *entries;
+    uint32_t capacity; /* a power of two, or 0 */
+    uint32_t head;     /* place of the first */
+    uint32_t count;
+    log_index first; /* of the first, if there is one */
+};
+struct log_entry *ring_at(const struct log_ring *ring, uint32_t i);
+struct partition;
+/* The entry at place `i` with its payload, valid as group_entry says. */
+struct group_entry ring_view(const struct partition *p, uint32_t i);
+struct log_entry *ring_push(struct log_ring *ring, log_index index);
+void ring_pop_front(struct log_ring *ring);
+void ring_pop_back(struct log_ring *ring);
+/* Place of the entry with this index; `count` when it is not held. */
+uint32_t ring_find(const struct log_ring *ring, log_index index);
+/* Place of the first batch that ends at `offset` or later; `count` if none. */
+uint32_t ring_find_offset(const struct log_ring *ring, kafka_offset offset);
+
+#endif

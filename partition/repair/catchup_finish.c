@@ -1,0 +1,344 @@
+/* Finishes a transfer. A worker verifies the remaining batches and the
+ * checksum chain, and makes the files and the segment list durable. The
+ * host's next checkpoint then makes the switch. */
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "partition/repair/catchup_internal.h"
+#include "partition/storage/tail.h"
+
+/* Where a chain stands while segments are walked. */
+struct walk {
+    log_index index;
+    uint64_t chain;
+    kafka_offset next;
+};
+
+static enum err verify_chain(struct segment_view *v, struct walk *w)
+{
+    struct side_cursor c = {0};
+    struct side_entry e;
+    uint64_t position = 0, aborted = 0;
+    int64_t running = -1;
+    enum err status;
+    while ((status = side_cursor_next(v, &c, &e)) == ERR_OK) {
+        uint64_t slot = c.next - side_slots(e.type, e.size);
+        running = e.max_timestamp > running ? e.max_timestamp : running;
+        if (!side_follows(&e, w->index, w->chain) || e.position != position ||
+            (e.gone == 0 && e.base_offset.v != w->next.v) ||
+            e.base_offset.v < w->next.v || e.running_max != running ||
+            e.aborted_back != (aborted == 0 ? 0 : slot - aborted)) {
+            status = ERR_CORRUPT;
+            break;
+        }
+        w->index = e.index;
+        w->chain = e.chain;
+        w->next.v = side_last_offset(&e).v + 1;
+        position += e.type == ENTRY_DATA ? e.size : 0;
+        aborted = side_newest_aborted(&e, slot);
+    }
+    side_cursor_free(&c);
+    if (status == ERR_NOT_FOUND) {
+        status = position == v->segment.bytes &&
+                         w->next.v == v->segment.end.v &&
+                         running == v->segment.max_timestamp
+                     ? ERR_OK
+                     : ERR_CORRUPT;
+    }
+    return status;
+}
+
+static enum err sync_view(struct segment_view *v)
+{
+    enum err status = transfer_sync(v->log.file);
+    return status == ERR_OK ? transfer_sync(v->side.file) : status;
+}
+
+/* A segment without batches: nothing of its log was to be fetched, but the file
+ * belongs to it. */
+static enum err ensure_log(const struct partition_transfer *t,
+                           const struct segment *segment)
+{
+    char path[LIMIT_PATH];
+    struct env_file *file;
+    enum err status;
+    if (segment->bytes > 0) {
+        return ERR_OK;
+    }
+    segment_file(path, t->partition->dir, segment, "log");
+    status =
+        env_file_open(t->partition->env, path,
+                      ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE, &file);
+    if (status == ERR_OK) {
+        env_file_close(file);
+    }
+    return status;
+}
+
+/* A transfer makes no copy of the tail on its way: it does now. */
+static enum err save_tail(const struct partition_transfer *t,
+                          const struct segment_view *v)
+{
+    uint8_t block[ENV_BLOCK_SIZE];
+    size_t size = t->state.position % ENV_BLOCK_SIZE, got = 0;
+    enum err status = env_file_pread(v->log.file, block, size,
+                                     t->state.position - size, &got);
+    if (status == ERR_OK && got < size) {
+        status = ERR_CORRUPT;
+    }
+    return status == ERR_OK ? tail_save(v->side.file, &t->state, block)
+                            : status;
+}
+
+/* One received segment; `w` is where the one before it ended. */
+static enum err verify_segment(struct partition_transfer *t, size_t i,
+                               struct walk *w)
+{
+    struct segment_view v = transfer_view(t, &t->segments[i]);
+    struct side_head head;
+    enum err status = ensure_log(t, &t->segments[i]);
+    if (status == ERR_OK) {
+        status = segment_view_open(&v, true);
+    }
+    if (status == ERR_OK) {
+        status = segment_read_head(&v, &head);
+    }
+    if (status == ERR_OK && i == t->joint && w->index.v == 0) {
+        *w = (struct walk){{head.first.v - 1}, head.chain, head.base};
+    }
+    if (status == ERR_OK &&
+        (head.first.v != w->index.v + 1 || head.chain != w->chain ||
+         head.base.v != w->next.v ||
+         !partition_id_equal(&head.group, &t->partition->id))) {
+        status = ERR_CORRUPT;
+    }
+    if (status == ERR_OK) {
+        status = verify_chain(&v, w);
+    }
+    if (status == ERR_OK) {
+        const struct transfer_part *log = transfer_part_numbered(
+            t, transfer_file_number(v.segment.base.v, TRANSFER_LOG));
+        uint64_t slot = log != NULL ? log->checked_slot : t->here[i].slots;
+        status = segment_verify(&v, UINT64_MAX, &slot);
+    }
+    if (status == ERR_OK && i + 1 == t->n_segments) {
+        status = save_tail(t, &v);
+    }
+    if (status == ERR_OK) {
+        status = sync_view(&v);
+    }
+    segment_view_close(&v);
+    return status;
+}
+
+/* Our last segment before the joint: where it ends there, by the joint's
+ * head. */
+static enum err cut_before_joint(struct partition_transfer *t,
+                                 struct segment *ours, struct walk *w)
+{
+    struct segment_view joint = transfer_view(t, &t->segments[t->joint]);
+    struct segment_view v = transfer_view(t, ours);
+    struct side_head head;
+    struct side_entry last;
+    uint64_t slot = 0;
+    enum err status = segment_view_open(&joint, false);
+    if (status == ERR_OK) {
+        status = segment_read_head(&joint, &head);
+    }
+    if (status == ERR_OK) {
+        status = segment_view_open(&v, false);
+    }
+    if (status == ERR_OK) {
+        status =
+            segment_find_index(&v, (log_index){head.first.v - 1}, &slot, &last);
+    }
+    if (status == ERR_OK && (last.chain != head.chain ||
+                             side_last_offset(&last).v + 1 != head.base.v)) {
+        status = ERR_CORRUPT; /* not the same log at all */
+    }
+    if (status == ERR_OK) {
+        t->cut = ours->slots != slot + side_slots(last.type, last.size);
+        ours->end = head.base;
+        ours->slots = slot + side_slots(last.type, last.size);
+        ours->bytes = last.position + (last.type == ENTRY_DATA ? last.size : 0);
+        ours->max_timestamp = last.running_max;
+        *w = (struct walk){last.index, last.chain, head.base};
+    }
+    segment_view_close(&joint);
+    segment_view_close(&v);
+    return status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
+}
+
+static enum err verify_snapshot(const struct partition_transfer *t)
+{
+    char path[LIMIT_PATH];
+    struct env_file *file;
+    if (t->state.snapshot_index.v == 0) {
+        return ERR_OK;
+    }
+    segment_path(path, t->partition->dir, (int64_t)t->state.snapshot_index.v,
+                 "producers");
+    enum err status = transfer_check_snapshot(t->partition->env, path);
+    if (status == ERR_OK) {
+        status = env_file_open(t->partition->env, path,
+                               ENV_FILE_READ | ENV_FILE_WRITE, &file);
+    }
+    if (status == ERR_OK) {
+        status = transfer_sync(file);
+        env_file_close(file);
+    }
+    return status;
+}
+
+static enum err finish_run(struct settle_job *job)
+{
+    struct partition_transfer *t = job->arg;
+    struct walk w = {0};
+    enum err status = ERR_OK;
+    size_t n = t->n_closed;
+    if (n > 0 && t->joint > 0) {
+        ASSERT(t->closed[n - 1].base.v < t->segments[t->joint].base.v);
+    }
+    if (n > 0) {
+        status = cut_before_joint(t, &t->closed[n - 1], &w);
+    }
+    size_t at = t->joint;
+    for (size_t i = t->joint; i < t->n_segments && status == ERR_OK; i++) {
+        at = i;
+        status = verify_segment(t, i, &w);
+        if (i + 1 < t->n_segments) {
+            t->closed[n++] = t->segments[i];
+        }
+    }
+    if (status == ERR_CORRUPT || status == ERR_NOT_FOUND) {
+        t->damaged = t->segments[at].base;
+    }
+    if (status == ERR_OK && t->n_segments > 0 &&
+        (w.index.v != t->state.index.v || w.chain != t->state.chain)) {
+        status = ERR_CORRUPT;
+    }
+    if (status == ERR_OK) {
+        status = verify_snapshot(t);
+    }
+    if (status == ERR_OK && t->n_segments > 0) {
+        status = manifest_write(t->partition->env, t->partition->dir, t->closed,
+                                n, t->compacted, false);
+    }
+    if (status == ERR_NOT_FOUND) {
+        status = ERR_CORRUPT;
+    }
+    job->blob_size =
+        settled_encode(&t->state, t->log_start, &t->epochs, job->blob);
+    job->n_files = job->n_dirs = 0;
+    if (t->n_segments > 0 || t->state.snapshot_index.v != 0) {
+        job->dirs[job->n_dirs++] = t->partition->dir; /* it was made */
+    }
+    return status;
+}
+
+void transfer_finish(void *sm, struct settle_job *job)
+{
+    struct partition *p = sm;
+    struct partition_transfer *t = p->catchup.transfer;
+    size_t n = partition_segment_count(p);
+    ASSERT(t != NULL && t->at == t->n_parts); /* all was given out */
+    mem_free(t->closed);
+    t->closed = mem_zalloc((n + t->n_segments + 1) * sizeof *t->closed);
+    t->n_closed = 0;
+    /* Ours up to the joint; none when the leader's log begins behind ours. */
+    if (!t->replaces_all) {
+        kafka_offset joint = t->segments[t->joint].base;
+        for (size_t i = 0; i < n; i++) {
+            struct segment s = partition_segment_at(p, i);
+            if (s.base.v < joint.v) {
+                t->closed[t->n_closed++] = s;
+            }
+        }
+    }
+    /* The running replica's copy stays until the switch. */
+    t->state.tail_area = !flush_state(&p->flush)->tail_area;
+    job->upto = t->state.index;
+    job->run = finish_run;
+    job->arg = t;
+}
+
+/* Cuts what lies behind a segment's new end: nobody reads it, but it would
+ * look odd to who looks at the files. */
+struct cutting {
+    struct env_work work;
+    struct partition *partition;
+    struct segment segment;
+};
+
+static void cutting_run(struct env_work *work)
+{
+    struct cutting *c = work->arg;
+    struct segment_view v = {.env = c->partition->env,
+                             .dir = c->partition->dir,
+                             .segment = c->segment};
+    if (segment_view_open(&v, true) == ERR_OK) {
+        (void)!env_file_truncate(v.log.file, c->segment.bytes);
+        (void)!env_file_truncate(v.side.file, side_offset(c->segment.slots));
+    }
+    segment_view_close(&v);
+}
+
+static void cutting_done(struct env_work *work)
+{
+    struct cutting *c = work->arg;
+    partition_unref(c->partition);
+    mem_free(c);
+}
+
+static void cut_later(struct partition *p, const struct segment *s)
+{
+    struct cutting *c = mem_zalloc(sizeof *c);
+    c->partition = p;
+    c->segment = *s;
+    partition_ref(p);
+    partition_work(p->env, &c->work, cutting_run, cutting_done, c);
+}
+
+bool transfer_damage(const void *sm, uint64_t *file)
+{
+    const struct partition_transfer *t =
+        ((const struct partition *)sm)->catchup.transfer;
+    if (t == NULL || t->damaged.v < 0) {
+        return false;
+    }
+    *file = transfer_file_number(t->damaged.v, TRANSFER_LOG);
+    return true;
+}
+
+/* What was here already is part of what is checked. */
+static void suspect_own(struct partition *p, const struct partition_transfer *t)
+{
+    kafka_offset at = t->damaged;
+    if (at.v < 0 || t->replaces_all || partition_segment_count(p) == 0 ||
+        at.v != t->segments[t->joint].base.v) {
+        return;
+    }
+    at.v -= t->here[t->joint].slots == 0 && at.v > 0;
+    repair_found(p, at);
+}
+
+void transfer_end(void *sm, bool switched)
+{
+    struct partition *p = sm;
+    if (p->catchup.transfer != NULL) { /* else its manifest was refused */
+        suspect_own(p, p->catchup.transfer);
+    }
+    if (switched && p->catchup.transfer->cut) {
+        cut_later(
+            p, &p->catchup.transfer->closed[p->catchup.transfer->n_closed - 1]);
+    }
+    transfer_free(p->catchup.transfer);
+    p->catchup.transfer = NULL;
+    if (switched) { /* the segments are about to be others */
+        log_info("partition", "%s: caught up by state transfer from the leader",
+                 p->name);
+    } else {
+        compaction_poll(p);
+    }
+}

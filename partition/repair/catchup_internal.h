@@ -1,0 +1,101 @@
+/* The state of a transfer, private to catchup.c (sending), catchup_plan.c,
+ * catchup_receive.c and catchup_finish.c. catchup.c specifies the manifest
+ * and the file numbers. */
+#ifndef PARTITION_REPAIR_CATCHUP_INTERNAL_H
+#define PARTITION_REPAIR_CATCHUP_INTERNAL_H
+
+#include "partition/partition_impl.h"
+#include "raft/recovery/catchup.h"
+
+#define MANIFEST_VERSION 2
+#define MANIFEST_HEAD 8
+#define MANIFEST_COUNT 12
+#define MANIFEST_SEGMENT 56
+
+enum transfer_file {
+    TRANSFER_LOG = 0,
+    TRANSFER_SIDE = 1,
+    TRANSFER_SNAPSHOT = 2,
+    TRANSFER_ENTRY = 3, /* one entry, for repair (repair.c) */
+};
+
+/* One file that is received: [from, size) of it, in order. */
+struct transfer_part {
+    uint64_t number;
+    uint64_t from, size;
+    uint64_t asked; /* given out up to here */
+    uint64_t done;  /* written up to here, without a hole */
+    /* Of a log: its batches are checked as far as they end within so many
+     * bytes, which is up to this slot. */
+    uint64_t checked, checked_slot;
+};
+
+/* Ranges that were written while one before them was not: a few, since only a
+ * few are under way. */
+#define LATE_MAX 16
+
+struct partition_transfer {
+    struct log_state state; /* to come */
+    kafka_offset log_start;
+    struct epochs epochs;
+    struct segment *segments; /* the leader's, with our generations */
+    size_t n_segments;
+    kafka_offset compacted;
+    uint32_t generation; /* of files whose names would collide */
+    size_t joint;        /* number of the first that is received */
+    bool replaces_all;   /* nothing of ours is kept */
+    struct here {
+        uint64_t bytes, slots;
+    } * here; /* of each segment: what was there already */
+    struct transfer_part *parts;
+    size_t n_parts, at; /* at: the part being given out */
+    struct catchup_range late[LATE_MAX];
+    size_t n_late;
+    bool checking; /* a write under way does */
+    /* Checking failed in the segment of this name, or where ours ends before
+     * it; -1: no. */
+    kafka_offset damaged;
+    /* transfer_finish */
+    struct partition *partition;
+    struct segment *closed; /* the list to come */
+    size_t n_closed;
+    bool cut; /* the last of ours ends earlier than its file */
+};
+
+/* catchup.c */
+const char *transfer_suffix(enum transfer_file kind);
+uint64_t transfer_file_number(int64_t number, enum transfer_file kind);
+/* Whether the producer snapshot at `path` is intact. For workers. */
+enum err transfer_check_snapshot(struct env *env, const char *path);
+/* The number of the segment that begins at `base`, or the segment count. */
+size_t transfer_segment_named(const struct partition *p, int64_t base);
+
+/* catchup_plan.c */
+enum err transfer_begin(void *sm, log_index index, raft_term_t term,
+                        const uint8_t *manifest, size_t size);
+void transfer_free(struct partition_transfer *t);
+/* The segment that a part belongs to; NULL for the snapshot. */
+const struct segment *transfer_part_segment(const struct partition_transfer *t,
+                                            const struct transfer_part *part);
+/* NULL if nothing of that file is received. */
+struct transfer_part *transfer_part_numbered(const struct partition_transfer *t,
+                                             uint64_t number);
+
+/* catchup_receive.c */
+bool transfer_next(void *sm, struct catchup_range *out);
+void transfer_progress(const void *sm, uint64_t *left, uint64_t *all);
+enum err transfer_write_begin(void *sm, struct catchup_job *job);
+void transfer_write_end(void *sm, struct catchup_job *job);
+/* A view that opens its own files: the cache belongs to the shard's thread. */
+struct segment_view transfer_view(const struct partition_transfer *t,
+                                  const struct segment *s);
+/* Any failure is ERR_IO and must not be retried: the kernel may have dropped
+ * the written pages, and reports that only once. */
+enum err transfer_sync(struct env_file *file);
+
+/* catchup_finish.c */
+void transfer_finish(void *sm, struct settle_job *job);
+bool transfer_damage(const void *sm, uint64_t *file);
+void transfer_end(void *sm, bool switched);
+
+#endif

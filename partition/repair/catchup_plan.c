@@ -1,0 +1,287 @@
+/* Plans a transfer on the receiving replica: parses the leader's manifest,
+ * finds where the two logs join, and lists the parts of files to request. A
+ * new manifest keeps what was received for the previous one. */
+#include "base/assert.h"
+#include "base/codec/be.h"
+#include "base/mem.h"
+#include "partition/repair/catchup_internal.h"
+
+void transfer_free(struct partition_transfer *t)
+{
+    if (t != NULL) {
+        epochs_free(&t->epochs);
+        mem_free(t->segments);
+        mem_free(t->here);
+        mem_free(t->parts);
+        mem_free(t->closed);
+        mem_free(t);
+    }
+}
+
+static bool parse_segments(struct partition_transfer *t, const uint8_t *at,
+                           size_t size)
+{
+    if (size < MANIFEST_COUNT ||
+        (size - MANIFEST_COUNT) % MANIFEST_SEGMENT != 0 ||
+        (size - MANIFEST_COUNT) / MANIFEST_SEGMENT != get_u32(at + 8)) {
+        return false;
+    }
+    t->compacted.v = get_i64(at);
+    t->n_segments = get_u32(at + 8);
+    if (t->n_segments == 0) { /* all that was settled is deleted */
+        return t->state.slots == 0;
+    }
+    t->segments = mem_alloc(t->n_segments * sizeof *t->segments);
+    at += MANIFEST_COUNT;
+    for (size_t i = 0; i < t->n_segments; i++, at += MANIFEST_SEGMENT) {
+        struct segment *s = &t->segments[i];
+        *s = (struct segment){.base = {get_i64(at)},
+                              .end = {get_i64(at + 8)},
+                              .bytes = get_u64(at + 16),
+                              .slots = get_u64(at + 24),
+                              .max_timestamp = get_i64(at + 32),
+                              .compaction = get_u64(at + 40),
+                              .horizon = get_i64(at + 48)};
+        if (s->base.v < 0 || s->base.v > INT64_MAX / 4 - 1 ||
+            s->end.v < s->base.v || s->slots < 2 || s->bytes > INT64_MAX ||
+            s->slots > INT64_MAX / SIDE_SLOT ||
+            (i > 0 &&
+             (s->base.v != s[-1].end.v || s[-1].base.v == s[-1].end.v))) {
+            return false;
+        }
+    }
+    const struct segment *last = &t->segments[t->n_segments - 1];
+    return last->base.v == t->state.base.v && last->end.v == t->state.next.v &&
+           last->compaction == 0 && last->bytes == t->state.position &&
+           last->slots == t->state.slots &&
+           t->segments[0].base.v <= t->log_start.v;
+}
+
+static bool parse_manifest(struct partition_transfer *t, raft_term_t term,
+                           const uint8_t *manifest, size_t size)
+{
+    if (size < MANIFEST_HEAD || get_u16(manifest) != MANIFEST_VERSION) {
+        return false;
+    }
+    uint32_t blob = get_u32(manifest + 4);
+    return blob <= size - MANIFEST_HEAD &&
+           settled_decode(manifest + MANIFEST_HEAD, blob, term, &t->state,
+                          &t->log_start, &t->epochs) == ERR_OK &&
+           parse_segments(t, manifest + MANIFEST_HEAD + blob,
+                          size - MANIFEST_HEAD - blob);
+}
+
+/* Can our log be cut at `offset`, in front of what the leader has from there
+ * on? Not inside a compacted segment: the entry may be gone. */
+static bool can_cut_at(const struct partition *p, kafka_offset offset)
+{
+    size_t n = partition_segment_count(p);
+    if (n == 0) {
+        return true;
+    }
+    struct segment s =
+        partition_segment_at(p, partition_segment_find(p, offset));
+    return s.base.v >= offset.v || s.end.v <= offset.v || s.compaction == 0;
+}
+
+/* Is ours a beginning of theirs, so that the rest may be written behind it? */
+static bool begins(const struct segment *ours, const struct segment *theirs)
+{
+    return ours->compaction == theirs->compaction &&
+           ours->bytes <= theirs->bytes && ours->slots <= theirs->slots;
+}
+
+/* Names for the files to be received: none that the running replica uses but of
+ * those that go on in the same file. The active one, which is the last, has
+ * generation 0; so has ours of its name if it was never compacted, and then it
+ * cannot be longer. */
+static bool choose_names(const struct partition *p,
+                         struct partition_transfer *t)
+{
+    size_t n = partition_segment_count(p);
+    t->here = mem_zalloc(t->n_segments * sizeof *t->here);
+    for (size_t i = t->joint; i < t->n_segments; i++) {
+        struct segment *theirs = &t->segments[i];
+        size_t same = transfer_segment_named(p, theirs->base.v);
+        struct segment ours = {.generation = 1};
+        bool last = i + 1 == t->n_segments;
+        if (same < n) {
+            ours = partition_segment_at(p, same);
+        }
+        theirs->generation = 0;
+        if (same < n && begins(&ours, theirs) &&
+            (!last || ours.generation == 0)) {
+            theirs->generation = ours.generation;
+            t->here[i] = (struct here){ours.bytes, ours.slots};
+        } else if (theirs->compaction != 0 || ours.generation == 0) {
+            if (last) {
+                return false; /* behind its own checkpoint: makes no sense */
+            }
+            theirs->generation = t->generation;
+        }
+    }
+    return true;
+}
+
+/* Where the leader's log joins ours: in the segment of our last batch. One that
+ * begins just behind it may follow on entries that are no batches, which lie
+ * at the end of the segment before and which we may lack. False: nowhere. */
+static bool find_joint(const struct partition *p, struct partition_transfer *t)
+{
+    t->joint = 0;
+    if (t->n_segments == 0) {
+        t->replaces_all = true;
+        return true;
+    }
+    while (t->joint + 1 < t->n_segments &&
+           t->segments[t->joint + 1].base.v < flush_state(&p->flush)->next.v) {
+        t->joint++;
+    }
+    while (t->joint > 0 && !can_cut_at(p, t->segments[t->joint].base)) {
+        t->joint--;
+    }
+    kafka_offset joint = t->segments[t->joint].base;
+    t->replaces_all =
+        joint.v >= flush_state(&p->flush)->next.v || !can_cut_at(p, joint);
+    /* What the leader took out behind the joint may have been what made older
+     * records of ours, in front of it, count no more. */
+    if (t->compacted.v > joint.v &&
+        t->compacted.v > segments_compacted(&p->segments).v) {
+        t->joint = 0;
+        t->replaces_all = true;
+    }
+    if (!t->replaces_all &&
+        segments_compacted(&p->segments).v < t->compacted.v) {
+        t->compacted = segments_compacted(&p->segments);
+    }
+    return choose_names(p, t);
+}
+
+static void add_part(struct partition_transfer *t, uint64_t number,
+                     uint64_t from, uint64_t size, uint64_t slot)
+{
+    if (from < size) {
+        t->parts[t->n_parts++] =
+            (struct transfer_part){number, from, size, from, from, from, slot};
+    }
+}
+
+static void plan_parts(struct partition_transfer *t)
+{
+    size_t n = t->n_segments - t->joint;
+    ASSERT(t->joint <= t->n_segments);
+    t->parts = mem_zalloc((2 * n + 1) * sizeof *t->parts);
+    for (size_t i = t->joint; i < t->n_segments; i++) {
+        const struct segment *s = &t->segments[i];
+        uint64_t bytes = t->here[i].bytes, slots = t->here[i].slots;
+        /* The side file first: batches are checked by it. */
+        add_part(t, transfer_file_number(s->base.v, TRANSFER_SIDE),
+                 slots == 0 ? 0 : side_offset(slots), side_offset(s->slots), 0);
+        add_part(t, transfer_file_number(s->base.v, TRANSFER_LOG), bytes,
+                 s->bytes, slots);
+    }
+    /* One of the same name is what we start from until the switch: it must not
+     * be written over, and says the same. */
+    const struct log_state *ours = flush_state(&t->partition->flush);
+    bool have = t->state.snapshot_index.v == ours->snapshot_index.v &&
+                t->state.snapshot_bytes == ours->snapshot_bytes;
+    if (t->state.snapshot_index.v != 0 && !have) {
+        add_part(t,
+                 transfer_file_number((int64_t)t->state.snapshot_index.v,
+                                      TRANSFER_SNAPSHOT),
+                 0, t->state.snapshot_bytes, 0);
+    }
+}
+
+const struct segment *transfer_part_segment(const struct partition_transfer *t,
+                                            const struct transfer_part *part)
+{
+    for (size_t i = t->joint;
+         i < t->n_segments && (part->number & 3) != TRANSFER_SNAPSHOT; i++) {
+        if (t->segments[i].base.v == (int64_t)(part->number >> 2)) {
+            return &t->segments[i];
+        }
+    }
+    return NULL;
+}
+
+struct transfer_part *transfer_part_numbered(const struct partition_transfer *t,
+                                             uint64_t number)
+{
+    for (size_t i = 0; i < t->n_parts; i++) {
+        if (t->parts[i].number == number) {
+            return &t->parts[i];
+        }
+    }
+    return NULL;
+}
+
+/* Both parts are of the same file, here and there? */
+static bool same_file(const struct partition_transfer *t,
+                      const struct transfer_part *part,
+                      const struct partition_transfer *old,
+                      const struct transfer_part *was)
+{
+    const struct segment *a = transfer_part_segment(t, part);
+    const struct segment *b = transfer_part_segment(old, was);
+    return part->number == was->number &&
+           (a == NULL || b == NULL ? a == b
+                                   : a->generation == b->generation &&
+                                         a->compaction == b->compaction);
+}
+
+/* What was written for the manifest before needs no second time: files only
+ * grow. */
+static void take_over(struct partition_transfer *t,
+                      const struct partition_transfer *old)
+{
+    for (size_t i = 0; i < t->n_parts; i++) {
+        for (size_t k = 0; k < old->n_parts; k++) {
+            struct transfer_part *part = &t->parts[i];
+            const struct transfer_part *was = &old->parts[k];
+            if (same_file(t, part, old, was) && was->from <= part->from &&
+                was->done > part->from) {
+                uint64_t done = was->done < part->size ? was->done : part->size;
+                part->asked = part->done = done;
+                if (was->checked > part->from && was->checked <= done) {
+                    part->checked = was->checked;
+                    part->checked_slot = was->checked_slot;
+                }
+            }
+        }
+    }
+}
+
+enum err transfer_begin(void *sm, log_index index, raft_term_t term,
+                        const uint8_t *manifest, size_t size)
+{
+    struct partition *p = sm;
+    struct partition_transfer *t = mem_zalloc(sizeof *t);
+    ASSERT(!flush_is_running(
+        &p->flush)); /* it would write over what is received */
+    if (segments_switching(&p->segments) ||
+        segments_retired_count(&p->segments) > 0 ||
+        segments_removals(&p->segments) > 0) {
+        mem_free(t);
+        return ERR_NOT_READY; /* names are being given free */
+    }
+    t->partition = p;
+    t->damaged.v = -1;
+    t->state.index = index;
+    t->generation = p->catchup.transfer != NULL
+                        ? p->catchup.transfer->generation
+                        : segments_new_generation(&p->segments);
+    if (!parse_manifest(t, term, manifest, size) ||
+        t->state.next.v < flush_state(&p->flush)->next.v || !find_joint(p, t)) {
+        transfer_free(t);
+        return ERR_CORRUPT;
+    }
+    plan_parts(t);
+    if (p->catchup.transfer != NULL) {
+        take_over(t, p->catchup.transfer);
+        transfer_free(p->catchup.transfer);
+    }
+    p->catchup.transfer = t;
+    bypass_invalidate(p);
+    return ERR_OK;
+}

@@ -1,0 +1,227 @@
+/* Receives a transfer: hands out the ranges to request, and writes them on
+ * workers. Each write also verifies some of the batches received before it,
+ * so that little is left to verify at the end. */
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "partition/repair/catchup_internal.h"
+
+/* Bytes that are checked after one write, at most. */
+#define CHECK_MAX ((uint64_t)8 * CATCHUP_RANGE_MAX)
+
+bool transfer_next(void *sm, struct catchup_range *out)
+{
+    struct partition_transfer *t = ((struct partition *)sm)->catchup.transfer;
+    while (t->at < t->n_parts &&
+           t->parts[t->at].asked == t->parts[t->at].size) {
+        t->at++;
+    }
+    if (t->at == t->n_parts) {
+        return false;
+    }
+    struct transfer_part *part = &t->parts[t->at];
+    ASSERT(part->asked < part->size);
+    uint64_t left = part->size - part->asked;
+    out->file = part->number;
+    out->offset = part->asked;
+    /* All but the first and the last are whole blocks. */
+    uint64_t most = CATCHUP_RANGE_MAX - part->asked % ENV_BLOCK_SIZE;
+    out->size = (uint32_t)(left < most ? left : most);
+    part->asked += out->size;
+    return true;
+}
+
+void transfer_progress(const void *sm, uint64_t *left, uint64_t *all)
+{
+    const struct partition_transfer *t =
+        ((const struct partition *)sm)->catchup.transfer;
+    *left = *all = 0;
+    for (size_t i = 0; t != NULL && i < t->n_parts; i++) {
+        *left += t->parts[i].size - t->parts[i].done;
+        *all += t->parts[i].size - t->parts[i].from;
+    }
+}
+
+int64_t partition_received_bytes(const struct partition *p)
+{
+    uint64_t left = 0, all = 0;
+    if (p->catchup.transfer != NULL) {
+        transfer_progress(p, &left, &all);
+    }
+    ASSERT(left <= all);
+    return (int64_t)(all - left);
+}
+
+struct segment_view transfer_view(const struct partition_transfer *t,
+                                  const struct segment *s)
+{
+    return (struct segment_view){
+        .env = t->partition->env, .dir = t->partition->dir, .segment = *s};
+}
+
+struct transfer_write {
+    struct partition *partition;
+    char path[LIMIT_PATH];
+    bool syncs;
+    /* What is checked of its file: it shall not push out of memory what
+     * consumers read. */
+    uint64_t cold_from, cold_bytes;
+    /* What is checked after it, as in struct transfer_part; 0 bytes: nothing.
+     */
+    struct segment_view view;
+    uint64_t checked, checked_slot;
+};
+
+/* The first log of which more is there than was checked. */
+static void verify_begin(struct partition_transfer *t, struct transfer_write *w)
+{
+    for (size_t i = 0; i < t->n_parts && !t->checking; i++) {
+        const struct transfer_part *log = &t->parts[i];
+        if ((log->number & 3) != TRANSFER_LOG || log->checked == log->done) {
+            continue;
+        }
+        const struct transfer_part *side = transfer_part_numbered(
+            t, log->number - TRANSFER_LOG + TRANSFER_SIDE);
+        if (side != NULL && side->done < side->size) {
+            return;
+        }
+        t->checking = true;
+        w->view = transfer_view(t, transfer_part_segment(t, log));
+        w->checked = log->done - log->checked < CHECK_MAX
+                         ? log->done
+                         : log->checked + CHECK_MAX;
+        w->checked_slot = log->checked_slot;
+    }
+}
+
+static enum err verify_run(struct transfer_write *w)
+{
+    enum err status = segment_view_open(&w->view, true);
+    if (status == ERR_OK) {
+        status = segment_verify(&w->view, w->checked, &w->checked_slot);
+    }
+    segment_view_close(&w->view);
+    return status;
+}
+
+static void verify_end(struct partition_transfer *t,
+                       const struct transfer_write *w, enum err status)
+{
+    struct transfer_part *log = transfer_part_numbered(
+        t, transfer_file_number(w->view.segment.base.v, TRANSFER_LOG));
+    ASSERT(t->checking && log != NULL); /* no manifest comes amid writes */
+    t->checking = false;
+    if (status == ERR_OK) {
+        log->checked = w->checked;
+        log->checked_slot = w->checked_slot;
+    } else if (status == ERR_CORRUPT) {
+        t->damaged = w->view.segment.base;
+    }
+}
+
+enum err transfer_sync(struct env_file *file)
+{
+    return env_file_sync(file) == ERR_OK ? ERR_OK : ERR_IO;
+}
+
+static enum err transfer_write_run(struct catchup_job *job)
+{
+    struct transfer_write *w = job->arg;
+    struct env *env = w->partition->env;
+    int flags = ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE;
+    struct env_file *file;
+    struct iovec iov = {job->data, job->range.size};
+    enum err status = env_file_open(env, w->path, flags, &file);
+    if (status == ERR_NOT_FOUND) {
+        status = env_dir_make(env, w->partition->dir);
+        if (status == ERR_OK) {
+            status = env_file_open(env, w->path, flags, &file);
+        }
+    }
+    if (status == ERR_OK) {
+        /* At the pace of the transfer: left to one sync at the end, whole
+         * segments would keep the disk from the log at once. */
+        status = env_file_pwritev(file, &iov, 1, job->range.offset, false);
+        if (status == ERR_OK && w->syncs) {
+            status = transfer_sync(file);
+            env_file_evict(file, w->cold_from, w->cold_bytes);
+        }
+        env_file_close(file);
+    }
+    return status == ERR_OK && w->checked > 0 ? verify_run(w) : status;
+}
+
+enum err transfer_write_begin(void *sm, struct catchup_job *job)
+{
+    struct partition *p = sm;
+    struct transfer_write *w = mem_zalloc(sizeof *w);
+    const struct transfer_part *part =
+        transfer_part_numbered(p->catchup.transfer, job->range.file);
+    uint64_t at = job->range.offset, end = at + job->range.size;
+    if (part == NULL) {
+        mem_free(w);
+        return ERR_NOT_FOUND;
+    }
+    const struct segment *s = transfer_part_segment(p->catchup.transfer, part);
+    w->partition = p;
+    w->cold_from = part->from;
+    w->cold_bytes = part->checked - part->from;
+    w->syncs =
+        end == part->size || end / job->sync_bytes != at / job->sync_bytes;
+    if (s != NULL) {
+        segment_file(
+            w->path, p->dir, s,
+            transfer_suffix((enum transfer_file)(job->range.file & 3)));
+    } else {
+        segment_path(w->path, p->dir, (int64_t)(job->range.file >> 2),
+                     transfer_suffix(TRANSFER_SNAPSHOT));
+    }
+    verify_begin(p->catchup.transfer, w);
+    partition_ref(p);
+    job->run = transfer_write_run;
+    job->arg = w;
+    return ERR_OK;
+}
+
+/* Takes over late ranges that the others have reached. */
+static void part_reach(struct partition_transfer *t, struct transfer_part *part)
+{
+    for (size_t i = 0; i < t->n_late;) {
+        if (t->late[i].file == part->number &&
+            t->late[i].offset <= part->done) {
+            uint64_t end = t->late[i].offset + t->late[i].size;
+            part->done = end > part->done ? end : part->done;
+            t->late[i] = t->late[--t->n_late];
+            i = 0;
+        } else {
+            i++;
+        }
+    }
+}
+
+static void range_written(struct partition_transfer *t,
+                          const struct catchup_range *range)
+{
+    struct transfer_part *part = transfer_part_numbered(t, range->file);
+    if (part != NULL) {
+        if (t->n_late < LATE_MAX) {
+            t->late[t->n_late++] = *range;
+        }
+        part_reach(t, part);
+    }
+}
+
+void transfer_write_end(void *sm, struct catchup_job *job)
+{
+    struct transfer_write *w = job->arg;
+    struct partition *p = w->partition;
+    (void)sm;
+    if (job->status == ERR_OK && p->catchup.transfer != NULL) {
+        range_written(p->catchup.transfer, &job->range);
+    }
+    if (w->checked > 0 && p->catchup.transfer != NULL) {
+        verify_end(p->catchup.transfer, w, job->status);
+    }
+    mem_free(w);
+    partition_unref(p);
+}

@@ -1,0 +1,59 @@
+/* Finds corruption in segments, through reads and a rate-limited background
+ * scrub, and repairs it in place from peers. Corrupt bytes are never served,
+ * and fetched bytes are verified before they are written. A partition
+ * repairs one segment at a time, and a shard scrubs one partition at a time.
+ * The shard's thread decides; workers read and write. */
+#ifndef PARTITION_REPAIR_REPAIR_H
+#define PARTITION_REPAIR_REPAIR_H
+
+#include "partition/partition.h"
+
+struct catchup_job;
+struct repair;
+
+struct partition_repair {
+    struct repair *job;      /* a repair or scrub in progress, or NULL */
+    kafka_offset offset;     /* where a repair is wanted */
+    kafka_offset scrub_next; /* its segment is scrubbed next */
+    uint64_t not_before_ms;  /* backoff after a failure */
+    uint32_t failures;       /* consecutive */
+    bool wanted;
+    bool corruption_logged; /* since the last successful repair */
+};
+
+struct shard_scrub {
+    struct env_timer timer;
+    struct partition_link *next; /* to be scrubbed; NULL: the first */
+    struct partition *current;   /* being scrubbed, or NULL */
+    uint64_t debt;               /* bytes read beyond the rate limit */
+    uint32_t repairs_wanted;     /* partitions that want a repair */
+};
+
+static inline bool repair_is_running(const struct partition_repair *r)
+{
+    return r->job != NULL;
+}
+
+void scrub_start(struct partition_shard *shard);
+void scrub_stop(struct partition_shard *shard);
+
+/* Corruption was found at or near `offset`: scans and repairs its segment. */
+void repair_found(struct partition *p, kafka_offset offset);
+/* The same, and logs an error the first time. */
+void partition_tell_damage(struct partition *p, kafka_offset offset);
+/* The repair at `offset` failed: retries after a backoff. */
+void repair_again(struct partition *p, kafka_offset offset);
+void repair_succeeded(struct partition *p);
+/* The Raft group is closed, or another state is being restored. */
+void repair_stop(struct partition *p);
+/* The partition is leaving the shard. */
+void repair_forget(struct partition *p);
+void repair_check(const struct partition *p);
+
+/* Serves one entry to a peer, or its index slot at this offset. */
+#define REPAIR_SLOT_AT (UINT64_C(1) << 40)
+MUST_USE enum err repair_serve_begin(struct partition *p,
+                                     struct catchup_job *job);
+void repair_serve_end(struct catchup_job *job);
+
+#endif

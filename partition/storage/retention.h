@@ -1,0 +1,43 @@
+/* Advances the log start for DeleteRecords and retention, and expires idle
+ * producers. The leader decides, and every replica applies the decision as a
+ * control entry, so the log start never decreases or passes the high
+ * watermark. Segments are removed only below the flushed log start. The
+ * shard's periodic round also selects a partition to compact. Runs on the
+ * shard's thread. */
+#ifndef PARTITION_STORAGE_RETENTION_H
+#define PARTITION_STORAGE_RETENTION_H
+
+#include "partition/partition.h"
+
+/* The DeleteRecords requests of one partition. */
+struct retention {
+    struct partition_link deletes;      /* waiting to be applied, by index */
+    struct partition_link deletes_done; /* waiting for their callback */
+};
+
+struct shard_retention {
+    struct env_timer timer;
+    struct partition *next; /* of the current round; NULL between rounds */
+};
+
+void retention_start_shard(struct partition_shard *shard);
+void retention_stop_shard(struct partition_shard *shard);
+/* Starts the next round after a short pause. */
+void retention_soon(struct partition_shard *shard);
+/* The partition is leaving the shard. */
+void retention_skip(struct partition *p);
+
+/* Applies a committed control entry. */
+void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
+/* On a leader, proposes a control entry that changes nothing. */
+void retention_touch(struct partition *p);
+/* Removes the closed segments below the flushed log start. */
+void retention_remove(struct partition *p);
+
+void delete_records_init(struct partition *p);
+/* Calls back the requests that are complete. */
+void delete_records_turn(struct partition *p);
+void delete_records_fail(struct partition *p, enum kafka_error error);
+void delete_records_check(const struct partition *p);
+
+#endif

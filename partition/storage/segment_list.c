@@ -1,0 +1,341 @@
+#include "partition/storage/segment_list.h"
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "partition/partition_impl.h"
+
+/* ---- lookup -------------------------------------------------------------- */
+size_t partition_segment_count(const struct partition *p)
+{
+    return p->segments.n_closed + (flush_state(&p->flush)->slots > 0 ? 1 : 0);
+}
+
+struct segment partition_segment_at(const struct partition *p, size_t i)
+{
+    ASSERT(i < partition_segment_count(p));
+    if (i < p->segments.n_closed) {
+        return p->segments.closed[i];
+    }
+    return (struct segment){
+        .base = flush_state(&p->flush)->base,
+        .end = flush_state(&p->flush)->next,
+        .bytes = flush_state(&p->flush)->position,
+        .slots = flush_state(&p->flush)->slots,
+        .max_timestamp = flush_state(&p->flush)->running_max,
+        .first_ms = flush_state(&p->flush)->first_timestamp,
+        .written_ms = flush_state(&p->flush)->written_ms};
+}
+
+size_t partition_segment_find(const struct partition *p, kafka_offset offset)
+{
+    size_t i = partition_segment_count(p);
+    ASSERT(i > 0);
+    while (i > 1 && partition_segment_at(p, i - 1).base.v > offset.v) {
+        i--;
+    }
+    return i - 1;
+}
+
+bool segment_same(const struct segment *a, const struct segment *b)
+{
+    return a->base.v == b->base.v && a->generation == b->generation &&
+           a->end.v == b->end.v && a->bytes == b->bytes &&
+           a->slots == b->slots && a->compaction == b->compaction;
+}
+
+size_t segments_listed_at(const struct partition *p, const struct segment *s)
+{
+    size_t i = 0;
+    while (i < p->segments.n_closed &&
+           !segment_same(&p->segments.closed[i], s)) {
+        i++;
+    }
+    return i;
+}
+
+static void retired_remove(struct partition *p);
+
+/* ---- views --------------------------------------------------------------- */
+static void view_take(struct partition *p, size_t i, bool past_cache,
+                      struct segment_view *view)
+{
+    ASSERT(view->era == 0 && view->log.cached == NULL); /* given back */
+    view->env = p->env;
+    view->dir = p->dir;
+    view->segment = partition_segment_at(p, i);
+    view->era = p->segments.era;
+    view->past_cache = past_cache;
+    p->segments.views++;
+    struct file_key key = {p->number, view->segment.base.v,
+                           past_cache ? FILE_LOG_DIRECT : FILE_LOG,
+                           view->segment.generation};
+    file_cache_take(p->shard->files, &key, &view->log);
+    key.kind = FILE_SIDE;
+    file_cache_take(p->shard->files, &key, &view->side);
+}
+
+void partition_view_take(struct partition *p, size_t i,
+                         struct segment_view *view)
+{
+    view_take(p, i, false, view);
+}
+
+void partition_view_take_direct(struct partition *p, size_t i,
+                                struct segment_view *view)
+{
+    view_take(p, i, true, view);
+}
+
+void partition_view_give(struct partition *p, struct segment_view *view)
+{
+    file_cache_give(p->shard->files, &view->log);
+    file_cache_give(p->shard->files, &view->side);
+    if (view->era == 0) {
+        return; /* was not taken */
+    }
+    uint32_t *views = view->era == p->segments.era ? &p->segments.views
+                                                   : &p->segments.views_before;
+    ASSERT(*views > 0);
+    (*views)--;
+    view->era = 0;
+    retired_remove(p);
+}
+
+/* ---- changes ------------------------------------------------------------- */
+void closed_segments_drop(struct partition *p, size_t n)
+{
+    ASSERT(n <= p->segments.n_closed);
+    p->segments.n_closed -= n;
+    if (n > 0) {
+        memmove(p->segments.closed, p->segments.closed + n,
+                p->segments.n_closed * sizeof *p->segments.closed);
+    }
+}
+
+void segments_rolled(struct partition *p, struct segment *list, size_t n)
+{
+    mem_free(p->segments.closed);
+    p->segments.closed = list;
+    p->segments.n_closed = n;
+}
+
+void segments_switch_begin(struct partition *p)
+{
+    p->segments.switching = true;
+}
+
+bool segments_may_switch(const struct partition *p)
+{
+    return !flush_is_running(&p->flush) && !p->segments.switching &&
+           !transfer_is_leased(&p->catchup) &&
+           !transfer_is_receiving(&p->catchup);
+}
+
+void segments_written(struct partition *p, enum err status)
+{
+    ASSERT(p->segments.switching && !flush_is_running(&p->flush));
+    p->segments.switching = false;
+    if (status != ERR_OK && !err_is_shortage(status)) {
+        partition_write_failed(p, "the segment list", status);
+    }
+}
+
+void segments_adopt(struct partition *p, struct segment *list, size_t n,
+                    kafka_offset compacted)
+{
+    ASSERT(!flush_is_running(&p->flush) && !p->segments.switching &&
+           !transfer_is_receiving(&p->catchup));
+    ASSERT(p->segments.compacted.v <= flush_state(&p->flush)->base.v);
+    mem_free(p->segments.closed);
+    p->segments.rewritten++;
+    p->segments.closed = list;
+    p->segments.n_closed = n;
+    p->segments.compacted = compacted;
+}
+
+/* ---- removal of files ---------------------------------------------------- */
+struct removal {
+    struct env_work work;
+    struct partition *partition;
+    size_t n;
+    struct segment segments[];
+};
+
+static void removal_run(struct env_work *work)
+{
+    struct removal *r = work->arg;
+    char path[LIMIT_PATH];
+    for (size_t i = 0; i < r->n; i++) {
+        /* Not synced, and a failure is no loss: at the next start whatever the
+         * checkpoint does not name is removed. */
+        segment_file(path, r->partition->dir, &r->segments[i], "log");
+        (void)!env_file_unlink(r->partition->env, path);
+        segment_file(path, r->partition->dir, &r->segments[i], "side");
+        (void)!env_file_unlink(r->partition->env, path);
+    }
+}
+
+static void removal_done(struct env_work *work)
+{
+    struct removal *r = work->arg;
+    struct partition *p = r->partition;
+    mem_free(r);
+    ASSERT(p->segments.removals > 0);
+    p->segments.removals--;
+    compaction_poll(p);
+    partition_unref(p);
+}
+
+void segments_remove(struct partition *p, const struct segment *segments,
+                     size_t n)
+{
+    ASSERT(n > 0);
+    if (raft_disk_is_dead(p->disk)) {
+        return; /* nobody knows which list of segments will be found there */
+    }
+    struct removal *r = mem_zalloc(sizeof *r + n * sizeof r->segments[0]);
+    r->partition = p;
+    r->n = n;
+    for (size_t i = 0; i < n; i++) {
+        r->segments[i] = segments[i];
+        file_cache_forget(p->shard->files, p->number, segments[i].base.v);
+    }
+    p->segments.removals++;
+    partition_ref(p);
+    partition_work(p->env, &r->work, removal_run, removal_done, r);
+}
+
+static void retired_remove(struct partition *p)
+{
+    if (p->segments.n_retired > 0 && p->segments.views_before == 0) {
+        segments_remove(p, p->segments.retired, p->segments.n_retired);
+        mem_free(p->segments.retired);
+        p->segments.retired = NULL;
+        p->segments.n_retired = 0;
+    }
+}
+
+void segments_retire(struct partition *p, struct segment *segments, size_t n)
+{
+    ASSERT(n > 0 && p->segments.n_retired == 0 &&
+           p->segments.views_before == 0);
+    p->segments.retired = segments;
+    p->segments.n_retired = n;
+    p->segments.views_before = p->segments.views;
+    p->segments.views = 0;
+    p->segments.era = p->segments.era + 1 == 0 ? 1 : p->segments.era + 1;
+    retired_remove(p);
+}
+
+/* ---- life cycle ---------------------------------------------------------- */
+void segments_init(struct partition *p)
+{
+    p->segments.next_generation = 1;
+    p->segments.era = 1;
+}
+
+void segments_reset(struct partition *p)
+{
+    mem_free(p->segments.closed);
+    p->segments.closed = NULL;
+    p->segments.n_closed = 0;
+    file_cache_forget(p->shard->files, p->number, -1);
+    p->segments.compacted.v = 0;
+    p->segments.frames_good = true;
+}
+
+int64_t segments_file_time(const struct partition *p, const struct segment *s)
+{
+    char path[LIMIT_PATH];
+    struct env_file *file;
+    int64_t ms = 0;
+    if (s->max_timestamp >= 0 || s->bytes == 0) {
+        return 0;
+    }
+    segment_file(path, p->dir, s, "log");
+    if (env_file_open(p->env, path, ENV_FILE_READ, &file) == ERR_OK) {
+        if (env_file_time(file, &ms) != ERR_OK) {
+            ms = 0;
+        }
+        env_file_close(file);
+    }
+    return ms;
+}
+
+enum err segments_load(struct partition *p)
+{
+    enum err status =
+        manifest_load(p->env, p->dir, flush_state(&p->flush)->base,
+                      &p->segments.closed, &p->segments.n_closed,
+                      &p->segments.compacted, &p->segments.frames_good);
+    if (status != ERR_OK) {
+        return status;
+    }
+    for (size_t i = 0; i < p->segments.n_closed; i++) {
+        const struct segment *s = &p->segments.closed[i];
+        if (s->generation >= p->segments.next_generation) {
+            p->segments.next_generation = s->generation + 1;
+        }
+        /* The list may be that of a transfer which came to nothing: what never
+         * was compacted is looked at again. */
+        if (s->compaction == 0 && s->base.v < p->segments.compacted.v) {
+            p->segments.compacted = s->base;
+        }
+    }
+    if (p->segments.compacted.v > flush_state(&p->flush)->base.v) {
+        p->segments.compacted = flush_state(&p->flush)->base;
+    }
+    if (partition_segment_at(p, 0).base.v > p->log_start.v) {
+        return ERR_CORRUPT; /* a segment is missing */
+    }
+    /* Closed segments below the log start are gone or about to. */
+    size_t n = 0;
+    while (n < p->segments.n_closed &&
+           partition_segment_at(p, n + 1).base.v <= p->log_start.v) {
+        n++;
+    }
+    closed_segments_drop(p, n);
+    for (size_t i = 0; i < p->segments.n_closed; i++) {
+        struct segment *s = &p->segments.closed[i];
+        s->written_ms = segments_file_time(p, s);
+    }
+    return ERR_OK;
+}
+
+void segments_free(struct partition *p)
+{
+    ASSERT(!p->segments.switching && p->segments.removals == 0);
+    ASSERT(p->segments.views == 0 && p->segments.views_before == 0);
+    mem_free(p->segments.closed);
+    mem_free(p->segments.retired);
+}
+
+/* ---- invariants ---------------------------------------------------------- */
+static void check_closed(const struct partition *p)
+{
+    for (size_t i = 0; i < p->segments.n_closed; i++) {
+        const struct segment *s = &p->segments.closed[i];
+        ASSERT(s->base.v <= s->end.v && s->slots > 0);
+        ASSERT(s->generation < p->segments.next_generation);
+        ASSERT(i == 0 || s[-1].end.v <= s->base.v);
+        ASSERT(i == 0 || s[-1].base.v < s->base.v);
+    }
+}
+
+void segments_check(const struct partition *p)
+{
+    const struct log_state *s = flush_state(&p->flush);
+    ASSERT(IMPLIES(s->slots == 0, p->segments.n_closed == 0));
+    ASSERT(p->segments.compacted.v <= s->base.v);
+    ASSERT(IMPLIES(
+        p->segments.n_closed > 0,
+        p->segments.closed[p->segments.n_closed - 1].end.v <= s->base.v));
+    ASSERT(!p->segments.switching || !transfer_is_receiving(&p->catchup));
+    ASSERT((p->segments.retired == NULL) == (p->segments.n_retired == 0));
+    ASSERT((p->segments.n_retired == 0) == (p->segments.views_before == 0));
+    ASSERT(p->segments.era != 0); /* a view's: it is not taken */
+    if (assert_is_thorough()) {
+        check_closed(p);
+    }
+}

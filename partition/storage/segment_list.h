@@ -1,0 +1,136 @@
+/* A partition's list of closed segments, and the views through which workers
+ * read them. The active segment follows the closed ones and is described by
+ * the flushed state (settling.h).
+ *
+ * Closed segments are in offset order and do not overlap. Compaction and
+ * refetch replace the list only while no flush or transfer is in progress.
+ * The files of a replaced segment are removed after the last view from
+ * before the replacement is returned. Runs on the shard's thread. */
+#ifndef PARTITION_STORAGE_SEGMENT_LIST_H
+#define PARTITION_STORAGE_SEGMENT_LIST_H
+
+#include "partition/partition.h"
+#include "partition/storage/segment.h"
+
+struct segment_list {
+    struct segment *closed; /* oldest first */
+    size_t n_closed;
+    kafka_offset compacted; /* below this, each key has at most one record */
+    /* Replaced segments that views of the previous era may still read. */
+    struct segment *retired;
+    size_t n_retired;
+    uint32_t era, views, views_before;
+    uint32_t next_generation; /* for files that replace others */
+    uint32_t rewritten;       /* how often the list was replaced */
+    uint32_t removals;        /* jobs that are removing files */
+    bool switching;           /* a worker is writing a new list */
+    bool frames_good;         /* no compacted segment has linked lz4 blocks */
+};
+
+static inline const struct segment *segments_closed(
+    const struct segment_list *l)
+{
+    return l->closed;
+}
+
+static inline size_t segments_closed_count(const struct segment_list *l)
+{
+    return l->n_closed;
+}
+
+static inline kafka_offset segments_compacted(const struct segment_list *l)
+{
+    return l->compacted;
+}
+
+/* Changes whenever segments are replaced. */
+static inline uint32_t segments_era(const struct segment_list *l)
+{
+    return l->era;
+}
+
+static inline uint32_t segments_rewritten(const struct segment_list *l)
+{
+    return l->rewritten;
+}
+
+static inline size_t segments_retired_count(const struct segment_list *l)
+{
+    return l->n_retired;
+}
+
+static inline uint32_t segments_removals(const struct segment_list *l)
+{
+    return l->removals;
+}
+
+static inline bool segments_switching(const struct segment_list *l)
+{
+    return l->switching;
+}
+
+static inline bool segments_frames_good(const struct segment_list *l)
+{
+    return l->frames_good;
+}
+
+static inline void segments_set_frames_good(struct segment_list *l, bool good)
+{
+    l->frames_good = good;
+}
+
+static inline uint32_t segments_new_generation(struct segment_list *l)
+{
+    return l->next_generation++;
+}
+
+/* These three include the active segment, which is the last. */
+size_t partition_segment_count(const struct partition *p);
+struct segment partition_segment_at(const struct partition *p, size_t i);
+/* The number of the segment that may hold `offset`. */
+size_t partition_segment_find(const struct partition *p, kafka_offset offset);
+bool segment_same(const struct segment *a, const struct segment *b);
+/* The number of this exact closed segment, or their count if it is gone. */
+size_t segments_listed_at(const struct partition *p, const struct segment *s);
+
+/* Takes a view of segment `i`, with its files from the shard's cache. */
+void partition_view_take(struct partition *p, size_t i,
+                         struct segment_view *view);
+/* The same, for segment_read_direct. */
+void partition_view_take_direct(struct partition *p, size_t i,
+                                struct segment_view *view);
+void partition_view_give(struct partition *p, struct segment_view *view);
+
+/* A flush has closed segments. Takes ownership of the longer list. */
+void segments_rolled(struct partition *p, struct segment *list, size_t n);
+/* Drops the oldest `n` segments from the list; their files stay. */
+void closed_segments_drop(struct partition *p, size_t n);
+/* Removes the files of segments that are no longer listed. */
+void segments_remove(struct partition *p, const struct segment *segments,
+                     size_t n);
+
+/* Replacing the list takes these five calls, in this order. */
+bool segments_may_switch(const struct partition *p);
+void segments_switch_begin(struct partition *p);
+/* A worker has written the list. A full disk is left to the caller; any other
+ * error goes to partition_write_failed. */
+void segments_written(struct partition *p, enum err status);
+/* The new list takes effect. Takes ownership of it. */
+void segments_adopt(struct partition *p, struct segment *list, size_t n,
+                    kafka_offset compacted);
+/* Removes the replaced segments once no view reads them. Takes ownership of the
+ * array. No other segments may be retired. */
+void segments_retire(struct partition *p, struct segment *segments, size_t n);
+
+void segments_init(struct partition *p);
+/* Empties the list before another state is restored. */
+void segments_reset(struct partition *p);
+/* Reads the list from disk, without segments below the log start. Blocks. */
+MUST_USE enum err segments_load(struct partition *p);
+/* The file time of a segment whose records have no timestamps. 0 if they have,
+ * or if it cannot be read: such a segment does not expire before a restart. */
+int64_t segments_file_time(const struct partition *p, const struct segment *s);
+void segments_free(struct partition *p);
+void segments_check(const struct partition *p);
+
+#endif

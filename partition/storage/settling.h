@@ -1,0 +1,64 @@
+/* Flushes applied entries from the WAL to segments ("settling"), and
+ * restores the flushed state at startup. Only applied entries are flushed,
+ * and the flushed state advances only when the shard's checkpoint names it.
+ * A partition has one flush at a time, and none during a transfer or a
+ * switch of the segment list. The shard's thread plans a flush; a worker
+ * writes it (segment.h). */
+#ifndef PARTITION_STORAGE_SETTLING_H
+#define PARTITION_STORAGE_SETTLING_H
+
+#include "partition/epoch.h"
+#include "partition/partition.h"
+#include "partition/storage/segment.h"
+
+struct log_entry;
+
+struct segment_flush {
+    struct log_state state; /* of the last flush; has the active segment */
+    kafka_offset log_start; /* as of that flush */
+    log_index bad_snapshot; /* a corrupt producer snapshot, to be replaced */
+    bool running;
+    bool dir_made;
+};
+
+static inline const struct log_state *flush_state(const struct segment_flush *f)
+{
+    return &f->state;
+}
+
+static inline kafka_offset flush_log_start(const struct segment_flush *f)
+{
+    return f->log_start;
+}
+
+static inline bool flush_is_running(const struct segment_flush *f)
+{
+    return f->running;
+}
+
+/* group_ops.restore, settle_begin and settled. */
+enum err settled_restore(void *sm, log_index settled, raft_term_t term,
+                         const uint8_t *blob, uint32_t size);
+bool settle_begin(void *sm, struct settle_job *job);
+void settle_end(void *sm, struct settle_job *job);
+/* Whether this entry would start a new segment if it came at `position` of the
+ * active one. */
+bool settle_would_roll(const struct partition *p, const struct log_entry *e,
+                       uint64_t position);
+/* The producer snapshot at `bad` is corrupt. Peers have no identical copy, so
+ * this triggers a flush that writes a new one from memory. */
+void flush_renew_snapshot(struct partition *p, log_index bad);
+
+/* Encodes a state for a checkpoint, and returns its size. */
+uint32_t settled_encode(const struct log_state *state, kafka_offset log_start,
+                        const struct epochs *epochs,
+                        uint8_t blob[SETTLE_BLOB_MAX]);
+/* Decodes the state of a log that ends at state->index and `term`. After
+ * ERR_CORRUPT the outputs may be partly filled. */
+MUST_USE enum err settled_decode(const uint8_t *blob, uint32_t size,
+                                 raft_term_t term, struct log_state *state,
+                                 kafka_offset *log_start,
+                                 struct epochs *epochs);
+void flush_check(const struct partition *p);
+
+#endif
