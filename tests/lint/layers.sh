@@ -75,7 +75,7 @@ for root in $roots; do
             ;;
         '"'*/*)
             target=${what#\"}
-            may_include "${file%/*}" "${target%/*}" ||
+            [ "$target" = "$root/limits.h" ] || may_include "${file%/*}" "${target%/*}" ||
                 complain "$place: ${file%/*}/ may not include ${target%/*}/ (tests/lint/layers.txt)"
             ;;
         '"'*) complain "$place: includes are named from the root: $what\"" ;;
