@@ -32,7 +32,7 @@ static void answer_unknown(struct http_exchange *exchange)
     for (size_t i = 0; i < N_ROUTES; i++) {
         text_add(&body, "  %s\n", routes[i].path);
     }
-    http_answer(exchange, HTTP_NOT_FOUND, NULL, &body);
+    http_response(exchange, HTTP_NOT_FOUND, NULL, &body);
 }
 
 static void handle(void *arg, struct http_exchange *exchange,

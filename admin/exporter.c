@@ -14,7 +14,7 @@ static const char *text_of(int32_t number)
     return text;
 }
 
-static void brokers(struct page *p, const struct numbers *n)
+static void brokers(struct page *p, const struct broker_stats *n)
 {
     if (n->is_controller) {
         tell_count(p, n->brokers_up);
@@ -28,7 +28,7 @@ static void brokers(struct page *p, const struct numbers *n)
          led < (n)->topics.led + (n)->topics.n_led; (led)++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-static void partitions(struct page *p, const struct numbers *n)
+static void partitions(struct page *p, const struct broker_stats *n)
 {
     EACH_LED(led, n)
     {
@@ -39,7 +39,7 @@ static void partitions(struct page *p, const struct numbers *n)
 }
 
 #define TELL_LED(name, value)                                         \
-    static void name(struct page *p, const struct numbers *n)         \
+    static void name(struct page *p, const struct broker_stats *n)    \
     {                                                                 \
         EACH_LED(led, n)                                              \
         {                                                             \
@@ -56,14 +56,14 @@ TELL_LED(replicas, led->n_replicas)
 TELL_LED(under_replicated, led->n_in_sync < led->n_needed)
 
 /* ---- groups coordinated here --------------------------------------------- */
-static void members(struct page *p, const struct numbers *n)
+static void members(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n_groups; i++) {
         tell_count(p, n->lags.groups[i].n_members, n->lags.groups[i].name);
     }
 }
 
-static void committed(struct page *p, const struct numbers *n)
+static void committed(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n; i++) {
         const struct lag_row *row = n->lags.row_of[i];
@@ -73,7 +73,7 @@ static void committed(struct page *p, const struct numbers *n)
     }
 }
 
-static void lag(struct page *p, const struct numbers *n)
+static void lag(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n; i++) {
         const struct lag_row *row = n->lags.row_of[i];
@@ -86,7 +86,7 @@ static void lag(struct page *p, const struct numbers *n)
     }
 }
 
-static void lag_sum(struct page *p, const struct numbers *n)
+static void lag_sum(struct page *p, const struct broker_stats *n)
 {
     for (const struct lag_row *row = n->lags.rows; row != NULL;
          row = row->hh.next) {

@@ -36,8 +36,8 @@ struct gathering {
     bool counted; /* the shards are done */
     unsigned shard;
     struct shard_place at;
-    struct ends_asked ends;
-    struct numbers *n;
+    struct end_offsets_query ends;
+    struct broker_stats *n;
 };
 
 enum page_kind { PAGE_METRICS, PAGE_EXPORTER };
@@ -47,7 +47,7 @@ static void begin_round(struct gathering *g, bool detailed);
 /* Two pages are made of the same numbers; one of them needs more. */
 static void tell_metrics(struct waiter *w, bool in_time)
 {
-    const struct numbers *n = w->admin->gathering->n;
+    const struct broker_stats *n = w->admin->gathering->n;
     struct page page = {0};
     bool exporter = w->kind == PAGE_EXPORTER;
     if (in_time && exporter && !n->topics.detailed) {
@@ -60,9 +60,9 @@ static void tell_metrics(struct waiter *w, bool in_time)
     if (!in_time) {
         text_add(&page.text, "The broker's shards did not respond in time.\n");
     }
-    http_answer(w->exchange, in_time ? HTTP_OK : HTTP_UNAVAILABLE,
-                in_time ? "text/plain; version=0.0.4; charset=utf-8" : NULL,
-                &page.text);
+    http_response(w->exchange, in_time ? HTTP_OK : HTTP_UNAVAILABLE,
+                  in_time ? "text/plain; version=0.0.4; charset=utf-8" : NULL,
+                  &page.text);
     waiter_end(w);
 }
 
@@ -152,7 +152,7 @@ static void post_to(struct gathering *g, struct env *env,
 static void add_cluster(struct gathering *g, struct broker_shard *s)
 {
     const struct image_broker *const *brokers = NULL;
-    struct numbers *n = g->n;
+    struct broker_stats *n = g->n;
     n->brokers = (uint32_t)image_brokers(s->image, &brokers);
     for (uint32_t i = 0; i < n->brokers; i++) {
         n->brokers_up += shard_broker_is_up(s, brokers[i]->node);
@@ -169,7 +169,7 @@ static void add_shard(struct env_post *post);
 
 /* Where the partitions end that groups have read from: all leaders are asked at
  * once. */
-static void ends_told(struct ends_asked *asked)
+static void ends_told(struct end_offsets_query *asked)
 {
     struct gathering *g = asked->arg;
     post_to(g, g->admin->env, shards_done);
@@ -178,18 +178,18 @@ static void ends_told(struct ends_asked *asked)
 static void ask_ends(struct env_post *post)
 {
     struct gathering *g = post->arg;
-    g->ends = (struct ends_asked){.ends = g->n->lags.ends,
-                                  .n = g->n->lags.n,
-                                  .timeout_ms = ENDS_MS,
-                                  .cb = ends_told,
-                                  .arg = g};
-    ends_ask(g->admin->options.broker, &g->ends);
+    g->ends = (struct end_offsets_query){.ends = g->n->lags.ends,
+                                         .n = g->n->lags.n,
+                                         .timeout_ms = ENDS_MS,
+                                         .cb = ends_told,
+                                         .arg = g};
+    end_offsets_request(g->admin->options.broker, &g->ends);
 }
 
 /* A bit more of the shard's; false: that was all. */
 static bool add_more(struct gathering *g, struct broker_shard *s)
 {
-    struct numbers *n = g->n;
+    struct broker_stats *n = g->n;
     struct shard_place *at = &g->at;
     bool done = true;
     switch (at->stage) {
@@ -233,7 +233,7 @@ static void add_shard(struct env_post *post)
     struct broker_shard *s = broker_shard(g->admin->options.broker, g->shard);
     g->at = (struct shard_place){0};
     if (s->clients != NULL) {
-        net_numbers_sum(g->n->net, front_numbers(s));
+        net_stats_sum(g->n->net, front_stats(s));
     }
     if (s->host != NULL) {
         raft_host_numbers(s->host, &g->n->raft);
@@ -260,8 +260,8 @@ static void begin(struct env_post *post)
 static void begin_round(struct gathering *g, bool detailed)
 {
     const struct admin *a = g->admin;
-    numbers_free(g->n);
-    g->n = numbers_new();
+    broker_stats_free(g->n);
+    g->n = broker_stats_new();
     g->n->version = a->options.version;
     g->n->commit = a->options.commit;
     g->n->started_ms = a->started_ms;
@@ -307,21 +307,21 @@ struct gathering *gathering_new(struct admin *a)
 void gathering_free(struct gathering *g)
 {
     env_timer_stop(&g->disk_late);
-    numbers_free(g->n);
+    broker_stats_free(g->n);
     mem_free(g);
 }
 
-struct numbers *numbers_new(void)
+struct broker_stats *broker_stats_new(void)
 {
-    struct numbers *n = mem_zalloc(sizeof *n);
-    n->net = net_numbers_new();
+    struct broker_stats *n = mem_zalloc(sizeof *n);
+    n->net = net_stats_new();
     return n;
 }
 
-void numbers_free(struct numbers *n)
+void broker_stats_free(struct broker_stats *n)
 {
     if (n != NULL) {
-        net_numbers_free(n->net);
+        net_stats_free(n->net);
         lags_free(&n->lags);
         topics_free(&n->topics);
         mem_free(n);

@@ -47,7 +47,7 @@ static void answer_health(struct waiter *w, bool in_time)
     } else {
         text_add(&body, "%s check %s\n", name, ok ? "passed" : "failed");
     }
-    http_answer(w->exchange, ok ? HTTP_OK : HTTP_UNAVAILABLE, NULL, &body);
+    http_response(w->exchange, ok ? HTTP_OK : HTTP_UNAVAILABLE, NULL, &body);
     waiter_end(w);
 }
 

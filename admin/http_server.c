@@ -101,7 +101,7 @@ static void refuse(struct http_exchange *c, enum http_status status)
         "This port supports only GET, HEAD and OPTIONS requests.\n";
     struct buffer body = {0};
     buffer_append(&body, hint, sizeof hint - 1);
-    http_answer(c, status, NULL, &body);
+    http_response(c, status, NULL, &body);
 }
 
 static void begin_request(struct http_exchange *c)
@@ -184,8 +184,8 @@ static void on_written(struct env_write *write, enum err status)
     env_stream_resume(c->stream);
 }
 
-void http_answer(struct http_exchange *c, enum http_status status,
-                 const char *type, struct buffer *body)
+void http_response(struct http_exchange *c, enum http_status status,
+                   const char *type, struct buffer *body)
 {
     ASSERT(c->state == ASKED);
     enter(c, WRITING);

@@ -11,7 +11,7 @@
 struct http_server;
 struct http_exchange;
 
-/* Answers a request by http_answer, now or later, once. `request` and what it
+/* Answers a request by http_response, now or later, once. `request` and what it
  * points to live as long as the call. */
 typedef void (*http_handler)(void *arg, struct http_exchange *exchange,
                              const struct http_request *request);
@@ -25,8 +25,8 @@ MUST_USE enum err http_server_listen(struct http_server *server,
 const char *http_server_address(const struct http_server *server);
 /* Text for an answer, "text/plain; charset=utf-8" where `type` is NULL. What
  * `body` holds becomes the answer's, which empties it. */
-void http_answer(struct http_exchange *exchange, enum http_status status,
-                 const char *type, struct buffer *body);
+void http_response(struct http_exchange *exchange, enum http_status status,
+                   const char *type, struct buffer *body);
 /* Once its env runs no more. */
 void http_server_free(struct http_server *server);
 

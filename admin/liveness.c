@@ -1,6 +1,6 @@
-/* /livez: does every shard's loop turn? A post goes to each and back. No disk,
- * no quorum: what a restart does not cure is no reason for one. While the
- * broker starts, its loops may be busy with the log for long. */
+/* /livez: checks that every shard's event loop responds to a message. It
+ * ignores disks and the quorum, because a restart would not cure those. During
+ * startup the loops may be busy replaying the WAL for a long time. */
 #include "admin/impl.h"
 #include "admin/limits.h"
 #include "base/mem.h"
@@ -57,7 +57,7 @@ static void answer_turning(struct waiter *w, bool in_time)
     if (status == HTTP_OK) {
         text_add(&body, "ok\n");
     }
-    http_answer(w->exchange, status, NULL, &body);
+    http_response(w->exchange, status, NULL, &body);
     waiter_end(w);
 }
 
@@ -68,7 +68,7 @@ void answer_livez(struct admin *a, struct http_exchange *exchange,
     if (!atomic_load(&a->serving)) {
         struct buffer body = {0};
         text_add(&body, "ok\n");
-        http_answer(exchange, HTTP_OK, NULL, &body);
+        http_response(exchange, HTTP_OK, NULL, &body);
         return;
     }
     for (unsigned i = 0; i < a->options.n_shards; i++) {

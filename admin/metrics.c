@@ -8,29 +8,29 @@
 #define SECONDS(ms) ((double)(ms) / 1e3)
 
 /* ---- the broker ---------------------------------------------------------- */
-static void build_info(struct page *p, const struct numbers *n)
+static void build_info(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, 1, n->version, n->commit);
 }
 
-static void ready(struct page *p, const struct numbers *n)
+static void ready(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->health.checks[HEALTH_STARTED].ok &&
                       n->health.checks[HEALTH_CREDENTIALS].ok &&
                       n->health.checks[HEALTH_IN_SYNC].ok);
 }
 
-static void registered(struct page *p, const struct numbers *n)
+static void registered(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->health.checks[HEALTH_REGISTERED].ok);
 }
 
-static void controller(struct page *p, const struct numbers *n)
+static void controller(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->is_controller);
 }
 
-static void brokers(struct page *p, const struct numbers *n)
+static void brokers(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->brokers_up, "up");
     tell_count(p, n->brokers - n->brokers_up, "down");
@@ -53,7 +53,7 @@ static const char *api_name(const struct codec_api *api)
     return name;
 }
 
-static void requests(struct page *p, const struct numbers *n)
+static void requests(struct page *p, const struct broker_stats *n)
 {
     for (int i = 0; i < codec_n_apis; i++) {
         if (n->net->apis[i] != NULL) {
@@ -63,14 +63,13 @@ static void requests(struct page *p, const struct numbers *n)
     }
 }
 
-static void errors(struct page *p, const struct numbers *n)
+static void errors(struct page *p, const struct broker_stats *n)
 {
     for (int i = 0; i < codec_n_apis; i++) {
-        const struct api_numbers *a = n->net->apis[i];
-        for (int k = 0; a != NULL && a->n_errors > 0 && k < NUMBERS_ERRORS;
-             k++) {
+        const struct api_stats *a = n->net->apis[i];
+        for (int k = 0; a != NULL && a->n_errors > 0 && k < STATS_ERRORS; k++) {
             if (a->errors[k] > 0) {
-                int16_t code = (int16_t)(k + NUMBERS_ERROR_FIRST);
+                int16_t code = (int16_t)(k + STATS_ERROR_FIRST);
                 tell_count(p, a->errors[k], api_name(&codec_apis[i]),
                            kafka_error_name(code));
             }
@@ -78,41 +77,41 @@ static void errors(struct page *p, const struct numbers *n)
     }
 }
 
-static void faults(struct page *p, const struct numbers *n)
+static void faults(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->faults);
 }
 
-static void client_bytes(struct page *p, const struct numbers *n)
+static void client_bytes(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->bytes_in, "in");
     tell_count(p, n->net->bytes_out, "out");
 }
 
-static void connections(struct page *p, const struct numbers *n)
+static void connections(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->connections);
 }
 
-static void connections_opened(struct page *p, const struct numbers *n)
+static void connections_opened(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->opened);
 }
 
-static void throttled(struct page *p, const struct numbers *n)
+static void throttled(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->throttled);
 }
 
-static void throttled_seconds(struct page *p, const struct numbers *n)
+static void throttled_seconds(struct page *p, const struct broker_stats *n)
 {
     tell_number(p, SECONDS(n->net->throttled_ms));
 }
 
-static void certificates(struct page *p, const struct numbers *n)
+static void certificates(struct page *p, const struct broker_stats *n)
 {
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
-        const struct certificate_numbers *c = &n->certificates[i];
+        const struct certificate_stats *c = &n->certificates[i];
         if (c->listener != NULL) {
             tell_number(p, SECONDS(c->expires_ms), c->listener);
         }
@@ -126,7 +125,7 @@ static void certificates(struct page *p, const struct numbers *n)
          (row) = (row)->hh.next)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-static void topic_bytes(struct page *p, const struct numbers *n)
+static void topic_bytes(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
@@ -135,7 +134,7 @@ static void topic_bytes(struct page *p, const struct numbers *n)
     }
 }
 
-static void topic_records(struct page *p, const struct numbers *n)
+static void topic_records(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
@@ -143,7 +142,7 @@ static void topic_records(struct page *p, const struct numbers *n)
     }
 }
 
-static void topic_log_bytes(struct page *p, const struct numbers *n)
+static void topic_log_bytes(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
@@ -151,7 +150,7 @@ static void topic_log_bytes(struct page *p, const struct numbers *n)
     }
 }
 
-static void topic_open_transaction(struct page *p, const struct numbers *n)
+static void topic_open_transaction(struct page *p, const struct broker_stats *n)
 {
     EACH_TOPIC(row, n)
     {
@@ -160,14 +159,14 @@ static void topic_open_transaction(struct page *p, const struct numbers *n)
 }
 
 /* ---- memory -------------------------------------------------------------- */
-static void memory(struct page *p, const struct numbers *n)
+static void memory(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->memory, "requests");
     tell_count(p, n->raft.buffer_bytes, "log");
     tell_count(p, n->partitions.read_bytes, "reads");
 }
 
-static void memory_max(struct page *p, const struct numbers *n)
+static void memory_max(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->memory_max, "requests");
     tell_count(p, n->raft.buffer_bytes_max, "log");
@@ -175,58 +174,58 @@ static void memory_max(struct page *p, const struct numbers *n)
 }
 
 /* ---- the write-ahead log ------------------------------------------------- */
-static void wal_flush(struct page *p, const struct numbers *n)
+static void wal_flush(struct page *p, const struct broker_stats *n)
 {
     tell_histogram(p, &n->raft.flush);
 }
 
-static void wal_written(struct page *p, const struct numbers *n)
+static void wal_written(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.log_written);
 }
 
-static void wal_files(struct page *p, const struct numbers *n)
+static void wal_files(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.log_files);
 }
 
-static void wal_bytes(struct page *p, const struct numbers *n)
+static void wal_bytes(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.log_bytes);
 }
 
-static void wal_bytes_max(struct page *p, const struct numbers *n)
+static void wal_bytes_max(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.log_bytes_max);
 }
 
 /* ---- partitions and their replicas --------------------------------------- */
-static void replicas(struct page *p, const struct numbers *n)
+static void replicas(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.groups);
 }
 
-static void leaders(struct page *p, const struct numbers *n)
+static void leaders(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.leaders);
 }
 
-static void leaderless(struct page *p, const struct numbers *n)
+static void leaderless(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->leaderless);
 }
 
-static void under_replicated(struct page *p, const struct numbers *n)
+static void under_replicated(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.lagging);
 }
 
-static void elections(struct page *p, const struct numbers *n)
+static void elections(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.elections);
 }
 
-static void terms(struct page *p, const struct numbers *n)
+static void terms(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.terms);
 }
@@ -238,14 +237,14 @@ static void terms(struct page *p, const struct numbers *n)
          (row) = (row)->hh.next)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-static void group_members(struct page *p, const struct numbers *n)
+static void group_members(struct page *p, const struct broker_stats *n)
 {
     for (size_t i = 0; i < n->lags.n_groups; i++) {
         tell_count(p, n->lags.groups[i].n_members, n->lags.groups[i].name);
     }
 }
 
-static void group_lag(struct page *p, const struct numbers *n)
+static void group_lag(struct page *p, const struct broker_stats *n)
 {
     EACH_LAG(row, n)
     {
@@ -255,7 +254,7 @@ static void group_lag(struct page *p, const struct numbers *n)
     }
 }
 
-static void group_lag_seconds(struct page *p, const struct numbers *n)
+static void group_lag_seconds(struct page *p, const struct broker_stats *n)
 {
     EACH_LAG(row, n)
     {
@@ -266,7 +265,7 @@ static void group_lag_seconds(struct page *p, const struct numbers *n)
     }
 }
 
-static void lag_left_out(struct page *p, const struct numbers *n)
+static void lag_left_out(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->lags.left_out);
 }
@@ -286,7 +285,7 @@ static const char *name_of(const struct raft_peer_numbers *peer)
          peer < n->raft.peers + n->raft.n_peers; (peer)++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-static void peer_up(struct page *p, const struct numbers *n)
+static void peer_up(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
@@ -294,7 +293,7 @@ static void peer_up(struct page *p, const struct numbers *n)
     }
 }
 
-static void peer_lag(struct page *p, const struct numbers *n)
+static void peer_lag(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
@@ -302,7 +301,7 @@ static void peer_lag(struct page *p, const struct numbers *n)
     }
 }
 
-static void peer_seconds(struct page *p, const struct numbers *n)
+static void peer_seconds(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
@@ -310,7 +309,7 @@ static void peer_seconds(struct page *p, const struct numbers *n)
     }
 }
 
-static void peer_bytes(struct page *p, const struct numbers *n)
+static void peer_bytes(struct page *p, const struct broker_stats *n)
 {
     EACH_PEER(peer)
     {
@@ -320,37 +319,37 @@ static void peer_bytes(struct page *p, const struct numbers *n)
 }
 
 /* ---- the machine --------------------------------------------------------- */
-static void disk(struct page *p, const struct numbers *n)
+static void disk(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->disk_bytes);
 }
 
-static void disk_available(struct page *p, const struct numbers *n)
+static void disk_available(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->disk_available);
 }
 
-static void process_memory(struct page *p, const struct numbers *n)
+static void process_memory(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->process.memory_bytes);
 }
 
-static void process_cpu(struct page *p, const struct numbers *n)
+static void process_cpu(struct page *p, const struct broker_stats *n)
 {
     tell_number(p, (double)n->process.cpu_us / 1e6);
 }
 
-static void process_files(struct page *p, const struct numbers *n)
+static void process_files(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->process.files);
 }
 
-static void process_files_max(struct page *p, const struct numbers *n)
+static void process_files_max(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->process.files_max);
 }
 
-static void process_start(struct page *p, const struct numbers *n)
+static void process_start(struct page *p, const struct broker_stats *n)
 {
     tell_number(p, SECONDS(n->started_ms));
 }

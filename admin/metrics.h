@@ -22,7 +22,7 @@ struct metric {
     const char *across;
     const char *panel; /* its title on the dashboard; NULL: it is not there */
     const char *help;
-    void (*tell)(struct page *page, const struct numbers *n);
+    void (*tell)(struct page *page, const struct broker_stats *n);
 };
 extern const struct metric metrics[];
 extern const int n_metrics;

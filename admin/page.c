@@ -149,7 +149,8 @@ void tell_histogram(struct page *p, const struct histogram *h, ...)
     va_end(args);
 }
 
-void page_add(struct page *p, const struct metric *m, const struct numbers *n)
+void page_add(struct page *p, const struct metric *m,
+              const struct broker_stats *n)
 {
     static const char *const types[] = {[METRIC_COUNTER] = "counter",
                                         [METRIC_GAUGE] = "gauge",

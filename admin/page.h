@@ -11,7 +11,7 @@ struct page {
 };
 /* Help and type of a metric, then everything that it tells. */
 void page_add(struct page *page, const struct metric *metric,
-              const struct numbers *numbers);
+              const struct broker_stats *stats);
 
 /* Text that somebody chose as the value of a label: bytes that are no UTF-8,
  * and NUL, become "\xff". mem_free is the caller's. */

@@ -1,4 +1,4 @@
-/* Everything that is told of a broker at one moment, summed over its shards. */
+/* A broker's statistics at one moment, summed over its shards. */
 #ifndef ADMIN_STATS_H
 #define ADMIN_STATS_H
 
@@ -12,15 +12,15 @@
 #include "partition/stats.h"
 #include "raft/host/stats.h"
 
-struct numbers {
+struct broker_stats {
     const char *version, *commit;
     int64_t started_ms; /* wall clock */
     struct health health;
     node_id node;
     bool is_controller;
     uint32_t brokers, brokers_up; /* that are registered */
-    struct net_numbers *net;
-    struct certificate_numbers certificates[CONFIG_LISTENERS_MAX];
+    struct net_stats *net;
+    struct certificate_stats certificates[CONFIG_LISTENERS_MAX];
     struct raft_numbers raft;
     struct partition_shard_stats partitions;
     struct topics topics;
@@ -30,7 +30,7 @@ struct numbers {
     uint64_t disk_bytes, disk_available;
     struct env_usage process;
 };
-struct numbers *numbers_new(void);
-void numbers_free(struct numbers *numbers);
+struct broker_stats *broker_stats_new(void);
+void broker_stats_free(struct broker_stats *stats);
 
 #endif

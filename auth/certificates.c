@@ -483,13 +483,13 @@ struct tls_slot *certificates_of_peers(const struct certificates *all)
     return all->peers;
 }
 
-struct certificate_numbers certificates_number(const struct certificates *all,
-                                               int i)
+struct certificate_stats certificates_number(const struct certificates *all,
+                                             int i)
 {
     if (i >= all->n || all->list[i].context == NULL) {
-        return (struct certificate_numbers){0};
+        return (struct certificate_stats){0};
     }
-    return (struct certificate_numbers){
+    return (struct certificate_stats){
         all->list[i].listener.name,
         tls_context_expires_ms(all->list[i].context)};
 }

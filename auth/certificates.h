@@ -45,11 +45,11 @@ struct tls_context *certificates_take(const struct certificates *all,
 struct tls_slot *certificates_of_peers(const struct certificates *all);
 
 /* For who watches the broker. */
-struct certificate_numbers {
+struct certificate_stats {
     const char *listener; /* NULL: there is none */
     int64_t expires_ms;   /* since 1970 */
 };
-struct certificate_numbers certificates_number(const struct certificates *all,
-                                               int i);
+struct certificate_stats certificates_number(const struct certificates *all,
+                                             int i);
 
 #endif

@@ -1,12 +1,13 @@
-/* Levels: what brokers of different releases may write, and say to each other.
+/* Feature levels: which formats and messages brokers of different releases may
+ * use.
  *
- * A cluster has a level, which only rises, and only when every broker in it
- * supports the new one (metadata/README.md). Nothing that came with a level is
- * written before: whoever writes it asks image_level. What is said to one
- * broker alone may be as new as that one understands: transport_peer_level.
+ * The cluster's level only rises, and only when every broker supports the new
+ * one (metadata/README.md). Code that writes a newer format checks image_level
+ * first. A message to a single broker may be as new as that broker supports
+ * (transport_peer_level).
  *
- * A release adds a level when it adds kinds of records, messages or files; its
- * number never means anything else again. */
+ * A release adds a level when it adds a kind of record, message or file. A
+ * level's number is never reused. */
 #ifndef BASE_FEATURE_LEVEL_H
 #define BASE_FEATURE_LEVEL_H
 

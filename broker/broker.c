@@ -174,7 +174,7 @@ static void metadata_ready(void *arg)
     if (!b->ready && !b->failed && !b->stopping) {
         shard_partitions_caught_up(b);
         orphans_sweep(b->shards[0]);
-        standing_meet(b); /* clients may ask at once who is in sync */
+        peer_status_meet(b); /* clients may ask at once who is in sync */
         b->awaits_credentials = true;
         b->options.front->settings_changed(b->shards[0]);
         b->options.front->await_credentials(b->front_shared, credentials_loaded,

@@ -20,7 +20,7 @@ struct broker_options {
     /* What it says it supports; NULL: what this release does. A simulator runs
      * what stands for older releases. */
     const struct levels *levels;
-    uint32_t strangers_max; /* machine_strangers; 0: descriptors abound */
+    uint32_t strangers_max; /* resources_strangers; 0: descriptors abound */
     /* Called on shard 0. */
     void (*ready)(void *arg, struct broker *broker); /* accepts requests */
     /* Cannot run: one sentence for the user. Nothing runs on afterwards; the

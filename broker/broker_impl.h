@@ -34,7 +34,7 @@ struct broker {
     struct peer_history *history;
     _Atomic uint64_t progress; /* transport_options */
     struct data_dirs *dirs;
-    struct standing_desk *standing;
+    struct peer_status_exchange *peer_status;
     _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */
     void *front_shared;
     struct buffer bootstrap_users; /* metadata_options */

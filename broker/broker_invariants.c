@@ -1,6 +1,6 @@
-/* What is always true of a broker, looked at on shard 0 after each step of its
- * start and its stop, and when its configuration changes. Of other shards it
- * reads only what their threads do not write any more. */
+/* A broker's invariants. Shard 0 checks them after each step of startup and
+ * shutdown, and after a configuration change. It reads only those fields of
+ * other shards that their threads no longer write. */
 #include "base/assert.h"
 #include "broker/broker_impl.h"
 
@@ -10,7 +10,7 @@ static void check_start(const struct broker *b)
     ASSERT(b->n_up <= b->options.n_shards);
     ASSERT(IMPLIES(b->shards[0] != NULL, b->dirs != NULL));
     ASSERT(IMPLIES(b->n_up > 0, b->shards[0] != NULL));
-    ASSERT(IMPLIES(broker_is_open(b), b->standing != NULL));
+    ASSERT(IMPLIES(broker_is_open(b), b->peer_status != NULL));
     ASSERT(IMPLIES(broker_is_open(b), b->metadata != NULL || b->failed));
     ASSERT(IMPLIES(b->metadata != NULL, broker_is_open(b)));
     ASSERT(IMPLIES(broker_controller(b) >= 0, broker_is_open(b)));

@@ -75,8 +75,8 @@ static void shard_host_stopped(void *arg)
 {
     struct shard_stop *stop = arg;
     struct broker *b = stop->shard->broker;
-    standing_stop(stop->shard);
-    pace_stop(stop->shard);
+    peer_status_stop(stop->shard);
+    copy_rate_stop(stop->shard);
     if (stop->shard->index == 0) {
         peer_history_stop(b);
     }

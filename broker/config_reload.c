@@ -1,9 +1,7 @@
-/* What can be changed in a broker's own configuration while it runs.
- *
- * Happy path: every shard reads the new one from now on, and gives its
- * partitions what their settings come to; when all have, nobody reads the old
- * one any more. Failure mode: the broker stops meanwhile, then the old one goes
- * with it. */
+/* Applies a reloaded configuration to a running broker. Each shard switches to
+ * the new configuration and updates the settings of its partitions. The old one
+ * is freed when all shards have switched, or with the broker if that stops
+ * first. */
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/image/config_effective.h"

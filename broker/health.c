@@ -24,7 +24,7 @@ static bool is_in_sync(const struct broker *b, const struct partition_id *id)
 {
     const struct broker_shard *s = b->shards[0];
     const struct shard_leader *known = shard_leader_find(s, id);
-    return known != NULL && known->leader >= 0 && s->standing != NULL &&
+    return known != NULL && known->leader >= 0 && s->peer_status != NULL &&
            shard_replica_is_in_sync(s, id, known->leader, b->identity.node);
 }
 

@@ -15,7 +15,7 @@
 /* Partitions with replicas that are not in sync, as one broker tells the others
  * by name: all that usually lag for long. When more do, as just after a broker
  * came back, its word is vague: some 120 KB at most. */
-#define LIMIT_STANDING_LAGS 4096
+#define LIMIT_PEER_STATUS_LAGS 4096
 /* Partitions whose ends are asked for in one request: 280 KB. */
 #define LIMIT_ENDS 10000
 /* Partitions in all fetch sessions of one shard, some 200 bytes each: a hundred

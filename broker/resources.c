@@ -122,8 +122,9 @@ static void descriptors_fit(const struct machine *m, struct broker_config *c,
     ASSERT(e == ERR_OK);
 }
 
-uint64_t machine_streams(const struct machine *m, const struct broker_config *c,
-                         unsigned n_shards, const char **why)
+uint64_t resources_streams(const struct machine *m,
+                           const struct broker_config *c, unsigned n_shards,
+                           const char **why)
 {
     uint64_t files =
         descriptors_fixed(c, n_shards) +
@@ -139,7 +140,7 @@ uint64_t machine_streams(const struct machine *m, const struct broker_config *c,
     return n > STREAMS_LEAST ? n : STREAMS_LEAST;
 }
 
-uint32_t machine_strangers(uint64_t descriptors)
+uint32_t resources_strangers(uint64_t descriptors)
 {
     uint64_t n = descriptors / 16;
     n = n < LIMIT_PEER_STRANGERS ? n : LIMIT_PEER_STRANGERS;
@@ -159,8 +160,8 @@ static int64_t shards_that_fit(const struct machine *m,
     return n > 0 ? (int64_t)n : 1;
 }
 
-unsigned machine_shards(const struct machine *m, const struct broker_config *c,
-                        unsigned n_data)
+unsigned resources_shards(const struct machine *m,
+                          const struct broker_config *c, unsigned n_data)
 {
     int64_t n = broker_config_int(c, "shards");
     int64_t fit = shards_that_fit(m, c);
@@ -173,8 +174,8 @@ unsigned machine_shards(const struct machine *m, const struct broker_config *c,
     return (unsigned)(n > BROKER_SHARDS_MAX ? BROKER_SHARDS_MAX : n);
 }
 
-void machine_fit(const struct machine *m, struct broker_config *c,
-                 unsigned n_shards)
+void resources_fit(const struct machine *m, struct broker_config *c,
+                   unsigned n_shards)
 {
     memory_fit(m, c, n_shards);
     descriptors_fit(m, c, n_shards);

@@ -126,17 +126,16 @@ static struct principal_rules *principals_new(const struct broker_config *c,
                : NULL;
 }
 
-const struct net_numbers *front_numbers(const struct broker_shard *s)
+const struct net_stats *front_stats(const struct broker_shard *s)
 {
-    return connections_numbers(s->clients->connections);
+    return connections_stats(s->clients->connections);
 }
 
 static const struct histogram *front_produced(const struct broker_shard *s)
 {
     /* what was never asked for is made then */
-    struct net_numbers *numbers =
-        (struct net_numbers *)(uintptr_t)front_numbers(s);
-    return &net_numbers_of(numbers, API_PRODUCE)->seconds;
+    struct net_stats *numbers = (struct net_stats *)(uintptr_t)front_stats(s);
+    return &net_stats_of(numbers, API_PRODUCE)->seconds;
 }
 
 static void *front_new_shared(const struct broker_config *config)

@@ -21,7 +21,7 @@ struct shard_clients {
 };
 
 /* What its connections counted. */
-const struct net_numbers *front_numbers(const struct broker_shard *s);
+const struct net_stats *front_stats(const struct broker_shard *s);
 
 /* All shards'. */
 struct throttle *front_throttle(const struct broker *b);

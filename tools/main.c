@@ -208,7 +208,7 @@ static void hold_standard_streams(void)
 int main(int argc, char **argv)
 {
     hold_standard_streams();
-    int status = cli_main(commands, client_files_read, argc, argv);
+    int status = cli_main(commands, command_config_read, argc, argv);
     if (client_is_given_up()) {
         _exit(status); /* what was printed is written out */
     }

@@ -153,8 +153,8 @@ static enum http_progress body_read(struct at at, const struct head *head,
     return HTTP_WHOLE;
 }
 
-enum http_progress http_answer_read(const char *bytes, size_t size, bool ended,
-                                    struct http_answer *out)
+enum http_progress http_response_read(const char *bytes, size_t size,
+                                      bool ended, struct http_response *out)
 {
     struct at at = {bytes, bytes + size}, line;
     enum http_progress p = HTTP_WHOLE;

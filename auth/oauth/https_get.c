@@ -112,7 +112,7 @@ void https_get_stop(struct https_get *g)
 
 /* ---- the answer ---------------------------------------------------------- */
 /* The absolute URL that a Location field names; the caller frees it. */
-static char *resolve(const char *base, const struct http_answer *answer)
+static char *resolve(const char *base, const struct http_response *answer)
 {
     size_t n = answer->location_size, scheme = scheme_size(base);
     size_t origin = scheme + strcspn(base + scheme, "/?#");
@@ -135,7 +135,7 @@ static char *resolve(const char *base, const struct http_answer *answer)
     return url;
 }
 
-static void redirect(struct https_get *g, const struct http_answer *answer)
+static void redirect(struct https_get *g, const struct http_response *answer)
 {
     char address[LIMIT_ADDRESS];
     const char *path;
@@ -160,8 +160,9 @@ static void redirect(struct https_get *g, const struct http_answer *answer)
 
 static void look(struct https_get *g, bool ended)
 {
-    struct http_answer answer;
-    enum http_progress p = http_answer_read(g->bytes, g->size, ended, &answer);
+    struct http_response answer;
+    enum http_progress p =
+        http_response_read(g->bytes, g->size, ended, &answer);
     if (p == HTTP_MORE) {
         return;
     }

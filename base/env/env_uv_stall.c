@@ -1,9 +1,8 @@
-/* Tells of turns of the loop that took long: what is done in one go keeps
- * everybody else waiting. The time of a turn counts from when the loop woke
- * (its clock is read then) to when it waits again. A turn can also be long
- * because the thread did not run, or a call blocked: the thread's own time
- * tells one from the other. To ask for it is a system call, so it is asked for
- * once in a few milliseconds, and may count as many too much. */
+/* Logs event loop stalls. An iteration lasts from the loop's wake-up to its
+ * next wait. It can also be long because the thread was not scheduled or a call
+ * blocked; the thread's CPU time distinguishes these cases. Reading that time
+ * is a system call, so it is sampled every few milliseconds, and may be too
+ * high by as much. */
 #include <time.h>
 
 #include "base/env/env_uv_impl.h"

@@ -1,5 +1,5 @@
-/* Why sessions of TLS fail, as sentences for people who run a broker: who has
- * to do what. */
+/* Explains a failed TLS session to the operator: the cause, and which side must
+ * change what. */
 #include <openssl/err.h>
 #include <openssl/x509.h>
 #include <stdio.h>

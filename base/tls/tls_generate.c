@@ -84,8 +84,8 @@ static bool put(struct buffer *out, EVP_PKEY *key, X509 *certificate)
     return n > 0;
 }
 
-enum err tls_make(const char *name, const char *hosts, int64_t wall_ms,
-                  int days, struct buffer *authority, struct buffer *own)
+enum err tls_generate(const char *name, const char *hosts, int64_t wall_ms,
+                      int days, struct buffer *authority, struct buffer *own)
 {
     struct plan p = {name, hosts, (time_t)(wall_ms / 1000), days};
     EVP_PKEY *signer = EVP_EC_gen("P-256"), *key = EVP_EC_gen("P-256");

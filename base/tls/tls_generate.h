@@ -1,4 +1,4 @@
-/* New certificates, for clusters that people try out. */
+/* Generates certificates for development clusters. */
 #ifndef BASE_TLS_TLS_GENERATE_H
 #define BASE_TLS_TLS_GENERATE_H
 
@@ -9,8 +9,8 @@
  * certificate, signed by that, for servers at `hosts` ("DNS:a,IP:127.0.0.1"),
  * from now on (`wall_ms`) for so many days. The authority's key is kept
  * nowhere, so that it signs nothing else. ERR_INVALID: OpenSSL makes none. */
-MUST_USE enum err tls_make(const char *name, const char *hosts, int64_t wall_ms,
-                           int days, struct buffer *authority,
-                           struct buffer *own);
+MUST_USE enum err tls_generate(const char *name, const char *hosts,
+                               int64_t wall_ms, int days,
+                               struct buffer *authority, struct buffer *own);
 
 #endif

@@ -75,7 +75,7 @@ static void peer_changed(struct broker_shard *s, node_id node, bool up)
 {
     peer_tell(s->broker, node, up);
     if (s->index == 0) {
-        standing_peer_changed(s->broker, node, up);
+        peer_status_peer_changed(s->broker, node, up);
         peer_history_peer_changed(s->broker, up);
     }
     if (s->index == 0 && s->broker->metadata != NULL) {

@@ -199,9 +199,9 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     }
 }
 
-void ends_serve(struct broker_shard *first)
+void end_offsets_serve(struct broker_shard *first)
 {
-    transport_serve(first->transport, RPC_ENDS, serve, first->broker);
+    transport_serve(first->transport, RPC_END_OFFSETS, serve, first->broker);
 }
 
 /* ---- asking -------------------------------------------------------------- */
@@ -210,25 +210,25 @@ void ends_serve(struct broker_shard *first)
 struct call {
     struct rpc_call rpc;
     struct broker *broker;
-    struct ends_asked *asked;
+    struct end_offsets_query *asked;
     size_t first, behind;
 };
 
-static void call_done(struct ends_asked *asked)
+static void call_done(struct end_offsets_query *asked)
 {
     if (--asked->n_calls == 0) {
         asked->cb(asked);
     }
 }
 
-static void ask(struct broker *b, struct ends_asked *asked, node_id leader,
-                size_t first);
+static void ask(struct broker *b, struct end_offsets_query *asked,
+                node_id leader, size_t first);
 
 static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
                      size_t size)
 {
     struct call *call = rpc->arg;
-    struct ends_asked *asked = call->asked;
+    struct end_offsets_query *asked = call->asked;
     struct reader r = codec_reader(body, size);
     r.bad = status != ERR_OK || codec_get_u8(&r) != FORMAT;
     uint32_t n = codec_get_count(&r, TOLD_BYTES, LIMIT_ENDS);
@@ -259,8 +259,8 @@ static void answered(struct rpc_call *rpc, enum err status, const uint8_t *body,
 }
 
 /* Asks `leader` for its ends from `first` on, while there is time. */
-static void ask(struct broker *b, struct ends_asked *asked, node_id leader,
-                size_t first)
+static void ask(struct broker *b, struct end_offsets_query *asked,
+                node_id leader, size_t first)
 {
     struct buffer ends = {0}, body = {0};
     uint32_t n = 0;
@@ -286,9 +286,9 @@ static void ask(struct broker *b, struct ends_asked *asked, node_id leader,
         codec_put_u32(&body, n);
         buffer_append(&body, ends.data, ends.size);
         asked->n_calls++;
-        transport_call(b->shards[0]->transport, leader, RPC_ENDS, body.data,
-                       body.size, (uint32_t)(asked->deadline_ms - now),
-                       &call->rpc);
+        transport_call(b->shards[0]->transport, leader, RPC_END_OFFSETS,
+                       body.data, body.size,
+                       (uint32_t)(asked->deadline_ms - now), &call->rpc);
     }
     buffer_free(&ends);
     buffer_free(&body);
@@ -299,7 +299,7 @@ static void none_asked(struct env_deferred *d)
     call_done(d->arg);
 }
 
-void ends_ask(struct broker *b, struct ends_asked *asked)
+void end_offsets_request(struct broker *b, struct end_offsets_query *asked)
 {
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(b->shards[0]->image, &brokers);

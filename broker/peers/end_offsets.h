@@ -1,8 +1,7 @@
-/* Where partitions end, and how old a record is: only their leaders know. Any
- * broker asks them (RPC_ENDS), for the lag of the groups that it coordinates.
- *
- * Where nobody leads, each replica that is left is asked how far its log
- * reaches.
+/* Requests end offsets and record timestamps from partition leaders
+ * (RPC_END_OFFSETS), for the lag of the consumer groups that this broker
+ * coordinates. For a partition without a leader, each surviving replica reports
+ * how long its log is.
  *
  * Bytes, in network order. Request: u8 format 1, u32 n, n times: 16 topic id,
  * i32 partition, i64 offset. Answer: u8 format 1, u32 n, n times: i64 high
@@ -34,11 +33,11 @@ struct end {
     enum majority majority; /* UNKNOWN: it does not vote */
 };
 /* The caller's until `cb`, which comes once and never inside the call. */
-struct ends_asked {
+struct end_offsets_query {
     struct end *ends;
     size_t n;
     uint32_t timeout_ms;
-    void (*cb)(struct ends_asked *asked);
+    void (*cb)(struct end_offsets_query *asked);
     void *arg;
     /* private */
     int n_calls;
@@ -46,9 +45,10 @@ struct ends_asked {
     struct env_deferred none;
 };
 /* On shard 0. */
-void ends_ask(struct broker *broker, struct ends_asked *asked);
+void end_offsets_request(struct broker *broker,
+                         struct end_offsets_query *asked);
 
 /* The broker's own: it answers others. On shard 0's thread. */
-void ends_serve(struct broker_shard *first);
+void end_offsets_serve(struct broker_shard *first);
 
 #endif

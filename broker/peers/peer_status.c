@@ -25,24 +25,24 @@
 /* Another broker, on the first shard. */
 struct neighbour {
     struct neighbour *prev, *next;
-    struct standing_desk *desk;
+    struct peer_status_exchange *desk;
     node_id node;
     struct rpc_call call;
     bool asking, reached, silent, spoke;
     uint64_t gone_ms;
-    struct standing_word word;
+    struct peer_report word;
 };
 
-struct standing_desk {
+struct peer_status_exchange {
     struct broker *broker;
     struct neighbour *neighbours;
-    struct standing_word *parts; /* of our own shards */
-    struct standing_word own;
+    struct peer_report *parts; /* of our own shards */
+    struct peer_report own;
     bool own_changed, changed;
     uint32_t ticks;
 };
 
-struct standing_teller {
+struct peer_status_source {
     struct broker_shard *shard;
     struct env_timer timer;
     uint64_t version; /* of what was told last */
@@ -53,14 +53,15 @@ struct standing_teller {
 struct view_post {
     struct env_post post;
     struct broker_shard *shard;
-    struct standing_view *view;
+    struct peer_status_view *view;
 };
 
-static void take_view(struct broker_shard *s, struct standing_view *view)
+static void take_view(struct broker_shard *s, struct peer_status_view *view)
 {
-    bool disks = standing_any_full(s->standing) || standing_any_full(view);
-    standing_view_unref(s->standing);
-    s->standing = view;
+    bool disks =
+        peer_status_any_full(s->peer_status) || peer_status_any_full(view);
+    peer_status_view_unref(s->peer_status);
+    s->peer_status = view;
     if (disks && s->host != NULL && !s->closing) {
         shard_relieve(s);
     }
@@ -73,32 +74,32 @@ static void view_arrived(struct env_post *post)
     mem_free(news);
 }
 
-static void publish(struct broker *b, const struct standing_broker *brokers,
+static void publish(struct broker *b, const struct peer_status_broker *brokers,
                     int n)
 {
-    struct standing_view *view = standing_view_new(brokers, n);
+    struct peer_status_view *view = peer_status_view_new(brokers, n);
     for (unsigned i = 1; i < b->options.n_shards; i++) {
         struct view_post *news = mem_zalloc(sizeof *news);
         news->post = (struct env_post){.cb = view_arrived, .arg = news};
         news->shard = b->shards[i];
-        news->view = standing_view_ref(view);
+        news->view = peer_status_view_ref(view);
         env_post(b->shards[i]->env, &news->post);
     }
     take_view(b->shards[0], view);
 }
 
-static void publish_all(struct standing_desk *desk)
+static void publish_all(struct peer_status_exchange *desk)
 {
     struct neighbour *other = NULL;
     int n = 1;
     DL_COUNT(desk->neighbours, other, n);
-    struct standing_broker *all = mem_zalloc(((size_t)n + 1) * sizeof *all);
-    all[0] = (struct standing_broker){
+    struct peer_status_broker *all = mem_zalloc(((size_t)n + 1) * sizeof *all);
+    all[0] = (struct peer_status_broker){
         .node = broker_node(desk->broker), .reached = true, .word = &desk->own};
     n = 1;
     DL_FOREACH(desk->neighbours, other)
     {
-        all[n++] = (struct standing_broker){
+        all[n++] = (struct peer_status_broker){
             .node = other->node,
             .reached = other->reached,
             .silent = other->silent,
@@ -109,30 +110,30 @@ static void publish_all(struct standing_desk *desk)
 }
 
 /* ---- our own word -------------------------------------------------------- */
-static void own_renew(struct standing_desk *desk)
+static void own_renew(struct peer_status_exchange *desk)
 {
     struct broker *b = desk->broker;
     struct neighbour *other = NULL;
     uint64_t version = desk->own.version + 1;
-    standing_word_free(&desk->own);
+    peer_report_free(&desk->own);
     desk->own.version = version;
     desk->own.full = data_dirs_any_full(b->dirs);
-    desk->own.slow = pace_is_slow(b);
-    desk->own.busy = pace_is_busy(b);
+    desk->own.slow = copy_rate_is_slow(b);
+    desk->own.busy = copy_rate_is_busy(b);
     DL_FOREACH(desk->neighbours, other)
     {
         if (other->reached) {
-            standing_nodes_add(&desk->own.reaches, other->node);
+            peer_status_nodes_add(&desk->own.reaches, other->node);
         }
     }
     for (unsigned i = 0; i < b->options.n_shards; i++) {
-        const struct standing_word *part = &desk->parts[i];
+        const struct peer_report *part = &desk->parts[i];
         for (int k = 0; k < part->n_lags; k++) {
-            const struct standing_lag *lag = &part->lags[k];
-            standing_word_add(&desk->own, &lag->id, lag->nodes, lag->n);
+            const struct peer_status_lag *lag = &part->lags[k];
+            peer_report_add(&desk->own, &lag->id, lag->nodes, lag->n);
         }
         for (int k = 0; k < part->vague.n; k++) {
-            standing_nodes_add(&desk->own.vague, part->vague.nodes[k]);
+            peer_status_nodes_add(&desk->own.vague, part->vague.nodes[k]);
         }
     }
 }
@@ -140,7 +141,7 @@ static void own_renew(struct standing_desk *desk)
 static void serve(void *arg, struct rpc_request *request, node_id from,
                   const uint8_t *body, size_t size)
 {
-    struct standing_desk *desk = arg;
+    struct peer_status_exchange *desk = arg;
     struct reader r = codec_reader(body, size);
     struct buffer b = {0};
     (void)from;
@@ -153,14 +154,14 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
-    standing_word_encode(&desk->own, &b);
+    peer_report_encode(&desk->own, &b);
     rpc_respond(request, ERR_OK, b.data,
                 known == desk->own.version ? HEAD_BYTES : b.size);
     buffer_free(&b);
 }
 
 /* ---- others' words ------------------------------------------------------- */
-static struct neighbour *neighbour_find(struct standing_desk *desk,
+static struct neighbour *neighbour_find(struct peer_status_exchange *desk,
                                         node_id node)
 {
     struct neighbour *other = NULL;
@@ -175,24 +176,24 @@ static struct neighbour *neighbour_find(struct standing_desk *desk,
 
 static void neighbour_forget_word(struct neighbour *other)
 {
-    standing_word_free(&other->word);
+    peer_report_free(&other->word);
     other->spoke = false;
     other->desk->changed = true;
 }
 
-static void desk_turn(struct standing_desk *desk);
+static void desk_turn(struct peer_status_exchange *desk);
 
 static void answered(struct rpc_call *call, enum err status,
                      const uint8_t *body, size_t size)
 {
     struct neighbour *other = call->arg;
-    struct standing_word word;
+    struct peer_report word;
     other->asking = false;
     if (status == ERR_UNSUPPORTED && !other->silent) {
         other->silent = other->desk->changed = true;
     } else if (status == ERR_OK && !(size == HEAD_BYTES && other->spoke) &&
-               standing_word_decode(body, size, &word) == ERR_OK) {
-        standing_word_free(&other->word);
+               peer_report_decode(body, size, &word) == ERR_OK) {
+        peer_report_free(&other->word);
         other->word = word;
         other->spoke = other->desk->changed = true;
     }
@@ -211,13 +212,14 @@ static void ask(struct neighbour *other)
     other->call.cb = answered;
     other->call.arg = other;
     transport_call(other->desk->broker->shards[0]->transport, other->node,
-                   RPC_STANDING, b.data, b.size, ASK_TIMEOUT_MS, &other->call);
+                   RPC_PEER_STATUS, b.data, b.size, ASK_TIMEOUT_MS,
+                   &other->call);
     buffer_free(&b);
 }
 
 static void neighbour_reached(struct neighbour *other, bool reached)
 {
-    struct standing_desk *desk = other->desk;
+    struct peer_status_exchange *desk = other->desk;
     if (other->reached == reached) {
         return;
     }
@@ -234,7 +236,7 @@ static void neighbour_reached(struct neighbour *other, bool reached)
 /* ---- the first shard's tick ---------------------------------------------- */
 static void neighbour_free(struct neighbour *other)
 {
-    struct standing_desk *desk = other->desk;
+    struct peer_status_exchange *desk = other->desk;
     transport_cancel(desk->broker->shards[0]->transport, &other->call);
     neighbour_forget_word(other);
     DL_DELETE(desk->neighbours, other);
@@ -242,7 +244,7 @@ static void neighbour_free(struct neighbour *other)
 }
 
 /* Those that the metadata name. */
-static void meet_all(struct standing_desk *desk)
+static void meet_all(struct peer_status_exchange *desk)
 {
     const struct broker_shard *s = desk->broker->shards[0];
     const struct image_broker *const *brokers = NULL;
@@ -273,7 +275,7 @@ static void meet_all(struct standing_desk *desk)
     }
 }
 
-static void desk_turn(struct standing_desk *desk)
+static void desk_turn(struct peer_status_exchange *desk)
 {
     if (desk->own_changed) {
         own_renew(desk);
@@ -286,7 +288,7 @@ static void desk_turn(struct standing_desk *desk)
     }
 }
 
-static void desk_tick(struct standing_desk *desk)
+static void desk_tick(struct peer_status_exchange *desk)
 {
     struct neighbour *other = NULL;
     uint64_t now = env_now_ms(desk->broker->env);
@@ -294,8 +296,8 @@ static void desk_tick(struct standing_desk *desk)
     desk->own_changed =
         desk->own_changed ||
         desk->own.full != data_dirs_any_full(desk->broker->dirs) ||
-        desk->own.slow != pace_is_slow(desk->broker) ||
-        desk->own.busy != pace_is_busy(desk->broker);
+        desk->own.slow != copy_rate_is_slow(desk->broker) ||
+        desk->own.busy != copy_rate_is_busy(desk->broker);
     desk->ticks++;
     DL_FOREACH(desk->neighbours, other)
     {
@@ -311,21 +313,21 @@ static void desk_tick(struct standing_desk *desk)
     health_look(desk->broker);
 }
 
-void standing_meet(struct broker *b)
+void peer_status_meet(struct broker *b)
 {
-    if (b->standing != NULL) {
-        meet_all(b->standing);
-        desk_turn(b->standing);
+    if (b->peer_status != NULL) {
+        meet_all(b->peer_status);
+        desk_turn(b->peer_status);
     }
 }
 
-void standing_peer_changed(struct broker *b, node_id node, bool up)
+void peer_status_peer_changed(struct broker *b, node_id node, bool up)
 {
     struct neighbour *other =
-        b->standing == NULL ? NULL : neighbour_find(b->standing, node);
+        b->peer_status == NULL ? NULL : neighbour_find(b->peer_status, node);
     if (other != NULL) {
         neighbour_reached(other, up);
-        desk_turn(b->standing);
+        desk_turn(b->peer_status);
     }
 }
 
@@ -333,20 +335,20 @@ void standing_peer_changed(struct broker *b, node_id node, bool up)
 struct part_post {
     struct env_post post;
     struct broker_shard *shard; /* whose part it is */
-    struct standing_word part;
+    struct peer_report part;
 };
 
 static void part_arrived(struct env_post *post)
 {
     struct part_post *news = post->arg;
-    struct standing_desk *desk = news->shard->broker->standing;
+    struct peer_status_exchange *desk = news->shard->broker->peer_status;
     if (desk != NULL) {
-        struct standing_word *part = &desk->parts[news->shard->index];
-        standing_word_free(part);
+        struct peer_report *part = &desk->parts[news->shard->index];
+        peer_report_free(part);
         *part = news->part;
         desk->own_changed = true;
     } else {
-        standing_word_free(&news->part);
+        peer_report_free(&news->part);
     }
     mem_free(news);
 }
@@ -354,13 +356,13 @@ static void part_arrived(struct env_post *post)
 static void add_lag(void *arg, const struct partition_id *id,
                     const node_id *nodes, int n)
 {
-    struct standing_word *part = arg;
+    struct peer_report *part = arg;
     if (!partition_id_equal(id, &GROUP_METADATA)) {
-        standing_word_add(part, id, nodes, n);
+        peer_report_add(part, id, nodes, n);
     }
 }
 
-static void tell(struct standing_teller *teller)
+static void tell(struct peer_status_source *teller)
 {
     struct broker_shard *s = teller->shard;
     struct part_post *news = mem_zalloc(sizeof *news);
@@ -377,7 +379,7 @@ static void tell(struct standing_teller *teller)
 
 static void teller_tick(struct env_timer *timer)
 {
-    struct standing_teller *teller = timer->arg;
+    struct peer_status_source *teller = timer->arg;
     struct broker_shard *s = teller->shard;
     uint64_t version =
         raft_host_lagging_version(s->host) + shard_offline_version(s);
@@ -387,14 +389,14 @@ static void teller_tick(struct env_timer *timer)
         tell(teller);
     }
     if (s->index == 0) {
-        desk_tick(s->broker->standing);
+        desk_tick(s->broker->peer_status);
     }
     env_timer_start(timer, TICK_MS);
 }
 
-static struct standing_desk *desk_new(struct broker *b)
+static struct peer_status_exchange *desk_new(struct broker *b)
 {
-    struct standing_desk *desk = mem_zalloc(sizeof *desk);
+    struct peer_status_exchange *desk = mem_zalloc(sizeof *desk);
     desk->broker = b;
     desk->parts = mem_zalloc(b->options.n_shards * sizeof *desk->parts);
     desk->own.version = env_random(b->env) | 1; /* unlike an earlier start's */
@@ -402,48 +404,49 @@ static struct standing_desk *desk_new(struct broker *b)
     return desk;
 }
 
-void standing_start(struct broker_shard *s)
+void peer_status_start(struct broker_shard *s)
 {
-    struct standing_teller *teller = mem_zalloc(sizeof *teller);
+    struct peer_status_source *teller = mem_zalloc(sizeof *teller);
     teller->shard = s;
     s->teller = teller;
     if (s->index == 0) {
-        s->broker->standing = desk_new(s->broker);
-        transport_serve(s->transport, RPC_STANDING, serve, s->broker->standing);
+        s->broker->peer_status = desk_new(s->broker);
+        transport_serve(s->transport, RPC_PEER_STATUS, serve,
+                        s->broker->peer_status);
     }
     env_timer_init(s->env, &teller->timer, teller_tick, teller);
     env_timer_start(&teller->timer, TICK_MS);
 }
 
-void standing_stop(struct broker_shard *s)
+void peer_status_stop(struct broker_shard *s)
 {
     if (s->teller != NULL) {
         env_timer_stop(&s->teller->timer);
     }
 }
 
-static void desk_free(struct standing_desk *desk)
+static void desk_free(struct peer_status_exchange *desk)
 {
     while (desk->neighbours != NULL) {
         neighbour_free(desk->neighbours);
     }
     for (unsigned i = 0; i < desk->broker->options.n_shards; i++) {
-        standing_word_free(&desk->parts[i]);
+        peer_report_free(&desk->parts[i]);
     }
-    standing_word_free(&desk->own);
+    peer_report_free(&desk->own);
     mem_free(desk->parts);
     mem_free(desk);
 }
 
-void standing_free(struct broker_shard *s)
+void peer_status_free(struct broker_shard *s)
 {
-    standing_stop(s);
+    peer_status_stop(s);
     mem_free(s->teller);
     s->teller = NULL;
-    standing_view_unref(s->standing);
-    s->standing = NULL;
-    if (s->index == 0 && s->broker->standing != NULL) {
-        desk_free(s->broker->standing);
-        s->broker->standing = NULL;
+    peer_status_view_unref(s->peer_status);
+    s->peer_status = NULL;
+    if (s->index == 0 && s->broker->peer_status != NULL) {
+        desk_free(s->broker->peer_status);
+        s->broker->peer_status = NULL;
     }
 }

@@ -1,4 +1,5 @@
-/* Words of brokers, their bytes, and the view that comes of them: pure. */
+/* Peer reports, their encoding, and the view that is computed from them. Pure.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,7 +13,7 @@
 #define LAG_BYTES_MIN 21
 
 /* ---- words --------------------------------------------------------------- */
-bool standing_nodes_have(const struct standing_nodes *nodes, node_id node)
+bool peer_status_nodes_have(const struct peer_status_nodes *nodes, node_id node)
 {
     for (int i = 0; i < nodes->n; i++) {
         if (nodes->nodes[i] == node) {
@@ -22,9 +23,9 @@ bool standing_nodes_have(const struct standing_nodes *nodes, node_id node)
     return false;
 }
 
-void standing_nodes_add(struct standing_nodes *nodes, node_id node)
+void peer_status_nodes_add(struct peer_status_nodes *nodes, node_id node)
 {
-    if (standing_nodes_have(nodes, node)) {
+    if (peer_status_nodes_have(nodes, node)) {
         return;
     }
     nodes->nodes = mem_realloc(nodes->nodes,
@@ -32,7 +33,7 @@ void standing_nodes_add(struct standing_nodes *nodes, node_id node)
     nodes->nodes[nodes->n++] = node;
 }
 
-void standing_word_free(struct standing_word *word)
+void peer_report_free(struct peer_report *word)
 {
     mem_free(word->reaches.nodes);
     mem_free(word->vague.nodes);
@@ -41,7 +42,7 @@ void standing_word_free(struct standing_word *word)
 }
 
 /* Grown by doubling: its size is the next power of two. */
-static struct standing_lag *lag_new(struct standing_word *word)
+static struct peer_status_lag *lag_new(struct peer_report *word)
 {
     int n = word->n_lags;
     if ((n & (n - 1)) == 0) {
@@ -52,24 +53,23 @@ static struct standing_lag *lag_new(struct standing_word *word)
     return &word->lags[n];
 }
 
-void standing_word_add(struct standing_word *word,
-                       const struct partition_id *id, const node_id *nodes,
-                       int n)
+void peer_report_add(struct peer_report *word, const struct partition_id *id,
+                     const node_id *nodes, int n)
 {
     ASSERT(n > 0 && n <= GROUP_REPLICAS_MAX);
-    if (word->n_lags < LIMIT_STANDING_LAGS) {
-        struct standing_lag *lag = lag_new(word);
-        *lag = (struct standing_lag){.id = *id, .n = n};
+    if (word->n_lags < LIMIT_PEER_STATUS_LAGS) {
+        struct peer_status_lag *lag = lag_new(word);
+        *lag = (struct peer_status_lag){.id = *id, .n = n};
         memcpy(lag->nodes, nodes, (size_t)n * sizeof *nodes);
         return;
     }
     for (int i = 0; i < n; i++) {
-        standing_nodes_add(&word->vague, nodes[i]);
+        peer_status_nodes_add(&word->vague, nodes[i]);
     }
 }
 
 /* ---- bytes --------------------------------------------------------------- */
-static void put_nodes(struct buffer *b, const struct standing_nodes *nodes)
+static void put_nodes(struct buffer *b, const struct peer_status_nodes *nodes)
 {
     codec_put_u32(b, (uint32_t)nodes->n);
     for (int i = 0; i < nodes->n; i++) {
@@ -77,7 +77,7 @@ static void put_nodes(struct buffer *b, const struct standing_nodes *nodes)
     }
 }
 
-void standing_word_encode(const struct standing_word *word, struct buffer *out)
+void peer_report_encode(const struct peer_report *word, struct buffer *out)
 {
     codec_put_u8(out, FORMAT);
     codec_put_u64(out, word->version);
@@ -85,7 +85,7 @@ void standing_word_encode(const struct standing_word *word, struct buffer *out)
     put_nodes(out, &word->vague);
     codec_put_u32(out, (uint32_t)word->n_lags);
     for (int i = 0; i < word->n_lags; i++) {
-        const struct standing_lag *lag = &word->lags[i];
+        const struct peer_status_lag *lag = &word->lags[i];
         codec_put_uuid(out, &lag->id.topic);
         codec_put_i32(out, lag->id.partition);
         codec_put_u8(out, (uint8_t)lag->n);
@@ -98,15 +98,15 @@ void standing_word_encode(const struct standing_word *word, struct buffer *out)
     codec_put_bool(out, word->busy);
 }
 
-static void get_nodes(struct reader *r, struct standing_nodes *out)
+static void get_nodes(struct reader *r, struct peer_status_nodes *out)
 {
     uint32_t n = codec_get_count(r, sizeof(node_id), LIMIT_PEERS);
     for (uint32_t i = 0; i < n && codec_ok(r); i++) {
-        standing_nodes_add(out, codec_get_i32(r));
+        peer_status_nodes_add(out, codec_get_i32(r));
     }
 }
 
-static void get_lag(struct reader *r, struct standing_word *out)
+static void get_lag(struct reader *r, struct peer_report *out)
 {
     node_id nodes[GROUP_REPLICAS_MAX];
     struct partition_id id;
@@ -121,12 +121,12 @@ static void get_lag(struct reader *r, struct standing_word *out)
         nodes[i] = codec_get_i32(r);
     }
     if (codec_ok(r)) {
-        standing_word_add(out, &id, nodes, n);
+        peer_report_add(out, &id, nodes, n);
     }
 }
 
-enum err standing_word_decode(const uint8_t *in, size_t size,
-                              struct standing_word *out)
+enum err peer_report_decode(const uint8_t *in, size_t size,
+                            struct peer_report *out)
 {
     struct reader r = codec_reader(in, size);
     memset(out, 0, sizeof *out);
@@ -134,7 +134,7 @@ enum err standing_word_decode(const uint8_t *in, size_t size,
     out->version = codec_get_u64(&r);
     get_nodes(&r, &out->reaches);
     get_nodes(&r, &out->vague);
-    uint32_t n = codec_get_count(&r, LAG_BYTES_MIN, LIMIT_STANDING_LAGS);
+    uint32_t n = codec_get_count(&r, LAG_BYTES_MIN, LIMIT_PEER_STATUS_LAGS);
     for (uint32_t i = 0; i < n && codec_ok(&r); i++) {
         get_lag(&r, out);
     }
@@ -142,7 +142,7 @@ enum err standing_word_decode(const uint8_t *in, size_t size,
     out->slow = r.left > 0 && codec_get_bool(&r);
     out->busy = r.left > 0 && codec_get_bool(&r);
     if (!codec_ok(&r)) {
-        standing_word_free(out);
+        peer_report_free(out);
         return ERR_INVALID;
     }
     return ERR_OK;
@@ -152,26 +152,26 @@ enum err standing_word_decode(const uint8_t *in, size_t size,
 struct view_broker {
     node_id node;
     bool gone, reached, silent, heard, full;
-    struct standing_nodes vague;
+    struct peer_status_nodes vague;
 };
 
-struct standing_view {
+struct peer_status_view {
     atomic_int refs;
     int n_brokers, n_lags;
     bool any_full, any_slow, any_busy;
     struct view_broker *brokers;
-    struct standing_lag *lags; /* of all, sorted by partition */
+    struct peer_status_lag *lags; /* of all, sorted by partition */
 };
 
 /* By somebody who was asked, or may be: an older release is not. */
-static bool anybody_reaches(const struct standing_broker *brokers, int n,
+static bool anybody_reaches(const struct peer_status_broker *brokers, int n,
                             node_id node)
 {
     for (int i = 0; i < n; i++) {
-        const struct standing_broker *b = &brokers[i];
+        const struct peer_status_broker *b = &brokers[i];
         if (b->node == node ? b->reached
                             : b->reached && (b->word == NULL ||
-                                             standing_nodes_have(
+                                             peer_status_nodes_have(
                                                  &b->word->reaches, node))) {
             return true;
         }
@@ -181,26 +181,26 @@ static bool anybody_reaches(const struct standing_broker *brokers, int n,
 
 static int compare_lags(const void *a, const void *b)
 {
-    const struct standing_lag *x = a;
-    const struct standing_lag *y = b;
+    const struct peer_status_lag *x = a;
+    const struct peer_status_lag *y = b;
     return memcmp(&x->id, &y->id, sizeof x->id);
 }
 
-static void add_lags(struct standing_view *view,
-                     const struct standing_broker *b)
+static void add_lags(struct peer_status_view *view,
+                     const struct peer_status_broker *b)
 {
     for (int i = 0; i < b->word->n_lags; i++) {
-        struct standing_lag *lag = &view->lags[view->n_lags++];
+        struct peer_status_lag *lag = &view->lags[view->n_lags++];
         *lag = b->word->lags[i];
         lag->offline = lag->n == 1 && lag->nodes[0] == b->node;
     }
 }
 
 static void fill_broker(struct view_broker *out,
-                        const struct standing_broker *brokers, int n, int i,
+                        const struct peer_status_broker *brokers, int n, int i,
                         bool majority)
 {
-    const struct standing_broker *b = &brokers[i];
+    const struct peer_status_broker *b = &brokers[i];
     out->node = b->node;
     out->reached = b->reached;
     out->silent = b->silent;
@@ -208,14 +208,14 @@ static void fill_broker(struct view_broker *out,
     out->full = b->word != NULL && b->word->full;
     out->gone = majority && !anybody_reaches(brokers, n, b->node);
     for (int k = 0; b->word != NULL && k < b->word->vague.n; k++) {
-        standing_nodes_add(&out->vague, b->word->vague.nodes[k]);
+        peer_status_nodes_add(&out->vague, b->word->vague.nodes[k]);
     }
 }
 
-struct standing_view *standing_view_new(const struct standing_broker *brokers,
-                                        int n)
+struct peer_status_view *peer_status_view_new(
+    const struct peer_status_broker *brokers, int n)
 {
-    struct standing_view *view = mem_zalloc(sizeof *view);
+    struct peer_status_view *view = mem_zalloc(sizeof *view);
     size_t n_lags = 0;
     int reached = 0;
     for (int i = 0; i < n; i++) {
@@ -242,13 +242,13 @@ struct standing_view *standing_view_new(const struct standing_broker *brokers,
     return view;
 }
 
-struct standing_view *standing_view_ref(struct standing_view *view)
+struct peer_status_view *peer_status_view_ref(struct peer_status_view *view)
 {
     atomic_fetch_add(&view->refs, 1);
     return view;
 }
 
-void standing_view_unref(struct standing_view *view)
+void peer_status_view_unref(struct peer_status_view *view)
 {
     if (view == NULL || atomic_fetch_sub(&view->refs, 1) > 1) {
         return;
@@ -261,7 +261,7 @@ void standing_view_unref(struct standing_view *view)
     mem_free(view);
 }
 
-static const struct view_broker *find(const struct standing_view *view,
+static const struct view_broker *find(const struct peer_status_view *view,
                                       node_id node)
 {
     for (int i = 0; view != NULL && i < view->n_brokers; i++) {
@@ -272,41 +272,41 @@ static const struct view_broker *find(const struct standing_view *view,
     return NULL;
 }
 
-bool standing_is_gone(const struct standing_view *view, node_id node)
+bool peer_status_is_gone(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->gone;
 }
 
-bool standing_is_reached(const struct standing_view *view, node_id node)
+bool peer_status_is_reached(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->reached;
 }
 
-bool standing_is_full(const struct standing_view *view, node_id node)
+bool peer_status_is_full(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
     return b != NULL && b->full;
 }
 
-bool standing_any_full(const struct standing_view *view)
+bool peer_status_any_full(const struct peer_status_view *view)
 {
     return view != NULL && view->any_full;
 }
 
-bool standing_any_slow(const struct standing_view *view)
+bool peer_status_any_slow(const struct peer_status_view *view)
 {
     return view != NULL && view->any_slow;
 }
 
-bool standing_any_busy(const struct standing_view *view)
+bool peer_status_any_busy(const struct peer_status_view *view)
 {
     return view != NULL && view->any_busy;
 }
 
 /* The first one that is not before `id`. */
-static int lower_bound(const struct standing_view *view,
+static int lower_bound(const struct peer_status_view *view,
                        const struct partition_id *id)
 {
     int from = 0, to = view->n_lags;
@@ -321,7 +321,7 @@ static int lower_bound(const struct standing_view *view,
     return from;
 }
 
-static bool lags(const struct standing_view *view,
+static bool lags(const struct peer_status_view *view,
                  const struct partition_id *id, node_id node)
 {
     for (int i = lower_bound(view, id);
@@ -335,8 +335,8 @@ static bool lags(const struct standing_view *view,
     return false;
 }
 
-bool standing_is_offline(const struct standing_view *view,
-                         const struct partition_id *id, node_id node)
+bool peer_status_is_offline(const struct peer_status_view *view,
+                            const struct partition_id *id, node_id node)
 {
     if (view == NULL) {
         return false;
@@ -350,17 +350,18 @@ bool standing_is_offline(const struct standing_view *view,
     return false;
 }
 
-bool standing_is_in_sync(const struct standing_view *view,
-                         const struct partition_id *id, node_id leader,
-                         node_id node)
+bool peer_status_is_in_sync(const struct peer_status_view *view,
+                            const struct partition_id *id, node_id leader,
+                            node_id node)
 {
     const struct view_broker *l = find(view, leader);
-    if (standing_is_gone(view, node) || standing_is_offline(view, id, node)) {
+    if (peer_status_is_gone(view, node) ||
+        peer_status_is_offline(view, id, node)) {
         return false;
     }
     if (l == NULL || l->silent || node == leader) {
         return true;
     }
-    return l->heard && !standing_nodes_have(&l->vague, node) &&
+    return l->heard && !peer_status_nodes_have(&l->vague, node) &&
            !lags(view, id, node);
 }

@@ -13,9 +13,9 @@ static bool reaches_further(const struct end *a, const struct end *b)
            (a->last_term.v == b->last_term.v && a->last.v > b->last.v);
 }
 
-static void told(struct ends_asked *ends)
+static void told(struct end_offsets_query *ends)
 {
-    struct survivors_asked *asked = ends->arg;
+    struct survivors_query *asked = ends->arg;
     node_id *nodes = asked->nodes;
     size_t at = 0;
     for (int i = 0; i < asked->n; i++) {
@@ -61,7 +61,7 @@ static int find(const struct image *image, const struct metadata_move *move,
     return image_survivors(image, id, left);
 }
 
-void survivors_ask(struct broker *b, struct survivors_asked *asked)
+void survivors_request(struct broker *b, struct survivors_query *asked)
 {
     size_t most = (size_t)asked->n * SURVIVORS_MAX + 1, n = 0;
     struct end *ends = mem_zalloc(most * sizeof *ends);
@@ -75,15 +75,15 @@ void survivors_ask(struct broker *b, struct survivors_asked *asked)
         }
     }
     asked->nodes = mem_zalloc((n + 1) * sizeof *asked->nodes);
-    asked->ends = (struct ends_asked){.ends = ends,
-                                      .n = n,
-                                      .timeout_ms = asked->timeout_ms,
-                                      .cb = told,
-                                      .arg = asked};
-    ends_ask(b, &asked->ends);
+    asked->ends = (struct end_offsets_query){.ends = ends,
+                                             .n = n,
+                                             .timeout_ms = asked->timeout_ms,
+                                             .cb = told,
+                                             .arg = asked};
+    end_offsets_request(b, &asked->ends);
 }
 
-void survivors_free(struct survivors_asked *asked)
+void survivors_free(struct survivors_query *asked)
 {
     mem_free(asked->ends.ends);
     mem_free(asked->nodes);

@@ -37,9 +37,9 @@ static uint64_t slowest(const struct histogram *now,
     return all >= REQUESTS_MIN ? from : 0;
 }
 
-void pace_init(struct pace *pace)
+void copy_rate_init(struct copy_rate *copy_rate)
 {
-    *pace = (struct pace){.rate = PACE_RATE_FIRST};
+    *copy_rate = (struct copy_rate){.rate = COPY_RATE_INITIAL};
 }
 
 static uint64_t between(uint64_t rate)
@@ -56,37 +56,40 @@ static uint64_t usual(uint64_t before, uint64_t ns)
     return ns < before / 4 ? (before + ns) / 2 : (7 * before + ns) / 8;
 }
 
-void pace_look(struct pace *pace, const struct histogram *produced,
-               struct pace_around around)
+void copy_rate_sample(struct copy_rate *copy_rate,
+                      const struct histogram *produced,
+                      struct copy_rate_peers around)
 {
-    uint64_t ns = slowest(produced, &pace->produced);
-    pace->produced = *produced;
-    pace->busy = ns > 0 ? BUSY_LOOKS : pace->busy - (pace->busy > 0);
-    bool anybody = pace->busy > 0 || around.others_produce;
+    uint64_t ns = slowest(produced, &copy_rate->produced);
+    copy_rate->produced = *produced;
+    copy_rate->busy =
+        ns > 0 ? BUSY_LOOKS : copy_rate->busy - (copy_rate->busy > 0);
+    bool anybody = copy_rate->busy > 0 || around.others_produce;
     if (!around.moves) {
-        pace->slow = false;
-        pace->rate = anybody ? RATE_MIN : PACE_RATE_FIRST;
+        copy_rate->slow = false;
+        copy_rate->rate = anybody ? RATE_MIN : COPY_RATE_INITIAL;
         if (ns > 0) {
-            pace->usual_ns = usual(pace->usual_ns, ns);
+            copy_rate->usual_ns = usual(copy_rate->usual_ns, ns);
         }
         return;
     }
-    uint64_t fine = 2 * pace->usual_ns > FAST_NS ? 2 * pace->usual_ns : FAST_NS;
-    pace->slow = ns > fine;
-    if (pace->slow || around.others_wait) {
-        pace->rate = between(pace->rate / 2);
+    uint64_t fine =
+        2 * copy_rate->usual_ns > FAST_NS ? 2 * copy_rate->usual_ns : FAST_NS;
+    copy_rate->slow = ns > fine;
+    if (copy_rate->slow || around.others_wait) {
+        copy_rate->rate = between(copy_rate->rate / 2);
     } else if (!anybody) {
-        pace->rate = between(pace->rate * 2);
-    } else if (around.held_back) {
-        pace->rate = between(pace->rate + pace->rate / 10);
+        copy_rate->rate = between(copy_rate->rate * 2);
+    } else if (around.uncommitted) {
+        copy_rate->rate = between(copy_rate->rate + copy_rate->rate / 10);
     }
 }
 
 /* ---- a shard's own ------------------------------------------------------- */
-struct shard_pace {
+struct shard_copy_rate {
     struct broker_shard *shard;
     struct env_timer timer;
-    struct pace pace;
+    struct copy_rate copy_rate;
 };
 
 static void tell(_Atomic uint64_t *shards, const struct broker_shard *s,
@@ -103,64 +106,65 @@ static void tell(_Atomic uint64_t *shards, const struct broker_shard *s,
 static void look(struct env_timer *timer)
 {
     static const struct histogram none;
-    struct shard_pace *p = timer->arg;
+    struct shard_copy_rate *p = timer->arg;
     struct broker_shard *s = p->shard;
     struct broker *b = s->broker;
     const struct image_move *const *moves = NULL;
     const struct histogram *produced = b->options.front->produced != NULL
                                            ? b->options.front->produced(s)
                                            : NULL;
-    uint64_t rate = p->pace.rate;
-    pace_look(
-        &p->pace, produced != NULL ? produced : &none,
-        (struct pace_around){
-            .moves = image_moves(s->image, &moves) > 0,
-            .held_back = s->host != NULL && raft_host_newcomers_waited(s->host),
-            .others_produce = standing_any_busy(s->standing),
-            .others_wait = standing_any_slow(s->standing)});
-    tell(&b->slow, s, p->pace.slow);
-    tell(&b->busy, s, p->pace.busy > 0);
-    if (p->pace.rate != rate) {
+    uint64_t rate = p->copy_rate.rate;
+    copy_rate_sample(&p->copy_rate, produced != NULL ? produced : &none,
+                     (struct copy_rate_peers){
+                         .moves = image_moves(s->image, &moves) > 0,
+                         .uncommitted = s->host != NULL &&
+                                        raft_host_newcomers_waited(s->host),
+                         .others_produce = peer_status_any_busy(s->peer_status),
+                         .others_wait = peer_status_any_slow(s->peer_status)});
+    tell(&b->slow, s, p->copy_rate.slow);
+    tell(&b->busy, s, p->copy_rate.busy > 0);
+    if (p->copy_rate.rate != rate) {
         shard_limit_newcomers(s);
     }
-    env_timer_start(timer, PACE_MS);
+    env_timer_start(timer, COPY_RATE_MS);
 }
 
-void pace_start(struct broker_shard *s)
+void copy_rate_start(struct broker_shard *s)
 {
-    struct shard_pace *p = mem_zalloc(sizeof *p);
+    struct shard_copy_rate *p = mem_zalloc(sizeof *p);
     p->shard = s;
-    pace_init(&p->pace);
-    s->pace = p;
+    copy_rate_init(&p->copy_rate);
+    s->copy_rate = p;
     env_timer_init(s->env, &p->timer, look, p);
-    env_timer_start(&p->timer, PACE_MS);
+    env_timer_start(&p->timer, COPY_RATE_MS);
 }
 
-void pace_stop(struct broker_shard *s)
+void copy_rate_stop(struct broker_shard *s)
 {
-    if (s->pace != NULL) {
-        env_timer_stop(&s->pace->timer);
+    if (s->copy_rate != NULL) {
+        env_timer_stop(&s->copy_rate->timer);
     }
 }
 
-void pace_free(struct broker_shard *s)
+void copy_rate_free(struct broker_shard *s)
 {
-    pace_stop(s);
-    mem_free(s->pace);
-    s->pace = NULL;
+    copy_rate_stop(s);
+    mem_free(s->copy_rate);
+    s->copy_rate = NULL;
 }
 
-uint64_t pace_rate(const struct broker_shard *s)
+uint64_t copy_rate_current(const struct broker_shard *s)
 {
-    return s->pace == NULL ? PACE_RATE_FIRST : s->pace->pace.rate;
+    return s->copy_rate == NULL ? COPY_RATE_INITIAL
+                                : s->copy_rate->copy_rate.rate;
 }
 
-bool pace_is_slow(const struct broker *b)
+bool copy_rate_is_slow(const struct broker *b)
 {
     return atomic_load(&b->slow) != 0;
 }
 
-bool pace_is_busy(const struct broker *b)
+bool copy_rate_is_busy(const struct broker *b)
 {
     return atomic_load(&b->busy) != 0;
 }

@@ -1,9 +1,9 @@
-/* How fast replicas that move are copied to this broker, where nobody has set
- * that: as fast as leaves producers at most twice the latency that they had
- * before. Every broker watches its own, and says whether it has some and when
- * they wait (peer_status.h). Where any has, those that receive begin slowly and
- * go faster bit by bit while it is the limit that holds them back; when
- * producers wait they go half as fast. */
+/* The rate at which moving replicas are copied to this broker, unless a limit
+ * is configured. It adapts to keep produce latency within twice its baseline.
+ * Each broker reports whether it has producers and whether they are delayed
+ * (peer_status.h). While any broker has producers, the rate starts low, rises
+ * gradually as long as it is the bottleneck, and halves when producers are
+ * delayed. */
 #ifndef BROKER_SHARD_COPY_RATE_H
 #define BROKER_SHARD_COPY_RATE_H
 
@@ -11,12 +11,12 @@
 #include "base/histogram.h"
 #include "raft/limits.h"
 
-#define PACE_MS 500
+#define COPY_RATE_MS 500
 /* While nobody produces. */
-#define PACE_RATE_FIRST (LIMIT_CATCHUP_BYTES_PER_S / 4)
+#define COPY_RATE_INITIAL (LIMIT_CATCHUP_BYTES_PER_S / 4)
 
 /* ---- what is decided, pure ----------------------------------------------- */
-struct pace {
+struct copy_rate {
     uint64_t rate;     /* bytes a second */
     uint64_t usual_ns; /* of 99 in 100, while nothing moved; 0: unknown */
     struct histogram produced; /* at the last look */
@@ -24,28 +24,29 @@ struct pace {
     bool slow;
 };
 /* How it has been since the last look. */
-struct pace_around {
+struct copy_rate_peers {
     bool moves;          /* replicas do */
-    bool held_back;      /* by the limit, those that come here */
+    bool uncommitted;    /* by the limit, those that come here */
     bool others_produce; /* at other brokers or shards */
     bool others_wait;
 };
-void pace_init(struct pace *pace);
-/* Every PACE_MS: `produced` counts all since the start. */
-void pace_look(struct pace *pace, const struct histogram *produced,
-               struct pace_around around);
+void copy_rate_init(struct copy_rate *copy_rate);
+/* Every COPY_RATE_MS: `produced` counts all since the start. */
+void copy_rate_sample(struct copy_rate *copy_rate,
+                      const struct histogram *produced,
+                      struct copy_rate_peers around);
 
 /* ---- a shard's own ------------------------------------------------------- */
 struct broker;
 struct broker_shard;
-void pace_start(struct broker_shard *s);
-void pace_stop(struct broker_shard *s);
-void pace_free(struct broker_shard *s);
+void copy_rate_start(struct broker_shard *s);
+void copy_rate_stop(struct broker_shard *s);
+void copy_rate_free(struct broker_shard *s);
 /* This shard's share now. */
-uint64_t pace_rate(const struct broker_shard *s);
+uint64_t copy_rate_current(const struct broker_shard *s);
 /* Producers wait at one of its shards. */
-bool pace_is_slow(const struct broker *b);
+bool copy_rate_is_slow(const struct broker *b);
 /* One of its shards has some. */
-bool pace_is_busy(const struct broker *b);
+bool copy_rate_is_busy(const struct broker *b);
 
 #endif

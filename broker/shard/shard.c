@@ -29,7 +29,7 @@ bool shard_is_short(struct broker_shard *s)
 bool shard_broker_is_up(const struct broker_shard *s, node_id node)
 {
     const struct image_broker *b = image_broker(s->image, node);
-    return b != NULL && b->live && !standing_is_gone(s->standing, node);
+    return b != NULL && b->live && !peer_status_is_gone(s->peer_status, node);
 }
 
 bool shard_replica_is_in_sync(const struct broker_shard *s,
@@ -38,7 +38,7 @@ bool shard_replica_is_in_sync(const struct broker_shard *s,
 {
     return shard_broker_is_up(s, replica) &&
            !image_has_lost(s->image, id, replica) &&
-           standing_is_in_sync(s->standing, id, leader, replica);
+           peer_status_is_in_sync(s->peer_status, id, leader, replica);
 }
 
 const char *shard_refuses_records(void *shard, const struct partition_id *id)
@@ -51,7 +51,7 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
          disk_space_level(data_dir(dirs, own)->space) != DISK_ROOM)) {
         return "The broker's disk is full";
     }
-    if (!standing_any_full(s->standing)) {
+    if (!peer_status_any_full(s->peer_status)) {
         return NULL;
     }
     const struct image_topic *topic = image_topic_by_id(s->image, &id->topic);
@@ -61,7 +61,7 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
     const struct image_partition *p = &topic->partitions[id->partition];
     int full = 0;
     for (int i = 0; i < p->n_replicas; i++) {
-        full += standing_is_full(s->standing, p->replicas[i].node);
+        full += peer_status_is_full(s->peer_status, p->replicas[i].node);
     }
     return full > (p->n_replicas - 1) / 2
                ? "The disks of a majority of the partition's replicas are full"

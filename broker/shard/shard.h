@@ -52,10 +52,10 @@ struct broker_shard {
         node_id node;
         uint64_t until_ms; /* clients have asked who leads instead by then */
     } failover;
-    struct past_traffic *past_traffic; /* uthash */
-    struct standing_view *standing;    /* NULL: nothing is known yet */
-    struct standing_teller *teller;
-    struct shard_pace *pace;
+    struct past_traffic *past_traffic;    /* uthash */
+    struct peer_status_view *peer_status; /* NULL: nothing is known yet */
+    struct peer_status_source *teller;
+    struct shard_copy_rate *copy_rate;
     /* partitions to be opened or deleted, oldest first */
     struct shard_opening *opening;
     struct env_timer opening_timer;

@@ -83,13 +83,12 @@ bool shard_is_offline(const struct broker_shard *s,
     return offline_find(s, id) != NULL;
 }
 
-void shard_offline_tell(const struct broker_shard *s,
-                        struct standing_word *word)
+void shard_offline_tell(const struct broker_shard *s, struct peer_report *word)
 {
     node_id self = broker_node(s->broker);
     for (const struct shard_offline *one = s->disks->offline; one != NULL;
          one = one->hh.next) {
-        standing_word_add(word, &one->id, &self, 1);
+        peer_report_add(word, &one->id, &self, 1);
     }
 }
 

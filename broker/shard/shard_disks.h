@@ -13,7 +13,7 @@
 struct broker;
 struct broker_shard;
 struct shard_partition;
-struct standing_word;
+struct peer_report;
 
 void shard_disks_start(struct broker_shard *s);
 /* Nothing is taken out any more. */
@@ -39,8 +39,7 @@ enum kafka_error shard_absent_error(const struct broker_shard *s,
 bool shard_is_offline(const struct broker_shard *s,
                       const struct partition_id *id);
 /* Adds those that are; the version rises whenever they change. */
-void shard_offline_tell(const struct broker_shard *s,
-                        struct standing_word *word);
+void shard_offline_tell(const struct broker_shard *s, struct peer_report *word);
 uint64_t shard_offline_version(const struct broker_shard *s);
 /* False: it was not offline. */
 bool shard_offline_forget(struct broker_shard *s,

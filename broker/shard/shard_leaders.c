@@ -33,10 +33,11 @@ static bool is_offline(const struct broker_shard *s,
 {
     int n = 0;
     for (int i = 0; i < recorded->n_replicas; i++) {
-        n += standing_is_offline(s->standing, id, recorded->replicas[i].node);
+        n += peer_status_is_offline(s->peer_status, id,
+                                    recorded->replicas[i].node);
     }
     return 2 * n >= recorded->n_replicas ||
-           standing_is_offline(s->standing, id, recorded->leader);
+           peer_status_is_offline(s->peer_status, id, recorded->leader);
 }
 
 /* A broker that is fenced may vote all the same: it is back while no controller
@@ -49,9 +50,9 @@ static int n_may_vote(const struct broker_shard *s,
     for (int i = 0; i < n; i++) {
         node_id node = replicas[i].node;
         count += (shard_broker_is_up(s, node) ||
-                  standing_is_reached(s->standing, node)) &&
+                  peer_status_is_reached(s->peer_status, node)) &&
                  !image_is_lost(s->image, &replicas[i]) &&
-                 !standing_is_offline(s->standing, id, node);
+                 !peer_status_is_offline(s->peer_status, id, node);
     }
     return count;
 }
@@ -112,7 +113,7 @@ bool shard_expects_leader(const struct broker_shard *s,
         node_id node = recorded->replicas[i].node;
         affected = affected || node == s->failover.node;
         reached += node == s->broker->identity.node ||
-                   standing_is_reached(s->standing, node);
+                   peer_status_is_reached(s->peer_status, node);
     }
     shard_leader_of(s, topic, partition, &leader, &epoch);
     return affected && leader < 0 && 2 * reached > recorded->n_replicas;

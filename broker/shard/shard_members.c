@@ -236,7 +236,7 @@ void shard_limit_newcomers(struct broker_shard *s)
     unsigned n_shards = s->broker->options.n_shards;
     raft_host_throttle(s->host, (uint64_t)least / n_shards);
     raft_host_limit_newcomers(
-        s->host, set > 0 ? (uint64_t)set / n_shards : pace_rate(s));
+        s->host, set > 0 ? (uint64_t)set / n_shards : copy_rate_current(s));
 }
 
 /* Brokers that are to lead nothing: they are drained, or their disk is full and
@@ -249,7 +249,7 @@ void shard_relieve(struct broker_shard *s)
     for (int i = 0; i < n; i++) {
         if (image_drain(s->image, brokers[i]->node) != DRAIN_NONE ||
             is_dedicated_controller(brokers[i]) ||
-            standing_is_full(s->standing, brokers[i]->node)) {
+            peer_status_is_full(s->peer_status, brokers[i]->node)) {
             nodes[n_relieved++] = brokers[i]->node;
         }
     }

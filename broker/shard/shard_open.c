@@ -194,10 +194,10 @@ enum err shard_open(struct broker_shard *s)
     s->transactions = transactions_new(&to_end);
     transaction_calls_open(s);
     b->options.front->shard_open(s);
-    standing_start(s);
-    pace_start(s);
+    peer_status_start(s);
+    copy_rate_start(s);
     if (s->index == 0) {
-        ends_serve(s);
+        end_offsets_serve(s);
     }
     s->up = true;
     return ERR_OK;
@@ -206,8 +206,8 @@ enum err shard_open(struct broker_shard *s)
 void shard_free(struct broker_shard *s)
 {
     ASSERT(s->opening == NULL); /* shard_partitions_stop */
-    standing_free(s);
-    pace_free(s);
+    peer_status_free(s);
+    copy_rate_free(s);
     shard_leaders_free(s);
     past_traffic_free(s);
     if (s->clients != NULL) {

@@ -113,7 +113,7 @@ void api_partition_state(struct request *rq, const struct image_topic *topic,
     for (int i = 0; i < n; i++) {
         out->replicas[out->n_replicas++] = nodes[i];
         if (!shard_broker_is_up(rq->shard, nodes[i]) ||
-            standing_is_offline(rq->shard->standing, &id, nodes[i])) {
+            peer_status_is_offline(rq->shard->peer_status, &id, nodes[i])) {
             out->offline[out->n_offline++] = nodes[i];
         } else if (has_replica(ip, nodes[i]) &&
                    shard_replica_is_in_sync(rq->shard, &id, out->leader,

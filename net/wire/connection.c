@@ -846,7 +846,7 @@ struct connections *connections_new_with(
     if (all->options.decoded_max == 0) {
         all->options.decoded_max = LIMIT_REQUEST_DECODED;
     }
-    all->numbers = net_numbers_new();
+    all->numbers = net_stats_new();
     all->env = options->env;
     all->wake = (struct env_deferred){.cb = wake, .arg = all};
     all->finish = (struct env_deferred){.cb = finish, .arg = all};
@@ -882,11 +882,11 @@ void connections_free(struct connections *all)
     env_timer_stop(&all->tick);
     env_timer_stop(&all->next_turn);
     env_timer_stop(&all->stop_timer);
-    net_numbers_free(all->numbers);
+    net_stats_free(all->numbers);
     mem_free(all);
 }
 
-const struct net_numbers *connections_numbers(struct connections *all)
+const struct net_stats *connections_stats(struct connections *all)
 {
     all->numbers->connections = all->n;
     all->numbers->memory = all->memory;

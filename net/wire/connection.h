@@ -68,8 +68,8 @@ void connections_close(struct connections *c, uint32_t ms,
 void connections_free(struct connections *c);
 
 /* What was counted up to now (net/wire/stats.h). */
-struct net_numbers;
-const struct net_numbers *connections_numbers(struct connections *c);
+struct net_stats;
+const struct net_stats *connections_stats(struct connections *c);
 
 unsigned connections_count(const struct connections *c);
 /* Bytes of requests and answers held, against memory_max. */

@@ -101,7 +101,7 @@ struct connections {
     struct env *env;
     struct connection *list;
     unsigned n;
-    struct net_numbers *numbers;
+    struct net_stats *numbers;
     uint64_t n_adopted; /* ever */
     size_t memory;
     size_t answers;             /* of it, answers not yet written */

@@ -1,4 +1,4 @@
-/* What is always true of a connection, looked at when its turn ends. */
+/* A connection's invariants, checked at the end of an event loop iteration. */
 #include "base/assert.h"
 #include "net/limits.h"
 #include "net/wire/connection_impl.h"

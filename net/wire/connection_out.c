@@ -87,7 +87,7 @@ void connection_add_request(struct connection *c, uint8_t *frame, size_t size,
         c->doomed = true;
         connection_turn_soon(c);
     }
-    s->rq.numbers = net_numbers_of(c->all->numbers, s->rq.api_key);
+    s->rq.numbers = net_stats_of(c->all->numbers, s->rq.api_key);
     slot_append(s);
 }
 
@@ -180,7 +180,7 @@ static bool take_header(const struct connection *c, struct request *rq)
     }
     rq->raw = false;
     enum err status = frame_parse(rq, rq->body, rq->body_size);
-    rq->numbers = net_numbers_of(c->all->numbers, rq->api_key);
+    rq->numbers = net_stats_of(c->all->numbers, rq->api_key);
     return status == ERR_OK;
 }
 
@@ -231,7 +231,7 @@ void connection_begin_requests(struct connection *c)
 /* ---- answering ---------------------------------------------------------- */
 static void count(const struct slot *s)
 {
-    struct net_numbers *n = s->c->all->numbers;
+    struct net_stats *n = s->c->all->numbers;
     if (s->rq.numbers != NULL) {
         histogram_add(&s->rq.numbers->seconds,
                       env_now_ns(s->c->all->env) - s->read_ns);

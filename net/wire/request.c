@@ -58,7 +58,7 @@ void request_respond(struct request *rq, const struct codec_message *message,
     struct codec_encoding e;
     struct wire_writer w;
     if (rq->numbers != NULL) {
-        api_numbers_errors(rq->numbers, message, in, rq->api_version);
+        api_stats_errors(rq->numbers, message, in, rq->api_version);
     }
     wire_writer_init(&w, 0);
     wire_write_i32(&w, 0); /* size, known at the end */

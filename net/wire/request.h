@@ -44,7 +44,7 @@ struct request {
      * because of this (static). */
     const char *closes;
 
-    struct api_numbers *numbers; /* of its API (net/wire/stats.h), or NULL */
+    struct api_stats *numbers; /* of its API (net/wire/stats.h), or NULL */
 
     /* What quotas need (net/quota/throttle.h). */
     uint64_t begun_ns;    /* since its handler runs; 0: it has returned */

@@ -2,13 +2,13 @@
 
 #include "base/mem.h"
 
-struct net_numbers *net_numbers_new(void)
+struct net_stats *net_stats_new(void)
 {
-    struct net_numbers *n = NULL;
+    struct net_stats *n = NULL;
     return mem_zalloc(sizeof *n + (size_t)codec_n_apis * sizeof n->apis[0]);
 }
 
-void net_numbers_free(struct net_numbers *n)
+void net_stats_free(struct net_stats *n)
 {
     for (int i = 0; i < codec_n_apis; i++) {
         mem_free(n->apis[i]);
@@ -16,7 +16,7 @@ void net_numbers_free(struct net_numbers *n)
     mem_free(n);
 }
 
-static struct api_numbers *api_get(struct net_numbers *n, ptrdiff_t i)
+static struct api_stats *api_get(struct net_stats *n, ptrdiff_t i)
 {
     if (n->apis[i] == NULL) {
         n->apis[i] = mem_zalloc(sizeof *n->apis[i]);
@@ -24,22 +24,22 @@ static struct api_numbers *api_get(struct net_numbers *n, ptrdiff_t i)
     return n->apis[i];
 }
 
-struct api_numbers *net_numbers_of(struct net_numbers *n, int16_t api_key)
+struct api_stats *net_stats_of(struct net_stats *n, int16_t api_key)
 {
     const struct codec_api *api = codec_api_find(api_key);
     return api == NULL ? NULL : api_get(n, api - codec_apis);
 }
 
-static void api_sum(struct api_numbers *a, const struct api_numbers *more)
+static void api_sum(struct api_stats *a, const struct api_stats *more)
 {
     histogram_sum(&a->seconds, &more->seconds);
     a->n_errors += more->n_errors;
-    for (int i = 0; more->n_errors > 0 && i < NUMBERS_ERRORS; i++) {
+    for (int i = 0; more->n_errors > 0 && i < STATS_ERRORS; i++) {
         a->errors[i] += more->errors[i];
     }
 }
 
-void net_numbers_sum(struct net_numbers *n, const struct net_numbers *more)
+void net_stats_sum(struct net_stats *n, const struct net_stats *more)
 {
     n->connections += more->connections;
     n->opened += more->opened;
@@ -59,15 +59,14 @@ void net_numbers_sum(struct net_numbers *n, const struct net_numbers *more)
 
 static void count_error(void *arg, int16_t code)
 {
-    struct api_numbers *a = arg;
-    int at = code - NUMBERS_ERROR_FIRST;
-    a->errors[at >= 0 && at < NUMBERS_ERRORS ? at : 0]++;
+    struct api_stats *a = arg;
+    int at = code - STATS_ERROR_FIRST;
+    a->errors[at >= 0 && at < STATS_ERRORS ? at : 0]++;
     a->n_errors++;
 }
 
-void api_numbers_errors(struct api_numbers *a,
-                        const struct codec_message *message, const void *in,
-                        int version)
+void api_stats_errors(struct api_stats *a, const struct codec_message *message,
+                      const void *in, int version)
 {
     codec_errors(message, in, version, count_error, a);
 }

@@ -98,8 +98,8 @@ enum standing {
     STAYS_APART /* nobody knows */
 };
 
-static enum standing standing_of(const struct compact *c,
-                                 const struct side_entry *e)
+static enum standing peer_status_of(const struct compact *c,
+                                    const struct side_entry *e)
 {
     if ((e->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == 0) {
         return COUNTS;
@@ -118,7 +118,7 @@ static bool scan_batch(struct compact *c, const struct side_entry *e,
     struct batch_records r;
     struct batch_record record;
     bool fits = true;
-    if (standing_of(c, e) != COUNTS || e->record_count == 0) {
+    if (peer_status_of(c, e) != COUNTS || e->record_count == 0) {
         return true;
     }
     *status = batch_records_open(&r, batch, e->size, LIMIT_BATCH_PLAIN);
@@ -491,7 +491,7 @@ static enum err copy_batch(struct compact *c, struct side_entry *e,
         note_horizon(o, batch, e->size);
         return output_batch(o, e, batch);
     }
-    enum standing standing = standing_of(c, e);
+    enum standing standing = peer_status_of(c, e);
     if (standing == STAYS_APART || ((e->attributes & BATCH_CONTROL) != 0 &&
                                     side_last_offset(e).v + 1 == c->end.v)) {
         return output_batch(o, e, batch);

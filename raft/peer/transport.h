@@ -182,9 +182,10 @@ enum rpc_kind {
                              wire */
     RPC_CATCHUP,          /* raft: segment transfer */
     RPC_COORDINATOR,      /* coordinator: to who serves a partition */
-    RPC_STANDING,         /* broker: whom one reaches, which replicas lag */
+    RPC_PEER_STATUS,      /* broker: whom one reaches, which replicas lag */
     RPC_BROKER_LEVELS,    /* metadata: what a registered broker supports */
-    RPC_ENDS,    /* broker: where partitions end (broker/peers/end_offsets.h) */
+    RPC_END_OFFSETS,      /* broker: where partitions end
+                             (broker/peers/end_offsets.h) */
     RPC_JOIN,    /* metadata: a broker that the cluster does not know */
     RPC_HISTORY, /* broker: how far a directory has got (peer_history.h) */
     RPC_KIND_COUNT

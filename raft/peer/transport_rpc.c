@@ -102,9 +102,9 @@ static enum peer_lane lane_of(enum rpc_kind kind)
         case RPC_METADATA_PROPOSE:
         case RPC_BROKER_HEARTBEAT:
         case RPC_COORDINATOR:
-        case RPC_STANDING:
+        case RPC_PEER_STATUS:
         case RPC_BROKER_LEVELS:
-        case RPC_ENDS:
+        case RPC_END_OFFSETS:
         case RPC_JOIN:
         case RPC_HISTORY:
         case RPC_KIND_COUNT:

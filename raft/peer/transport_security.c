@@ -203,7 +203,7 @@ bool security_is_metadata(unsigned code, const uint8_t *body, size_t size)
         case RPC_FORMATION:
         case RPC_METADATA_PROPOSE:
         case RPC_BROKER_HEARTBEAT:
-        case RPC_STANDING:
+        case RPC_PEER_STATUS:
         case RPC_BROKER_LEVELS:
         case RPC_JOIN:
         case RPC_HISTORY:
@@ -212,7 +212,7 @@ bool security_is_metadata(unsigned code, const uint8_t *body, size_t size)
             return names_metadata(body, size);
         case RPC_CLIENT_REQUEST:
         case RPC_COORDINATOR:
-        case RPC_ENDS:
+        case RPC_END_OFFSETS:
         case RPC_KIND_COUNT:
             break;
     }

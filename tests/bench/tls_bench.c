@@ -43,7 +43,8 @@ static void sessions_begin(void)
     struct tls_context *context = NULL;
     char why[512];
     int64_t now_ms = (int64_t)time(NULL) * 1000;
-    ASSERT(tls_make("bench", "DNS:a", now_ms, 2, &authority, &own) == ERR_OK);
+    ASSERT(tls_generate("bench", "DNS:a", now_ms, 2, &authority, &own) ==
+           ERR_OK);
     const struct tls_options options = {
         .chain = {.name = "own", .data = own.data, .size = own.size},
         .trust = {.name = "ca", .data = authority.data, .size = authority.size},

@@ -188,10 +188,10 @@ static void read_keys(const struct fuzz_in *in)
 
 static void read_answer(const struct fuzz_in *in, uint64_t kind)
 {
-    struct http_answer a;
+    struct http_response a;
     uint8_t *exact = fuzz_copy(in->p, in->left);
     enum http_progress p =
-        http_answer_read((const char *)exact, in->left, (kind & 1) != 0, &a);
+        http_response_read((const char *)exact, in->left, (kind & 1) != 0, &a);
     FUZZ_CHECK(p != HTTP_WHOLE || (a.status >= 200 && a.body.size <= in->left));
     FUZZ_CHECK(p != HTTP_MORE || (kind & 1) == 0);
     if (p == HTTP_WHOLE) {

@@ -18,7 +18,7 @@ from suite_codecs import Codecs
 from suite_connect import Frameworks
 from suite_copier import Copier
 from suite_database import Database
-from suite_audit import Deeds
+from suite_audit import Audit
 from suite_disks import Disks
 from suite_drain import Drain
 from suite_elections import Elections
@@ -28,7 +28,7 @@ from suite_flotilla import Dev, Starting, Verbs
 from suite_groups import Groups
 from suite_kafka_python import KafkaPython
 from suite_kcat import Kcat
-from suite_moves_under_load import Laden
+from suite_moves_under_load import MovesUnderLoad
 from suite_librdkafka import OF_GROUPS, Librdkafka
 from suite_librdkafka_secure import LibrdkafkaSecure
 from suite_logins import Logins
@@ -45,7 +45,7 @@ from suite_plans import Plans
 from suite_programs import CLIENTS, Program
 from suite_quotas import Quotas
 from suite_reassign import Reassign
-from suite_blocked_moves import Reasons
+from suite_blocked_moves import BlockedMoves
 from suite_recover import Recover, RecoverFrom
 from suite_rounds import Rounds
 from suite_security import Security
@@ -187,7 +187,7 @@ def foreign(args, report):
     if "plans" in args.only:
         Plans(report, args.build, args.port + 120).all()
     if "laden" in args.only:
-        Laden(report, args.build, args.port + 100).all()
+        MovesUnderLoad(report, args.build, args.port + 100).all()
     if "partitions" in args.only:
         Partitions(report, args.build, args.port + 140).all()
     if "reassign" in args.only:
@@ -195,7 +195,7 @@ def foreign(args, report):
     if "voters" in args.only:
         Voters(report, args.build, args.port + 140).all()
     if "reasons" in args.only:
-        Reasons(report, args.build, args.port + 140).all()
+        BlockedMoves(report, args.build, args.port + 140).all()
     if "recover" in args.only:
         Recover(report, args.build, args.port + 140).all()
         RecoverFrom(report, args.build, args.port + 160).all()
@@ -218,7 +218,7 @@ def foreign(args, report):
     if "security" in args.only or "first-users" in args.only:
         FirstUsers(report, args.build, args.port + 700).all()
     if "security" in args.only or "deeds" in args.only:
-        Deeds(report, args.build, args.port + 700).all()
+        Audit(report, args.build, args.port + 700).all()
     if "librdkafka-secure" in args.only:
         LibrdkafkaSecure(report, args.build, args.port + 700).all()
     if "monitoring" in args.only:

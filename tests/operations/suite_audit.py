@@ -24,7 +24,7 @@ class Sharded(Brokers):
         }
 
 
-class Deeds:
+class Audit:
     def __init__(self, report, build, port):
         self.report = report
         self.brokers = Sharded(os.path.join(ROOT, build, "flotilla"), port)

@@ -14,7 +14,7 @@ from members import Members
 USAGE, NOT_FOUND, TIMED_OUT = 2, 3, 124
 
 
-class Reasons:
+class BlockedMoves:
     def __init__(self, report, build, port):
         self.report = report
         self.cluster = Members(build, 4, port)

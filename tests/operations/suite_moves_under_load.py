@@ -39,7 +39,7 @@ class Writer(threading.Thread):
             self.failed += answer.returncode != 0
 
 
-class Laden:
+class MovesUnderLoad:
     def __init__(self, report, build, port):
         self.report = report
         self.cluster = Cluster(build, 4, port, ["offsets.topic.replication.factor=3"])

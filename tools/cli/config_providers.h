@@ -1,6 +1,6 @@
-/* Values that lie elsewhere, as Kafka's configuration providers give them:
- * `${env:NAME}`, `${file:/a.properties:key}`, `${directory:/secrets:file}`,
- * under the names that `config.providers` has for them. */
+/* Resolves references in the syntax of Kafka's configuration providers:
+ * `${env:NAME}`, `${file:/a.properties:key}` and `${directory:/secrets:file}`,
+ * under the names that `config.providers` gives them. */
 #ifndef TOOLS_CLI_CONFIG_PROVIDERS_H
 #define TOOLS_CLI_CONFIG_PROVIDERS_H
 

@@ -8,9 +8,9 @@
 #define JSON_MS 1000
 #define LINE_MS 10000 /* between two lines that are no terminal's */
 
-void watch_line_begin(struct watch_line *line, const struct cli *cli)
+void status_line_begin(struct status_line *line, const struct cli *cli)
 {
-    *line = (struct watch_line){.json = cli_output(cli) == OUTPUT_JSON};
+    *line = (struct status_line){.json = cli_output(cli) == OUTPUT_JSON};
     line->terminal = !line->json && isatty(STDERR_FILENO);
     if (line->terminal) {
         fputs("(Ctrl-C stops only this display; the operation continues)\n",
@@ -19,7 +19,7 @@ void watch_line_begin(struct watch_line *line, const struct cli *cli)
 }
 
 /* A line that is wider than the terminal has taken several of its rows. */
-static void wipe(struct watch_line *line)
+static void wipe(struct status_line *line)
 {
     struct winsize terminal;
     size_t n = strlen(line->last);
@@ -30,7 +30,8 @@ static void wipe(struct watch_line *line)
     fputs("\r\033[J", stderr);
 }
 
-void watch_line_show(struct watch_line *line, const char *text, json_t *object)
+void status_line_show(struct status_line *line, const char *text,
+                      json_t *object)
 {
     int64_t now = cli_now_ms();
     if (line->json && now - line->shown_ms >= JSON_MS) {
@@ -51,7 +52,7 @@ void watch_line_show(struct watch_line *line, const char *text, json_t *object)
     json_decref(object);
 }
 
-void watch_line_end(struct watch_line *line, bool done)
+void status_line_end(struct status_line *line, bool done)
 {
     if (line->terminal) {
         wipe(line);
@@ -61,7 +62,7 @@ void watch_line_end(struct watch_line *line, bool done)
     }
 }
 
-void watch_line_size(int64_t bytes, char *out, size_t size)
+void status_line_size(int64_t bytes, char *out, size_t size)
 {
     static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
     double n = (double)bytes;
@@ -73,8 +74,8 @@ void watch_line_size(int64_t bytes, char *out, size_t size)
     snprintf(out, size, unit == 0 ? "%.0f %s" : "%.1f %s", n, units[unit]);
 }
 
-void watch_line_left(int done, int total, int64_t begun_ms, char *out,
-                     size_t size)
+void status_line_left(int done, int total, int64_t begun_ms, char *out,
+                      size_t size)
 {
     int64_t passed = cli_now_ms() - begun_ms;
     out[0] = '\0';

@@ -114,7 +114,7 @@ static void write_request(const struct cli *cli, const char *host,
 }
 
 /* Until it is whole; who does not close ends with a brace or a line. */
-static bool receive(struct channel *channel, struct http_answer *answer)
+static bool receive(struct channel *channel, struct http_response *answer)
 {
     struct buffer bytes = {0};
     enum http_progress p = HTTP_MORE;
@@ -125,8 +125,8 @@ static bool receive(struct channel *channel, struct http_answer *answer)
             buffer_append(&bytes, &byte, 1);
         }
         if (ended || byte == '}' || byte == '\n') {
-            p = http_answer_read((const char *)bytes.data, bytes.size, ended,
-                                 answer);
+            p = http_response_read((const char *)bytes.data, bytes.size, ended,
+                                   answer);
             p = ended && p == HTTP_MORE ? HTTP_WRONG : p;
         }
     }
@@ -135,7 +135,7 @@ static bool receive(struct channel *channel, struct http_answer *answer)
 }
 
 /* {"access_token": "...", "expires_in": 3600} */
-static bool read_answer(const struct http_answer *answer, struct buffer *out,
+static bool read_answer(const struct http_response *answer, struct buffer *out,
                         int64_t *lasts_ms, char *why, size_t why_size)
 {
     json_t *json =
@@ -169,7 +169,7 @@ static bool ask_provider(const struct cli *cli, const char *url,
     const char *path, *list = text;
     struct address address;
     struct buffer request = {0};
-    struct http_answer answer = {0};
+    struct http_response answer = {0};
     if (!https_url_read(url, text, sizeof text, &path) ||
         !address_next(&list, &address)) {
         snprintf(why, why_size,

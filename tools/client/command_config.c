@@ -279,7 +279,7 @@ static bool take_line(void *arg, const struct properties_line *line)
         used = true;
     }
     if (!used) {
-        client_keys_warn_ignored(r->cli, line);
+        command_config_warn_ignored(r->cli, line);
     } else if (line->doubt != NULL &&
                strcmp(line->key, "sasl.jaas.config") != 0) {
         cli_fail(r->cli, EXIT_DONE, "Warning: --command-config: %s: %s",
@@ -323,7 +323,7 @@ static void take_keystore(struct reading *r)
     const char *pem = r->pem ? r->keystore : NULL;
     if (pem == NULL && uses_tls(cli) &&
         channel_property(cli, "ssl.keystore.location", NULL) == NULL) {
-        pem = client_store_as_pem(
+        pem = command_config_store_as_pem(
             cli, (struct tls_store){.name = r->keystore,
                                     .password = channel_property(
                                         cli, "ssl.keystore.password", NULL),
@@ -351,7 +351,7 @@ static void convert_truststore(struct reading *r, const char *property,
     }
     const char *pem = path == NULL
                           ? NULL
-                          : client_store_as_pem(
+                          : command_config_store_as_pem(
                                 r->cli, (struct tls_store){.name = path,
                                                            .password = password,
                                                            .truststore = true});
@@ -372,7 +372,7 @@ static void convert_truststores(struct reading *r)
     mem_free(r->provider_password);
 }
 
-void client_files_read(struct cli *cli)
+void command_config_read(struct cli *cli)
 {
     struct reading r = {.cli = cli, .known = rd_kafka_conf_new()};
     const char *path;
@@ -399,12 +399,12 @@ void client_files_read(struct cli *cli)
     rd_kafka_conf_destroy(r.known);
 }
 
-int client_files_properties(void)
+int command_config_properties(void)
 {
     return n_properties;
 }
 
-int client_files_copy(int i)
+int command_config_copy(int i)
 {
     int fd = i < n_texts ? memfd_create("command-config", 0) : -1;
     if (fd >= 0 &&

@@ -7,12 +7,12 @@
 
 /* What the files say counts as if it were given by -X before all others. Ends
  * the process with EXIT_USAGE for one that cannot be read or used. */
-void client_files_read(struct cli *cli);
+void command_config_read(struct cli *cli);
 /* How many of the first -X they came to. */
-int client_files_properties(void);
+int command_config_properties(void);
 /* For a child, whose command line everybody can read: a descriptor that it
  * inherits, of a copy of the `i`th file, which may have been a pipe. Negative:
  * there are no more, or there is no descriptor. */
-int client_files_copy(int i);
+int command_config_copy(int i);
 
 #endif

@@ -79,8 +79,8 @@ static void consider_all(struct search *s)
     rd_kafka_conf_destroy(conf);
 }
 
-void client_keys_warn_ignored(const struct cli *cli,
-                              const struct properties_line *line)
+void command_config_warn_ignored(const struct cli *cli,
+                                 const struct properties_line *line)
 {
     size_t n = strlen(line->key);
     struct search s = {.distance = (n < LONG_KEY ? 1 : TYPOS_MAX) + 1};

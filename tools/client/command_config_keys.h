@@ -7,7 +7,7 @@
 #include "tools/cli/cli.h"
 
 /* For a line whose key the tool ignores: warns if it resembles a known key. */
-void client_keys_warn_ignored(const struct cli *cli,
-                              const struct properties_line *line);
+void command_config_warn_ignored(const struct cli *cli,
+                                 const struct properties_line *line);
 
 #endif

@@ -36,7 +36,8 @@ static const char *memory_file(const struct cli *cli, const char *certificates,
     return path;
 }
 
-const char *client_store_as_pem(const struct cli *cli, struct tls_store store)
+const char *command_config_store_as_pem(const struct cli *cli,
+                                        struct tls_store store)
 {
     uint8_t *bytes = mem_alloc(LIMIT_TLS_STORE);
     store.data = bytes;

@@ -11,6 +11,7 @@
  * text until the next call. NULL: the library reads the
  * file itself, or reports that it cannot be read. A store that cannot be
  * decoded is a usage error. */
-const char *client_store_as_pem(const struct cli *cli, struct tls_store store);
+const char *command_config_store_as_pem(const struct cli *cli,
+                                        struct tls_store store);
 
 #endif

@@ -248,7 +248,7 @@ json_t *gather(const struct cli *cli, struct gather *g, int *status)
     return rows;
 }
 
-int gather_status(const struct cli *cli, const struct gather *g)
+int merged_list_status(const struct cli *cli, const struct gather *g)
 {
     return g->lacks[0] == '\0'
                ? EXIT_DONE

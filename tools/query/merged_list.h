@@ -1,6 +1,6 @@
-/* Lists of which each broker has a part: groups, transactional ids. A broker
- * lists what is in the partitions of an internal topic that it leads, and says
- * nothing of the others: the list is whole when each had a leader that told. */
+/* Merges the lists of consumer groups or transactional ids from all brokers. A
+ * broker lists only the partitions of the internal topic that it leads, so the
+ * result is complete only if the leader of each partition responded. */
 #ifndef TOOLS_QUERY_MERGED_LIST_H
 #define TOOLS_QUERY_MERGED_LIST_H
 
@@ -24,6 +24,6 @@ struct gather {
  * and a sentence was printed. */
 json_t *gather(const struct cli *cli, struct gather *g, int *status);
 /* The exit status of who has printed the list; says so if it is partial. */
-int gather_status(const struct cli *cli, const struct gather *g);
+int merged_list_status(const struct cli *cli, const struct gather *g);
 
 #endif

@@ -10,7 +10,7 @@
 #define UNTOLD INT32_MIN
 #define ALL_ON_CLUSTER 8096 /* a bit for each operation that is told */
 
-bool rights_allow(int32_t operations, enum acl_operation operation)
+bool permissions_allow(int32_t operations, enum acl_operation operation)
 {
     return operations == UNTOLD || (operations & (1 << operation)) != 0;
 }
@@ -49,26 +49,26 @@ static int32_t ask(const struct cli *cli, const char *name)
     return operations;
 }
 
-bool rights_on_topic(const struct cli *cli, const char *topic,
-                     enum acl_operation operation)
+bool permissions_on_topic(const struct cli *cli, const char *topic,
+                          enum acl_operation operation)
 {
-    return rights_allow(ask(cli, topic), operation);
+    return permissions_allow(ask(cli, topic), operation);
 }
 
-bool rights_on_cluster(const struct cli *cli, enum acl_operation operation)
+bool permissions_on_cluster(const struct cli *cli, enum acl_operation operation)
 {
-    return rights_allow(ask(cli, NULL), operation);
+    return permissions_allow(ask(cli, NULL), operation);
 }
 
-bool rights_to_delete_topic(const struct cli *cli, const char *topic)
+bool permissions_to_delete_topic(const struct cli *cli, const char *topic)
 {
-    return rights_on_topic(cli, topic, ACL_DELETE) ||
+    return permissions_on_topic(cli, topic, ACL_DELETE) ||
            (ask(cli, NULL) & ALL_ON_CLUSTER) == ALL_ON_CLUSTER;
 }
 
-int rights_lacking(const struct cli *cli, int status,
-                   enum acl_operation operation, enum acl_resource kind,
-                   const char *name)
+int permissions_lacking(const struct cli *cli, int status,
+                        enum acl_operation operation, enum acl_resource kind,
+                        const char *name)
 {
     return cli_fail(
         cli, status,
@@ -79,9 +79,9 @@ int rights_lacking(const struct cli *cli, int status,
         name != NULL ? name : "");
 }
 
-int rights_to_alter(const struct cli *cli, int status)
+int permissions_to_alter(const struct cli *cli, int status)
 {
-    return rights_on_cluster(cli, ACL_ALTER)
+    return permissions_on_cluster(cli, ACL_ALTER)
                ? EXIT_DONE
-               : rights_lacking(cli, status, ACL_ALTER, ACL_CLUSTER, NULL);
+               : permissions_lacking(cli, status, ACL_ALTER, ACL_CLUSTER, NULL);
 }

@@ -262,9 +262,9 @@ unsigned server_fit(struct env *env, struct broker_config *config)
         layout_read(env, first, &layout) != ERR_OK) {
         layout.n_shards = 0;
     }
-    unsigned n_shards = machine_shards(&m, config, layout.n_shards);
-    machine_fit(&m, config, n_shards);
-    uint64_t streams = machine_streams(&m, config, n_shards, &why);
+    unsigned n_shards = resources_shards(&m, config, layout.n_shards);
+    resources_fit(&m, config, n_shards);
+    uint64_t streams = resources_streams(&m, config, n_shards, &why);
     env_uv_streams_max(streams, why);
     log_info("server",
              "detected resource limits processors=%u memory=%" PRIu64
@@ -348,7 +348,7 @@ static void serve(struct server *s)
         env_uv_free(s->envs[0]);
         return;
     }
-    uint32_t strangers = machine_strangers(env_uv_machine("").descriptors);
+    uint32_t strangers = resources_strangers(env_uv_machine("").descriptors);
     struct broker_options options = {.front = &net_front,
                                      .strangers_max = strangers,
                                      .n_shards = s->n_shards,

@@ -20,7 +20,7 @@ struct explain_call {
     enum kafka_error error;
     int members_room, offsets_room;
     struct shard_task task; /* to shard 0, who asks the leaders */
-    struct ends_asked asked;
+    struct end_offsets_query asked;
 };
 
 /* ---- at the coordinator's shard ------------------------------------------ */
@@ -77,7 +77,7 @@ static void start(struct group_step *step, struct coordinator *c)
 }
 
 /* ---- the partitions' ends ------------------------------------------------ */
-static void ends_done(struct ends_asked *asked)
+static void ends_done(struct end_offsets_query *asked)
 {
     struct explain_call *call = asked->arg;
     shard_task_end(&call->task);
@@ -86,7 +86,7 @@ static void ends_done(struct ends_asked *asked)
 static void ends_start(struct shard_task *task)
 {
     struct explain_call *call = task->arg;
-    ends_ask(task->to->broker, &call->asked);
+    end_offsets_request(task->to->broker, &call->asked);
 }
 
 static void ends_back(struct shard_task *task)
@@ -130,11 +130,11 @@ static void fill_ends(struct explain_call *call, struct request *rq)
         out->offsets[n++] = *o;
     }
     out->n_offsets = n;
-    call->asked = (struct ends_asked){.ends = ends,
-                                      .n = (size_t)n,
-                                      .timeout_ms = ENDS_MS,
-                                      .cb = ends_done,
-                                      .arg = call};
+    call->asked = (struct end_offsets_query){.ends = ends,
+                                             .n = (size_t)n,
+                                             .timeout_ms = ENDS_MS,
+                                             .cb = ends_done,
+                                             .arg = call};
 }
 
 static void back(struct group_step *step)

@@ -31,7 +31,7 @@ struct elect_call {
     } * waits;
     struct metadata_move
         *recovers; /* the same, where the election is unclean */
-    struct survivors_asked survivors;
+    struct survivors_query survivors;
     struct api_metadata_step step;
     struct request_audit audit;
 };
@@ -279,7 +279,7 @@ static void refuse_all(struct elect_call *call, enum kafka_error error,
 
 /* ---- lost majorities ----------------------------------------------------- */
 /* On shard 0: who is left has told how much it has. */
-static void survivors_told(struct survivors_asked *asked)
+static void survivors_told(struct survivors_query *asked)
 {
     struct api_metadata_step *step = asked->arg;
     struct metadata *m = broker_metadata(step->task.to->broker);
@@ -297,12 +297,12 @@ static void recover_start(struct api_metadata_step *step, struct metadata *m)
 {
     struct elect_call *call = step->rq->handler_data;
     (void)m;
-    call->survivors = (struct survivors_asked){.moves = call->recovers,
+    call->survivors = (struct survivors_query){.moves = call->recovers,
                                                .n = call->n_waiting,
                                                .timeout_ms = SURVIVOR_MS,
                                                .cb = survivors_told,
                                                .arg = step};
-    survivors_ask(step->task.to->broker, &call->survivors);
+    survivors_request(step->task.to->broker, &call->survivors);
 }
 
 /* Those that it is refused for are not waited for. */

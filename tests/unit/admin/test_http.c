@@ -83,7 +83,7 @@ static void answer(struct http_exchange *exchange, size_t size, char c)
     struct buffer body = {0};
     memset(buffer_reserve(&body, size), c, size);
     buffer_added(&body, size);
-    http_answer(exchange, HTTP_OK, NULL, &body);
+    http_response(exchange, HTTP_OK, NULL, &body);
 }
 
 static void handle(void *arg, struct http_exchange *exchange,

@@ -46,9 +46,9 @@ static void add_lag(struct lags *l)
 }
 
 /* Every number is something, so that nothing is told as 0 by mistake. */
-static struct numbers *some_numbers(void)
+static struct broker_stats *some_numbers(void)
 {
-    struct numbers *n = numbers_new();
+    struct broker_stats *n = broker_stats_new();
     for (int i = 0; i < HEALTH_CHECKS; i++) {
         n->health.checks[i].ok = true;
     }
@@ -63,15 +63,15 @@ static struct numbers *some_numbers(void)
     n->disk_available = 100;
     n->process = (struct env_usage){1, 2, 3, 4};
     for (int16_t key = 0; key < 2; key++) {
-        struct api_numbers *a = net_numbers_of(n->net, key);
+        struct api_stats *a = net_stats_of(n->net, key);
         histogram_add(&a->seconds, 3000000);
-        a->errors[KAFKA_NOT_LEADER_OR_FOLLOWER - NUMBERS_ERROR_FIRST] = 7;
+        a->errors[KAFKA_NOT_LEADER_OR_FOLLOWER - STATS_ERROR_FIRST] = 7;
         a->n_errors = 7;
     }
     n->net->connections = n->net->opened = n->net->bytes_in = 11;
     n->net->bytes_out = n->net->memory = n->net->memory_max = 12;
     n->net->throttled = n->net->throttled_ms = n->net->faults = 13;
-    n->certificates[0] = (struct certificate_numbers){"SSL", 5000};
+    n->certificates[0] = (struct certificate_stats){"SSL", 5000};
     n->partitions.read_bytes = n->partitions.read_bytes_max = 14;
     add_lag(&n->lags);
     struct topic_row *topic = mem_zalloc(sizeof *topic);
@@ -166,7 +166,7 @@ static void check_line(const struct metric *m, const char *line)
 }
 
 /* Help, type, and a line for each value, none of them twice. */
-static void check_page(const struct metric *m, const struct numbers *n)
+static void check_page(const struct metric *m, const struct broker_stats *n)
 {
     struct page page = {0};
     page_add(&page, m, n);
@@ -191,7 +191,7 @@ static void check_page(const struct metric *m, const struct numbers *n)
 
 START_TEST(test_metrics__table_is_what_prometheus_reads)
 {
-    struct numbers *n = some_numbers();
+    struct broker_stats *n = some_numbers();
     for (int i = 0; i < n_metrics; i++) {
         check_name(&metrics[i]);
         for (int k = 0; k < i; k++) {
@@ -203,7 +203,7 @@ START_TEST(test_metrics__table_is_what_prometheus_reads)
         ck_assert_int_eq(strncmp(exporter_metrics[i].name, "kafka_", 6), 0);
         check_page(&exporter_metrics[i], n);
     }
-    numbers_free(n);
+    broker_stats_free(n);
 }
 END_TEST
 

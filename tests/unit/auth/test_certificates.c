@@ -167,7 +167,7 @@ START_TEST(test_file__is_read_again_when_it_changes)
     write_file("/own", pem_of(&second, &second));
     sim_run_for(sim, 2 * SIM_S);
     expect_shown(&second);
-    struct certificate_numbers n =
+    struct certificate_stats n =
         certificates_number(front_certificates(unit.broker), 0);
     ck_assert_str_eq(n.listener, "SSL");
     ck_assert_int_eq(

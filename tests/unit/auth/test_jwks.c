@@ -322,11 +322,11 @@ END_TEST
 static const char *body(const char *text, bool ended)
 {
     static char out[100];
-    struct http_answer a;
+    struct http_response a;
     size_t size = strlen(text);
     char *exact = mem_alloc(size + 1);
     memcpy(exact, text, size);
-    enum http_progress p = http_answer_read(exact, size, ended, &a);
+    enum http_progress p = http_response_read(exact, size, ended, &a);
     mem_free(exact);
     if (p != HTTP_WHOLE) {
         return p == HTTP_MORE ? "more" : "wrong";

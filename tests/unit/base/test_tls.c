@@ -377,9 +377,10 @@ START_TEST(test_made__is_believed_at_its_hosts)
                  {"elsewhere", TLS_FAILED},
                  {"127.0.0.2", TLS_FAILED}};
     struct buffer ca = {0};
-    ck_assert_int_eq(tls_make("people's", "DNS:localhost,IP:127.0.0.1,IP:::1",
-                              NOW_MS, 3650, &ca, &chain),
-                     ERR_OK);
+    ck_assert_int_eq(
+        tls_generate("people's", "DNS:localhost,IP:127.0.0.1,IP:::1", NOW_MS,
+                     3650, &ca, &chain),
+        ERR_OK);
     options.client_auth = TLS_CLIENT_MUST;
     options.trust =
         (struct tls_store){.name = "TRUST", .data = ca.data, .size = ca.size};

@@ -13,18 +13,18 @@ enum { A = 1, B = 2, C = 3 };
 static const struct partition_id orders = {{{7}}, 4};
 static const struct partition_id others = {{{7}}, 5};
 
-static struct standing_word words[3]; /* of A, B, C */
-static struct standing_broker brokers[3];
+static struct peer_report words[3]; /* of A, B, C */
+static struct peer_status_broker brokers[3];
 
 static void setup(void)
 {
     for (int i = 0; i < 3; i++) {
         for (int k = 0; k < 3; k++) {
             if (k != i) {
-                standing_nodes_add(&words[i].reaches, A + k);
+                peer_status_nodes_add(&words[i].reaches, A + k);
             }
         }
-        brokers[i] = (struct standing_broker){
+        brokers[i] = (struct peer_status_broker){
             .node = A + i, .reached = true, .word = &words[i]};
     }
 }
@@ -32,33 +32,33 @@ static void setup(void)
 static void teardown(void)
 {
     for (int i = 0; i < 3; i++) {
-        standing_word_free(&words[i]);
+        peer_report_free(&words[i]);
     }
 }
 
 static bool gone(node_id node)
 {
-    struct standing_view *view = standing_view_new(brokers, 3);
-    bool is = standing_is_gone(view, node);
-    standing_view_unref(view);
+    struct peer_status_view *view = peer_status_view_new(brokers, 3);
+    bool is = peer_status_is_gone(view, node);
+    peer_status_view_unref(view);
     return is;
 }
 
 static bool in_sync(const struct partition_id *id, node_id leader, node_id node)
 {
-    struct standing_view *view = standing_view_new(brokers, 3);
-    bool is = standing_is_in_sync(view, id, leader, node);
-    standing_view_unref(view);
+    struct peer_status_view *view = peer_status_view_new(brokers, 3);
+    bool is = peer_status_is_in_sync(view, id, leader, node);
+    peer_status_view_unref(view);
     return is;
 }
 
 static void unreach(int at, node_id node)
 {
-    struct standing_nodes old = words[at].reaches;
-    words[at].reaches = (struct standing_nodes){0};
+    struct peer_status_nodes old = words[at].reaches;
+    words[at].reaches = (struct peer_status_nodes){0};
     for (int i = 0; i < old.n; i++) {
         if (old.nodes[i] != node) {
-            standing_nodes_add(&words[at].reaches, old.nodes[i]);
+            peer_status_nodes_add(&words[at].reaches, old.nodes[i]);
         }
     }
     mem_free(old.nodes);
@@ -91,7 +91,7 @@ START_TEST(in_sync_as_the_leader_says)
 {
     node_id lagging = C;
     ck_assert(in_sync(&orders, B, C));
-    standing_word_add(&words[1], &orders, &lagging, 1);
+    peer_report_add(&words[1], &orders, &lagging, 1);
     ck_assert(!in_sync(&orders, B, C));
     ck_assert(in_sync(&orders, B, A) && in_sync(&orders, B, B));
     ck_assert(in_sync(&others, B, C));
@@ -102,7 +102,7 @@ END_TEST
 START_TEST(in_sync_only_if_nobody_objects)
 {
     node_id lagging = C;
-    standing_word_add(&words[0], &orders, &lagging, 1);
+    peer_report_add(&words[0], &orders, &lagging, 1);
     ck_assert(!in_sync(&orders, B, C));
 }
 END_TEST
@@ -117,29 +117,29 @@ START_TEST(a_leader_that_has_not_spoken)
 }
 END_TEST
 
-static void put_through(struct standing_word *word)
+static void put_through(struct peer_report *word)
 {
     struct buffer b = {0};
-    struct standing_word out;
+    struct peer_report out;
     word->busy = true;
-    standing_word_encode(word, &b);
+    peer_report_encode(word, &b);
     size_t older = b.size - 2; /* a release that says nothing of producers */
     for (size_t size = 0; size < older; size++) {
-        ck_assert_int_eq(standing_word_decode(b.data, size, &out), ERR_INVALID);
+        ck_assert_int_eq(peer_report_decode(b.data, size, &out), ERR_INVALID);
         ck_assert(out.n_lags == 0 && out.lags == NULL);
     }
-    ck_assert_int_eq(standing_word_decode(b.data, older, &out), ERR_OK);
+    ck_assert_int_eq(peer_report_decode(b.data, older, &out), ERR_OK);
     ck_assert(!out.slow && !out.busy);
-    standing_word_free(&out);
+    peer_report_free(&out);
     buffer_append(&b, "later", 5); /* a newer release says more */
-    ck_assert_int_eq(standing_word_decode(b.data, b.size, &out), ERR_OK);
+    ck_assert_int_eq(peer_report_decode(b.data, b.size, &out), ERR_OK);
     ck_assert_uint_eq(out.version, word->version);
     ck_assert(out.busy);
     ck_assert_int_eq(out.reaches.n, word->reaches.n);
     ck_assert_int_eq(out.n_lags, word->n_lags);
     ck_assert_int_eq(
         memcmp(out.lags, word->lags, (size_t)out.n_lags * sizeof *out.lags), 0);
-    standing_word_free(word);
+    peer_report_free(word);
     *word = out;
     buffer_free(&b);
 }
@@ -148,8 +148,8 @@ START_TEST(bytes)
 {
     const node_id lagging[] = {C, A};
     words[1].version = 0x123456789abcdef0;
-    standing_word_add(&words[1], &orders, lagging, 2);
-    standing_word_add(&words[1], &others, lagging, 1);
+    peer_report_add(&words[1], &orders, lagging, 2);
+    peer_report_add(&words[1], &others, lagging, 1);
     put_through(&words[1]);
     ck_assert(!in_sync(&orders, B, A) && in_sync(&others, B, A));
     ck_assert(!in_sync(&others, B, C));
@@ -160,11 +160,11 @@ END_TEST
 START_TEST(too_many_to_be_named)
 {
     node_id lagging = C;
-    for (int i = 0; i < LIMIT_STANDING_LAGS + 10; i++) {
+    for (int i = 0; i < LIMIT_PEER_STATUS_LAGS + 10; i++) {
         struct partition_id id = {{{9}}, i};
-        standing_word_add(&words[1], &id, &lagging, 1);
+        peer_report_add(&words[1], &id, &lagging, 1);
     }
-    ck_assert_int_eq(words[1].n_lags, LIMIT_STANDING_LAGS);
+    ck_assert_int_eq(words[1].n_lags, LIMIT_PEER_STATUS_LAGS);
     ck_assert(!in_sync(&orders, B, C) && in_sync(&orders, B, A));
     ck_assert(in_sync(&orders, A, C));
 }

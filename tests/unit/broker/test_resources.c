@@ -548,16 +548,16 @@ START_TEST(test_fit__bounds_follow_the_memory)
     for (m.memory = (uint64_t)400 << 20; m.memory < (uint64_t)8 << 30;
          m.memory += m.memory / 8) {
         c = config_with("seeds", "a:1,b:1,c:1");
-        machine_fit(&m, c, 1);
+        resources_fit(&m, c, 1);
         ck_assert_uint_lt(memory_bound(c, 1, 2, 0, 0), m.memory / 8 * 5);
         ck_assert_int_ge(broker_config_int(c, "log.buffer.bytes"), 32 << 20);
         broker_config_free(c);
     }
     c = config_with("log.buffer.bytes", "200000000");
-    machine_fit(&m, c, 1);
+    resources_fit(&m, c, 1);
     ck_assert_int_eq(broker_config_int(c, "request.memory.bytes"), 128 << 20);
     m.memory = (uint64_t)1 << 30;
-    machine_fit(&m, c, 1);
+    resources_fit(&m, c, 1);
     ck_assert_int_lt(broker_config_int(c, "request.memory.bytes"), 128 << 20);
     ck_assert_int_eq(broker_config_int(c, "log.buffer.bytes"), 200000000);
     broker_config_free(c);
@@ -570,13 +570,13 @@ START_TEST(test_fit__descriptors_are_for_files_first)
         .processors = 2, .memory = (uint64_t)16 << 30, .descriptors = 1024};
     struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
     const char *why;
-    machine_fit(&m, c, 1);
+    resources_fit(&m, c, 1);
     ck_assert_int_eq(broker_config_int(c, "open.files.max"), 256);
-    uint64_t streams = machine_streams(&m, c, 1, &why);
+    uint64_t streams = resources_streams(&m, c, 1, &why);
     ck_assert_uint_gt(streams, 512);
     ck_assert_uint_lt(streams, 1024 - 256 - 64);
     m.descriptors = 64; /* something must work */
-    ck_assert_uint_gt(machine_streams(&m, c, 1, &why), 16);
+    ck_assert_uint_gt(resources_streams(&m, c, 1, &why), 16);
     broker_config_free(c);
 }
 END_TEST
@@ -585,21 +585,21 @@ START_TEST(test_fit__shards)
 {
     struct machine m = {.processors = 1, .memory = (uint64_t)512 << 20};
     struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
-    ck_assert_uint_eq(machine_shards(&m, c, 0), 1);
-    ck_assert_uint_eq(machine_shards(&m, c, 2), 1); /* no memory for both */
+    ck_assert_uint_eq(resources_shards(&m, c, 0), 1);
+    ck_assert_uint_eq(resources_shards(&m, c, 2), 1); /* no memory for both */
     m.memory = (uint64_t)16 << 30;
-    ck_assert_uint_eq(machine_shards(&m, c, 2), 2);
+    ck_assert_uint_eq(resources_shards(&m, c, 2), 2);
     m.processors = 9;
-    ck_assert_uint_eq(machine_shards(&m, c, 0), 4);
+    ck_assert_uint_eq(resources_shards(&m, c, 0), 4);
     /* a pod whose memory is limited, on a large machine */
     m = (struct machine){64, (uint64_t)2 << 30, 1 << 20};
-    ck_assert_uint_eq(machine_shards(&m, c, 0), 7);
-    ck_assert_uint_eq(machine_shards(&m, c, 7), 7);
-    machine_fit(&m, c, 7);
+    ck_assert_uint_eq(resources_shards(&m, c, 0), 7);
+    ck_assert_uint_eq(resources_shards(&m, c, 7), 7);
+    resources_fit(&m, c, 7);
     ck_assert_uint_le(memory_bound(c, 7, 2, 0, 0), m.memory / 8 * 5);
     broker_config_free(c);
     c = config_with("shards", "3");
-    ck_assert_uint_eq(machine_shards(&m, c, 2), 3);
+    ck_assert_uint_eq(resources_shards(&m, c, 2), 3);
     broker_config_free(c);
 }
 END_TEST

@@ -149,7 +149,7 @@ static void boot_shard(struct broker *b, unsigned shard)
     b->t[shard] = t;
     transport_set_cluster(t, &cluster);
     transport_set_raft_handler(t, on_raft, r);
-    transport_serve(t, RPC_STANDING, on_echo, b);
+    transport_serve(t, RPC_PEER_STATUS, on_echo, b);
     transport_serve(t, RPC_FORMATION, on_keep, b);
     transport_serve(t, RPC_METADATA_PROPOSE, on_which_shard, r);
     transport_serve(t, RPC_CATCHUP, on_which_shard, r);
@@ -443,7 +443,7 @@ START_TEST(test_cut__is_found_by_silence_and_heals)
     ck_assert_int_eq(brokers[0].downs, 2);
     ck_assert_int_eq(send_raft(&brokers[0], 1, 10, 1), 0);
     struct answered a = {0};
-    ck_assert_int_eq(ask(&a, &brokers[0], 1, RPC_STANDING), ERR_UNREACHABLE);
+    ck_assert_int_eq(ask(&a, &brokers[0], 1, RPC_PEER_STATUS), ERR_UNREACHABLE);
     uint64_t heal_ns = sim_now_ns(sim);
     sim_net_heal_all(sim);
     ck_assert(sim_run_while_not(sim, is_up_again, &brokers[1], 5 * SIM_S));
@@ -541,7 +541,7 @@ START_TEST(test_queue__is_bounded)
     sim_run_for(sim, 10 * SIM_MS);
     send_raft(&brokers[0], 1, 5 << 10, 50); /* to the brim */
     send_raft(&brokers[0], 1, 1, 5000);
-    ck_assert_int_eq(ask(&a, &brokers[0], 1, RPC_STANDING), ERR_OK);
+    ck_assert_int_eq(ask(&a, &brokers[0], 1, RPC_PEER_STATUS), ERR_OK);
     sim_run_for(sim, 5 * SIM_S);
     ck_assert_int_ge(brokers[1].messages, sent);
     ck_assert_int_eq(brokers[0].downs + brokers[1].downs, 0);
@@ -550,7 +550,7 @@ START_TEST(test_queue__is_bounded)
     /* what is larger than the bound passes when nothing is queued */
     ck_assert_int_eq(send_raft(&brokers[0], 1, 2 << 20, 2), 1);
     struct answered busy = {.timeout_ms = 10000};
-    ck_assert_int_eq(ask(&busy, &brokers[0], 1, RPC_STANDING), ERR_BUSY);
+    ck_assert_int_eq(ask(&busy, &brokers[0], 1, RPC_PEER_STATUS), ERR_BUSY);
     sim_run_for(sim, 5 * SIM_S);
     ck_assert_int_eq(send_raft(&brokers[0], 1, 100, 1), 1);
 }
@@ -589,7 +589,7 @@ START_TEST(test_call__answers_of_all_sizes)
                 body[0] = 0x11;
                 body[sizes[i] - 1] = 0x22;
             }
-            ck_assert_int_eq(ask(&a, &brokers[0], to, RPC_STANDING), ERR_OK);
+            ck_assert_int_eq(ask(&a, &brokers[0], to, RPC_PEER_STATUS), ERR_OK);
             ck_assert_uint_eq(a.size, sizes[i]);
             if (sizes[i] > 1)
                 ck_assert(a.first == 0x11 && a.last == 0x22);
@@ -621,7 +621,7 @@ START_TEST(test_call__cancelled_is_never_called_back)
     start_all();
     for (node_id to = 0; to < 3; to++) {
         struct answered a = {.timeout_ms = 250};
-        begin_call(&a, &brokers[0], to < 2 ? to : 7, RPC_STANDING);
+        begin_call(&a, &brokers[0], to < 2 ? to : 7, RPC_PEER_STATUS);
         sim_node_call(brokers[0].node, 0, do_cancel, &a);
         sim_run_for(sim, SIM_S);
         /* to itself and to nobody it was answered in its own turn */
@@ -634,13 +634,13 @@ START_TEST(test_call__unknown_kind_unknown_peer_too_large)
 {
     start_all();
     struct answered a = {0}, b = {0}, c = {0};
-    ck_assert_int_eq(ask(&a, &brokers[0], 7, RPC_STANDING), ERR_UNREACHABLE);
+    ck_assert_int_eq(ask(&a, &brokers[0], 7, RPC_PEER_STATUS), ERR_UNREACHABLE);
     ck_assert_int_eq(ask(&b, &brokers[0], 1, (enum rpc_kind)99),
                      ERR_UNSUPPORTED);
     uint8_t *body = calloc(1, RPC_SIZE_MAX + 1);
     c.body = body;
     c.body_size = (size_t)RPC_SIZE_MAX + 1;
-    ck_assert_int_eq(ask(&c, &brokers[0], 1, RPC_STANDING), ERR_TOO_LARGE);
+    ck_assert_int_eq(ask(&c, &brokers[0], 1, RPC_PEER_STATUS), ERR_TOO_LARGE);
     free(body);
 }
 END_TEST
@@ -713,7 +713,7 @@ START_TEST(test_seed__becomes_the_peer_and_can_be_called)
     ck_assert_int_eq(seed(&brokers[0], "b0:9000"), -1); /* itself */
     ck_assert_int_eq(seed(&brokers[0], "b1:9000"), -1);
     struct answered early = {.seed = "b1:9000"};
-    ck_assert_int_eq(ask(&early, &brokers[0], 0, RPC_STANDING),
+    ck_assert_int_eq(ask(&early, &brokers[0], 0, RPC_PEER_STATUS),
                      ERR_UNREACHABLE);
     sim_run_for(sim, 500 * SIM_MS);
     ck_assert_int_eq(seed(&brokers[0], "b0:9000"), 0);
@@ -723,8 +723,8 @@ START_TEST(test_seed__becomes_the_peer_and_can_be_called)
     ck_assert_int_eq(brokers[1].ups, 1); /* it learned from the hello */
     ck_assert_int_eq(brokers[1].up_node, 0);
     struct answered a = {.seed = "b1:9000"}, self = {.seed = "b0:9000"};
-    ck_assert_int_eq(ask(&a, &brokers[0], 0, RPC_STANDING), ERR_OK);
-    ck_assert_int_eq(ask(&self, &brokers[0], 0, RPC_STANDING), ERR_OK);
+    ck_assert_int_eq(ask(&a, &brokers[0], 0, RPC_PEER_STATUS), ERR_OK);
+    ck_assert_int_eq(ask(&self, &brokers[0], 0, RPC_PEER_STATUS), ERR_OK);
     ck_assert_uint_eq(
         sim_net_connections(sim, brokers[0].node, brokers[1].node),
         2 * LANE_COUNT);

@@ -155,7 +155,7 @@ static void boot(struct env *env, void *arg)
         b->up[i] = 0;
         all[i] = b->t[i] = transport_new(&options, &ops, s);
         transport_set_raft_handler(all[i], on_raft, s);
-        transport_serve(all[i], RPC_STANDING, on_echo, s);
+        transport_serve(all[i], RPC_PEER_STATUS, on_echo, s);
     }
     for (unsigned i = 0; i < SHARDS; i++) {
         transport_set_shards(all[i], all, SHARDS);
@@ -301,7 +301,7 @@ static void do_talk(struct env *env, void *arg)
     }
     struct rpc_call *call = mem_zalloc(sizeof *call);
     *call = (struct rpc_call){.cb = on_answer, .arg = s->b};
-    transport_call(s->b->t[s->i], to, RPC_STANDING, body, BODY, 5000, call);
+    transport_call(s->b->t[s->i], to, RPC_PEER_STATUS, body, BODY, 5000, call);
     mem_free(body);
 }
 

@@ -72,7 +72,7 @@ static void broker_start(struct broker *b, node_id node)
     ck_assert_int_eq(transport_listen(b->t, "127.0.0.1:0"), ERR_OK);
     transport_set_address(b->t, transport_listen_address(b->t));
     transport_set_raft_handler(b->t, on_raft, b);
-    transport_serve(b->t, RPC_STANDING, on_echo, b);
+    transport_serve(b->t, RPC_PEER_STATUS, on_echo, b);
     transport_serve(b->t, RPC_CATCHUP, on_echo, b);
 }
 
@@ -209,7 +209,7 @@ START_TEST(test_exchange__messages_and_calls)
     static const size_t sizes[] = {0, 1, 100, 70000, 10u << 20};
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         for (int self = 0; self < 2; self++) {
-            enum rpc_kind kind = i % 2 == 0 ? RPC_STANDING : RPC_CATCHUP;
+            enum rpc_kind kind = i % 2 == 0 ? RPC_PEER_STATUS : RPC_CATCHUP;
             ask(a->t, self ? 0 : 1, kind, sizes[i], &answer);
             ck_assert(run_until(is_answered, &answer));
             ck_assert_int_eq(answer.status, ERR_FENCED);
@@ -240,7 +240,7 @@ START_TEST(test_peer_down__when_it_is_gone)
     uint64_t begin = env_now_ms(env);
     ck_assert(run_until(went_down, a));
     ck_assert_uint_lt(env_now_ms(env) - begin, 300);
-    ask(a->t, 1, RPC_STANDING, 10, &answer);
+    ask(a->t, 1, RPC_PEER_STATUS, 10, &answer);
     ck_assert(run_until(is_answered, &answer));
     ck_assert_int_eq(answer.status, ERR_UNREACHABLE);
     ck_assert_str_ne(transport_refusal(a->t, 1), "");
@@ -272,7 +272,7 @@ START_TEST(test_stall__of_ourselves_is_nobodys_silence)
     ck_assert(run_until(is_set, &stalled));
     struct answered answer;
     for (int i = 0; i < 50; i++) { /* some ticks */
-        ask(brokers[0].t, 1, RPC_STANDING, 10, &answer);
+        ask(brokers[0].t, 1, RPC_PEER_STATUS, 10, &answer);
         ck_assert(run_until(is_answered, &answer));
         ck_assert_int_eq(answer.status, ERR_FENCED);
     }
@@ -371,7 +371,7 @@ static void wide_new(int node)
         *w = (struct wide_shard){&wides[node], s};
         wides[node].t[s] = transport_new(&options, &wide_ops, w);
         transport_set_raft_handler(wides[node].t[s], wide_raft, w);
-        transport_serve(wides[node].t[s], RPC_STANDING, wide_serve, w);
+        transport_serve(wides[node].t[s], RPC_PEER_STATUS, wide_serve, w);
         transport_serve(wides[node].t[s], RPC_CATCHUP, wide_serve, w);
     }
     for (unsigned s = 0; s < 2; s++)
@@ -417,8 +417,8 @@ static void wide_do(struct env_post *post)
     for (int i = 0; i < 4; i++) {
         body[16] = (uint8_t)i; /* the partition */
         w->calls[i] = (struct rpc_call){.cb = wide_answer, .arg = w};
-        transport_call(t, 0, i < 2 ? RPC_CATCHUP : RPC_STANDING, body, 20, 5000,
-                       &w->calls[i]);
+        transport_call(t, 0, i < 2 ? RPC_CATCHUP : RPC_PEER_STATUS, body, 20,
+                       5000, &w->calls[i]);
     }
 }
 

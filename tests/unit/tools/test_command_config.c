@@ -33,7 +33,8 @@ static void read_file(const char *text)
     FILE *f = fopen(path, "w");
     fputs(text, f);
     fclose(f);
-    ck_assert_int_eq(cli_main(commands, client_files_read, 5, argv), EXIT_DONE);
+    ck_assert_int_eq(cli_main(commands, command_config_read, 5, argv),
+                     EXIT_DONE);
 }
 
 static void setup(void)

@@ -228,7 +228,7 @@ static void add_level(const struct cli *cli, const struct rd_kafka_metadata *m,
         level.note[0] == '\0' ? json_null() : output_text(level.note));
 }
 
-/* Takes the ids of those that silent_take_out found. */
+/* Takes the ids of those that unreachable_brokers_remove found. */
 static void mark_dead(json_t *all, json_t *ids)
 {
     size_t i;
@@ -251,7 +251,7 @@ int cluster_status_run(struct cli *cli)
     const struct rd_kafka_metadata *m =
         rk != NULL ? move_state_metadata(cli, rk, &status) : NULL;
     if (m != NULL) {
-        json_t *dead = silent_tell(cli, m);
+        json_t *dead = unreachable_brokers_report(cli, m);
         int *min_isr = min_isr_find(cli, rk, m);
         json_t *all = status_json(cli, rk, m, min_isr, dead);
         mark_dead(all, dead);
@@ -501,7 +501,7 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
     if (m == NULL) {
         return NULL;
     }
-    json_t *dead = silent_take_out(cli, m);
+    json_t *dead = unreachable_brokers_remove(cli, m);
     int *min_isr = min_isr_find(cli, rk, m);
     json_t *all = status_json(cli, rk, m, min_isr, dead);
     json_t *reasons = reasons_of(cli, m, min_isr, all);

@@ -45,7 +45,7 @@ static json_t *rows_of(const struct nodes *nodes, bool begun)
 }
 
 /* Tells how far it is, while the cluster is at it. False: nobody answers. */
-static bool look(const struct cli *cli, struct watch_line *line,
+static bool look(const struct cli *cli, struct status_line *line,
                  struct move_watch *moves, int total, bool *goes_on)
 {
     char why[256], text[sizeof line->shown];
@@ -64,7 +64,7 @@ static bool look(const struct cli *cli, struct watch_line *line,
         snprintf(text, sizeof text, "%d of %d partitions left to reassign",
                  left, total);
         move_watch_tell(moves, rows, text, sizeof text);
-        watch_line_show(
+        status_line_show(
             line, text,
             move_watch_json(
                 moves, json_pack("{s:i, s:i}", "left", left, "total", total)));
@@ -79,15 +79,15 @@ static int watch(const struct cli *cli, int total)
     const struct timespec pause = {0, LOOK_MS * 1000000L};
     int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
                                        : INT64_MAX;
-    struct watch_line line;
+    struct status_line line;
     struct move_watch moves = {0};
     bool goes_on = true, heard = true;
-    watch_line_begin(&line, cli);
+    status_line_begin(&line, cli);
     while (goes_on && heard && cli_now_ms() < end) {
         nanosleep(&pause, NULL);
         heard = look(cli, &line, &moves, total, &goes_on);
     }
-    watch_line_end(&line, !goes_on);
+    status_line_end(&line, !goes_on);
     move_watch_free(&moves);
     return !heard    ? cli_fail(cli, EXIT_TIMED_OUT,
                                 "No broker responds at %s. The balance resumes "

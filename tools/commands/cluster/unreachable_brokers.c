@@ -36,8 +36,8 @@ static void take_out(struct rd_kafka_metadata_partition *p, const json_t *ids)
     }
 }
 
-json_t *silent_take_out(const struct cli *cli,
-                        const struct rd_kafka_metadata *m)
+json_t *unreachable_brokers_remove(const struct cli *cli,
+                                   const struct rd_kafka_metadata *m)
 {
     json_t *ids = find(cli, m);
     for (int t = 0; t < m->topic_cnt; t++) {
@@ -48,9 +48,10 @@ json_t *silent_take_out(const struct cli *cli,
     return ids;
 }
 
-json_t *silent_tell(const struct cli *cli, const struct rd_kafka_metadata *m)
+json_t *unreachable_brokers_report(const struct cli *cli,
+                                   const struct rd_kafka_metadata *m)
 {
-    json_t *ids = silent_take_out(cli, m);
+    json_t *ids = unreachable_brokers_remove(cli, m);
     nodes_tell_silent(cli, (int)json_array_size(ids), m->broker_cnt);
     return ids;
 }

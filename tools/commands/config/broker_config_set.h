@@ -1,5 +1,5 @@
-/* Dynamic configuration of a broker, or of all, set by a verb that knows which.
- */
+/* Sets dynamic configuration of one broker or of all, on behalf of another
+ * command. */
 #ifndef TOOLS_COMMANDS_CONFIG_BROKER_CONFIG_SET_H
 #define TOOLS_COMMANDS_CONFIG_BROKER_CONFIG_SET_H
 

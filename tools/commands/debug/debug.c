@@ -294,7 +294,7 @@ static bool ask(struct bundle *b, const char *name, const char *const words[],
         argv[n++] = "--command-config";
         argv[n++] = b->files[i];
     }
-    for (int i = client_files_properties();
+    for (int i = command_config_properties();
          (value = cli_value_at(b->cli, "property", i)) != NULL &&
          n < ARGUMENTS_MAX;
          i++) {
@@ -415,7 +415,7 @@ static void copy_client_files(struct bundle *b)
 {
     int fd;
     while (b->n_files < FILES_MAX &&
-           (fd = client_files_copy(b->n_files)) >= 0) {
+           (fd = command_config_copy(b->n_files)) >= 0) {
         snprintf(b->files[b->n_files++], sizeof b->files[0], "/proc/self/fd/%d",
                  fd);
     }

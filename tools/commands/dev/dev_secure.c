@@ -68,9 +68,9 @@ static bool write_whole(const char *dir, const char *file, const void *text,
 static bool make_certificates(const char *dir)
 {
     struct buffer authority = {0}, own = {0};
-    bool ok = tls_make("flotilla dev", "DNS:localhost,IP:127.0.0.1,IP:::1",
-                       (int64_t)time(NULL) * 1000, DAYS, &authority,
-                       &own) == ERR_OK &&
+    bool ok = tls_generate("flotilla dev", "DNS:localhost,IP:127.0.0.1,IP:::1",
+                           (int64_t)time(NULL) * 1000, DAYS, &authority,
+                           &own) == ERR_OK &&
               write_whole(dir, "ca.pem", authority.data, authority.size) &&
               write_whole(dir, "broker.pem", own.data, own.size);
     buffer_free(&authority);

@@ -79,7 +79,7 @@ static int dry_delete_groups(const struct cli *cli, rd_kafka_t *rk,
             failed++;
             continue;
         }
-        int one = group_foresee_delete(cli, name);
+        int one = group_dry_run_delete(cli, name);
         if (one != EXIT_DONE) {
             status = one;
             failed++;
@@ -216,7 +216,7 @@ static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
     }
     status = EXIT_DONE;
     if (cli_has(cli, "dry-run")) {
-        status = group_foresee_offsets(cli, wanted.group, false, list);
+        status = group_dry_run_offsets(cli, wanted.group, false, list);
     } else if (group_call(cli, rk, &wanted, &call, &status)) {
         const rd_kafka_topic_partition_list_t *done =
             group_call_partitions(&call);
@@ -393,7 +393,7 @@ static int dry_reset(const struct cli *cli,
                      const rd_kafka_topic_partition_list_t *before,
                      rd_kafka_topic_partition_list_t *list)
 {
-    int refused = group_foresee_offsets(cli, cli_argument(cli, 0), true, list);
+    int refused = group_dry_run_offsets(cli, cli_argument(cli, 0), true, list);
     int status = print_reset(cli, before, list);
     return refused != EXIT_DONE ? refused : status;
 }

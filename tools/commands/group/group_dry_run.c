@@ -136,9 +136,9 @@ static bool ask_classic(const struct cli *cli, const char *group,
 }
 
 /* Without a list in `s` any member is in the way. */
-static int foresee(const struct cli *cli, const char *group,
-                   enum acl_operation operation, const char *done,
-                   struct standing *s)
+static int dry_run_check(const struct cli *cli, const char *group,
+                         enum acl_operation operation, const char *done,
+                         struct standing *s)
 {
     if (!ask_newer(cli, group, s) && !ask_classic(cli, group, s)) {
         char what[300];
@@ -146,8 +146,9 @@ static int foresee(const struct cli *cli, const char *group,
                  group);
         return client_no_answer(cli, what);
     }
-    if (!rights_allow(s->operations, operation)) {
-        return rights_lacking(cli, EXIT_FAILED, operation, ACL_GROUP, group);
+    if (!permissions_allow(s->operations, operation)) {
+        return permissions_lacking(cli, EXIT_FAILED, operation, ACL_GROUP,
+                                   group);
     }
     if (s->members && (s->list == NULL || s->unknown ||
                        s->list->elems->err != RD_KAFKA_RESP_ERR_NO_ERROR)) {
@@ -159,23 +160,23 @@ static int foresee(const struct cli *cli, const char *group,
     return EXIT_DONE;
 }
 
-int group_foresee_delete(const struct cli *cli, const char *group)
+int group_dry_run_delete(const struct cli *cli, const char *group)
 {
     struct standing s = {0};
-    return foresee(cli, group, ACL_DELETE, "deleted", &s);
+    return dry_run_check(cli, group, ACL_DELETE, "deleted", &s);
 }
 
-int group_foresee_offsets(const struct cli *cli, const char *group, bool set,
+int group_dry_run_offsets(const struct cli *cli, const char *group, bool set,
                           rd_kafka_topic_partition_list_t *list)
 {
     struct standing s = {.list = set || list->cnt == 0 ? NULL : list};
     int status =
-        foresee(cli, group, set ? ACL_READ : ACL_DELETE, "changed", &s);
+        dry_run_check(cli, group, set ? ACL_READ : ACL_DELETE, "changed", &s);
     bool reads = true;
     for (int i = 0; status == EXIT_DONE && i < list->cnt; i++) {
         rd_kafka_topic_partition_t *p = &list->elems[i];
         if (i == 0 || strcmp(p->topic, p[-1].topic) != 0) {
-            reads = rights_on_topic(cli, p->topic, ACL_READ);
+            reads = permissions_on_topic(cli, p->topic, ACL_READ);
         }
         p->err = reads ? p->err : RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
     }

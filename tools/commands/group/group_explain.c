@@ -84,8 +84,8 @@ static json_t *age_of(const struct explain_group_response_offset *o,
 
 /* Where the broker knows of a later end than the client library told, that one
  * counts. */
-static void add_held_back(json_t *group, json_t *row,
-                          const struct explain_group_response_offset *o)
+static void add_uncommitted(json_t *group, json_t *row,
+                            const struct explain_group_response_offset *o)
 {
     const json_t *end = json_object_get(row, "end");
     int64_t more = o == NULL || !json_is_integer(end)
@@ -110,7 +110,7 @@ static void add(const struct explain_group_response *told, json_t *group,
     json_array_foreach(json_object_get(group, "offsets"), i, row)
     {
         const struct explain_group_response_offset *o = offset_of(told, row);
-        add_held_back(group, row, o);
+        add_uncommitted(group, row, o);
         json_object_set_new(row, "seconds", age_of(o, row));
         if (all) {
             json_object_set_new(row, "committed_ago",

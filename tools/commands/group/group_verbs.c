@@ -49,12 +49,12 @@ int group_list_run(struct cli *cli)
         output_table(cli, rows, columns);
     }
     json_decref(rows);
-    if (!rights_on_cluster(cli, ACL_DESCRIBE)) {
+    if (!permissions_on_cluster(cli, ACL_DESCRIBE)) {
         cli_fail(cli, EXIT_DONE,
                  "Only groups that this user may describe are listed. To list "
                  "all groups: flotilla acl allow USER describe cluster");
     }
-    return gather_status(cli, &g);
+    return merged_list_status(cli, &g);
 }
 
 /* ---- describe ------------------------------------------------------------ */
@@ -419,7 +419,7 @@ static int describe_all(const struct cli *cli)
     }
     client_free(rk);
     json_decref(rows);
-    return done == n ? gather_status(cli, &g)
+    return done == n ? merged_list_status(cli, &g)
                      : cli_fail(cli, done > 0 ? EXIT_PARTLY : EXIT_FAILED,
                                 "%zu of %zu groups could not be described. If "
                                 "the command timed out, increase --wait.",

@@ -512,8 +512,9 @@ static int take_out(struct cli *cli, int32_t id, int32_t with)
                                      (int)id)
                           : check_plan(cli, id, rows);
     if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
-        status = json_array_size(first) > 0 ? rights_to_alter(cli, EXIT_REFUSED)
-                                            : EXIT_DONE;
+        status = json_array_size(first) > 0
+                     ? permissions_to_alter(cli, EXIT_REFUSED)
+                     : EXIT_DONE;
         status = status == EXIT_DONE ? want(cli, id, DRAIN_REMOVE, 0) : status;
     } else if (status == EXIT_DONE) {
         status = remove_it(cli, &nodes, id, first);

@@ -132,7 +132,7 @@ static json_t *missing(const struct nodes *nodes, int32_t id)
     return rows;
 }
 
-static void show(struct watch_line *line, const struct move_watch *moves,
+static void show(struct status_line *line, const struct move_watch *moves,
                  const struct node *n, const json_t *rows)
 {
     char text[sizeof line->shown];
@@ -146,7 +146,7 @@ static void show(struct watch_line *line, const struct move_watch *moves,
                  "waiting for broker %d to start with an empty data directory",
                  (int)n->id);
     }
-    watch_line_show(
+    status_line_show(
         line, text,
         move_watch_json(
             moves, json_pack("{s:i, s:b, s:i, s:i}", "node", (int)n->id, "up",
@@ -154,7 +154,7 @@ static void show(struct watch_line *line, const struct move_watch *moves,
 }
 
 /* False: not yet. */
-static bool is_done(const struct cli *cli, struct watch_line *line,
+static bool is_done(const struct cli *cli, struct status_line *line,
                     struct move_watch *moves, int32_t id)
 {
     char why[256];
@@ -182,15 +182,15 @@ static int watch(const struct cli *cli, int32_t id)
     const struct timespec pause = {0, LOOK_MS * 1000000L};
     int64_t end = cli_has(cli, "wait") ? cli_now_ms() + client_patience_ms(cli)
                                        : INT64_MAX;
-    struct watch_line line;
+    struct status_line line;
     struct move_watch moves = {0};
-    watch_line_begin(&line, cli);
+    status_line_begin(&line, cli);
     bool done = is_done(cli, &line, &moves, id);
     while (!done && cli_now_ms() < end) {
         nanosleep(&pause, NULL);
         done = is_done(cli, &line, &moves, id);
     }
-    watch_line_end(&line, done);
+    status_line_end(&line, done);
     move_watch_free(&moves);
     return done ? EXIT_DONE
                 : cli_fail(cli, EXIT_TIMED_OUT,

@@ -21,7 +21,7 @@ struct watch {
     int32_t id;
     enum drain until;
     char addresses[ADDRESSES_MAX]; /* of all, for some may go */
-    struct watch_line line;
+    struct status_line line;
     struct move_watch moves;
     int total;
     int64_t begun_ms, end_ms;
@@ -87,15 +87,15 @@ static void describe(const struct watch *w, const json_t *rows, char *text,
     }
     if (w->bytes >= 0 && w->until != DRAIN_LEADERS) {
         snprintf(bytes, sizeof bytes, ", ");
-        watch_line_size(w->bytes, bytes + 2, sizeof bytes - 2);
+        status_line_size(w->bytes, bytes + 2, sizeof bytes - 2);
     }
     int used =
         snprintf(text, size, "broker %d: %d of %d %s left%s", (int)w->id,
                  w->left, w->total,
                  w->until == DRAIN_LEADERS ? "leaderships" : "replicas", bytes);
     if (w->until == DRAIN_LEADERS) {
-        watch_line_left(w->total - w->left, w->total, w->begun_ms, text + used,
-                        size - (size_t)used);
+        status_line_left(w->total - w->left, w->total, w->begun_ms, text + used,
+                         size - (size_t)used);
     } else {
         snprintf(text + used, size - (size_t)used, ", %d moving",
                  n_moving(rows));
@@ -107,7 +107,7 @@ static void show(struct watch *w, const json_t *rows)
 {
     char text[sizeof w->line.shown];
     describe(w, rows, text, sizeof text);
-    watch_line_show(
+    status_line_show(
         &w->line, text,
         move_watch_json(
             &w->moves,
@@ -171,7 +171,7 @@ static void begin(struct watch *w, const struct nodes *nodes)
     const struct node *node = nodes_find(nodes, w->id);
     w->total = w->until == DRAIN_LEADERS ? node_leads_in_vain(nodes, w->id)
                                          : node->replicas;
-    watch_line_begin(&w->line, w->cli);
+    status_line_begin(&w->line, w->cli);
     w->begun_ms = cli_now_ms();
     w->end_ms = cli_has(w->cli, "wait")
                     ? w->begun_ms + client_patience_ms(w->cli)
@@ -189,7 +189,7 @@ int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
         nanosleep(&pause, NULL);
         found = look(&w);
     }
-    watch_line_end(&w.line, found != LOOK_GOES_ON);
+    status_line_end(&w.line, found != LOOK_GOES_ON);
     move_watch_free(&w.moves);
     switch (found) {
         case LOOK_DONE:

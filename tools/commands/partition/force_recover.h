@@ -1,5 +1,5 @@
-/* `flotilla partition force-recover` and `flotilla cluster force-recover`: what
- * is left of a lost majority goes on. */
+/* `flotilla partition force-recover` and `flotilla cluster force-recover`:
+ * resume from the surviving replicas after the loss of a majority. */
 #ifndef TOOLS_COMMANDS_PARTITION_FORCE_RECOVER_H
 #define TOOLS_COMMANDS_PARTITION_FORCE_RECOVER_H
 

@@ -386,7 +386,7 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
 {
     char size[32], pace[32];
     int64_t sum = move_state_sum(rows);
-    watch_line_size(sum, size, sizeof size);
+    status_line_size(sum, size, sizeof size);
     fflush(stdout);
     if (sum == 0) {
         fprintf(stderr, "%s would be copied.\n", size);
@@ -394,9 +394,9 @@ void move_state_print_sum(const struct cli *cli, const json_t *rows)
     }
     int64_t limit = nodes_ask_number(cli, client_addresses(cli),
                                      client_timeout_ms(cli), MOVE_LIMIT_KEY);
-    int64_t rate = limit > 0 ? limit : (int64_t)PACE_RATE_FIRST;
+    int64_t rate = limit > 0 ? limit : (int64_t)COPY_RATE_INITIAL;
     int64_t seconds = seconds_at(rows, rate);
-    watch_line_size(rate, pace, sizeof pace);
+    status_line_size(rate, pace, sizeof pace);
     fprintf(stderr,
             "%s would be copied. That takes about %lld:%02d at %s/s per "
             "broker, %s%s.\n",

@@ -70,7 +70,7 @@ static json_t *held_by(const char *what, int64_t rate, int64_t ms)
     if (rate <= 0 || rate > (int64_t)RANGES_BYTES * 1000 / ms) {
         return NULL;
     }
-    watch_line_size(rate, size, sizeof size);
+    status_line_size(rate, size, sizeof size);
     return json_sprintf("throttled by %s to %s/s", what, size);
 }
 
@@ -269,7 +269,7 @@ void move_watch_tell(const struct move_watch *w, const json_t *rows, char *text,
         snprintf(text + used, size - used, "; " MOVE_PAUSED);
     } else if (w->rate > 0) {
         char rate[32];
-        watch_line_size(w->rate, rate, sizeof rate);
+        status_line_size(w->rate, rate, sizeof rate);
         snprintf(text + used, size - used, ", %s/s, about %lld:%02d remaining",
                  rate, (long long)(seconds_left(w) / 60),
                  (int)(seconds_left(w) % 60));

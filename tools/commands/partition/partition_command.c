@@ -431,7 +431,7 @@ static json_t *look_at_leaders(const struct cli *cli, json_t *rows, int *status)
     return left;
 }
 
-static void show(const struct cli *cli, struct watch_line *line,
+static void show(const struct cli *cli, struct status_line *line,
                  struct move_watch *watch, json_t *left, size_t total)
 {
     char text[sizeof line->shown], size[32], why[256];
@@ -446,11 +446,11 @@ static void show(const struct cli *cli, struct watch_line *line,
     for (size_t i = 0; i < json_array_size(left) && waits == NULL; i++) {
         waits = move_watch_why(json_array_get(left, i));
     }
-    watch_line_size(watch->left, size, sizeof size);
+    status_line_size(watch->left, size, sizeof size);
     snprintf(text, sizeof text, "%zu of %zu partitions left, %s to copy",
              json_array_size(left), total, size);
     move_watch_tell(watch, left, text, sizeof text);
-    watch_line_show(
+    status_line_show(
         line, text,
         move_watch_json(
             watch,
@@ -468,9 +468,9 @@ static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
             end = endless ? INT64_MAX : shown + client_patience_ms(cli);
     size_t n = json_array_size(rows);
     int status = EXIT_DONE;
-    struct watch_line line;
+    struct status_line line;
     struct move_watch watch = {0};
-    watch_line_begin(&line, cli);
+    status_line_begin(&line, cli);
     while (n > 0 && cli_now_ms() < end) {
         if (endless) {
             client_restart_timeout();
@@ -485,7 +485,7 @@ static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
         }
         json_decref(left);
     }
-    watch_line_end(&line, n == 0);
+    status_line_end(&line, n == 0);
     move_watch_free(&watch);
     return n == 0 ? status
                   : cli_fail(cli, EXIT_TIMED_OUT,
@@ -567,7 +567,7 @@ static int carry_out(const struct cli *cli, json_t *rows, bool back,
         if (status != EXIT_DONE) {
             return status;
         }
-        status = rights_to_alter(cli, EXIT_REFUSED);
+        status = permissions_to_alter(cli, EXIT_REFUSED);
         move_state_add(cli, rows);
     } else if (quorum_require(cli, &status)) {
         status = move_all(cli, rows, back);

@@ -1,4 +1,4 @@
-/* flotilla partition: which brokers have a partition's replicas. */
+/* `flotilla partition`: moves replicas and leadership. */
 #ifndef TOOLS_COMMANDS_PARTITION_PARTITION_COMMAND_H
 #define TOOLS_COMMANDS_PARTITION_PARTITION_COMMAND_H
 

@@ -112,7 +112,7 @@ static bool ask(const struct cli *cli, const struct node *node, json_t *rows)
 
 /* What the cluster would answer, where that can be seen from here. `heard`: the
  * brokers that have told. */
-static void foresee(json_t *row, const json_t *heard)
+static void dry_run_check(json_t *row, const json_t *heard)
 {
     size_t i;
     const json_t *node;
@@ -177,7 +177,7 @@ void survivors_add(const struct cli *cli, json_t *rows)
     }
     json_array_foreach(rows, i, row)
     {
-        foresee(row, heard);
+        dry_run_check(row, heard);
         add_loss(row);
     }
     json_decref(heard);

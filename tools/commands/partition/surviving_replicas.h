@@ -1,5 +1,5 @@
-/* What is left of partitions that may have lost their majority: how much each
- * replica has, as its broker tells it. */
+/* Shows how much each surviving replica holds, for partitions that may have
+ * lost their majority. */
 #ifndef TOOLS_COMMANDS_PARTITION_SURVIVING_REPLICAS_H
 #define TOOLS_COMMANDS_PARTITION_SURVIVING_REPLICAS_H
 

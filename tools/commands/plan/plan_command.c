@@ -263,8 +263,9 @@ int plan_cancel_run(struct cli *cli)
     }
     status = take_back(cli, name);
     if (status == EXIT_DONE && json_array_size(back) > 0) {
-        status = cli_has(cli, "dry-run") ? rights_to_alter(cli, EXIT_REFUSED)
-                                         : partition_move_back(cli, back);
+        status = cli_has(cli, "dry-run")
+                     ? permissions_to_alter(cli, EXIT_REFUSED)
+                     : partition_move_back(cli, back);
     }
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
         output_json(back);

@@ -1,4 +1,4 @@
-/* flotilla plan: what the cluster is about to change of its replicas. */
+/* `flotilla plan`: the pending replica moves. */
 #ifndef TOOLS_COMMANDS_PLAN_PLAN_COMMAND_H
 #define TOOLS_COMMANDS_PLAN_PLAN_COMMAND_H
 

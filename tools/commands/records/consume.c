@@ -87,7 +87,7 @@ struct consuming {
     int n_open;   /* are not done */
     int n_behind; /* of them */
     bool settled; /* once none was behind, and more is still to be written */
-    struct held_back held; /* where they end at an open transaction */
+    struct uncommitted held; /* where they end at an open transaction */
     struct client_pace pace;
     int64_t idle_ms;  /* how long nothing may be written; 0: without end */
     int64_t moved_ms; /* when the last record came */
@@ -477,15 +477,15 @@ static rd_kafka_topic_partition_list_t *find_ends(
         }
     }
     if (c->status == EXIT_DONE && reads_committed(c->cli)) {
-        c->held = held_back_find(c->cli, c->rk, ends,
-                                 until.kind == WHERE_AT ? until.n : INT64_MAX);
+        c->held = uncommitted_find(
+            c->cli, c->rk, ends, until.kind == WHERE_AT ? until.n : INT64_MAX);
     }
     return ends;
 }
 
 /* Nothing is due of a partition that is read from behind an open transaction:
  * not even that it ends. */
-static void excuse_held(struct consuming *c, const struct held_back_end *told)
+static void excuse_held(struct consuming *c, const struct uncommitted_end *told)
 {
     for (int i = 0; reads_committed(c->cli) && i < c->list->cnt; i++) {
         int64_t at = c->list->elems[i].offset;
@@ -498,17 +498,17 @@ static void excuse_held(struct consuming *c, const struct held_back_end *told)
 
 /* The library ends a partition at an open transaction, but the offset that is
  * asked for may lie behind that. NULL: none does. */
-static struct held_back_end *place_behind(const struct consuming *c,
-                                          int64_t offset,
-                                          rd_kafka_topic_partition_list_t *list)
+static struct uncommitted_end *place_behind(
+    const struct consuming *c, int64_t offset,
+    rd_kafka_topic_partition_list_t *list)
 {
-    struct held_back_end *told = NULL;
+    struct uncommitted_end *told = NULL;
     for (int i = 0; i < list->cnt; i++) {
         rd_kafka_topic_partition_t *p = &list->elems[i];
         if (p->offset >= offset) {
             continue;
         }
-        told = told != NULL ? told : held_back_ends(c->cli, c->rk, list);
+        told = told != NULL ? told : uncommitted_ends(c->cli, c->rk, list);
         if (told[i].written > p->offset) {
             p->offset = told[i].written < offset ? told[i].written : offset;
         }
@@ -542,7 +542,7 @@ static void choose_parts(struct consuming *c,
 {
     struct where where = where_option(c->cli, "offset", "beginning");
     rd_kafka_topic_partition_list_t *ends = find_ends(c, list);
-    struct held_back_end *told = NULL;
+    struct uncommitted_end *told = NULL;
     if (c->status == EXIT_DONE) {
         c->status = find_starts(c, where, list, ends);
     }
@@ -826,7 +826,7 @@ static void judge_committed(struct consuming *c)
     if (!any) {
         return;
     }
-    struct held_back_end *told = held_back_ends(c->cli, c->rk, c->list);
+    struct uncommitted_end *told = uncommitted_ends(c->cli, c->rk, c->list);
     excuse_held(c, told);
     for (int i = 0; i < c->list->cnt; i++) {
         struct part *p = &c->parts[i];
@@ -1132,7 +1132,7 @@ static void tell_cut(const struct consuming *c)
                  "Interrupted after %lld records, before reaching the end.",
                  (long long)c->n);
     } else if (c->status == EXIT_DONE && c->left != 0) {
-        held_back_tell(c->cli, &c->held);
+        uncommitted_report(c->cli, &c->held);
     }
 }
 

@@ -76,7 +76,7 @@ static void ask(struct asked *a, int8_t isolation, int64_t *ends)
  * written before, however much is written meanwhile. */
 static void find_held(struct asked *a, void *arg)
 {
-    struct held_back *held = arg;
+    struct uncommitted *held = arg;
     bool more = false;
     ask(a, READ_UNCOMMITTED, a->written);
     for (int k = 0; k < a->n; k++) {
@@ -149,18 +149,18 @@ static void each_leader(const struct cli *cli, rd_kafka_t *rk,
     rd_kafka_metadata_destroy(m);
 }
 
-struct held_back held_back_find(const struct cli *cli, rd_kafka_t *rk,
-                                const rd_kafka_topic_partition_list_t *ends,
-                                int64_t wanted)
+struct uncommitted uncommitted_find(const struct cli *cli, rd_kafka_t *rk,
+                                    const rd_kafka_topic_partition_list_t *ends,
+                                    int64_t wanted)
 {
-    struct held_back held = {0};
+    struct uncommitted held = {0};
     each_leader(cli, rk, ends, wanted, find_held, &held);
     return held;
 }
 
 struct both_ends {
     const rd_kafka_topic_partition_list_t *list;
-    struct held_back_end *ends;
+    struct uncommitted_end *ends;
 };
 
 static void find_both(struct asked *a, void *arg)
@@ -177,24 +177,24 @@ static void find_both(struct asked *a, void *arg)
     ask(a, READ_COMMITTED, a->stable);
     for (int k = 0; k < a->n; k++) {
         both->ends[a->of[k] - both->list->elems] =
-            (struct held_back_end){a->written[k], a->stable[k]};
+            (struct uncommitted_end){a->written[k], a->stable[k]};
     }
 }
 
-struct held_back_end *held_back_ends(
+struct uncommitted_end *uncommitted_ends(
     const struct cli *cli, rd_kafka_t *rk,
     const rd_kafka_topic_partition_list_t *list)
 {
     struct both_ends both = {
         list, mem_zalloc((size_t)list->cnt * sizeof *both.ends + 1)};
     for (int i = 0; i < list->cnt; i++) {
-        both.ends[i] = (struct held_back_end){-1, -1};
+        both.ends[i] = (struct uncommitted_end){-1, -1};
     }
     each_leader(cli, rk, list, INT64_MAX, find_both, &both);
     return both.ends;
 }
 
-void held_back_tell(const struct cli *cli, const struct held_back *held)
+void uncommitted_report(const struct cli *cli, const struct uncommitted *held)
 {
     char more[40] = "";
     if (held->n == 0) {

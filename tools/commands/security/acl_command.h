@@ -1,4 +1,4 @@
-/* `acl allow|deny|remove|list|test`: who may do what. */
+/* `flotilla acl allow|deny|remove|list|test`. */
 #ifndef TOOLS_COMMANDS_SECURITY_ACL_COMMAND_H
 #define TOOLS_COMMANDS_SECURITY_ACL_COMMAND_H
 

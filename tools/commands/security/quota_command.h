@@ -1,4 +1,4 @@
-/* `quota get` and `quota set`: what clients may ask of the brokers. */
+/* `flotilla quota get|set`. */
 #ifndef TOOLS_COMMANDS_SECURITY_QUOTA_COMMAND_H
 #define TOOLS_COMMANDS_SECURITY_QUOTA_COMMAND_H
 

@@ -315,7 +315,8 @@ int user_delete_run(struct cli *cli)
     const struct alter_user_scram_credentials_request request = {
         .deletions = gone, .n_deletions = n};
     bool dry = cli_has(cli, "dry-run");
-    status = dry ? rights_to_alter(cli, EXIT_FAILED) : change(cli, &request);
+    status =
+        dry ? permissions_to_alter(cli, EXIT_FAILED) : change(cli, &request);
     if (status == EXIT_DONE) {
         json_t *rows = json_array();
         output_deleted(rows, "user", name, !dry);

@@ -1,4 +1,4 @@
-/* `user create|list|delete`: who may log in by SCRAM. */
+/* `flotilla user create|list|delete`: SCRAM users. */
 #ifndef TOOLS_COMMANDS_SECURITY_USER_COMMAND_H
 #define TOOLS_COMMANDS_SECURITY_USER_COMMAND_H
 

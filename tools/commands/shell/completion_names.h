@@ -1,5 +1,5 @@
-/* Names in a cluster, for the shells to complete: one a line, at once or not at
- * all. */
+/* Prints topic or group names for shell completion, one per line, quickly or
+ * not at all. */
 #ifndef TOOLS_COMMANDS_SHELL_COMPLETION_NAMES_H
 #define TOOLS_COMMANDS_SHELL_COMPLETION_NAMES_H
 

@@ -173,7 +173,7 @@ int topic_list_run(struct cli *cli)
         rk != NULL ? client_metadata(cli, rk, &status) : NULL;
     if (m != NULL) {
         json_t *rows = json_array();
-        json_decref(silent_tell(cli, m));
+        json_decref(unreachable_brokers_report(cli, m));
         qsort(m->topics, (size_t)m->topic_cnt, sizeof *m->topics,
               compare_topics);
         for (int i = 0; i < m->topic_cnt; i++) {
@@ -391,7 +391,7 @@ static int describe(const struct cli *cli, rd_kafka_t *rk,
     if (name == NULL && n > 0) {
         qsort(m->topics, (size_t)n, sizeof *m->topics, compare_topics);
     }
-    json_decref(silent_tell(cli, m));
+    json_decref(unreachable_brokers_report(cli, m));
     for (int i = 0; i < n && status == EXIT_DONE; i += BATCH_MAX) {
         const struct batch batch = {topics + i,
                                     n - i < BATCH_MAX ? n - i : BATCH_MAX};
@@ -517,9 +517,9 @@ static int dry_delete(const struct cli *cli, rd_kafka_t *rk, json_t *rows)
                               "delete.topic.enable=false.",
                               name);
             failed++;
-        } else if (!rights_to_delete_topic(cli, name)) {
-            status =
-                rights_lacking(cli, EXIT_FAILED, ACL_DELETE, ACL_TOPIC, name);
+        } else if (!permissions_to_delete_topic(cli, name)) {
+            status = permissions_lacking(cli, EXIT_FAILED, ACL_DELETE,
+                                         ACL_TOPIC, name);
             failed++;
         } else {
             output_deleted(rows, "topic", name, false);

@@ -121,7 +121,7 @@ static int list_all(struct cli *cli)
         output_table(cli, rows, columns);
     }
     json_decref(rows);
-    return gather_status(cli, &g);
+    return merged_list_status(cli, &g);
 }
 
 int txn_list_run(struct cli *cli)

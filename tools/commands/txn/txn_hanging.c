@@ -673,8 +673,8 @@ static int abort_all(const struct cli *cli, json_t *rows)
     int status = EXIT_DONE;
     json_t *row;
     if (n > 0 && cli_has(cli, "dry-run") &&
-        !rights_on_cluster(cli, ACL_CLUSTER_ACTION)) {
-        status = rights_to_alter(cli, EXIT_REFUSED);
+        !permissions_on_cluster(cli, ACL_CLUSTER_ACTION)) {
+        status = permissions_to_alter(cli, EXIT_REFUSED);
     }
     json_array_foreach(rows, i, row)
     {
