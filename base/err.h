@@ -41,8 +41,7 @@ enum err {
 
 #define MUST_USE __attribute__((warn_unused_result))
 
-/* Name of an error ("ERR_IO") and its text ("input/output error"); static. */
-const char *err_name(enum err e);
+/* The text of an error ("input/output error"); static. */
 const char *err_text(enum err e);
 /* The machine had no room, memory or descriptor for it: nothing was done, and
  * the same may well succeed later. Whatever else a disk says is a failure. */

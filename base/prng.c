@@ -49,14 +49,3 @@ uint64_t prng_below(struct prng *p, uint64_t bound)
         }
     }
 }
-
-uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high)
-{
-    ASSERT(low <= high && high - low < UINT64_MAX);
-    return low + prng_below(p, high - low + 1);
-}
-
-bool prng_chance(struct prng *p, uint64_t parts, uint64_t whole)
-{
-    return prng_below(p, whole) < parts;
-}

@@ -15,9 +15,5 @@ void prng_seed(struct prng *p, uint64_t seed);
 uint64_t prng_next(struct prng *p);
 /* Evenly in 0 .. bound-1; bound > 0. */
 uint64_t prng_below(struct prng *p, uint64_t bound);
-/* Evenly in low .. high, both included. */
-uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high);
-/* True `parts` times in `whole`. */
-bool prng_chance(struct prng *p, uint64_t parts, uint64_t whole);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/codec/wire.h"
 #include "jepsen/load.h"
+#include "jepsen/support/varint.h"
 
 #define HEADER 61
 #define CRC_AT 17

@@ -7,6 +7,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "jepsen/history.h"
+#include "jepsen/support/random.h"
 
 /* Values of a worker lie in a range of their own. */
 #define VALUES_EACH 10000000000

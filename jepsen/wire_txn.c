@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/kafka_error.h"
+#include "jepsen/support/random.h"
 #include "schema/add_offsets_to_txn.h"
 #include "schema/add_partitions_to_txn.h"
 #include "schema/api_versions.h"

@@ -13,6 +13,7 @@
 #include "jepsen/history.h"
 #include "jepsen/load.h"
 #include "jepsen/reading.h"
+#include "jepsen/support/random.h"
 
 #define GROUP "jepsen-rdkafka"
 #define POLL_MS 100

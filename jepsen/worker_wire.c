@@ -14,6 +14,7 @@
 #include "jepsen/history.h"
 #include "jepsen/load.h"
 #include "jepsen/reading.h"
+#include "jepsen/support/random.h"
 #include "jepsen/wire_client.h"
 #include "jepsen/wire_txn.h"
 #include "schema/apis.h"

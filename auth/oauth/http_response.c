@@ -1,6 +1,6 @@
-/* Its length is that of the chunks, or Content-Length, or all up to the end of
- * the connection. Trailers are left where they are: who asked says that the
- * connection ends with this answer. */
+/* The body is delimited by its chunks, by Content-Length, or by the end of the
+ * connection. Trailers are ignored, because the request asks to close the
+ * connection after this response. */
 #include "auth/oauth/http_response.h"
 
 #include <string.h>

@@ -134,18 +134,6 @@ uint32_t wire_read_uvarint(struct wire_reader *r)
     return (uint32_t)read_varint(r, 32);
 }
 
-int32_t wire_read_varint(struct wire_reader *r)
-{
-    uint32_t v = (uint32_t)read_varint(r, 32);
-    return (int32_t)(v >> 1 ^ (0u - (v & 1)));
-}
-
-int64_t wire_read_varlong(struct wire_reader *r)
-{
-    uint64_t v = read_varint(r, 64);
-    return (int64_t)(v >> 1 ^ (0ull - (v & 1)));
-}
-
 /* A length or count: -1 for null; anything impossible is ERR_INVALID. Texts are
  * `is_short` in every form: records have no room for longer ones. */
 static int32_t read_length(struct wire_reader *r, bool compact, bool nullable,
@@ -292,16 +280,6 @@ static void write_varint(struct wire_writer *w, uint64_t v)
 void wire_write_uvarint(struct wire_writer *w, uint32_t v)
 {
     write_varint(w, v);
-}
-
-void wire_write_varint(struct wire_writer *w, int32_t v)
-{
-    write_varint(w, ((uint32_t)v << 1) ^ (v < 0 ? UINT32_MAX : 0));
-}
-
-void wire_write_varlong(struct wire_writer *w, int64_t v)
-{
-    write_varint(w, ((uint64_t)v << 1) ^ (v < 0 ? UINT64_MAX : 0));
 }
 
 void wire_write_raw(struct wire_writer *w, const void *data, size_t n)

@@ -75,9 +75,6 @@ double wire_read_f64(struct wire_reader *r);
 struct uuid wire_read_uuid(struct wire_reader *r);
 /* Unsigned varint of at most 32 bits; ERR_INVALID when longer. */
 uint32_t wire_read_uvarint(struct wire_reader *r);
-/* Zigzag varints as in records. */
-int32_t wire_read_varint(struct wire_reader *r);
-int64_t wire_read_varlong(struct wire_reader *r);
 /* The next `n` bytes; NULL (and ERR_INVALID) when there are fewer. */
 const uint8_t *wire_read_raw(struct wire_reader *r, size_t n);
 /* `compact`: the length as unsigned varint of n + 1, else int16 (strings) or
@@ -121,8 +118,6 @@ void wire_write_i64(struct wire_writer *w, int64_t v);
 void wire_write_f64(struct wire_writer *w, double v);
 void wire_write_uuid(struct wire_writer *w, const struct uuid *v);
 void wire_write_uvarint(struct wire_writer *w, uint32_t v);
-void wire_write_varint(struct wire_writer *w, int32_t v);
-void wire_write_varlong(struct wire_writer *w, int64_t v);
 void wire_write_raw(struct wire_writer *w, const void *data, size_t n);
 /* Small pieces are copied, others referenced until wire_writer_free. */
 void wire_write_ref(struct wire_writer *w, const void *data, size_t n);

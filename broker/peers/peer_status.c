@@ -1,6 +1,6 @@
-/* This broker's word and those of others (peer_status.h). Every shard tells the
- * first one of the partitions it leads; that one answers the others, asks them,
- * and gives every shard the view that comes of it. */
+/* Exchanges peer reports (peer_status.h). Each shard reports the partitions
+ * that it leads to shard 0. Shard 0 responds to other brokers, polls them, and
+ * gives every shard the resulting view. */
 #include "broker/peers/peer_status.h"
 
 #include <string.h>

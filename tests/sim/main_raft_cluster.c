@@ -1,5 +1,6 @@
 /* Part of sim_main alone: unit tests that bring a false raft/group.h are linked
  * with the rest of this folder. */
+#include "jepsen/support/random.h"
 #include "tests/sim/raft_cluster.h"
 
 #include <stdio.h>
@@ -818,7 +819,7 @@ static void boot_group(struct cluster_node *n, int at)
         env_fatal(n->host->env, "cannot open a group: %s", err_text(e));
     if (e != ERR_OK)
         sim_fail(n->cluster->sim, "node %d cannot open group %d: %s", n->at, at,
-                 err_name(e));
+                 err_text(e));
 }
 
 static void work(struct env_timer *timer);
@@ -841,7 +842,7 @@ static void boot(struct env *env, void *arg)
         env_fatal(env, "cannot start: %s", err_text(e));
     if (e != ERR_OK)
         sim_fail(n->cluster->sim, "node %d cannot start: %s", n->at,
-                 err_name(e));
+                 err_text(e));
     for (int i = 0; i < n->cluster->options.n_groups; i++)
         boot_group(n, i);
     env_timer_init(env, &n->work, work, n);

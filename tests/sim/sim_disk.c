@@ -20,6 +20,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "jepsen/support/random.h"
 #include "tests/sim/sim_image.h"
 #include "tests/sim/sim_impl.h"
 

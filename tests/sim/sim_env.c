@@ -15,6 +15,7 @@
 #include "base/crc32c.h"
 #include "base/limits.h"
 #include "base/log/log.h"
+#include "jepsen/support/random.h"
 #include "tests/sim/sim_impl.h"
 
 #define WALL_BASE_MS INT64_C(1700000000000) /* of the virtual clock's zero */

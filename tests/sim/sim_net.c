@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "jepsen/support/random.h"
 #include "tests/sim/sim_impl.h"
 
 /* What a pipe holds before its writers wait, as socket buffers do. */

@@ -249,11 +249,6 @@ static char *escaped(const char *text, const char *kept)
     return out;
 }
 
-char *cli_plain(const char *text)
-{
-    return escaped(text, "\n\t");
-}
-
 /* mem_free is the caller's. */
 __attribute__((format(printf, 1, 0))) static char *sentence(const char *format,
                                                             va_list args,

@@ -137,10 +137,6 @@ void cli_distinct(const struct cli *cli);
 /* "flotilla topic create: sentence" on stderr. Gives `status`. */
 int cli_fail(const struct cli *cli, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* A copy in which control characters but \n and \t are written out: a name out
- * of a list that Windows saved would move the terminal's cursor. mem_free is
- * the caller's. */
-char *cli_plain(const char *text);
 /* fprintf for text that contains names: all control characters are written out,
  * line ends too. */
 void cli_print(FILE *to, const char *format, ...)

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "partition/record/batch.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"

@@ -2,6 +2,7 @@
  * in every way a process ends. */
 #include "broker/broker.h"
 #include "broker/config_validate.h"
+#include "jepsen/support/random.h"
 #include "net/front.h"
 
 #include <stdio.h>

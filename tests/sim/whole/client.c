@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/buffer.h"
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "schema/api_versions.h"
 #include "schema/header.h"
 #include "schema/metadata.h"
@@ -148,7 +149,7 @@ static void take_answer(struct client_conn *conn, const uint8_t *frame,
     codec_decode(api->response, &r, p->version, &arena, response);
     if (r.err != ERR_OK || wire_left(&r) != 0) {
         sim_fail(sim, "%s: answer to %s v%d cannot be read: %s, %zu left",
-                 c->name, api->name, p->version, err_name(r.err),
+                 c->name, api->name, p->version, err_text(r.err),
                  wire_left(&r));
     }
     c->world->result.requests++;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "broker/broker_impl.h"
+#include "jepsen/support/random.h"
 #include "net/front.h"
 #include "raft/group/group_impl.h"
 #include "raft/peer/transport_impl.h"

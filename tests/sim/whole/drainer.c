@@ -6,6 +6,7 @@
  * on. */
 #include <stdio.h>
 
+#include "jepsen/support/random.h"
 #include "metadata/placement/drain.h"
 #include "metadata/placement/replica_policy.h"
 #include "schema/incremental_alter_configs.h"

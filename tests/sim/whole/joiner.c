@@ -1,5 +1,6 @@
 /* Who starts new brokers while faults go on: each with an empty disk and the
  * seeds of the cluster, as the manual says, at one of the faults of a storm. */
+#include "jepsen/support/random.h"
 #include "tests/sim/whole/impl.h"
 
 /* Somewhere between its first write and its first replica. */

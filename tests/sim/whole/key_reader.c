@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "schema/fetch.h"
 #include "tests/sim/whole/impl.h"
 

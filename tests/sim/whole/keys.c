@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "jepsen/support/random.h"
 #include "partition/record/batch.h"
 #include "tests/sim/whole/impl.h"
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "schema/find_coordinator.h"
 #include "schema/offset_commit.h"
 #include "schema/offset_fetch.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "schema/heartbeat.h"
 #include "schema/join_group.h"
 #include "schema/leave_group.h"

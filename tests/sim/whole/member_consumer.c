@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "jepsen/support/random.h"
 #include "schema/consumer_group_heartbeat.h"
 #include "tests/sim/whole/member.h"
 

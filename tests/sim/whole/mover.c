@@ -3,6 +3,7 @@
  * checked by everybody else; that each move ends, at the end. */
 #include <stdio.h>
 
+#include "jepsen/support/random.h"
 #include "schema/alter_partition_reassignments.h"
 #include "tests/sim/whole/impl.h"
 

@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "broker/disk/relocations.h"
+#include "jepsen/support/random.h"
 #include "raft/limits.h"
 #include "tests/sim/whole/impl.h"
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "jepsen/support/random.h"
 #include "tests/sim/whole/impl.h"
 
 static const char *const fault_names[FAULT_KINDS] = {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "partition/record/batch.h"
 #include "schema/init_producer_id.h"
 #include "schema/produce.h"

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "partition/record/control_batch.h"
 #include "schema/add_partitions_to_txn.h"
 #include "schema/end_txn.h"

@@ -6,6 +6,7 @@
 
 #include "coordinator/coordinator.h"
 #include "coordinator/txn/transaction_record.h"
+#include "jepsen/support/random.h"
 #include "schema/produce.h"
 #include "tests/sim/whole/transactor.h"
 

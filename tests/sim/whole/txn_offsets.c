@@ -3,6 +3,7 @@
  * asks for a stable offset is told to wait, or the number of the newest one
  * that was committed: so it is known of the others, too, whose end nobody was
  * told, and their records must agree. */
+#include "jepsen/support/random.h"
 #include "schema/add_offsets_to_txn.h"
 #include "schema/offset_fetch.h"
 #include "schema/txn_offset_commit.h"

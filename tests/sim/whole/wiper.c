@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "broker/broker_impl.h"
+#include "jepsen/support/random.h"
 #include "metadata/metadata.h"
 #include "metadata/placement/replace_disk.h"
 #include "schema/elect_leaders.h"

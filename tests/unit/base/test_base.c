@@ -15,11 +15,10 @@
 #include "base/mem.h"
 #include "base/prng.h"
 #include "base/types.h"
+#include "jepsen/support/random.h"
 
-START_TEST(test_err__names_and_texts)
+START_TEST(test_err__texts)
 {
-    ck_assert_str_eq(err_name(ERR_OK), "ERR_OK");
-    ck_assert_str_eq(err_name(ERR_LOST), "ERR_LOST");
     ck_assert_str_eq(err_text(ERR_NOSPACE), "no space left on device");
 }
 END_TEST
@@ -275,7 +274,7 @@ int main(void)
 {
     Suite *suite = suite_create("base");
     TCase *tc = tcase_create("base");
-    tcase_add_test(tc, test_err__names_and_texts);
+    tcase_add_test(tc, test_err__texts);
     tcase_add_test_raise_signal(tc, test_assert__aborts, 6);
     tcase_add_exit_test(tc, test_assert__hook_comes_first, 7);
     tcase_add_test(tc, test_crc32c__known_values);

@@ -312,7 +312,7 @@ static void there_and_back(const struct codec_message *m, int version,
     wire_reader_init(&r, flat, size);
     codec_decode(m, &r, version, &arena, out);
     ck_assert_msg(r.err == ERR_OK, "%s v%d: %s", m->name, version,
-                  err_name(r.err));
+                  err_text(r.err));
     ck_assert_uint_eq(wire_left(&r), 0);
     uint8_t *flat_again = encode(m, out, version, &again);
     ck_assert_uint_eq(size, again);

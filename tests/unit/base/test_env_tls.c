@@ -7,6 +7,7 @@
 #include "base/tls/env_tls.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "tests/sim/sim_env.h"
 #include "tests/unit/support/tls_client.h"
 

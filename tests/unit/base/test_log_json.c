@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/log/log_json.h"
 #include "base/prng.h"
+#include "jepsen/support/random.h"
 
 #define TIME "2026-01-02T03:04:05.678Z"
 

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/mem.h"
 #include "base/codec/wire.h"
+#include "jepsen/support/varint.h"
 #include "tests/unit/support/wire_tags.h"
 
 START_TEST(test_arena__aligned_and_kept)

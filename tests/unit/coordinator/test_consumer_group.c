@@ -10,6 +10,7 @@
 
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/limits.h"
+#include "jepsen/support/random.h"
 #include "metadata/image/record.h"
 #include "tests/unit/support/coordinator_world.h"
 

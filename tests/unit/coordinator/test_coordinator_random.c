@@ -9,6 +9,7 @@
  * - once clients behave and the broker stays, every group becomes stable;
  * - what was committed and acknowledged is never lost and never goes back: a
  *   fetch gives the newest acknowledged offset or a newer one that was sent. */
+#include "jepsen/support/random.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/coordinator_world.h"
 

@@ -8,6 +8,7 @@
  * what was acknowledged is there, and so is what was only looked at. */
 #include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
+#include "jepsen/support/random.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/coordinator_world.h"
 

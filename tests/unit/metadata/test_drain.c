@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "jepsen/support/random.h"
 #include "metadata/limits.h"
 #include "metadata/placement/balance.h"
 #include "metadata/controller/decide.h"

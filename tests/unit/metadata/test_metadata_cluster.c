@@ -375,7 +375,7 @@ static void wait_ready(uint64_t ns)
                 "broker %d: up %d started %s ready %d refused '%s' "
                 "waiting '%s'\n",
                 brokers[i].id, sim_node_up(brokers[i].node),
-                err_name(brokers[i].started), brokers[i].ready,
+                err_text(brokers[i].started), brokers[i].ready,
                 brokers[i].refused,
                 brokers[i].m == NULL ? "" : metadata_waiting_for(brokers[i].m));
         }

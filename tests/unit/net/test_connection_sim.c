@@ -8,6 +8,7 @@
 #include "base/buffer.h"
 #include "base/mem.h"
 #include "base/codec/codec.h"
+#include "jepsen/support/random.h"
 #include "net/limits.h"
 #include "net/wire/connection.h"
 #include "schema/apis.h"

@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "base/prng.h"
+#include "jepsen/support/random.h"
 #include "partition/limits.h"
 #include "partition/record/batch.h"
 

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/limits.h"
+#include "jepsen/support/random.h"
 #include "partition/compaction/compact.h"
 #include "partition/storage/dump.h"
 #include "partition/partition_impl.h"

@@ -8,6 +8,7 @@
 
 #include "base/codec/be.h"
 #include "base/limits.h"
+#include "jepsen/support/random.h"
 #include "partition/limits.h"
 #include "partition/partition.h"
 #include "partition/storage/dump.h"

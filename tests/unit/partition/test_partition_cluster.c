@@ -3,6 +3,7 @@
  * its offset, whatever crashed; replicas hold the same bytes; a replica that
  * was away for long catches up by transfer. Of a compacted partition, which
  * every replica compacts by itself, all replicas tell the same table. */
+#include "jepsen/support/random.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/in_child.h"
 

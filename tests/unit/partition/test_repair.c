@@ -1,6 +1,7 @@
 /* Damage on one of three brokers that is down: it starts, repairs itself from
  * its peers, and has what they have; and it does not vote before. */
 #include "base/limits.h"
+#include "jepsen/support/random.h"
 #include "tests/unit/support/cluster_world.h"
 
 #include "raft/group/group_impl.h"

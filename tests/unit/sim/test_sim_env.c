@@ -5,6 +5,7 @@
 
 #include "base/log/log.h"
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "tests/sim/sim_env.h"
 
 static struct sim *sim;

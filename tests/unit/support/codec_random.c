@@ -1,4 +1,5 @@
 #include "tests/unit/support/codec_random.h"
+#include "jepsen/support/random.h"
 
 struct context {
     int version;

@@ -1,0 +1,21 @@
+/* Random choices for tests and the simulator. */
+#ifndef JEPSEN_SUPPORT_RANDOM_H
+#define JEPSEN_SUPPORT_RANDOM_H
+
+#include "base/assert.h"
+#include "base/prng.h"
+
+/* Evenly in low .. high, both included. */
+static inline uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high)
+{
+    ASSERT(low <= high && high - low < UINT64_MAX);
+    return low + prng_below(p, high - low + 1);
+}
+
+/* True `parts` times in `whole`. */
+static inline bool prng_chance(struct prng *p, uint64_t parts, uint64_t whole)
+{
+    return prng_below(p, whole) < parts;
+}
+
+#endif
