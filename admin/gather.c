@@ -236,7 +236,7 @@ static void add_shard(struct env_post *post)
         net_stats_sum(g->n->net, front_stats(s));
     }
     if (s->host != NULL) {
-        raft_host_numbers(s->host, &g->n->raft);
+        raft_host_stats(s->host, &g->n->raft);
     }
     if (s->partitions_of != NULL) {
         partition_shard_add_stats(s->partitions_of, &g->n->partitions);

@@ -272,7 +272,7 @@ static void lag_left_out(struct page *p, const struct broker_stats *n)
 
 /* ---- other brokers ------------------------------------------------------- */
 /* Tells one number of each; its name is good until the next call. */
-static const char *name_of(const struct raft_peer_numbers *peer)
+static const char *name_of(const struct raft_peer_stats *peer)
 {
     static _Thread_local char name[16];
     snprintf(name, sizeof name, "%d", (int)peer->node);
@@ -280,8 +280,8 @@ static const char *name_of(const struct raft_peer_numbers *peer)
 }
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): it declares a name */
-#define EACH_PEER(peer)                                        \
-    for (const struct raft_peer_numbers *peer = n->raft.peers; \
+#define EACH_PEER(peer)                                      \
+    for (const struct raft_peer_stats *peer = n->raft.peers; \
          peer < n->raft.peers + n->raft.n_peers; (peer)++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 

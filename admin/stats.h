@@ -21,7 +21,7 @@ struct broker_stats {
     uint32_t brokers, brokers_up; /* that are registered */
     struct net_stats *net;
     struct certificate_stats certificates[CONFIG_LISTENERS_MAX];
-    struct raft_numbers raft;
+    struct raft_stats raft;
     struct partition_shard_stats partitions;
     struct topics topics;
     struct lags lags;

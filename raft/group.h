@@ -427,7 +427,7 @@ void raft_host_each_lagging(struct raft_host *host,
  * on: else there would be two groups. ERR_NOT_READY: it is no member as far as
  * it knows, or is not open, or its checkpoint does not name LEVEL_MEMBERS yet:
  * ask again. */
-MUST_USE enum err group_go_alone(struct group *group, raft_term_t term);
+MUST_USE enum err group_force_recover(struct group *group, raft_term_t term);
 /* Hands leadership to a replica on `target` (-1: the best one). Asynchronous;
  * role_changed tells. ERR_NOT_LEADER, ERR_BUSY (one is under way). */
 MUST_USE enum err group_transfer(struct group *group, node_id target);

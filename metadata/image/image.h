@@ -57,7 +57,7 @@ struct image_move {
      * again. */
     struct group_replica given[GROUP_REPLICAS_MAX];
     /* The group has lost its majority: this replica goes on alone first, in
-     * that term (group_go_alone). 0: no. */
+     * that term (group_force_recover). 0: no. */
     replica_id alone;
     int32_t alone_term;
 };

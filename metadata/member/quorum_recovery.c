@@ -169,8 +169,8 @@ void quorum_recovery_step(struct metadata *m)
         if (reached ||
             env_now_ms(m->env) - heartbeat_started_ms(&m->heartbeat) >=
                 LISTEN_MS) {
-            (void)!group_go_alone(m->group,
-                                  (raft_term_t){m->quorum_recovery.term});
+            (void)!group_force_recover(m->group,
+                                       (raft_term_t){m->quorum_recovery.term});
         }
     } else if (m->quorum_recovery.first_id != 0 &&
                image_next_replica(m->image) >= m->quorum_recovery.first_id) {

@@ -8,6 +8,7 @@
 #include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
+#include "raft/group/group_impl.h"
 #include "raft/recovery/rollback.h"
 
 /* The build of libraft this layer was written for: its fields are poked. */
@@ -108,15 +109,15 @@ static bool noop_after(struct group *g)
 {
     struct raft *r = &g->raft;
 
-    if (r->state != RAFT_LEADER || g->barrier_term == r->current_term)
+    if (r->state != RAFT_LEADER || g->guard.barrier_term == r->current_term)
         return false;
-    g->barrier_term = r->current_term;
-    g->noop = entry_table_next(&g->table);
+    g->guard.barrier_term = r->current_term;
+    g->guard.noop = entry_table_next(&g->table);
     g->in_core++;
-    if (raft_barrier(r, &g->barrier, barrier_done) != 0)
+    if (raft_barrier(r, &g->guard.barrier, barrier_done) != 0)
         UNREACHABLE(
             "a leader that is not transferring leadership accepts a barrier");
-    ASSERT(group_last(g) == g->noop);
+    ASSERT(group_last(g) == g->guard.noop);
     g->in_core--;
     return true;
 }
@@ -126,8 +127,8 @@ static bool noop_after(struct group *g)
 static bool ack_send(struct group *g, struct message *m)
 {
     if (m->type == MESSAGE_APPEND_RESULT && m->rejected == 0 &&
-        g->delivery != DELIVERS_NO_APPEND)
-        m->last_index = min64(m->last_index, g->append_end);
+        receiver_delivery(&g->receiver) != DELIVERS_NO_APPEND)
+        m->last_index = min64(m->last_index, receiver_append_end(&g->receiver));
     return true;
 }
 
@@ -135,7 +136,7 @@ static bool ack_send(struct group *g, struct message *m)
 
 static enum guard_verdict drain_recv(struct group *g, const struct message *m)
 {
-    if (g->appends.count > 0 && m->term > g->raft.current_term &&
+    if (io_appends_in_flight(&g->io) && m->term > g->raft.current_term &&
         !is_pre_vote(m))
         return GUARD_HOLD;
     return GUARD_PASS;
@@ -144,7 +145,8 @@ static enum guard_verdict drain_recv(struct group *g, const struct message *m)
 /* A message of a higher term waits for the appends in flight. */
 static bool drain_pending(const struct group *g)
 {
-    for (const struct kept_message *k = g->held.head; k != NULL; k = k->next) {
+    for (const struct kept_message *k = receiver_first_held(&g->receiver);
+         k != NULL; k = k->next) {
         struct message m;
 
         if (message_decode(k->body, k->size, &m) == ERR_OK &&
@@ -159,14 +161,14 @@ static bool drain_pending(const struct group *g)
 static enum guard_verdict campaign_recv(struct group *g,
                                         const struct message *m)
 {
-    if (m->type == MESSAGE_TIMEOUT_NOW && g->appends.count > 0)
+    if (m->type == MESSAGE_TIMEOUT_NOW && io_appends_in_flight(&g->io))
         return GUARD_HOLD;
     return GUARD_PASS;
 }
 
 static bool campaign_tick(struct group *g)
 {
-    if (g->raft.state != RAFT_FOLLOWER || g->appends.count == 0)
+    if (g->raft.state != RAFT_FOLLOWER || !io_appends_in_flight(&g->io))
         return true;
     g->raft.election_timer_start = group_now(g);
     return false;
@@ -289,8 +291,8 @@ static bool pre_vote_deliver(struct group *g, struct message *m,
              g->host, group_node_of(g, r->follower_state.current_leader.id))))
         r->follower_state.current_leader.id = 0;
     if (self != NULL && self->role != RAFT_VOTER) {
-        ASSERT(g->flipped_role == -1);
-        g->flipped_role = self->role;
+        ASSERT(g->guard.flipped_role == -1);
+        g->guard.flipped_role = self->role;
         self->role = RAFT_VOTER;
     }
     return true;
@@ -300,9 +302,9 @@ static void pre_vote_delivered(struct group *g)
 {
     struct raft_server *self = server_of(g, g->raft.id);
 
-    if (g->flipped_role >= 0 && self != NULL)
-        self->role = g->flipped_role;
-    g->flipped_role = -1;
+    if (g->guard.flipped_role >= 0 && self != NULL)
+        self->role = g->guard.flipped_role;
+    g->guard.flipped_role = -1;
 }
 
 static bool pre_vote_send(struct group *g, struct message *m)
@@ -509,7 +511,8 @@ static bool reject_after(struct group *g)
             progress->state = PROGRESS_PROBE;
             progress->next_index = r->log.offset + 1;
         }
-        if (progress->state == PROGRESS_SNAPSHOT && g->snapshot_get != NULL)
+        if (progress->state == PROGRESS_SNAPSHOT &&
+            io_snapshot_is_requested(&g->io))
             continue; /* the core is about to hear that there is none */
         if (progress->state == PROGRESS_SNAPSHOT ||
             progress->next_index <= r->log.offset) {
@@ -586,17 +589,17 @@ static enum guard_verdict proof_recv(struct group *g, const struct message *m)
 {
     bool elects = m->type == MESSAGE_VOTE || m->type == MESSAGE_TIMEOUT_NOW;
 
-    return g->proof.state != PROOF_HELD && elects ? GUARD_DROP : GUARD_PASS;
+    return !proof_log_is_intact(&g->proof) && elects ? GUARD_DROP : GUARD_PASS;
 }
 
 static bool proof_send(struct group *g, struct message *m)
 {
-    return g->proof.state == PROOF_HELD || m->type != MESSAGE_VOTE;
+    return proof_log_is_intact(&g->proof) || m->type != MESSAGE_VOTE;
 }
 
 static bool proof_ticks(struct group *g)
 {
-    return g->proof.state == PROOF_HELD;
+    return proof_log_is_intact(&g->proof);
 }
 
 /* ---- G15 ----------------------------------------------------------------- */
@@ -609,7 +612,7 @@ static enum guard_verdict rollback_recv(struct group *g,
 
 static bool rollback_ticks(struct group *g)
 {
-    return g->rollback == NULL;
+    return !rollback_is_marked(g->rollback);
 }
 
 /* ---- the table ----------------------------------------------------------- */
@@ -790,9 +793,14 @@ bool guard_after(struct group *g)
     return any;
 }
 
-void guard_set_mask(struct raft_host *host, uint32_t mask)
+void guard_check_invariants(const struct group *g)
 {
-    host->guard_mask = mask;
+    bool leads = g->raft.state == RAFT_LEADER;
+
+    ASSERT(g->guard.flipped_role == -1);
+    ASSERT(
+        IMPLIES(leads, g->guard.barrier_term == g->term && g->guard.noop != 0));
+    ASSERT(IMPLIES(g->role.ready, leads && g->applied >= g->guard.noop));
 }
 
 /* ---- the library --------------------------------------------------------- */

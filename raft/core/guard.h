@@ -1,10 +1,17 @@
-/* The guards that make libraft 0.15.0 safe: one visible table (guard.c), each
- * rule with its reason, what it does, and a directed test that fails without
- * it (tests/unit/raft/test_guard.c). */
+/* The guards that make libraft 0.15.0 safe. guard.c is one table of rules.
+ * Each rule has a reason, hooks, and a test that fails without it
+ * (tests/unit/raft/test_guard.c).
+ *
+ * Invariants: a leader has appended the no-op of its term (G1), and a role
+ * that G9 changes for one message is restored after that message. Runs on
+ * the shard's thread. */
 #ifndef RAFT_CORE_GUARD_H
 #define RAFT_CORE_GUARD_H
 
-#include "raft/group/group_impl.h"
+#include <raft.h>
+
+#include "raft/group.h"
+#include "raft/peer/message.h"
 
 enum guard_id {
     GUARD_NOOP = 1,     /* G1 */
@@ -28,16 +35,65 @@ enum guard_id {
 
 enum guard_verdict { GUARD_PASS, GUARD_HOLD, GUARD_DROP };
 
+struct group_guard {
+    struct raft_barrier barrier;
+    uint64_t barrier_term; /* the newest term whose no-op was submitted */
+    uint64_t noop;         /* its index */
+    int flipped_role; /* the replica's real role during a vote request, or -1 */
+};
+
+struct host_guard {
+    uint32_t mask; /* GUARD_ALL; only tests turn rules off */
+};
+
+static inline void guard_init(struct group_guard *guard)
+{
+    guard->flipped_role = -1;
+}
+
+static inline void guard_init_host(struct host_guard *guard)
+{
+    guard->mask = GUARD_ALL;
+}
+
+static inline bool guard_is_enabled(const struct host_guard *guard,
+                                    enum guard_id id)
+{
+    return (guard->mask & GUARD_BIT(id)) != 0;
+}
+
+static inline bool guard_all_enabled(const struct host_guard *guard)
+{
+    return guard->mask == GUARD_ALL;
+}
+
+static inline bool guard_has_noop(const struct group_guard *guard,
+                                  uint64_t term)
+{
+    return guard->barrier_term == term;
+}
+
+/* The index of the leader's no-op; 0: not appended yet. */
+static inline uint64_t guard_noop_index(const struct group_guard *guard)
+{
+    return guard->noop;
+}
+
+static inline void guard_on_elected(struct group_guard *guard)
+{
+    guard->noop = 0;
+}
+
+static inline bool guard_role_is_flipped(const struct group_guard *guard)
+{
+    return guard->flipped_role != -1;
+}
+
+void guard_check_invariants(const struct group *group);
+
 /* Refuses (false, with a log line) a libraft other than the one this layer was
  * written for. */
 bool guard_library_ok(void);
-
-/* Tests only: rules whose bit is 0 are off. */
-void guard_set_mask(struct raft_host *host, uint32_t mask);
-static inline bool guard_on(const struct group *group, enum guard_id id)
-{
-    return (group->host->guard_mask & GUARD_BIT(id)) != 0;
-}
 
 /* May this message reach the core now, later, or never? */
 enum guard_verdict guard_recv(struct group *group, const struct message *m);

@@ -5,55 +5,11 @@
 
 #include "base/assert.h"
 #include "raft/core/guard.h"
+#include "raft/group/group_impl.h"
 #include "raft/group/rest.h"
 #include "raft/limits.h"
 
 /* ---- queues -------------------------------------------------------------- */
-
-void kept_link(struct kept_queue *queue, struct kept_message *kept)
-{
-    kept->next = NULL;
-    if (queue->tail != NULL)
-        queue->tail->next = kept;
-    else
-        queue->head = kept;
-    queue->tail = kept;
-    queue->count++;
-    queue->bytes += kept->size;
-}
-
-void kept_push(struct kept_queue *queue, node_id node, const uint8_t *body,
-               size_t size)
-{
-    struct kept_message *kept = mem_alloc(sizeof *kept + size);
-
-    kept->node = node;
-    kept->size = size;
-    memcpy(kept->body, body, size);
-    kept_link(queue, kept);
-}
-
-struct kept_message *kept_pop(struct kept_queue *queue)
-{
-    struct kept_message *kept = queue->head;
-
-    if (kept == NULL)
-        return NULL;
-    queue->head = kept->next;
-    if (queue->head == NULL)
-        queue->tail = NULL;
-    queue->count--;
-    queue->bytes -= kept->size;
-    return kept;
-}
-
-void kept_clear(struct kept_queue *queue)
-{
-    struct kept_message *kept;
-
-    while ((kept = kept_pop(queue)) != NULL)
-        mem_free(kept);
-}
 
 static void append_queue_push(struct append_queue *q, struct append_wait wait)
 {
@@ -87,11 +43,12 @@ static void sends_push(struct group *g, struct raft_io_send *req,
 {
     if (cb == NULL)
         return; /* TimeoutNow: the request may be gone before us (C5) */
-    if (g->n_sends == g->sends_size) {
-        g->sends_size = g->sends_size == 0 ? 4 : g->sends_size * 2;
-        g->sends = mem_realloc(g->sends, g->sends_size * sizeof *g->sends);
+    if (g->io.n_sends == g->io.sends_size) {
+        g->io.sends_size = g->io.sends_size == 0 ? 4 : g->io.sends_size * 2;
+        g->io.sends =
+            mem_realloc(g->io.sends, g->io.sends_size * sizeof *g->io.sends);
     }
-    g->sends[g->n_sends++] = (struct send_done){req, cb};
+    g->io.sends[g->io.n_sends++] = (struct send_done){req, cb};
 }
 
 /* ---- load ---------------------------------------------------------------- */
@@ -163,9 +120,9 @@ static struct raft_entry *load_entries(const struct group *g)
 
 static void log_term(struct group *g)
 {
-    g->vote_position = g->host->backend.append_term(
+    g->io.vote_position = g->host->backend.append_term(
         g->host->backend_arg, &g->creation.id, (raft_term_t){g->term}, g->vote);
-    raft_host_wake_at(g->host, g, g->vote_position);
+    raft_host_wake_at(g->host, g, g->io.vote_position);
 }
 
 static int io_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
@@ -221,11 +178,21 @@ static int io_set_vote(struct raft_io *io, raft_id id)
     return 0;
 }
 
+void io_log_term(struct group *g, uint64_t term)
+{
+    (void)io_set_term(&g->io.vtable, term);
+}
+
+void io_log_vote(struct group *g, replica_id vote)
+{
+    (void)io_set_vote(&g->io.vtable, vote);
+}
+
 /* ---- sending ------------------------------------------------------------- */
 
 static bool gate_closed(const struct group *g)
 {
-    return g->gated.head != NULL || g->vote_position > g->host->durable;
+    return g->io.gated.head != NULL || g->io.vote_position > g->host->durable;
 }
 
 static void send_pieces(struct group *g, node_id node, int n)
@@ -241,8 +208,8 @@ static void send_small(struct group *g, const struct message *m, node_id node)
     size_t size = message_encode(m, head);
 
     if (gate_closed(g)) {
-        if (g->gated.count < LIMIT_RAFT_GATED)
-            kept_push(&g->gated, node, head, size);
+        if (g->io.gated.count < LIMIT_RAFT_GATED)
+            kept_push(&g->io.gated, node, head, size);
         return;
     }
     g->host->pieces[0] = (struct transport_piece){.data = head, .size = size};
@@ -253,9 +220,9 @@ void io_open_gate(struct group *g)
 {
     struct kept_message *kept;
 
-    if (g->gated.head == NULL || g->vote_position > g->host->durable)
+    if (g->io.gated.head == NULL || g->io.vote_position > g->host->durable)
         return;
-    while ((kept = kept_pop(&g->gated)) != NULL) {
+    while ((kept = kept_pop(&g->io.gated)) != NULL) {
         g->host->pieces[0] =
             (struct transport_piece){.data = kept->body, .size = kept->size};
         send_pieces(g, kept->node, 1);
@@ -327,7 +294,7 @@ static void core_append(struct group *g, const struct raft_message *in)
     m.prev_term = a->prev_log_term;
     m.commit = a->leader_commit;
     m.n_entries = a->n_entries;
-    m.round = g->round;
+    m.round = reads_round(&g->reads);
     if (peer == NULL || !guard_send(g, &m))
         return;
     m.flags = rest_asks(g, &m) ? MESSAGE_REST : 0;
@@ -338,8 +305,8 @@ static struct message result_to(const struct group *g, replica_id to)
 {
     struct message m = message_to(g, MESSAGE_APPEND_RESULT, to);
 
-    m.flags = g->proof.state != PROOF_HELD ? MESSAGE_UNPROVEN : 0;
-    if (g->rollback != NULL)
+    m.flags = !proof_log_is_intact(&g->proof) ? MESSAGE_UNPROVEN : 0;
+    if (rollback_is_marked(g->rollback))
         m.flags = MESSAGE_UNPROVEN;
     return m;
 }
@@ -352,12 +319,13 @@ static void core_append_result(struct group *g, const struct raft_message *in)
     m.term = a->term;
     m.rejected = a->rejected;
     m.last_index = a->last_log_index;
-    m.round = g->seen_term == a->term ? g->seen_round : 0;
+    m.round = receiver_leader_round(&g->receiver, a->term);
     if (!guard_send(g, &m))
         return;
-    if (g->delivery == DELIVERS_REST && a->rejected == 0)
+    if (receiver_delivery(&g->receiver) == DELIVERS_REST && a->rejected == 0)
         m.flags |= MESSAGE_REST;
-    if ((g->delivery == DELIVERS_QUIET || g->result_follows) &&
+    if ((receiver_delivery(&g->receiver) == DELIVERS_QUIET ||
+         g->io.result_follows) &&
         a->rejected == 0)
         return;
     send_small(g, &m, group_node_of(g, in->server_id));
@@ -460,7 +428,7 @@ void io_send_empty(struct group *g, struct group_peer *peer, bool quiet)
         m.prev_term = group_term_at(g, m.prev_index);
         m.commit =
             r->commit_index < m.prev_index ? r->commit_index : m.prev_index;
-        m.round = g->round;
+        m.round = reads_round(&g->reads);
         m.flags = rest_asks(g, &m) ? MESSAGE_REST : quiet ? MESSAGE_QUIET : 0;
         if (m.prev_term != 0)
             send_append(g, peer, &m);
@@ -502,30 +470,30 @@ bool io_complete_sends(struct group *g)
 {
     bool any = false;
 
-    while (g->n_sends > 0) {
-        struct send_done *sends = g->sends;
-        uint32_t n = g->n_sends;
+    while (g->io.n_sends > 0) {
+        struct send_done *sends = g->io.sends;
+        uint32_t n = g->io.n_sends;
 
-        g->sends = NULL;
-        g->n_sends = g->sends_size = 0;
+        g->io.sends = NULL;
+        g->io.n_sends = g->io.sends_size = 0;
         g->in_core++;
         for (uint32_t i = 0; i < n; i++)
             sends[i].cb(sends[i].req, 0);
         g->in_core--;
-        if (g->sends == NULL) {
-            g->sends = sends;
-            g->sends_size = n;
+        if (g->io.sends == NULL) {
+            g->io.sends = sends;
+            g->io.sends_size = n;
         } else {
             mem_free(sends);
         }
         any = true;
     }
-    if (g->snapshot_get != NULL) {
-        struct raft_io_snapshot_get *get = g->snapshot_get;
+    if (g->io.snapshot_get != NULL) {
+        struct raft_io_snapshot_get *get = g->io.snapshot_get;
 
-        g->snapshot_get = NULL;
+        g->io.snapshot_get = NULL;
         g->in_core++;
-        g->snapshot_get_cb(get, NULL, RAFT_NOTFOUND);
+        g->io.snapshot_get_cb(get, NULL, RAFT_NOTFOUND);
         g->in_core--;
         any = true;
     }
@@ -542,10 +510,10 @@ static int append_payload(struct group *g, uint64_t index,
 {
     const struct message_entry *staged;
 
-    if (g->staged != NULL) {
-        ASSERT(index >= g->staged_first &&
-               index - g->staged_first < g->staged_n);
-        staged = &g->staged[index - g->staged_first];
+    if (g->io.staged != NULL) {
+        ASSERT(index >= g->io.staged_first &&
+               index - g->io.staged_first < g->io.staged_n);
+        staged = &g->io.staged[index - g->io.staged_first];
         *type = staged->type;
         *crc = staged->crc;
         one->iov_base = (void *)(uintptr_t)staged->payload;
@@ -566,8 +534,8 @@ static int append_payload(struct group *g, uint64_t index,
             return 1;
         default:
             *type = ((const struct handle *)e->buf.base)->type;
-            *iov = g->propose_iov;
-            return g->propose_n;
+            *iov = g->io.propose_iov;
+            return g->io.propose_n;
     }
 }
 
@@ -587,11 +555,12 @@ static uint64_t append_one(struct group *g, const struct raft_entry *e)
         host->backend_arg, &g->creation.id, (log_index){index},
         (raft_term_t){e->term}, (enum entry_type)type, iov, n, crc, &place);
     /* a no-op or configuration of our own needs no reservation */
-    if (!g->unreserved &&
-        (g->staged != NULL || type == ENTRY_DATA || type == ENTRY_CONTROL)) {
-        ASSERT(g->reserved_records > 0 && g->reserved_bytes >= place.size);
-        g->reserved_records--;
-        g->reserved_bytes -= place.size;
+    if (!g->io.unreserved &&
+        (g->io.staged != NULL || type == ENTRY_DATA || type == ENTRY_CONTROL)) {
+        ASSERT(g->io.reserved_records > 0 &&
+               g->io.reserved_bytes >= place.size);
+        g->io.reserved_records--;
+        g->io.reserved_bytes -= place.size;
     }
     entry_table_push(&g->table, e->term, (enum entry_type)type, &place);
     return position;
@@ -610,9 +579,19 @@ static int io_append(struct raft_io *io, struct raft_io_append *req,
         if (entries[i].type == RAFT_CHANGE)
             members_follow(g);
     }
-    append_queue_push(&g->appends, (struct append_wait){req, cb, position});
+    append_queue_push(&g->io.appends, (struct append_wait){req, cb, position});
     raft_host_wake_at(g->host, g, position);
     return 0;
+}
+
+void io_unstage_entries(struct group *g)
+{
+    g->io.staged = NULL;
+    g->io.unreserved = false;
+    if (g->io.reserved_records != 0 || g->io.reserved_bytes != 0)
+        g->host->backend.unreserve(g->host->backend_arg, g->io.reserved_bytes,
+                                   g->io.reserved_records);
+    g->io.reserved_bytes = g->io.reserved_records = 0;
 }
 
 static int io_truncate(struct raft_io *io, raft_index index)
@@ -637,19 +616,19 @@ static int io_truncate(struct raft_io *io, raft_index index)
 
 bool io_append_ready(const struct group *g)
 {
-    return g->appends.count > 0 &&
-           g->appends.items[g->appends.head].position <= g->host->durable;
+    return g->io.appends.count > 0 &&
+           g->io.appends.items[g->io.appends.head].position <= g->host->durable;
 }
 
 void io_complete_append(struct group *g)
 {
-    struct append_wait wait = append_queue_pop(&g->appends);
+    struct append_wait wait = append_queue_pop(&g->io.appends);
 
-    g->result_follows = io_append_ready(g);
+    g->io.result_follows = io_append_ready(g);
     g->in_core++;
     wait.cb(wait.req, 0);
     g->in_core--;
-    g->result_follows = false;
+    g->io.result_follows = false;
 }
 
 /* ---- the rest of the contract -------------------------------------------- */
@@ -666,8 +645,8 @@ static int io_start(struct raft_io *io, unsigned msecs, raft_io_tick_cb tick,
     struct group *g = io->impl;
 
     (void)msecs;
-    g->core_tick = tick;
-    g->core_recv = recv;
+    g->io.core_tick = tick;
+    g->io.core_recv = recv;
     return 0;
 }
 
@@ -678,8 +657,8 @@ static void io_close(struct raft_io *io, raft_io_close_cb cb)
     struct group *g = io->impl;
     int status = guard_on(g, GUARD_STORAGE) ? 0 : RAFT_CANCELED;
 
-    while (g->appends.count > 0) {
-        struct append_wait wait = append_queue_pop(&g->appends);
+    while (g->io.appends.count > 0) {
+        struct append_wait wait = append_queue_pop(&g->io.appends);
 
         wait.cb(wait.req, status);
     }
@@ -703,10 +682,10 @@ static int io_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,
 {
     struct group *g = io->impl;
 
-    if (g->snapshot_get != NULL)
+    if (g->io.snapshot_get != NULL)
         return RAFT_BUSY;
-    g->snapshot_get = req;
-    g->snapshot_get_cb = cb;
+    g->io.snapshot_get = req;
+    g->io.snapshot_get_cb = cb;
     return 0;
 }
 
@@ -715,49 +694,73 @@ static raft_time io_time(struct raft_io *io)
     return group_now(io->impl);
 }
 
-/* Election time-outs: spread by preference, so that the preferred replica is
- * mostly first and two seldom collide; short ones after a leader's broker was
- * found dead. */
-unsigned io_election_timeout(struct group *g)
-{
-    int min = (int)g->raft.election_timeout, max = 2 * min;
-    uint64_t random = env_random(g->host->env);
-    int n = g->members.n > 0 ? g->members.n : 1;
-    int rank = members_rank(g, g->creation.self);
-    int step = (max - min) / n;
-
-    if (g->urgent_until_ms > group_now(g))
-        return (unsigned)(150 + 100 * rank + (int)(random % 100));
-    if (rank >= n || step <= 0)
-        return (unsigned)(min + (int)(random % (uint64_t)(max - min + 1)));
-    return (unsigned)(min + step * rank + (int)(random % (uint64_t)step));
-}
-
 /* The core calls this only to restart its election timer, and asserts that the
  * result is in range. A short timeout is not, so the core gets the real one
- * from io_before_tick: it reads the timeout only in a tick. */
+ * from io_core_tick: it reads the timeout only in a tick. */
 static int io_random(struct raft_io *io, int min, int max)
 {
     struct group *g = io->impl;
 
     (void)max;
-    g->election_timeout_ms = io_election_timeout(g);
+    election_draw_timeout(g);
     return min;
 }
 
-void io_before_tick(struct group *g)
+void io_core_tick(struct group *g)
 {
     struct raft *r = &g->raft;
+    unsigned timeout_ms = election_timeout_ms(&g->election);
 
     if (r->state == RAFT_FOLLOWER)
-        r->follower_state.randomized_election_timeout = g->election_timeout_ms;
+        r->follower_state.randomized_election_timeout = timeout_ms;
     else if (r->state == RAFT_CANDIDATE)
-        r->candidate_state.randomized_election_timeout = g->election_timeout_ms;
+        r->candidate_state.randomized_election_timeout = timeout_ms;
+    g->in_core++;
+    g->io.core_tick(&g->io.vtable);
+    g->in_core--;
+}
+
+void io_core_receive(struct group *g, struct raft_message *message)
+{
+    g->in_core++;
+    g->io.core_recv(&g->io.vtable, message);
+    g->in_core--;
+}
+
+static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf,
+                     void **result)
+{
+    (void)fsm, (void)buf;
+    *result = NULL; /* applying is done after the core has returned */
+    return 0;
+}
+
+static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[],
+                        unsigned *n_bufs)
+{
+    (void)fsm, (void)bufs, (void)n_bufs;
+    return RAFT_BUSY;
+}
+
+static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
+{
+    (void)fsm;
+    raft_free(buf->base);
+    return 0;
 }
 
 void io_init(struct group *g)
 {
-    g->io = (struct raft_io){
+    g->io.fsm = (struct raft_fsm){
+        .version = 1,
+        .data = g,
+        .apply = fsm_apply,
+        .snapshot = fsm_snapshot,
+        .restore = fsm_restore,
+    };
+    snprintf(g->io.address, sizeof g->io.address, "%llu",
+             (unsigned long long)g->creation.self);
+    g->io.vtable = (struct raft_io){
         .version = 1,
         .impl = g,
         .init = io_init_cb,
@@ -774,4 +777,35 @@ void io_init(struct group *g)
         .time = io_time,
         .random = io_random,
     };
+}
+
+void io_core_init(struct group *g)
+{
+    int rv = raft_init(&g->raft, &g->io.vtable, &g->io.fsm, g->creation.self,
+                       g->io.address);
+
+    ASSERT(rv == 0);
+}
+
+void io_free(struct group *g)
+{
+    kept_clear(&g->io.gated);
+    mem_free(g->io.appends.items);
+    mem_free(g->io.sends);
+}
+
+void io_check_invariants(const struct group *g)
+{
+    ASSERT(g->io.staged == NULL);
+    ASSERT(g->io.propose_iov == NULL && !g->io.unreserved);
+    ASSERT(g->io.reserved_bytes == 0 && g->io.reserved_records == 0);
+    ASSERT(g->io.n_sends == 0 && g->io.snapshot_get == NULL);
+    ASSERT(g->io.gated.count <= LIMIT_RAFT_GATED);
+    ASSERT(IMPLIES(g->io.gated.head != NULL,
+                   g->io.vote_position > g->host->durable));
+}
+
+void io_check_queues(const struct group *g)
+{
+    kept_check_invariants(&g->io.gated);
 }

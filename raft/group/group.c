@@ -1,9 +1,8 @@
 /* A group from its beginning to its end, and what others may ask it. What
  * happens meanwhile: group_run.c (after each event), group_receive.c,
- * group_propose.c, group_read.c, group_lead.c, group_window.c. */
+ * group_propose.c, group_read.c, group_tick.c, group_window.c. */
 #include "raft/group/group_impl.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -23,24 +22,12 @@ uint64_t group_now(const struct group *g)
     return env_now_ms(g->host->env) + 1000000;
 }
 
-node_id group_node_of(const struct group *g, replica_id id)
+const struct raft_member *group_preferred(const struct group *g)
 {
-    const struct group_member *m = members_find(g, id);
-
-    if (m != NULL && m->node >= 0)
-        return m->node;
-    for (int i = 0; i < GROUP_GUESTS_MAX; i++)
-        if (g->guests[i].id == id && id != 0)
-            return g->guests[i].node;
-    return -1;
-}
-
-const struct group_member *group_preferred(const struct group *g)
-{
-    const struct group_member *first = NULL;
+    const struct raft_member *first = NULL;
 
     for (int i = 0; i < g->members.n; i++) {
-        const struct group_member *m = &g->members.list[i];
+        const struct raft_member *m = &g->members.list[i];
 
         if (m->role != MEMBER_VOTER)
             continue;
@@ -123,28 +110,6 @@ void group_config_at(const struct group *g, uint64_t index,
 
 /* ---- beginning and end --------------------------------------------------- */
 
-static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf,
-                     void **result)
-{
-    (void)fsm, (void)buf;
-    *result = NULL; /* applying is done after the core has returned */
-    return 0;
-}
-
-static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[],
-                        unsigned *n_bufs)
-{
-    (void)fsm, (void)bufs, (void)n_bufs;
-    return RAFT_BUSY;
-}
-
-static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
-{
-    (void)fsm;
-    raft_free(buf->base);
-    return 0;
-}
-
 static void init_genesis(struct group *g)
 {
     struct wal_place place = {0};
@@ -172,16 +137,9 @@ struct group *group_new(struct raft_host *host,
     ASSERT(creation->self != 0);
     g->host = host;
     g->creation = *creation;
-    g->flipped_role = -1;
+    guard_init(&g->guard);
     g->role.leader = -1;
-    g->reads_tail = &g->reads;
-    g->fsm.version = 1;
-    g->fsm.data = g;
-    g->fsm.apply = fsm_apply;
-    g->fsm.snapshot = fsm_snapshot;
-    g->fsm.restore = fsm_restore;
-    snprintf(g->address, sizeof g->address, "%llu",
-             (unsigned long long)creation->self);
+    reads_init(&g->reads);
     io_init(g);
     init_genesis(g);
     members_follow(g);
@@ -190,7 +148,7 @@ struct group *group_new(struct raft_host *host,
 
 void group_recover(struct group *g, const struct group_found *found)
 {
-    ASSERT(g->life != GROUP_OPEN && g->appends.count == 0);
+    ASSERT(g->life != GROUP_OPEN && !io_appends_in_flight(&g->io));
     ASSERT(found->settled <= 1 || found->config.index <= found->settled);
     g->term = found->term;
     g->vote = found->vote;
@@ -254,18 +212,17 @@ void group_forget(struct group *g)
 
 void group_free(struct group *g)
 {
-    ASSERT(g->life != GROUP_OPEN && g->run < RUN_NOW && !g->settling);
-    ASSERT(g->jobs == 0 && g->transfer == NULL && g->reads == NULL);
+    ASSERT(g->life != GROUP_OPEN && g->run < RUN_NOW &&
+           !flush_in_progress(&g->flush));
+    ASSERT(!catchup_is_busy(&g->catchup) && !reads_pending(&g->reads));
     rollback_clear(g);
-    kept_clear(&g->held);
-    kept_clear(&g->gated);
+    receiver_drop_held(g);
+    io_free(g);
     entry_table_free(&g->table);
-    mem_free(g->appends.items);
-    mem_free(g->sends);
     mem_free(g->genesis);
     mem_free(g->config.data);
     mem_free(g->blob);
-    mem_free(g->plan.list);
+    member_change_free(g);
     members_free(g);
     mem_free(g);
 }
@@ -288,8 +245,7 @@ void group_start(struct group *g)
 
     ASSERT(g->life != GROUP_OPEN && g->ops != NULL);
     members_follow(g);
-    rv = raft_init(&g->raft, &g->io, &g->fsm, g->creation.self, g->address);
-    ASSERT(rv == 0);
+    io_core_init(g);
     core_configure(g);
     g->in_core++;
     rv = raft_start(&g->raft);
@@ -315,7 +271,7 @@ void group_stop(struct group *g)
         return;
     rest_wake(g);
     g->life = GROUP_CLOSING;
-    group_handover_over(g);
+    leader_transfer_end(g);
     g->in_core++;
     raft_close(&g->raft, core_closed);
     g->in_core--;
@@ -329,7 +285,7 @@ uint64_t group_cut(struct group *g, uint64_t first)
 
     char topic[UUID_TEXT_SIZE];
 
-    ASSERT(g->life == GROUP_OPEN && g->appends.count == 0);
+    ASSERT(g->life == GROUP_OPEN && !io_appends_in_flight(&g->io));
     ASSERT(first > g->applied);
     uuid_format(&g->creation.id.topic, topic);
     log_info("raft",
@@ -433,10 +389,10 @@ static void replica_state(const struct group *g, replica_id id,
         out->reachable = true;
     } else if (peer != NULL && g->raft.state == RAFT_LEADER) {
         out->match.v = peer->match;
-        out->reachable =
-            peer->heard_ms != 0 &&
-            (g->resting || now - peer->heard_ms < GROUP_ALIVE_MS) &&
-            !raft_host_is_down(g->host, peer->node);
+        out->reachable = peer->heard_ms != 0 &&
+                         (quiesce_is_active(&g->quiesce) ||
+                          now - peer->heard_ms < GROUP_ALIVE_MS) &&
+                         !raft_host_is_down(g->host, peer->node);
         out->caught_up = out->reachable && in_sync_is(g, peer);
     }
 }

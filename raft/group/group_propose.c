@@ -21,10 +21,8 @@ void group_note_uncommitted(struct group *g)
             ? entry_table_bytes(&g->table, r->commit_index, group_last(g))
             : 0;
 
-    if (bytes < g->uncommitted && g->host->room_head != NULL) {
-        g->host->room_due = true;
-        raft_host_want_turn(g->host);
-    }
+    if (bytes < g->uncommitted)
+        wal_waiters_space_freed(g->host);
     ASSERT(g->host->uncommitted >= g->uncommitted);
     g->host->uncommitted += bytes - g->uncommitted;
     g->uncommitted = bytes;
@@ -70,7 +68,7 @@ static enum err propose_allowed(struct group *g, enum entry_type type,
     if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
         return ERR_NOT_LEADER;
     if (!g->role.ready || g->role.term.v != g->raft.current_term ||
-        g->handover.to != 0)
+        leader_transfer_in_progress(&g->leader_transfer))
         return ERR_NOT_READY;
     if (size > raft_host_entry_max(g->host, g->host->level))
         return ERR_TOO_LARGE;
@@ -79,7 +77,7 @@ static enum err propose_allowed(struct group *g, enum entry_type type,
     if (group_disk_is_full(g, type))
         return ERR_NOSPACE;
     if (group_last(g) >= g->settled + LIMIT_RAFT_ENTRIES) {
-        g->wanted = g->host->settle.wanted = true;
+        flush_for_window(g);
         return ERR_BUSY;
     }
     if (g->table.count >= LIMIT_RAFT_ENTRIES)
@@ -103,7 +101,7 @@ enum err group_propose(struct group *g, enum entry_type type,
     int rv;
 
     ASSERT(type == ENTRY_DATA || type == ENTRY_CONTROL);
-    ASSERT(g->in_core == 0 && g->propose_iov == NULL);
+    ASSERT(g->in_core == 0);
     for (int i = 0; i < n_payload; i++)
         size += payload[i].iov_len;
     e = propose_allowed(g, type, size);
@@ -115,15 +113,13 @@ enum err group_propose(struct group *g, enum entry_type type,
     handle->type = (uint8_t)type;
     buf.base = handle;
     req = mem_alloc(sizeof *req);
-    g->propose_iov = payload;
-    g->propose_n = n_payload;
-    g->reserved_bytes = size;
-    g->reserved_records = 1;
+    io_stage_proposal(&g->io, payload, n_payload);
+    io_note_reservation(&g->io, size, 1);
     g->in_core++;
     rv = raft_apply(&g->raft, req, &buf, 1, apply_done);
     g->in_core--;
-    ASSERT(rv == 0 && g->reserved_records == 0);
-    g->propose_iov = NULL;
+    ASSERT(rv == 0);
+    io_unstage_proposal(&g->io);
     out->v = group_last(g);
     group_note_uncommitted(g);
     group_notify_log(g);

@@ -1,6 +1,5 @@
-/* Messages of the group's other replicas: checked, room for their entries
- * reserved, given to the core in its own form; those that may not reach it yet
- * are held. */
+#include "raft/group/group_receive.h"
+
 #include "raft/group/group_impl.h"
 
 #include <string.h>
@@ -23,7 +22,7 @@ static bool log_is_half_full(const struct raft_host *host)
     struct wal_stats stats;
 
     wal_stats(host->wal, &stats);
-    return host->settle.owed > stats.file_bytes / 2;
+    return flush_backlog_bytes(&host->flush) > stats.file_bytes / 2;
 }
 
 /* What came with a level waits until this broker's checkpoint names it: an
@@ -51,7 +50,6 @@ static bool reserve_first(struct group *g, const struct message *m,
     uint64_t bytes = 0;
     uint32_t records = 0;
 
-    ASSERT(g->reserved_records == 0 && g->reserved_bytes == 0);
     for (uint32_t i = 0; i < n; i++) {
         const struct message_entry *e = &entries[i];
         const struct entry_slot *slot =
@@ -72,8 +70,7 @@ static bool reserve_first(struct group *g, const struct message *m,
     if (records > 0 &&
         !g->host->backend.reserve(g->host->backend_arg, bytes, records))
         return false;
-    g->reserved_bytes = bytes;
-    g->reserved_records = records;
+    io_note_reservation(&g->io, bytes, records);
     return true;
 }
 
@@ -96,7 +93,7 @@ static bool reserve_append(struct group *g, struct message *m,
     if (m->term < g->raft.current_term || n == 0)
         return true;
     if (m->prev_index + n > g->settled + LIMIT_RAFT_ENTRIES) {
-        g->wanted = g->host->settle.wanted = true;
+        flush_for_window(g);
         return false;
     }
     while (n > 0 && !reserve_first(g, m, entries, n))
@@ -104,14 +101,6 @@ static bool reserve_append(struct group *g, struct message *m,
     if (n > 0)
         cut_append(m, n);
     return n > 0;
-}
-
-static void unreserve(struct group *g)
-{
-    if (g->reserved_records != 0 || g->reserved_bytes != 0)
-        g->host->backend.unreserve(g->host->backend_arg, g->reserved_bytes,
-                                   g->reserved_records);
-    g->reserved_bytes = g->reserved_records = 0;
 }
 
 /* The core's form of an append's entries: one array and one batch of handles,
@@ -205,18 +194,18 @@ static void note_before(struct group *g, const struct message *m)
     struct group_peer *peer = group_peer(g, m->from);
 
     if (m->type == MESSAGE_APPEND && m->term >= g->raft.current_term) {
-        if (m->term > g->seen_term)
-            g->seen_round = 0;
-        g->seen_term = m->term;
-        if (m->round > g->seen_round)
-            g->seen_round = m->round;
+        if (m->term > g->receiver.seen_term)
+            g->receiver.seen_round = 0;
+        g->receiver.seen_term = m->term;
+        if (m->round > g->receiver.seen_round)
+            g->receiver.seen_round = m->round;
     }
     if (m->type == MESSAGE_APPEND_RESULT && peer != NULL &&
         g->raft.state == RAFT_LEADER && m->term == g->raft.current_term) {
         peer->heard_ms = group_now(g);
         if (m->round > peer->ack_round)
             peer->ack_round = m->round;
-        if (g->plan.round != 0)
+        if (member_change_is_polling(&g->change))
             group_want_turn(g); /* a change may go on */
     }
 }
@@ -230,13 +219,13 @@ static void note_commit(struct group *g, const struct message *m)
         g->raft.state != RAFT_FOLLOWER ||
         group_term_at(g, m->prev_index) != m->prev_term)
         return;
-    if (g->commit_term != m->term)
-        g->commit_heard = 0;
-    g->commit_term = m->term;
+    if (g->receiver.commit_term != m->term)
+        g->receiver.commit_heard = 0;
+    g->receiver.commit_term = m->term;
     if (end > m->commit)
         end = m->commit;
-    if (end > g->commit_heard)
-        g->commit_heard = end;
+    if (end > g->receiver.commit_heard)
+        g->receiver.commit_heard = end;
 }
 
 static void note_match(struct group *g, const struct message *m)
@@ -252,10 +241,8 @@ static void note_match(struct group *g, const struct message *m)
         if (r->configuration.servers[i].id == from)
             match = r->leader_state.progress[i].match_index;
     ASSERT(match <= group_last(g));
-    if (match > peer->match && g->host->room_head != NULL) {
-        g->host->room_due = true;
-        raft_host_want_turn(g->host);
-    }
+    if (match > peer->match)
+        wal_waiters_space_freed(g->host);
     peer->match = match;
     if (peer->sent_commit < r->commit_index)
         g->told_commit = 0; /* it may be told now */
@@ -310,8 +297,9 @@ static void strip_entries(struct group *g, struct message *m,
 {
     uint32_t keep = entries_without_room(g, m, entries);
 
-    g->unreserved = keep > 0;
-    if (keep == 0)
+    if (keep > 0)
+        io_waive_reservation(&g->io);
+    else
         m->flags |= MESSAGE_QUIET;
     cut_append(m, keep);
 }
@@ -331,14 +319,14 @@ static void deliver(struct group *g, struct message *m, const uint8_t *body,
     struct message_entry *entries = g->host->entries;
     struct raft_message in;
 
-    ASSERT(g->in_core == 0 && g->staged == NULL);
+    ASSERT(g->in_core == 0);
     if (m->type == MESSAGE_APPEND && m->n_entries > 0 &&
         catchup_blocks_entries(g))
         return;
     if (m->type == MESSAGE_APPEND &&
         message_decode_entries(body, size, m, entries) != ERR_OK)
         return;
-    if (group_alone_contradicts(g, m, entries))
+    if (force_recover_contradicts(g, m, entries))
         return;
     if (guard_deliver(g, m, &entries)) {
         if (m->type == MESSAGE_APPEND && !reserve_append(g, m, entries))
@@ -347,27 +335,22 @@ static void deliver(struct group *g, struct message *m, const uint8_t *body,
         core_message(m, entries, &in);
         in.server_id = m->from;
         in.server_address = ""; /* nobody asks the core for it */
-        g->delivery = delivery_of(g, m);
-        g->append_end = m->prev_index + m->n_entries;
-        g->staged = m->type == MESSAGE_APPEND ? entries : NULL;
-        g->staged_first = m->prev_index + 1;
-        g->staged_n = m->n_entries;
-        g->in_core++;
-        g->core_recv(&g->io, &in);
-        g->in_core--;
+        g->receiver.delivery = delivery_of(g, m);
+        g->receiver.append_end = m->prev_index + m->n_entries;
+        io_stage_entries(&g->io, m->type == MESSAGE_APPEND ? entries : NULL,
+                         m->prev_index + 1, m->n_entries);
+        io_core_receive(g, &in);
         if (m->type == MESSAGE_APPEND && m->term == g->raft.current_term &&
             g->raft.state == RAFT_FOLLOWER &&
             g->raft.follower_state.current_leader.id == m->from)
-            g->followed_term = m->term;
-        if (g->delivery != DELIVERS_NO_APPEND)
+            g->receiver.followed_term = m->term;
+        if (g->receiver.delivery != DELIVERS_NO_APPEND)
             group_has_leader(g);
-        if (g->delivery == DELIVERS_REST)
+        if (g->receiver.delivery == DELIVERS_REST)
             rest_begin(g);
-        g->delivery = DELIVERS_NO_APPEND;
+        g->receiver.delivery = DELIVERS_NO_APPEND;
         note_commit(g, m);
-        g->staged = NULL;
-        g->unreserved = false;
-        unreserve(g);
+        io_unstage_entries(g);
         note_match(g, m);
     }
     guard_delivered(g);
@@ -375,7 +358,8 @@ static void deliver(struct group *g, struct message *m, const uint8_t *body,
 
 static bool held_from(const struct group *g, node_id node)
 {
-    for (const struct kept_message *k = g->held.head; k != NULL; k = k->next)
+    for (const struct kept_message *k = g->receiver.held.head; k != NULL;
+         k = k->next)
         if (k->node == node)
             return true;
     return false;
@@ -384,18 +368,18 @@ static bool held_from(const struct group *g, node_id node)
 static void hold(struct group *g, node_id node, const uint8_t *body,
                  size_t size)
 {
-    if (g->held.count < LIMIT_RAFT_HELD &&
-        g->held.bytes + size <= LIMIT_RAFT_HELD_BYTES)
-        kept_push(&g->held, node, body, size);
+    if (g->receiver.held.count < LIMIT_RAFT_HELD &&
+        g->receiver.held.bytes + size <= LIMIT_RAFT_HELD_BYTES)
+        kept_push(&g->receiver.held, node, body, size);
 }
 
 bool group_receive_held(struct group *g)
 {
-    struct kept_queue old = g->held;
+    struct kept_queue old = g->receiver.held;
     struct kept_message *k;
     bool any = false;
 
-    memset(&g->held, 0, sizeof g->held);
+    memset(&g->receiver.held, 0, sizeof g->receiver.held);
     while ((k = kept_pop(&old)) != NULL) {
         struct message m;
         enum guard_verdict verdict = GUARD_DROP;
@@ -403,7 +387,7 @@ bool group_receive_held(struct group *g)
         if (message_decode(k->body, k->size, &m) == ERR_OK)
             verdict = held_from(g, k->node) ? GUARD_HOLD : guard_recv(g, &m);
         if (verdict == GUARD_HOLD) {
-            kept_link(&g->held, k);
+            kept_link(&g->receiver.held, k);
             continue;
         }
         if (verdict == GUARD_PASS) {
@@ -448,7 +432,7 @@ void group_receive(struct group *g, node_id from, const uint8_t *body,
     if (m.type == MESSAGE_VOTE && g->raft.state == RAFT_FOLLOWER &&
         g->raft.follower_state.current_leader.id == 0)
         raft_host_elects(g->host);
-    group_alone_note(g, from, &m);
+    force_recover_note(g, from, &m);
     rest_heard(g, &m);
     verdict = g->run >= RUN_NOW || held_from(g, from) ? GUARD_HOLD
                                                       : guard_recv(g, &m);
@@ -457,4 +441,23 @@ void group_receive(struct group *g, node_id from, const uint8_t *body,
     if (verdict == GUARD_PASS)
         deliver(g, &m, body, size);
     group_run(g);
+}
+
+void receiver_drop_held(struct group *g)
+{
+    kept_clear(&g->receiver.held);
+}
+
+void receiver_check_invariants(const struct group *g)
+{
+    ASSERT(g->receiver.delivery == DELIVERS_NO_APPEND);
+    ASSERT(g->receiver.seen_term <= g->term &&
+           g->receiver.commit_term <= g->term);
+    ASSERT(g->receiver.held.count <= LIMIT_RAFT_HELD);
+    ASSERT(g->receiver.held.bytes <= LIMIT_RAFT_HELD_BYTES);
+}
+
+void receiver_check_queue(const struct group *g)
+{
+    kept_check_invariants(&g->receiver.held);
 }

@@ -65,13 +65,13 @@ static struct group_role role_now(const struct group *g)
     if (r->state == RAFT_LEADER) {
         role.is_leader = true;
         role.leader = g->host->options.node;
-        role.ready = g->barrier_term == r->current_term
-                         ? g->applied >= g->noop
+        role.ready = guard_has_noop(&g->guard, r->current_term)
+                         ? g->applied >= guard_noop_index(&g->guard)
                          : !guard_on(g, GUARD_NOOP);
-        role.noop.v = role.ready ? g->noop : 0;
+        role.noop.v = role.ready ? guard_noop_index(&g->guard) : 0;
     } else if (r->state == RAFT_FOLLOWER &&
                r->follower_state.current_leader.id != 0 &&
-               g->followed_term == r->current_term) {
+               receiver_has_followed(&g->receiver, r->current_term)) {
         role.leader = group_node_of(g, r->follower_state.current_leader.id);
     }
     return role;
@@ -91,7 +91,7 @@ static void notify_role(struct group *g)
         return;
     g->role = role;
     if (!role.is_leader)
-        group_handover_over(g);
+        leader_transfer_end(g);
     g->ops->role_changed(g->sm, &role);
     g->run = RUN_AGAIN;
 }
@@ -105,19 +105,13 @@ static void check_leadership(struct group *g)
             g->peers[i].parked_next = 0;
         return;
     }
-    if (g->leader_term == g->raft.current_term)
+    if (election_was_won(&g->election, g->raft.current_term))
         return;
-    g->leader_term = g->raft.current_term;
-    g->host->n_elections++;
-    if (g->n_peers > 0)
-        raft_host_elects(g->host);
-    rest_wake(g);
-    g->leader_since_ms = group_now(g);
-    group_activate(g, GROUP_GREET_MS);
-    g->noop = 0;
+    election_on_elected(g);
+    guard_on_elected(&g->guard);
     g->told_commit = 0;
-    g->preferred_since_ms = 0;
-    g->plan.round = g->plan.again_ms = g->plan.since_ms = 0;
+    leader_transfer_on_elected(g);
+    member_change_on_elected(g);
     for (int i = 0; i < g->n_peers; i++)
         members_peer_init(g, &g->peers[i]);
 }
@@ -139,11 +133,10 @@ static bool complete_appends(struct group *g)
 static bool follow_commit(struct group *g)
 {
     struct raft *r = &g->raft;
-    uint64_t upto =
-        g->commit_heard < r->last_stored ? g->commit_heard : r->last_stored;
+    uint64_t heard = receiver_leader_commit(&g->receiver, r->current_term);
+    uint64_t upto = heard < r->last_stored ? heard : r->last_stored;
 
-    if (r->state != RAFT_FOLLOWER || g->commit_term != r->current_term ||
-        upto <= r->commit_index)
+    if (r->state != RAFT_FOLLOWER || upto <= r->commit_index)
         return false;
     r->commit_index = upto;
     g->in_core++;
@@ -214,7 +207,7 @@ void group_run(struct group *g)
              g->told_commit < g->raft.commit_index)
         group_want_turn(g);
     if (assert_is_thorough())
-        group_check(g);
+        group_check_invariants(g);
 }
 
 /* Followers hear of commits at once (the host says when that is), not with the
@@ -251,14 +244,14 @@ void group_turn_end(struct group *g)
         group_run(g);
     if (g->life != GROUP_OPEN)
         return;
-    group_check(g);
+    group_check_invariants(g);
     if (g->raft.state != RAFT_LEADER)
         return;
     if (g->told_commit < g->raft.commit_index &&
         !group_is_listed(g, LIST_UNTOLD) && raft_host_may_tell(g->host, g))
         tell_commit(g);
-    group_change_step(g);
-    if (g->reads != NULL) {
+    member_change_step(g);
+    if (reads_pending(&g->reads)) {
         group_begin_round(g);
         group_answer_reads(g); /* a lone voter needs nobody */
     }

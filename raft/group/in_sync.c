@@ -1,6 +1,7 @@
 #include "raft/group/in_sync.h"
 
 #include "base/assert.h"
+#include "raft/group/group_impl.h"
 
 /* A follower that is this far behind the high watermark has reached it: under
  * load it moves on while the answer travels. */
@@ -39,7 +40,7 @@ void in_sync_acked(struct group *g, struct group_peer *peer, uint64_t index)
 static bool lacks_nothing(const struct group *g, const struct group_peer *peer)
 {
     return peer->heard_ms == 0 && peer->goal <= 1 &&
-           group_now(g) - g->leader_since_ms < lag_ms(g);
+           group_now(g) - election_leader_since_ms(&g->election) < lag_ms(g);
 }
 
 bool in_sync_is(const struct group *g, const struct group_peer *peer)
@@ -48,7 +49,7 @@ bool in_sync_is(const struct group *g, const struct group_peer *peer)
         return false;
     if (!peer->in_sync)
         return lacks_nothing(g, peer);
-    return g->resting || peer->match >= group_last(g) ||
+    return quiesce_is_active(&g->quiesce) || peer->match >= group_last(g) ||
            group_now(g) - peer->caught_up_ms < lag_ms(g);
 }
 
@@ -68,12 +69,12 @@ static void set_lagging(struct group *g, uint64_t lagging)
 {
     struct raft_host *host = g->host;
 
-    if (lagging == g->lagging)
+    if (lagging == g->in_sync.lagging)
         return;
-    if (g->lagging == 0)
+    if (g->in_sync.lagging == 0)
         group_list_add(g, LIST_LAGGING);
-    g->lagging = lagging;
-    host->lagging_version++;
+    g->in_sync.lagging = lagging;
+    host->in_sync.version++;
 }
 
 void in_sync_look(struct group *g)
@@ -83,9 +84,10 @@ void in_sync_look(struct group *g)
     if (g->life != GROUP_OPEN)
         return;
     if (g->raft.state == RAFT_LEADER) {
-        g->led_ms = now;
+        g->in_sync.led_ms = now;
         set_lagging(g, lagging_now(g));
-    } else if (g->lagging != 0 && now - g->led_ms > PARTING_MS) {
+    } else if (g->in_sync.lagging != 0 &&
+               now - g->in_sync.led_ms > PARTING_MS) {
         set_lagging(g, 0);
     }
 }
@@ -108,7 +110,7 @@ void in_sync_peer_down(struct group *g, node_id node)
 
 uint64_t raft_host_lagging_version(const struct raft_host *host)
 {
-    return host->lagging_version;
+    return host->in_sync.version;
 }
 
 static int lagging_nodes(const struct group *g,
@@ -117,14 +119,14 @@ static int lagging_nodes(const struct group *g,
     int n = 0;
 
     for (int i = 0; i < g->n_peers; i++)
-        if ((g->lagging >> i & 1) != 0)
+        if ((g->in_sync.lagging >> i & 1) != 0)
             nodes[n++] = g->peers[i].node;
     return n;
 }
 
 static bool stays_lagging(struct group *g)
 {
-    return g->lagging != 0;
+    return g->in_sync.lagging != 0;
 }
 
 void raft_host_each_lagging(struct raft_host *host,
@@ -142,4 +144,20 @@ void raft_host_each_lagging(struct raft_host *host,
 
         each(arg, &g->creation.id, nodes, lagging_nodes(g, nodes));
     }
+}
+
+void in_sync_renumber(struct group *g, uint64_t lagging)
+{
+    g->host->in_sync.version += g->in_sync.lagging != 0;
+    g->in_sync.lagging = lagging;
+}
+
+void in_sync_on_removed(struct group *g)
+{
+    g->host->in_sync.version += g->in_sync.lagging != 0;
+}
+
+void in_sync_check_invariants(const struct group *g)
+{
+    ASSERT(IMPLIES(g->in_sync.lagging != 0, group_is_listed(g, LIST_LAGGING)));
 }

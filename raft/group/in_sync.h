@@ -1,14 +1,34 @@
-/* Which replicas are in sync, as Kafka means it; only a leader knows. One is
- * from the moment that it has reached the high watermark until it has not been
- * at the end of the log for replica.lag.time.max.ms, or its broker is gone. Of
- * a leader that is new each has to show it again: no other replica's word is
- * taken for it. One that cannot prove its log (proof.h) is not in sync whatever
- * it has: who sees all in sync may stop a broker, and then its vote is needed.
- */
+/* The ISR, in Kafka's sense. Only the leader knows it. A replica is in sync
+ * from when it reaches the high watermark until it has not been at the end
+ * of the log for replica.lag.time.max.ms, or its broker is down. Each
+ * replica must reach the high watermark again under a new leader. A replica
+ * that is non-voting after corruption (proof.h) is never in sync: an
+ * operator who sees a full ISR may stop a broker, and then its vote is
+ * needed.
+ *
+ * Invariant: a Raft group with a lagging replica is in LIST_LAGGING. Runs on
+ * the shard's thread. */
 #ifndef RAFT_GROUP_IN_SYNC_H
 #define RAFT_GROUP_IN_SYNC_H
 
-#include "raft/group/group_impl.h"
+#include "raft/group.h"
+
+struct group_peer;
+
+struct group_in_sync {
+    uint64_t lagging; /* bit i: peers[i] is not in sync */
+    uint64_t led_ms;  /* when this replica last led */
+};
+
+struct host_in_sync {
+    uint64_t version; /* changes whenever any ISR does */
+};
+
+/* Bit i: peers[i] is not in sync. */
+static inline uint64_t in_sync_lagging(const struct group_in_sync *in_sync)
+{
+    return in_sync->lagging;
+}
 
 /* A replica answered this leader that it has everything up to `index`. */
 void in_sync_acked(struct group *group, struct group_peer *peer,
@@ -20,5 +40,10 @@ bool in_sync_is(const struct group *group, const struct group_peer *peer);
 void in_sync_look(struct group *group);
 /* The broker is gone: its replicas have to catch up again. */
 void in_sync_peer_down(struct group *group, node_id node);
+/* The peers were renumbered, and these are their new bits. */
+void in_sync_renumber(struct group *group, uint64_t lagging);
+/* The Raft group leaves its host. */
+void in_sync_on_removed(struct group *group);
+void in_sync_check_invariants(const struct group *group);
 
 #endif

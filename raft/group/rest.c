@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "raft/core/io.h"
+#include "raft/group/group_impl.h"
 #include "raft/peer/transport.h"
 
 /* A follower that rests and hears nothing for this long (its leader asks at
@@ -24,12 +25,14 @@ static bool nothing_to_do(const struct group *g)
     const struct raft *r = &g->raft;
     uint64_t last = group_last(g);
 
-    return g->life == GROUP_OPEN && group_now(g) >= g->active_until_ms &&
-           g->proof.state == PROOF_HELD && r->commit_index == last &&
+    return g->life == GROUP_OPEN && !scheduler_is_active(g) &&
+           proof_log_is_intact(&g->proof) && r->commit_index == last &&
            r->last_stored == last && g->applied == last &&
-           g->rollback == NULL && g->appends.count == 0 &&
-           g->held.head == NULL && g->gated.head == NULL && g->reads == NULL &&
-           g->vote_position <= g->host->durable && g->transfer == NULL;
+           !rollback_is_marked(g->rollback) && !io_appends_in_flight(&g->io) &&
+           receiver_first_held(&g->receiver) == NULL &&
+           !io_has_gated_messages(&g->io) && !reads_pending(&g->reads) &&
+           io_vote_is_durable(&g->io, g->host->durable) &&
+           !catchup_in_progress(&g->catchup);
 }
 
 static bool leader_may_rest(const struct group *g)
@@ -39,7 +42,8 @@ static bool leader_may_rest(const struct group *g)
 
     if (g->host->options.rest_ms == 0 || g->host->life != HOST_RUNNING ||
         r->state != RAFT_LEADER || !g->role.ready || !nothing_to_do(g) ||
-        g->handover.to != 0 || group_is_changing(g) ||
+        leader_transfer_in_progress(&g->leader_transfer) ||
+        member_change_in_progress(g) ||
         group_preferred(g)->id != g->creation.self ||
         g->told_commit < r->commit_index || r->leader_state.change != NULL ||
         r->leader_state.promotee_id != 0 ||
@@ -60,7 +64,7 @@ static bool leader_may_rest(const struct group *g)
 static void ask_all(struct group *g)
 {
     ASSERT(g->raft.state == RAFT_LEADER);
-    g->rest.round = ++g->round;
+    g->quiesce.round = reads_next_round(&g->reads);
     for (int i = 0; i < g->n_peers; i++)
         io_send_empty(g, &g->peers[i], false);
 }
@@ -68,16 +72,17 @@ static void ask_all(struct group *g)
 static void set_resting(struct group *g)
 {
     ASSERT(g->role.leader >= 0); /* who wakes it */
-    g->resting = true;
-    g->host->pace[g->slot] = PACE_RESTING;
+    g->quiesce.active = true;
+    scheduler_set_pace(g, PACE_RESTING);
 }
 
 static void consider_resting(struct group *g)
 {
-    if (g->rest.round == 0 || g->rest.round != g->round || !leader_may_rest(g))
+    if (g->quiesce.round == 0 || g->quiesce.round != reads_round(&g->reads) ||
+        !leader_may_rest(g))
         return;
     for (int i = 0; i < g->n_peers; i++)
-        if (g->peers[i].rest_round != g->rest.round)
+        if (g->peers[i].rest_round != g->quiesce.round)
             return;
     set_resting(g);
 }
@@ -87,27 +92,27 @@ void rest_consider(struct group *g)
     uint64_t now = group_now(g);
 
     if (!leader_may_rest(g)) {
-        g->rest.since_ms = g->rest.round = 0;
+        g->quiesce.since_ms = g->quiesce.round = 0;
         return;
     }
-    if (g->rest.since_ms == 0 || g->rest.index != group_last(g) ||
-        (g->rest.round != g->round && g->rest.round != 0)) {
-        g->rest.since_ms = now;
-        g->rest.index = group_last(g);
-        g->rest.round = 0;
+    if (g->quiesce.since_ms == 0 || g->quiesce.index != group_last(g) ||
+        (g->quiesce.round != reads_round(&g->reads) && g->quiesce.round != 0)) {
+        g->quiesce.since_ms = now;
+        g->quiesce.index = group_last(g);
+        g->quiesce.round = 0;
     }
-    if (now - g->rest.since_ms < g->host->options.rest_ms)
+    if (now - g->quiesce.since_ms < g->host->options.rest_ms)
         return;
-    if (g->rest.round == 0) /* later heartbeats ask too (rest_asks) */
+    if (g->quiesce.round == 0) /* later heartbeats ask too (rest_asks) */
         ask_all(g);
     consider_resting(g); /* a lone replica asks nobody */
 }
 
 bool rest_asks(const struct group *g, const struct message *m)
 {
-    return g->rest.round != 0 && g->rest.round == g->round &&
-           m->n_entries == 0 && m->commit == group_last(g) &&
-           m->prev_index == m->commit;
+    return g->quiesce.round != 0 &&
+           g->quiesce.round == reads_round(&g->reads) && m->n_entries == 0 &&
+           m->commit == group_last(g) && m->prev_index == m->commit;
 }
 
 bool rest_fits(const struct group *g, const struct message *m)
@@ -138,8 +143,8 @@ static void go_on(struct group *g)
     struct raft *r = &g->raft;
     uint64_t now = group_now(g);
 
-    g->resting = false;
-    g->host->pace[g->slot] = PACE_ALL;
+    g->quiesce.active = false;
+    scheduler_set_pace(g, PACE_ALL);
     r->election_timer_start = now;
     if (r->state != RAFT_LEADER)
         return;
@@ -151,8 +156,8 @@ void rest_wake(struct group *g)
 {
     struct raft *r = &g->raft;
 
-    g->rest.since_ms = g->rest.round = 0;
-    if (!g->resting)
+    g->quiesce.since_ms = g->quiesce.round = 0;
+    if (!g->quiesce.active)
         return;
     go_on(g);
     if (r->state != RAFT_LEADER)
@@ -164,7 +169,7 @@ void rest_wake(struct group *g)
 /* What an idle leader hears: nothing new. */
 static bool is_usual(const struct group *g, const struct message *m)
 {
-    return m->type == MESSAGE_APPEND_RESULT && !g->resting &&
+    return m->type == MESSAGE_APPEND_RESULT && !g->quiesce.active &&
            m->term == g->raft.current_term && m->rejected == 0 &&
            m->last_index == group_last(g);
 }
@@ -193,7 +198,7 @@ void rest_peer_down(struct group *g, node_id node)
 {
     bool concerned = g->raft.state != RAFT_LEADER && g->role.leader == node;
 
-    if (!g->resting)
+    if (!g->quiesce.active)
         return;
     for (int i = 0; i < g->n_peers && g->raft.state == RAFT_LEADER; i++)
         concerned = concerned || g->peers[i].node == node;
@@ -203,7 +208,7 @@ void rest_peer_down(struct group *g, node_id node)
 
 void rest_look(struct group *g)
 {
-    ASSERT(g->resting);
+    ASSERT(g->quiesce.active);
     if (g->raft.state == RAFT_LEADER) {
         go_on(g); /* rests again when all have answered */
         ask_all(g);
@@ -211,4 +216,12 @@ void rest_look(struct group *g)
     } else if (group_now(g) - g->raft.election_timer_start > REST_SILENCE_MS) {
         rest_wake(g);
     }
+}
+
+void quiesce_check_invariants(const struct group *g)
+{
+    ASSERT(g->quiesce.active == (scheduler_pace(g) == PACE_RESTING));
+    ASSERT(IMPLIES(g->quiesce.active, g->applied == group_last(g)));
+    ASSERT(IMPLIES(g->quiesce.active, !io_appends_in_flight(&g->io) &&
+                                          !catchup_in_progress(&g->catchup)));
 }

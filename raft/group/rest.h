@@ -1,4 +1,8 @@
-/* Groups with nothing to do rest: no heartbeats, no ticks, so that ten thousand
+/* Quiescing ("rest") of idle Raft groups. Invariant: a quiesced Raft group
+ * has applied its whole log, has no append or catch-up in progress, and is
+ * not ticked. Runs on the shard's thread.
+ *
+ * Groups with nothing to do rest: no heartbeats, no ticks, so that ten thousand
  * of them cost nothing while they are idle. Brokers watch each other anyway.
  *
  * A leader whose group was idle for rest_ms (everything stored, committed and
@@ -18,7 +22,20 @@
 #ifndef RAFT_GROUP_REST_H
 #define RAFT_GROUP_REST_H
 
-#include "raft/group/group_impl.h"
+#include "raft/group.h"
+#include "raft/peer/message.h"
+
+struct group_quiesce {
+    /* the leader's progress towards it */
+    uint64_t since_ms, index; /* idle since then, at this index */
+    uint64_t round; /* in which the followers are asked; 0: they are not */
+    bool active;
+};
+
+static inline bool quiesce_is_active(const struct group_quiesce *quiesce)
+{
+    return quiesce->active;
+}
 
 /* At a tick of a leader: begins to rest, or asks for it, when it may. */
 void rest_consider(struct group *group);
@@ -36,5 +53,6 @@ void rest_wake(struct group *group);
 void rest_peer_down(struct group *group, node_id node);
 /* Now and then, while it rests: the backstop. */
 void rest_look(struct group *group);
+void quiesce_check_invariants(const struct group *group);
 
 #endif

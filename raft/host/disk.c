@@ -17,7 +17,7 @@ void group_set_disk(struct group *group, struct raft_disk *disk)
     struct raft_host *host = group->host;
     struct raft_disk *known = host->disks;
 
-    ASSERT(!group->settling);
+    ASSERT(!flush_in_progress(&group->flush));
     group->disk = disk;
     while (known != NULL && known != disk)
         known = known->next;
@@ -61,11 +61,8 @@ static struct group *as_found(struct group *g)
     members_follow(found);
     found->found_position =
         g->host->wal == NULL ? 0 : wal_position(g->host->wal);
-    found->proof.state = g->proof.state;
-    found->proof.term = g->proof.term;
-    found->proof.index = g->proof.index;
-    found->proof.own_term = g->proof.own_term;
-    if (g->rollback != NULL)
+    proof_inherit(found, g);
+    if (rollback_is_marked(g->rollback))
         rollback_mark(found);
     return found;
 }
@@ -134,7 +131,7 @@ bool raft_host_shelve(struct raft_host *host, struct group *g)
         return true; /* it is closed by whoever does that */
     /* A round on a dead disk may never end: it has the old group, and what it
      * settles counts for nobody. */
-    if ((g->settling && !settle_is_held(g)) || !log_whole(g))
+    if ((flush_in_progress(&g->flush) && !settle_is_held(g)) || !log_whole(g))
         return false;
     group_shelve(g);
     return true;

@@ -1,3 +1,5 @@
+#include "raft/host/group_list.h"
+
 #include "raft/group/group_impl.h"
 
 #include "base/assert.h"
@@ -62,5 +64,21 @@ void group_list_free_all(struct raft_host *host)
     for (enum host_list which = 0; which < HOST_LISTS; which++) {
         ASSERT(host->lists[which].n == 0);
         mem_free(host->lists[which].groups);
+    }
+}
+
+/* Everybody in a list knows it, and nobody else thinks so. */
+void group_list_check(const struct raft_host *host, enum host_list which)
+{
+    const struct group_list *list = &host->lists[which];
+    uint32_t listed = 0;
+
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        listed += group_is_listed(host->groups[i], which);
+    ASSERT(listed == list->n && list->n <= list->size);
+    for (uint32_t i = 0; i < list->n; i++) {
+        const struct group *g = list->groups[i];
+
+        ASSERT(group_is_listed(g, which) && host->groups[g->slot] == g);
     }
 }

@@ -7,6 +7,7 @@
 #include "base/log/log.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
+#include "raft/group/group_impl.h"
 #include "raft/recovery/proof.h"
 
 /* ---- the log and the transport as the groups see them -------------------- */
@@ -94,8 +95,9 @@ static void on_durable(void *arg, uint64_t position)
     if (host->wal != NULL) { /* NULL while it closes */
         uint64_t progress = wal_progress(host->wal);
 
-        transport_advance(host->options.transport, progress - host->progress);
-        host->progress = progress;
+        transport_advance(host->options.transport,
+                          progress - host->store.progress);
+        host->store.progress = progress;
     }
     raft_host_durable(arg, position);
     settle_durable(arg);
@@ -114,11 +116,11 @@ static void on_file_begins(void *arg)
     struct raft_host *host = arg;
 
     ASSERT(host->life < HOST_CLOSING); /* the file would know no group */
-    for (uint32_t i = 0; i < host->n_deleted; i++)
-        if (raft_host_find(host, &host->deleted[i]) == NULL)
-            wal_append_delete(host->wal, &host->deleted[i]);
-    for (uint32_t i = 0; i < host->n_unmade; i++) {
-        const struct wal_recovered_group *w = &host->unmade[i].logged;
+    for (uint32_t i = 0; i < host->store.n_deleted; i++)
+        if (raft_host_find(host, &host->store.deleted[i]) == NULL)
+            wal_append_delete(host->wal, &host->store.deleted[i]);
+    for (uint32_t i = 0; i < host->store.n_unmade; i++) {
+        const struct wal_recovered_group *w = &host->store.unmade[i].logged;
 
         wal_append_term(host->wal, &w->id, w->term, w->vote);
     }
@@ -145,8 +147,7 @@ static void on_wants_settled(void *arg, const struct partition_id *id,
     (void)upto;
     if (g == NULL)
         return;
-    g->wanted = true;
-    settle_check(g);
+    flush_for_wal(g);
 }
 
 static bool on_evict(void *arg, const struct partition_id *id, log_index upto)
@@ -251,7 +252,7 @@ struct recovery {
 static log_index settled_of(void *arg, const struct partition_id *id,
                             replica_id *self)
 {
-    const struct recovery *r = ((struct raft_host *)arg)->recovery;
+    const struct recovery *r = ((struct raft_host *)arg)->store.recovery;
     const struct checkpoint_group *c =
         r->has_checkpoint ? checkpoint_find(&r->checkpoint, id) : NULL;
 
@@ -303,13 +304,15 @@ static enum err recover_entries(struct group *g, struct wal_recovered_group *w)
 static void keep_unmade(struct raft_host *host, bool checkpoint_lost,
                         struct wal_recovered_group *w)
 {
-    size_t n = host->n_unmade + 1;
+    size_t n = host->store.n_unmade + 1;
 
     say_lost(&w->id,
              "its creation record is corrupt; the replica will be recreated "
              "from the cluster metadata");
-    host->unmade = mem_realloc(host->unmade, n * sizeof *host->unmade);
-    host->unmade[host->n_unmade++] = (struct unmade_group){*w, checkpoint_lost};
+    host->store.unmade =
+        mem_realloc(host->store.unmade, n * sizeof *host->store.unmade);
+    host->store.unmade[host->store.n_unmade++] =
+        (struct unmade_group){*w, checkpoint_lost};
     w->entries = NULL; /* ours now */
     w->n_entries = 0;
     w->config = NULL;
@@ -442,21 +445,20 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         options.expect.checkpoint_seq = r->checkpoint.seq;
         options.expect.position = r->checkpoint.position;
         options.expect.unproven = checkpoint_has_unproven(&r->checkpoint);
-        host->checkpoint_seq = r->checkpoint.seq;
+        flush_found_checkpoint(host, r->checkpoint.seq);
         host->level = host->level_saved = r->checkpoint.level;
     }
-    if (r->checkpoint.newest_seq > host->checkpoint_seq)
-        host->checkpoint_seq = r->checkpoint.newest_seq;
-    host->recovery = r;
+    flush_found_checkpoint(host, r->checkpoint.newest_seq);
+    host->store.recovery = r;
     e = wal_open(&options, &log_ops, host, settled_of, &host->wal);
-    host->recovery = NULL;
+    host->store.recovery = NULL;
     if (e != ERR_OK)
         return e;
     r->groups = wal_recovered(host->wal, &r->n_groups);
     host->durable = wal_durable_position(host->wal);
-    host->found_position = host->progress = wal_progress(host->wal);
-    transport_advance(host->options.transport, host->progress);
-    host->recovered_whole = wal_was_whole(host->wal);
+    host->store.found_position = host->store.progress = wal_progress(host->wal);
+    transport_advance(host->options.transport, host->store.progress);
+    host->store.damaged = !wal_was_whole(host->wal);
     if (host->entry_bytes_max > wal_entry_bytes_max(host->wal))
         host->entry_bytes_max = wal_entry_bytes_max(host->wal);
     return ERR_OK;
@@ -464,7 +466,7 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
 
 uint64_t raft_host_found_position(const struct raft_host *host)
 {
-    return host->found_position;
+    return host->store.found_position;
 }
 
 /* Of the log as it is, which on a small disk never grows. */
@@ -485,7 +487,7 @@ static bool is_given_up(const struct raft_host *host)
     const struct group *g =
         raft_host_find((struct raft_host *)(uintptr_t)host, &GROUP_METADATA);
 
-    return g != NULL && g->proof.state != PROOF_HELD && members_is_alone(g);
+    return g != NULL && !proof_log_is_intact(&g->proof) && members_is_alone(g);
 }
 
 static void failed_closed(void *arg)
@@ -528,7 +530,7 @@ enum err raft_host_new(const struct raft_host_options *options,
                     (log_index){host->groups[i]->settled});
     transport_set_raft_handler(options->transport, on_message, host);
     catchup_serve_begin(host);
-    raft_host_begin(host);
+    scheduler_start_ticks(host);
     *out = host;
     return ERR_OK;
 }
@@ -537,24 +539,26 @@ enum err raft_host_new(const struct raft_host_options *options,
 
 void host_store_deleted(struct raft_host *host, const struct partition_id *id)
 {
-    if (host->n_deleted == host->deleted_size) {
-        host->deleted_size =
-            host->deleted_size == 0 ? 16 : host->deleted_size * 2;
-        host->deleted = mem_realloc(host->deleted,
-                                    host->deleted_size * sizeof *host->deleted);
+    if (host->store.n_deleted == host->store.deleted_size) {
+        host->store.deleted_size =
+            host->store.deleted_size == 0 ? 16 : host->store.deleted_size * 2;
+        host->store.deleted =
+            mem_realloc(host->store.deleted,
+                        host->store.deleted_size * sizeof *host->store.deleted);
     }
-    host->deleted[host->n_deleted++] = *id;
-    host->deleted_position = host->wal == NULL ? 0 : wal_position(host->wal);
+    host->store.deleted[host->store.n_deleted++] = *id;
+    host->store.deleted_position =
+        host->wal == NULL ? 0 : wal_position(host->wal);
 }
 
 void host_store_forget_deleted(struct raft_host *host, uint32_t n)
 {
-    ASSERT(n <= host->n_deleted);
-    host->n_deleted -= n;
-    if (host->n_deleted == 0)
+    ASSERT(n <= host->store.n_deleted);
+    host->store.n_deleted -= n;
+    if (host->store.n_deleted == 0)
         return; /* there may never have been a list */
-    memmove(host->deleted, host->deleted + n,
-            host->n_deleted * sizeof *host->deleted);
+    memmove(host->store.deleted, host->store.deleted + n,
+            host->store.n_deleted * sizeof *host->store.deleted);
 }
 
 /* ---- groups without a creation ------------------------------------------- */
@@ -562,9 +566,9 @@ void host_store_forget_deleted(struct raft_host *host, uint32_t n)
 static struct unmade_group *find_unmade(const struct raft_host *host,
                                         const struct partition_id *id)
 {
-    for (uint32_t i = 0; i < host->n_unmade; i++)
-        if (partition_id_equal(&host->unmade[i].logged.id, id))
-            return &host->unmade[i];
+    for (uint32_t i = 0; i < host->store.n_unmade; i++)
+        if (partition_id_equal(&host->store.unmade[i].logged.id, id))
+            return &host->store.unmade[i];
     return NULL;
 }
 
@@ -579,7 +583,7 @@ static void drop_unmade(struct raft_host *host, struct unmade_group *u)
     struct wal_recovered_group *w = mem_alloc(sizeof *w);
 
     *w = u->logged;
-    *u = host->unmade[--host->n_unmade];
+    *u = host->store.unmade[--host->store.n_unmade];
     wal_recovered_free(w, 1);
 }
 
@@ -606,10 +610,10 @@ enum err host_store_remake(struct raft_host *host,
 
 void host_store_unmade_free(struct raft_host *host)
 {
-    while (host->n_unmade > 0)
-        drop_unmade(host, host->unmade);
-    mem_free(host->unmade);
-    host->unmade = NULL;
+    while (host->store.n_unmade > 0)
+        drop_unmade(host, host->store.unmade);
+    mem_free(host->store.unmade);
+    host->store.unmade = NULL;
 }
 
 /* ---- stopping ------------------------------------------------------------ */
@@ -617,8 +621,8 @@ void host_store_unmade_free(struct raft_host *host)
 static void stop_closed(void *arg)
 {
     struct raft_host *host = arg;
-    void (*stopped)(void *arg) = host->stopped;
-    void *stopped_arg = host->stopped_arg;
+    void (*stopped)(void *arg) = host->store.stopped;
+    void *stopped_arg = host->store.stopped_arg;
 
     raft_host_free(host);
     stopped(stopped_arg);
@@ -632,8 +636,8 @@ static void stop_close(struct raft_host *host)
     ASSERT(host->life == HOST_STOPPING && !settle_busy(host));
     host->life = HOST_CLOSING;
     wal_last_append(host->wal);
-    env_timer_stop(&host->ticker);
-    env_timer_stop(&host->stop_timer);
+    scheduler_stop_ticks(host);
+    env_timer_stop(&host->store.stop_timer);
     transport_set_raft_handler(host->options.transport, NULL, NULL);
     transport_serve(host->options.transport, RPC_CATCHUP, NULL, NULL);
     raft_host_close_all(host);
@@ -653,10 +657,10 @@ void raft_host_stop(struct raft_host *host, uint32_t ms,
 {
     ASSERT(host->life == HOST_RUNNING);
     host->life = HOST_STOPPING;
-    host->stopped = stopped;
-    host->stopped_arg = arg;
-    env_timer_init(host->env, &host->stop_timer, stop_due, host);
-    env_timer_start(&host->stop_timer, ms);
+    host->store.stopped = stopped;
+    host->store.stopped_arg = arg;
+    env_timer_init(host->env, &host->store.stop_timer, stop_due, host);
+    env_timer_start(&host->store.stop_timer, ms);
     settle_now(host);
     if (!settle_busy(host))
         stop_close(host);
@@ -678,4 +682,9 @@ void host_store_turn(struct raft_host *host)
         return;
     host->wal = NULL;
     wal_close(wal, stop_closed, host);
+}
+
+void host_store_free(struct raft_host *host)
+{
+    mem_free(host->store.deleted);
 }

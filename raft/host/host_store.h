@@ -1,9 +1,51 @@
-/* A host's storage: its log and checkpoint, recovery, stopping. */
+/* A host's storage: the WAL's callbacks, recovery from the checkpoint and
+ * the WAL, and shutdown.
+ *
+ * Invariant: a deleted Raft group is remembered, and named in each new WAL
+ * file, until a checkpoint without it is durable. Runs on the shard's
+ * thread. */
 #ifndef RAFT_HOST_HOST_STORE_H
 #define RAFT_HOST_HOST_STORE_H
 
 #include "raft/log/checkpoint.h"
-#include "raft/group/group_impl.h"
+#include "raft/group.h"
+
+struct recovery;
+struct unmade_group;
+
+struct host_store {
+    const struct recovery *recovery; /* while the WAL is being opened */
+    bool damaged;                    /* recovery found corruption in the WAL */
+    uint64_t found_position;         /* wal_progress when the WAL was opened */
+    uint64_t progress; /* wal_progress, as last reported to the transport */
+    struct unmade_group *unmade; /* their creation records are corrupt */
+    uint32_t n_unmade;
+    struct partition_id *deleted; /* since the newest checkpoint */
+    uint32_t n_deleted, deleted_size;
+    uint64_t deleted_position; /* of the newest deletion's record */
+    /* shutdown */
+    struct env_timer stop_timer;
+    void (*stopped)(void *arg);
+    void *stopped_arg;
+};
+
+/* If so, the WAL may have lost a whole Raft group. */
+static inline bool host_store_is_damaged(const struct host_store *store)
+{
+    return store->damaged;
+}
+
+static inline uint32_t host_store_n_deleted(const struct host_store *store)
+{
+    return store->n_deleted;
+}
+
+/* No checkpoint may begin until the WAL is durable up to here. */
+static inline uint64_t host_store_deleted_position(
+    const struct host_store *store)
+{
+    return store->deleted_position;
+}
 
 /* What a state machine writes beside an entry's own bytes when it settles. */
 #define SETTLE_ENTRY_BYTES 128
@@ -27,9 +69,6 @@ void host_store_unmade_free(struct raft_host *host);
 void host_store_forget_deleted(struct raft_host *host, uint32_t n);
 /* A settling round ended. */
 void host_store_round_over(struct raft_host *host);
-
-/* host.c, for storage. */
-void raft_host_begin(struct raft_host *host); /* starts ticking */
-void raft_host_close_all(struct raft_host *host);
+void host_store_free(struct raft_host *host);
 
 #endif

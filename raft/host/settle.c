@@ -15,6 +15,8 @@
  * the round is over without effect and is tried again. Any other error ends the
  * process, but for one of a disk besides the log's: that costs the groups on it
  * (disk.h), and so does a disk where nothing ends any more. */
+#include "raft/host/settle.h"
+
 #include <stdatomic.h>
 #include <string.h>
 
@@ -25,6 +27,7 @@
 #include "raft/recovery/catchup_impl.h"
 #include "raft/host/host_store.h"
 #include "raft/core/io.h"
+#include "raft/group/group_impl.h"
 
 /* Rounds follow each other at this distance at least, so that they gather. */
 #define ROUND_GAP_MS 50
@@ -95,12 +98,12 @@ struct settle_checkpoint {
 static struct settle_lane *lane_of(struct raft_host *host,
                                    const struct raft_disk *disk)
 {
-    return disk != NULL ? disk->lane : &host->settle.lane;
+    return disk != NULL ? disk->lane : &host->flush.lane;
 }
 
 bool settle_busy(const struct raft_host *host)
 {
-    bool busy = host->settle.lane.round != NULL;
+    bool busy = host->flush.lane.round != NULL;
 
     for (const struct raft_disk *d = host->disks; d != NULL && !busy;
          d = d->next)
@@ -155,7 +158,7 @@ static void scratch_prepare(struct settle_lane *lane, uint64_t bytes)
 
 void settle_free(struct raft_host *host)
 {
-    scratch_free(&host->settle.lane);
+    scratch_free(&host->flush.lane);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next) {
         scratch_free(d->lane);
         mem_free(d->lane);
@@ -210,9 +213,9 @@ static void look_whether_it_hangs(struct raft_host *host,
 static void look_at_disks(struct raft_host *host)
 {
     uint64_t now = env_now_ms(host->env);
-    bool stood_still = now - host->settle.looked_ms > STOOD_STILL_MS;
+    bool stood_still = now - host->flush.looked_ms > STOOD_STILL_MS;
 
-    host->settle.looked_ms = now;
+    host->flush.looked_ms = now;
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
         look_whether_it_hangs(host, d, stood_still);
 }
@@ -272,13 +275,13 @@ static bool has_content(const struct group *g)
 
 static void due_push(struct group *g)
 {
-    if (!g->settling && g->life == GROUP_OPEN)
+    if (!g->flush.in_progress && g->life == GROUP_OPEN)
         group_list_add(g, LIST_DUE);
 }
 
 static void dirty_since(struct group *g, uint64_t ms)
 {
-    g->dirty_ms = ms;
+    g->flush.dirty_ms = ms;
     if (g->life == GROUP_OPEN)
         group_list_add(g, LIST_DIRTY);
 }
@@ -291,16 +294,27 @@ void settle_check(struct group *g)
     }
     if (g->applied <= g->settled || catchup_holds_files(g))
         return;
-    if (g->wanted || unsettled_bytes(g) >= due_bytes(g->host) ||
+    if (g->flush.wanted || unsettled_bytes(g) >= due_bytes(g->host) ||
         g->applied - g->settled >= LIMIT_RAFT_ENTRIES / 8 ||
-        (has_content(g) && g->dirty_ms != 0 &&
-         group_now(g) - g->dirty_ms >= due_ms(g->host)))
+        (has_content(g) && g->flush.dirty_ms != 0 &&
+         group_now(g) - g->flush.dirty_ms >= due_ms(g->host)))
         due_push(g);
+}
+
+void flush_for_window(struct group *g)
+{
+    g->flush.wanted = g->host->flush.wanted = true;
+}
+
+void flush_for_wal(struct group *g)
+{
+    g->flush.wanted = true;
+    settle_check(g);
 }
 
 void settle_mark(struct group *g)
 {
-    if (g->dirty_ms == 0 && has_content(g))
+    if (g->flush.dirty_ms == 0 && has_content(g))
         dirty_since(g, group_now(g));
     settle_check(g);
 }
@@ -317,7 +331,7 @@ static uint64_t owed_bytes(const struct group *g)
 
 static bool stays_dirty(struct group *g)
 {
-    return g->dirty_ms != 0;
+    return g->flush.dirty_ms != 0;
 }
 
 void settle_tick(struct raft_host *host)
@@ -327,18 +341,18 @@ void settle_tick(struct raft_host *host)
 
     look_at_disks(host);
     /* Time passes slowly for many; who wants to be settled does not wait. */
-    if (dirty->n > MANY_DIRTY && !host->settle.wanted &&
-        ++host->settle.ticks % MANY_TICKS != 0)
+    if (dirty->n > MANY_DIRTY && !host->flush.wanted &&
+        ++host->flush.ticks % MANY_TICKS != 0)
         return;
-    host->settle.wanted = false;
+    host->flush.wanted = false;
     group_list_sift(host, LIST_DIRTY, stays_dirty);
-    host->settle.owed = owed;
+    host->flush.owed = owed;
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
         d->owed = 0;
     for (uint32_t i = 0; i < dirty->n; i++) {
         struct group *g = dirty->groups[i];
 
-        host->settle.owed += owed_bytes(g);
+        host->flush.owed += owed_bytes(g);
         *(g->disk != NULL ? &g->disk->owed : &owed) += owed_bytes(g);
         settle_check(g);
     }
@@ -360,8 +374,8 @@ static void gather_due(struct raft_host *host)
 
         if (g->applied > g->settled && !catchup_holds_files(g) &&
             (unsettled_bytes(g) >= bytes ||
-             (has_content(g) && g->dirty_ms != 0 &&
-              group_now(g) - g->dirty_ms >= half)))
+             (has_content(g) && g->flush.dirty_ms != 0 &&
+              group_now(g) - g->flush.dirty_ms >= half)))
             due_push(g);
     }
 }
@@ -436,8 +450,8 @@ static void transferred_over(struct settle_item *item, bool durable)
     if (durable && g->life == GROUP_OPEN) {
         catchup_switch(g, &item->job);
         wal_settled(g->host->wal, &g->creation.id, item->job.upto);
-        g->wanted = false;
-        g->dirty_ms = 0;
+        g->flush.wanted = false;
+        g->flush.dirty_ms = 0;
     } else {
         catchup_settle_failed(g, &item->job);
     }
@@ -447,8 +461,8 @@ static void item_over(struct settle_item *item, bool durable)
 {
     struct group *g = item->group;
 
-    ASSERT(g->settling);
-    g->settling = false;
+    ASSERT(g->flush.in_progress);
+    g->flush.in_progress = false;
     if (item->transferred) {
         transferred_over(item, durable);
         return;
@@ -471,8 +485,8 @@ static void item_over(struct settle_item *item, bool durable)
         g->blob_size = item->job.blob_size;
         g->blob = mem_alloc(g->blob_size);
         memcpy(g->blob, item->job.blob, g->blob_size);
-        g->wanted = false;
-        g->dirty_ms = 0;
+        g->flush.wanted = false;
+        g->flush.dirty_ms = 0;
         if (g->applied > g->settled)
             dirty_since(g, group_now(g));
         if (g->life == GROUP_OPEN)
@@ -544,22 +558,22 @@ static void checkpoint_done(struct env_work *work)
     struct raft_host *host = c->host;
     enum err status = c->status;
 
-    ASSERT(host->settle.checkpoint == c);
+    ASSERT(host->flush.checkpoint == c);
     if (status != ERR_OK && !err_is_shortage(status))
         env_fatal(host->env, "cannot write the checkpoint in %s: %s", host->dir,
                   err_text(status));
     if (status == ERR_OK) {
-        host->checkpoint_seq = c->seq;
+        host->flush.checkpoint_seq = c->seq;
         host->level_saved = c->level;
         wal_checkpointed(host->wal, c->seq);
         host_store_forget_deleted(host, c->n_deleted);
     }
     if (status == ERR_NOSPACE)
         disk_space_ran_out(host->options.space);
-    lane_saved(&host->settle.lane, status);
+    lane_saved(&host->flush.lane, status);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
         lane_saved(d->lane, status);
-    host->settle.checkpoint = NULL; /* not before: another would take these */
+    host->flush.checkpoint = NULL; /* not before: another would take these */
     mem_free(c->bytes);
     mem_free(c);
     checkpoint_next(host);
@@ -574,12 +588,12 @@ static struct settle_item *item_of(const struct group *g)
 {
     struct settle_round *round;
 
-    if (!g->settling)
+    if (!g->flush.in_progress)
         return NULL;
     round = lane_of(g->host, g->disk)->round;
-    ASSERT(round != NULL && g->settle_at < round->n);
-    ASSERT(round->items[g->settle_at].group == g);
-    return round->stage == ROUND_SAVED ? &round->items[g->settle_at] : NULL;
+    ASSERT(round != NULL && g->flush.item < round->n);
+    ASSERT(round->items[g->flush.item].group == g);
+    return round->stage == ROUND_SAVED ? &round->items[g->flush.item] : NULL;
 }
 
 static void checkpoint_fill(const struct group *g, struct checkpoint_group *out)
@@ -594,7 +608,7 @@ static void checkpoint_fill(const struct group *g, struct checkpoint_group *out)
     out->settled_term.v = g->settled_term;
     out->blob = g->blob;
     out->blob_size = g->blob_size;
-    out->unproven = g->proof.state != PROOF_HELD;
+    out->unproven = !proof_log_is_intact(&g->proof);
     if (item != NULL && item->status == ERR_OK) {
         out->settled = item->job.upto;
         out->settled_term.v = item->term;
@@ -610,7 +624,7 @@ static void checkpoint_fill(const struct group *g, struct checkpoint_group *out)
 static void *checkpoint_bytes(struct raft_host *host, size_t *size)
 {
     struct checkpoint c = {
-        .seq = host->checkpoint_seq + 1,
+        .seq = host->flush.checkpoint_seq + 1,
         .log_id = wal_log_id(host->wal),
         .position = wal_durable_position(host->wal),
         .level = host->level,
@@ -626,18 +640,24 @@ static void *checkpoint_bytes(struct raft_host *host, size_t *size)
     return bytes;
 }
 
+void flush_found_checkpoint(struct raft_host *host, uint64_t seq)
+{
+    if (seq > host->flush.checkpoint_seq)
+        host->flush.checkpoint_seq = seq;
+}
+
 enum err settle_checkpoint_again(struct raft_host *host)
 {
     size_t size;
     void *bytes = checkpoint_bytes(host, &size);
-    enum err e = checkpoint_save(host->env, host->dir, host->checkpoint_seq + 1,
-                                 bytes, size);
+    enum err e = checkpoint_save(host->env, host->dir,
+                                 host->flush.checkpoint_seq + 1, bytes, size);
 
     mem_free(bytes);
     if (err_is_shortage(e))
         return ERR_OK; /* the one that was read is there */
     if (e == ERR_OK)
-        wal_checkpointed(host->wal, ++host->checkpoint_seq);
+        wal_checkpointed(host->wal, ++host->flush.checkpoint_seq);
     return e;
 }
 
@@ -657,23 +677,24 @@ static void checkpoint_next(struct raft_host *host)
     struct settle_checkpoint *c;
     bool any = false;
 
-    if (host->settle.checkpoint != NULL ||
-        wal_durable_position(host->wal) < host->deleted_position)
+    if (host->flush.checkpoint != NULL ||
+        wal_durable_position(host->wal) <
+            host_store_deleted_position(&host->store))
         return;
-    lane_save(&host->settle.lane, &any);
+    lane_save(&host->flush.lane, &any);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
         lane_save(d->lane, &any);
     if (!any)
         return;
     c = mem_zalloc(sizeof *c);
     c->host = host;
-    c->seq = host->checkpoint_seq + 1;
+    c->seq = host->flush.checkpoint_seq + 1;
     c->level = host->level;
-    c->n_deleted = host->n_deleted;
+    c->n_deleted = host_store_n_deleted(&host->store);
     c->bytes = checkpoint_bytes(host, &c->size);
     c->work = (struct env_work){
         .run = checkpoint_run, .done = checkpoint_done, .arg = c};
-    host->settle.checkpoint = c;
+    host->flush.checkpoint = c;
     env_work_submit(host->env, ENV_POOL_IO, &c->work);
 }
 
@@ -791,7 +812,7 @@ static void item_init(struct settle_round *round, struct settle_item *item,
 {
     struct group_config config;
 
-    ASSERT(!g->settling && g->life == GROUP_OPEN);
+    ASSERT(!g->flush.in_progress && g->life == GROUP_OPEN);
     item->round = round;
     item->group = g;
     item->status = ERR_OK;
@@ -803,14 +824,15 @@ static void item_init(struct settle_round *round, struct settle_item *item,
         group_config_at(g, item->job.upto.v, &config);
     }
     item_config(item, &config);
-    g->settling = true;
-    g->settle_at = (uint32_t)(item - round->items);
+    g->flush.in_progress = true;
+    g->flush.item = (uint32_t)(item - round->items);
 }
 
 /* Though nothing is to be settled. */
 static bool needs_checkpoint(const struct raft_host *host)
 {
-    return host->n_deleted > 0 || host->level != host->level_saved;
+    return host_store_n_deleted(&host->store) > 0 ||
+           host->level != host->level_saved;
 }
 
 /* On a full disk nothing is begun that will not fit, so that what makes room
@@ -857,8 +879,8 @@ static enum taken item_take(struct group *g, struct settle_item *item,
         return LEFT_OUT; /* until the transfer is over */
     if (g->applied <= g->settled || raft_disk_is_dead(g->disk) ||
         !g->ops->settle_begin(g->sm, &item->job)) {
-        g->wanted = false;
-        g->dirty_ms = 0;
+        g->flush.wanted = false;
+        g->flush.dirty_ms = 0;
         return LEFT_OUT;
     }
     return item_fits(g, &item->job, spent) ? TAKEN : REFUSED;
@@ -891,7 +913,7 @@ static void round_take(struct settle_round *round, uint32_t max)
             continue;
         }
         bytes += unsettled_bytes(g);
-        waited_for = waited_for || item->transferred || g->wanted;
+        waited_for = waited_for || item->transferred || g->flush.wanted;
         item_init(round, item, g);
         round->n++;
     }
@@ -958,7 +980,7 @@ static void lane_poll(struct raft_host *host, struct raft_disk *disk, bool now)
 static bool any_lane_is_free(const struct raft_host *host)
 {
     uint64_t now = env_now_ms(host->env);
-    const struct settle_lane *lane = &host->settle.lane;
+    const struct settle_lane *lane = &host->flush.lane;
     bool is_free = lane->round == NULL && now >= lane->next_ms;
 
     for (const struct raft_disk *d = host->disks; d != NULL && !is_free;
@@ -993,4 +1015,11 @@ void settle_now(struct raft_host *host)
     if (host->wal != NULL &&
         (host->lists[LIST_DUE].n > 0 || needs_checkpoint(host)))
         lanes_poll(host, true);
+}
+
+void flush_check_invariants(const struct group *g)
+{
+    ASSERT(IMPLIES(g->flush.in_progress, settle_is_under_way(g)));
+    ASSERT(!g->flush.in_progress || !group_is_listed(g, LIST_DUE));
+    ASSERT(IMPLIES(g->flush.dirty_ms != 0, group_is_listed(g, LIST_DIRTY)));
 }

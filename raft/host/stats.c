@@ -6,8 +6,7 @@
 
 #define GROUPS_AT_ONCE 3000 /* a millisecond of work */
 
-static struct raft_peer_numbers *peer_get(struct raft_numbers *sum,
-                                          node_id node)
+static struct raft_peer_stats *peer_get(struct raft_stats *sum, node_id node)
 {
     for (int i = 0; i < sum->n_peers; i++) {
         if (sum->peers[i].node == node) {
@@ -17,17 +16,17 @@ static struct raft_peer_numbers *peer_get(struct raft_numbers *sum,
     if (sum->n_peers == LIMIT_PEERS) {
         return NULL;
     }
-    sum->peers[sum->n_peers] = (struct raft_peer_numbers){.node = node};
+    sum->peers[sum->n_peers] = (struct raft_peer_stats){.node = node};
     return &sum->peers[sum->n_peers++];
 }
 
 /* The connections of all shards together; up: by any of them. */
-static void add_peers(const struct transport *t, struct raft_numbers *sum)
+static void add_peers(const struct transport *t, struct raft_stats *sum)
 {
     struct transport_peer_stats *stats = mem_alloc(LIMIT_PEERS * sizeof *stats);
     size_t n = transport_stats(t, stats, LIMIT_PEERS);
     for (size_t i = 0; i < n && i < LIMIT_PEERS; i++) {
-        struct raft_peer_numbers *p =
+        struct raft_peer_stats *p =
             stats[i].node < 0 ? NULL : peer_get(sum, stats[i].node);
         if (p != NULL) {
             p->up = p->up || stats[i].up;
@@ -54,12 +53,15 @@ static uint64_t log_bytes_max(const struct raft_host *host, uint64_t has)
 static bool is_under_replicated(const struct group *g)
 {
     int in_sync = g->members.n;
-    for (uint64_t bits = g->lagging; bits != 0; bits &= bits - 1)
+    for (uint64_t bits = in_sync_lagging(&g->in_sync); bits != 0;
+         bits &= bits - 1)
         in_sync--;
-    return g->lagging != 0 && (!group_has_wish(g) || in_sync < g->plan.n);
+    return in_sync_lagging(&g->in_sync) != 0 &&
+           (!group_has_wish(g) ||
+            in_sync < member_change_n_desired(&g->change));
 }
 
-void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum)
+void raft_host_stats(const struct raft_host *host, struct raft_stats *sum)
 {
     struct wal_stats log;
     wal_stats(host->wal, &log);
@@ -84,7 +86,7 @@ void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum)
 }
 
 uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
-                       struct raft_numbers *sum)
+                       struct raft_stats *sum)
 {
     uint32_t end = host->n_groups - at > GROUPS_AT_ONCE ? at + GROUPS_AT_ONCE
                                                         : host->n_groups;
@@ -97,7 +99,7 @@ uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
         sum->leaders++;
         for (int i = 0; i < g->n_peers; i++) {
             const struct group_peer *peer = &g->peers[i];
-            struct raft_peer_numbers *p = peer_get(sum, peer->node);
+            struct raft_peer_stats *p = peer_get(sum, peer->node);
             /* of one not heard yet: what came since this leadership began */
             uint64_t has = peer->heard_ms == 0 ? peer->target : peer->match;
             if (p != NULL && has < last) {

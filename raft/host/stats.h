@@ -1,4 +1,6 @@
-/* What a shard's groups and their log count, for who watches the broker. */
+/* Counters and gauges of a shard's Raft groups, WAL and peer connections,
+ * for metrics. The functions run on the shard's thread and add to a sum over
+ * all shards. */
 #ifndef RAFT_HOST_STATS_H
 #define RAFT_HOST_STATS_H
 
@@ -6,7 +8,7 @@
 #include "raft/group.h"
 #include "raft/limits.h"
 
-struct raft_numbers {
+struct raft_stats {
     uint64_t groups, leaders;  /* now; leaders: of those with other members */
     uint64_t elections, terms; /* won here; entered by groups here */
     uint64_t lagging;          /* led here, with a replica not in sync */
@@ -16,7 +18,7 @@ struct raft_numbers {
     uint64_t buffer_bytes, buffer_bytes_max;
     /* other brokers */
     int n_peers;
-    struct raft_peer_numbers {
+    struct raft_peer_stats {
         node_id node;
         bool up;
         uint64_t sent, received; /* bytes */
@@ -25,10 +27,10 @@ struct raft_numbers {
     } peers[LIMIT_PEERS];
 };
 /* Adds this shard's, but for `leaders` and the peers' `lag`. */
-void raft_host_numbers(const struct raft_host *host, struct raft_numbers *sum);
+void raft_host_stats(const struct raft_host *host, struct raft_stats *sum);
 /* And these, from a few groups after the other, since there may be many: those
  * from `at` on. Gives where to go on; 0: that was all. */
 uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
-                       struct raft_numbers *sum);
+                       struct raft_stats *sum);
 
 #endif

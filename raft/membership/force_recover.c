@@ -1,8 +1,7 @@
-/* A group whose majority is lost for good goes on from one replica. That one
- * takes an entry as if from a leader of a later term than any there was: a
- * configuration in which it alone votes, though it may have been a learner.
- * With that it elects itself, commits what it has, and leads as ever; others
- * are added as to any group. */
+/* The surviving replica receives an entry as if from the leader of a later
+ * term: a configuration in which it is the only voter, even if it was a
+ * learner. It then elects itself and commits its log. Other replicas are
+ * added by ordinary membership changes. */
 #include "raft/membership/force_recover.h"
 #include "raft/group/group_impl.h"
 
@@ -15,15 +14,15 @@
 
 #define MORE_MS 10000
 
-void group_alone_note(struct group *g, node_id from, const struct message *m)
+void force_recover_note(struct group *g, node_id from, const struct message *m)
 {
     uint64_t last = group_last(g), term = group_term_at(g, last);
 
     if (m->type == MESSAGE_VOTE && g->raft.state != RAFT_LEADER &&
         (m->last_term > term ||
          (m->last_term == term && m->last_index > last))) {
-        g->more_node = from;
-        g->more_ms = group_now(g);
+        g->force_recover.longer_node = from;
+        g->force_recover.longer_ms = group_now(g);
     }
 }
 
@@ -34,39 +33,42 @@ static bool is_other(const struct group *g, uint64_t index, uint64_t term)
     return ours != 0 && term != 0 && ours != term;
 }
 
-bool group_alone_contradicts(struct group *g, const struct message *m,
-                             const struct message_entry *entries)
+bool force_recover_contradicts(struct group *g, const struct message *m,
+                               const struct message_entry *entries)
 {
     if (m->type != MESSAGE_APPEND || m->term < g->raft.current_term)
         return false;
-    g->contradicted |= is_other(g, m->prev_index, m->prev_term);
+    g->force_recover.contradicted |= is_other(g, m->prev_index, m->prev_term);
     for (uint32_t i = 0;
          i < m->n_entries && m->prev_index + 1 + i <= g->raft.commit_index; i++)
-        g->contradicted |= is_other(g, m->prev_index + 1 + i, entries[i].term);
-    return g->contradicted;
+        g->force_recover.contradicted |=
+            is_other(g, m->prev_index + 1 + i, entries[i].term);
+    return g->force_recover.contradicted;
 }
 
 node_id group_who_has_more(const struct group *g)
 {
-    return g->more_ms != 0 && group_now(g) - g->more_ms < MORE_MS ? g->more_node
-                                                                  : -1;
+    return g->force_recover.longer_ms != 0 &&
+                   group_now(g) - g->force_recover.longer_ms < MORE_MS
+               ? g->force_recover.longer_node
+               : -1;
 }
 
 bool group_is_contradicted(const struct group *g)
 {
-    return g->contradicted;
+    return g->force_recover.contradicted;
 }
 
 int group_electors(const struct group *g,
                    struct group_replica out[GROUP_MEMBERS_MAX])
 {
-    const struct group_member *self = members_find(g, g->creation.self);
+    const struct raft_member *self = members_find(g, g->creation.self);
     int n = 0;
 
     if (self == NULL || self->role != MEMBER_VOTER)
         return 0;
     for (int i = 0; i < g->members.n; i++) {
-        const struct group_member *m = &g->members.list[i];
+        const struct raft_member *m = &g->members.list[i];
 
         if (m->role == MEMBER_VOTER)
             out[n++] = (struct group_replica){m->id, m->node};
@@ -83,10 +85,10 @@ static replica_id any_other(const struct group *g)
     return 0;
 }
 
-enum err group_go_alone(struct group *g, raft_term_t term)
+enum err group_force_recover(struct group *g, raft_term_t term)
 {
-    const struct group_member *member = members_find(g, g->creation.self);
-    struct group_member self = {.role = MEMBER_VOTER};
+    const struct raft_member *member = members_find(g, g->creation.self);
+    struct raft_member self = {.role = MEMBER_VOTER};
     replica_id other = any_other(g);
     uint8_t *body, *config;
     uint32_t config_size;

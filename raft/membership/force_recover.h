@@ -1,9 +1,31 @@
-/* What only a lost majority can bring about, when replicas that are left know
- * of different ends (group_go_alone). */
+/* Forced recovery of a Raft group that has permanently lost its majority
+ * (group_force_recover), and detection of the two ways in which it can lose
+ * committed entries: another survivor has a longer log, or a leader
+ * contradicts this one.
+ *
+ * Invariant: an append that contradicts a committed entry never reaches
+ * libraft. Runs on the shard's thread. */
 #ifndef RAFT_MEMBERSHIP_FORCE_RECOVER_H
 #define RAFT_MEMBERSHIP_FORCE_RECOVER_H
 
 #include "raft/group.h"
+
+struct message;
+struct message_entry;
+
+struct force_recover {
+    uint64_t longer_ms;  /* when a candidate showed a longer log; 0: never */
+    node_id longer_node; /* its broker */
+    bool contradicted; /* a leader's log differs from what is committed here */
+};
+
+/* Call for each message from another replica. */
+void force_recover_note(struct group *group, node_id from,
+                        const struct message *message);
+/* True: the append would replace committed entries, and must be dropped. */
+bool force_recover_contradicts(struct group *group,
+                               const struct message *message,
+                               const struct message_entry *entries);
 
 /* Who asked for votes within the last seconds with a log that reaches further
  * than this one: that replica should go on instead. -1: nobody. */

@@ -1,6 +1,5 @@
-/* Members that come and go: the leader looks at them, asks next_step, and logs
- * the configuration that the step makes. Nothing of it is kept but in the log.
- */
+#include "raft/membership/member_change.h"
+
 #include "raft/limits.h"
 #include "raft/membership/force_recover.h"
 #include "raft/group/group_impl.h"
@@ -42,12 +41,12 @@ static bool is_list_sane(const struct group_replica *list, int n, int n_voters)
 enum err group_want(struct group *g, const struct group_replica *wanted, int n,
                     int n_voters)
 {
-    struct members_plan *p = &g->plan;
+    struct member_change *p = &g->change;
 
     if (!is_list_sane(wanted, n, n_voters))
         return ERR_INVALID;
     mem_free(p->list);
-    *p = (struct members_plan){
+    *p = (struct member_change){
         .list = mem_alloc((size_t)n * sizeof *p->list),
         .n = n,
         .n_voters = n_voters,
@@ -61,7 +60,7 @@ enum err group_want(struct group *g, const struct group_replica *wanted, int n,
 
 bool group_has_wish(const struct group *g)
 {
-    return g->plan.n > 0;
+    return g->change.n > 0;
 }
 
 bool group_has_dropped(const struct group *g, replica_id id, log_index as_of)
@@ -72,39 +71,40 @@ bool group_has_dropped(const struct group *g, replica_id id, log_index as_of)
 /* Who was let go by another leader, whom newer wishes had reached, is deleted:
  * by an older wish it would come back empty, under an id that had promised
  * something. */
-void group_wish_follow(struct group *g, const struct group_member *had, int n)
+void member_change_follow(struct group *g, const struct raft_member *had, int n)
 {
-    for (int i = 0; i < n && g->plan.n > 0; i++) {
-        if (group_wants(g, had[i].id) &&
+    for (int i = 0; i < n && g->change.n > 0; i++) {
+        if (member_change_keeps(g, had[i].id) &&
             members_rank(g, had[i].id) == g->members.n) {
-            mem_free(g->plan.list);
-            g->plan = (struct members_plan){.now = {.wait = GROUP_WAIT_LEADER}};
+            mem_free(g->change.list);
+            g->change =
+                (struct member_change){.now = {.wait = GROUP_WAIT_LEADER}};
         }
     }
 }
 
-bool group_wants(const struct group *g, replica_id id)
+bool member_change_keeps(const struct group *g, replica_id id)
 {
-    for (int i = 0; i < g->plan.n; i++)
-        if (g->plan.list[i].id == id)
+    for (int i = 0; i < g->change.n; i++)
+        if (g->change.list[i].id == id)
             return true;
-    return g->plan.n == 0;
+    return g->change.n == 0;
 }
 
-bool group_is_changing(const struct group *g)
+bool member_change_in_progress(const struct group *g)
 {
-    return g->plan.n > 0 && g->plan.reached != g->members.index;
+    return g->change.n > 0 && g->change.reached != g->members.index;
 }
 
 struct group_change group_change(const struct group *g)
 {
-    struct group_change now = g->plan.now;
+    struct group_change now = g->change.now;
     const struct group_peer *peer =
         group_peer((struct group *)(uintptr_t)g, now.who);
 
     if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
         return (struct group_change){.wait = GROUP_WAIT_LEADER};
-    now.done = group_has_wish(g) && !group_is_changing(g);
+    now.done = group_has_wish(g) && !member_change_in_progress(g);
     if (peer != NULL)
         now.left = group_last(g) - peer->match;
     return now;
@@ -114,7 +114,7 @@ int group_seats(const struct group *g, log_index *index,
                 struct group_seat out[GROUP_MEMBERS_MAX])
 {
     struct group_config config;
-    struct group_member list[GROUP_MEMBERS_MAX];
+    struct raft_member list[GROUP_MEMBERS_MAX];
     int n;
 
     group_config_at(g, group_commit_index(g).v, &config);
@@ -150,8 +150,8 @@ static enum group_wait may_change(const struct group *g)
                                                    : GROUP_WAIT_NONE;
 }
 
-enum err group_log_members(struct group *g, const struct group_member *list,
-                           int n)
+enum err member_change_append(struct group *g, const struct raft_member *list,
+                              int n)
 {
     struct raft *r = &g->raft;
     enum group_wait wait = may_change(g);
@@ -159,7 +159,8 @@ enum err group_log_members(struct group *g, const struct group_member *list,
     int rv;
 
     ASSERT(g->in_core == 0);
-    if (wait != GROUP_WAIT_NONE || g->handover.to != 0)
+    if (wait != GROUP_WAIT_NONE ||
+        leader_transfer_in_progress(&g->leader_transfer))
         return wait == GROUP_WAIT_LEADER ? ERR_NOT_READY : ERR_BUSY;
     rest_wake(g);
     members_configuration(list, n, &c);
@@ -188,22 +189,22 @@ enum err group_log_members(struct group *g, const struct group_member *list,
 static void ask_all(struct group *g)
 {
     rest_wake(g);
-    g->plan.round = ++g->round;
-    g->plan.asked_ms = group_now(g);
+    g->change.round = reads_next_round(&g->reads);
+    g->change.asked_ms = group_now(g);
     for (int i = 0; i < g->n_peers; i++)
         io_send_empty(g, &g->peers[i], false);
 }
 
 static bool answered(const struct group *g, const struct group_peer *peer)
 {
-    return peer->ack_round >= g->plan.round &&
+    return peer->ack_round >= g->change.round &&
            !raft_host_is_down(g->host, peer->node);
 }
 
 /* All that live have answered. */
 static bool all_answered(const struct group *g)
 {
-    if (group_now(g) - g->plan.asked_ms >= ANSWER_MS)
+    if (group_now(g) - g->change.asked_ms >= ANSWER_MS)
         return true;
     for (int i = 0; i < g->n_peers; i++)
         if (!answered(g, &g->peers[i]) &&
@@ -213,7 +214,7 @@ static bool all_answered(const struct group *g)
 }
 
 static struct step_member seen(const struct group *g,
-                               const struct group_member *m)
+                               const struct raft_member *m)
 {
     const struct group_peer *peer =
         group_peer((struct group *)(uintptr_t)g, m->id);
@@ -234,11 +235,11 @@ static struct step_member seen(const struct group *g,
 static void take(struct group *g, const struct step *step,
                  const struct step_member *members)
 {
-    struct group_member after[GROUP_MEMBERS_MAX];
-    const struct members_plan *p = &g->plan;
+    struct raft_member after[GROUP_MEMBERS_MAX];
+    const struct member_change *p = &g->change;
     int n = step_members(step, members, g->members.n, p->list, p->n, after);
 
-    if (group_log_members(g, after, n) != ERR_OK)
+    if (member_change_append(g, after, n) != ERR_OK)
         UNREACHABLE("the membership change was checked before this step");
 }
 
@@ -246,7 +247,7 @@ static void take(struct group *g, const struct step *step,
  * through. */
 static bool is_paused(const struct group *g)
 {
-    return g->host->paused &&
+    return catchup_newcomers_paused(&g->host->catchup) &&
            !partition_id_equal(&g->creation.id, &GROUP_METADATA);
 }
 
@@ -255,8 +256,9 @@ static struct step decide(const struct group *g,
 {
     for (int i = 0; i < g->members.n; i++)
         members[i] = seen(g, &g->members.list[i]);
-    struct step step = next_step(members, g->members.n, g->creation.self,
-                                 g->plan.list, g->plan.n, g->plan.n_voters);
+    struct step step =
+        next_step(members, g->members.n, g->creation.self, g->change.list,
+                  g->change.n, g->change.n_voters);
 
     if (step.kind == STEP_ADD && is_paused(g))
         return (struct step){STEP_WAIT, step.who, GROUP_WAIT_PAUSE};
@@ -265,14 +267,14 @@ static struct step decide(const struct group *g,
 
 static uint64_t pause_ms(const struct group *g)
 {
-    uint64_t ms = (group_now(g) - g->plan.since_ms) / 4;
+    uint64_t ms = (group_now(g) - g->change.since_ms) / 4;
 
     return ms < AGAIN_MS ? AGAIN_MS : ms < AGAIN_MS_MAX ? ms : AGAIN_MS_MAX;
 }
 
 static void act(struct group *g)
 {
-    struct members_plan *p = &g->plan;
+    struct member_change *p = &g->change;
     struct step_member members[GROUP_MEMBERS_MAX];
     struct step step = decide(g, members);
 
@@ -302,22 +304,22 @@ static void act(struct group *g)
 /* The member whose log was waited for has everything now. */
 static bool wait_is_over(const struct group *g)
 {
-    if (g->plan.now.wait != GROUP_WAIT_LOG)
+    if (g->change.now.wait != GROUP_WAIT_LOG)
         return false;
-    int rank = members_rank(g, g->plan.now.who);
+    int rank = members_rank(g, g->change.now.who);
     if (rank == g->members.n)
         return false;
     struct step_member s = seen(g, &g->members.list[rank]);
     return s.ready && s.knows;
 }
 
-void group_change_step(struct group *g)
+void member_change_step(struct group *g)
 {
-    struct members_plan *p = &g->plan;
+    struct member_change *p = &g->change;
     enum group_wait wait;
 
-    if (!group_is_changing(g) || g->raft.state != RAFT_LEADER ||
-        g->handover.to != 0)
+    if (!member_change_in_progress(g) || g->raft.state != RAFT_LEADER ||
+        leader_transfer_in_progress(&g->leader_transfer))
         return;
     if (group_now(g) < p->again_ms && !wait_is_over(g))
         return;
@@ -334,4 +336,14 @@ void group_change_step(struct group *g)
         return;
     act(g);
     p->round = 0;
+}
+
+void member_change_on_elected(struct group *g)
+{
+    g->change.round = g->change.again_ms = g->change.since_ms = 0;
+}
+
+void member_change_free(struct group *g)
+{
+    mem_free(g->change.list);
 }

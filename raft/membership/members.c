@@ -29,7 +29,7 @@ static size_t address_write(char *out, replica_id id, node_id node)
 
 /* What libraft itself would write, with the padding zeroed, so that all
  * replicas hold the same bytes. */
-static uint8_t *encode(const struct group_member *list, int n, uint32_t *size)
+static uint8_t *encode(const struct raft_member *list, int n, uint32_t *size)
 {
     uint8_t *data = mem_zalloc(HEAD + (size_t)n * (8 + ADDRESS_MAX + 1) + 8);
     size_t at = HEAD;
@@ -49,15 +49,15 @@ static uint8_t *encode(const struct group_member *list, int n, uint32_t *size)
 
 uint8_t *members_genesis(const struct group_creation *creation, uint32_t *size)
 {
-    struct group_member list[GROUP_REPLICAS_MAX];
+    struct raft_member list[GROUP_REPLICAS_MAX];
 
     for (int i = 0; i < creation->n_replicas; i++)
         list[i] =
-            (struct group_member){creation->replicas[i].id, -1, MEMBER_VOTER};
+            (struct raft_member){creation->replicas[i].id, -1, MEMBER_VOTER};
     return encode(list, creation->n_replicas, size);
 }
 
-uint8_t *members_alone(const struct group_member *self, uint32_t *size)
+uint8_t *members_alone(const struct raft_member *self, uint32_t *size)
 {
     return encode(self, 1, size);
 }
@@ -129,7 +129,7 @@ bool members_decode(const uint8_t *data, size_t size,
 
 /* ---- the list ------------------------------------------------------------ */
 
-const struct group_member *members_find(const struct group *g, replica_id id)
+const struct raft_member *members_find(const struct group *g, replica_id id)
 {
     int rank = members_rank(g, id);
 
@@ -145,10 +145,22 @@ int members_rank(const struct group *g, replica_id id)
     return i;
 }
 
+node_id group_node_of(const struct group *g, replica_id id)
+{
+    const struct raft_member *m = members_find(g, id);
+
+    if (m != NULL && m->node >= 0)
+        return m->node;
+    for (int i = 0; i < GROUP_GUESTS_MAX; i++)
+        if (g->members.guests[i].id == id && id != 0)
+            return g->members.guests[i].node;
+    return -1;
+}
+
 bool members_only_self_votes(const struct group *g)
 {
     int voters = 0;
-    const struct group_member *self = members_find(g, g->creation.self);
+    const struct raft_member *self = members_find(g, g->creation.self);
 
     for (int i = 0; i < g->members.n; i++)
         voters += g->members.list[i].role == MEMBER_VOTER;
@@ -169,11 +181,11 @@ static node_id created_on(const struct group *g, replica_id id)
     return -1;
 }
 
-static struct group_member *list_read(const struct group *g,
-                                      const uint8_t *data, size_t size, int *n)
+static struct raft_member *list_read(const struct group *g, const uint8_t *data,
+                                     size_t size, int *n)
 {
     struct raft_configuration c;
-    struct group_member *list;
+    struct raft_member *list;
 
     if (!members_decode(data, size, &c))
         UNREACHABLE("a configuration is validated before it enters the log");
@@ -192,10 +204,10 @@ static struct group_member *list_read(const struct group *g,
 }
 
 int members_read(const struct group *g, const struct group_config *config,
-                 struct group_member out[GROUP_MEMBERS_MAX])
+                 struct raft_member out[GROUP_MEMBERS_MAX])
 {
     int n;
-    struct group_member *list = list_read(g, config->data, config->size, &n);
+    struct raft_member *list = list_read(g, config->data, config->size, &n);
 
     memcpy(out, list, (size_t)n * sizeof *out);
     mem_free(list);
@@ -206,14 +218,14 @@ uint8_t *members_for_core(const struct group *g, const uint8_t *data,
                           uint32_t *size)
 {
     int n;
-    struct group_member *list = list_read(g, data, *size, &n);
+    struct raft_member *list = list_read(g, data, *size, &n);
     uint8_t *out = encode(list, n, size);
 
     mem_free(list);
     return out;
 }
 
-void members_configuration(const struct group_member *list, int n,
+void members_configuration(const struct raft_member *list, int n,
                            struct raft_configuration *out)
 {
     char address[ADDRESS_MAX];
@@ -244,7 +256,7 @@ void members_to_core(struct group *g)
 {
     struct raft *r = &g->raft;
 
-    ASSERT(r->state == RAFT_FOLLOWER && g->flipped_role == -1);
+    ASSERT(r->state == RAFT_FOLLOWER && !guard_role_is_flipped(&g->guard));
     if (members_are_in_core(g))
         return;
     raft_configuration_close(&r->configuration);
@@ -268,7 +280,7 @@ void members_peer_init(const struct group *g, struct group_peer *peer)
 static void peers_unvoted(struct group *g)
 {
     struct group_config before;
-    struct group_member list[GROUP_MEMBERS_MAX];
+    struct raft_member list[GROUP_MEMBERS_MAX];
     int n;
 
     for (int i = 0; i < g->n_peers; i++)
@@ -294,7 +306,7 @@ static void peers_follow(struct group *g)
     int n = 0;
 
     for (int i = 0; i < g->members.n; i++) {
-        const struct group_member *m = &g->members.list[i];
+        const struct raft_member *m = &g->members.list[i];
         const struct group_peer *known = group_peer(g, m->id);
 
         if (m->id == g->creation.self)
@@ -304,12 +316,12 @@ static void peers_follow(struct group *g)
             members_peer_init(g, &peers[n]);
         else
             peers[n] = *known;
-        if (known != NULL && (g->lagging >> (known - g->peers) & 1) != 0)
+        if (known != NULL &&
+            (in_sync_lagging(&g->in_sync) >> (known - g->peers) & 1) != 0)
             lagging |= (uint64_t)1 << n;
         peers[n++].node = m->node;
     }
-    g->host->lagging_version += g->lagging != 0;
-    g->lagging = lagging;
+    in_sync_renumber(g, lagging);
     mem_free(g->peers);
     g->peers = peers;
     g->n_peers = n;
@@ -318,8 +330,8 @@ static void peers_follow(struct group *g)
 
 void members_follow(struct group *g)
 {
-    struct group_members *m = &g->members;
-    struct group_member *had = m->list;
+    struct raft_members *m = &g->members;
+    struct raft_member *had = m->list;
     struct group_config newest;
     int n_had = m->n;
 
@@ -330,7 +342,7 @@ void members_follow(struct group *g)
     m->index = newest.index;
     m->term = newest.term;
     peers_follow(g);
-    group_wish_follow(g, had, had != NULL ? n_had : 0);
+    member_change_follow(g, had, had != NULL ? n_had : 0);
     mem_free(had);
 }
 
@@ -341,7 +353,7 @@ void members_learn(struct group *g, replica_id id, node_id node)
 
     ASSERT(node >= 0 && id != g->creation.self);
     if (rank == g->members.n) {
-        g->guests[g->next_guest++ % GROUP_GUESTS_MAX] =
+        g->members.guests[g->members.next_guest++ % GROUP_GUESTS_MAX] =
             (struct group_replica){id, node};
         return;
     }

@@ -22,23 +22,29 @@ enum member_role { /* libraft's numbers */
                    MEMBER_SPARE = 2
 };
 
-struct group_member {
+struct raft_member {
     replica_id id;
     node_id node; /* -1: only its leader knows */
     enum member_role role;
 };
 
-struct group_members {
-    uint64_t index, term; /* of the entry that says so */
+#define GROUP_GUESTS_MAX 4
+
+struct raft_members {
+    uint64_t index, term;     /* of the entry that says so */
+    struct raft_member *list; /* the most preferred leader first */
     int n;
-    struct group_member *list; /* the most preferred leader first */
+    /* Senders that joined while this replica was down, and are not in its list
+     * yet. A new one replaces the oldest. */
+    unsigned next_guest;
+    struct group_replica guests[GROUP_GUESTS_MAX];
 };
 
 /* Entry 1 of a group that begins with these replicas, or with none. The caller
  * frees it. */
 uint8_t *members_genesis(const struct group_creation *creation, uint32_t *size);
 /* A configuration of this voter alone. The caller frees it. */
-uint8_t *members_alone(const struct group_member *self, uint32_t *size);
+uint8_t *members_alone(const struct raft_member *self, uint32_t *size);
 /* Reads a configuration strictly; false when malformed. The result is closed by
  * raft_configuration_close. */
 bool members_decode(const uint8_t *data, size_t size,
@@ -46,13 +52,13 @@ bool members_decode(const uint8_t *data, size_t size,
 /* The members that a configuration of this group's log names; how many. */
 struct group_config;
 int members_read(const struct group *group, const struct group_config *config,
-                 struct group_member out[GROUP_MEMBERS_MAX]);
+                 struct raft_member out[GROUP_MEMBERS_MAX]);
 /* A configuration of this group's log as the core gets it: with the nodes of
  * all, so that those it logs later have them. The caller frees it. */
 uint8_t *members_for_core(const struct group *group, const uint8_t *data,
                           uint32_t *size);
 /* The same as libraft has it; closed by raft_configuration_close. */
-void members_configuration(const struct group_member *list, int n,
+void members_configuration(const struct raft_member *list, int n,
                            struct raft_configuration *out);
 /* Is this the list of a replica that has heard of nobody yet? */
 bool members_is_nobody(const uint8_t *data, size_t size);
@@ -70,8 +76,10 @@ struct group_peer;
 void members_peer_init(const struct group *group, struct group_peer *peer);
 /* Position in the order of preference; members.n when it is none. */
 int members_rank(const struct group *group, replica_id id);
-const struct group_member *members_find(const struct group *group,
-                                        replica_id id);
+const struct raft_member *members_find(const struct group *group,
+                                       replica_id id);
+/* Where a member or a guest is; -1: it is neither. */
+node_id group_node_of(const struct group *group, replica_id id);
 /* The metadata says where a replica is that our list does not know, or whose
  * node it does not know. */
 void members_learn(struct group *group, replica_id id, node_id node);

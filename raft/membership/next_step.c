@@ -270,7 +270,7 @@ struct step next_step(const struct step_member *members, int n,
 /* ---- what a step makes of the members ------------------------------------ */
 
 static bool member_after(const struct step *step, const struct step_member *s,
-                         struct group_member *out)
+                         struct raft_member *out)
 {
     *out = s->m;
     if (step->who != s->m.id)
@@ -284,7 +284,7 @@ static bool member_after(const struct step *step, const struct step_member *s,
 
 int step_members(const struct step *step, const struct step_member *members,
                  int n, const struct group_replica *wanted, int n_wanted,
-                 struct group_member out[GROUP_MEMBERS_MAX])
+                 struct raft_member out[GROUP_MEMBERS_MAX])
 {
     struct view v = {
         .members = members, .n = n, .wanted = wanted, .n_wanted = n_wanted};

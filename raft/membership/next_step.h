@@ -20,7 +20,7 @@
 #include "raft/membership/members.h"
 
 struct step_member {
-    struct group_member m;
+    struct raft_member m;
     bool lives; /* it answered a moment ago */
     bool ready; /* it has everything but what came in a moment ago */
     bool knows; /* the newest configuration is in its log */
@@ -55,6 +55,6 @@ struct step next_step(const struct step_member *members, int n,
  * first, in their order. */
 int step_members(const struct step *step, const struct step_member *members,
                  int n, const struct group_replica *wanted, int n_wanted,
-                 struct group_member out[GROUP_MEMBERS_MAX]);
+                 struct raft_member out[GROUP_MEMBERS_MAX]);
 
 #endif

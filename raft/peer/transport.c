@@ -11,7 +11,7 @@ static void transport_tick(struct env_timer *timer)
     struct transport *t = timer->arg;
     peers_tick(t);
     env_timer_start(&t->tick, t->options.ping_ms);
-    transport_check(t);
+    transport_check_invariants(t);
 }
 
 static void transport_turn_end(struct env_deferred *d)
@@ -24,7 +24,7 @@ static void transport_turn_end(struct env_deferred *d)
     }
     peers_tell(t);
     rpc_deferred(t);
-    transport_check(t);
+    transport_check_invariants(t);
 }
 
 void transport_defer(struct transport *t)

@@ -265,12 +265,12 @@ void rpc_link_lost(struct link *link);
 /* At the end of a turn: local requests, callbacks. */
 void rpc_deferred(struct transport *t);
 void rpc_free(struct transport *t);
-/* The calls' part of transport_check. */
+/* The calls' part of transport_check_invariants. */
 void rpc_check(const struct transport *t);
 void transport_defer(struct transport *t);
 
 /* transport_invariants.c */
 /* What is true of a transport at the end of a turn. */
-void transport_check(const struct transport *t);
+void transport_check_invariants(const struct transport *t);
 
 #endif

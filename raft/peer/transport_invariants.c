@@ -63,7 +63,7 @@ static void check_incoming(const struct transport *t)
     }
 }
 
-void transport_check(const struct transport *t)
+void transport_check_invariants(const struct transport *t)
 {
     bool to_do = t->events != NULL || t->done != NULL || t->local != NULL;
     ASSERT(!t->freed);

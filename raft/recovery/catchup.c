@@ -16,6 +16,7 @@
 #include "base/env/disk_space.h"
 #include "base/log/log.h"
 #include "raft/core/io.h"
+#include "raft/group/group_impl.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal_format.h"
 
@@ -93,8 +94,8 @@ static bool is_working(const struct transfer *t)
 
 static void fetch_finish(struct fetch *f)
 {
-    ASSERT(f->state != F_IDLE && f->t->g->host->n_fetching > 0);
-    f->t->g->host->n_fetching--;
+    ASSERT(f->state != F_IDLE && f->t->g->host->catchup.n_fetching > 0);
+    f->t->g->host->catchup.n_fetching--;
     mem_free(f->job.data);
     f->job.data = NULL;
     f->state = F_IDLE;
@@ -123,10 +124,10 @@ static void transfer_free(struct transfer *t)
 {
     struct raft_host *host = t->g->host;
 
-    ASSERT(!t->asking && !is_working(t) && t->g->transfer == t);
-    DL_DELETE(host->receiving, t);
-    host->n_receiving--;
-    t->g->transfer = NULL;
+    ASSERT(!t->asking && !is_working(t) && t->g->catchup.transfer == t);
+    DL_DELETE(host->catchup.receiving, t);
+    host->catchup.n_receiving--;
+    t->g->catchup.transfer = NULL;
     mem_free(t->config.data);
     mem_free(t);
 }
@@ -154,20 +155,21 @@ static void transfer_end(struct transfer *t, const char *why)
         transfer_say(t, "cancelled", why);
     t->state = T_END;
     transfer_cancel(t);
-    if (is_working(t) || g->settling)
+    if (is_working(t) || flush_in_progress(&g->flush))
         return; /* catchup_round_over, or the last write */
     if (t->began && ops_of(t)->receive_damage != NULL)
-        g->has_suspect = ops_of(t)->receive_damage(g->sm, &g->suspect);
+        g->catchup.has_suspect =
+            ops_of(t)->receive_damage(g->sm, &g->catchup.suspect);
     if (t->began)
         ops_of(t)->receive_end(g->sm, false);
-    g->catchup_again_ms = group_now(g) + ANEW_MS;
+    g->catchup.again_ms = group_now(g) + ANEW_MS;
     transfer_free(t);
     settle_check(g); /* it did not while files were received */
 }
 
 void catchup_group_closing(struct group *g)
 {
-    struct transfer *t = g->transfer;
+    struct transfer *t = g->catchup.transfer;
 
     if (t == NULL)
         return;
@@ -176,7 +178,7 @@ void catchup_group_closing(struct group *g)
 
 void catchup_round_over(struct group *g)
 {
-    struct transfer *t = g->transfer;
+    struct transfer *t = g->catchup.transfer;
 
     if (t != NULL && t->state == T_END)
         transfer_end(t, "");
@@ -186,7 +188,7 @@ void catchup_round_over(struct group *g)
 
 bool catchup_holds_files(const struct group *g)
 {
-    return g->transfer != NULL && g->transfer->began;
+    return g->catchup.transfer != NULL && g->catchup.transfer->began;
 }
 
 /* ---- ranges -------------------------------------------------------------- */
@@ -240,30 +242,31 @@ static bool may_fetch(const struct group *g)
     uint64_t now = env_now_ms(host->env);
 
     if (is_urgent(g))
-        return host->n_fetching < LIMIT_CATCHUP_FETCHES;
-    if (is_throttled(g) && !bucket_fill(&host->throttled, now))
+        return host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES;
+    if (is_throttled(g) && !bucket_fill(&host->catchup.throttled, now))
         return false;
-    if (is_newcomer(g) && !bucket_fill(&host->newcomers, now)) {
-        host->newcomers.ran_out = true;
+    if (is_newcomer(g) && !bucket_fill(&host->catchup.newcomers, now)) {
+        host->catchup.newcomers.ran_out = true;
         return false;
     }
-    return bucket_fill(&host->all, now) &&
-           host->n_fetching < LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
+    return bucket_fill(&host->catchup.all, now) &&
+           host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
 }
 
 static void take_tokens(const struct group *g, uint32_t size)
 {
     struct raft_host *host = g->host;
 
-    ASSERT(size <= host->all.bytes || is_urgent(g));
-    host->all.bytes -= size < host->all.bytes ? size : host->all.bytes;
+    ASSERT(size <= host->catchup.all.bytes || is_urgent(g));
+    host->catchup.all.bytes -=
+        size < host->catchup.all.bytes ? size : host->catchup.all.bytes;
     if (is_newcomer(g)) {
-        ASSERT(size <= host->newcomers.bytes);
-        host->newcomers.bytes -= size;
+        ASSERT(size <= host->catchup.newcomers.bytes);
+        host->catchup.newcomers.bytes -= size;
     }
     if (is_throttled(g)) {
-        ASSERT(size <= host->throttled.bytes);
-        host->throttled.bytes -= size;
+        ASSERT(size <= host->catchup.throttled.bytes);
+        host->catchup.throttled.bytes -= size;
     }
 }
 
@@ -271,25 +274,26 @@ void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate)
 {
     uint64_t usual = LIMIT_CATCHUP_BYTES_PER_S;
 
-    host->newcomers.rate = rate < RATE_MAX ? rate : RATE_MAX;
-    host->all.rate = rate > usual ? host->newcomers.rate : usual;
+    host->catchup.newcomers.rate = rate < RATE_MAX ? rate : RATE_MAX;
+    host->catchup.all.rate =
+        rate > usual ? host->catchup.newcomers.rate : usual;
 }
 
 void raft_host_throttle(struct raft_host *host, uint64_t rate)
 {
-    host->throttled.rate = rate < RATE_MAX ? rate : RATE_MAX;
+    host->catchup.throttled.rate = rate < RATE_MAX ? rate : RATE_MAX;
 }
 
 void raft_host_pause_newcomers(struct raft_host *host, bool paused)
 {
-    host->paused = paused;
+    host->catchup.paused = paused;
 }
 
 bool raft_host_newcomers_waited(struct raft_host *host)
 {
-    bool waited = host->newcomers.ran_out;
+    bool waited = host->catchup.newcomers.ran_out;
 
-    host->newcomers.ran_out = false;
+    host->catchup.newcomers.ran_out = false;
     return waited;
 }
 
@@ -315,7 +319,7 @@ static void fetch_written(struct env_work *work)
     enum err status = f->job.status;
 
     ops_of(t)->write_end(g->sm, &f->job);
-    g->jobs--;
+    g->catchup.jobs--;
     if (err_is_shortage(status) && t->state != T_END) {
         fetch_again(f, true);
         return;
@@ -338,7 +342,8 @@ static void fetch_written(struct env_work *work)
  * it. */
 static uint64_t sync_bytes(const struct raft_host *host)
 {
-    uint64_t ranges = host->newcomers.rate / SYNCS_PER_S / CATCHUP_RANGE_MAX;
+    uint64_t ranges =
+        host->catchup.newcomers.rate / SYNCS_PER_S / CATCHUP_RANGE_MAX;
 
     ranges = ranges < SYNC_RANGES_MAX ? ranges : SYNC_RANGES_MAX;
     return (ranges > 0 ? ranges : 1) * CATCHUP_RANGE_MAX;
@@ -361,7 +366,7 @@ static void fetch_write(struct fetch *f)
         return;
     }
     f->state = F_WRITING;
-    t->g->jobs++;
+    t->g->catchup.jobs++;
     f->work =
         (struct env_work){.run = fetch_run, .done = fetch_written, .arg = f};
     env_work_submit(t->g->host->env, ENV_POOL_IO, &f->work);
@@ -447,7 +452,7 @@ static bool fetch_more(struct transfer *t)
         if (f->state == F_IDLE && !t->given_out && may_fetch(t->g)) {
             if (ops_of(t)->receive_next(t->g->sm, &f->job.range)) {
                 ASSERT(is_range_sane(&f->job.range));
-                t->g->host->n_fetching++;
+                t->g->host->catchup.n_fetching++;
                 take_tokens(t->g, f->job.range.size);
                 fetch_call(f);
             } else {
@@ -498,7 +503,7 @@ static void transfer_ready(struct transfer *t)
         return;
     }
     t->state = T_READY;
-    kept_clear(&g->held);
+    receiver_drop_held(g);
     transfer_step(t);
 }
 
@@ -508,8 +513,8 @@ static void transfer_settle(struct transfer *t)
 {
     struct group *g = t->g;
 
-    if (g->appends.count == 0 && entry_table_next(&g->table) > t->index)
-        g->cut_position = group_cut(g, t->index);
+    if (!io_appends_in_flight(&g->io) && entry_table_next(&g->table) > t->index)
+        g->catchup.cut_position = group_cut(g, t->index);
     settle_check(g);
     settle_poll(g->host);
 }
@@ -529,7 +534,7 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
         transfer_end(t, "the received Raft configuration is invalid");
         return;
     }
-    if (g->settling)
+    if (flush_in_progress(&g->flush))
         return; /* asked again when that is over */
     n = le_get32(body + 32);
     t->index = index;
@@ -580,14 +585,14 @@ static void ask_answered(struct rpc_call *call, enum err status,
 static void transfer_ask(struct transfer *t)
 {
     uint8_t body[CATCHUP_REQUEST_HEAD + 16];
-    size_t size = t->g->has_suspect ? sizeof body : sizeof body - 8;
+    size_t size = t->g->catchup.has_suspect ? sizeof body : sizeof body - 8;
 
     if (t->asking || group_now(t->g) < t->again_ms)
         return;
     request_head(t, CATCHUP_MANIFEST, body);
     le_put64(body + CATCHUP_REQUEST_HEAD, t->state == T_CONFIRM ? t->index : 0);
-    le_put64(body + CATCHUP_REQUEST_HEAD + 8, t->g->suspect);
-    t->g->has_suspect = false;
+    le_put64(body + CATCHUP_REQUEST_HEAD + 8, t->g->catchup.suspect);
+    t->g->catchup.has_suspect = false;
     t->asking = true;
     t->ask = (struct rpc_call){.cb = ask_answered, .arg = t};
     transport_call(t->g->host->options.transport, t->from, RPC_CATCHUP, body,
@@ -605,7 +610,7 @@ static void transfer_step(struct transfer *t)
         return;
     }
     if (t->state == T_READY) {
-        if (!g->settling)
+        if (!flush_in_progress(&g->flush))
             transfer_settle(t);
         return;
     }
@@ -648,7 +653,7 @@ uint64_t catchup_owed(const struct raft_host *host)
     const struct transfer *t;
     uint64_t owed = 0, left, all;
 
-    DL_FOREACH(host->receiving, t)
+    DL_FOREACH(host->catchup.receiving, t)
     {
         group_catchup_progress(t->g, &left, &all);
         if (t->g->disk != NULL)
@@ -677,7 +682,7 @@ void catchup_tick(struct raft_host *host)
 
     if (host->options.transport == NULL)
         return;
-    DL_FOREACH_SAFE(host->receiving, t, next)
+    DL_FOREACH_SAFE(host->catchup.receiving, t, next)
     {
         struct group *g = t->g;
 
@@ -688,9 +693,9 @@ void catchup_tick(struct raft_host *host)
             transfer_step(t); /* which may end it */
         settle_check(g);
     }
-    if (now < host->catchup_offer_ms)
+    if (now < host->catchup.offer_ms)
         return;
-    host->catchup_offer_ms = now + OFFER_MS;
+    host->catchup.offer_ms = now + OFFER_MS;
     catchup_serve_tick(host);
 }
 
@@ -699,18 +704,18 @@ static void transfer_begin(struct group *g, node_id from)
     struct raft_host *host = g->host;
     struct transfer *t = mem_zalloc(sizeof *t);
 
-    ASSERT(g->transfer == NULL);
+    ASSERT(g->catchup.transfer == NULL);
     t->g = g;
     t->from = from;
     t->offered_ms = t->begun_ms = group_now(g);
     for (int i = 0; i < FETCHES; i++)
         t->fetches[i].t = t;
-    g->transfer = t;
+    g->catchup.transfer = t;
     if (is_newcomer(g))
-        DL_APPEND(host->receiving, t);
+        DL_APPEND(host->catchup.receiving, t);
     else /* served first at each tick */
-        DL_PREPEND(host->receiving, t);
-    host->n_receiving++;
+        DL_PREPEND(host->catchup.receiving, t);
+    host->catchup.n_receiving++;
     transfer_step(t);
 }
 
@@ -726,13 +731,13 @@ static bool has_room_for(const struct group *g)
         most -= most / 8;
     else if (!partition_id_equal(&g->creation.id, &GROUP_METADATA))
         most--;
-    return g->host->n_receiving < most;
+    return g->host->catchup.n_receiving < most;
 }
 
 void catchup_offered(struct group *g, const struct message *offer)
 {
     node_id from = group_node_of(g, offer->from);
-    struct transfer *t = g->transfer;
+    struct transfer *t = g->catchup.transfer;
 
     if (g->life != GROUP_OPEN || offer->term != g->raft.current_term ||
         g->raft.state != RAFT_FOLLOWER || from < 0)
@@ -746,7 +751,7 @@ void catchup_offered(struct group *g, const struct message *offer)
         t->from = from;
         t->offered_ms = group_now(g);
     } else if (g->ops->catchup != NULL && g->host->options.transport != NULL &&
-               has_room_for(g) && group_now(g) >= g->catchup_again_ms) {
+               has_room_for(g) && group_now(g) >= g->catchup.again_ms) {
         transfer_begin(g, from);
     }
 }
@@ -755,10 +760,10 @@ bool group_catchup_progress(const struct group *g, uint64_t *left,
                             uint64_t *all)
 {
     *left = *all = 0;
-    if (g->transfer == NULL)
+    if (g->catchup.transfer == NULL)
         return false;
-    if (g->transfer->began)
-        ops_of(g->transfer)->receive_progress(g->sm, left, all);
+    if (g->catchup.transfer->began)
+        ops_of(g->catchup.transfer)->receive_progress(g->sm, left, all);
     return true;
 }
 
@@ -766,40 +771,41 @@ bool group_catchup_progress(const struct group *g, uint64_t *left,
 
 bool catchup_blocks_entries(const struct group *g)
 {
-    return g->transfer != NULL && g->transfer->state == T_READY;
+    return g->catchup.transfer != NULL && g->catchup.transfer->state == T_READY;
 }
 
 bool catchup_ready(const struct group *g)
 {
-    const struct transfer *t = g->transfer;
+    const struct transfer *t = g->catchup.transfer;
 
     /* what was cut must be durable before the checkpoint relies on it */
-    return t != NULL && t->state == T_READY && g->appends.count == 0 &&
+    return t != NULL && t->state == T_READY && !io_appends_in_flight(&g->io) &&
            entry_table_next(&g->table) <= t->index &&
-           group_now(g) >= t->again_ms && g->cut_position <= g->host->durable;
+           group_now(g) >= t->again_ms &&
+           g->catchup.cut_position <= g->host->durable;
 }
 
 void catchup_settle_begin(struct group *g, struct settle_job *job)
 {
     ASSERT(catchup_ready(g));
-    job->upto.v = g->transfer->index;
-    ops_of(g->transfer)->receive_finish(g->sm, job);
-    ASSERT(job->upto.v == g->transfer->index);
+    job->upto.v = g->catchup.transfer->index;
+    ops_of(g->catchup.transfer)->receive_finish(g->sm, job);
+    ASSERT(job->upto.v == g->catchup.transfer->index);
 }
 
 void catchup_settle_state(const struct group *g, uint64_t *term,
                           struct group_config *config)
 {
-    *term = g->transfer->term;
-    *config = g->transfer->config;
+    *term = g->catchup.transfer->term;
+    *config = g->catchup.transfer->config;
 }
 
 void catchup_settle_failed(struct group *g, struct settle_job *job)
 {
     if (err_is_shortage(job->status) && g->life == GROUP_OPEN)
-        g->transfer->again_ms = group_now(g) + 10 * AGAIN_MS;
+        g->catchup.transfer->again_ms = group_now(g) + 10 * AGAIN_MS;
     else
-        transfer_end(g->transfer, err_text(job->status));
+        transfer_end(g->catchup.transfer, err_text(job->status));
 }
 
 /* The state machine closes what it can do without before it says that there was
@@ -819,7 +825,7 @@ static enum err restore_received(struct group *g)
 
 void catchup_switch(struct group *g, struct settle_job *job)
 {
-    struct transfer *t = g->transfer;
+    struct transfer *t = g->catchup.transfer;
     node_id from = t->from;
     uint64_t index = t->index;
 
@@ -857,4 +863,38 @@ void catchup_switch(struct group *g, struct settle_job *job)
     for (int i = 0; i < g->n_peers; i++)
         if (g->peers[i].node == from)
             io_send_matched(g, g->peers[i].id, index);
+}
+
+/* ---- setup and invariants ------------------------------------------------ */
+
+void catchup_init(struct raft_host *host)
+{
+    host->catchup.all.rate = host->catchup.newcomers.rate =
+        LIMIT_CATCHUP_BYTES_PER_S;
+    raft_host_throttle(host, UINT64_MAX);
+}
+
+void catchup_check_invariants(const struct group *g)
+{
+    ASSERT(IMPLIES(g->catchup.lease_until_ms != 0,
+                   group_is_listed(g, LIST_SERVING)));
+}
+
+void catchup_check_host(const struct raft_host *host)
+{
+    ASSERT((host->catchup.receiving == NULL) ==
+           (host->catchup.n_receiving == 0));
+    ASSERT(host->catchup.n_receiving <= LIMIT_CATCHUP_TRANSFERS);
+    ASSERT(host->catchup.n_fetching <= LIMIT_CATCHUP_FETCHES);
+    ASSERT(host->catchup.n_reads <= LIMIT_CATCHUP_READS);
+}
+
+void catchup_check_groups(const struct raft_host *host)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        n += catchup_in_progress(&host->groups[i]->catchup);
+    ASSERT(host->catchup.n_receiving >=
+           n); /* closed Raft groups may have one too */
 }

@@ -1,10 +1,70 @@
-/* Catch-up inside raft/: what host, group and settling call. catchup_serve.c is
- * the leader's side, catchup.c the follower's. See catchup.h for the whole. */
+/* Catch-up: a follower that needs entries from before its leader's window
+ * receives the flushed state instead. catchup.c is the follower's side,
+ * catchup_serve.c the leader's, and catchup.h the state machines' interface.
+ *
+ * Invariants: a Raft group has at most one transfer, and a host bounds its
+ * transfers, fetches and reads. A leader with a lease is in LIST_SERVING.
+ * Runs on the shard's thread; workers read and write the ranges. */
 #ifndef RAFT_RECOVERY_CATCHUP_IMPL_H
 #define RAFT_RECOVERY_CATCHUP_IMPL_H
 
 #include "raft/recovery/catchup.h"
-#include "raft/group/group_impl.h"
+#include "raft/peer/message.h"
+
+struct group_config;
+
+/* Bytes that may come now; it fills up to a quarter of a second. */
+struct catchup_bucket {
+    uint64_t rate; /* a second */
+    uint64_t bytes, filled_ms;
+    bool ran_out;
+};
+
+struct group_catchup {
+    /* as follower */
+    struct transfer *transfer; /* NULL: none in progress */
+    uint64_t again_ms;         /* no new transfer begins before then */
+    uint64_t suspect;      /* the file in which the last one found corruption */
+    uint64_t cut_position; /* in the WAL, of a truncation before the switch */
+    /* as leader */
+    uint64_t lease_until_ms; /* a follower reads until then; 0: none does */
+    uint32_t jobs;           /* of either side, with worker threads */
+    bool has_suspect;
+};
+
+struct host_catchup {
+    struct transfer *receiving;
+    uint32_t n_receiving;
+    uint32_t n_fetching, n_reads; /* ranges being fetched; being served */
+    bool paused;                  /* no new replicas are added */
+    /* rate limits: all transfers, those of new replicas, the throttled of those
+     */
+    struct catchup_bucket all, newcomers, throttled;
+    uint64_t offer_ms; /* when the leaders next repeat their offers */
+};
+
+/* Whether this replica is receiving state. */
+static inline bool catchup_in_progress(const struct group_catchup *catchup)
+{
+    return catchup->transfer != NULL;
+}
+
+/* While true, the Raft group must not be freed. */
+static inline bool catchup_is_busy(const struct group_catchup *catchup)
+{
+    return catchup->jobs > 0 || catchup->transfer != NULL;
+}
+
+static inline bool catchup_newcomers_paused(const struct host_catchup *catchup)
+{
+    return catchup->paused;
+}
+
+void catchup_init(struct raft_host *host);
+void catchup_check_invariants(const struct group *group);
+void catchup_check_host(const struct raft_host *host);
+/* Visits every Raft group; too slow for every event. */
+void catchup_check_groups(const struct raft_host *host);
 
 /* A request is the group's 20 bytes (as RPC_CATCHUP has them), one byte of
  * operation, then little-endian:
@@ -37,7 +97,7 @@ void catchup_tick(struct raft_host *host);
  * other disks are added to what these are owed. */
 uint64_t catchup_owed(const struct raft_host *host);
 /* The group will not be there any more. Jobs that are with a worker keep
- * group->jobs above 0; closed must not be called before it is 0. */
+ * catchup_is_busy true; closed must not be called until it is false. */
 void catchup_group_closing(struct group *group);
 
 /* ---- leader -------------------------------------------------------------- */

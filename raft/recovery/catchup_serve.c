@@ -6,6 +6,7 @@
 #include "raft/limits.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
+#include "raft/group/group_impl.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/recovery/proof.h"
 #include "raft/recovery/rollback.h"
@@ -20,14 +21,14 @@
 
 static bool is_leased(const struct group *g)
 {
-    return g->lease_until_ms != 0;
+    return g->catchup.lease_until_ms != 0;
 }
 
 static void lease(struct group *g)
 {
     bool renewed = is_leased(g);
 
-    g->lease_until_ms = group_now(g) + LEASE_MS;
+    g->catchup.lease_until_ms = group_now(g) + LEASE_MS;
     if (renewed)
         return;
     group_list_add(g, LIST_SERVING);
@@ -37,9 +38,9 @@ static void lease(struct group *g)
 
 static void catchup_lease_check(struct group *g)
 {
-    if (!is_leased(g) || group_now(g) < g->lease_until_ms)
+    if (!is_leased(g) || group_now(g) < g->catchup.lease_until_ms)
         return;
-    g->lease_until_ms = 0;
+    g->catchup.lease_until_ms = 0;
     if (g->ops->catchup->lease != NULL)
         g->ops->catchup->lease(g->sm, false);
 }
@@ -161,12 +162,12 @@ static void serving_done(struct env_work *work)
     struct group *g = s->group;
     struct raft_host *host = g->host;
 
-    ASSERT(host->catchup_reads > 0 && g->jobs > 0);
+    ASSERT(host->catchup.n_reads > 0 && g->catchup.jobs > 0);
     rpc_respond(s->request, s->job.status, s->job.data,
                 s->job.status == ERR_OK ? s->job.range.size : 0);
     g->ops->catchup->read_end(g->sm, &s->job);
-    host->catchup_reads--;
-    if (--g->jobs == 0 && g->life == GROUP_CLOSING)
+    host->catchup.n_reads--;
+    if (--g->catchup.jobs == 0 && g->life == GROUP_CLOSING)
         raft_host_want_turn(host);
     mem_free_aligned(s->job.data);
     mem_free(s);
@@ -184,7 +185,7 @@ static void serve_read(struct group *g, struct rpc_request *request,
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
-    if (host->catchup_reads >= LIMIT_CATCHUP_READS) {
+    if (host->catchup.n_reads >= LIMIT_CATCHUP_READS) {
         rpc_respond(request, ERR_BUSY, NULL, 0);
         return;
     }
@@ -202,8 +203,8 @@ static void serve_read(struct group *g, struct rpc_request *request,
     s->job.data = mem_alloc_aligned(ENV_BLOCK_SIZE, range->size);
     s->work =
         (struct env_work){.run = serving_run, .done = serving_done, .arg = s};
-    host->catchup_reads++;
-    g->jobs++;
+    host->catchup.n_reads++;
+    g->catchup.jobs++;
     env_work_submit(host->env, ENV_POOL_IO, &s->work);
 }
 

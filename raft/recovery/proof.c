@@ -4,6 +4,7 @@
 #include "base/log/log.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
+#include "raft/group/group_impl.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal.h"
 #include "raft/log/wal_format.h"
@@ -150,4 +151,20 @@ bool proof_reset(struct group *g)
         wal_unsettled(g->host->wal, &g->creation.id);
     proof_withhold(g, term, index);
     return true;
+}
+
+void proof_inherit(struct group *g, const struct group *old)
+{
+    g->proof.state = old->proof.state;
+    g->proof.term = old->proof.term;
+    g->proof.index = old->proof.index;
+    g->proof.own_term = old->proof.own_term;
+}
+
+void proof_check_invariants(const struct group *g)
+{
+    bool leads = g->raft.state == RAFT_LEADER;
+
+    ASSERT(IMPLIES(leads, g->proof.state == PROOF_HELD));
+    ASSERT(IMPLIES(g->proof.asking, g->proof.state != PROOF_HELD));
 }

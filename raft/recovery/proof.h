@@ -1,4 +1,7 @@
-/* Replicas that cannot prove their log: a part of what was durable is damaged
+/* The non-voting state after corruption ("without proof"). Invariant: a
+ * replica whose log is not intact never leads. Runs on the shard's thread.
+ *
+ * Replicas that cannot prove their log: a part of what was durable is damaged
  * (a hole in the write-ahead log, an unreadable checkpoint, settled files that
  * cannot be used). Such a replica takes entries and transfers and acknowledges
  * them, but neither votes nor campaigns (guard G14), like a voter that is down,
@@ -12,7 +15,29 @@
 #ifndef RAFT_RECOVERY_PROOF_H
 #define RAFT_RECOVERY_PROOF_H
 
-#include "raft/group/group_impl.h"
+#include "raft/group.h"
+#include "raft/peer/transport.h"
+
+enum proof_state {
+    PROOF_HELD,
+    PROOF_MISSING, /* the log must reach (term, index) before it votes */
+    PROOF_AIMLESS  /* and the leader must say where that is */
+};
+
+struct group_proof {
+    enum proof_state state;
+    bool asking;
+    uint64_t term, index;
+    uint64_t own_term; /* when the group was found */
+    uint64_t again_ms;
+    struct rpc_call ask;
+};
+
+/* False: the replica must not vote or campaign. */
+static inline bool proof_log_is_intact(const struct group_proof *proof)
+{
+    return proof->state == PROOF_HELD;
+}
 
 #define PROOF_UNKNOWN UINT64_MAX
 
@@ -32,5 +57,8 @@ void proof_serve(struct group *group, struct rpc_request *request);
  * used. The term and the vote stay. The replica gets all from the leader.
  * False: it has no peers to get it from; nothing is changed then. */
 bool proof_reset(struct group *group);
+/* Gives a reopened replica the state of the one that it replaces. */
+void proof_inherit(struct group *group, const struct group *old);
+void proof_check_invariants(const struct group *group);
 
 #endif

@@ -3,6 +3,7 @@
 #include "raft/recovery/catchup_impl.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal_format.h"
+#include "raft/group/group_impl.h"
 
 #define FETCH_TIMEOUT_MS 10000
 

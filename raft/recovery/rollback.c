@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/codec/le.h"
+#include "raft/group/group_impl.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/group/rest.h"
@@ -64,7 +65,7 @@ static int voters_of(const struct group *g,
     int n = 0;
 
     for (int i = 0; i < g->members.n; i++) {
-        const struct group_member *m = &g->members.list[i];
+        const struct raft_member *m = &g->members.list[i];
 
         if (m->role == MEMBER_VOTER)
             out[n++] = (struct group_replica){m->id, m->node};
@@ -108,10 +109,16 @@ void rollback_mark(struct group *g)
     group_run(g);
 }
 
+void rollback_mark_if_behind(struct group *g)
+{
+    if (partition_filter_has(&g->host->rollback.to_mark, &g->creation.id))
+        rollback_mark(g);
+}
+
 void raft_host_rolled_back(struct raft_host *host,
                            const struct partition_filter *behind)
 {
-    host->to_mark = *behind;
+    host->rollback.to_mark = *behind;
     /* from the end: the last one takes the place of one that is deleted */
     for (uint32_t i = host->n_groups; i-- > 0;)
         if (i < host->n_groups &&
@@ -121,7 +128,7 @@ void raft_host_rolled_back(struct raft_host *host,
 
 void raft_host_trust_new_groups(struct raft_host *host)
 {
-    host->to_mark = (struct partition_filter){0};
+    host->rollback.to_mark = (struct partition_filter){0};
 }
 
 uint32_t raft_host_n_rolled_back(const struct raft_host *host,
@@ -133,7 +140,7 @@ uint32_t raft_host_n_rolled_back(const struct raft_host *host,
     for (uint32_t i = 0; i < host->n_groups; i++) {
         const struct group *g = host->groups[i];
 
-        if (g->rollback != NULL || g->vote_position > host->durable) {
+        if (g->rollback != NULL || !io_vote_is_durable(&g->io, host->durable)) {
             partition_filter_add(behind, &g->creation.id);
             n++;
         }
@@ -176,15 +183,15 @@ static void spend_vote(struct group *g, uint64_t term)
 {
     struct raft *r = &g->raft;
 
-    ASSERT(r->state == RAFT_FOLLOWER && g->appends.count == 0);
+    ASSERT(r->state == RAFT_FOLLOWER && !io_appends_in_flight(&g->io));
     if (term > r->current_term) {
-        (void)g->io.set_term(&g->io, term);
+        io_log_term(g, term);
         r->current_term = term;
         r->voted_for = 0;
         r->follower_state.current_leader.id = 0;
     }
     if (r->voted_for == 0) {
-        (void)g->io.set_vote(&g->io, r->id);
+        io_log_vote(g, r->id);
         r->voted_for = r->id;
     }
 }
@@ -225,7 +232,7 @@ static void conclude(struct group *g, const struct poll *p)
         led >= term && p->n_voters - n_answered <= p->n_voters / 2;
 
     /* a term does not change while appends are in flight (G3) */
-    if ((!all && !leader_is_current) || g->appends.count > 0)
+    if ((!all && !leader_is_current) || io_appends_in_flight(&g->io))
         return;
     if (!r->polled)
         spend_vote(g, term);
@@ -338,4 +345,9 @@ void rollback_serve(struct group *g, struct rpc_request *request)
         le_put32(body + size + 8, (uint32_t)voters[i].node);
     }
     rpc_respond(request, ERR_OK, body, size);
+}
+
+void rollback_check_invariants(const struct group *g)
+{
+    ASSERT(IMPLIES(g->rollback != NULL, g->raft.state == RAFT_FOLLOWER));
 }

@@ -13,11 +13,31 @@
  *
  * Every entry that was committed with this replica's help is on another voter,
  * so such a candidate has it. And when several directories were restored from
- * backups of different ages, the newest still wins an election. */
+ * backups of different ages, the newest still wins an election.
+ *
+ * Invariant: a marked replica is a follower. Runs on the shard's thread. */
 #ifndef RAFT_RECOVERY_ROLLBACK_H
 #define RAFT_RECOVERY_ROLLBACK_H
 
-#include "raft/group/group_impl.h"
+#include "raft/group.h"
+#include "raft/peer/message.h"
+#include "raft/recovery/partition_filter.h"
+
+struct rpc_request;
+/* Allocated only while a replica is marked. */
+struct group_rollback;
+
+struct host_rollback {
+    struct partition_filter to_mark; /* when they are opened or created */
+};
+
+static inline bool rollback_is_marked(const struct group_rollback *rollback)
+{
+    return rollback != NULL;
+}
+
+/* Marks the replica if raft_host_rolled_back named it. */
+void rollback_mark_if_behind(struct group *group);
 
 /* Does nothing to a replica that is its Raft group's only voter. */
 void rollback_mark(struct group *group);
@@ -33,5 +53,6 @@ void rollback_check(struct group *group);
 bool rollback_admits(struct group *group, const struct message *message);
 /* Answers another replica's poll. */
 void rollback_serve(struct group *group, struct rpc_request *request);
+void rollback_check_invariants(const struct group *group);
 
 #endif

@@ -51,7 +51,7 @@ for root in $roots; do
         case $what in
         '<raft.h' | '<raft/'*)
             case $file in
-            raft/*.c | raft/*_impl.h | tests/*) ;;
+            raft/*.c | raft/*_impl.h | raft/core/*.h | tests/*) ;;
             *) complain "$place: only raft/*.c may include $what>" ;;
             esac
             ;;

@@ -791,7 +791,7 @@ static enum err boot_host(struct cluster_node *n, struct env *env)
     enum err e = raft_host_new(&options, &n->host);
 
     if (e == ERR_OK)
-        guard_set_mask(n->host, o->guards);
+        n->host->guard.mask = o->guards;
     if (e == ERR_OK && o->members_change)
         raft_host_set_level(n->host, LEVEL_MEMBERS);
     return e;

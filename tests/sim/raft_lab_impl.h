@@ -402,7 +402,7 @@ void lab_up(struct lab *lab, int at)
     n->host = raft_host_new_over(&options, &lab_backend, n);
     ASSERT(n->host != NULL);
     n->host->durable = n->durable;
-    guard_set_mask(n->host, lab->guards);
+    n->host->guard.mask = lab->guards;
     n->host->level = n->host->level_saved = LEVEL_NEWEST;
     n->group = group_new(n->host, &creation);
     replay(n, &tail, &found);

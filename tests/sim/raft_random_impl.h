@@ -346,7 +346,7 @@ static void check_matches(struct lab *lab)
     }
 }
 
-static bool voted_in(const struct group_member *list, int n, replica_id id)
+static bool voted_in(const struct raft_member *list, int n, replica_id id)
 {
     for (int i = 0; i < n; i++)
         if (list[i].id == id)
@@ -372,17 +372,17 @@ static void check_voters(struct play *p, int at, uint64_t before, bool fewer)
     bool replaced = false;
 
     for (int i = 0; i < g->members.n; i++) {
-        const struct group_member *m = &g->members.list[i];
+        const struct raft_member *m = &g->members.list[i];
         const struct group_peer *peer = group_peer(g, m->id);
 
         voters += m->role == MEMBER_VOTER;
         live += m->role == MEMBER_VOTER && (p->reached[at] >> m->node & 1) != 0;
-        replaced |= m->role != MEMBER_VOTER && group_wants(g, m->id) &&
+        replaced |= m->role != MEMBER_VOTER && member_change_keeps(g, m->id) &&
                     peer != NULL && peer->match >= before;
     }
     if (live <= voters / 2)
         p->lab->violation = "a change leaves no majority that lives";
-    if (fewer && voters < g->plan.n_voters && !replaced)
+    if (fewer && voters < g->change.n_voters && !replaced)
         p->lab->violation = "a voter goes before its successor has the log";
     p->reached[at] = 0;
 }
@@ -393,7 +393,7 @@ static void check_members(struct play *p, int at)
 {
     struct group *g =
         p->lab->nodes[at].host != NULL ? p->lab->nodes[at].group : NULL;
-    struct group_member before[GROUP_MEMBERS_MAX];
+    struct raft_member before[GROUP_MEMBERS_MAX];
     struct group_config config;
     bool fewer = false;
     int n;
@@ -410,7 +410,7 @@ static void check_members(struct play *p, int at)
     if (config.index > g->raft.commit_index)
         p->lab->violation = "two changes of the members at once";
     for (int i = 0; i < g->members.n; i++) {
-        const struct group_member *m = &g->members.list[i];
+        const struct raft_member *m = &g->members.list[i];
         const struct group_peer *peer = group_peer(g, m->id);
 
         if (m->role == MEMBER_VOTER && peer != NULL &&

@@ -259,7 +259,7 @@ static void check_named_leader(struct probe *p, const struct seen_group *g,
 static void check_vote(struct probe *p, struct seen_group *g, int b,
                        const struct group *group, struct seen_replica *s)
 {
-    if (group->vote_position > group->host->durable || group->vote == 0) {
+    if (group->io.vote_position > group->host->durable || group->vote == 0) {
         return; /* nobody was told yet */
     }
     if (group->term == s->voted_term && group->vote != s->voted) {
@@ -301,7 +301,7 @@ static bool is_on_a_majority(const struct seen_group *g, uint64_t index,
  * that takes back what was not committed. */
 static void note_members(struct seen_group *g, const struct group *group)
 {
-    const struct group_members *m = &group->members;
+    const struct raft_members *m = &group->members;
     if (m->n == 0 ||
         (m->index == g->voters.index && m->term == g->voters.term)) {
         return;

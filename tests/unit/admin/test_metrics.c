@@ -82,14 +82,14 @@ static struct broker_stats *some_numbers(void)
     n->topics.led[0] = (struct led_partition){
         "t", 0, 2, 3, 2, 3, true, .oldest = {1}, .newest = {2}};
     n->topics.n_led = 1;
-    struct raft_numbers *r = &n->raft;
+    struct raft_stats *r = &n->raft;
     r->groups = r->leaders = r->elections = r->terms = r->lagging = 15;
     r->log_written = r->log_files = r->log_bytes = r->log_bytes_max = 16;
     r->buffer_bytes = r->buffer_bytes_max = 17;
     histogram_add(&r->flush, 1);
     r->n_peers = 2;
-    r->peers[0] = (struct raft_peer_numbers){2, true, 1, 2, 3, 4};
-    r->peers[1] = (struct raft_peer_numbers){3, true, 5, 6, 7, 8};
+    r->peers[0] = (struct raft_peer_stats){2, true, 1, 2, 3, 4};
+    r->peers[1] = (struct raft_peer_stats){3, true, 5, 6, 7, 8};
     return n;
 }
 

@@ -95,9 +95,9 @@ END_TEST
 /* Leaderships won and terms entered by the brokers that stayed. */
 static uint64_t n_changes(void)
 {
-    struct raft_numbers sum = {0};
+    struct raft_stats sum = {0};
     for (int i = 1; i < BROKERS; i++) {
-        raft_host_numbers(broker_shard(units[i].broker, 0)->host, &sum);
+        raft_host_stats(broker_shard(units[i].broker, 0)->host, &sum);
     }
     return sum.elections + sum.terms;
 }

@@ -388,31 +388,31 @@ static bool reaches_the_log(const struct config_key *key)
 static bool limits_newcomers(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
-    uint64_t before = h->newcomers.rate;
+    uint64_t before = h->catchup.newcomers.rate;
     set(key, "2097152");
-    ck_assert_uint_eq(h->newcomers.rate, 2097152);
+    ck_assert_uint_eq(h->catchup.newcomers.rate, 2097152);
     set(key, NULL);
-    return h->newcomers.rate == before && before > 2097152;
+    return h->catchup.newcomers.rate == before && before > 2097152;
 }
 
 static bool throttles_only(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
-    uint64_t others = h->newcomers.rate;
+    uint64_t others = h->catchup.newcomers.rate;
     set(key, "2097152");
-    ck_assert_uint_eq(h->throttled.rate, 2097152);
-    ck_assert_uint_eq(h->newcomers.rate, others);
+    ck_assert_uint_eq(h->catchup.throttled.rate, 2097152);
+    ck_assert_uint_eq(h->catchup.newcomers.rate, others);
     set(key, NULL);
-    return h->throttled.rate > others;
+    return h->catchup.throttled.rate > others;
 }
 
 static bool holds_newcomers(const struct config_key *key)
 {
     const struct raft_host *h = broker_shard(unit.broker, 0)->host;
     set(key, "true");
-    ck_assert_uint_eq(h->newcomers.rate, 0);
+    ck_assert_uint_eq(h->catchup.newcomers.rate, 0);
     set(key, NULL);
-    return h->newcomers.rate > 0;
+    return h->catchup.newcomers.rate > 0;
 }
 
 /* ---- what is done without being asked (test_drain plays it) -------------- */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "broker/broker_impl.h"
-#include "raft/recovery/rollback.h"
+#include "raft/group/group_impl.h"
 #include "tests/unit/support/unit_broker.h"
 
 #define BROKERS_MAX 4

@@ -224,7 +224,7 @@ static bool elects_without_proof(bool guarded)
     sim_run_for(sim, SIM_MS);
     ck_assert(!proven(lost));
     if (!guarded) {
-        guard_set_mask(lost->host, GUARD_ALL & ~GUARD_BIT(GUARD_PROOF));
+        lost->host->guard.mask = GUARD_ALL & ~GUARD_BIT(GUARD_PROOF);
     }
     bool elected = sim_run_while_not(sim, somebody_leads, NULL, 20 * SIM_S);
     if (guarded) {

@@ -679,9 +679,9 @@ START_TEST(test_catchup__what_is_urgent_goes_first)
     ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
     struct raft_host *host = nodes[2].host;
     if (_i / 2 == 0)
-        host->all.rate = host->all.bytes = 0;
+        host->catchup.all.rate = host->catchup.all.bytes = 0;
     else
-        host->n_fetching += LIMIT_CATCHUP_FETCHES - 2;
+        host->catchup.n_fetching += LIMIT_CATCHUP_FETCHES - 2;
     sim_run_for(sim, 30 * SIM_S);
     ck_assert_int_eq(nodes[2].switches, urgent);
     finish();

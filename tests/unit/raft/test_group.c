@@ -209,7 +209,7 @@ START_TEST(haste_ends_with_a_leader)
     lab_crash(lab, A, 0);
     raft_host_peer_down(lab->nodes[B].host, A);
     raft_host_peer_down(lab->nodes[C].host, A);
-    ck_assert_uint_lt(g->election_timeout_ms, 1000);
+    ck_assert_uint_lt(g->election.timeout_ms, 1000);
     lab_run(lab, 1000);
     ck_assert_int_eq(lab_leader(lab), B);
     ck_assert_int_eq(r->state, RAFT_FOLLOWER);

@@ -564,13 +564,13 @@ static bool silent_leader(uint32_t guards)
 static bool standby_answers(uint32_t guards)
 {
     struct lab *lab = begin(3, guards);
-    const struct group_member members[] = {{A + 1, A, MEMBER_VOTER},
-                                           {B + 1, B, MEMBER_LEARNER},
-                                           {C + 1, C, MEMBER_VOTER}};
+    const struct raft_member members[] = {{A + 1, A, MEMBER_VOTER},
+                                          {B + 1, B, MEMBER_LEARNER},
+                                          {C + 1, C, MEMBER_VOTER}};
     struct raft_server *self;
     bool granted;
 
-    ck_assert_int_eq(group_log_members(lab->nodes[A].group, members, 3),
+    ck_assert_int_eq(member_change_append(lab->nodes[A].group, members, 3),
                      ERR_OK);
     lab_run(lab, 600);
     self = &lab_raft(lab, B)->configuration.servers[B];
@@ -661,18 +661,17 @@ END_TEST
 /* "ABd": D is a learner. */
 static enum err log_members(struct lab *lab, int at, const char *who)
 {
-    struct group_member list[LAB_MAX];
+    struct raft_member list[LAB_MAX];
     int n = (int)strlen(who);
 
     for (int i = 0; i < n; i++) {
         bool learner = who[i] >= 'a';
         int node = who[i] - (learner ? 'a' : 'A');
 
-        list[i] =
-            (struct group_member){(replica_id)node + 1, node,
-                                  learner ? MEMBER_LEARNER : MEMBER_VOTER};
+        list[i] = (struct raft_member){(replica_id)node + 1, node,
+                                       learner ? MEMBER_LEARNER : MEMBER_VOTER};
     }
-    return group_log_members(lab->nodes[at].group, list, n);
+    return member_change_append(lab->nodes[at].group, list, n);
 }
 
 static struct lab *begin_joining(int n, int n_first, uint32_t guards)

@@ -42,7 +42,7 @@ static void want(const char *who)
 static const char *members(int at)
 {
     static char text[GROUP_MEMBERS_MAX + 1];
-    const struct group_members *m = &group(at)->members;
+    const struct raft_members *m = &group(at)->members;
 
     for (int i = 0; i < m->n; i++)
         text[i] = (char)((m->list[i].role == MEMBER_VOTER ? 'A' : 'a') +
@@ -384,13 +384,13 @@ END_TEST
 START_TEST(seats_are_committed)
 {
     struct group_seat seats[GROUP_MEMBERS_MAX];
-    const struct group_member list[] = {{A + 1, A, MEMBER_VOTER},
-                                        {C + 1, C, MEMBER_VOTER},
-                                        {B + 1, B, MEMBER_LEARNER}};
+    const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},
+                                       {C + 1, C, MEMBER_VOTER},
+                                       {B + 1, B, MEMBER_LEARNER}};
     log_index index;
 
     begin(3, 3);
-    ck_assert_int_eq(group_log_members(group(A), list, 3), ERR_OK);
+    ck_assert_int_eq(member_change_append(group(A), list, 3), ERR_OK);
     ck_assert_int_eq(group_seats(group(A), &index, seats), 3);
     ck_assert_uint_eq(index.v, 1);
     ck_assert(seats[1].id == B + 1 && seats[1].votes);
@@ -420,13 +420,13 @@ START_TEST(one_goes_on_alone)
     uint64_t had = lab->nodes[C].applied;
     raft_term_t later = {group_role(group(C)).term.v + 1000};
 
-    ck_assert_int_eq(group_go_alone(group(C), later), ERR_OK);
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK);
     lab_run(lab, 10000);
     ck_assert_int_eq(lab_leader(lab), C);
     ck_assert_str_eq(members(C), "C");
     ck_assert_uint_ge(group_role(group(C)).term.v, later.v);
     ck_assert_uint_ge(lab->nodes[C].applied, had);
-    ck_assert_int_eq(group_go_alone(group(C), later), ERR_OK); /* once */
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK); /* once */
     propose(3);
     want("CDE");
     run_until_done(10000);
@@ -451,12 +451,12 @@ START_TEST(one_goes_on_alone_below_that_level)
     raft_host_peer_down(lab->nodes[C].host, A);
     raft_term_t later = {group_role(group(C)).term.v + 1000};
 
-    ck_assert_int_eq(group_go_alone(group(C), later), ERR_NOT_READY);
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_NOT_READY);
     lab_run(lab, 1000);
     ck_assert_uint_lt(group_role(group(C)).term.v, later.v);
     ck_assert_uint_eq(lab->nodes[C].host->level, LEVEL_MEMBERS);
     set_levels(C, LEVEL_MEMBERS, LEVEL_MEMBERS); /* its checkpoint names it */
-    ck_assert_int_eq(group_go_alone(group(C), later), ERR_OK);
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK);
     lab_run(lab, 5000);
     ck_assert_str_eq(members(C), "C");
     want("BC");
@@ -472,11 +472,11 @@ END_TEST
 /* Nobody who votes is left, but one that was to replace them. */
 START_TEST(a_learner_goes_on_alone)
 {
-    const struct group_member list[] = {{A + 1, A, MEMBER_VOTER},
-                                        {B + 1, B, MEMBER_LEARNER}};
+    const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},
+                                       {B + 1, B, MEMBER_LEARNER}};
 
     begin(3, 1);
-    ck_assert_int_eq(group_log_members(group(A), list, 2), ERR_OK);
+    ck_assert_int_eq(member_change_append(group(A), list, 2), ERR_OK);
     lab_run(lab, 600);
     propose(5);
     lab_run(lab, 600);
@@ -488,7 +488,7 @@ START_TEST(a_learner_goes_on_alone)
     uint64_t had = lab->nodes[B].applied;
     raft_term_t later = {group_role(group(B)).term.v + 1000};
 
-    ck_assert_int_eq(group_go_alone(group(B), later), ERR_OK);
+    ck_assert_int_eq(group_force_recover(group(B), later), ERR_OK);
     lab_run(lab, 10000);
     ck_assert_int_eq(lab_leader(lab), B);
     ck_assert_str_eq(members(B), "B");
@@ -496,7 +496,7 @@ START_TEST(a_learner_goes_on_alone)
     propose(3);
     want("BC");
     run_until_done(10000);
-    ck_assert_int_eq(group_go_alone(group(C), later), ERR_OK); /* once */
+    ck_assert_int_eq(group_force_recover(group(C), later), ERR_OK); /* once */
     propose(3);
     end();
 }
@@ -507,12 +507,12 @@ END_TEST
  */
 START_TEST(a_learner_forgets_a_silent_leader)
 {
-    const struct group_member list[] = {{A + 1, A, MEMBER_VOTER},
-                                        {B + 1, B, MEMBER_VOTER},
-                                        {C + 1, C, MEMBER_LEARNER}};
+    const struct raft_member list[] = {{A + 1, A, MEMBER_VOTER},
+                                       {B + 1, B, MEMBER_VOTER},
+                                       {C + 1, C, MEMBER_LEARNER}};
 
     begin(3, 2);
-    ck_assert_int_eq(group_log_members(group(A), list, 3), ERR_OK);
+    ck_assert_int_eq(member_change_append(group(A), list, 3), ERR_OK);
     lab_run(lab, 600);
     for (int i = 0; i < 300; i++) {
         lab_run(lab, 100);

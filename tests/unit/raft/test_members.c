@@ -61,7 +61,7 @@ static void assign(int leader, replica_id id, enum member_role role)
 
 static enum member_role role_of(int at, replica_id id)
 {
-    const struct group_member *m = members_find(group(at), id);
+    const struct raft_member *m = members_find(group(at), id);
 
     ck_assert_ptr_nonnull(m);
     return m->role;

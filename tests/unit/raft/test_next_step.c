@@ -14,7 +14,7 @@
 enum state { DEAD, BEHIND, THERE };
 
 struct play {
-    struct group_member members[GROUP_MEMBERS_MAX];
+    struct raft_member members[GROUP_MEMBERS_MAX];
     int n;
     enum state state[N];
     struct group_replica wanted[N];
@@ -37,7 +37,7 @@ static bool shall_vote(const struct play *p, replica_id id)
     return false;
 }
 
-static enum member_role role_of(const struct group_member *list, int n,
+static enum member_role role_of(const struct raft_member *list, int n,
                                 replica_id id, bool *member)
 {
     *member = false;
@@ -49,7 +49,7 @@ static enum member_role role_of(const struct group_member *list, int n,
     return MEMBER_SPARE;
 }
 
-static void count(const struct play *p, const struct group_member *list, int n,
+static void count(const struct play *p, const struct raft_member *list, int n,
                   int *voters, int *fit)
 {
     *voters = *fit = 0;
@@ -60,7 +60,7 @@ static void count(const struct play *p, const struct group_member *list, int n,
     }
 }
 
-static bool has_majority(const struct play *p, const struct group_member *list,
+static bool has_majority(const struct play *p, const struct raft_member *list,
                          int n)
 {
     int voters, fit;
@@ -76,7 +76,7 @@ static void wrong(struct play *p, const char *what)
 }
 
 /* What must be true of every change, whoever asked for it. */
-static void check_change(struct play *p, const struct group_member *after,
+static void check_change(struct play *p, const struct raft_member *after,
                          int n_after)
 {
     int votes_changed = 0, changed = 0;
@@ -125,7 +125,7 @@ static void play_steps(struct play *p)
 {
     for (int i = 0; i < STEPS_MAX && p->wrong == NULL; i++) {
         struct step_member now[GROUP_MEMBERS_MAX];
-        struct group_member after[GROUP_MEMBERS_MAX];
+        struct raft_member after[GROUP_MEMBERS_MAX];
         int n;
 
         p->last = play_next(p, now);
@@ -255,7 +255,7 @@ static void set_members(struct play *p, int roles)
     p->n = 0;
     for (int i = 0; i < N; i++, roles /= 3)
         if (roles % 3 != 0)
-            p->members[p->n++] = (struct group_member){
+            p->members[p->n++] = (struct raft_member){
                 (replica_id)i + 1, i,
                 roles % 3 == 1 ? MEMBER_LEARNER : MEMBER_VOTER};
 }

@@ -29,7 +29,7 @@ static int n_resting(void)
     int n = 0;
 
     for (int i = 0; i < 3; i++)
-        n += lab->nodes[i].host != NULL && group(i)->resting;
+        n += lab->nodes[i].host != NULL && group(i)->quiesce.active;
     return n;
 }
 
@@ -39,7 +39,7 @@ static void run(uint64_t ms)
     for (uint64_t t = 0; t < ms; t += 50) {
         lab_run(lab, 50);
         for (int i = 0; i < 3 && lab->now % LOOK_MS < 50; i++)
-            if (lab->nodes[i].host != NULL && group(i)->resting)
+            if (lab->nodes[i].host != NULL && group(i)->quiesce.active)
                 rest_look(group(i));
         lab_settle(lab);
     }
@@ -100,7 +100,7 @@ START_TEST(a_proposal_wakes)
 {
     run(30000);
     ck_assert_int_eq(lab_propose(lab, A, "x"), ERR_OK);
-    ck_assert(!group(A)->resting);
+    ck_assert(!group(A)->quiesce.active);
     lab_settle(lab);
     run(50);
     for (int i = 0; i < 3; i++)
@@ -126,20 +126,20 @@ START_TEST(an_old_answer_does_not_count)
         lab_turn(lab);
         while (lab_deliver(lab, A, B, 0) || lab_deliver(lab, A, C, 0))
             lab_turn(lab);
-        if (group(B)->resting && group(C)->resting)
+        if (group(B)->quiesce.active && group(C)->quiesce.active)
             break;
         lab_settle(lab);
     }
-    ck_assert(group(B)->resting && !group(A)->resting);
+    ck_assert(group(B)->quiesce.active && !group(A)->quiesce.active);
     old = lab_find(lab, B, A, MESSAGE_APPEND_RESULT);
     ck_assert_ptr_nonnull(old);
     ck_assert_int_eq(lab_propose(lab, A, "y"), ERR_OK);
     lab_deliver(lab, B, A, MESSAGE_APPEND_RESULT);
     lab_deliver(lab, C, A, MESSAGE_APPEND_RESULT);
-    ck_assert(!group(A)->resting);
+    ck_assert(!group(A)->quiesce.active);
     lab_settle(lab);
     ck_assert_uint_eq(lab->nodes[B].applied, 4);
-    ck_assert(!group(B)->resting);
+    ck_assert(!group(B)->quiesce.active);
 }
 END_TEST
 
@@ -201,7 +201,7 @@ START_TEST(a_followers_broker_is_gone)
     struct group_replica_state r[GROUP_MEMBERS_MAX];
 
     gone(C);
-    ck_assert(!group(A)->resting);
+    ck_assert(!group(A)->quiesce.active);
     ck_assert_int_eq(group_replicas(group(A), r), 3);
     ck_assert(r[B].reachable && !r[C].reachable);
     run(20000);
@@ -220,7 +220,7 @@ START_TEST(the_leader_steps_down)
     lab_forge(lab, B, A, &m, NULL);
     lab_settle(lab);
     ck_assert_int_eq(lab_raft(lab, A)->state, RAFT_FOLLOWER);
-    ck_assert(group(B)->resting && group(C)->resting);
+    ck_assert(group(B)->quiesce.active && group(C)->quiesce.active);
     run(10000);
     ck_assert_int_eq(lab_leader(lab), A);
     ck_assert(group_role(group(A)).ready);
@@ -284,7 +284,7 @@ START_TEST(one_wakes_alone)
     uint64_t term = group_role(group(A)).term.v;
 
     group_activate(group(C), 200);
-    ck_assert(!group(C)->resting);
+    ck_assert(!group(C)->quiesce.active);
     run(20000);
     ck_assert_int_eq(lab_leader(lab), A);
     ck_assert_uint_eq(group_role(group(A)).term.v, term);

@@ -1,0 +1,69 @@
+/* When a replica campaigns. libraft runs the election, and this module
+ * chooses its timeout: staggered by replica order, and short after a broker
+ * starts, fails or returns. Timeouts affect only availability, never safety.
+ *
+ * Invariant: `leader_term` is at most the current term, and equals it on a
+ * leader. Runs on the shard's thread. */
+#ifndef RAFT_GROUP_ELECTION_H
+#define RAFT_GROUP_ELECTION_H
+
+#include "raft/group.h"
+
+/* A leader this young greets replicas that have not answered it yet. */
+#define GROUP_GREET_MS 3000
+
+struct group_election {
+    uint64_t leader_term, leader_since_ms; /* of this replica's newest win */
+    uint64_t urgent_until_ms;              /* timeouts are short until then */
+    unsigned timeout_ms; /* libraft gets it before each tick */
+};
+
+/* Since the broker started. */
+struct host_election {
+    uint32_t n_opened; /* Raft groups found on disk */
+    bool elects; /* an election was needed, so no leaders are waited for */
+};
+
+static inline unsigned election_timeout_ms(
+    const struct group_election *election)
+{
+    return election->timeout_ms;
+}
+
+/* Whether election_on_elected was called in this term. */
+static inline bool election_was_won(const struct group_election *election,
+                                    uint64_t term)
+{
+    return election->leader_term == term;
+}
+
+static inline uint64_t election_leader_since_ms(
+    const struct group_election *election)
+{
+    return election->leader_since_ms;
+}
+
+/* libraft restarts its election timer. */
+void election_draw_timeout(struct group *group);
+/* The replica has become leader. */
+void election_on_elected(struct group *group);
+/* Schedule the first election: of a Raft group that was found on disk, and of
+ * all open ones after raft_host_hold. */
+void election_on_open(struct group *group);
+void election_on_release(struct raft_host *host);
+/* Without a leader, campaigns after `ms` (and a little more for replicas that
+ * are less preferred), and again soon when that fails. */
+void group_campaign_in(struct group *group, uint64_t ms);
+/* After an append: a follower that was in haste to elect has a leader, and
+ * waits for a whole election time-out again. The core would keep the short one,
+ * and take a leader for dead that has nothing to tell. */
+void group_has_leader(struct group *group);
+/* The leader's broker is gone: elect soon, by preference. */
+void group_leader_gone(struct group *group);
+/* A broker is there again: where its vote was missing, elect soon. */
+void group_peer_back(struct group *group, node_id node);
+/* Somebody elects where our replica knows no leader. */
+void raft_host_elects(struct raft_host *host);
+void election_check_invariants(const struct group *group);
+
+#endif

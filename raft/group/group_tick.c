@@ -1,0 +1,97 @@
+/* One tick of a Raft group: heartbeats, libraft's timers, and each module
+ * that depends on time. The host's scheduler decides when it runs. */
+#include "raft/group/group_impl.h"
+
+#include "base/assert.h"
+
+/* A replica that was not there yet when the leadership began (a group being
+ * created, a broker just starting) need not wait for a heartbeat: while the
+ * leader is young it greets, at every tick, whom it has not heard. */
+static void greet_tick(struct group *g)
+{
+    struct raft *r = &g->raft;
+
+    for (unsigned i = 0; i < r->configuration.n; i++) {
+        struct group_peer *peer = group_peer(g, r->configuration.servers[i].id);
+
+        if (peer != NULL && peer->heard_ms == 0 &&
+            group_now(g) <
+                election_leader_since_ms(&g->election) + GROUP_GREET_MS)
+            r->leader_state.progress[i].last_send = 0;
+    }
+}
+
+/* Where nothing is to be told, heartbeats may be rare: thousands of idle groups
+ * cost little, and brokers watch each other anyway. */
+static bool pace_heartbeats(struct group *g)
+{
+    const struct raft_host_options *o = &g->host->options;
+    uint32_t rare = 2 * o->heartbeat_ms;
+    bool idle = rare <= o->election_ms / 2 &&
+                !leader_transfer_in_progress(&g->leader_transfer) &&
+                g->raft.commit_index == group_last(g);
+
+    for (int i = 0; i < g->n_peers && idle; i++)
+        idle = g->peers[i].match == group_last(g);
+    raft_set_heartbeat_timeout(&g->raft, idle ? rare : o->heartbeat_ms);
+    return idle;
+}
+
+bool group_is_restless(const struct group *g)
+{
+    const struct raft *r = &g->raft;
+
+    if (g->life != GROUP_OPEN)
+        return false;
+    if (r->state == RAFT_FOLLOWER)
+        return r->follower_state.current_leader.id == 0;
+    if (r->state != RAFT_LEADER ||
+        leader_transfer_in_progress(&g->leader_transfer) || !g->role.ready)
+        return true;
+    for (int i = 0; i < g->n_peers; i++)
+        if (g->peers[i].heard_ms == 0)
+            return true;
+    return false;
+}
+
+/* A voter gives up a silent leader by campaigning, or when it is asked for its
+ * vote. Neither happens to a learner. */
+static void forget_silent_leader(struct group *g)
+{
+    struct raft *r = &g->raft;
+
+    if (r->state == RAFT_FOLLOWER &&
+        group_now(g) - r->election_timer_start >= 2u * r->election_timeout)
+        r->follower_state.current_leader.id = 0;
+}
+
+void group_tick(struct group *g)
+{
+    bool slow;
+
+    ASSERT(g->in_core == 0);
+    if (g->life != GROUP_OPEN || quiesce_is_active(&g->quiesce))
+        return;
+    proof_tick(g);
+    rollback_tick(g);
+    in_sync_look(g);
+    /* a follower only looks whether its leader is silent for long */
+    slow = g->raft.state == RAFT_FOLLOWER && proof_log_is_intact(&g->proof);
+    if (g->raft.state == RAFT_LEADER)
+        slow = pace_heartbeats(g) && g->role.ready;
+    scheduler_set_pace(g, slow ? PACE_HALF : PACE_ALL);
+    if (g->raft.state == RAFT_LEADER)
+        greet_tick(g);
+    if (guard_tick(g))
+        io_core_tick(g);
+    forget_silent_leader(g);
+    if (g->raft.state == RAFT_LEADER) {
+        leader_transfer_tick(g);
+        rest_consider(g);
+        if (member_change_in_progress(g))
+            group_want_turn(g);
+    }
+    if (g->raft.state == RAFT_CANDIDATE)
+        group_activate(g, g->host->options.tick_ms * 2u);
+    group_run(g);
+}

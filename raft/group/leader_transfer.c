@@ -1,0 +1,164 @@
+#include "raft/group/leader_transfer.h"
+
+#include "base/assert.h"
+#include "raft/group/group_impl.h"
+#include "raft/limits.h"
+
+/* The preferred replica is fit for this long before it gets the leadership. */
+#define PREFERRED_MS 3000
+#define TRANSFER_MS 2000
+#define TIMEOUT_NOW_MS 100
+
+static struct group_peer *best_target(struct group *g)
+{
+    struct group_peer *best = NULL;
+
+    for (int i = 0; i < g->n_peers; i++) {
+        struct group_peer *peer = &g->peers[i];
+
+        if (!group_is_voter(&g->raft.configuration, peer->id) ||
+            peer->heard_ms == 0 || raft_host_is_down(g->host, peer->node) ||
+            group_now(g) - peer->heard_ms > GROUP_ALIVE_MS)
+            continue;
+        if (best == NULL || peer->match > best->match)
+            best = peer;
+    }
+    return best;
+}
+
+bool group_is_handing_over(const struct group *g)
+{
+    return g->leader_transfer.to != 0;
+}
+
+void leader_transfer_end(struct group *g)
+{
+    g->host->leader_transfers.in_progress -= g->leader_transfer.to != 0;
+    g->leader_transfer.to = 0;
+}
+
+enum err group_transfer(struct group *g, node_id target)
+{
+    struct group_peer *to = NULL;
+
+    if (g->life != GROUP_OPEN || g->raft.state != RAFT_LEADER)
+        return ERR_NOT_LEADER;
+    if (g->leader_transfer.to != 0)
+        return ERR_BUSY;
+    rest_wake(g);
+    for (int i = 0; i < g->n_peers; i++)
+        if (g->peers[i].node == target &&
+            group_is_voter(&g->raft.configuration, g->peers[i].id))
+            to = &g->peers[i];
+    if (target < 0)
+        to = best_target(g);
+    ASSERT(to == NULL || to->id != g->creation.self);
+    if (to == NULL)
+        return ERR_NOT_FOUND;
+    g->leader_transfer.to = to->id;
+    g->leader_transfer.until_ms = group_now(g) + TRANSFER_MS;
+    g->leader_transfer.sent_ms = 0;
+    g->host->leader_transfers.in_progress++;
+    group_activate(g, TRANSFER_MS);
+    group_run_later(g);
+    return ERR_OK;
+}
+
+/* Sends TimeoutNow when the target has everything, and again until the
+ * leadership is gone or the time is over (the core would do it once). Nothing
+ * is appended meanwhile, so one that goes down is not waited for. */
+static void transfer_tick(struct group *g)
+{
+    struct group_peer *to = group_peer(g, g->leader_transfer.to);
+    uint64_t now = group_now(g);
+
+    if (g->leader_transfer.to == 0)
+        return;
+    if (to == NULL || now > g->leader_transfer.until_ms ||
+        raft_host_is_down(g->host, to->node)) {
+        leader_transfer_end(g);
+        return;
+    }
+    if (to->match < group_last(g) || g->raft.last_stored < group_last(g) ||
+        now - g->leader_transfer.sent_ms < TIMEOUT_NOW_MS)
+        return;
+    g->leader_transfer.sent_ms = now;
+    io_send_timeout_now(g, to);
+}
+
+static bool may_take_over(const struct group *g, const struct group_peer *to)
+{
+    return group_is_voter(&g->raft.configuration, to->id) &&
+           to->heard_ms != 0 && group_now(g) - to->heard_ms < GROUP_ALIVE_MS &&
+           to->match + LIMIT_RAFT_APPEND_ENTRIES >= group_last(g) &&
+           !raft_host_is_down(g->host, to->node);
+}
+
+/* Who is to lead instead of this replica; NULL: nobody. On a broker that is to
+ * lead nothing, whoever can is better. */
+static struct group_peer *better_leader(struct group *g)
+{
+    struct group_peer *first = group_peer(g, group_preferred(g)->id);
+
+    if (first == NULL || may_take_over(g, first) ||
+        !raft_host_is_relieved(g->host, g->host->options.node))
+        return first;
+    for (int i = 0; i < g->members.n; i++) {
+        struct group_peer *peer = group_peer(g, g->members.list[i].id);
+
+        if (peer != NULL && !raft_host_is_relieved(g->host, peer->node) &&
+            may_take_over(g, peer))
+            return peer;
+    }
+    return first;
+}
+
+/* The first replica leads when it can. */
+static void preferred_tick(struct group *g)
+{
+    struct group_peer *to = better_leader(g);
+    uint64_t now = group_now(g);
+    bool fit;
+
+    if (to == NULL || g->leader_transfer.to != 0 ||
+        !member_change_keeps(g, to->id))
+        return;
+    fit = may_take_over(g, to);
+    if (!fit || g->leader_transfer.preferred_since_ms == 0) {
+        g->leader_transfer.preferred_since_ms = fit ? now : 0;
+        return;
+    }
+    if (now - g->leader_transfer.preferred_since_ms < PREFERRED_MS ||
+        !g->role.ready ||
+        g->host->leader_transfers.in_progress >= LIMIT_RAFT_HANDOVERS ||
+        g->host->life != HOST_RUNNING)
+        return;
+    g->leader_transfer.preferred_since_ms = now;
+    if (group_transfer(g, to->node) != ERR_OK)
+        return; /* later then */
+}
+
+void leader_transfer_tick(struct group *g)
+{
+    preferred_tick(g);
+    transfer_tick(g);
+}
+
+void leader_transfer_on_elected(struct group *g)
+{
+    g->leader_transfer.preferred_since_ms = 0;
+}
+
+void leader_transfer_check_invariants(const struct group *g)
+{
+    ASSERT(IMPLIES(g->leader_transfer.to != 0, g->raft.state == RAFT_LEADER));
+}
+
+void leader_transfer_check_host(const struct raft_host *host)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        n += group_is_handing_over(host->groups[i]);
+    ASSERT(host->leader_transfers.in_progress == n);
+}

@@ -1,0 +1,38 @@
+/* Leadership transfer, on request (group_transfer) or back to the preferred
+ * replica. The leader stops appending, waits until the target has the whole
+ * log, and repeats TimeoutNow until it is deposed or the transfer times out.
+ *
+ * Invariants: only a leader has a transfer, and the host counts those in
+ * progress. Runs on the shard's thread. */
+#ifndef RAFT_GROUP_LEADER_TRANSFER_H
+#define RAFT_GROUP_LEADER_TRANSFER_H
+
+#include "raft/group.h"
+
+struct leader_transfer {
+    replica_id to; /* 0: none in progress */
+    uint64_t until_ms, sent_ms;
+    uint64_t
+        preferred_since_ms; /* a preferred replica is fit to lead; 0: not */
+};
+
+struct host_leader_transfers {
+    uint32_t in_progress;
+};
+
+static inline bool leader_transfer_in_progress(
+    const struct leader_transfer *transfer)
+{
+    return transfer->to != 0;
+}
+
+/* At each tick of a leader. */
+void leader_transfer_tick(struct group *group);
+void leader_transfer_on_elected(struct group *group);
+/* Ends the transfer, if there is one. */
+void leader_transfer_end(struct group *group);
+void leader_transfer_check_invariants(const struct group *group);
+/* Visits every Raft group; too slow for every event. */
+void leader_transfer_check_host(const struct raft_host *host);
+
+#endif

@@ -1,0 +1,38 @@
+/* Lists of a host's Raft groups that have a certain kind of work, so that a
+ * tick need not visit them all.
+ *
+ * Invariant: a Raft group is in a list at most once, and exactly when its
+ * bit in `listed` is set. Runs on the shard's thread. */
+#ifndef RAFT_HOST_GROUP_LIST_H
+#define RAFT_HOST_GROUP_LIST_H
+
+#include "raft/group.h"
+
+/* Of a host's groups these are looked at without the others. */
+enum host_list {
+    LIST_ACTIVE,  /* ticked at every tick */
+    LIST_UNTOLD,  /* leaders whose followers are to hear of a commit */
+    LIST_LAGGING, /* leaders with replicas that are not in sync */
+    LIST_SERVING, /* leaders with a follower behind, or a reader */
+    LIST_DIRTY,   /* something applied is not settled */
+    LIST_DUE,     /* and is enough, or the log wants it to be */
+    HOST_LISTS
+};
+
+#define LISTED(list) (1u << (list))
+struct group_list {
+    struct group **groups;
+    uint32_t n, size;
+};
+
+/* False: it is in that list already. */
+bool group_list_add(struct group *group, enum host_list list);
+/* Keeps those in the list for which `stays` is true. */
+void group_list_sift(struct raft_host *host, enum host_list list,
+                     bool (*stays)(struct group *group));
+void group_list_leave_all(struct group *group);
+void group_list_free_all(struct raft_host *host);
+/* Visits every Raft group; too slow for every event. */
+void group_list_check(const struct raft_host *host, enum host_list list);
+
+#endif

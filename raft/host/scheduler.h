@@ -1,0 +1,71 @@
+/* When Raft groups run. One timer ticks them: at every tick during an
+ * election or a leadership transfer, less often otherwise, and not at all
+ * when quiesced. Work that gains from batching, such as announcing commits,
+ * waits for the end of the event loop iteration (a "turn").
+ *
+ * Invariant: a Raft group is queued for a turn at most once, and then so is
+ * its host. Runs on the shard's thread. */
+#ifndef RAFT_HOST_SCHEDULER_H
+#define RAFT_HOST_SCHEDULER_H
+
+#include "raft/group.h"
+
+/* How often a group is ticked: in every lap, in every other, not at all. */
+enum group_pace { PACE_ALL, PACE_HALF, PACE_RESTING };
+
+struct group_schedule {
+    uint64_t active_until_ms; /* ticked at every tick until then */
+    struct group *turn_next;
+    bool turn_queued;
+};
+
+struct scheduler {
+    struct env_timer ticker;
+    uint32_t phase, lap; /* of ticks: a lap is all phases */
+    uint8_t *pace;       /* enum group_pace of the host's groups[i] */
+    struct env_deferred turn;
+    struct group *turn_head, **turn_tail;
+    struct { /* announcing commits to followers */
+        struct env_timer timer;
+        uint64_t next_ms; /* not before then */
+        bool told;        /* in this turn */
+    } tell;
+};
+
+void scheduler_init(struct raft_host *host);
+void scheduler_start_ticks(struct raft_host *host);
+void scheduler_stop_ticks(struct raft_host *host);
+/* Stops the timers and empties the queue. The host's turn must not be queued.
+ */
+void scheduler_shut_down(struct raft_host *host);
+void scheduler_free(struct raft_host *host);
+void scheduler_check_invariants(const struct raft_host *host);
+
+/* The host's array of Raft groups has grown; a Raft group has moved in it. */
+void scheduler_resize(struct raft_host *host);
+void scheduler_move_slot(struct raft_host *host, uint32_t from, uint32_t to);
+
+void raft_host_tick(struct raft_host *host);
+/* Ticked at every tick for `ms` from now, as long as it is restless. */
+void group_activate(struct group *group, uint64_t ms);
+/* Whether the time given to group_activate is still running. */
+bool scheduler_is_active(const struct group *group);
+enum group_pace scheduler_pace(const struct group *group);
+void scheduler_set_pace(struct group *group, enum group_pace pace);
+/* The WAL waits for disk space: no ticks or messages reach the Raft groups. */
+bool scheduler_is_stalled(const struct raft_host *host);
+
+/* Work for the end of this turn. */
+void raft_host_want_turn(struct raft_host *host);
+void group_want_turn(struct group *group);
+/* May `g`, a leader, tell its followers of a commit now? If not, it gets a turn
+ * when it may. */
+bool raft_host_may_tell(struct raft_host *host, struct group *g);
+
+static inline bool scheduler_turn_is_queued(
+    const struct group_schedule *schedule)
+{
+    return schedule->turn_queued;
+}
+
+#endif

@@ -1,0 +1,139 @@
+#include "raft/host/wal_waiters.h"
+
+#include "base/assert.h"
+#include "raft/group/group_impl.h"
+
+/* ---- waiting for durability ---------------------------------------------- */
+
+void raft_host_wake_at(struct raft_host *host, struct group *g,
+                       uint64_t position)
+{
+    ASSERT(g->host == host && position > host->durable);
+    if (host->waiters.count == host->waiters.size) {
+        uint32_t size = host->waiters.size == 0 ? 64 : host->waiters.size * 2;
+        struct raft_wakeup *w = mem_alloc(size * sizeof *w);
+
+        for (uint32_t i = 0; i < host->waiters.count; i++)
+            w[i] = host->waiters.wakeups[(host->waiters.head + i) &
+                                         (host->waiters.size - 1)];
+        mem_free(host->waiters.wakeups);
+        host->waiters.wakeups = w;
+        host->waiters.size = size;
+        host->waiters.head = 0;
+    }
+    host->waiters.wakeups[(host->waiters.head + host->waiters.count++) &
+                          (host->waiters.size - 1)] =
+        (struct raft_wakeup){position, g};
+}
+
+void wal_waiters_forget(struct raft_host *host, const struct group *g)
+{
+    for (uint32_t i = 0; i < host->waiters.count; i++) {
+        struct raft_wakeup *w =
+            &host->waiters
+                 .wakeups[(host->waiters.head + i) & (host->waiters.size - 1)];
+
+        if (w->group == g)
+            w->group = NULL;
+    }
+}
+
+void raft_host_durable(struct raft_host *host, uint64_t position)
+{
+    ASSERT(position >= host->durable);
+    host->durable = position;
+    while (host->waiters.count > 0 &&
+           host->waiters.wakeups[host->waiters.head].position <= position) {
+        struct group *g = host->waiters.wakeups[host->waiters.head].group;
+
+        host->waiters.head =
+            (host->waiters.head + 1) & (host->waiters.size - 1);
+        host->waiters.count--;
+        if (g == NULL || g->wal_wait.woken == position)
+            continue;
+        g->wal_wait.woken = position;
+        group_run(g);
+    }
+    if (host->dead != NULL)
+        raft_host_want_turn(host);
+}
+
+/* ---- waiting for space --------------------------------------------------- */
+
+void raft_host_on_room(struct raft_host *host, struct group_room_wait *wait)
+{
+    ASSERT(wait->room != NULL);
+    if (wait->queued)
+        return;
+    wait->queued = true;
+    wait->next = NULL;
+    *host->waiters.room_tail = wait;
+    host->waiters.room_tail = &wait->next;
+}
+
+void raft_host_room(struct raft_host *host)
+{
+    struct group_room_wait *wait = host->waiters.room_head;
+
+    host->waiters.room_due = false;
+    host->waiters.room_head = NULL;
+    host->waiters.room_tail = &host->waiters.room_head;
+    while (wait != NULL) {
+        struct group_room_wait *next = wait->next;
+
+        wait->queued = false;
+        wait->room(wait);
+        wait = next;
+    }
+}
+
+void wal_waiters_space_freed(struct raft_host *host)
+{
+    if (host->waiters.room_head == NULL)
+        return;
+    host->waiters.room_due = true;
+    raft_host_want_turn(host);
+}
+
+void wal_waiters_turn(struct raft_host *host)
+{
+    if (host->waiters.room_due)
+        raft_host_room(host);
+}
+
+/* ---- setup and invariants ------------------------------------------------ */
+
+void wal_waiters_init(struct raft_host *host)
+{
+    host->waiters.room_tail = &host->waiters.room_head;
+}
+
+void wal_waiters_free(struct raft_host *host)
+{
+    mem_free(host->waiters.wakeups);
+}
+
+static void check_wakeups(const struct raft_host *host)
+{
+    uint64_t before = host->durable;
+
+    for (uint32_t i = 0; i < host->waiters.count; i++) {
+        const struct raft_wakeup *w =
+            &host->waiters
+                 .wakeups[(host->waiters.head + i) & (host->waiters.size - 1)];
+
+        ASSERT(w->position >= before);
+        before = w->position;
+    }
+}
+
+void wal_waiters_check_invariants(const struct raft_host *host)
+{
+    ASSERT((host->waiters.room_head == NULL) ==
+           (host->waiters.room_tail == &host->waiters.room_head));
+    ASSERT(IMPLIES(
+        host->waiters.count > 0,
+        host->waiters.wakeups[host->waiters.head].position > host->durable));
+    if (assert_is_thorough())
+        check_wakeups(host);
+}

@@ -1,0 +1,45 @@
+/* Everything that waits for the shard's WAL: Raft groups that wait for a
+ * position to become durable, and proposers that wait for free space
+ * (raft_host_on_room).
+ *
+ * Invariant: the wakeups are sorted by position, and none is durable yet.
+ * Runs on the shard's thread. */
+#ifndef RAFT_HOST_WAL_WAITERS_H
+#define RAFT_HOST_WAL_WAITERS_H
+
+#include "raft/group.h"
+
+struct raft_wakeup {
+    uint64_t position;
+    struct group *group;
+};
+
+struct group_wal_wait {
+    uint64_t woken; /* the durable position at which it last ran */
+};
+
+struct wal_waiters {
+    struct raft_wakeup *wakeups; /* a ring; `size` is a power of two, or 0 */
+    uint32_t size, head, count;
+    bool room_due; /* space may have been freed */
+    struct group_room_wait *room_head, **room_tail;
+};
+
+void wal_waiters_init(struct raft_host *host);
+void wal_waiters_free(struct raft_host *host);
+/* Calls group_run when the log is durable up to `position`. */
+void raft_host_wake_at(struct raft_host *host, struct group *group,
+                       uint64_t position);
+/* The log is durable up to this position. */
+void raft_host_durable(struct raft_host *host, uint64_t position);
+/* Calls back who waits for room. */
+void raft_host_room(struct raft_host *host);
+/* The Raft group leaves its host. */
+void wal_waiters_forget(struct raft_host *host, const struct group *group);
+/* Space may have been freed: wal_waiters_turn then calls raft_host_room. */
+void wal_waiters_space_freed(struct raft_host *host);
+/* At the end of an event loop iteration. */
+void wal_waiters_turn(struct raft_host *host);
+void wal_waiters_check_invariants(const struct raft_host *host);
+
+#endif
