@@ -1,6 +1,5 @@
-/* What the files of the transport share: transport.c (the whole, messages of
- * Raft, other shards), transport_peer.c (dialling, hellos, who is up),
- * transport_rpc.c (calls and requests). */
+/* What the files of the transport share. The declarations at the end are
+ * grouped by the file that defines them. */
 #ifndef RAFT_PEER_TRANSPORT_IMPL_H
 #define RAFT_PEER_TRANSPORT_IMPL_H
 
@@ -11,6 +10,8 @@
 #include "base/mem.h"
 #include <utlist.h>
 #include <stdatomic.h>
+
+#define STALE_MS 5000 /* a connection on which nothing comes */
 
 /* Dialling: idle -> waiting (backoff) -> dialling (connect and hello) -> up. */
 enum link_state { LINK_IDLE, LINK_WAITING, LINK_DIALLING, LINK_UP };
@@ -176,7 +177,45 @@ struct seed *seed_find(const struct transport *t, const char *address);
 void peers_tick(struct transport *t);
 void peers_tell(struct transport *t);
 void peers_free(struct transport *t);
+void peer_lose(struct peer *peer, const char *why);
+void peer_check_up(struct peer *peer);
+
+/* transport_hello.c */
+void hello_of_self(const struct transport *t, enum peer_lane lane,
+                   struct peer_hello *out);
+void hello_for_peer(const struct peer *peer, enum peer_lane lane,
+                    struct peer_hello *out);
+void hello_send(struct peer_conn *conn, enum peer_kind kind,
+                const struct peer_hello *hello);
+bool hello_is_self(const struct transport *t, const struct peer_hello *hello);
+bool clusters_differ(const struct transport *t, const struct peer_hello *hello);
+void level_refusal(const struct transport *t, node_id node,
+                   struct levels theirs, char *why, size_t why_size);
+/* Whether we talk to who says this; `expected`: who it should be, or -1. */
+enum err hello_judge(const struct transport *t, const struct peer_hello *hello,
+                     node_id expected, char *why, size_t why_size);
+
+/* transport_dial.c */
+void link_close(struct link *link, const char *why);
+/* It lives: no need to wait for the end of a long backoff. */
+void peer_hurry(struct peer *peer);
+/* Another process claims to be this peer. It gives up after DIAL_MS, which may
+ * be before the next regular ping. */
+void link_contest(struct link *link);
+void link_dial_later(struct link *link);
+void link_timer(struct env_timer *timer);
+/* Dials there from now on. */
+void peer_move(struct peer *peer, const char *address);
+void link_tick(struct link *link, uint64_t now);
+/* The cluster rose while it was connected. */
+void links_refuse(struct peer *peer, const char *why);
+
+/* transport_accept.c */
 void incoming_accept(void *arg, struct env_stream *stream);
+void incoming_close(struct incoming *in, bool flush);
+/* Adopting a connection can close others, so each search starts again. */
+void incoming_resume_held(struct transport *t);
+void incoming_tick(struct transport *t, uint64_t now);
 
 /* transport_duplicate.c */
 enum claim {

@@ -1,4 +1,4 @@
-/* What is always true of a transport, looked at when a turn ends. */
+/* Invariants of a transport, checked at the end of an event loop iteration. */
 #include "raft/limits.h"
 #include "raft/peer/transport_impl.h"
 
