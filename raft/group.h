@@ -352,7 +352,6 @@ struct group_role group_role(const struct group *group);
 log_index group_commit_index(const struct group *group);
 log_index group_last_index(const struct group *group);
 raft_term_t group_last_term(const struct group *group); /* of that entry */
-log_index group_settled_index(const struct group *group);
 log_index group_durable_index(const struct group *group);
 /* Is this entry of the local log durable? Known before ops->durable tells it;
  * one that is when `appended` tells of it was found by a start. */

@@ -347,11 +347,6 @@ raft_term_t group_last_term(const struct group *g)
     return (raft_term_t){group_term_at(g, group_last(g))};
 }
 
-log_index group_settled_index(const struct group *g)
-{
-    return (log_index){g->settled};
-}
-
 log_index group_durable_index(const struct group *g)
 {
     return (log_index){g->durable};

@@ -115,13 +115,6 @@ enum err transport_listen(struct transport *transport, const char *address)
                       &transport->listener);
 }
 
-const char *transport_listen_address(const struct transport *transport)
-{
-    return transport->listener != NULL
-               ? env_listener_address(transport->listener)
-               : "";
-}
-
 /* ---- peers --------------------------------------------------------------- */
 
 /* The peer has registered the address at which it is connected. Its previous
@@ -157,13 +150,6 @@ void transport_set_peer(struct transport *transport, node_id node,
         peer->told = true;
         peer->unwanted = false;
     }
-}
-
-void transport_remove_peer(struct transport *transport, node_id node)
-{
-    struct peer *peer = peer_find(transport, node);
-    if (peer != NULL)
-        peer_free(peer);
 }
 
 void transport_forget_peer(struct transport *transport, node_id node)
@@ -224,12 +210,6 @@ node_id transport_seed_node(const struct transport *transport,
 {
     const struct seed *seed = seed_find(transport, address);
     return seed != NULL ? seed->node : -1;
-}
-
-const char *transport_refusal(const struct transport *transport, node_id node)
-{
-    const struct peer *peer = peer_find(transport, node);
-    return peer != NULL ? peer->why : "";
 }
 
 /* NULL: it is none, or it is ourselves. */

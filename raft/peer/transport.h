@@ -112,8 +112,6 @@ void transport_set_shards(struct transport *transport,
 /* Incoming connections are accepted by shard 0's listener and handed on. */
 MUST_USE enum err transport_listen(struct transport *transport,
                                    const char *address);
-/* "host:port" really listened on; "" when not listening. */
-const char *transport_listen_address(const struct transport *transport);
 /* Keeps trying to connect to a peer ("host:port"), with backoff 50..1000 ms; a
  * changed address is dialled when it is not connected. A peer may be elsewhere
  * than it is told here: the address in its own hello, and that of a seed which
@@ -122,8 +120,6 @@ const char *transport_listen_address(const struct transport *transport);
  * connected by itself is forgotten when it was gone for 10 s. */
 void transport_set_peer(struct transport *transport, node_id node,
                         const char *address);
-/* Closes all connections with it; peer_down is not called. */
-void transport_remove_peer(struct transport *transport, node_id node);
 /* Asks `admit` again about all that are connected, and lets go whom it refuses.
  * Not from within a callback of the transport. */
 void transport_judge_anew(struct transport *transport);
@@ -152,7 +148,6 @@ node_id transport_seed_node(const struct transport *transport,
 /* Why the newest attempt to connect failed or was refused, as a sentence; ""
  * when it did not or nothing is known. Valid until control returns to the
  * loop. */
-const char *transport_refusal(const struct transport *transport, node_id node);
 const char *transport_seed_refusal(const struct transport *transport,
                                    const char *address);
 /* The newest attempt to connect to the seed was heard, and refused. */

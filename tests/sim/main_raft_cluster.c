@@ -398,7 +398,7 @@ static void m_evicted(void *sm, log_index upto)
 {
     struct machine *m = sm;
 
-    if (upto.v > group_settled_index(m->group).v)
+    if (upto.v > m->group->settled)
         sim_fail(m->node->cluster->sim, "evicted before it was settled");
 }
 
@@ -1236,7 +1236,7 @@ static void check_store(struct cluster *c)
 
             if (!sim_node_up(n->sim_node) || m == NULL || m->group == NULL)
                 continue;
-            if (m->applied < group_settled_index(m->group).v ||
+            if (m->applied < m->group->settled ||
                 group_durable_index(m->group).v < m->applied ||
                 m->appended < group_durable_index(m->group).v ||
                 group_commit_index(m->group).v < m->applied)
@@ -1349,7 +1349,7 @@ static void say_state(struct cluster *c)
                     i, (unsigned long long)m->role.term.v, m->role.is_leader,
                     m->role.ready, (unsigned long long)m->appended,
                     (unsigned long long)m->applied,
-                    (unsigned long long)group_settled_index(m->group).v,
+                    (unsigned long long)m->group->settled,
                     (unsigned long long)m->group->table.first);
         }
     }

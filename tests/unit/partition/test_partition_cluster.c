@@ -6,6 +6,7 @@
 #include "jepsen/support/random.h"
 #include "tests/unit/support/cluster_world.h"
 #include "tests/unit/support/in_child.h"
+#include "tests/unit/support/raft/probe.h"
 
 /* ---- tests --------------------------------------------------------------- */
 START_TEST(test_cluster__produce_and_kill)

@@ -14,6 +14,7 @@
 #include "raft/peer/transport.h"
 #include "raft/log/wal_format.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/raft/probe.h"
 
 #define N 3
 #define ENTRY 4000

@@ -10,6 +10,7 @@
 #include "raft/peer/message.h"
 #include "raft/peer/peer_frame.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/support/raft/probe.h"
 
 #define BROKERS 3
 #define SPARES 2 /* machines for more, which nobody names */

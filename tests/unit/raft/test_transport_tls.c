@@ -12,6 +12,7 @@
 #include "tests/sim/sim_env.h"
 #include "tests/unit/support/leaks.h"
 #include "tests/unit/support/tls_keys.h"
+#include "tests/unit/support/raft/probe.h"
 
 #define BROKERS 3
 #define SHARDS 2

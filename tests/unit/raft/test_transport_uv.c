@@ -11,6 +11,7 @@
 #include "base/tls/tls.h"
 #include "raft/peer/transport.h"
 #include "tests/unit/support/tls_keys.h"
+#include "tests/unit/support/raft/probe.h"
 
 static struct env *env;
 

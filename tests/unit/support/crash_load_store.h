@@ -24,6 +24,7 @@
 #include "partition/partition.h"
 #include "raft/peer/transport.h"
 #include "tests/unit/support/crash_points.h"
+#include "tests/unit/support/raft/probe.h"
 
 #define PARTS 3
 #define SHORT_LIVED 2 /* the one that is deleted */

@@ -1,0 +1,16 @@
+/* Access to Raft groups and transports that only tests need. */
+#ifndef TESTS_UNIT_SUPPORT_RAFT_PROBE_H
+#define TESTS_UNIT_SUPPORT_RAFT_PROBE_H
+
+#include "raft/group.h"
+#include "raft/peer/transport.h"
+
+log_index group_settled_index(const struct group *group);
+/* "host:port" really listened on; "" when not listening. */
+const char *transport_listen_address(const struct transport *transport);
+/* Closes all connections with it; peer_down is not called. */
+void transport_remove_peer(struct transport *transport, node_id node);
+/* As transport_seed_refusal, for a known broker. */
+const char *transport_refusal(const struct transport *transport, node_id node);
+
+#endif
