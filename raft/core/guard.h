@@ -11,7 +11,9 @@
 #include <raft.h>
 
 #include "raft/group.h"
-#include "raft/peer/message.h"
+
+struct message;
+struct message_entry;
 
 enum guard_id {
     GUARD_NOOP = 1,     /* G1 */
