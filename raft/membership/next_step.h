@@ -1,19 +1,19 @@
-/* From the members that a group has to those that are wanted: which step is the
- * next? Pure: no group, no clock, nothing is changed. The leader asks after
- * each step again, and so does the next leader: what is under way is in the log
- * only.
+/* The next step from a Raft group's current members to the desired ones, as
+ * a pure function. The leader calls it after each step, and so does a new
+ * leader, because only the log records progress.
  *
- * Happy path, for each replica that is to be replaced: the newcomer is added as
- * a learner; when it has everything it gets a vote; who leaves loses its own,
- * hears of that, and is removed. A leader that is to leave hands over first.
+ * To replace a replica: add the new one as a learner, promote it when it has
+ * caught up, demote the old one, and remove it once it has learned of that.
+ * A departing leader transfers leadership first.
  *
- * Where somebody is dead: one that leaves is removed without hearing of it, and
- * before the newcomer votes, or four voters would need three that live; but not
- * before somebody who has everything can take its place, for it may come back.
- * One that stays is waited for only where it is needed.
+ * A departing replica that is dead is removed without being told, and before
+ * the new one is promoted, because four voters would need three alive. It is
+ * not removed until a replica that has caught up can replace it, because it
+ * may return. A dead replica that stays is waited for only when it is
+ * needed.
  *
- * Each step changes the vote of one replica at most, and leaves a majority of
- * voters that live and have everything. */
+ * Invariant: each step changes at most one vote, and leaves a majority of
+ * voters that are alive and caught up. */
 #ifndef RAFT_MEMBERSHIP_NEXT_STEP_H
 #define RAFT_MEMBERSHIP_NEXT_STEP_H
 
