@@ -365,7 +365,7 @@ const struct metric metrics[] = {
     {"flotilla_build_info", GAUGE, {"version", "commit"}, EACH, NULL,
      "Always 1. The labels identify the release.", build_info},
     {"flotilla_ready", GAUGE, {0}, EACH, NULL,
-     "1 if /readyz succeeds: each local replica has been in sync since "
+     "1 if /readyz succeeds: each local replica has caught up since "
      "startup.",
      ready},
     {"flotilla_registered", GAUGE, {0}, EACH, NULL,

@@ -811,7 +811,8 @@ const struct config_key config_broker_table[] = {
     NO_OP("num.network.threads", INT, "3", false, 1, INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
     STATIC("num.partitions", INT, "1", 1, 100000, NULL,
-        "Number of partitions of topics created without one."),
+        "Number of partitions of topics created without one. A topic can have "
+        "at most 10000."),
     NO_OP("num.recovery.threads.per.data.dir", INT, "2", false, INT64_MIN,
         INT32_MAX, NULL,
         "No effect: the key shards sets the number of threads."),
@@ -871,7 +872,8 @@ const struct config_key config_broker_table[] = {
     STATIC("peer.tls", STRING, "off", INT64_MIN, INT64_MAX,
         "off|accept|required",
         "Mutual TLS between brokers, configured by listener.name.peer.ssl.*. "
-        "accept also allows plaintext, for a rolling migration."),
+        "accept also allows plaintext, for a rolling migration. If unset, "
+        "TLS on the inter-broker or controller listener turns it on."),
     STATIC("plain.sasl.jaas.config", PASSWORD, NULL, INT64_MIN, INT64_MAX, NULL,
         "PLAIN users, in addition to those of `flotilla user create`, in "
         "JAAS syntax: "
@@ -1207,7 +1209,7 @@ const struct config_key config_broker_table[] = {
         "Size of one file of the write-ahead log."),
     STATIC("zookeeper.connect", STRING, NULL, INT64_MIN, INT64_MAX, NULL,
         "ZooKeeper is not used: brokers find each other through seeds. A "
-        "broker"
+        "broker "
         "with this key and no seeds warns that it is a cluster of its own."),
     NO_OP("zookeeper.connection.timeout.ms", INT, NULL, true, INT64_MIN,
         INT32_MAX, NULL,

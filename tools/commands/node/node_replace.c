@@ -27,7 +27,7 @@ const struct cli_option node_replace_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_CONFIRM_OPTIONS,
     {"lose-data", 0, NULL,
-     "proceed even if the disk held the only copy of some data"},
+     "proceed even if a partition loses its majority or its only copy"},
     CLI_OUTPUT_OPTION,
     {"no-wait", 0, NULL, "do not wait for completion"},
     {"wait", 0, "SECONDS",
