@@ -1,10 +1,11 @@
-# Three brokers with one command, after `make image`:
+# Start a cluster of three brokers, after `make image`:
 #
 #     docker compose -f deploy/compose.yaml up -d
 #
-# From this machine they are localhost:9092, 9093 and 9094, from containers in
-# the same network flotilla-0:19092 and so on. One broker alone:
-# docker run -d -p 9092:9092 -v flotilla:/var/lib/kafka/data flotilla
+# Clients on the host connect to localhost:9092, 9093 and 9094. Containers in
+# the same network connect to flotilla-0:19092 and so on. To run a single broker:
+#
+#     docker run -d -p 9092:9092 -v flotilla:/var/lib/kafka/data flotilla
 
 x-broker: &broker
   image: flotilla
@@ -12,20 +13,20 @@ x-broker: &broker
   stop_grace_period: 60s
 
 x-settings: &settings
-  # Those that form the cluster at its first start. A broker's id is the number
-  # of its host name plus one.
+  # The brokers that form the cluster at its first start. A broker's id is the
+  # number in its host name plus one.
   FLOTILLA_SEEDS: flotilla-0:9093,flotilla-1:9093,flotilla-2:9093
   FLOTILLA_LISTENERS: NETWORK://:19092,HOST://:9092
   FLOTILLA_LISTENER_SECURITY_PROTOCOL_MAP: NETWORK:PLAINTEXT,HOST:PLAINTEXT
-  # where `docker compose exec flotilla-0 flotilla ...` asks
+  # The address that `docker compose exec flotilla-0 flotilla ...` connects to.
   FLOTILLA_BOOTSTRAP_SERVER: localhost:19092
   FLOTILLA_DEFAULT_REPLICATION_FACTOR: 3
   FLOTILLA_MIN_INSYNC_REPLICAS: 2
-  # Any key of server.properties can stand here, dots written as _:
+  # Any key of server.properties can be set here, with _ in place of dots:
   # FLOTILLA_NUM_PARTITIONS: 12
   # FLOTILLA_LOG_RETENTION_HOURS: 48
   # FLOTILLA_AUTO_CREATE_TOPICS_ENABLE: "false"
-  # Topics that shall be there, NAME:PARTITIONS:REPLICAS,...
+  # Topics to create at startup, as NAME:PARTITIONS:REPLICAS,...
   # BOOTSTRAP_TOPICS: orders:12:3,payments:6:3
 
 services:

@@ -1,10 +1,11 @@
-# Three brokers on Kubernetes; a kustomize base too (deploy/kustomization.yaml):
+# A cluster of three brokers on Kubernetes. This file is also a kustomize base
+# (deploy/kustomization.yaml).
 #
 #     kubectl apply -f deploy/kubernetes.yaml
 #
-# Clients in the cluster find them at flotilla:9092. Every key of
-# server.properties can be set below, as in deploy/README.md; docs/kubernetes.md
-# has the rest.
+# Clients in the cluster connect to flotilla:9092. Any key of server.properties
+# can be set below, as described in deploy/README.md. See docs/kubernetes.md for
+# details.
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,8 +13,8 @@ metadata:
   labels: {app.kubernetes.io/name: flotilla}
 spec:
   clusterIP: None
-  # Brokers must find each other before the first is ready, and clients one that
-  # the others named to them.
+  # Brokers must resolve each other's names before any of them is ready, and
+  # clients must resolve every broker that a Metadata response lists.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: flotilla}
   ports:
@@ -39,9 +40,9 @@ metadata:
 spec:
   serviceName: flotilla
   replicas: 3
-  # The first start needs all of them at once.
+  # All brokers must run at the same time to form the cluster.
   podManagementPolicy: Parallel
-  # The next broker is restarted when this one has caught up.
+  # Each broker is restarted only after the previous one has caught up.
   updateStrategy: {type: RollingUpdate}
   minReadySeconds: 5
   selector:
@@ -51,8 +52,8 @@ spec:
       labels: {app.kubernetes.io/name: flotilla}
     spec:
       terminationGracePeriodSeconds: 60
-      # Or a service named flotilla-... or kafka-... would make variables that
-      # look like settings.
+      # Otherwise a service named flotilla-... or kafka-... would create
+      # environment variables that look like broker settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -75,11 +76,12 @@ spec:
           image: flotilla:0.1.0
           imagePullPolicy: IfNotPresent
           env:
-            # A pod's node id is its number plus one, its address its own name.
+            # A broker's node.id is its pod's ordinal plus one, and its address
+            # is the pod's name.
             - name: FLOTILLA_SEEDS
               value: flotilla-0.flotilla:9093,flotilla-1.flotilla:9093,flotilla-2.flotilla:9093
-            # The same name as in the seeds, so that a certificate for peer.tls
-            # needs only this one.
+            # Advertise the same host name as in the seeds, so that a
+            # certificate for peer.tls needs only that name.
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: FLOTILLA_ADVERTISED_PEER_LISTENER, value: "$(POD_NAME).flotilla:9093"}
@@ -90,7 +92,7 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: peers, containerPort: 9093}
             - {name: admin, containerPort: 9644}
-          # Long logs may take a while to open.
+          # Log recovery can take several minutes.
           startupProbe:
             httpGet: {path: /livez, port: admin}
             periodSeconds: 2
@@ -99,8 +101,8 @@ spec:
             httpGet: {path: /livez, port: admin}
             timeoutSeconds: 5
             failureThreshold: 6
-          # Once true after a start it stays so: a neighbour's death makes no
-          # broker unready.
+          # A broker stays ready once it has become ready, so the failure of
+          # one broker does not make the others unready.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2

@@ -1,4 +1,4 @@
-# For watched.yaml; elsewhere, the names of your brokers stand here.
+# Used by watched.yaml. For another cluster, list your brokers as the targets.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -1,9 +1,9 @@
-# Prometheus beside the brokers of compose.yaml, at http://localhost:9090/alerts:
+# Add Prometheus to the brokers of compose.yaml, at http://localhost:9090/alerts:
 #
 #     docker compose -f deploy/compose.yaml -f deploy/watched.yaml up -d
 
 services:
-  # writes the rules of its release, and ends
+  # Writes the alert rules of the image's release, then exits.
   alerts:
     image: flotilla
     user: "0"
