@@ -80,7 +80,7 @@ struct admin *admin_new(const struct admin_options *options)
     listen_at(a, local, "`flotilla cluster health --local`", "");
     if (options->address[0] != '\0') {
         listen_at(a, options->address, "HTTP metrics and health checks",
-                  ", or change `admin.listener`");
+                  "; to use another address, change `admin.listener`");
     }
     a->options.address = a->options.socket = NULL; /* they were the caller's */
     return a;

@@ -107,13 +107,12 @@ const char *broker_listen_why(enum err e)
 {
     switch ((int)e) {
         case ERR_BUSY:
-            return "the port is in use; stop the process that uses it";
+            return "the port is in use (stop the process that uses it)";
         case ERR_UNREACHABLE:
-            return "this machine has no such address; use one of its own "
-                   "addresses";
+            return "this machine has no such address";
         case ERR_REFUSED:
-            return "permission denied for a port below 1024; grant this "
-                   "process CAP_NET_BIND_SERVICE";
+            return "permission denied for a port below 1024 (grant this "
+                   "process CAP_NET_BIND_SERVICE)";
         default:
             return err_text(e);
     }
@@ -121,8 +120,10 @@ const char *broker_listen_why(enum err e)
 
 static void fail_to_listen(struct broker *b, const char *address, enum err e)
 {
-    broker_fail(b, "Cannot listen on %s: %s, or change `listeners`.", address,
-                broker_listen_why(e));
+    broker_fail(
+        b,
+        "Cannot listen on %s: %s. To use another address, change `listeners`.",
+        address, broker_listen_why(e));
 }
 
 static bool client_listen_one(struct broker *b, int i)
@@ -273,8 +274,8 @@ static void start_metadata(struct broker *b)
     enum err e = transport_listen(s->transport, b->addresses.peer_listen);
     if (e != ERR_OK) {
         broker_fail(b,
-                    "cannot listen for other brokers on %s: %s, or change "
-                    "`peer.listener`",
+                    "Cannot listen for other brokers on %s: %s. To use another "
+                    "address, change `peer.listener`.",
                     b->addresses.peer_listen, broker_listen_why(e));
         return;
     }

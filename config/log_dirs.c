@@ -103,7 +103,10 @@ enum err config_log_dirs_check(const struct broker_config *c, char *why,
     int n = 0;
     for (; config_log_dir(c, n, path); n++) {
         if (strlen(path) >= LIMIT_PATH / 2) {
-            snprintf(why, why_size, "A path in log.dirs is too long.");
+            snprintf(why, why_size,
+                     "The path %.100s... in log.dirs is too long: the limit is "
+                     "%d bytes.",
+                     path, LIMIT_PATH / 2 - 1);
             return ERR_INVALID;
         }
         for (int i = 0; i < n; i++) {

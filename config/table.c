@@ -318,7 +318,9 @@ const struct config_key config_broker_table[] = {
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer enables "
         "ACLs. If empty, every operation is allowed."),
     STATIC("auto.create.topics.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX,
-        NULL, "Create a topic when a client asks for one that does not exist."),
+        NULL,
+        "Create a topic automatically when a client requests metadata for a "
+        "topic that does not exist."),
     NO_OP("auto.include.jmx.reporter", BOOLEAN, "true", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: there is no JMX or Java metric reporter. Prometheus "
@@ -393,7 +395,7 @@ const struct config_key config_broker_table[] = {
         "No effect: no usage data is ever sent."),
     NO_OP("connection.failed.authentication.delay.ms", INT, "100", true,
         INT64_MIN, INT32_MAX, NULL,
-        "No effect: a failed login is answered without an added delay. "
+        "No effect: the broker does not delay authentication failures. "
         "max.connection.creation.rate and the connection_creation_rate "
         "quota limit attempts."),
     STATIC("connections.max.idle.ms", LONG, "600000", -1, INT64_MAX, NULL,

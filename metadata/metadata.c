@@ -187,8 +187,8 @@ static enum err sm_restore(void *sm, log_index settled, raft_term_t term,
     }
     if (e != ERR_OK) {
         log_error("metadata",
-                  "cannot load the metadata snapshot index=%llu: %s",
-                  (unsigned long long)m->snapshot.index.v, err_text(e));
+                  "cannot load the metadata snapshot: %s index=%llu",
+                  err_text(e), (unsigned long long)m->snapshot.index.v);
         /* what a newer release wrote is not lost, nor what could not be opened
          * for want of descriptors: nothing is begun anew */
         return e == ERR_UNSUPPORTED || err_is_shortage(e) ? e : ERR_CORRUPT;
@@ -464,7 +464,8 @@ static enum err open_known(struct metadata *m)
         metadata_refuse(
             m,
             "the metadata log in %s was written in a different data directory: "
-            "its directory id does not match meta.properties",
+            "its directory id does not match meta.properties; restore the "
+            "meta.properties that belongs to this log",
             m->options.dir);
         return ERR_REFUSED;
     }
@@ -525,7 +526,9 @@ static enum err begin(struct metadata *m)
     if (e == ERR_OK &&
         !uuid_equal(&m->identity.directory, &m->options.directory)) {
         snprintf(why, sizeof why,
-                 "meta.properties in %s belongs to a different data directory",
+                 "meta.properties in %s belongs to a different data directory: "
+                 "its directory id changed while the broker was starting; "
+                 "restore the original file and restart the broker",
                  m->options.dir);
         e = ERR_REFUSED;
     }
@@ -701,7 +704,10 @@ enum err metadata_admit(const struct metadata *m, const struct uuid *cluster,
     if (!uuid_is_zero(cluster) && known != NULL &&
         !uuid_equal(known, directory)) {
         snprintf(why, why_size,
-                 "node.id %d is registered with another data directory", node);
+                 "node.id %d is registered with another data directory: start "
+                 "it with that directory, or run `flotilla node replace-disk "
+                 "%d` if its disk was lost",
+                 node, node);
     } else if (uuid_is_zero(cluster) ||
                !quorum_refuses(m, node, why, why_size)) {
         return ERR_OK;

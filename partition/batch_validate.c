@@ -105,7 +105,8 @@ static void pack(struct partition_produce *req, enum batch_codec codec)
         refuse_packed(
             req,
             "After recompression with the topic's compression.type, the record "
-            "batch is larger than max.message.bytes or segment.bytes");
+            "batch is larger than max.message.bytes or segment.bytes; send "
+            "smaller batches");
     }
 }
 

@@ -139,7 +139,7 @@ static void say(struct disk_space *s)
         log_warn("disk",
                  "the disk is full: it has free space, but no more files can "
                  "be created (check `df -i` and `quota`); writes are rejected "
-                 "until they can dir=%s",
+                 "until files can be created again dir=%s",
                  LOG_VALUE(s->dir));
         s->said_ms = now == 0 ? 1 : now;
     } else if (due && low) {

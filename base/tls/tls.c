@@ -81,7 +81,8 @@ static enum err use_own(struct tls_context *c, const struct tls_options *o,
         e = ERR_INVALID;
     } else if (e == ERR_OK && !own_first(&found)) {
         snprintf(why, why_size,
-                 "The private key does not match any certificate in %.300s.",
+                 "The private key does not match any certificate in %.300s: "
+                 "use the certificate that was issued for this key.",
                  o->chain.name);
         e = ERR_INVALID;
     }
@@ -197,7 +198,7 @@ static enum err use_ciphers(const struct tls_context *c,
     if (!known) {
         snprintf(why, why_size,
                  "ssl.cipher.suites contains %.100s, which is unknown or no "
-                 "longer secure.",
+                 "longer secure: remove it from the list.",
                  name);
         return ERR_INVALID;
     }

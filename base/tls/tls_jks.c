@@ -194,7 +194,9 @@ enum err tls_jks_read(const struct tls_store *store, struct tls_found *found,
     const uint8_t *checksum = codec_take(&in.r, SHA1_SIZE);
     ERR_clear_error();
     if (in.r.bad) {
-        snprintf(why, why_size, "The JKS store %.300s is truncated or corrupt.",
+        snprintf(why, why_size,
+                 "The JKS store %.300s is truncated or corrupt: replace it "
+                 "with a complete copy.",
                  store->name);
         return ERR_INVALID;
     }

@@ -166,7 +166,8 @@ static enum err pem_read(const struct tls_store *store, struct tls_found *found,
     }
     if (!whole) { /* perhaps it is just being written */
         snprintf(why, why_size,
-                 "A certificate or key in %.300s is corrupt or truncated.",
+                 "A certificate or key in %.300s is corrupt or truncated: "
+                 "replace it with a complete copy.",
                  store->name);
         return ERR_INVALID;
     }
@@ -238,7 +239,9 @@ static enum err pkcs12_read(const struct tls_store *store,
             return pkcs12_refuse(store, why, why_size);
         }
         ERR_clear_error();
-        snprintf(why, why_size, "Cannot open the PKCS12 store %.300s: %s.",
+        snprintf(why, why_size,
+                 "Cannot open the PKCS12 store %.300s: %s. Check its "
+                 "ssl.keystore.password or ssl.truststore.password.",
                  store->name,
                  store->password == NULL ? "no password is configured"
                                          : "the configured password is wrong");
@@ -303,10 +306,11 @@ enum err tls_store_read(const struct tls_store *store, struct tls_found *found,
     }
     bool is_der = tls_store_is_pkcs12(store);
     if (store->format == (is_der ? TLS_PEM : TLS_PKCS12)) {
-        snprintf(
-            why, why_size,
-            "%.300s is not a %s store, although that is its configured type.",
-            store->name, is_der ? "PEM" : "PKCS12");
+        snprintf(why, why_size,
+                 "%.300s is not a %s store: set its ssl.keystore.type or "
+                 "ssl.truststore.type to the format of the file (JKS, PKCS12 "
+                 "or PEM).",
+                 store->name, is_der ? "PEM" : "PKCS12");
         return ERR_INVALID;
     }
     return is_der ? pkcs12_read(store, found, why, why_size)

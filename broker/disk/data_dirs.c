@@ -121,9 +121,9 @@ static void list_load(struct env *env, struct data_dirs *dirs)
     }
     if (e != ERR_OK || !list_parse(dirs, text)) {
         log_warn("disk",
-                 "the list of data directories, %s, is unreadable or corrupt; "
-                 "replicas whose files are not found stay offline",
-                 path);
+                 "cannot read the list of data directories %s: %s; replicas "
+                 "whose files are not found stay offline",
+                 path, e != ERR_OK ? err_text(e) : "the file is corrupt");
         list_forget(dirs);
         dirs->lacks_one = true;
     }
@@ -564,9 +564,11 @@ void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs)
     }
     if (kept < dirs->n_listed) {
         dirs->n_listed = kept;
-        if (list_save(env, dirs) != ERR_OK) {
-            log_warn("disk", "cannot update the list of data directories in %s",
-                     dirs->all[0].path);
+        enum err saved = list_save(env, dirs);
+        if (saved != ERR_OK) {
+            log_warn("disk",
+                     "cannot update the list of data directories in %s: %s",
+                     dirs->all[0].path, err_text(saved));
         }
     }
 }

@@ -212,11 +212,12 @@ static void moved(void *arg, enum err status)
     struct adopt *a = arg;
     struct env *env = a->options.env;
     if (status != ERR_OK) {
-        if (sweep(env, a->dir, &a->old) != ERR_OK) {
+        enum err swept = sweep(env, a->dir, &a->old);
+        if (swept != ERR_OK) {
             log_warn("shards",
-                     "cannot remove the files of a failed change of the number "
-                     "of shards in %s",
-                     a->dir);
+                     "cannot remove the files that a failed shard count change "
+                     "left in %s, will retry at the next start: %s",
+                     a->dir, err_text(swept));
         }
         not_moved(a, status);
         return;
@@ -284,7 +285,8 @@ void layout_adopt(const struct layout_options *options,
     }
     e = sweep(options->env, a->dir, &a->old);
     if (e != ERR_OK) {
-        adopt_failed(a, e, "cannot be cleaned of unused shard directories");
+        adopt_failed(
+            a, e, "contains unused shard directories that cannot be removed");
         return;
     }
     a->next =

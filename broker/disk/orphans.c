@@ -99,9 +99,9 @@ static void list_run(struct env_work *work)
 /* Marks a stray: the number of its replica may be given out later. */
 #define STRAY_FILE "stray"
 static const char stray_text[] =
-    "The cluster's metadata did not know this replica when a broker was started"
-    " here.\nIt is neither served nor removed; when nobody needs it, remove the"
-    " directory.\n";
+    "This replica was not in the cluster's metadata when the broker started.\n"
+    "The broker keeps it but does not serve it.\n"
+    "Remove this directory if its data is not needed.\n";
 
 /* Is it a stray, or was it one? Marks it then. */
 static bool is_stray(struct env *env, const struct orphan *o, const char *path)

@@ -27,8 +27,10 @@ static enum err peer_admit(void *arg, const struct uuid *cluster, node_id node,
     const struct image_broker *known = image_broker(s->image, node);
     if (known != NULL && !uuid_equal(&known->directory, directory)) {
         snprintf(why, why_size,
-                 "node.id %d is registered with another data directory",
-                 (int)node); /* shard 0 tells the whole story */
+                 "node.id %d is registered with another data directory: start "
+                 "it with that directory, or run `flotilla node replace-disk "
+                 "%d` if its disk was lost",
+                 (int)node, (int)node);
         return ERR_REFUSED;
     }
     return ERR_OK;

@@ -245,7 +245,8 @@ static enum err check_resource(struct decide *d,
             decide_refuse(
                 result, KAFKA_POLICY_VIOLATION,
                 "The cluster has reached its limit of %d groups, clients and "
-                "users with configs, quotas or credentials.",
+                "users with configs, quotas or credentials. Delete unused "
+                "ones.",
                 LIMIT_CONFIG_RESOURCES);
             return ERR_INVALID;
         }
@@ -352,15 +353,20 @@ static enum err check_store(const struct decide *d, node_id node,
     } else if (node == -1) {
         decide_refuse(
             result, KAFKA_INVALID_REQUEST,
-            "Cannot update %.200s for all brokers: it is a per-broker config.",
+            "Cannot update %.200s for all brokers: it is a per-broker config. "
+            "Set it for each broker (`flotilla config set --node ID`).",
             config->name);
-    } else if (strlen(config->value) >= CONFIG_VALUE_MAX ||
-               image_broker_configs(d->image, node, &set) >=
-                   STORE_SETTINGS_MAX) {
+    } else if (strlen(config->value) >= CONFIG_VALUE_MAX) {
+        decide_refuse(
+            result, KAFKA_INVALID_REQUEST,
+            "Cannot update %.200s: its value is longer than %d bytes.",
+            config->name, CONFIG_VALUE_MAX - 1);
+    } else if (image_broker_configs(d->image, node, &set) >=
+               STORE_SETTINGS_MAX) {
         decide_refuse(result, KAFKA_INVALID_REQUEST,
-                      "Cannot update %.200s: its value is too long, or the "
-                      "broker has too many settings.",
-                      config->name);
+                      "Cannot update %.200s: broker %d has reached its limit "
+                      "of %d dynamic configs. Delete unused ones.",
+                      config->name, (int)node, STORE_SETTINGS_MAX);
     } else {
         return ERR_OK;
     }
@@ -400,16 +406,18 @@ static enum err check_all(const struct decide *d,
               strcmp(config->value, "once") == 0))) {
             decide_refuse(
                 result, KAFKA_INVALID_REQUEST,
-                "Cannot update %s for all brokers: it is a per-broker config.",
+                "Cannot update %s for all brokers: it is a per-broker config. "
+                "Set it for each broker (`flotilla config set --node ID`).",
                 config->name);
             return ERR_INVALID;
         }
         if (scope == CONFIG_BROKER && config->value != NULL && c->node != -1 &&
             strcmp(config->name, BALANCE_KEY) == 0) {
-            decide_refuse(
-                result, KAFKA_INVALID_REQUEST,
-                "Cannot update %s for one broker: it is a cluster-wide config.",
-                config->name);
+            decide_refuse(result, KAFKA_INVALID_REQUEST,
+                          "Cannot update %s for one broker: it is a "
+                          "cluster-wide config. Set it without a broker id "
+                          "(`flotilla config set` without --node).",
+                          config->name);
             return ERR_INVALID;
         }
         if (scope == CONFIG_BROKER && config->value != NULL &&

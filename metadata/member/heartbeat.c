@@ -72,8 +72,8 @@ static void registered(struct call *call)
     m->heartbeat.registering = NULL;
     if (call->answer.error == KAFKA_REQUEST_TIMED_OUT) {
         log_info("metadata",
-                 "this broker's registration with the controller timed out; "
-                 "retrying leader=%d",
+                 "retrying this broker's registration with the controller "
+                 "after a timeout leader=%d",
                  m->role.leader);
         register_begin(m);
     } else if (call->answer.error != KAFKA_NONE) {

@@ -49,7 +49,7 @@ void decide_acls(struct decide *d, const struct change *change)
             if (acls->n + d->n_new_acls++ >= LIMIT_ACLS) {
                 decide_refuse(result, KAFKA_POLICY_VIOLATION,
                               "Cannot create the ACL: the cluster has reached "
-                              "its limit of %d ACLs.",
+                              "its limit of %d ACLs. Delete unused ACLs.",
                               LIMIT_ACLS);
                 continue;
             }

@@ -48,8 +48,9 @@ static const char *problem_of(const struct properties_line *line)
     if (strcmp(line->key, "User") == 0 && strchr(line->value, '=') != NULL) {
         return "write the user name without the prefix User:.";
     }
-    return strlen(line->key) > SCRAM_USER_MAX ? "the user name is too long."
-                                              : NULL;
+    return strlen(line->key) > SCRAM_USER_MAX
+               ? "the user name is too long: the limit is 1024 bytes."
+               : NULL;
 }
 
 /* A backslash that protects nothing: it is dropped, or makes a control

@@ -286,13 +286,15 @@ static bool validate_frame(const uint8_t *batch, size_t size,
         return refuse(out, KAFKA_INVALID_RECORD, "Record batch is truncated");
     }
     if (size > (size_t)limits->max_message_bytes) {
-        return refuse(out, KAFKA_MESSAGE_TOO_LARGE,
-                      "Record batch is larger than max.message.bytes, or than "
-                      "the limit of 32 MiB");
+        return refuse(
+            out, KAFKA_MESSAGE_TOO_LARGE,
+            "Record batch is larger than max.message.bytes (which is capped at "
+            "32 MiB); send smaller batches, or raise max.message.bytes");
     }
     if (size > (size_t)limits->segment_bytes) {
         return refuse(out, KAFKA_RECORD_LIST_TOO_LARGE,
-                      "Record batch is larger than segment.bytes");
+                      "Record batch is larger than segment.bytes; send smaller "
+                      "batches, or raise segment.bytes");
     }
     return true;
 }

@@ -267,8 +267,8 @@ static void say_lost(const struct partition_id *id, const char *why)
     char topic[UUID_TEXT_SIZE];
 
     uuid_format(&id->topic, topic);
-    log_error("raft", "cannot recover a replica group=%s-%d: %s", topic,
-              (int)id->partition, why);
+    log_error("raft", "cannot recover a replica: %s group=%s-%d", why, topic,
+              (int)id->partition);
 }
 
 /* The configuration at settled: the checkpoint's, else the creation's. */

@@ -100,7 +100,7 @@ enum err hello_judge(const struct transport *t, const struct peer_hello *hello,
     if (hello->node == t->options.node) {
         snprintf(why, why_size,
                  "another broker with node.id %d is running with another data "
-                 "directory",
+                 "directory: give each broker its own node.id",
                  hello->node);
         return ERR_REFUSED;
     }

@@ -161,7 +161,9 @@ static char *read_text(const char *path, char *why, size_t why_size)
         buffer_append(&text, line, n);
     }
     if (text.size > LIMIT_CONFIG_FILE) {
-        snprintf(in.why, sizeof in.why, "the file is too large");
+        snprintf(in.why, sizeof in.why,
+                 "the file is too large (the limit is %zu bytes)",
+                 (size_t)LIMIT_CONFIG_FILE);
     }
     snprintf(why, why_size, "%s", in.why);
     input_close(&in);

@@ -302,11 +302,15 @@ static void read_file(const struct cli *cli, const char *path,
     while ((n = fread(piece, 1, sizeof piece, f)) > 0 && out->size < FILE_MAX) {
         buffer_append(out, piece, n);
     }
-    if (ferror(f) || n > 0) {
+    if (ferror(f)) {
+        cli_usage(cli, "--command-config: cannot read %s: %s.", path,
+                  strerror(errno));
+    }
+    if (n > 0) {
         cli_usage(cli,
-                  "--command-config: cannot read %s: it is not a readable "
-                  "file, or is too large.",
-                  path);
+                  "--command-config: cannot read %s: the file is larger than "
+                  "%zu bytes.",
+                  path, (size_t)FILE_MAX);
     }
     fclose(f);
 }

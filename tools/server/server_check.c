@@ -165,8 +165,10 @@ static void check_address(struct check *c, const char *address, const char *key)
         env_listener_close(listener);
     } else if (e != ERR_BUSY || !is_running(c->data)) {
         char why[1024];
-        snprintf(why, sizeof why, "Cannot listen on %s: %s, or change `%s`.",
-                 address, broker_listen_why(e), key);
+        snprintf(
+            why, sizeof why,
+            "Cannot listen on %s: %s. To use another address, change `%s`.",
+            address, broker_listen_why(e), key);
         problem(c, why);
     }
 }
@@ -181,7 +183,8 @@ static void check_admin(const struct check *c, const char *address)
     } else if (e != ERR_BUSY || !is_running(c->data)) {
         fprintf(stderr,
                 "warning: HTTP metrics and health checks will be unavailable: "
-                "cannot listen on %s: %s, or change `admin.listener`.\n",
+                "cannot listen on %s: %s. To use another address, change "
+                "`admin.listener`.\n",
                 address, broker_listen_why(e));
     }
 }

@@ -254,10 +254,10 @@ static bool send_whole(struct producing *p, struct input *in)
     char *data;
     size_t n;
     if (!input_rest(in, &data, &n)) {
-        cli_fail(
-            p->cli, EXIT_FAILED,
-            "Cannot read %s: %s. It and the remaining files were not written.",
-            in->name, in->why);
+        cli_fail(p->cli, EXIT_FAILED,
+                 "Cannot read %s: %s. This file and the remaining files were "
+                 "not written.",
+                 in->name, in->why);
         return false;
     }
     if (in->too_long) {
@@ -358,10 +358,11 @@ static bool send_line(struct producing *p, struct input *in, char *line,
         progress_step(&p->progress, p->read + in->read, p->delivered);
         return true;
     }
-    cli_fail(p->cli, EXIT_FAILED,
-             "%s is not a valid record (%s). It and the following lines were "
-             "not written.",
-             line_name(p, in, name, sizeof name), p->why);
+    cli_fail(
+        p->cli, EXIT_FAILED,
+        "%s is not a valid record (%s). This line and the following lines were "
+        "not written.",
+        line_name(p, in, name, sizeof name), p->why);
     return false;
 }
 
@@ -435,8 +436,8 @@ static noreturn void end_without_memory(void *arg)
     struct producing *p = arg;
     char name[300];
     cli_fail(p->cli, EXIT_FAILED,
-             "%s cannot be parsed as JSON: out of memory. It and the following "
-             "lines were not written.",
+             "%s cannot be parsed as JSON: out of memory. This line and the "
+             "following lines were not written.",
              line_name(p, p->current, name, sizeof name));
     (void)finish(p);
     fflush(stdout);

@@ -115,8 +115,14 @@ static void read_wanted(const struct cli *cli, struct wanted *w)
     memset(w, 0, sizeof *w);
     cli_output(cli);
     cli_once(cli, "from");
-    if (user[0] == '\0' || strlen(user) > ACL_TEXT_MAX - sizeof TYPE) {
-        cli_usage(cli, "The user name is empty or too long.");
+    if (user[0] == '\0') {
+        cli_usage(cli, "The user name must not be empty.");
+    }
+    if (strlen(user) > ACL_TEXT_MAX - sizeof TYPE) {
+        cli_usage(cli,
+                  "The user name is too long: it has %zu bytes, and the limit "
+                  "is %zu.",
+                  strlen(user), ACL_TEXT_MAX - sizeof TYPE);
     }
     bool typed = strncmp(user, TYPE, strlen(TYPE)) == 0;
     snprintf(w->principal, sizeof w->principal, "%s%s", typed ? "" : TYPE,
@@ -124,7 +130,10 @@ static void read_wanted(const struct cli *cli, struct wanted *w)
     w->acl.principal = wire_str_of(w->principal);
     w->acl.operation = number_of(acl_operations, operation, strlen(operation));
     if (w->acl.operation == 0) {
-        cli_usage(cli, "Unknown ACL operation \"%s\".", operation);
+        cli_usage(cli,
+                  "Unknown ACL operation \"%s\". Run `flotilla acl allow "
+                  "--help` to see the operations.",
+                  operation);
     }
     read_resource(cli, cli_argument(cli, 2), w);
     const char *from = cli_value(cli, "from", "*");
@@ -236,7 +245,7 @@ static void tell_literal(const struct cli *cli, const char *name, bool user)
     if (list || pattern || typed || strchr(name, '\r') != NULL) {
         cli_fail(cli, EXIT_DONE,
                  "\"%.*s\" is treated as one literal name, including its %s. "
-                 "Use `flotilla acl test` to check what is allowed.",
+                 "Use `flotilla acl test` to check the user's permissions.",
                  (int)strcspn(name, "\r"), name,
                  list      ? "comma"
                  : pattern ? "*"

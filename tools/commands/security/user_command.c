@@ -112,26 +112,34 @@ static bool read_password(const struct cli *cli, const char *user,
     if (!isatty(STDIN_FILENO)) {
         return read_given(out) ||
                cli_fail(cli, EXIT_FAILED,
-                        "Cannot read a password: the first line of standard "
-                        "input is empty, too long or not text.") == EXIT_DONE;
+                        "Cannot read the password of user %s: the first line "
+                        "of standard input must be 1 to %d bytes of text.",
+                        user, PASSWORD_MAX - 1) == EXIT_DONE;
     }
     if (!ask("Password", user, out) ||
         !ask("Repeat the password", user, again)) {
         return cli_fail(cli, EXIT_FAILED,
-                        "No password was entered, or it is too long. The user "
-                        "was not changed.") == EXIT_DONE;
+                        "The password must be 1 to %d bytes long. User %s was "
+                        "not changed.",
+                        PASSWORD_MAX - 2, user) == EXIT_DONE;
     }
     return strcmp(out, again) == 0 ||
            cli_fail(cli, EXIT_FAILED,
-                    "The passwords do not match. The user was not changed.") ==
-               EXIT_DONE;
+                    "The passwords do not match. User %s was not changed.",
+                    user) == EXIT_DONE;
 }
 
 /* ---- create -------------------------------------------------------------- */
 static void check_name(const struct cli *cli, const char *name)
 {
-    if (name[0] == '\0' || strlen(name) > SCRAM_USER_MAX) {
-        cli_usage(cli, "The user name is empty or too long.");
+    if (name[0] == '\0') {
+        cli_usage(cli, "The user name must not be empty.");
+    }
+    if (strlen(name) > SCRAM_USER_MAX) {
+        cli_usage(
+            cli,
+            "The user name is too long: it has %zu bytes, and the limit is %d.",
+            strlen(name), SCRAM_USER_MAX);
     }
 }
 

@@ -330,8 +330,9 @@ static int trim(const struct cli *cli, rd_kafka_t *rk,
         if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
             take_trimmed(list, call.event, dry);
         } else if (!client_call_moved(err)) {
-            status = client_fail(cli, err, "The DeleteRecords request failed",
-                                 rd_kafka_event_error_string(call.event));
+            status = client_fail_for(cli, err, "Cannot trim topic",
+                                     wanted->elems[0].topic,
+                                     rd_kafka_event_error_string(call.event));
         }
         client_call_end(&call);
     }
