@@ -639,7 +639,7 @@ class Security:
             ("topic list", wrong, 1, "uthentication failed"),
             ("node list", wrong, 1, "uthentication failed"),
             ("txn list", wrong, 1, "uthentication failed"),
-            ("topic list", unnamed, 2, "sasl.mechanism=PLAIN"),
+            ("topic list", unnamed, 2, "also requires -X sasl.mechanism"),
             ("produce acl-orders", dora, 1, "AUTHORIZATION_FAILED"),
             ("consume acl-orders -e -g acl-d", dora, 1, "as a member of group acl-d"),
         ):

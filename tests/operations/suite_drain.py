@@ -261,7 +261,7 @@ class Drain:
         self.healthy()
 
     def wiped(self):
-        self.refused("node replace-disk 3 --yes", REFUSED, "runs")
+        self.refused("node replace-disk 3 --yes", REFUSED, "is running")
         self.cluster.wait_dead(3, self.cluster.kill(3))
         os.rename(self.cluster.path(3, "data"), self.cluster.path(3, "lost"))
         self.cluster.restart(3)

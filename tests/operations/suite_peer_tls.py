@@ -151,7 +151,7 @@ class PeerTls:
             for i in range(N):
                 self.brokers.restart(i, tls)
         for i in range(N):
-            last = self.brokers.log(i).rsplit("starts", 1)[-1]
+            last = self.brokers.log(i).rsplit('"starting" node=', 1)[-1]
             expect("tls=yes" in last and "tls=no" not in last, last[-900:])
 
     def to_other(self):

@@ -127,7 +127,7 @@ class Services:
         for line in lines:
             o = json.loads(line)
             expect(list(o)[:4] == ["time", "level", "component", "message"], line)
-        starts = next(o for o in map(json.loads, lines) if o["message"] == "starts")
+        starts = next(o for o in map(json.loads, lines) if o["message"] == "starting")
         expect(starts["node"] == 1 and starts["data"] == s.config["log.dirs"], repr(starts))
 
     def json_refusal(self):

@@ -99,7 +99,7 @@ class Voters:
         c = self.cluster
         args = "ClusterTool", "unregister", "--bootstrap-server", c.bootstrap, "--id"
         out = self.tool(*args, "5", status=1)
-        expect("Stop it first" in out, out)
+        expect("stop it first" in out, out)
         self.tool(*args, "2")
         expect(2 not in c.nodes(), repr(c.nodes()))
         c.wait_voters([5, 6, 7, 8, 9])
