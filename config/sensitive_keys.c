@@ -19,13 +19,21 @@ bool config_is_secret_key(const char *name)
     return false;
 }
 
+/* Earlier releases did not know sasl.mechanism.*, and so started with any
+ * spelling. Brokers that need such a key do not start without it anyway. */
+static bool is_misspelt_sasl_key(const char *name)
+{
+    return config_key_is_slip(name) &&
+           strncmp(config_key_nearest(CONFIG_BROKER, name), "sasl.mechanism.",
+                   15) != 0;
+}
+
 bool config_is_security_key(const char *name)
 {
     /* most of Kafka's keys of SASL are for clients, and mean nothing here */
     const char *sasl = strstr(name, "sasl.");
     return strncmp(name, "ssl.", 4) == 0 ||
-           (sasl != NULL && strncmp(sasl, "sasl.mechanism.", 15) != 0 &&
-            config_key_is_slip(sasl)) ||
+           (sasl != NULL && is_misspelt_sasl_key(sasl)) ||
            strstr(name, "sasl.server.callback.handler.class") != NULL ||
            strstr(name, ".max.reauth.ms") != NULL ||
            (strncmp(name, "listener.name.", 14) == 0 &&

@@ -53,26 +53,43 @@ void kerberos_free(struct kerberos *k)
     mem_free(k);
 }
 
+static enum err service_open(const struct broker_config *config,
+                             const char *listener, const char *replays,
+                             struct gss **out, char *why, size_t why_size)
+{
+    struct config_kerberos read;
+    config_kerberos_read(config, listener, &read);
+    struct gss_service service = {
+        .keytab = read.keytab[0] == '\0' ? NULL : read.keytab,
+        .principal = read.principal[0] == '\0' ? NULL : read.principal,
+        .service = read.service,
+        .replays = replays};
+    return gss_service_new(&service, out, why, why_size);
+}
+
+enum err kerberos_keytab_check(const struct broker_config *config,
+                               const char *listener, char *why, size_t why_size)
+{
+    struct gss *service = NULL;
+    enum err e =
+        service_open(config, listener, "none:", &service, why, why_size);
+    gss_free(service);
+    return e;
+}
+
 enum err kerberos_load(struct kerberos *k, char *why, size_t why_size)
 {
     char dir[LIMIT_PATH], replays[LIMIT_PATH + 32], problem[600];
     for (int i = 0; i < k->listeners.n; i++) {
         const char *listener = k->listeners.listen[i].name;
-        struct config_kerberos read;
         if (k->names[i] == NULL) {
             continue;
         }
-        config_kerberos_read(k->config, listener, &read);
         bool any = config_log_dir(k->config, 0, dir);
         ASSERT(any);
         snprintf(replays, sizeof replays, "file2:%s/kerberos.replays", dir);
-        struct gss_service service = {
-            .keytab = read.keytab[0] == '\0' ? NULL : read.keytab,
-            .principal = read.principal[0] == '\0' ? NULL : read.principal,
-            .service = read.service,
-            .replays = replays};
-        if (gss_service_new(&service, &k->services[i], problem,
-                            sizeof problem) != ERR_OK) {
+        if (service_open(k->config, listener, replays, &k->services[i], problem,
+                         sizeof problem) != ERR_OK) {
             snprintf(why, why_size,
                      "Listener %s enables GSSAPI (sasl.enabled.mechanisms): %s",
                      listener, problem);

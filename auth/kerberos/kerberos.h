@@ -14,6 +14,10 @@ struct kerberos *kerberos_new(const struct broker_config *config);
 void kerberos_free(struct kerberos *k);
 /* Blocking, for a start: ERR_INVALID with a sentence. */
 MUST_USE enum err kerberos_load(struct kerberos *k, char *why, size_t why_size);
+/* Opens one listener's keytab, as kerberos_load does. */
+MUST_USE enum err kerberos_keytab_check(const struct broker_config *config,
+                                        const char *listener, char *why,
+                                        size_t why_size);
 
 struct kerberos_listener {
     const struct gss *service; /* once it is loaded */

@@ -179,8 +179,8 @@ static void take_option(void *arg, const char *name, const char *value)
 }
 
 /* Believes the file that the configuration names, or the system's own. */
-static enum err trust_read(struct env *env, struct set *set, char *why,
-                           size_t why_size)
+static enum err trust_read(struct env *env, const char *jaas,
+                           struct tls_context **out, char *why, size_t why_size)
 {
     static const char *const systems[] = {"/etc/ssl/certs/ca-certificates.crt",
                                           "/etc/pki/tls/certs/ca-bundle.crt",
@@ -190,8 +190,8 @@ static enum err trust_read(struct env *env, struct set *set, char *why,
     char module[256];
     void *data = NULL;
     size_t size = 0;
-    if (set->jaas != NULL) {
-        (void)jaas_read(set->jaas, module, sizeof module, take_option, &store);
+    if (jaas != NULL) {
+        (void)jaas_read(jaas, module, sizeof module, take_option, &store);
     }
     enum err e =
         path[0] == '\0'
@@ -219,8 +219,17 @@ static enum err trust_read(struct env *env, struct set *set, char *why,
         .v1_2 = true,
         .v1_3 = true,
         .ciphers = ""};
-    e = tls_context_new(&o, &set->context, why, why_size);
+    e = tls_context_new(&o, out, why, why_size);
     mem_free(data);
+    return e;
+}
+
+enum err jwks_truststore_check(struct env *env, const char *jaas, char *why,
+                               size_t why_size)
+{
+    struct tls_context *context = NULL;
+    enum err e = trust_read(env, jaas, &context, why, why_size);
+    tls_context_free(context);
     return e;
 }
 
@@ -251,7 +260,8 @@ enum err jwks_load(struct jwks *all, struct env *env, char *why,
         }
         if (set->file == NULL) {
             /* http:// needs a truststore only if it redirects to HTTPS */
-            if (trust_read(env, set, problem, sizeof problem) != ERR_OK &&
+            if (trust_read(env, set->jaas, &set->context, problem,
+                           sizeof problem) != ERR_OK &&
                 !https_url_is_plain(set->url)) {
                 snprintf(why, why_size, "Listener %s: %s", set->listener,
                          problem);

@@ -18,6 +18,10 @@ void jwks_free(struct jwks *all);
  * a sentence. */
 MUST_USE enum err jwks_load(struct jwks *all, struct env *env, char *why,
                             size_t why_size);
+/* Opens the truststore of an oauthbearer.sasl.jaas.config line, as jwks_load
+ * does for an https:// URL. */
+MUST_USE enum err jwks_truststore_check(struct env *env, const char *jaas,
+                                        char *why, size_t why_size);
 /* From now on they are looked after, until `close`, which calls back later,
  * once, when no worker has anything of them any more. */
 void jwks_begin(struct jwks *all, struct env *env);

@@ -14,12 +14,15 @@
 
 static const struct {
     const char *class_end, *key;
+    const char *instead; /* what applies without the entry */
 } modules[] = {
-    {".PlainLoginModule", "plain.sasl.jaas.config"},
-    {".ScramLoginModule", "scram-sha-256.sasl.jaas.config"},
-    {".ScramLoginModule", "scram-sha-512.sasl.jaas.config"},
-    {".OAuthBearerLoginModule", "oauthbearer.sasl.jaas.config"},
-    {".Krb5LoginModule", "gssapi.sasl.jaas.config"},
+    {".PlainLoginModule", "plain.sasl.jaas.config", ""},
+    {".ScramLoginModule", "scram-sha-256.sasl.jaas.config", ""},
+    {".ScramLoginModule", "scram-sha-512.sasl.jaas.config", ""},
+    {".OAuthBearerLoginModule", "oauthbearer.sasl.jaas.config",
+     " The system's CA certificates verify the OAuth provider instead."},
+    {".Krb5LoginModule", "gssapi.sasl.jaas.config",
+     " The system's keytab is used instead."},
 };
 
 /* ---- syntax -------------------------------------------------------------- */
@@ -127,81 +130,114 @@ static bool is_well_formed(const char *text)
 }
 
 /* ---- settings ------------------------------------------------------------ */
-/* Returns the last part of the module's name if the entry is unusable, and NULL
- * otherwise. */
-static const char *apply_entry(struct broker_config *c, const char *listener,
-                               const char *entry, const char *source)
+struct jaas_file {
+    struct broker_config *config;
+    const char *text, *source;
+    jaas_file_probe_fn *probe;
+    const struct config_problem_fn *problems;
+};
+
+/* An empty value removes the key. */
+static void set_key(const struct jaas_file *f, const char *listener,
+                    const char *key, const char *value)
 {
-    char class[256] = "", key[2 * CONFIG_NAME_MAX], why[512];
+    char name[2 * CONFIG_NAME_MAX], why[512];
+    snprintf(name, sizeof name, "listener.name.%.64s.%s", listener, key);
+    /* its length, the only rule for this key, was checked */
+    (void)!broker_config_set(f->config, name, value, f->source, NULL, why,
+                             sizeof why);
+}
+
+/* False with a sentence: the entry is unusable, and nothing was set. */
+static bool try_entry(const struct jaas_file *f, const char *listener,
+                      const char *key, const char *entry, char *why,
+                      size_t why_size)
+{
+    /* Taken literally, a reference would be a password that anyone can guess.
+     */
+    if (strstr(entry, "${") != NULL) {
+        snprintf(why, why_size, "References (${...}) are not expanded.");
+        return false;
+    }
+    if (!config_jaas_is_usable(key, entry)) {
+        snprintf(why, why_size,
+                 "It names an unsupported class or, for PLAIN, no user.");
+        return false;
+    }
+    set_key(f, listener, key, entry);
+    if (f->probe != NULL &&
+        f->probe(f->config, listener, key, why, why_size) != ERR_OK) {
+        set_key(f, listener, key, "");
+        return false;
+    }
+    return true;
+}
+
+static void apply_entry(const struct jaas_file *f, const char *listener,
+                        const char *entry)
+{
+    char class[256] = "", why[512], sentence[1024];
     (void)jaas_read(entry, class, sizeof class, NULL, NULL);
     const char *class_end = strrchr(class, '.');
     for (size_t i = 0; i < sizeof modules / sizeof *modules; i++) {
-        if (class_end != NULL && strcmp(class_end, modules[i].class_end) == 0 &&
-            broker_config_of_listener(c, listener, modules[i].key) == NULL) {
-            if (!config_jaas_is_usable(modules[i].key, entry)) {
-                return modules[i].class_end + 1;
-            }
-            snprintf(key, sizeof key, "listener.name.%.64s.%s", listener,
-                     modules[i].key);
-            /* its length, the only rule for this key, was checked */
-            (void)!broker_config_set(c, key, entry, source, NULL, why,
-                                     sizeof why);
+        const char *key = modules[i].key;
+        if (class_end == NULL || strcmp(class_end, modules[i].class_end) != 0 ||
+            broker_config_of_listener(f->config, listener, key) != NULL ||
+            try_entry(f, listener, key, entry, why, sizeof why)) {
+            continue;
         }
+        snprintf(sentence, sizeof sentence,
+                 "The %s entry in the JAAS file %.300s is ignored for listener "
+                 "%.64s. %s%s",
+                 modules[i].class_end + 1, f->source, listener, why,
+                 modules[i].instead);
+        f->problems->warn(f->problems->arg, sentence);
+        return;
     }
-    return NULL;
 }
 
-static void apply_to_listener(struct broker_config *c, const char *listener,
-                              const char *text, const char *source,
-                              const char **skipped)
+static void apply_to_listener(const struct jaas_file *f, const char *listener)
 {
     struct section section;
     char own[CONFIG_LISTENER_NAME_MAX + sizeof "." SERVER], *entry;
     snprintf(own, sizeof own, "%.63s." SERVER, listener);
-    if ((!config_listener_speaks(c, listener, "SASL_PLAINTEXT") &&
-         !config_listener_speaks(c, listener, "SASL_SSL")) ||
-        (!section_find(text, own, &section) &&
-         !section_find(text, SERVER, &section))) {
+    if ((!config_listener_speaks(f->config, listener, "SASL_PLAINTEXT") &&
+         !config_listener_speaks(f->config, listener, "SASL_SSL")) ||
+        (!section_find(f->text, own, &section) &&
+         !section_find(f->text, SERVER, &section))) {
         return;
     }
     while ((entry = entry_next(&section.body)) != NULL) {
-        const char *module = apply_entry(c, listener, entry, source);
-        *skipped = module != NULL ? module : *skipped;
+        apply_entry(f, listener, entry);
         mem_free(entry);
     }
 }
 
-enum err jaas_file_apply(struct broker_config *c, const char *text,
-                         const char *source, char *why, size_t why_size)
+void jaas_file_apply(struct broker_config *c, const char *text,
+                     const char *source, jaas_file_probe_fn *probe,
+                     const struct config_problem_fn *problems)
 {
-    char *bare = mem_strdup(text), name[CONFIG_LISTENER_NAME_MAX];
+    char *bare = mem_strdup(text), name[CONFIG_LISTENER_NAME_MAX], why[512];
+    const struct jaas_file f = {c, bare, source, probe, problems};
     struct config_listeners l;
-    const char *skipped = NULL;
     blank_out_comments(bare);
     if (!is_well_formed(bare)) {
         mem_free(bare);
         snprintf(
-            why, why_size,
+            why, sizeof why,
             "The JAAS file %.300s is ignored, because it has a syntax error. "
             "Expected: " SERVER " { MODULE required NAME=\"VALUE\"; };",
             source);
-        return ERR_INVALID;
+        problems->warn(problems->arg, why);
+        return;
     }
     /* broker_config_validate reports invalid listeners */
-    bool valid = config_listeners_read(c, &l, why, why_size) == ERR_OK;
+    bool valid = config_listeners_read(c, &l, why, sizeof why) == ERR_OK;
     for (int i = 0; valid && i < l.n; i++) {
-        apply_to_listener(c, l.listen[i].name, bare, source, &skipped);
+        apply_to_listener(&f, l.listen[i].name);
     }
     for (int i = 0; config_controller_name(c, i, name); i++) {
-        apply_to_listener(c, name, bare, source, &skipped);
+        apply_to_listener(&f, name);
     }
     mem_free(bare);
-    if (skipped != NULL) {
-        snprintf(why, why_size,
-                 "A %s entry in the JAAS file %.300s is ignored, because it "
-                 "names an unsupported class or, for PLAIN, no user.",
-                 skipped, source);
-        return ERR_INVALID;
-    }
-    return ERR_OK;
 }

@@ -4,13 +4,19 @@
 
 #include "config/keys.h"
 
+/* Opens the files that `key` of the listener names, as the start would.
+ * ERR_INVALID with a sentence. */
+typedef enum err jaas_file_probe_fn(const struct broker_config *c,
+                                    const char *listener, const char *key,
+                                    char *why, size_t why_size);
+
 /* Gives every SASL listener the login modules of its section, which is
  * `LISTENER.KafkaServer`, or else `KafkaServer`. As in Kafka, a
- * `sasl.jaas.config` key takes precedence. ERR_INVALID with a message that
- * quotes nothing of the file: it has a syntax error and `c` is unchanged, or an
- * unusable entry was skipped and the others were applied. */
-MUST_USE enum err jaas_file_apply(struct broker_config *c, const char *text,
-                                  const char *source, char *why,
-                                  size_t why_size);
+ * `sasl.jaas.config` key takes precedence. A file with a syntax error is
+ * skipped with a warning, and so is an entry that would stop the start. No
+ * warning contains a password. `probe` may be NULL. */
+void jaas_file_apply(struct broker_config *c, const char *text,
+                     const char *source, jaas_file_probe_fn *probe,
+                     const struct config_problem_fn *problems);
 
 #endif

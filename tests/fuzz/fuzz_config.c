@@ -104,7 +104,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         default:
             if (flags & 2) {
                 set(c, "listeners", "SASL_PLAINTEXT://b:1");
-                (void)!jaas_file_apply(c, text, "file", why, sizeof why);
+                jaas_file_apply(c, text, "file", NULL, &on_warn);
                 break;
             }
             (void)config_address_split(text, host, sizeof host, &port);

@@ -68,7 +68,12 @@ def test_an_unusable_jaas_file_is_a_warning(containers, tmp_path, text):
 
 
 @pytest.mark.parametrize(
-    "entry", [f"{PLAIN};", 'com.example.PlainLoginModule required user_a="hunter2";']
+    "entry",
+    [
+        f"{PLAIN};",
+        'com.example.PlainLoginModule required user_a="hunter2";',
+        PLAIN + ' user_a="${hunter2}";',
+    ],
 )
 def test_an_unusable_jaas_entry_is_a_warning(containers, tmp_path, entry):
     path = tmp_path / "jaas.conf"
@@ -83,6 +88,7 @@ def test_an_unusable_jaas_entry_is_a_warning(containers, tmp_path, entry):
 
     assert f"PlainLoginModule entry in the JAAS file {path} is ignored" in containers.log(1)
     assert "hunter2" not in containers.log(1)
+    assert not can_log_in(containers, CLIENT, "a", "${hunter2}")
 
 
 def test_obsolete_tls_versions_are_dropped(containers, tmp_path):

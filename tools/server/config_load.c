@@ -148,6 +148,7 @@ struct load {
     struct config_loaded *out; /* NULL: problems are told, all of them */
     const char *secret_file;   /* the configuration, if secrets are in it */
     bool all, again;
+    bool has_open_files; /* readable by others; not counting the JAAS file's */
     int n_problems;
     char why[1024];
 };
@@ -567,7 +568,8 @@ static bool check_policies(struct load *load)
     return true;
 }
 
-/* --strict-config refuses. */
+/* --strict-config refuses, except for a keytab of the JAAS file, which earlier
+ * releases ignored. */
 static bool check_key_files(struct load *load)
 {
     char names[LIMIT_LOG_LINE / 2];
@@ -580,7 +582,7 @@ static bool check_key_files(struct load *load)
              "These files contain secrets but are readable by all users "
              "(restrict them with chmod o= FILE): %.700s",
              names);
-    if (cli_has(load->cli, "strict-config")) {
+    if (cli_has(load->cli, "strict-config") && load->has_open_files) {
         return refuse(load);
     }
     warn(load, load->why);
@@ -679,6 +681,14 @@ static bool check_paths(struct load *load)
     return go_on;
 }
 
+static void read_jaas_file(struct load *load)
+{
+    char names[LIMIT_LOG_LINE / 2];
+    load->has_open_files = key_files_open(load->config, load->secret_file,
+                                          names, sizeof names) > 0;
+    java_options_apply(load->config, &load->on_problem);
+}
+
 /* False: a problem was told, and nothing more is asked for. */
 static bool load_all(struct load *load)
 {
@@ -693,7 +703,7 @@ static bool load_all(struct load *load)
     broker_config_strict(load->config, strict);
     ok = ok && read_arguments(load);
     end_elsewhere(load);
-    java_options_apply(load->config, &load->on_problem);
+    read_jaas_file(load);
     int told = load->n_problems;
     if (ok && broker_config_validate(load->config, &load->on_problem, load->why,
                                      sizeof load->why) != ERR_OK) {

@@ -4,9 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "base/env/env_uv.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "auth/kerberos/kerberos.h"
+#include "auth/oauth/jwks.h"
 #include "auth/settings/jaas_file.h"
 #include "auth/settings/security.h"
 #include "config/limits.h"
@@ -31,6 +35,54 @@ static void find_jaas_file(char path[LIMIT_PATH])
     }
 }
 
+static enum err probe_truststore(const struct config_tokens *tokens, char *why,
+                                 size_t why_size)
+{
+    if (tokens->keys_url == NULL ||
+        strncmp(tokens->keys_url, "https://", 8) != 0) {
+        return ERR_OK;
+    }
+    struct env *env = env_uv_new(NULL);
+    enum err e = jwks_truststore_check(env, tokens->jaas, why, why_size);
+    env_uv_free(env);
+    return e;
+}
+
+static enum err probe(const struct broker_config *c, const char *listener,
+                      const char *key, char *why, size_t why_size)
+{
+    struct config_sasl sasl;
+    config_sasl_read(c, listener, &sasl);
+    if (strcmp(key, "gssapi.sasl.jaas.config") == 0 &&
+        config_sasl_takes(&sasl, "GSSAPI")) {
+        return kerberos_keytab_check(c, listener, why, why_size);
+    }
+    if (strcmp(key, "oauthbearer.sasl.jaas.config") == 0 &&
+        config_sasl_takes(&sasl, "OAUTHBEARER")) {
+        struct config_tokens tokens;
+        config_tokens_read(c, listener, &tokens);
+        return probe_truststore(&tokens, why, why_size);
+    }
+    return ERR_OK;
+}
+
+/* Returns why the file cannot be read, or NULL. */
+static const char *read_text(const char *path, char text[LIMIT_CONFIG_FILE])
+{
+    struct stat st;
+    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
+        return "it is not a regular file"; /* opening a pipe could block */
+    }
+    FILE *f = fopen(path, "r");
+    if (f == NULL) {
+        return strerror(errno);
+    }
+    size_t size = fread(text, 1, LIMIT_CONFIG_FILE, f);
+    int error = ferror(f) ? errno : size == LIMIT_CONFIG_FILE ? EFBIG : 0;
+    fclose(f);
+    return error != 0 ? strerror(error) : NULL;
+}
+
 void java_options_apply(struct broker_config *c,
                         const struct config_problem_fn *problems)
 {
@@ -39,20 +91,16 @@ void java_options_apply(struct broker_config *c,
     if (path[0] == '\0') {
         return;
     }
-    char *text = mem_zalloc(LIMIT_CONFIG_FILE + 1);
-    FILE *f = fopen(path, "r");
-    size_t size = f == NULL ? 0 : fread(text, 1, LIMIT_CONFIG_FILE, f);
-    if (f == NULL || ferror(f) || size == LIMIT_CONFIG_FILE) {
+    char *text = mem_zalloc(LIMIT_CONFIG_FILE);
+    const char *problem = read_text(path, text);
+    if (problem != NULL) {
         snprintf(
             why, sizeof why,
             "The JAAS file %.300s is ignored, because it cannot be read: %s.",
-            path, strerror(size == LIMIT_CONFIG_FILE ? EFBIG : errno));
+            path, problem);
         problems->warn(problems->arg, why);
-    } else if (jaas_file_apply(c, text, path, why, sizeof why) != ERR_OK) {
-        problems->warn(problems->arg, why);
-    }
-    if (f != NULL) {
-        fclose(f);
+    } else {
+        jaas_file_apply(c, text, path, probe, problems);
     }
     mem_free(text);
 }

@@ -5,8 +5,8 @@
 #include "config/keys.h"
 
 /* Applies the file of -Djava.security.auth.login.config, if one is named. A
- * file that cannot be used is only a warning, because earlier releases ignored
- * it. */
+ * file or entry that cannot be used is only a warning, because earlier releases
+ * ignored the file. Blocks. */
 void java_options_apply(struct broker_config *c,
                         const struct config_problem_fn *problems);
 
