@@ -65,9 +65,8 @@ uint64_t memory_connection(const struct broker_config *c)
     return MEMORY_CONNECTION + (tls ? MEMORY_TLS : 0);
 }
 
-uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
-                      unsigned n_peers, uint64_t n_connections,
-                      uint64_t n_partitions)
+uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
+                        unsigned n_peers)
 {
     uint64_t shard = bytes_of(c, "request.memory.bytes") +
                      bytes_of(c, "socket.request.max.bytes") +
@@ -81,7 +80,16 @@ uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
     if (config_peer_tls(c) != PEER_TLS_OFF) { /* two lanes, both ways */
         peer += 4 * n_shards * MEMORY_TLS;
     }
-    return MEMORY_PROCESS + n_shards * shard + n_peers * peer +
+    return MEMORY_PROCESS + n_shards * shard + n_peers * peer;
+}
+
+uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
+                      unsigned n_peers, uint64_t n_connections,
+                      uint64_t n_partitions)
+{
+    return memory_buffers(c, n_shards, n_peers) +
+           n_shards * bytes_of(c, "request.memory.bytes") +
+           bytes_of(c, "response.memory.bytes") +
            n_connections * memory_connection(c) +
            n_partitions * MEMORY_PARTITION;
 }

@@ -1,11 +1,14 @@
 /* How much memory a broker may take, summed up in one place. Each part is
  * bounded where it is used; what follows only adds them. With the defaults and
- * one shard this is about 1 GiB, nearly all of it taken under load only.
+ * one shard this is about 1.6 GiB, nearly all of it taken under load only.
  *
  *   requests   request.memory.bytes: frames, read or being read, what they
  *              decode to, answers that are not taken; beyond it one frame that
  *              is in the middle (socket.request.max.bytes) and one request
  *              being decoded
+ *   responses  large ones that are being built (net/wire/response_memory.c):
+ * half of request.memory.bytes and as much for their encodings, and one in
+ *              response.memory.bytes for the whole broker
  *   log        log.buffer.bytes: what is not settled, and the cache at the
  *              tail; chunks that fetched answers or peers hold count as long as
  *              they do. Answers hold at most as much as `memory_lent_max` says
@@ -46,6 +49,9 @@ unsigned memory_peers(const struct broker_config *c);
 /* Bytes of the log buffer that answers to fetches may hold: a quarter, so that
  * clients which do not take them never stop producers. */
 uint64_t memory_lent_max(const struct broker_config *c);
+/* What a broker under full load takes, without large responses. */
+uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
+                        unsigned n_peers);
 /* Bound in bytes, with so many shards and other brokers, idle connections and
  * partitions. */
 uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,

@@ -11,8 +11,9 @@
 
 #define MIB ((int64_t)1 << 20)
 
-/* Of the memory, in eighths: what the broker's bounds come to, and idle
- * connections. The rest is for partitions, sockets and the cache of files. */
+/* Of the memory, in eighths: what the broker's buffers come to, and idle
+ * connections. The rest is for partitions, sockets and the cache of files, and
+ * for the rare large response. */
 #define BOUNDS_EIGHTHS 5
 #define CONNECTIONS_EIGHTHS 1
 
@@ -45,7 +46,7 @@ enum { N_FITTED = sizeof fitted / sizeof *fitted, STEPS = 16 };
 static bool memory_is_there(const struct machine *m,
                             const struct broker_config *c, unsigned n_shards)
 {
-    return memory_bound(c, n_shards, memory_peers(c), 0, 0) <=
+    return memory_buffers(c, n_shards, memory_peers(c)) <=
            m->memory / 8 * BOUNDS_EIGHTHS;
 }
 
@@ -66,6 +67,28 @@ static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
     ASSERT(e == ERR_OK); /* the default would be allowed, too */
 }
 
+#define RESPONSE_LEAST (32 * MIB)
+
+/* One large response may take what the other limits and connections leave. */
+static void response_fit(const struct machine *m, struct broker_config *c,
+                         unsigned n_shards)
+{
+    static const char key[] = "response.memory.bytes";
+    char text[32], why[256];
+    uint64_t there = m->memory / 8 * (8 - CONNECTIONS_EIGHTHS);
+    uint64_t bound = memory_bound(c, n_shards, memory_peers(c), 0, 0);
+    if (broker_config_is_set(c, key) || bound <= there) {
+        return;
+    }
+    int64_t value = broker_config_int(c, key) - (int64_t)(bound - there);
+    snprintf(text, sizeof text, "%" PRId64,
+             value > RESPONSE_LEAST ? value : RESPONSE_LEAST);
+    enum err e = broker_config_set(c, key, text,
+                                   "automatic sizing to the available memory",
+                                   NULL, why, sizeof why);
+    ASSERT(e == ERR_OK);
+}
+
 static void memory_fit(const struct machine *m, struct broker_config *c,
                        unsigned n_shards)
 {
@@ -83,7 +106,9 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
             }
         }
     }
-    if (!memory_is_there(m, c, n_shards)) {
+    if (memory_is_there(m, c, n_shards)) {
+        response_fit(m, c, n_shards);
+    } else { /* the operator's limits overcommit the memory anyway */
         log_warn(
             "server",
             "the broker's memory limit is too high for the available memory: "

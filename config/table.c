@@ -980,6 +980,10 @@ const struct config_key config_broker_table[] = {
     NO_OP("reserved.broker.max.id", INT, "1000", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: broker ids are never generated. Set node.id."),
+    STATIC("response.memory.bytes", LONG, "536870912", 8388608, INT64_MAX, NULL,
+        "Memory limit for building a response that is too large for "
+        "request.memory.bytes. The broker builds one at a time, and closes the "
+        "connection of a request that needs more."),
     STATIC("sasl.enabled.mechanisms", LIST, "GSSAPI", INT64_MIN, INT64_MAX,
         NULL,
         "SASL mechanisms to offer: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, "

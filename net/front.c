@@ -29,7 +29,8 @@ static uint32_t config_u32(const struct broker_config *c, const char *key)
     return v < 0 ? 0 : v > INT32_MAX ? INT32_MAX : (uint32_t)v;
 }
 
-static struct connections *connections_new(struct broker_shard *shard)
+static struct connections *connections_new(struct broker_shard *shard,
+                                           struct gathering_queue *queue)
 {
     const struct broker_config *c = broker_static_config(shard->broker);
     struct connections_options o = {
@@ -44,6 +45,8 @@ static struct connections *connections_new(struct broker_shard *shard)
         .connections_max = LIMIT_CONNECTIONS,
         .memory_max = (size_t)broker_config_int(c, "request.memory.bytes"),
         .decoded_max = memory_decoded_max(c),
+        .response_max = (size_t)broker_config_int(c, "response.memory.bytes"),
+        .queue = queue,
         .is_short = shard_is_short,
     };
     return connections_new_with(&o);
@@ -56,6 +59,7 @@ struct shared {
     struct authorizer *authorizer;
     struct jwks *jwks;
     struct kerberos *kerberos;
+    struct gathering_queue large_responses;
     void (*loaded)(void *arg); /* of await_credentials */
     void *loaded_arg;
     struct config_listeners listeners;
@@ -240,7 +244,8 @@ static void front_shard_open(struct broker_shard *s)
     const struct broker_config *c = broker_static_config(s->broker);
     uint32_t slots = config_u32(c, "max.incremental.fetch.session.cache.slots");
     s->clients = mem_zalloc(sizeof *s->clients);
-    s->clients->connections = connections_new(s);
+    struct shared *shared = broker_front_shared(s->broker);
+    s->clients->connections = connections_new(s, &shared->large_responses);
     if (certificates_number(front_certificates(s->broker), 0).listener !=
         NULL) {
         s->clients->tls = env_tls_new(s->env);

@@ -28,9 +28,12 @@
 /* The same, and what is read at once, when memory is scarce: a heartbeat, a
  * fetch and a small produce request fit. */
 #define LIMIT_FRAME_SCARCE ((size_t)4 << 10)
-/* The same with what is gathered for its answer, where a few bytes may ask for
- * much, and again and again: the settings of ten thousand topics take half. */
-#define LIMIT_REQUEST_GATHERED ((size_t)256 << 20)
+/* While other requests wait for response.memory.bytes, the client that holds it
+ * must read its response in this time: half of the clients' request timeout. */
+#define LIMIT_LARGE_RESPONSE_READ_MS 15000
+/* A request that has waited so long for memory for its response loses its
+ * connection. Clients have timed out by then. */
+#define LIMIT_RESPONSE_PAUSE_MS 60000
 /* What JoinGroup and SyncGroup may hold while they wait, however little memory
  * there is for requests. */
 #define LIMIT_PARKED_LEAST ((size_t)2 << 20)

@@ -10,19 +10,12 @@ void *api_alloc(struct request *rq, size_t count, size_t size)
     return arena_array(&rq->arena, count, size);
 }
 
-bool api_is_outgrown(const struct request *rq)
-{
-    return rq->arena.held > LIMIT_REQUEST_GATHERED || rq->unwanted;
-}
-
 bool api_ends_outgrown(struct request *rq)
 {
-    if (!api_is_outgrown(rq)) {
+    if (!request_is_outgrown(rq)) {
         return false;
     }
-    request_close(
-        rq,
-        "the request needs too much memory; split it into smaller requests");
+    request_close_outgrown(rq);
     return true;
 }
 

@@ -99,10 +99,8 @@ enum api_resource {
 
 /* Zeroed memory that lives as long as the request. */
 void *api_alloc(struct request *rq, size_t count, size_t size);
-/* It has gathered more than LIMIT_REQUEST_GATHERED, or nobody will read its
- * response (request_may_gather); the second closes its connection then, and
- * nothing of it may be under way. */
-bool api_is_outgrown(const struct request *rq);
+/* Closes the connection if request_is_outgrown. Nothing of the request may be
+ * in flight. */
 bool api_ends_outgrown(struct request *rq);
 /* A NUL-terminated copy of a text of the wire, and the other way round. A NUL
  * within it becomes another control character: cut there, it would be the name

@@ -1,6 +1,10 @@
 #include "net/route/group_api.h"
 
+#include "base/assert.h"
 #include "net/limits.h"
+
+/* Reserved for the first attempt of a read: a group of some 100 members. */
+#define FIRST_RESERVATION ((size_t)32 << 10)
 
 enum kafka_error group_api_locate(struct request *rq, enum access op,
                                   struct wire_str group, int32_t *index,
@@ -29,18 +33,65 @@ static void step_start(struct shard_task *task)
 static void step_finish(struct shard_task *task)
 {
     struct group_step *step = task->arg;
+    if (step->missing > 0) { /* the state may grow a little meanwhile */
+        step->reserved = step->missing + step->missing / 8;
+        env_timer_start(&step->retry, 0);
+        return;
+    }
     arena_move(&step->rq->arena, &step->arena);
     step->back(step);
+}
+
+static void step_send(struct group_step *step, struct broker_shard *owner)
+{
+    step->missing = 0;
+    arena_init(&step->arena, 0);
+    step->task = (struct shard_task){
+        .start = step_start, .finish = step_finish, .arg = step};
+    shard_task_begin(&step->task, step->rq->shard, owner);
 }
 
 void group_api_begin(struct request *rq, struct group_step *step,
                      struct broker_shard *owner)
 {
     step->rq = rq;
-    arena_init(&step->arena, 0);
-    step->task = (struct shard_task){
-        .start = step_start, .finish = step_finish, .arg = step};
-    shard_task_begin(&step->task, rq->shard, owner);
+    step->reserved = 0;
+    step_send(step, owner);
+}
+
+static void read_when_reserved(void *arg)
+{
+    struct group_step *step = arg;
+    if (request_may_gather(step->rq, step->reserved, read_when_reserved,
+                           step) &&
+        !api_ends_outgrown(step->rq)) {
+        step_send(step, step->task.to);
+    }
+}
+
+static void read_again(struct env_timer *timer)
+{
+    read_when_reserved(timer->arg);
+}
+
+void group_api_read(struct request *rq, struct group_step *step,
+                    struct broker_shard *owner)
+{
+    step->rq = rq;
+    step->reserved = FIRST_RESERVATION;
+    step->task.to = owner;
+    env_timer_init(rq->shard->env, &step->retry, read_again, step);
+    read_when_reserved(step);
+}
+
+void group_api_read_done(struct group_step *step)
+{
+    ASSERT(step->reserved > 0);
+    if (step->arena.used + step->missing > step->reserved) {
+        step->missing += step->arena.used;
+        arena_free(&step->arena);
+    }
+    shard_task_end(&step->task);
 }
 
 void group_api_run(struct request *rq, struct group_step *step, enum access op,
@@ -94,12 +145,26 @@ void *group_api_alloc(struct group_step *step, size_t count, size_t size)
     return arena_array(&step->arena, count, size);
 }
 
+/* False: the bytes exceed a read's reservation, and were only counted. */
+static bool may_copy(struct group_step *step, size_t size)
+{
+    if (step->reserved == 0 ||
+        step->arena.used + step->missing + size <= step->reserved) {
+        return true;
+    }
+    step->missing += size + _Alignof(max_align_t);
+    return false;
+}
+
 struct wire_str group_api_keep(struct group_step *step, struct wire_str t)
 {
     if (t.n < 0) {
         return WIRE_NULL_STR;
     }
     size_t n = (size_t)t.n;
+    if (!may_copy(step, n)) {
+        return WIRE_STR("");
+    }
     return (struct wire_str){
         .p = arena_copy(&step->arena, n == 0 ? "" : t.p, n), .n = t.n};
 }
@@ -107,7 +172,7 @@ struct wire_str group_api_keep(struct group_step *step, struct wire_str t)
 struct wire_bytes group_api_keep_bytes(struct group_step *step,
                                        struct wire_bytes b)
 {
-    if (b.n <= 0) {
+    if (b.n <= 0 || !may_copy(step, (size_t)b.n)) {
         return (struct wire_bytes){.p = NULL, .n = 0};
     }
     return (struct wire_bytes){.p = arena_copy(&step->arena, b.p, (size_t)b.n),

@@ -21,9 +21,21 @@ struct group_step {
                          * request's own stays with its shard */
     void (*start)(struct group_step *step, struct coordinator *c);
     void (*back)(struct group_step *step);
+    /* private, for group_api_read */
+    size_t reserved; /* bytes that it may copy; 0: it is no such step */
+    size_t missing;  /* bytes that were not copied */
+    struct env_timer retry;
 };
 void group_api_begin(struct request *rq, struct group_step *step,
                      struct broker_shard *owner);
+/* For a step that copies state of unknown size and changes nothing. It ends
+ * with group_api_read_done. A copy that exceeds the memory reserved for it is
+ * incomplete and is discarded, and `start` runs again once there is enough: it
+ * must overwrite all of its output. If there never can be, the request is
+ * closed and `back` is not called. */
+void group_api_read(struct request *rq, struct group_step *step,
+                    struct broker_shard *owner);
+void group_api_read_done(struct group_step *step);
 /* A request about one group: finds its coordinator (`index`, as
  * group_api_locate tells it) and carries the request there; `error` and at once
  * `back` if there is none. */

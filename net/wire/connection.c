@@ -82,7 +82,7 @@ static bool is_scarce(const struct connections *all)
 
 /* Answers about as long as their requests, whatever there is in the cluster.
  * (What a Fetch answers with has bounds of its own.) */
-static bool is_answered_shortly(const struct request *rq)
+bool request_is_answered_shortly(const struct request *rq)
 {
     switch (rq->api_key) {
         case API_PRODUCE:
@@ -115,7 +115,7 @@ static bool is_taker(const struct connection *c)
 static size_t answers_max(const struct connection *c)
 {
     size_t half = c->all->options.memory_max / 2;
-    if (is_answered_shortly(&c->waiting->rq)) {
+    if (request_is_answered_shortly(&c->waiting->rq)) {
         return half + half / 8;
     }
     return is_taker(c) ? half : c->out_bytes > 0 ? half / 2 : half - half / 4;
@@ -128,14 +128,14 @@ static bool is_answer_room(const struct connection *c)
     if (all->answers >= answers_max(c)) {
         return false;
     }
-    if (is_answered_shortly(&c->waiting->rq)) {
+    if (request_is_answered_shortly(&c->waiting->rq)) {
         return true;
     }
     /* the last eighth is left to takers; a sixteenth is always for answers,
      * or waiting requests that hold the rest would never get on */
     return all->memory <
                (is_taker(c) ? all->options.memory_max : middle_max(all)) ||
-           all->answers < all->options.memory_max / 16;
+           all->answers + all->building < all->options.memory_max / 16;
 }
 
 /* Whether there is time for it: what may be long waits for the next turn when
@@ -146,7 +146,7 @@ static bool is_turn_room(const struct connection *c)
     const struct connections *all = c->all;
     return all->turn_bytes < LIMIT_TURN_ANSWERS ||
            all->turn_ms != env_now_ms(all->env) ||
-           is_answered_shortly(&c->waiting->rq);
+           request_is_answered_shortly(&c->waiting->rq);
 }
 
 bool connection_may_answer(struct connection *c)
@@ -178,6 +178,15 @@ void connections_return_answer(struct connections *all, size_t size)
 {
     ASSERT(all->answers >= size);
     all->answers -= size;
+    if (size > 0) {
+        wake_soon(all);
+    }
+}
+
+void connections_return_building(struct connections *all, size_t size)
+{
+    ASSERT(all->building >= size);
+    all->building -= size;
     if (size > 0) {
         wake_soon(all);
     }
@@ -791,7 +800,7 @@ static void tick(struct env_timer *timer)
             continue;
         }
         /* Only a response that is being written can keep others paused. */
-        bool may_block = all->paused != NULL && c->writing;
+        bool may_block = all->gathering.paused != NULL && c->writing;
         if (has_stalled(c, now)) {
             connection_complain(
                 c, NULL,
@@ -810,6 +819,7 @@ static void tick(struct env_timer *timer)
             connection_end(c);
         }
     }
+    gathering_tick(all);
     if (all->n_short > 0) {
         end_who_waits_with_much(all);
     }
@@ -846,6 +856,9 @@ struct connections *connections_new_with(
     if (all->options.decoded_max == 0) {
         all->options.decoded_max = LIMIT_REQUEST_DECODED;
     }
+    if (all->options.response_max == 0) {
+        all->options.response_max = SIZE_MAX / 4;
+    }
     all->numbers = net_stats_new();
     all->env = options->env;
     all->wake = (struct env_deferred){.cb = wake, .arg = all};
@@ -854,6 +867,7 @@ struct connections *connections_new_with(
     env_timer_init(all->env, &all->next_turn, next_turn, all);
     env_timer_init(all->env, &all->tick, tick, all);
     env_timer_start(&all->tick, 1);
+    gathering_init(all);
     return all;
 }
 
@@ -879,6 +893,8 @@ void connections_close(struct connections *all, uint32_t ms,
 void connections_free(struct connections *all)
 {
     ASSERT(all->list == NULL && all->memory == 0);
+    ASSERT(all->answers == 0 && all->building == 0 && all->parked == 0);
+    gathering_close(all);
     env_timer_stop(&all->tick);
     env_timer_stop(&all->next_turn);
     env_timer_stop(&all->stop_timer);

@@ -21,6 +21,11 @@
 
 struct connections;
 
+/* The shards take turns at response.memory.bytes, by tickets. Starts zeroed. */
+struct gathering_queue {
+    atomic_uint next, serving;
+};
+
 struct connections_options {
     struct broker_shard *shard; /* for the requests */
     struct env *env;
@@ -29,13 +34,15 @@ struct connections_options {
     /* Is begun only when nothing before it on its connection is under way (as
      * throttle_concerns). NULL: none is. */
     bool (*is_costly)(const struct request *rq);
-    uint64_t connection_first;  /* number of the first one */
-    uint32_t request_max_bytes; /* socket.request.max.bytes */
-    uint32_t idle_max_ms;       /* connections.max.idle.ms; 0: for ever */
-    uint32_t connections_max;   /* beyond it new ones are closed at once */
-    size_t memory_max;          /* bytes of all requests and answers */
-    size_t decoded_max;         /* bytes that one request decodes to; 0: as
-                                 * LIMIT_REQUEST_DECODED */
+    uint64_t connection_first;     /* number of the first one */
+    uint32_t request_max_bytes;    /* socket.request.max.bytes */
+    uint32_t idle_max_ms;          /* connections.max.idle.ms; 0: for ever */
+    uint32_t connections_max;      /* beyond it new ones are closed at once */
+    size_t memory_max;             /* bytes of all requests and answers */
+    size_t decoded_max;            /* bytes that one request decodes to; 0: as
+                                    * LIMIT_REQUEST_DECODED */
+    size_t response_max;           /* response.memory.bytes; 0: no limit */
+    struct gathering_queue *queue; /* NULL: there are no other shards */
     /* Does somebody wait for memory that answers hold beside that (fetched
      * data)? Asked once a second. NULL: never. */
     bool (*is_short)(struct broker_shard *shard);

@@ -31,16 +31,19 @@ struct slot {
     uint8_t *frame;
     size_t charged;   /* bytes counted for it, */
     size_t decoded;   /* of them, what its handler took until now */
-    size_t parked;    /* and what counts among connections.parked */
+    size_t parked;    /* and what counts among connections.parked, */
+    size_t building;  /* connections.building */
+    size_t answer;    /* and connections.answers */
     uint64_t read_ns; /* when it was there */
-    uint64_t begun_ms;
+    uint64_t begun_ms, answered_ms;
     struct wire_writer out;
     struct iovec *iov; /* pieces of `out`, when they need several writes */
     int n_iov, n_sent;
     /* response_memory.c */
-    size_t gathered;    /* its part of connections.gathered */
-    size_t gather_more; /* it is about to add this */
+    size_t gathered;                        /* its part of gathering.gathered */
+    size_t gather_more;                     /* it is about to add this */
     struct slot *paused_prev, *paused_next; /* NULL unless it is paused */
+    uint64_t paused_ms;
     void (*resume)(void *arg);
     void *resume_arg;
     struct env_timer resume_timer;
@@ -96,6 +99,18 @@ struct connection {
     bool stream_gone;
 };
 
+/* The large responses of a shard; private to response_memory.c, except
+ * `paused`. */
+struct gathering {
+    size_t gathered;       /* of the budget; the gatherer uses none of it */
+    struct slot *gatherer; /* has response.memory.bytes */
+    struct slot *paused;   /* wait to build their responses, oldest first */
+    struct gathering_queue *queue, own_queue;
+    bool has_ticket;
+    unsigned ticket;
+    struct env_timer poll; /* runs while it has a ticket and no gatherer */
+};
+
 struct connections {
     struct connections_options options;
     struct env *env;
@@ -105,6 +120,7 @@ struct connections {
     uint64_t n_adopted; /* ever */
     size_t memory;
     size_t answers;             /* of it, answers not yet written */
+    size_t building;            /* handlers whose responses may be long */
     size_t parked;              /* and requests that wait for their group */
     uint64_t parked_tell_ms;    /* not before: that there are too many */
     struct connection *starved; /* in order of waiting */
@@ -115,9 +131,7 @@ struct connections {
     size_t turn_bytes;          /* how much was answered in it */
     struct connection *holder;  /* may read its frame to the end beyond the
                                  * limit, so that somebody gets on */
-    size_t gathered;            /* by large responses, but for the gatherer's */
-    struct slot *gatherer;      /* may build its response beyond the budget */
-    struct slot *paused;        /* wait to build theirs, oldest first */
+    struct gathering gathering;
     struct env_deferred wake;
     struct env_timer next_turn;
     struct env_timer tick;
@@ -143,6 +157,9 @@ bool connection_may_answer(struct connection *c);
 /* So many bytes of an answer were made. */
 void connections_answered(struct connections *all, size_t size);
 void connections_return_answer(struct connections *all, size_t size);
+void connections_return_building(struct connections *all, size_t size);
+/* Whether its response is about as long as the request. */
+bool request_is_answered_shortly(const struct request *rq);
 /* Reads again when a bound of the connection's own held it up. */
 void connection_maybe_resume(struct connection *c);
 /* Reads and begins nothing for so long, but for the rest of the frame that it
@@ -155,6 +172,12 @@ void connection_complain(struct connection *c, const struct request *rq,
                          const char *why);
 
 /* response_memory.c */
+void gathering_init(struct connections *all);
+void gathering_close(struct connections *all);
+/* Enforces the deadlines; about once a second. */
+void gathering_tick(struct connections *all);
+/* Whether the slot uses response.memory.bytes instead of the shard's memory. */
+bool gathering_is_exempt(const struct slot *s);
 /* Implements request_may_gather. */
 bool gathering_may_continue(struct request *rq, size_t more,
                             void (*resume)(void *arg), void *arg);
@@ -175,6 +198,8 @@ void connection_add_request(struct connection *c, uint8_t *frame, size_t size,
 /* Closes when everything before it is answered. */
 void connection_add_close(struct connection *c, const char *why);
 void connection_begin_requests(struct connection *c);
+/* Counts what the handler has allocated, and `more` bytes in advance. */
+void slot_charge(struct slot *s, size_t more);
 void connection_turn_soon(struct connection *c);
 void connection_turn(struct env_deferred *d);
 /* Drops what nobody waits for any more; the stream is closed. */

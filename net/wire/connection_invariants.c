@@ -49,6 +49,7 @@ void connection_check(const struct connection *c)
     ASSERT(c->n_begun <= c->n_slots && c->n_begun <= LIMIT_REQUESTS_IN_FLIGHT);
     ASSERT(c->waiting == NULL || c->waiting->state == SLOT_WAITING);
     ASSERT(c->all->answers <= c->all->memory);
+    ASSERT(c->all->building <= c->all->memory);
     ASSERT(c->all->parked <= c->all->memory);
     if (assert_is_thorough()) {
         check_requests(c);

@@ -26,6 +26,7 @@ static struct slot *slot_new(struct connection *c)
     s->rq.deliver = slot_deliver;
     s->rq.begun = slot_begun;
     s->rq.may_gather = gathering_may_continue;
+    s->rq.response_max = c->all->options.response_max;
     s->rq.origin = s;
     return s;
 }
@@ -39,7 +40,7 @@ static void slot_free(struct slot *s)
     }
     gathering_end(s);
     c->out_bytes -= s->out.size;
-    connections_return_answer(c->all, s->out.cap_own);
+    connections_return_answer(c->all, s->answer);
     c->n_slots--;
     wire_writer_free(&s->out);
     mem_free(s->iov);
@@ -133,16 +134,23 @@ static void slot_park(struct slot *s)
     all->parked += s->parked;
 }
 
-/* What a handler took counts as the request's memory. */
-static void slot_charge(struct slot *s)
+void slot_charge(struct slot *s, size_t more)
 {
-    size_t more = s->rq.arena.used - s->decoded;
-    s->decoded += more;
-    s->charged += more;
-    s->c->all->memory += more;
+    struct connections *all = s->c->all;
+    size_t total = s->rq.arena.used + more;
+    if (total <= s->decoded || gathering_is_exempt(s)) {
+        return;
+    }
+    size_t added = total - s->decoded;
+    s->decoded = total;
+    s->charged += added;
+    all->memory += added;
     if (s->parked > 0) {
-        s->parked += more;
-        s->c->all->parked += more;
+        s->parked += added;
+        all->parked += added;
+    } else if (s->state == SLOT_BEGUN && !request_is_answered_shortly(&s->rq)) {
+        s->building += added;
+        all->building += added;
     }
 }
 
@@ -150,7 +158,7 @@ static void slot_charge(struct slot *s)
 static void slot_begun(struct request *rq)
 {
     struct slot *s = rq->origin;
-    slot_charge(s);
+    slot_charge(s, 0);
     if (!s->c->ended) {
         connection_turn_soon(s->c);
     }
@@ -224,7 +232,7 @@ void connection_begin_requests(struct connection *c)
         }
         /* answered or not, it is freed at the end of the turn at the
          * earliest */
-        slot_charge(s);
+        slot_charge(s, 0);
     }
 }
 
@@ -249,6 +257,9 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
     c->n_begun--;
     c->all->parked -= s->parked;
     s->parked = 0;
+    connections_return_building(c->all, s->building);
+    s->building = 0;
+    s->answered_ms = env_now_ms(c->all->env);
     count(s);
     if (rq->throttle_ms > 0) {
         connection_mute(c, rq->throttle_ms);
@@ -265,9 +276,10 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
         s->out = *frame;
         *frame = (struct wire_writer){0};
         c->out_bytes += s->out.size;
-        s->charged += s->out.cap_own;
-        c->all->memory += s->out.cap_own;
-        connections_answered(c->all, s->out.cap_own);
+        s->answer = gathering_is_exempt(s) ? 0 : s->out.cap_own;
+        s->charged += s->answer;
+        c->all->memory += s->answer;
+        connections_answered(c->all, s->answer);
         if (rq->closes != NULL) {
             connection_add_close(c, rq->closes);
         }
@@ -309,7 +321,7 @@ static void slot_shrink(struct slot *s)
         s->out.n_refs > 0 || s->frame == NULL) {
         return;
     }
-    size_t keeps = sizeof *s + s->out.cap_own;
+    size_t keeps = sizeof *s + s->answer;
     arena_free(&s->rq.arena);
     mem_free(s->frame);
     s->frame = NULL;

@@ -24,10 +24,35 @@ static void answer_written(struct request *rq,
     }
 }
 
+static void write_resumed(void *arg)
+{
+    struct long_answer *a = arg;
+    env_timer_start(&a->timer, 0);
+}
+
+/* The encoding can be larger than the arena, as it repeats static strings.
+ * False: it has paused, or the request was closed. */
+static bool may_write_on(struct long_answer *a)
+{
+    struct request *rq = a->rq;
+    if (!rq->gathers || rq->may_gather == NULL) {
+        return true;
+    }
+    if (rq->unwanted || rq->arena.held + a->w.size > rq->response_max) {
+        wire_writer_free(&a->w);
+        request_close_outgrown(rq);
+        return false;
+    }
+    return rq->may_gather(rq, a->w.size, write_resumed, a);
+}
+
 static void write_on(struct env_timer *timer)
 {
     struct long_answer *a = timer->arg;
     struct request *rq = a->rq;
+    if (!may_write_on(a)) {
+        return;
+    }
     throttle_begin(rq);
     if (codec_encode_some(&a->encoding, &a->w, LIMIT_TURN_STRUCTS)) {
         throttle_end(rq);
@@ -77,7 +102,25 @@ void request_respond(struct request *rq, const struct codec_message *message,
 bool request_may_gather(struct request *rq, size_t more,
                         void (*resume)(void *arg), void *arg)
 {
-    return rq->may_gather == NULL || rq->may_gather(rq, more, resume, arg);
+    if (rq->may_gather == NULL) {
+        return true;
+    }
+    rq->gathers = true;
+    rq->outgrown = rq->outgrown || rq->arena.held + more > rq->response_max / 2;
+    return rq->outgrown || rq->may_gather(rq, more, resume, arg);
+}
+
+bool request_is_outgrown(const struct request *rq)
+{
+    return rq->outgrown || rq->unwanted ||
+           (rq->may_gather != NULL && rq->arena.held > rq->response_max / 2);
+}
+
+void request_close_outgrown(struct request *rq)
+{
+    request_close(rq,
+                  "the response would exceed response.memory.bytes; raise "
+                  "it, or request fewer items at once");
 }
 
 void request_in_pieces(struct request *rq, bool in_pieces)

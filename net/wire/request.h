@@ -71,7 +71,12 @@ struct request {
     /* Of the maker, for request_may_gather; NULL: there is no limit. */
     bool (*may_gather)(struct request *rq, size_t more,
                        void (*resume)(void *arg), void *arg);
-    bool unwanted; /* request_may_gather found its connection closed */
+    /* Of the maker: limit of the arena and the encoded response together. The
+     * arena may take half of it. */
+    size_t response_max;
+    bool gathers;  /* request_may_gather was called */
+    bool unwanted; /* it found the connection closed */
+    bool outgrown; /* it was asked for more than the limit */
 
     /* Set by who made the request (a connection): takes the frame
      * (NULL: nothing is answered), or closes the connection because of `why`;
@@ -95,9 +100,15 @@ void request_respond(struct request *rq, const struct codec_message *message,
 /* For a handler whose response can be much larger than its request, before each
  * part that it adds to the arena; `more` is the size of that part if it is
  * known, else 0. False: too much memory is in use for such responses, and the
- * handler must pause until `resume` is called. */
+ * handler must pause until `resume` is called. If true, the part must still not
+ * be added if request_is_outgrown. */
 bool request_may_gather(struct request *rq, size_t more,
                         void (*resume)(void *arg), void *arg);
+/* Its arena is over the limit or would be, or no client will read its response.
+ */
+bool request_is_outgrown(const struct request *rq);
+/* Closes the connection because of that. */
+void request_close_outgrown(struct request *rq);
 /* See `in_pieces`. */
 void request_in_pieces(struct request *rq, bool in_pieces);
 /* Answers with nothing (acks=0). */

@@ -2,15 +2,71 @@
  *
  * A few bytes can request a large response, and many such requests can be in
  * progress at once. Those of a shard share a budget, which each uses until its
- * client has read the response. When the budget is used up, one request at a
- * time continues beyond it and the others pause. Small responses never wait. */
+ * client has read the response. When the budget is used up, they pause, and one
+ * request of the whole broker at a time continues in response.memory.bytes.
+ * Small responses never pause: they count as request memory. */
 #include <utlist.h>
 
 #include "base/assert.h"
 #include "net/wire/connection_impl.h"
 
 #define SMALL_RESPONSE ((size_t)64 << 10)
+#define QUEUE_POLL_MS 5
 
+/* ---- the shards' queue for response.memory.bytes ------------------------- */
+static bool is_served(const struct gathering *g)
+{
+    ASSERT(g->has_ticket);
+    return atomic_load(&g->queue->serving) == g->ticket;
+}
+
+static void leave_queue(struct gathering *g)
+{
+    ASSERT(is_served(g) && g->gatherer == NULL);
+    g->has_ticket = false;
+    atomic_fetch_add(&g->queue->serving, 1);
+}
+
+static void poll_queue(struct env_timer *timer)
+{
+    struct connections *all = timer->arg;
+    struct gathering *g = &all->gathering;
+    if (!is_served(g)) {
+        env_timer_start(timer, QUEUE_POLL_MS);
+        return;
+    }
+    gathering_resume(all);
+    if (g->gatherer == NULL) {
+        leave_queue(g); /* no request needs it any more */
+    }
+}
+
+/* Whether it is this shard's turn. If not, the shard queues for it. */
+static bool join_queue(struct gathering *g)
+{
+    if (!g->has_ticket) {
+        g->has_ticket = true;
+        g->ticket = atomic_fetch_add(&g->queue->next, 1);
+        env_timer_start(&g->poll, QUEUE_POLL_MS);
+    }
+    return is_served(g);
+}
+
+void gathering_init(struct connections *all)
+{
+    struct gathering *g = &all->gathering;
+    g->queue = all->options.queue != NULL ? all->options.queue : &g->own_queue;
+    env_timer_init(all->env, &g->poll, poll_queue, all);
+}
+
+void gathering_close(struct connections *all)
+{
+    struct gathering *g = &all->gathering;
+    ASSERT(g->gathered == 0 && g->gatherer == NULL && g->paused == NULL);
+    env_timer_stop(&g->poll);
+}
+
+/* ---- the budget ---------------------------------------------------------- */
 /* The part of the budget that a response of this size may use. A quarter is
  * reserved for ordinary responses, since a slow client can keep the large ones
  * paused for long. */
@@ -22,34 +78,45 @@ static size_t budget(const struct connections *all, size_t size)
 
 static void set_gathered(struct slot *s, size_t bytes)
 {
-    struct connections *all = s->c->all;
-    ASSERT(all->gathered >= s->gathered);
-    all->gathered = all->gathered - s->gathered + bytes;
+    struct gathering *g = &s->c->all->gathering;
+    ASSERT(g->gathered >= s->gathered);
+    g->gathered = g->gathered - s->gathered + bytes;
     s->gathered = bytes;
+}
+
+bool gathering_is_exempt(const struct slot *s)
+{
+    return s->c->all->gathering.gatherer == s;
 }
 
 static bool admit(struct slot *s)
 {
     struct connections *all = s->c->all;
+    struct gathering *g = &all->gathering;
     size_t held = s->rq.arena.held, wanted = held + s->gather_more;
     if (s->c->ended) {
         s->rq.unwanted = true;
         return true;
     }
-    if (all->gatherer == s || wanted <= SMALL_RESPONSE) {
+    if (g->gatherer == s) {
         return true;
     }
-    if (all->gathered - s->gathered + wanted <= budget(all, wanted)) {
+    if (wanted <= SMALL_RESPONSE) {
+        slot_charge(s, s->gather_more);
+        return true;
+    }
+    if (g->gathered - s->gathered + wanted <= budget(all, wanted)) {
         set_gathered(s, wanted);
         return true;
     }
     /* A response behind a paused one could never be sent. */
-    if (all->gatherer == NULL && s == s->c->slots) {
-        all->gatherer = s;
+    if (g->gatherer == NULL && s == s->c->slots && join_queue(g)) {
+        env_timer_stop(&g->poll);
+        g->gatherer = s;
         set_gathered(s, 0);
         return true;
     }
-    set_gathered(s, held);
+    set_gathered(s, held > s->gathered ? held : s->gathered);
     return false;
 }
 
@@ -63,23 +130,25 @@ bool gathering_may_continue(struct request *rq, size_t more,
                             void (*resume)(void *arg), void *arg)
 {
     struct slot *s = rq->origin;
+    ASSERT(s->state == SLOT_BEGUN && s->paused_prev == NULL);
     s->gather_more = more;
     if (admit(s)) {
         return true;
     }
     s->resume = resume;
     s->resume_arg = arg;
-    DL_APPEND2(s->c->all->paused, s, paused_prev, paused_next);
+    s->paused_ms = env_now_ms(s->c->all->env);
+    DL_APPEND2(s->c->all->gathering.paused, s, paused_prev, paused_next);
     return false;
 }
 
 void gathering_resume(struct connections *all)
 {
     struct slot *s, *next;
-    DL_FOREACH_SAFE2(all->paused, s, next, paused_next)
+    DL_FOREACH_SAFE2(all->gathering.paused, s, next, paused_next)
     {
         if (admit(s)) {
-            DL_DELETE2(all->paused, s, paused_prev, paused_next);
+            DL_DELETE2(all->gathering.paused, s, paused_prev, paused_next);
             s->paused_prev = s->paused_next = NULL;
             env_timer_init(all->env, &s->resume_timer, resume_now, s);
             env_timer_start(&s->resume_timer, 0);
@@ -97,14 +166,46 @@ void gathering_keep(struct slot *s, size_t bytes)
 
 void gathering_end(struct slot *s)
 {
-    struct connections *all = s->c->all;
+    struct gathering *g = &s->c->all->gathering;
     const struct slot *first = s->c->slots;
-    bool frees = all->gatherer == s || s->gathered > 0 ||
+    bool frees = g->gatherer == s || s->gathered > 0 ||
                  (first != NULL && first->paused_prev != NULL);
     ASSERT(s->paused_prev == NULL);
     set_gathered(s, 0);
-    all->gatherer = all->gatherer == s ? NULL : all->gatherer;
+    if (g->gatherer == s) {
+        g->gatherer = NULL;
+        leave_queue(g);
+    }
     if (frees) {
-        gathering_resume(all);
+        gathering_resume(s->c->all);
+    }
+}
+
+/* ---- deadlines ----------------------------------------------------------- */
+static bool others_wait(const struct gathering *g)
+{
+    return g->paused != NULL || atomic_load(&g->queue->next) != g->ticket + 1;
+}
+
+void gathering_tick(struct connections *all)
+{
+    struct gathering *g = &all->gathering;
+    struct slot *s = g->gatherer;
+    uint64_t now = env_now_ms(all->env);
+    if (s != NULL && s->state != SLOT_BEGUN && !s->c->ended && others_wait(g) &&
+        now - s->answered_ms >= LIMIT_LARGE_RESPONSE_READ_MS) {
+        connection_complain(s->c, NULL,
+                            "the client reads a very large response too "
+                            "slowly, and other requests wait for its memory");
+        connection_end(s->c);
+    }
+    /* Ending a connection resumes its paused requests. */
+    while ((s = g->paused) != NULL &&
+           now - s->paused_ms >= LIMIT_RESPONSE_PAUSE_MS) {
+        ASSERT(!s->c->ended);
+        connection_complain(s->c, &s->rq,
+                            "the request timed out waiting for memory for its "
+                            "response (request.memory.bytes)");
+        connection_end(s->c);
     }
 }

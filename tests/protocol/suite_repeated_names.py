@@ -12,7 +12,7 @@ from harness import expect, run
 from suite_service import READY, Service
 
 PARTITIONS = 1000
-GATHERED_MIB = 256  # LIMIT_REQUEST_GATHERED
+GATHERED_MIB = 256  # half of response.memory.bytes
 MEMORY = 4 << 20  # for requests, where they are to use it up
 COORDINATOR_NOT_AVAILABLE, INVALID_TOPIC, INCONSISTENT_GROUP_PROTOCOL = 15, 17, 23
 INVALID_REQUEST = 42

@@ -9,6 +9,7 @@
 #include "metadata/image/config_effective.h"
 #include "metadata/placement/drain.h"
 #include "net/api/api.h"
+#include "net/api/walk.h"
 #include "net/store_settings.h"
 #include "schema/alter_configs.h"
 #include "schema/incremental_alter_configs.h"
@@ -35,6 +36,8 @@ struct alter_call {
     struct metadata_config_change *changes;
     struct alter_one *checked; /* whose stores are being opened */
     int n_changes;
+    struct api_walk walk;
+    int next; /* resource */
 };
 
 static void respond_one(struct alter_call *call, int i, int16_t *code,
@@ -360,12 +363,6 @@ static void alter_incremental_one(
             refuse(a, KAFKA_INVALID_REQUEST,
                    "A config value must not be null, except in a DELETE "
                    "operation.");
-        } else if (list_op && api_is_outgrown(rq)) {
-            refuse(a, KAFKA_INVALID_REQUEST, TOO_MUCH);
-        } else if (list_op) {
-            const char *have = current_value(call, c, configs[i].name);
-            configs[i].value = list_change(rq, have == NULL ? "" : have,
-                                           configs[i].value, op == OP_APPEND);
         }
     }
     if (a->item.error == KAFKA_NONE &&
@@ -376,6 +373,15 @@ static void alter_incremental_one(
     if (a->item.error != KAFKA_NONE) {
         withdraw(call, a, a->item.error, a->item.message);
         return;
+    }
+    /* Only now, when each list is named at most once: they can be long. */
+    for (int i = 0; i < in->n_configs; i++) {
+        int8_t op = in->configs[i].config_operation;
+        if (op == OP_APPEND || op == OP_SUBTRACT) {
+            const char *have = current_value(call, c, configs[i].name);
+            configs[i].value = list_change(rq, have == NULL ? "" : have,
+                                           configs[i].value, op == OP_APPEND);
+        }
     }
     c->configs = configs;
     c->n_configs = in->n_configs;
@@ -405,10 +411,6 @@ static void alter_whole_one(struct alter_call *call, struct alter_one *a,
     struct request *rq = call->rq;
     struct metadata_config_change *c = change_for(call, a);
     if (c == NULL) {
-        return;
-    }
-    if (api_is_outgrown(rq)) {
-        withdraw(call, a, KAFKA_INVALID_REQUEST, TOO_MUCH);
         return;
     }
     const struct config_key *keys = NULL;
@@ -462,7 +464,6 @@ static void call_begin(struct alter_call *call)
     const struct alter_configs_request *whole = &call->whole;
     bool inc = call->incremental;
     call->validate_only = inc ? some->validate_only : whole->validate_only;
-    call->n = inc ? some->n_resources : whole->n_resources;
     size_t n = (size_t)call->n;
     call->each = api_alloc(call->rq, n, sizeof *call->each);
     call->changes = api_alloc(call->rq, n, sizeof *call->changes);
@@ -532,21 +533,67 @@ static bool check_own_stores(struct alter_call *call)
     return false;
 }
 
-static void alter(struct alter_call *call)
+/* What the controller's results and the response will add. */
+static size_t bytes_to_come(const struct alter_call *call)
 {
+    return (size_t)call->n_changes * 2 * sizeof(struct metadata_topic_result) +
+           (size_t)call->n * sizeof(struct alter_configs_response_response);
+}
+
+static int begin_step(struct alter_call *call)
+{
+    size_t each = sizeof *call->each + sizeof *call->changes + sizeof(void *);
+    if (!api_walk_may_gather(&call->walk,
+                             (size_t)call->n * each + bytes_to_come(call))) {
+        return API_WALK_PAUSED;
+    }
+    if (request_is_outgrown(call->rq)) {
+        return 0;
+    }
     call_begin(call);
     refuse_twice(call);
-    for (int i = 0; i < call->n; i++) {
-        struct alter_one *a = &call->each[i];
-        if (call->incremental) {
-            alter_incremental_one(call, a, &call->some.resources[i]);
-        } else {
-            alter_whole_one(call, a, &call->whole.resources[i]);
-        }
+    return 1;
+}
+
+static int alter_step(struct api_walk *walk)
+{
+    struct alter_call *call = walk->rq->handler_data;
+    if (call->each == NULL) {
+        return begin_step(call);
     }
-    if (!check_own_stores(call)) {
+    if (call->next == call->n) {
+        return 0;
+    }
+    if (!api_walk_may_gather(walk, bytes_to_come(call))) {
+        return API_WALK_PAUSED;
+    }
+    int i = call->next++;
+    struct alter_one *a = &call->each[i];
+    if (a->item.error == KAFKA_NONE && request_is_outgrown(walk->rq)) {
+        refuse(a, KAFKA_INVALID_REQUEST, TOO_MUCH);
+    } else if (call->incremental) {
+        alter_incremental_one(call, a, &call->some.resources[i]);
+    } else {
+        alter_whole_one(call, a, &call->whole.resources[i]);
+    }
+    return 4;
+}
+
+static void alter_done(struct api_walk *walk)
+{
+    struct alter_call *call = walk->rq->handler_data;
+    if (call->each == NULL) {
+        request_close_outgrown(walk->rq);
+    } else if (!check_own_stores(call)) {
         call_go(call);
     }
+}
+
+static void alter(struct alter_call *call)
+{
+    call->n =
+        call->incremental ? call->some.n_resources : call->whole.n_resources;
+    api_walk_begin(&call->walk, call->rq, alter_step, alter_done);
 }
 
 static void sync_start(struct api_metadata_step *step, struct metadata *m)

@@ -362,7 +362,7 @@ static void describe_resource(struct describe *d)
 static int describe_next(struct api_walk *walk)
 {
     struct describe_call *call = walk->rq->handler_data;
-    if (call->next == call->in.n_resources || api_is_outgrown(walk->rq)) {
+    if (call->next == call->in.n_resources || request_is_outgrown(walk->rq)) {
         return 0;
     }
     if (!api_walk_may_gather(walk, 0)) {

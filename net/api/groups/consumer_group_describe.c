@@ -45,6 +45,8 @@ static void described(struct coordinator_consumer_describe *d)
         &call->out.groups[call->at];
     const struct coordinator_consumer_view *v = &d->view;
     out->error_code = (int16_t)d->error;
+    out->group_state = out->assignor_name = WIRE_STR("");
+    out->group_epoch = out->assignment_epoch = out->n_members = 0;
     if (d->error == KAFKA_NONE) {
         out->group_state = group_api_keep(step, v->state);
         out->group_epoch = v->epoch;
@@ -77,7 +79,7 @@ static void described(struct coordinator_consumer_describe *d)
                 m->classic ? MEMBER_TYPE_CLASSIC : MEMBER_TYPE_CONSUMER,
         };
     }
-    shard_task_end(&step->task);
+    group_api_read_done(step);
 }
 
 static void start(struct group_step *step, struct coordinator *c)
@@ -125,7 +127,7 @@ static void resume(void *arg);
 
 static void next(struct describe_call *call, struct request *rq)
 {
-    for (; call->at < call->in.n_group_ids && !api_is_outgrown(rq);
+    for (; call->at < call->in.n_group_ids && !request_is_outgrown(rq);
          call->at++) {
         if (!request_may_gather(rq, 0, resume, call)) {
             return;
@@ -145,7 +147,7 @@ static void next(struct describe_call *call, struct request *rq)
             e = KAFKA_INVALID_GROUP_ID;
         }
         if (e == KAFKA_NONE) {
-            group_api_begin(rq, &call->step, owner);
+            group_api_read(rq, &call->step, owner);
             return;
         }
         out->error_code = (int16_t)e;

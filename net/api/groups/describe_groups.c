@@ -40,9 +40,10 @@ static void described(struct coordinator_describe *d)
     struct group_step *step = &one->step;
     struct describe_groups_response_group *out = one->out;
     const struct coordinator_group_view *v = &d->view;
+    out->n_members = 0;
     if (v->error != KAFKA_NONE) {
         group_error(step->rq, v->error, out);
-        shard_task_end(&one->step.task);
+        group_api_read_done(step);
         return;
     }
     out->error_message = WIRE_NULL_STR;
@@ -63,7 +64,7 @@ static void described(struct coordinator_describe *d)
             .member_assignment = group_api_keep_bytes(step, m->assignment),
         };
     }
-    shard_task_end(&one->step.task);
+    group_api_read_done(step);
 }
 
 static void describe_start(struct group_step *step, struct coordinator *c)
@@ -92,7 +93,7 @@ static void resume(void *call)
 static void call_go_on(struct describe_call *call)
 {
     struct request *rq = call->rq;
-    while (call->next < call->in.n_groups && !api_is_outgrown(rq)) {
+    while (call->next < call->in.n_groups && !request_is_outgrown(rq)) {
         if (!request_may_gather(rq, 0, resume, call)) {
             return;
         }
@@ -117,7 +118,7 @@ static void call_go_on(struct describe_call *call)
         }
         one->step.start = describe_start;
         one->step.back = describe_back;
-        group_api_begin(rq, &one->step, owner);
+        group_api_read(rq, &one->step, owner);
         return;
     }
     if (api_ends_outgrown(rq)) {

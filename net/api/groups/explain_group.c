@@ -71,9 +71,11 @@ static void start(struct group_step *step, struct coordinator *c)
     static const struct coordinator_explainer explainer = {add_member,
                                                            add_offset};
     struct explain_call *call = (struct explain_call *)step;
+    call->out.n_members = call->members_room = 0;
+    call->out.n_offsets = call->offsets_room = 0;
     call->error = coordinator_explain(
         c, call->index, api_text(call->in.group_id), &explainer, call);
-    shard_task_end(&step->task);
+    group_api_read_done(step);
 }
 
 /* ---- the partitions' ends ------------------------------------------------ */
@@ -162,6 +164,13 @@ void api_explain_group(struct request *rq)
     explain_group_response_init(&call->out);
     call->step.start = start;
     call->step.back = back;
-    group_api_run(rq, &call->step, ACCESS_DESCRIBE, call->in.group_id,
-                  &call->index, &call->error);
+    call->step.rq = rq;
+    struct broker_shard *owner = NULL;
+    call->error = group_api_locate(rq, ACCESS_DESCRIBE, call->in.group_id,
+                                   &call->index, &owner);
+    if (call->error != KAFKA_NONE) {
+        back(&call->step);
+        return;
+    }
+    group_api_read(rq, &call->step, owner);
 }

@@ -66,8 +66,9 @@ static void list_one(void *arg, const struct coordinator_group_view *v)
 static void list_start(struct group_step *step, struct coordinator *c)
 {
     struct list_lane *lane = (struct list_lane *)step;
+    lane->n = lane->room = 0;
     lane->error = coordinator_list(c, list_one, lane);
-    shard_task_end(&step->task);
+    group_api_read_done(step);
 }
 
 static void respond(struct list_call *call)
@@ -107,8 +108,8 @@ static void list_back(struct group_step *step)
         respond(call);
         return;
     }
-    group_api_begin(call->rq, &call->lanes[next].step,
-                    broker_shard(call->rq->shard->broker, next));
+    group_api_read(call->rq, &call->lanes[next].step,
+                   broker_shard(call->rq->shard->broker, next));
 }
 
 void api_list_groups(struct request *rq)
@@ -125,6 +126,6 @@ void api_list_groups(struct request *rq)
         call->lanes[i].step.start = list_start;
         call->lanes[i].step.back = list_back;
     }
-    group_api_begin(rq, &call->lanes[0].step,
-                    broker_shard(rq->shard->broker, 0));
+    group_api_read(rq, &call->lanes[0].step,
+                   broker_shard(rq->shard->broker, 0));
 }

@@ -12,8 +12,6 @@ struct fetch_group {
     struct coordinator_fetch fetch;
     struct coordinator_fetched_offset *kept; /* of an `all` fetch */
     int n_kept;
-    size_t needs;    /* bytes for offsets that were too many to keep */
-    bool has_memory; /* for them: this is the second fetch */
     const struct offset_fetch_request_group *in; /* version 8 and later */
 };
 
@@ -22,7 +20,8 @@ struct fetch_call {
     struct offset_fetch_request in;
     struct fetch_group *groups;
     int n_groups;
-    int next; /* group to be asked, version 8 and later */
+    int next;         /* group to be asked, version 8 and later */
+    size_t n_offsets; /* named, or found so far */
 };
 
 static bool same_topic(const struct coordinator_fetched_offset *a,
@@ -194,73 +193,37 @@ static void respond(struct fetch_call *call)
 
 static void call_go_on(struct fetch_call *call);
 
-static struct wire_str keep(struct group_step *step, struct wire_str t)
-{
-    if (t.n > 0) {
-        t.p = arena_copy(&step->arena, t.p, (size_t)t.n);
-    }
-    return t;
-}
-
-/* Offsets that take more than this are fetched again once there is memory. */
-#define UNRESERVED_MAX ((size_t)256 << 10)
-
-static size_t size_to_keep(const struct coordinator_fetch *fetch)
-{
-    size_t size = 0;
-    for (int i = 0; i < fetch->n_offsets; i++) {
-        const struct coordinator_fetched_offset *o = &fetch->offsets[i];
-        size += o->metadata.n > 0 ? (size_t)o->metadata.n : 0;
-        size += fetch->all ? sizeof *o + (size_t)o->topic.n : 0;
-    }
-    return size;
-}
-
-/* They point into the coordinator's memory. */
-static void drop_offsets(struct coordinator_fetch *fetch)
-{
-    fetch->n_offsets = fetch->all ? 0 : fetch->n_offsets;
-    for (int i = 0; i < fetch->n_offsets; i++) {
-        fetch->offsets[i].offset.v = -1;
-        fetch->offsets[i].leader_epoch = -1;
-        fetch->offsets[i].metadata = WIRE_STR("");
-        fetch->offsets[i].error = KAFKA_NONE;
-    }
-}
-
 static void fetched(struct coordinator_fetch *fetch)
 {
     struct fetch_group *g = fetch->arg;
     struct group_step *step = &g->step;
-    size_t size = fetch->error == KAFKA_NONE ? size_to_keep(fetch) : 0;
-    g->needs = !g->has_memory && size > UNRESERVED_MAX ? size : 0;
-    if (g->needs > 0) {
-        drop_offsets(fetch);
-    } else if (fetch->all && fetch->error == KAFKA_NONE) {
-        g->n_kept = fetch->n_offsets;
-        g->kept =
-            group_api_alloc(step, (size_t)fetch->n_offsets, sizeof *g->kept);
-        for (int i = 0; i < fetch->n_offsets; i++) {
-            g->kept[i] = fetch->offsets[i];
-            g->kept[i].topic = i > 0 && same_topic(&g->kept[i - 1], &g->kept[i])
-                                   ? g->kept[i - 1].topic
-                                   : keep(step, fetch->offsets[i].topic);
-            g->kept[i].metadata = keep(step, fetch->offsets[i].metadata);
-        }
-    } else if (fetch->error == KAFKA_NONE) {
-        /* beyond that it is not answered (call_go_on) */
-        for (int i = 0;
-             i < fetch->n_offsets && step->arena.held <= LIMIT_REQUEST_GATHERED;
-             i++) {
-            fetch->offsets[i].metadata = keep(step, fetch->offsets[i].metadata);
-        }
+    struct coordinator_fetched_offset *o = fetch->offsets;
+    int n = fetch->error == KAFKA_NONE ? fetch->n_offsets : 0;
+    if (fetch->all) {
+        g->n_kept = n;
+        g->kept = group_api_alloc(step, (size_t)n, sizeof *g->kept);
     }
-    shard_task_end(&g->step.task);
+    for (int i = 0; fetch->all && i < n; i++) {
+        g->kept[i] = o[i];
+        g->kept[i].topic = i > 0 && same_topic(&o[i - 1], &o[i])
+                               ? g->kept[i - 1].topic
+                               : group_api_keep(step, o[i].topic);
+        g->kept[i].metadata = group_api_keep(step, o[i].metadata);
+    }
+    for (int i = 0; !fetch->all && i < n; i++) {
+        o[i].metadata = group_api_keep(step, o[i].metadata);
+    }
+    group_api_read_done(step);
 }
 
 static void fetch_start(struct group_step *step, struct coordinator *c)
 {
     struct fetch_group *g = (struct fetch_group *)step;
+    g->fetch.n_offsets = g->fetch.all ? 0 : g->fetch.n_offsets;
+    for (int i = 0; i < g->fetch.n_offsets; i++) {
+        conceal_one(&g->fetch.offsets[i],
+                    KAFKA_NONE); /* of an earlier attempt */
+    }
     coordinator_fetch(c, &g->fetch);
 }
 
@@ -292,26 +255,12 @@ static void conceal(struct fetch_group *g)
     }
 }
 
-static void fetch_again(void *arg)
-{
-    struct fetch_group *g = arg;
-    struct request *rq = g->call->rq;
-    if (request_may_gather(rq, g->needs, fetch_again, g) &&
-        !api_ends_outgrown(rq)) {
-        g->has_memory = true;
-        group_api_begin(rq, &g->step, g->step.task.to);
-    }
-}
-
 static void fetch_back(struct group_step *step)
 {
     struct fetch_group *g = (struct fetch_group *)step;
-    if (g->needs > 0) {
-        fetch_again(g);
-        return;
-    }
     if (g->fetch.error == KAFKA_NONE) {
         conceal(g);
+        g->call->n_offsets += (size_t)(g->fetch.all ? g->n_kept : 0);
     }
     call_go_on(g->call);
 }
@@ -333,7 +282,7 @@ static bool group_begin(struct fetch_group *g, struct wire_str group)
     }
     g->step.start = fetch_start;
     g->step.back = fetch_back;
-    group_api_begin(rq, &g->step, owner);
+    group_api_read(rq, &g->step, owner);
     return true;
 }
 
@@ -347,7 +296,7 @@ static void ask(struct coordinator_fetched_offset *o, struct wire_str topic,
     o->metadata = (struct wire_str){.p = "", .n = 0};
 }
 
-static bool begin_old(struct fetch_call *call)
+static bool begin_old(struct fetch_call *call, size_t n)
 {
     struct request *rq = call->rq;
     const struct offset_fetch_request *in = &call->in;
@@ -356,10 +305,6 @@ static bool begin_old(struct fetch_call *call)
     g->fetch.member_epoch = -1;
     g->fetch.member_id = (struct wire_str){.p = NULL, .n = -1};
     g->fetch.all = in->n_topics < 0;
-    size_t n = 0;
-    for (int t = 0; t < in->n_topics; t++) {
-        n += (size_t)in->topics[t].n_partition_indexes;
-    }
     struct coordinator_fetched_offset *o = api_alloc(rq, n, sizeof *o);
     g->fetch.offsets = o;
     g->fetch.n_offsets = (int)n;
@@ -371,7 +316,7 @@ static bool begin_old(struct fetch_call *call)
     return group_begin(g, in->group_id);
 }
 
-static bool begin_group(struct fetch_call *call, int i)
+static bool begin_group(struct fetch_call *call, int i, size_t n)
 {
     struct request *rq = call->rq;
     const struct offset_fetch_request_group *in = &call->in.groups[i];
@@ -381,10 +326,6 @@ static bool begin_group(struct fetch_call *call, int i)
     g->fetch.member_id = api_text(in->member_id);
     g->fetch.member_epoch = in->member_epoch;
     g->fetch.all = in->n_topics < 0;
-    size_t n = 0;
-    for (int t = 0; t < in->n_topics; t++) {
-        n += (size_t)in->topics[t].n_partition_indexes;
-    }
     struct coordinator_fetched_offset *o = api_alloc(rq, n, sizeof *o);
     g->fetch.offsets = o;
     for (int t = 0; t < in->n_topics; t++) {
@@ -410,24 +351,47 @@ static void resume(void *call)
     call_go_on(call);
 }
 
+/* How many partitions the request names for group `i`. */
+static size_t n_named(const struct fetch_call *call, int i)
+{
+    const struct offset_fetch_request *in = &call->in;
+    bool old = call->rq->api_version < 8;
+    size_t n = 0;
+    for (int t = 0; t < (old ? in->n_topics : in->groups[i].n_topics); t++) {
+        n += (size_t)(old ? in->topics[t].n_partition_indexes
+                          : in->groups[i].topics[t].n_partition_indexes);
+    }
+    return n;
+}
+
+/* False: the request has paused, or was closed. */
+static bool reserve(struct fetch_call *call, size_t bytes)
+{
+    return request_may_gather(call->rq, bytes, resume, call) &&
+           !api_ends_outgrown(call->rq);
+}
+
 /* One group after the other. */
 static void call_go_on(struct fetch_call *call)
 {
-    while (call->next < call->n_groups && !api_is_outgrown(call->rq)) {
-        if (!request_may_gather(call->rq, 0, resume, call)) {
+    const size_t response_bytes = /* of an offset, at most */
+        sizeof(struct offset_fetch_response_group_topic) +
+        sizeof(struct offset_fetch_response_partition);
+    while (call->next < call->n_groups) {
+        size_t n = n_named(call, call->next);
+        if (!reserve(call, n * sizeof(struct coordinator_fetched_offset))) {
             return;
         }
         int i = call->next++;
-        bool asked =
-            call->rq->api_version < 8 ? begin_old(call) : begin_group(call, i);
-        if (asked) {
+        call->n_offsets += n;
+        if (call->rq->api_version < 8 ? begin_old(call, n)
+                                      : begin_group(call, i, n)) {
             return;
         }
     }
-    if (api_ends_outgrown(call->rq)) {
-        return;
+    if (reserve(call, call->n_offsets * response_bytes)) {
+        respond(call);
     }
-    respond(call);
 }
 
 void api_offset_fetch(struct request *rq)

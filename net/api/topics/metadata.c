@@ -194,8 +194,6 @@ static void answer_topic(struct topics_call *call)
             access_topic_operations(rq, out->name);
     }
     call->n_partitions = topic->n_partitions;
-    out->partitions =
-        api_alloc(rq, (size_t)topic->n_partitions, sizeof *out->partitions);
 }
 
 /* Finds the topic whose turn it is, or again the one being answered: it may be
@@ -238,7 +236,7 @@ static bool waits_for_election(struct topics_call *call, int32_t partition)
 static int answer_step(struct api_walk *walk)
 {
     struct topics_call *call = walk->rq->handler_data;
-    if (call->next == call->n_asked || api_is_outgrown(walk->rq)) {
+    if (call->next == call->n_asked || request_is_outgrown(walk->rq)) {
         return 0;
     }
     if (!api_walk_may_gather(walk, 0)) {
@@ -249,6 +247,13 @@ static int answer_step(struct api_walk *walk)
         has = find_topic(call);
     }
     struct metadata_response_topic *to = call->to;
+    if (has && to->partitions == NULL) {
+        size_t n = (size_t)call->n_partitions;
+        if (!api_walk_may_gather(walk, n * sizeof *to->partitions)) {
+            return API_WALK_PAUSED;
+        }
+        to->partitions = api_alloc(walk->rq, n, sizeof *to->partitions);
+    }
     if (has && to->n_partitions < call->n_partitions) {
         if (waits_for_election(call, to->n_partitions)) {
             return api_walk_pause(walk, ELECTION_POLL_MS);

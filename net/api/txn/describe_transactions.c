@@ -53,18 +53,19 @@ static void start(struct group_step *step, struct coordinator *c)
 {
     struct describe_call *call = (struct describe_call *)step;
     (void)c;
+    call->out.transaction_states[call->at].n_topics = 0;
     call->out.transaction_states[call->at].error_code =
         (int16_t)transactions_describe(step->task.to->transactions, call->index,
                                        call->in.transactional_ids[call->at],
                                        describe, call);
-    shard_task_end(&step->task);
+    group_api_read_done(step);
 }
 
 static void resume(void *arg);
 
 static void next(struct describe_call *call, struct request *rq)
 {
-    for (; call->at < call->in.n_transactional_ids && !api_is_outgrown(rq);
+    for (; call->at < call->in.n_transactional_ids && !request_is_outgrown(rq);
          call->at++) {
         if (!request_may_gather(rq, 0, resume, call)) {
             return;
@@ -81,7 +82,7 @@ static void next(struct describe_call *call, struct request *rq)
                                        &owner);
         }
         if (e == KAFKA_NONE) {
-            group_api_begin(rq, &call->step, owner);
+            group_api_read(rq, &call->step, owner);
             return;
         }
         out->error_code = (int16_t)e;

@@ -17,6 +17,10 @@ struct list_call {
     unsigned shard;
     struct topic_pattern *pattern; /* NULL: every id */
     uint64_t work, work_max;
+    struct { /* before this shard was read, in case that is repeated */
+        struct list_transactions_response out;
+        uint64_t work, work_max;
+    } before;
 };
 
 static bool is_state(struct wire_str name)
@@ -99,12 +103,23 @@ static void start(struct group_step *step, struct coordinator *c)
 {
     struct list_call *call = (struct list_call *)step;
     (void)c;
+    call->out = call->before.out;
+    call->room = call->out.n_transaction_states;
+    call->work = call->before.work;
+    call->work_max = call->before.work_max;
     enum kafka_error e =
         transactions_each(step->task.to->transactions, list_one, call);
     if (e != KAFKA_NONE) {
         call->out.error_code = (int16_t)e;
     }
-    shard_task_end(&step->task);
+    group_api_read_done(step);
+}
+
+static void release(struct request *rq)
+{
+    struct list_call *call = rq->handler_data;
+    topic_pattern_free(call->pattern);
+    rq->release = NULL;
 }
 
 static void next(struct list_call *call, struct request *rq)
@@ -112,8 +127,11 @@ static void next(struct list_call *call, struct request *rq)
     if (call->out.error_code == KAFKA_INVALID_REGULAR_EXPRESSION) {
         call->out.n_transaction_states = 0;
     } else if (call->shard < broker_n_shards(rq->shard->broker)) {
-        group_api_begin(rq, &call->step,
-                        broker_shard(rq->shard->broker, call->shard));
+        call->before.out = call->out;
+        call->before.work = call->work;
+        call->before.work_max = call->work_max;
+        group_api_read(rq, &call->step,
+                       broker_shard(rq->shard->broker, call->shard));
         return;
     }
     struct list_transactions_response *out = &call->out;
@@ -126,7 +144,7 @@ static void next(struct list_call *call, struct request *rq)
         }
     }
     out->n_transaction_states = n;
-    topic_pattern_free(call->pattern);
+    release(rq);
     request_respond(rq, &list_transactions_response_message, out);
 }
 
@@ -162,6 +180,8 @@ void api_list_transactions(struct request *rq)
             out->error_code = KAFKA_INVALID_REGULAR_EXPRESSION;
         }
     }
+    rq->handler_data = call;
+    rq->release = release; /* in case a read closes the request */
     call->step.start = start;
     call->step.back = back;
     next(call, rq);

@@ -549,7 +549,8 @@ START_TEST(test_fit__bounds_follow_the_memory)
          m.memory += m.memory / 8) {
         c = config_with("seeds", "a:1,b:1,c:1");
         resources_fit(&m, c, 1);
-        ck_assert_uint_lt(memory_bound(c, 1, 2, 0, 0), m.memory / 8 * 5);
+        ck_assert_uint_lt(memory_buffers(c, 1, 2), m.memory / 8 * 5);
+        ck_assert_uint_le(memory_bound(c, 1, 2, 0, 0), m.memory / 8 * 7);
         ck_assert_int_ge(broker_config_int(c, "log.buffer.bytes"), 32 << 20);
         broker_config_free(c);
     }
@@ -596,7 +597,9 @@ START_TEST(test_fit__shards)
     ck_assert_uint_eq(resources_shards(&m, c, 0), 7);
     ck_assert_uint_eq(resources_shards(&m, c, 7), 7);
     resources_fit(&m, c, 7);
-    ck_assert_uint_le(memory_bound(c, 7, 2, 0, 0), m.memory / 8 * 5);
+    ck_assert_uint_le(memory_buffers(c, 7, 2), m.memory / 8 * 5);
+    ck_assert_uint_le(memory_bound(c, 7, 2, 0, 0), m.memory / 8 * 7);
+    ck_assert_int_ge(broker_config_int(c, "response.memory.bytes"), 256 << 20);
     broker_config_free(c);
     c = config_with("shards", "3");
     ck_assert_uint_eq(resources_shards(&m, c, 2), 3);

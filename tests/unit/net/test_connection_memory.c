@@ -28,7 +28,7 @@ static size_t memory_max;
 
 /* ---- the server: short answers, and some of 50 KB ------------------------ */
 static size_t gathers; /* bytes that the next DescribeGroups needs */
-static struct request *gathered[8];
+static struct request *gathered[1000];
 static int n_gathered;
 
 /* Takes its memory, and stays unanswered. */
@@ -106,6 +106,7 @@ struct client {
     struct env_timer timer;
     void (*act)(struct client *c);
     bool deaf, gone;
+    size_t allowance; /* a deaf one reads only so many bytes */
     int32_t n_sent;
     uint64_t asked_ms, longest_ms;
     size_t n_read, asked_bytes; /* of the answer */
@@ -206,7 +207,8 @@ static void connected(struct env_stream *s, enum err status)
 static struct iovec on_alloc(struct env_stream *s)
 {
     struct client *c = env_stream_arg(s);
-    return (struct iovec){c->piece, c->deaf ? 0 : sizeof c->piece};
+    return (struct iovec){
+        c->piece, c->deaf && c->n_read >= c->allowance ? 0 : sizeof c->piece};
 }
 static void on_read(struct env_stream *s, size_t size, enum err status)
 {
@@ -427,6 +429,101 @@ START_TEST(test_memory__large_responses_leave_room_for_ordinary_ones)
 }
 END_TEST
 
+#define HUGE_GROUPS 1000
+#define HUGE_NAME 20000
+
+static void respond_with_20_mb(struct env *env, void *arg)
+{
+    static char name[HUGE_NAME];
+    struct request *rq = arg;
+    struct describe_groups_response a;
+    (void)env;
+    describe_groups_response_init(&a);
+    a.groups = arena_array(&rq->arena, HUGE_GROUPS, sizeof *a.groups);
+    a.n_groups = HUGE_GROUPS;
+    for (int i = 0; i < HUGE_GROUPS; i++) {
+        a.groups[i].group_id = (struct wire_str){name, sizeof name};
+    }
+    request_respond(rq, &describe_groups_response_message, &a);
+}
+
+static void read_some(struct env *env, void *arg)
+{
+    struct client *c = arg;
+    (void)env;
+    c->allowance += 4 * LIMIT_FRAME_PROGRESS;
+    if (!c->gone) {
+        env_stream_resume(c->stream);
+    }
+}
+
+/* Fast enough not to count as stalled. */
+static void read_slowly(struct client *c, int ms)
+{
+    for (int i = 0; i < ms; i += 1000) {
+        sim_node_call(host, 0, read_some, c);
+        run_ms(1000);
+    }
+}
+
+START_TEST(test_memory__a_slow_reader_goes_only_when_others_wait)
+{
+    start_world(boot_good);
+    ck_assert(may_gather(&bad[0], MEMORY_MAX));
+    bad[0].deaf = true;
+    sim_node_call(server, 0, respond_with_20_mb, gathered[0]);
+    read_slowly(&bad[0], 20000);
+    ck_assert_uint_eq(connections_count(all), 2);
+    ck_assert_int_gt(good.n_sent, 300);
+
+    (void)may_gather(&bad[1], MEMORY_MAX);
+    read_slowly(&bad[0], 2000);
+    ck_assert_int_eq(n_gathered, 2);
+    ck_assert_uint_lt(bad[0].n_read, HUGE_GROUPS * HUGE_NAME / 2);
+    sim_free(sim);
+}
+END_TEST
+
+START_TEST(test_memory__a_pause_has_a_deadline)
+{
+    start_world(boot_good);
+    ck_assert(may_gather(&bad[0], MEMORY_MAX)); /* and never finishes */
+    ck_assert(!may_gather(&bad[1], MEMORY_MAX));
+    run_ms(55000);
+    ck_assert(!bad[1].gone);
+    run_ms(10000);
+    ck_assert(bad[1].gone && !bad[0].gone && !good.gone);
+    sim_free(sim);
+}
+END_TEST
+
+static void act_gather_often(struct client *c)
+{
+    for (int i = 0; i < 100; i++) {
+        send_request(c, API_DESCRIBE_GROUPS);
+    }
+}
+
+static void boot_many_small(struct env *env, void *arg)
+{
+    boot_good(env, arg);
+    for (int i = 0; i < 10; i++) {
+        open_client(env, &bad[i], act_gather_often);
+    }
+}
+
+START_TEST(test_memory__small_responses_in_progress_are_counted)
+{
+    gathers = 32 << 10;
+    start_world(boot_many_small);
+    run_ms(1000);
+    ck_assert_int_gt(n_gathered, 10);
+    ck_assert_uint_le((size_t)n_gathered * gathers, MEMORY_MAX);
+    ck_assert_int_gt(good.n_sent, 20);
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("connection_memory");
@@ -441,6 +538,9 @@ int main(void)
                    test_memory__a_pause_closes_only_clients_that_do_not_read);
     tcase_add_test(tc,
                    test_memory__large_responses_leave_room_for_ordinary_ones);
+    tcase_add_test(tc, test_memory__a_slow_reader_goes_only_when_others_wait);
+    tcase_add_test(tc, test_memory__a_pause_has_a_deadline);
+    tcase_add_test(tc, test_memory__small_responses_in_progress_are_counted);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
