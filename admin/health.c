@@ -11,9 +11,8 @@ enum kind { READY, HEALTHY };
  * nobody unready. Healthy is: it serves. */
 static bool decides(int kind, enum health_check_id id)
 {
-    return id == HEALTH_STARTED ||
-           (kind == READY && id == HEALTH_CREDENTIALS) ||
-           id == (kind == READY ? HEALTH_IN_SYNC : HEALTH_REGISTERED);
+    return kind == READY ? health_decides_readiness(id)
+                         : id == HEALTH_STARTED || id == HEALTH_REGISTERED;
 }
 
 static void answer_health(struct waiter *w, bool in_time)

@@ -24,6 +24,11 @@ struct health {
 };
 /* On the thread of shard 0. */
 void broker_health(struct broker *broker, struct health *out);
+/* Whether a broker that fails this check is not ready (/readyz). */
+static inline bool health_decides_readiness(enum health_check_id id)
+{
+    return id != HEALTH_REGISTERED;
+}
 
 /* The broker's own, a few times a second: is it HEALTH_IN_SYNC by now? */
 void health_look(struct broker *broker);

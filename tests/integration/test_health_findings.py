@@ -6,6 +6,7 @@ import signal
 
 import pytest
 from command_line import tool
+from containers import INTERNAL, PEER
 from harness import comes_to
 
 
@@ -65,3 +66,28 @@ def test_no_replica_is_in_sync_without_a_leader(start_cluster):
     )
     partitions = json.loads(described.stdout)["partitions"]
     assert [(p["leader"], p["in_sync"]) for p in partitions] == [(-1, [])] * 3
+
+
+def test_until_healthy_waits_for_a_broker_that_is_not_ready(containers):
+    """Its replicas are in sync, but its OAuth provider is down."""
+    containers.start(
+        1,
+        KAFKA_LISTENERS=f"PLAINTEXT://{containers.address(1)},"
+        f"SASL_PLAINTEXT://{containers.address(1, INTERNAL)}",
+        FLOTILLA_PEER_LISTENER=containers.address(1, PEER),
+        FLOTILLA_SHARDS=2,
+        KAFKA_SASL_ENABLED_MECHANISMS="OAUTHBEARER",
+        KAFKA_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL=f"http://{containers.address(2)}/keys",
+    )
+    containers.wait_ready(1)
+    assert containers.http(1, "/readyz")[0] == 503
+    finding = "Broker 1 is not ready"
+
+    done = containers.run(1, "cluster health --until-healthy --wait 4")
+    assert done.returncode == 124
+    assert finding in done.stdout
+    assert "no OAuth keys" in done.stdout
+
+    done = containers.run(1, "cluster health")
+    assert done.returncode == 0
+    assert finding in done.stderr

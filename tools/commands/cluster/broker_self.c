@@ -10,15 +10,16 @@
 #include "tools/client/address.h"
 #include "tools/client/wire_call.h"
 
-#define VERSION 1 /* the first with timestamps */
+#define VERSION 2 /* the first with error messages */
 #define SKEW_MAX_MS 5000
-#define CLOCK_REQUEST_MS 2000
+#define REQUEST_MS 2000
 
 struct self {
     int32_t node;
     /* The broker read its clock at some time during the request, so its offset
      * from cli_now_ms lies between these. */
     int64_t least_offset_ms, most_offset_ms;
+    char not_ready[512]; /* why; "": it is ready */
 };
 
 /* False: no response, an older release, or the user may not describe the
@@ -55,6 +56,11 @@ static bool ask(const struct cli *cli, const char *address, int timeout_ms,
             .node = state->replica_id,
             .least_offset_ms = state->last_fetch_timestamp - cli_now_ms(),
             .most_offset_ms = state->last_fetch_timestamp - begun};
+        struct wire_str text = out.topics->partitions->error_message;
+        if (text.n > 0) {
+            snprintf(self->not_ready, sizeof self->not_ready, "%.*s",
+                     (int)text.n, text.p);
+        }
     }
     mem_free(frame);
     arena_free(&arena);
@@ -103,11 +109,32 @@ bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
     return other >= 0;
 }
 
+static int timeout_ms_of(const struct health_check *check)
+{
+    return check->timeout_ms < REQUEST_MS ? check->timeout_ms : REQUEST_MS;
+}
+
+void broker_self_check_ready(const struct health_check *check)
+{
+    for (int i = 0; i < check->metadata->broker_cnt; i++) {
+        const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
+        char address[ADDRESS_TEXT_SIZE];
+        struct self self;
+        address_write(b->host, b->port, address);
+        if (ask(check->cli, address, timeout_ms_of(check), &self) &&
+            self.not_ready[0] != '\0') {
+            health_warn(check,
+                        "Broker %d is not ready, so do not restart another "
+                        "broker yet (%s).",
+                        (int)self.node, self.not_ready);
+        }
+    }
+}
+
 void broker_self_check_clocks(const struct health_check *check)
 {
     struct self behind = {.node = -1}, ahead = {.node = -1};
-    int timeout_ms = check->timeout_ms < CLOCK_REQUEST_MS ? check->timeout_ms
-                                                          : CLOCK_REQUEST_MS;
+    int timeout_ms = timeout_ms_of(check);
     for (int i = 0; i < check->metadata->broker_cnt; i++) {
         const struct rd_kafka_metadata_broker *b = &check->metadata->brokers[i];
         char address[ADDRESS_TEXT_SIZE];

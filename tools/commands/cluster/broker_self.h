@@ -1,4 +1,5 @@
-/* Asks an address which broker is behind it and what time it has there. */
+/* Asks an address which broker is behind it its time, and whether it is ready.
+ */
 #ifndef TOOLS_COMMANDS_CLUSTER_BROKER_SELF_H
 #define TOOLS_COMMANDS_CLUSTER_BROKER_SELF_H
 
@@ -10,6 +11,8 @@
 bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
                                 const json_t *broker, int timeout_ms, char *why,
                                 size_t why_size);
+/* Warns of each broker that fails `--local --ready`. Older releases pass. */
+void broker_self_check_ready(const struct health_check *check);
 /* Warns when the brokers' clocks are far apart. */
 void broker_self_check_clocks(const struct health_check *check);
 

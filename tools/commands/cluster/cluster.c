@@ -289,7 +289,8 @@ const char cluster_health_more[] =
     "replicas is up, responds at its advertised address and has disk space;\n"
     "and every partition has a leader and all replicas in sync. The exit\n"
     "status is 0 if healthy, 1 if not, and 124 if --until-healthy times out.\n"
-    "Between restarts, for example:\n"
+    "--until-healthy also waits until every broker passes --ready. Use it\n"
+    "between restarts:\n"
     "  flotilla cluster health --until-healthy --wait 120\n"
     "--local checks that the broker on this machine serves clients and is in\n"
     "contact with the controller. With --ready, it checks that the next\n"
@@ -507,6 +508,15 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
     json_t *reasons = reasons_of(cli, m, min_isr, all);
     mark_dead(all, dead); /* the reasons say how they failed to answer */
     mem_free(min_isr);
+    /* The metadata can be older than a restart, and a broker can be in sync
+     * before it can serve. A rolling restart must wait for both. */
+    if (json_array_size(reasons) == 0 && cli_has(cli, "until-healthy")) {
+        broker_self_check_ready(
+            &(struct health_check){.cli = cli,
+                                   .metadata = m,
+                                   .timeout_ms = probe_ms(cli),
+                                   .warnings = reasons});
+    }
     bool healthy = json_array_size(reasons) == 0;
     json_object_set_new(all, "healthy", json_boolean(healthy));
     json_object_set_new(all, "reasons", reasons);

@@ -10,9 +10,8 @@
 #include "tools/commands/cluster/two_replicas.h"
 
 static const health_check_fn checks[] = {
-    controllers_check_health,
-    seeds_check_health,
-    broker_self_check_clocks,
+    controllers_check_health,  seeds_check_health,
+    broker_self_check_clocks,  broker_self_check_ready,
     two_replicas_check_health,
 };
 
