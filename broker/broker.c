@@ -35,6 +35,7 @@ const struct broker_config *broker_static_config(const struct broker *b)
 
 struct metadata *broker_metadata(const struct broker *b)
 {
+    ASSERT(env_is_current(b->env));
     return b->metadata;
 }
 

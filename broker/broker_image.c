@@ -2,6 +2,7 @@
  * of it asks of the shard. */
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 
@@ -101,6 +102,7 @@ static void image_news_arrived(struct env_post *post)
 {
     struct image_news *news = post->arg;
     struct broker_shard *s = news->shard;
+    ASSERT(s->index > 0 && env_is_current(s->env));
     if (image_apply(s->own_image, news->index, news->record, news->size,
                     image_changed, s) != ERR_OK) {
         env_fatal(s->env,
@@ -116,6 +118,7 @@ void broker_image_apply(void *arg, log_index index, const uint8_t *record,
 {
     struct broker *b = arg;
     struct broker_shard *first = b->shards[0];
+    ASSERT(env_is_current(first->env));
     if (image_apply(first->own_image, index, record, size, image_changed,
                     first) != ERR_OK) {
         env_fatal(b->env,

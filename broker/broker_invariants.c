@@ -64,6 +64,7 @@ static void check_stop(const struct broker *b)
 
 void broker_check(const struct broker *b)
 {
+    ASSERT(env_is_current(b->env));
     check_start(b);
     check_listeners(b);
     check_shards(b);

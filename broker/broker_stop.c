@@ -4,6 +4,7 @@
  * What would make it wait for nothing: a topic that is deleted meanwhile has no
  * replica elsewhere that could take the leadership, so ours goes as well; and a
  * change of the metadata may wait for this broker, which answers no more. */
+#include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/disk/orphans.h"
@@ -31,6 +32,10 @@ static void shard_stopped(struct env_post *post)
 {
     struct shard_stop *stop = post->arg;
     struct broker *b = stop->shard->broker;
+    ASSERT(env_is_current(b->env) && !stop->shard->stopped);
+    /* the stop, with its timers, is freed below */
+    ASSERT(!env_timer_running(&stop->timer) &&
+           !env_timer_running(&stop->answers));
     stop->shard->stopped = true;
     if (b->first_stop == stop) {
         b->first_stop = NULL;
@@ -134,6 +139,8 @@ static void shard_connections_closed(void *arg)
 {
     struct shard_stop *stop = arg;
     struct broker *b = stop->shard->broker;
+    ASSERT(env_is_current(stop->shard->env));
+    ASSERT(stop->shard->closing && stop->shard->host != NULL);
     if (stop->shard->index == 0) {
         stop->closed = true;
         b->n_closed++;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "broker/broker_impl.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/replace_disk.h"
@@ -100,6 +101,7 @@ void broker_health(struct broker *b, struct health *out)
         [HEALTH_CREDENTIALS] = "oauth-keys",
     };
     struct health_check *c = out->checks;
+    ASSERT(env_is_current(b->env));
     memset(out, 0, sizeof *out);
     health_look(b);
     for (int i = 0; i < HEALTH_CHECKS; i++) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/tls/env_tls.h"
 #include "base/mem.h"
 #include "broker/memory.h"
@@ -257,6 +258,7 @@ static void front_shard_open(struct broker_shard *s)
 
 static void front_shard_free(struct broker_shard *s)
 {
+    ASSERT(s->clients->producer_id_waits == NULL && s->clients->logins == NULL);
     connections_free(s->clients->connections);
     if (s->clients->tls != NULL) {
         env_tls_free(s->clients->tls);

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_impl.h"
+#include "base/env/env_thread.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -234,6 +235,11 @@ void env_turn_end(struct env *env)
 }
 
 /* ---- posts and works ----------------------------------------------------- */
+bool env_is_current(const struct env *env)
+{
+    return env->ops->is_current(env);
+}
+
 void env_post(struct env *to, struct env_post *msg)
 {
     to->ops->post(to, msg);

@@ -20,6 +20,7 @@ struct env_ops {
     void (*timers_changed)(struct env *env);
     void (*deferred)(struct env *env);
 
+    bool (*is_current)(const struct env *env);
     void (*post)(struct env *to, struct env_post *msg);
     void (*work_submit)(struct env *env, enum env_pool pool,
                         struct env_work *work);

@@ -356,11 +356,20 @@ struct env *env_uv_new(const struct env_uv_options *options)
     return &env->base;
 }
 
+static _Thread_local const struct env *running_here;
+
+static bool uv_env_is_current(const struct env *base)
+{
+    return running_here == base || !((const struct uv_env *)base)->running;
+}
+
 void env_uv_run(struct env *base)
 {
     struct uv_env *env = uv_env_of(base);
     env->running = true;
+    running_here = base;
     uv_run(&env->loop, UV_RUN_DEFAULT);
+    running_here = NULL;
     env->running = false;
 }
 
@@ -417,6 +426,7 @@ const struct env_ops env_uv_ops = {
     .wall_ms = uv_env_wall_ms,
     .usage = uv_env_usage,
     .fatal = uv_env_fatal,
+    .is_current = uv_env_is_current,
     .post = uv_env_post,
     .work_submit = uv_env_work_submit,
     .file_open = uv_file_open,

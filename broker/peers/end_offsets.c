@@ -1,5 +1,6 @@
 #include "broker/peers/end_offsets.h"
 
+#include "base/assert.h"
 #include "base/codec/fields.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
@@ -71,6 +72,7 @@ static void respond(struct serving *s)
 static void part_done(struct env_post *post)
 {
     struct serving *s = ((struct part *)post->arg)->serving;
+    ASSERT(env_is_current(s->broker->env) && s->n_parts > 0);
     if (--s->n_parts == 0) {
         respond(s);
     }

@@ -62,6 +62,9 @@ static void call_end(struct call *c)
     struct transaction_marker *marker = c->marker;
     struct transaction_ask *ask = c->ask;
     enum kafka_error error = c->error;
+    ASSERT(env_is_current(c->owner->shard->env));
+    ASSERT(!c->sent); /* the transport would still refer to it */
+    ASSERT((marker == NULL) != (ask == NULL));
     DL_DELETE(c->owner->calls, c);
     if (c->lookup != NULL) {
         c->lookup->asks = NULL;
@@ -100,6 +103,7 @@ static void told(struct rpc_call *rpc, enum err status, const uint8_t *body,
     struct call *c = rpc->arg;
     struct reader r = codec_reader(body, size);
     uint16_t error = codec_get_u16(&r);
+    ASSERT(c->sent && c->lookup == NULL);
     c->sent = false;
     if (status != ERR_OK || !codec_ok(&r)) {
         call_answered(c, KAFKA_NOT_COORDINATOR);
@@ -199,6 +203,7 @@ static void lookup_back(struct shard_task *task)
 static void look_up(struct call *c)
 {
     struct broker_shard *s = c->owner->shard;
+    ASSERT(c->lookup == NULL && !c->sent);
     c->lookup = mem_zalloc(sizeof *c->lookup);
     c->lookup->asks = c;
     c->lookup->task = (struct shard_task){
@@ -252,6 +257,7 @@ static struct call *call_new(struct transaction_calls *owner,
                              uint32_t timeout_ms)
 {
     struct call *c = mem_zalloc(sizeof *c);
+    ASSERT(env_is_current(owner->shard->env));
     c->owner = owner;
     c->deadline_ms = env_now_ms(owner->shard->env) + timeout_ms;
     env_timer_init(owner->shard->env, &c->timer, call_timer, c);
@@ -452,6 +458,7 @@ void transaction_calls_stop(struct broker_shard *s)
         struct call *c = calls->calls;
         if (c->sent) {
             transport_cancel(s->transport, &c->rpc);
+            c->sent = false;
         }
         c->error = KAFKA_NOT_COORDINATOR;
         call_end(c);

@@ -1,5 +1,6 @@
 #include "broker/shard/shard.h"
 
+#include "base/assert.h"
 #include "base/env/disk_space.h"
 #include "broker/shard/shard_disks.h"
 #include "broker/peers/peer_status.h"
@@ -9,6 +10,7 @@ struct partition *shard_find_partition(struct broker_shard *s,
                                        const struct partition_id *id)
 {
     struct shard_partition *sp = NULL;
+    ASSERT(env_is_current(s->env));
     HASH_FIND(hh, s->partitions, id, sizeof *id, sp);
     return sp == NULL ? NULL : sp->partition;
 }
@@ -44,6 +46,7 @@ bool shard_replica_is_in_sync(const struct broker_shard *s,
 const char *shard_refuses_records(void *shard, const struct partition_id *id)
 {
     const struct broker_shard *s = shard;
+    ASSERT(env_is_current(s->env));
     struct data_dirs *dirs = broker_data_dirs(s->broker);
     int own = data_dirs_count(dirs) > 1 ? shard_replica_dir(s, id) : 0;
     if (disk_space_level(data_dir(dirs, 0)->space) != DISK_ROOM ||
@@ -68,39 +71,60 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
                : NULL;
 }
 
+static void task_move(struct shard_task *task, const struct broker_shard *on,
+                      enum shard_task_state from, enum shard_task_state to)
+{
+    ASSERT(env_is_current(on->env));
+    ASSERT(task->state == from);
+    task->state = to;
+}
+
 static void task_start(struct env_post *post)
 {
     struct shard_task *task = post->arg;
+    task_move(task, task->to, SHARD_TASK_SENT, SHARD_TASK_RUNNING);
     task->start(task);
 }
 
 static void task_finish(struct env_post *post)
 {
     struct shard_task *task = post->arg;
+    task_move(task, task->home, SHARD_TASK_RETURNING, SHARD_TASK_IDLE);
+    if (task->in_flight != NULL) {
+        ASSERT(*task->in_flight > 0);
+        *task->in_flight -= 1;
+    }
     task->finish(task);
+}
+
+static void task_send(struct shard_task *task, struct broker_shard *to,
+                      void (*cb)(struct env_post *post))
+{
+    task->post = (struct env_post){.cb = cb, .arg = task};
+    if (task->home == task->to) {
+        cb(&task->post);
+    } else {
+        env_post(to->env, &task->post);
+    }
 }
 
 void shard_task_begin(struct shard_task *task, struct broker_shard *home,
                       struct broker_shard *to)
 {
+    ASSERT(home->broker == to->broker);
+    task_move(task, home, SHARD_TASK_IDLE, SHARD_TASK_SENT);
     task->home = home;
     task->to = to;
-    if (home == to) {
-        task->start(task);
-        return;
+    if (task->in_flight != NULL) {
+        *task->in_flight += 1;
     }
-    task->post = (struct env_post){.cb = task_start, .arg = task};
-    env_post(to->env, &task->post);
+    task_send(task, to, task_start);
 }
 
 void shard_task_end(struct shard_task *task)
 {
-    if (task->home == task->to) {
-        task->finish(task);
-        return;
-    }
-    task->post = (struct env_post){.cb = task_finish, .arg = task};
-    env_post(task->home->env, &task->post);
+    task_move(task, task->to, SHARD_TASK_RUNNING, SHARD_TASK_RETURNING);
+    task_send(task, task->home, task_finish);
 }
 
 struct broker_shard *shard_owner(struct broker_shard *s,

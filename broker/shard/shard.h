@@ -3,6 +3,7 @@
 #ifndef BROKER_SHARD_SHARD_H
 #define BROKER_SHARD_SHARD_H
 
+#include "base/env/env_thread.h"
 #include "base/hash.h"
 #include "coordinator/coordinator.h"
 #include "coordinator/txn/transactions.h"
@@ -119,12 +120,23 @@ bool shard_expects_leader(const struct broker_shard *s,
  * it is the home shard; when the work is done it calls shard_task_end, and
  * `finish` runs at home (at once when it is the same shard). Input must not
  * change meanwhile. */
+enum shard_task_state {
+    SHARD_TASK_IDLE,      /* zeroed, or `finish` was called */
+    SHARD_TASK_SENT,      /* on its way to `to` */
+    SHARD_TASK_RUNNING,   /* `start` was called */
+    SHARD_TASK_RETURNING, /* on its way home */
+};
 struct shard_task {
     void (*start)(struct shard_task *task);
     void (*finish)(struct shard_task *task);
     void *arg;
     struct broker_shard *home, *to;
-    struct env_post post; /* private */
+    /* Its owner's number of tasks in flight, kept at home; may be NULL. The
+     * owner asserts that it is 0 before it frees them. */
+    unsigned *in_flight;
+    /* private */
+    enum shard_task_state state;
+    struct env_post post;
 };
 void shard_task_begin(struct shard_task *task, struct broker_shard *home,
                       struct broker_shard *to);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "net/api/api.h"
@@ -18,6 +19,7 @@
 static bool is_allowed(const struct request *rq, enum access op,
                        enum acl_resource type, struct wire_str name)
 {
+    ASSERT(request_is_active(rq)); /* the image is its shard's */
     const struct authorizer *authorizer = front_authorizer(rq->shard->broker);
     const struct acls *acls = image_acls(rq->shard->image);
     struct acl_question q = {.user = rq->client->principal,

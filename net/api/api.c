@@ -1,12 +1,14 @@
 #include "net/api/api.h"
 
 #include "broker/peers/peer_status.h"
+#include "base/assert.h"
 #include "base/mem.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/limits.h"
 
 void *api_alloc(struct request *rq, size_t count, size_t size)
 {
+    ASSERT(request_is_active(rq)); /* other shards use a step's arena */
     return arena_array(&rq->arena, count, size);
 }
 
@@ -23,6 +25,7 @@ bool api_ends_outgrown(struct request *rq)
 
 char *api_cstr(struct request *rq, struct wire_str s)
 {
+    ASSERT(request_is_active(rq));
     size_t n = s.n < 0 ? 0 : (size_t)s.n;
     char *out = arena_alloc(&rq->arena, n + 1);
     memcpy(out, n == 0 ? "" : s.p, n);
@@ -35,6 +38,7 @@ char *api_cstr(struct request *rq, struct wire_str s)
 
 struct wire_str api_copy(struct request *rq, const char *s)
 {
+    ASSERT(request_is_active(rq));
     return wire_str_of(s == NULL ? NULL : arena_strdup(&rq->arena, s));
 }
 
@@ -192,6 +196,7 @@ static void step_finish(struct shard_task *task)
 void api_metadata_done(struct metadata_call *call)
 {
     struct api_metadata_step *step = call->arg;
+    ASSERT(call == &step->call && step->task.to->index == 0);
     step->n_results = call->n_results;
     if (call->kept) {
         step->results = call->results;
@@ -215,13 +220,13 @@ void api_metadata_begin(struct request *rq, struct api_metadata_step *step)
     step->task.start = step_start;
     step->task.finish = step_finish;
     step->task.arg = step;
-    shard_task_begin(&step->task, rq->shard,
-                     broker_shard(rq->shard->broker, 0));
+    request_task_begin(rq, &step->task, broker_shard(rq->shard->broker, 0));
 }
 
 int16_t api_metadata_result(const struct api_metadata_step *step, int i,
                             struct wire_str *message)
 {
+    ASSERT(step->task.state == SHARD_TASK_IDLE);
     *message = WIRE_NULL_STR;
     if (i >= step->n_results) {
         if (step->call.sentence[0] != '\0') {

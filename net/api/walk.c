@@ -1,15 +1,18 @@
 #include "net/api/walk.h"
 
+#include "base/assert.h"
 #include "net/quota/throttle.h"
 #include "raft/limits.h"
 
 static void go_on(struct api_walk *walk)
 {
+    ASSERT(request_is_active(walk->rq) && !env_timer_running(&walk->timer));
     walk->fresh = true;
     int work = 0;
     while (work < LIMIT_TURN_STEPS) {
         int more = walk->step(walk);
         if (more == 0) {
+            ASSERT(!env_timer_running(&walk->timer));
             request_in_pieces(walk->rq, false);
             walk->done(walk); /* the request may be gone afterwards */
             return;
@@ -29,6 +32,7 @@ static void next_piece(struct env_timer *timer)
 {
     struct api_walk *walk = timer->arg;
     struct request *rq = walk->rq; /* there until the end of the turn */
+    ASSERT(rq->in_pieces);         /* later requests have waited */
     throttle_begin(rq);
     go_on(walk);
     throttle_end(rq);

@@ -89,6 +89,7 @@ bool throttle_concerns(const struct request *rq)
 
 void throttle_begin(struct request *rq)
 {
+    ASSERT(request_is_active(rq));
     if (any_quota(rq)) {
         rq->begun_ns = env_now_ns(rq->shard->env);
     }
@@ -129,6 +130,7 @@ static void ask_start(struct shard_task *task)
 {
     struct ask *ask = task->arg;
     struct throttle *t = front_throttle(task->to->broker);
+    ASSERT(task->to->index == 0); /* the quotas are not locked */
     uint64_t now = env_now_ms(task->to->env);
     for (int kind = 0; kind < QUOTA_KINDS; kind++) {
         if (ask->uses[kind].on) {
@@ -164,7 +166,7 @@ static void ask_begin(struct ask *ask)
     struct broker_shard *home = ask->rq->shard;
     ask->task = (struct shard_task){
         .start = ask_start, .finish = ask_finish, .arg = ask};
-    shard_task_begin(&ask->task, home, broker_shard(home->broker, 0));
+    request_task_begin(ask->rq, &ask->task, broker_shard(home->broker, 0));
 }
 
 /* ---- answers ------------------------------------------------------------- */
@@ -182,6 +184,7 @@ static void answer_done(struct ask *ask)
 bool throttle_answer(struct request *rq, const struct codec_message *message,
                      const void *in, struct wire_writer *frame)
 {
+    ASSERT(rq->state == REQUEST_RESPONDING);
     bool later = rq->throttle_ms > 0; /* a mutation's */
     if (rq->counted || (!later && !any_quota(rq))) {
         return false;

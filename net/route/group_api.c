@@ -44,11 +44,12 @@ static void step_finish(struct shard_task *task)
 
 static void step_send(struct group_step *step, struct broker_shard *owner)
 {
+    ASSERT(step->task.state == SHARD_TASK_IDLE);
     step->missing = 0;
     arena_init(&step->arena, 0);
     step->task = (struct shard_task){
         .start = step_start, .finish = step_finish, .arg = step};
-    shard_task_begin(&step->task, step->rq->shard, owner);
+    request_task_begin(step->rq, &step->task, owner);
 }
 
 void group_api_begin(struct request *rq, struct group_step *step,
@@ -132,6 +133,8 @@ void group_pieces_begin(struct group_pieces *pieces, struct request *rq,
 
 bool group_pieces_next(struct group_pieces *pieces, bool failed)
 {
+    ASSERT(pieces->rq->n_tasks == 0 && !env_timer_running(&pieces->timer));
+    ASSERT(pieces->first + pieces->n <= pieces->total);
     if (failed || pieces->first + pieces->n == pieces->total) {
         request_in_pieces(pieces->rq, false);
         return false;
@@ -140,14 +143,23 @@ bool group_pieces_next(struct group_pieces *pieces, bool failed)
     return true;
 }
 
+/* At any other time, what is added to the step's arena would leak. */
+static bool is_running(const struct group_step *step)
+{
+    return step->task.state == SHARD_TASK_RUNNING &&
+           env_is_current(step->task.to->env);
+}
+
 void *group_api_alloc(struct group_step *step, size_t count, size_t size)
 {
+    ASSERT(is_running(step));
     return arena_array(&step->arena, count, size);
 }
 
 /* False: the bytes exceed a read's reservation, and were only counted. */
 static bool may_copy(struct group_step *step, size_t size)
 {
+    ASSERT(is_running(step));
     if (step->reserved == 0 ||
         step->arena.used + step->missing + size <= step->reserved) {
         return true;

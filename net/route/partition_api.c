@@ -1,5 +1,7 @@
 #include "net/route/partition_api.h"
 
+#include "base/assert.h"
+
 enum kafka_error partition_api_find(enum kafka_error error,
                                     const struct image_topic *topic,
                                     int32_t index, struct partition_id *id)
@@ -16,7 +18,9 @@ enum kafka_error partition_api_find(enum kafka_error error,
 
 static void fan_end(struct partition_fan *fan)
 {
+    ASSERT(request_is_active(fan->rq) && fan->outstanding > 0);
     if (--fan->outstanding == 0) {
+        ASSERT(fan->topic == fan->n_topics && fan->rq->n_tasks == 0);
         fan->done(fan);
     }
 }
@@ -81,6 +85,7 @@ void partition_step_begin(struct partition_fan *fan,
                           void (*back)(struct partition_step *step))
 {
     struct broker_shard *s = fan->rq->shard;
+    ASSERT(fan->outstanding > 0); /* else `done` has been called */
     step->fan = fan;
     step->id = *id;
     step->start = start;
@@ -89,5 +94,5 @@ void partition_step_begin(struct partition_fan *fan,
     step->task = (struct shard_task){
         .start = step_start, .finish = step_finish, .arg = step};
     fan->outstanding++;
-    shard_task_begin(&step->task, s, shard_owner(s, id));
+    request_task_begin(fan->rq, &step->task, shard_owner(s, id));
 }

@@ -1,5 +1,7 @@
 #include "net/route/transaction_api.h"
 
+#include "base/assert.h"
+
 enum kafka_error transaction_api_locate(const struct request *rq,
                                         struct wire_str id, int32_t *index,
                                         struct broker_shard **owner)
@@ -49,12 +51,13 @@ void transaction_api_guard(struct request *rq, struct transaction_step *step)
 static void turn_over(struct env_deferred *d)
 {
     struct transaction_step *step = d->arg;
+    ASSERT(request_is_active(step->rq) && step->rq->n_tasks == 0);
     if (atomic_load_explicit(&step->req.gone, memory_order_relaxed)) {
         step->req.error = KAFKA_REQUEST_TIMED_OUT; /* nobody reads it */
         step->back(step);
         return;
     }
-    shard_task_begin(&step->task, step->rq->shard, step->owner);
+    request_task_begin(step->rq, &step->task, step->owner);
 }
 
 /* In the next turn of the loop all has been read that had come with the
@@ -92,7 +95,7 @@ void transaction_api_run(struct request *rq, struct transaction_step *step,
         step->post = (struct env_post){.cb = turn_begun, .arg = step};
         env_post(rq->shard->env, &step->post);
     } else {
-        shard_task_begin(&step->task, rq->shard, owner);
+        request_task_begin(rq, &step->task, owner);
     }
 }
 

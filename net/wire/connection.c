@@ -13,6 +13,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "coordinator/limits.h"
@@ -669,6 +670,7 @@ static void set_principal(void *arg, const char *user)
 void connections_adopt(struct connections *all, struct env_stream *stream,
                        const struct connection_origin *origin)
 {
+    ASSERT(env_is_current(all->env));
     if (all->stopping || all->n >= all->options.connections_max) {
         leave(origin->place);
         env_stream_close(stream);

@@ -30,6 +30,8 @@ static void check_requests(const struct connection *c)
     for (const struct slot *s = c->slots; s != NULL; s = s->next) {
         ASSERT(s->c == c);
         n++;
+        ASSERT((s->state == SLOT_BEGUN) == request_is_active(&s->rq));
+        ASSERT(IMPLIES(s->rq.n_tasks > 0, s->state == SLOT_BEGUN));
         n_begun += s->state == SLOT_BEGUN;
         out_bytes += s->out.size;
     }

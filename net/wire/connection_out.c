@@ -2,6 +2,7 @@
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/env/env_thread.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "net/limits.h"
@@ -22,6 +23,7 @@ static struct slot *slot_new(struct connection *c)
     c->all->memory += s->charged;
     arena_init(&s->rq.arena, c->all->options.decoded_max);
     s->rq.shard = c->all->options.shard;
+    s->rq.env = c->all->env;
     s->rq.client = &c->client;
     s->rq.deliver = slot_deliver;
     s->rq.begun = slot_begun;
@@ -35,6 +37,8 @@ static struct slot *slot_new(struct connection *c)
 static void slot_free(struct slot *s)
 {
     struct connection *c = s->c;
+    ASSERT(s->rq.state == REQUEST_QUEUED || s->rq.state == REQUEST_DELIVERED);
+    ASSERT(s->rq.n_tasks == 0 && s->parked == 0 && s->building == 0);
     if (s->rq.release != NULL) {
         s->rq.release(&s->rq);
     }
@@ -223,7 +227,9 @@ void connection_begin_requests(struct connection *c)
         /* only such that wait for their turn can follow one that waits */
         c->waiting =
             s->next != NULL && s->next->state == SLOT_WAITING ? s->next : NULL;
+        ASSERT(s->state == SLOT_WAITING && s->rq.state == REQUEST_QUEUED);
         s->state = SLOT_BEGUN;
+        s->rq.state = REQUEST_HANDLING;
         s->begun_ms = env_now_ms(all->env);
         c->n_begun++;
         if (may_dispatch(c, &s->rq)) {
@@ -253,7 +259,10 @@ static void slot_deliver(struct request *rq, struct wire_writer *frame,
 {
     struct slot *s = rq->origin;
     struct connection *c = s->c;
-    ASSERT(s->state == SLOT_BEGUN && !rq->in_pieces);
+    ASSERT(env_is_current(rq->env));
+    ASSERT(s->state == SLOT_BEGUN && rq->state == REQUEST_RESPONDING);
+    ASSERT(rq->n_tasks == 0 && !rq->in_pieces && s->paused_prev == NULL);
+    rq->state = REQUEST_DELIVERED;
     c->n_begun--;
     c->all->parked -= s->parked;
     s->parked = 0;

@@ -1,9 +1,14 @@
 #include "net/wire/request.h"
 
+#include "base/assert.h"
 #include "net/wire/stats.h"
 #include "broker/shard/shard.h"
 #include "net/quota/throttle.h"
 #include "raft/limits.h"
+
+#define OUTGROWN                                                             \
+    "the response would exceed response.memory.bytes; raise it, or request " \
+    "fewer items at once"
 
 /* An answer that takes more than a turn of the loop to write. */
 struct long_answer {
@@ -13,6 +18,29 @@ struct long_answer {
     struct wire_writer w;
     struct env_timer timer;
 };
+
+bool request_is_active(const struct request *rq)
+{
+    return env_is_current(rq->env) &&
+           (rq->state == REQUEST_HANDLING || rq->state == REQUEST_RESPONDING);
+}
+
+void request_task_begin(struct request *rq, struct shard_task *task,
+                        struct broker_shard *to)
+{
+    ASSERT(request_is_active(rq));
+    task->in_flight = &rq->n_tasks;
+    shard_task_begin(task, rq->shard, to);
+}
+
+/* The handler ends its part exactly once, with nothing left in flight. */
+static void handler_done(struct request *rq)
+{
+    ASSERT(env_is_current(rq->env));
+    ASSERT(rq->state == REQUEST_HANDLING);
+    ASSERT(rq->n_tasks == 0 && !rq->in_pieces);
+    rq->state = REQUEST_RESPONDING;
+}
 
 static void answer_written(struct request *rq,
                            const struct codec_message *message, const void *in,
@@ -40,7 +68,7 @@ static bool may_write_on(struct long_answer *a)
     }
     if (rq->unwanted || rq->arena.held + a->w.size > rq->response_max) {
         wire_writer_free(&a->w);
-        request_close_outgrown(rq);
+        rq->deliver(rq, NULL, OUTGROWN);
         return false;
     }
     return rq->may_gather(rq, a->w.size, write_resumed, a);
@@ -50,6 +78,7 @@ static void write_on(struct env_timer *timer)
 {
     struct long_answer *a = timer->arg;
     struct request *rq = a->rq;
+    ASSERT(rq->state == REQUEST_RESPONDING);
     if (!may_write_on(a)) {
         return;
     }
@@ -72,7 +101,7 @@ static void write_later(struct request *rq, const struct codec_encoding *e,
     codec_encode_moved(&a->encoding, a->in);
     a->w = *w;
     rq->abandoned = NULL; /* the handler has done its part */
-    env_timer_init(rq->shard->env, &a->timer, write_on, a);
+    env_timer_init(rq->env, &a->timer, write_on, a);
     env_timer_start(&a->timer, 0);
 }
 
@@ -82,6 +111,7 @@ void request_respond(struct request *rq, const struct codec_message *message,
     const struct codec_api *api = codec_api_find(rq->api_key);
     struct codec_encoding e;
     struct wire_writer w;
+    handler_done(rq);
     if (rq->numbers != NULL) {
         api_stats_errors(rq->numbers, message, in, rq->api_version);
     }
@@ -102,6 +132,7 @@ void request_respond(struct request *rq, const struct codec_message *message,
 bool request_may_gather(struct request *rq, size_t more,
                         void (*resume)(void *arg), void *arg)
 {
+    ASSERT(request_is_active(rq));
     if (rq->may_gather == NULL) {
         return true;
     }
@@ -118,13 +149,12 @@ bool request_is_outgrown(const struct request *rq)
 
 void request_close_outgrown(struct request *rq)
 {
-    request_close(rq,
-                  "the response would exceed response.memory.bytes; raise "
-                  "it, or request fewer items at once");
+    request_close(rq, OUTGROWN);
 }
 
 void request_in_pieces(struct request *rq, bool in_pieces)
 {
+    ASSERT(request_is_active(rq) && rq->state == REQUEST_HANDLING);
     bool ends = rq->in_pieces && !in_pieces;
     rq->in_pieces = in_pieces;
     if (ends) {
@@ -136,6 +166,7 @@ bool request_decode(struct request *rq, const struct codec_message *message,
                     void *out)
 {
     struct wire_reader r;
+    ASSERT(request_is_active(rq));
     wire_reader_init(&r, rq->body, rq->body_size);
     codec_decode(message, &r, rq->api_version, &rq->arena, out);
     if (r.err != ERR_OK) {
@@ -145,8 +176,16 @@ bool request_decode(struct request *rq, const struct codec_message *message,
     return true;
 }
 
+void request_respond_raw(struct request *rq, struct wire_writer *frame)
+{
+    ASSERT(rq->raw);
+    handler_done(rq);
+    rq->deliver(rq, frame, NULL);
+}
+
 void request_no_response(struct request *rq)
 {
+    handler_done(rq);
     if (!throttle_answer(rq, NULL, NULL, NULL)) {
         rq->deliver(rq, NULL, NULL);
     }
@@ -154,5 +193,6 @@ void request_no_response(struct request *rq)
 
 void request_close(struct request *rq, const char *why)
 {
+    handler_done(rq);
     rq->deliver(rq, NULL, why);
 }

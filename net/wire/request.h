@@ -24,8 +24,20 @@ struct request_client {
 /* Who has not proved to be anybody. */
 #define CLIENT_ANONYMOUS WIRE_STR("ANONYMOUS")
 
+/* A request goes through these states in order, and may skip none except by
+ * being dropped while QUEUED. */
+enum request_state {
+    REQUEST_QUEUED,     /* read, and waits for those before it */
+    REQUEST_HANDLING,   /* its handler has not responded yet */
+    REQUEST_RESPONDING, /* the response is being encoded or counted by quotas */
+    REQUEST_DELIVERED,  /* its connection has it; freed after this iteration */
+};
+
 struct request {
     struct broker_shard *shard;
+    struct env *env; /* of that shard */
+    enum request_state state;
+    unsigned n_tasks; /* shard tasks in flight, which live in the arena */
     const struct request_client *client;
     struct arena arena; /* decoded structs and the answer's parts; lives
                          * until the response is written */
@@ -87,6 +99,15 @@ struct request {
     struct request *next; /* of the maker */
 };
 
+/* Whether the caller may use the request: it is on the request's shard, and
+ * the request has been dispatched and not delivered yet. For asserts. */
+bool request_is_active(const struct request *rq);
+/* shard_task_begin for a task of this request, from its shard. The request must
+ * not be responded to until the task has finished. */
+struct shard_task;
+void request_task_begin(struct request *rq, struct shard_task *task,
+                        struct broker_shard *to);
+
 /* Reads the body into a struct of the generated codec (`fetch_request_message`
  * and so on). False when it is malformed: the request was then closed. */
 bool request_decode(struct request *rq, const struct codec_message *message,
@@ -111,6 +132,9 @@ bool request_is_outgrown(const struct request *rq);
 void request_close_outgrown(struct request *rq);
 /* See `in_pieces`. */
 void request_in_pieces(struct request *rq, bool in_pieces);
+/* Responds with a frame that has no header, or NULL for none. Quotas do not
+ * apply. */
+void request_respond_raw(struct request *rq, struct wire_writer *frame);
 /* Answers with nothing (acks=0). */
 void request_no_response(struct request *rq);
 /* The request cannot be understood or must not be answered: closes the

@@ -279,6 +279,12 @@ static int64_t op_wall_ms(const struct env *env)
            sim_env_of(env)->node->wall_offset_ms;
 }
 
+static bool op_is_current(const struct env *env)
+{
+    const struct sim_env *current = sim_env_of(env)->node->sim->current;
+    return current == NULL || current == sim_env_of(env);
+}
+
 static void op_fatal(struct env *env, const char *line)
 {
     struct sim *sim = sim_env_of(env)->node->sim;
@@ -489,6 +495,7 @@ static const struct env_ops sim_ops = {
     .now_ns = op_now_ns,
     .wall_ms = op_wall_ms,
     .fatal = op_fatal,
+    .is_current = op_is_current,
     .timers_changed = op_timers_changed,
     .deferred = op_deferred,
     .post = op_post,

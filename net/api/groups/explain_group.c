@@ -151,8 +151,7 @@ static void back(struct group_step *step)
     fill_ends(call, rq);
     call->task = (struct shard_task){
         .start = ends_start, .finish = ends_back, .arg = call};
-    shard_task_begin(&call->task, rq->shard,
-                     broker_shard(rq->shard->broker, 0));
+    request_task_begin(rq, &call->task, broker_shard(rq->shard->broker, 0));
 }
 
 void api_explain_group(struct request *rq)

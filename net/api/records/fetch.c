@@ -122,6 +122,9 @@ static void call_release(struct request *rq)
 static void call_over(struct request *rq)
 {
     struct fetch_call *call = rq->handler_data;
+    /* nothing may refer to the call any more */
+    ASSERT(call->lanes_busy == 0 && !call->waiting && !call->wake.queued);
+    ASSERT(!call->timer_on || !env_timer_running(&call->timer));
     call_release(rq);
     fetch_context_end(&call->context);
 }
@@ -364,6 +367,8 @@ static void call_answer(struct fetch_call *call)
         call->answer_later = true; /* its callback may not find us gone */
         return;
     }
+    /* A wake-up would respond while the quota task is in flight. */
+    rq->abandoned = NULL;
     if (throttle_fetch(rq, give_back(call), call_counted)) {
         return;
     }
@@ -371,7 +376,6 @@ static void call_answer(struct fetch_call *call)
         answer_nothing(call);
         return;
     }
-    rq->abandoned = NULL; /* nothing waits any more */
     api_walk_begin(&call->walk, rq, answer_step, answer_made);
 }
 
@@ -425,6 +429,7 @@ static void call_woken(struct env_deferred *d)
 static void wake_arrived(struct env_post *post)
 {
     struct fetch_lane *lane = post->arg;
+    ASSERT(request_is_active(lane->call->rq));
     env_defer(lane->call->rq->shard->env, &lane->call->wake);
 }
 
@@ -457,6 +462,7 @@ static void part_woken(struct partition_waiter *waiter)
     struct fetch_part *part = waiter->arg;
     struct fetch_call *call = part->call;
     struct fetch_lane *lane = part->lane;
+    ASSERT(env_is_current(lane->shard->env));
     if (lane->woken) {
         return;
     }
@@ -505,6 +511,7 @@ static void wait_begun(struct shard_task *task)
 {
     struct fetch_lane *lane = task->arg;
     struct fetch_call *call = lane->call;
+    ASSERT(call->lanes_busy > 0 && !call->waiting);
     if (--call->lanes_busy > 0) {
         return;
     }
@@ -518,12 +525,13 @@ static void wait_begun(struct shard_task *task)
 static void call_wait(struct fetch_call *call)
 {
     call->wake_pending = false; /* of before: the round has seen what came */
+    ASSERT(call->lanes_busy == 0 && call->n_lanes > 0);
     call->lanes_busy = call->n_lanes;
     for (int i = 0; i < call->n_lanes; i++) {
         struct fetch_lane *lane = &call->lanes[i];
         lane->task = (struct shard_task){
             .start = wait_start, .finish = wait_begun, .arg = lane};
-        shard_task_begin(&lane->task, call->rq->shard, lane->shard);
+        request_task_begin(call->rq, &lane->task, lane->shard);
     }
 }
 
@@ -577,6 +585,7 @@ static void part_account(struct fetch_lane *lane, struct fetch_part *part)
 /* It is not being read any more: what it was lent can be used again. */
 static void part_take_back(struct fetch_lane *lane, struct fetch_part *part)
 {
+    ASSERT(lane->task.state == SHARD_TASK_RUNNING && lane->n_reading > 0);
     lane->budget += part->lent;
     part->lent = 0;
     lane->n_reading--;
@@ -665,6 +674,7 @@ static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
 {
     struct partition_fetch *f = &part->fetch;
     struct partition *p = shard_find_partition(lane->shard, &part->id);
+    ASSERT(!part->pinned); /* the last round gave its pins back */
     f->error = KAFKA_NONE;
     f->bytes = 0;
     f->n_iov = 0;
@@ -742,6 +752,8 @@ static void lane_start(struct shard_task *task)
 static void lane_ended(struct shard_task *task)
 {
     struct fetch_lane *lane = task->arg;
+    ASSERT(lane->call->lanes_busy > 0);
+    ASSERT(lane->next == lane->n_parts && lane->n_reading == 0);
     if (--lane->call->lanes_busy == 0) {
         round_ended(lane->call);
     }
@@ -749,12 +761,13 @@ static void lane_ended(struct shard_task *task)
 
 static void round_begin(struct fetch_call *call)
 {
+    ASSERT(call->lanes_busy == 0 && !call->waiting);
     call->lanes_busy = call->n_lanes + 1;
     for (int i = 0; i < call->n_lanes; i++) {
         struct fetch_lane *lane = &call->lanes[i];
         lane->task = (struct shard_task){
             .start = lane_start, .finish = lane_ended, .arg = lane};
-        shard_task_begin(&lane->task, call->rq->shard, lane->shard);
+        request_task_begin(call->rq, &lane->task, lane->shard);
     }
     if (--call->lanes_busy == 0) {
         round_ended(call);

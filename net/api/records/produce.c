@@ -2,6 +2,7 @@
  * the answer leaves when all are decided, in the order of the request. Very
  * many go in pieces, which no later request of the connection passes (walk.h).
  */
+#include "base/assert.h"
 #include "base/mem.h"
 #include "net/api/api.h"
 #include "net/api/compatible_error.h"
@@ -111,6 +112,7 @@ static void part_answer(struct produce_part *part)
 {
     struct partition_produce *p = &part->produce;
     struct produce_response_partition *out = part->out;
+    ASSERT(part->done);
     if (p->error != KAFKA_NONE) {
         part_error(part->call->rq, out, p->error, p->message);
         if (p->error == p->verdict.error) {
@@ -130,6 +132,7 @@ static void part_answer(struct produce_part *part)
 static void call_finish(struct produce_call *call)
 {
     struct request *rq = call->rq;
+    ASSERT(call->outstanding == 0 && rq->n_tasks == 0);
     if (call->timer_on) {
         env_timer_stop(&call->timer);
     }
@@ -155,6 +158,8 @@ static void call_finish(struct produce_call *call)
 static void task_ended(struct shard_task *task)
 {
     struct produce_part *part = task->arg;
+    ASSERT(task == &part->cancel || part->done);
+    ASSERT(part->call->outstanding > 0);
     if (--part->call->outstanding == 0) {
         call_finish(part->call);
     }
@@ -163,6 +168,7 @@ static void task_ended(struct shard_task *task)
 static void part_decided(struct partition_produce *produce)
 {
     struct produce_part *part = produce->arg;
+    ASSERT(!part->done); /* a cancelled one is not decided afterwards */
     part->done = true;
     shard_task_end(&part->task);
 }
@@ -197,13 +203,15 @@ static void part_cancel(struct shard_task *task)
 static void call_timed_out(struct env_timer *timer)
 {
     struct produce_call *call = timer->arg;
+    ASSERT(call->outstanding > 0 &&
+           (unsigned)call->outstanding == call->rq->n_tasks);
     call->outstanding += call->n_parts;
     for (int i = 0; i < call->n_parts; i++) {
         struct produce_part *part = &call->parts[i];
         part->cancel = (struct shard_task){
             .start = part_cancel, .finish = task_ended, .arg = part};
-        shard_task_begin(&part->cancel, call->rq->shard,
-                         shard_owner(call->rq->shard, &part->id));
+        request_task_begin(call->rq, &part->cancel,
+                           shard_owner(call->rq->shard, &part->id));
     }
 }
 
@@ -265,7 +273,7 @@ static void part_begin(struct produce_call *call,
     part->task = (struct shard_task){
         .start = part_start, .finish = task_ended, .arg = part};
     call->outstanding++;
-    shard_task_begin(&part->task, rq->shard, shard_owner(rq->shard, &part->id));
+    request_task_begin(rq, &part->task, shard_owner(rq->shard, &part->id));
 }
 
 static bool is_transactional(const struct produce_request *in)

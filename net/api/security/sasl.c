@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "net/api/api.h"
@@ -150,13 +151,13 @@ static void answer_raw(struct request *rq, enum sasl_state state,
     struct wire_writer w;
     if (state == SASL_DONE &&
         strcmp(rq->client->sasl->mechanism, "GSSAPI") == 0) {
-        rq->deliver(rq, NULL, NULL);
+        request_respond_raw(rq, NULL);
         return;
     }
     wire_writer_init(&w, 0);
     wire_write_i32(&w, (int32_t)answer->size);
     wire_write_raw(&w, answer->data, answer->size);
-    rq->deliver(rq, &w, NULL);
+    request_respond_raw(rq, &w);
 }
 
 /* What a message has come to is told. */
@@ -228,6 +229,7 @@ static void worked(struct env_work *w)
     struct broker_shard *shard = rq->shard;
     struct buffer said = l->answer;
     struct sasl_world world = world_of(rq);
+    ASSERT(request_is_active(rq) && shard->clients->logins == l);
     shard->clients->logins = l->next;
     rq->abandoned = NULL;
     request_in_pieces(rq, false);

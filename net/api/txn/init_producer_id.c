@@ -1,6 +1,7 @@
 /* InitProducerId. Without a transactional id any broker answers from its block
  * of ids, granted by the metadata group; each shard has one. With it the
  * transaction's coordinator does, who may need such an id too. */
+#include "base/assert.h"
 #include "base/mem.h"
 #include "net/api/audit_event.h"
 #include "net/route/transaction_api.h"
@@ -50,6 +51,7 @@ static void serve_waits(struct broker_shard *s, enum kafka_error error)
            (error != KAFKA_NONE ||
             s->clients->producer_id_next < s->clients->producer_id_end)) {
         struct producer_id_wait *w = s->clients->producer_id_waits;
+        ASSERT(w->rq->shard == s && request_is_active(w->rq));
         s->clients->producer_id_waits = w->next;
         w->then(w->rq, error,
                 error == KAFKA_NONE ? s->clients->producer_id_next++ : -1);
