@@ -21,7 +21,8 @@ def test_a_broker_that_advertises_another_brokers_address_is_unhealthy(start_clu
     cluster.end(3, signal.SIGTERM)
     cluster.restart(3, "advertised.listeners=PLAINTEXT://127.0.0.1:%d" % cluster.ports[1])
     reason = (
-        "broker 3 advertises 127.0.0.1:%d, but broker 1 answers there: check advertised.listeners"
+        "broker 3 advertises 127.0.0.1:%d, but broker 1 responds at that address: "
+        "check advertised.listeners"
         % cluster.ports[1]
     )
     status, _ = comes_to(lambda: health(cluster, 2), lambda got: got[1]["reasons"] == [reason], 30)
