@@ -6,6 +6,9 @@
  * 100,000 offsets, and of all in one partition of __consumer_offsets. */
 #define LIMIT_TRANSACTION_OFFSETS ((size_t)16 << 20)
 #define LIMIT_PENDING_OFFSETS ((size_t)64 << 20)
+/* Offsets of a committed transaction that are replayed in one event loop
+ * iteration, some 5 ms. A batch is not split. */
+#define LIMIT_TURN_REPLAYED 2000
 /* Requests of one partition that wait for room in the log. */
 #define LIMIT_REPLICATED_WAITING 256
 /* Bytes of records in one batch, of those that need not stay together: far

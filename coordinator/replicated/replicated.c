@@ -353,6 +353,8 @@ static void leave(struct replicated *r)
     }
     void *state = r->state;
     env_timer_stop(&r->load);
+    env_timer_stop(&r->commit.timer);
+    r->commit.transaction = NULL;
     while (r->tail != NULL) {
         tail_pop(r);
     }
@@ -379,6 +381,7 @@ void replicated_appended(struct replicated_topic *t, int32_t index,
         return;
     }
     ASSERT(base.v == r->replayed.v); /* nothing was missed */
+    replicated_commit_finish(r);     /* batches are replayed in order */
     r->replayed.v = base.v + h.last_offset_delta + 1;
     struct replicated_tail *tail = tail_push(r, base);
     if (!replicated_transaction(r, &h, batch, size, tail)) {
@@ -397,11 +400,20 @@ void replicated_applied(struct replicated_topic *t, int32_t index,
         return;
     }
     ASSERT(r->tail != NULL && r->tail->base.v == base.v);
+    if (r->commit.transaction != NULL && r->tail == r->tail_end) {
+        r->commit.marker_committed = true;
+        return;
+    }
+    replicated_tail_committed(r);
+    replicated_check_all(r);
+}
+
+void replicated_tail_committed(struct replicated *r)
+{
     tail_pop(r);
     if (r->parked != NULL) {
         replicated_turn_later(r);
     }
-    replicated_check_all(r);
 }
 
 /* ---- partitions ---------------------------------------------------------- */
@@ -428,6 +440,7 @@ static struct replicated *open_partition(struct replicated_topic *t,
     r->partition = p;
     r->turn = (struct env_deferred){.cb = replicated_turn, .arg = r};
     env_timer_init(t->env, &r->load, load_step, r);
+    replicated_commit_init(r);
     HASH_ADD(hh, t->partitions, index, sizeof r->index, r);
     return r;
 }

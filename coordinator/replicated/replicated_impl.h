@@ -37,6 +37,16 @@ struct replicated_tail {
     struct replicated_open *ended; /* transactions, by this marker */
 };
 
+/* A large transaction whose commit marker is the newest batch of the tail. Its
+ * records are replayed in slices. Meanwhile writes wait, and the marker stays
+ * in the tail even if it is committed, which hides those records from reads. */
+struct replicated_commit {
+    struct replicated_open *transaction; /* NULL: there is none */
+    size_t at;                           /* of its batches, the next one */
+    bool marker_committed;
+    struct env_timer timer;
+};
+
 enum replicated_phase { REPLICATED_FOLLOWS, REPLICATED_LOADS, REPLICATED_LIVE };
 
 struct replicated {
@@ -70,6 +80,8 @@ struct replicated {
     struct replicated_pending *pending; /* uthash: keys that these change */
     size_t open_bytes;                  /* of both */
 
+    struct replicated_commit commit;
+
     /* writes */
     struct replicated_write *waiting; /* for room in the log; or NULL */
     struct replicated_write *queue;   /* behind it, not decided */
@@ -90,6 +102,9 @@ enum kafka_error replicated_check(const struct replicated *r);
 void replicated_replay_batch(struct replicated *r, const uint8_t *batch,
                              size_t size, struct replicated_tail *tail);
 
+/* The oldest batch of the tail is committed. */
+void replicated_tail_committed(struct replicated *r);
+
 /* replicated_invariants.c */
 void replicated_check_all(const struct replicated *r);
 
@@ -99,6 +114,9 @@ void replicated_check_all(const struct replicated *r);
 bool replicated_transaction(struct replicated *r, const struct batch_header *h,
                             const uint8_t *batch, size_t size,
                             struct replicated_tail *tail);
+void replicated_commit_init(struct replicated *r);
+/* Replays the rest of r->commit at once, if there is one. */
+void replicated_commit_finish(struct replicated *r);
 /* False: a newer record of this key is in the state already. */
 bool replicated_is_newest(struct replicated *r, const void *key, size_t size,
                           kafka_offset offset);

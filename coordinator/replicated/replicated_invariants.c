@@ -43,6 +43,7 @@ static void check_queue(const struct replicated *r)
 void replicated_check_all(const struct replicated *r)
 {
     bool live = r->phase == REPLICATED_LIVE;
+    bool committing = r->commit.transaction != NULL;
     ASSERT(r->refs > 0);
     ASSERT((r->state == NULL) == (r->phase == REPLICATED_FOLLOWS));
     ASSERT((r->topic == NULL) == (r->partition == NULL));
@@ -58,7 +59,10 @@ void replicated_check_all(const struct replicated *r)
     ASSERT(r->n_queue <= LIMIT_REPLICATED_WAITING);
     ASSERT((r->queue == NULL) == (r->n_queue == 0));
     /* who waits is about to go on, or something will see to it */
-    ASSERT(IMPLIES(r->queue != NULL, r->waiting != NULL || r->turn.queued));
+    ASSERT(IMPLIES(r->queue != NULL,
+                   r->waiting != NULL || r->turn.queued || committing));
+    ASSERT(committing == env_timer_running(&r->commit.timer));
+    ASSERT(IMPLIES(committing, r->tail != NULL));
     ASSERT(IMPLIES(r->parked != NULL, r->tail != NULL || r->turn.queued));
     ASSERT(IMPLIES(r->state != NULL, r->era != 0));
     ASSERT(r->refs >= (r->topic != NULL) + r->fetching + r->turn.queued);

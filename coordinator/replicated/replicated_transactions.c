@@ -190,6 +190,62 @@ enum kafka_error replicated_transaction_check(struct replicated *r,
                : KAFKA_NONE;
 }
 
+/* ---- commits, in slices -------------------------------------------------- */
+/* Replays whole batches, until it has replayed `most` records. */
+static void commit_replay(struct replicated *r, int64_t most)
+{
+    struct replicated_commit *c = &r->commit;
+    const struct buffer *batches = &c->transaction->batches;
+    ASSERT(r->tail != NULL && r->tail_end->ended == c->transaction);
+    while (c->at < batches->size && most > 0) {
+        struct batch_header h;
+        const uint8_t *batch = batches->data + c->at;
+        enum err status = batch_header_read(batch, batches->size - c->at, &h);
+        ASSERT(status == ERR_OK); /* it was read when it came */
+        replicated_replay_batch(r, batch, batch_size(&h), r->tail_end);
+        c->at += batch_size(&h);
+        most -= (int64_t)h.last_offset_delta + 1;
+    }
+    if (c->at < batches->size) {
+        env_timer_start(&c->timer, 0);
+        return;
+    }
+    c->transaction = NULL;
+    env_timer_stop(&c->timer);
+    if (r->queue != NULL) {
+        replicated_turn_later(r);
+    }
+    if (c->marker_committed) {
+        replicated_tail_committed(r);
+    }
+}
+
+static void commit_continue(struct env_timer *timer)
+{
+    commit_replay(timer->arg, LIMIT_TURN_REPLAYED);
+}
+
+void replicated_commit_init(struct replicated *r)
+{
+    env_timer_init(r->env, &r->commit.timer, commit_continue, r);
+}
+
+void replicated_commit_finish(struct replicated *r)
+{
+    if (r->commit.transaction != NULL) {
+        commit_replay(r, INT64_MAX);
+    }
+}
+
+static void commit_begin(struct replicated *r, struct replicated_open *o)
+{
+    ASSERT(r->commit.transaction == NULL);
+    r->commit.transaction = o;
+    r->commit.at = 0;
+    r->commit.marker_committed = false;
+    commit_replay(r, LIMIT_TURN_REPLAYED);
+}
+
 bool replicated_transaction(struct replicated *r, const struct batch_header *h,
                             const uint8_t *batch, size_t size,
                             struct replicated_tail *tail)
@@ -208,7 +264,7 @@ bool replicated_transaction(struct replicated *r, const struct batch_header *h,
         return true;
     }
     HASH_DEL(r->open, o);
-    if (control.type == CONTROL_COMMIT) {
+    if (control.type == CONTROL_COMMIT && tail == NULL) {
         each_batch(r, o, tail, replicated_replay_batch);
     }
     if (tail == NULL) {
@@ -216,6 +272,9 @@ bool replicated_transaction(struct replicated *r, const struct batch_header *h,
     } else { /* its keys are unstable until the marker is committed */
         o->next = tail->ended;
         tail->ended = o;
+        if (control.type == CONTROL_COMMIT) {
+            commit_begin(r, o);
+        }
     }
     return true;
 }

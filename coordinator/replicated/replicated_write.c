@@ -218,7 +218,7 @@ static void write_nothing(struct replicated *r, struct replicated_write *w)
 static void write_decide(struct replicated *r, struct replicated_write *w)
 {
     ASSERT(r->phase == REPLICATED_LIVE && r->waiting == NULL);
-    ASSERT(w->r == r && w->batches == NULL);
+    ASSERT(w->r == r && w->batches == NULL && r->commit.transaction == NULL);
     w->era = r->era;
     enum kafka_error e = w->decide(w, r->state);
     if (e == KAFKA_NONE && w->batches != NULL) {
@@ -254,7 +254,8 @@ void replicated_write(struct replicated_topic *t, int32_t index,
     }
     if (e != KAFKA_NONE) {
         write_answer(t->env, w, e);
-    } else if (r->waiting != NULL || r->queue != NULL) {
+    } else if (r->waiting != NULL || r->queue != NULL ||
+               r->commit.transaction != NULL) {
         DL_APPEND(r->queue, w);
         r->n_queue++;
     } else {
@@ -268,7 +269,8 @@ static void queue_go_on(struct replicated *r)
     if (r->waiting != NULL && !waits_for_room(r->waiting)) {
         r->waiting = NULL;
     }
-    while (r->queue != NULL && r->waiting == NULL) {
+    while (r->queue != NULL && r->waiting == NULL &&
+           r->commit.transaction == NULL) {
         struct replicated_write *w = r->queue;
         ASSERT(r->n_queue > 0);
         DL_DELETE(r->queue, w);
@@ -331,6 +333,9 @@ static void read_end(struct replicated_read *read)
     if (read->error == KAFKA_NONE) {
         state = state_of(r, read->era);
         read->error = state == NULL ? KAFKA_NOT_COORDINATOR : KAFKA_NONE;
+    }
+    if (state != NULL && r->commit.marker_committed) {
+        replicated_commit_finish(r); /* a read sees all that is committed */
     }
     read->cb(read, state);
     if (r != NULL) {

@@ -22,6 +22,7 @@ TOLD_EVERY = 1.2  # seconds: a broker tells of turns once a second
 LED_MOST, OFFSETS_MOST = 20000, 100000  # that a scrape tells (admin/limits.h)
 LONG = re.compile(r"event loop stalled.* shard=(\d+) ms=(\d+) "
                   r"work_ms=(\d+) turns=(\d+)")
+TRANSACTION_CASES = ("add_partitions_to_txn: all", "txn_offset_commit: all", "end_txn: all")
 
 
 class Turns:
@@ -194,6 +195,49 @@ class Turns:
         self.case("delete_groups: unknown names", "delete_groups", 2, {
             "groups_names": names})
 
+    def transactions(self):
+        """One transaction over every partition, with an offset for each."""
+        if not any(self.args.case in name for name in TRANSACTION_CASES):
+            return
+        self.ask("find_coordinator", 4, {"key_type": 0, "coordinator_keys": ["t"]})
+        self.ask("find_coordinator", 4, {"key_type": 1, "coordinator_keys": ["t"]})
+
+        def retrying(api, version, values):
+            return comes_to(lambda: self.ask(api, version, values),
+                            lambda a: a["error_code"] == 0)
+
+        def step(name, ask, check):
+            if self.args.case in name:
+                self.measure(name, ask, check)
+            else:
+                ask()
+
+        def end():
+            retrying("end_txn", 3, dict(who, committed=True))
+            # The next transaction begins when all markers are written.
+            retrying("add_offsets_to_txn", 3, dict(who, group_id="t"))
+            return self.ask("offset_fetch", 7, {
+                "group_id": "t", "require_stable": True,
+                "topics": [{"name": self.topics[-1], "partition_indexes": [self.n - 1]}]})
+        producer = retrying("init_producer_id", 4, {
+            "transactional_id": "t", "transaction_timeout_ms": 600000})
+        who = {"transactional_id": "t", "producer_id": producer["producer_id"],
+               "producer_epoch": producer["producer_epoch"]}
+        retrying("add_offsets_to_txn", 3, dict(who, group_id="t"))
+        add, commit, finish = TRANSACTION_CASES
+        step(add, lambda: self.ask("add_partitions_to_txn", 3, {
+            **{"v3_and_below_" + key: value for key, value in who.items()},
+            "v3_and_below_topics": self.numbers(to="partitions")}),
+            lambda a: expect(all(p["partition_error_code"] == 0
+                                 for t in a["results_by_topic_v3_and_below"]
+                                 for p in t["results_by_partition"]), "not added"))
+        step(commit, lambda: self.ask("txn_offset_commit", 3, dict(
+            who, group_id="t", member_id="", topics=self.per_partition(
+                "partition_index", committed_offset=7, committed_metadata=""))),
+            lambda a: self.of_all(a["topics"], "partitions", lambda p: True))
+        step(finish, end, lambda a: expect(
+            a["topics"][0]["partitions"][0]["committed_offset"] == 7, "not committed"))
+
     def none_left(self, answer):
         self.of_all(answer["topics"], "partitions", lambda p: True)
         left = self.ask("offset_fetch", 7, {"group_id": "g", "topics": None})
@@ -290,6 +334,7 @@ class Turns:
             self.metadata()
             self.partitions()
             self.groups()
+            self.transactions()
             self.scrapes()
             if self.args.case in "order":
                 self.report.check("order behind a large request", self.in_order)

@@ -13,7 +13,10 @@
 struct commit_call {
     struct group_step step;
     struct txn_offset_commit_request in;
-    struct coordinator_commit commit;
+    struct coordinator_commit_offset *offsets;
+    int n_offsets;
+    struct group_pieces pieces;
+    struct coordinator_commit commit; /* of one piece */
     struct transaction_ask ask;
     bool refused; /* for transactional id or group, whatever the topics */
 };
@@ -39,9 +42,9 @@ static void respond(struct group_step *step)
         for (int p = 0; p < ti->n_partitions; p++, k++) {
             to->partitions[p].partition_index =
                 ti->partitions[p].partition_index;
-            enum kafka_error own = commit->offsets[k].error;
+            enum kafka_error own = call->offsets[k].error;
             to->partitions[p].error_code = api_compatible_error(
-                rq, commit->error != KAFKA_NONE &&
+                rq, commit->error != KAFKA_NONE && k >= call->pieces.first &&
                             (call->refused || own == KAFKA_NONE)
                         ? commit->error
                         : own);
@@ -70,8 +73,8 @@ static void fill_offsets(struct commit_call *call, struct request *rq)
         n += (size_t)in->topics[t].n_partitions;
     }
     struct coordinator_commit_offset *o = api_alloc(rq, n, sizeof *o);
-    call->commit.offsets = o;
-    call->commit.n_offsets = (int)n;
+    call->offsets = o;
+    call->n_offsets = (int)n;
     for (int t = 0; t < in->n_topics; t++) {
         const struct txn_offset_commit_request_topic *ti = &in->topics[t];
         for (int p = 0; p < ti->n_partitions; p++, o++) {
@@ -94,6 +97,23 @@ static void fill_offsets(struct commit_call *call, struct request *rq)
     }
 }
 
+static void commit_piece(struct group_pieces *pieces)
+{
+    struct commit_call *call = pieces->rq->handler_data;
+    call->commit.offsets = call->offsets + pieces->first;
+    call->commit.n_offsets = pieces->n;
+    group_api_run(pieces->rq, &call->step, ACCESS_READ, call->in.group_id,
+                  &call->commit.index, &call->commit.error);
+}
+
+static void piece_ended(struct group_step *step)
+{
+    struct commit_call *call = (struct commit_call *)step;
+    if (!group_pieces_next(&call->pieces, call->commit.error != KAFKA_NONE)) {
+        respond(step);
+    }
+}
+
 static void asked(struct transaction_ask *ask)
 {
     struct commit_call *call = ask->arg;
@@ -102,8 +122,8 @@ static void asked(struct transaction_ask *ask)
         respond(&call->step);
         return;
     }
-    group_api_run(call->step.rq, &call->step, ACCESS_READ, call->in.group_id,
-                  &call->commit.index, &call->commit.error);
+    group_pieces_begin(&call->pieces, call->step.rq, call->n_offsets,
+                       commit_piece);
 }
 
 void api_txn_offset_commit(struct request *rq)
@@ -133,7 +153,8 @@ void api_txn_offset_commit(struct request *rq)
     fill_offsets(call, rq);
     call->step.rq = rq;
     call->step.start = commit_start;
-    call->step.back = respond;
+    call->step.back = piece_ended;
+    rq->handler_data = call;
     call->commit.error =
         access_transactional_id(rq, ACCESS_WRITE, in->transactional_id);
     if (call->commit.error == KAFKA_NONE) {

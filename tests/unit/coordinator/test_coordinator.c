@@ -1709,6 +1709,86 @@ START_TEST(test_offsets__in_a_transaction_kafka_17507)
 }
 END_TEST
 
+#define WIDE_BATCHES 4
+
+/* A transaction of several slices. Each batch commits partition 0 and others of
+ * its own, at its number. */
+static void commit_wide(void)
+{
+    static struct coordinator_commit_offset offsets[LIMIT_TURN_REPLAYED];
+    for (int batch = 1; batch <= WIDE_BATCHES; batch++) {
+        struct ask *a = commit_new("g", "", -1, "t", 0, batch);
+        for (int i = 0; i < LIMIT_TURN_REPLAYED; i++) {
+            offsets[i] = a->commits[0];
+            offsets[i].partition = i == 0 ? 0 : batch * LIMIT_TURN_REPLAYED + i;
+        }
+        a->commit.offsets = offsets;
+        a->commit.n_offsets = LIMIT_TURN_REPLAYED;
+        a->commit.transactional = true;
+        a->commit.producer_id = PRODUCER;
+        ask_send(a);
+        ck_assert_int_eq(outcome(a), OK);
+    }
+}
+
+enum { ALONE, WITH_READ, WITH_WRITE, WITH_MARKER, WITH_ELECTION, N_MEANWHILE };
+
+static struct replicated *offsets_log(void)
+{
+    return replicated_find(coordinator_log(w.c), INDEX);
+}
+
+static void call_hold_slices(struct env *env, void *arg)
+{
+    call_end(env, arg);
+    ck_assert(offsets_log()->commit.transaction != NULL);
+    env_timer_start(&offsets_log()->commit.timer, 500);
+}
+
+START_TEST(test_offsets__a_wide_transaction_commits_in_slices)
+{
+    bool done = false;
+    struct ask *write = NULL;
+    struct partition_end end = {.producer_id = PRODUCER,
+                                .control = {CONTROL_COMMIT, 1},
+                                .cb = on_ended,
+                                .arg = &done};
+    world_begin(72, 0);
+    fake_level = LEVEL_NEWEST;
+    commit_wide();
+    hold_commit(true);
+    sim_node_call(w.node, 0, call_hold_slices, &end);
+    ck_assert_int_eq(committed("g", "t", 0),
+                     -1); /* nothing of the first slice */
+    hold_commit(false);
+    run_ms(20);
+    ck_assert(done && offsets_log()->commit.transaction != NULL);
+    if (_i == WITH_READ) {
+        expect_stable(WIDE_BATCHES);
+    } else if (_i == WITH_WRITE) {
+        write = commit("g", "", -1, "t", 0, 99);
+        run_ms(20);
+        ck_assert_int_eq(write->done, 0);
+    } else if (_i == WITH_MARKER) {
+        end.producer_id = PRODUCER + 1;
+        sim_node_call(w.node, 0, call_end, &end);
+    } else if (_i == WITH_ELECTION) {
+        lose_leadership();
+        gain_leadership();
+    }
+    run_ms(1000);
+    ck_assert(replicated_is_settled(offsets_log()));
+    ck_assert(write == NULL || outcome(write) == OK);
+    expect_stable(write != NULL ? 99 : WIDE_BATCHES);
+    for (int batch = 1; batch <= WIDE_BATCHES; batch++) {
+        ck_assert_int_eq(committed("g", "t", batch * LIMIT_TURN_REPLAYED + 1),
+                         batch);
+    }
+    fake_level = LEVEL_FEATURES;
+    world_end();
+}
+END_TEST
+
 #define NOTE_BYTES 32000
 #define NOTES 8
 #define COMMIT_BYTES (NOTES * NOTE_BYTES)
@@ -1903,6 +1983,8 @@ int main(void)
     tcase_add_test(tc, test_coordinator__topic_deleted);
     tcase_add_test(tc, test_coordinator__list);
     tcase_add_test(tc, test_offsets__in_a_transaction_kafka_17507);
+    tcase_add_loop_test(tc, test_offsets__a_wide_transaction_commits_in_slices,
+                        0, N_MEANWHILE);
     tcase_add_test(tc, test_offsets__transactions_are_bounded);
     tcase_add_test(tc, test_offsets__text_beyond_a_record_is_refused);
     tcase_add_test(tc, test_offsets__expiry_waits_for_transactions);
