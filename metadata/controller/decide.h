@@ -7,7 +7,7 @@
 
 #include "base/prng.h"
 #include "metadata/change.h"
-#include "metadata/image/features.h"
+#include "metadata/controller/feature_update.h"
 #include "metadata/placement/placement.h"
 
 struct decide {

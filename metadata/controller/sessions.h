@@ -9,7 +9,7 @@
 #ifndef METADATA_CONTROLLER_SESSIONS_H
 #define METADATA_CONTROLLER_SESSIONS_H
 
-#include "metadata/image/features.h"
+#include "metadata/controller/feature_update.h"
 #include "metadata/metadata.h"
 
 struct metadata;

@@ -1,6 +1,6 @@
 /* Features: what Kafka calls the versions of parts of a cluster that its
  * clients and tools ask for, and the cluster's level, which is one of them.
- * Pure: what they are now, and what may be made of them. */
+ * Pure queries; metadata/controller/feature_update.h changes them. */
 #ifndef METADATA_IMAGE_FEATURES_H
 #define METADATA_IMAGE_FEATURES_H
 
@@ -33,20 +33,5 @@ uint16_t feature_version(const struct image *image,
                          const struct feature *feature, uint64_t *epoch);
 
 bool features_have_groups(const struct image *image);
-
-/* What a registered broker told of the levels that it supports. */
-enum levels_told {
-    LEVELS_TOLD,
-    LEVELS_NOT_TOLD, /* yet, or it is of a release that knows none */
-    LEVELS_DOWN      /* it is not there: nobody knows what it comes back as */
-};
-typedef enum levels_told (*levels_told_fn)(void *arg,
-                                           const struct image_broker *broker,
-                                           struct levels *out);
-/* Whether every registered broker supports this level; else `why` says who does
- * not, as a part of a sentence. */
-bool features_level_is_free(const struct image *image, unsigned level,
-                            levels_told_fn told, void *arg, char *why,
-                            size_t why_size);
 
 #endif

@@ -1,0 +1,182 @@
+#include "metadata/controller/feature_update.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/assert.h"
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+
+/* ---- the level ----------------------------------------------------------- */
+/* What keeps this broker from a level; false: nothing. */
+static bool holds_back(const struct image_broker *broker, unsigned level,
+                       levels_told_fn told, void *arg, char *why, size_t size)
+{
+    struct levels levels = {0};
+    switch (told(arg, broker, &levels)) {
+        case LEVELS_DOWN:
+            snprintf(why, size, "broker %d is down", broker->node);
+            return true;
+        case LEVELS_NOT_TOLD:
+            snprintf(why, size, "broker %d runs an older release",
+                     broker->node);
+            return true;
+        case LEVELS_TOLD:
+            break;
+    }
+    snprintf(why, size, "broker %d supports levels %u to %u", broker->node,
+             levels.oldest, levels.newest);
+    return !levels_include(levels, level);
+}
+
+bool features_level_is_free(const struct image *image, unsigned level,
+                            levels_told_fn told, void *arg, char *why,
+                            size_t why_size)
+{
+    ASSERT(why_size > 0);
+    const struct image_broker *const *brokers;
+    int n = image_brokers(image, &brokers);
+    size_t used = 0;
+    why[0] = '\0';
+    for (int i = 0; i < n; i++) {
+        char one[80];
+        if (holds_back(brokers[i], level, told, arg, one, sizeof one) &&
+            used < why_size) {
+            used += (size_t)snprintf(why + used, why_size - used, "%s%s",
+                                     used > 0 ? ", " : "", one);
+        }
+    }
+    return used == 0;
+}
+
+/* ---- deciding ------------------------------------------------------------ */
+/* The level that the cluster has when all of the request is done. */
+static unsigned level_wanted(const struct decide *d,
+                             const struct change *change)
+{
+    unsigned level = image_level(d->image);
+    for (int i = 0; i < change->n; i++) {
+        const struct metadata_feature_change *c = &change->u.features[i];
+        if (strcmp(c->name, FEATURE_LEVEL) == 0 && c->version > level) {
+            level = c->version;
+        }
+        if (strcmp(c->name, FEATURE_METADATA) == 0 &&
+            c->how == FEATURE_UPGRADE && level < LEVEL_NEWEST) {
+            level = LEVEL_NEWEST;
+        }
+    }
+    return level;
+}
+
+/* Kafka's words where it has some: tools print them. False: refused. */
+static bool check_one(const struct decide *d,
+                      const struct metadata_feature_change *c, unsigned level,
+                      struct metadata_topic_result *result)
+{
+    const enum kafka_error wrong = KAFKA_INVALID_UPDATE_VERSION;
+    const struct feature *f = feature_find(d->features, d->n_features, c->name);
+    if (f == NULL) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %.100s. The "
+                      "cluster does not support this feature.",
+                      c->version, c->name);
+        return false;
+    }
+    uint16_t now = feature_version(d->image, f, NULL);
+    if (c->version < f->min || c->version > f->max) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %s. The cluster "
+                      "only supports versions %u-%u",
+                      c->version, f->name, f->min, f->max);
+    } else if (c->version < now && c->how == FEATURE_UPGRADE) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %s. Can't "
+                      "downgrade the version of this feature without setting "
+                      "the upgrade type to either safe or unsafe downgrade.",
+                      c->version, f->name);
+    } else if (c->version < now && f->rises_only) {
+        decide_refuse(result, wrong,
+                      "Unsupported %s downgrade from %u to %u. Data written "
+                      "since the upgrade would be unreadable.",
+                      f->name, now, c->version);
+    } else if (c->version > now && c->how != FEATURE_UPGRADE) {
+        decide_refuse(result, wrong,
+                      "Invalid update version %u for feature %s. Can't "
+                      "downgrade to a newer version.",
+                      c->version, f->name);
+    } else if (c->version != now && level < LEVEL_FEATURES) {
+        decide_refuse(result, wrong,
+                      "%s cannot be changed until the cluster is at feature "
+                      "level %d: run `flotilla cluster finalize`.",
+                      f->name, LEVEL_FEATURES);
+    }
+    return result->error == KAFKA_NONE;
+}
+
+static bool check_level(struct decide *d, unsigned level)
+{
+    ASSERT(level >= image_level(d->image));
+    char why[160];
+    if (level == image_level(d->image) ||
+        features_level_is_free(d->image, level, d->levels, d->usable_arg, why,
+                               sizeof why)) {
+        return true;
+    }
+    for (int i = 0; i < d->answer.n_results; i++) {
+        decide_refuse(
+            &d->answer.results[i], KAFKA_INVALID_UPDATE_VERSION,
+            "The cluster cannot be upgraded to feature level %u yet: %s.",
+            level, why);
+    }
+    return false;
+}
+
+/* For who only asks. */
+static void tell_rise(struct decide *d, unsigned level)
+{
+    char when[64] = "";
+    long long minutes = (d->rises_ms + 59999) / 60000;
+    if (level == image_level(d->image)) {
+        return;
+    }
+    if (d->rises_ms >= 0) {
+        snprintf(when, sizeof when, "automatically in %lld h %lld min, or ",
+                 minutes / 60, minutes % 60);
+    }
+    snprintf(d->answer.sentence, sizeof d->answer.sentence,
+             "The cluster can be upgraded to feature level %u %swith `flotilla "
+             "cluster finalize`.",
+             level, when);
+}
+
+void decide_features(struct decide *d, const struct change *change)
+{
+    unsigned level = level_wanted(d, change);
+    bool fine = true;
+    for (int i = 0; i < change->n; i++) {
+        fine = check_one(d, &change->u.features[i], level,
+                         &d->answer.results[i]) &&
+               fine;
+    }
+    if (!fine || !check_level(d, level)) {
+        return;
+    }
+    if (change->validate_only) {
+        tell_rise(d, level);
+        return;
+    }
+    if (level > image_level(d->image)) {
+        record_put_feature(decide_records(d), FEATURE_LEVEL, (uint16_t)level,
+                           0);
+    }
+    for (int i = 0; i < change->n; i++) {
+        const struct metadata_feature_change *c = &change->u.features[i];
+        const struct feature *f =
+            feature_find(d->features, d->n_features, c->name);
+        ASSERT(f != NULL); /* it was checked */
+        if (strcmp(c->name, FEATURE_LEVEL) != 0 &&
+            c->version != feature_version(d->image, f, NULL)) {
+            record_put_feature(decide_records(d), c->name, c->version, 0);
+        }
+    }
+}
