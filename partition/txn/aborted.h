@@ -1,7 +1,8 @@
 /* Aborted transactions of one partition, as Fetch tells them to consumers of
  * read_committed: their markers are in memory as long as the log buffer has
  * them, and behind that in the side files, where those of one segment are a
- * chain from its last slot back (side.h). */
+ * chain from its last slot back (side.h). Runs on the shard's thread; a
+ * worker searches the files. */
 #ifndef PARTITION_TXN_ABORTED_H
 #define PARTITION_TXN_ABORTED_H
 

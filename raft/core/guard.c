@@ -145,7 +145,7 @@ static enum guard_verdict drain_recv(struct group *g, const struct message *m)
 /* A message of a higher term waits for the appends in flight. */
 static bool drain_pending(const struct group *g)
 {
-    for (const struct kept_message *k = receiver_first_held(&g->receiver);
+    for (const struct queued_message *k = receiver_first_held(&g->receiver);
          k != NULL; k = k->next) {
         struct message m;
 

@@ -209,7 +209,7 @@ static void send_small(struct group *g, const struct message *m, node_id node)
 
     if (gate_closed(g)) {
         if (g->io.gated.count < LIMIT_RAFT_GATED)
-            kept_push(&g->io.gated, node, head, size);
+            message_queue_push(&g->io.gated, node, head, size);
         return;
     }
     g->host->pieces[0] = (struct transport_piece){.data = head, .size = size};
@@ -218,11 +218,11 @@ static void send_small(struct group *g, const struct message *m, node_id node)
 
 void io_open_gate(struct group *g)
 {
-    struct kept_message *kept;
+    struct queued_message *kept;
 
     if (g->io.gated.head == NULL || g->io.vote_position > g->host->durable)
         return;
-    while ((kept = kept_pop(&g->io.gated)) != NULL) {
+    while ((kept = message_queue_pop(&g->io.gated)) != NULL) {
         g->host->pieces[0] =
             (struct transport_piece){.data = kept->body, .size = kept->size};
         send_pieces(g, kept->node, 1);
@@ -789,7 +789,7 @@ void io_core_init(struct group *g)
 
 void io_free(struct group *g)
 {
-    kept_clear(&g->io.gated);
+    message_queue_clear(&g->io.gated);
     mem_free(g->io.appends.items);
     mem_free(g->io.sends);
 }
@@ -807,5 +807,5 @@ void io_check_invariants(const struct group *g)
 
 void io_check_queues(const struct group *g)
 {
-    kept_check_invariants(&g->io.gated);
+    message_queue_check_invariants(&g->io.gated);
 }

@@ -10,7 +10,7 @@
 #include <raft.h>
 
 #include "base/assert.h"
-#include "raft/core/kept_queue.h"
+#include "raft/core/message_queue.h"
 #include "raft/group.h"
 
 struct group_peer;
@@ -41,8 +41,8 @@ struct group_io {
     char address[24];
     raft_io_tick_cb core_tick;
     raft_io_recv_cb core_recv;
-    uint64_t vote_position;  /* in the WAL, of the newest term and vote */
-    struct kept_queue gated; /* messages that wait for that position */
+    uint64_t vote_position;     /* in the WAL, of the newest term and vote */
+    struct message_queue gated; /* messages that wait for that position */
     /* callbacks that libraft waits for */
     struct append_queue appends;
     struct send_done *sends;

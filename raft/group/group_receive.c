@@ -358,7 +358,7 @@ static void deliver(struct group *g, struct message *m, const uint8_t *body,
 
 static bool held_from(const struct group *g, node_id node)
 {
-    for (const struct kept_message *k = g->receiver.held.head; k != NULL;
+    for (const struct queued_message *k = g->receiver.held.head; k != NULL;
          k = k->next)
         if (k->node == node)
             return true;
@@ -370,24 +370,24 @@ static void hold(struct group *g, node_id node, const uint8_t *body,
 {
     if (g->receiver.held.count < LIMIT_RAFT_HELD &&
         g->receiver.held.bytes + size <= LIMIT_RAFT_HELD_BYTES)
-        kept_push(&g->receiver.held, node, body, size);
+        message_queue_push(&g->receiver.held, node, body, size);
 }
 
 bool group_receive_held(struct group *g)
 {
-    struct kept_queue old = g->receiver.held;
-    struct kept_message *k;
+    struct message_queue old = g->receiver.held;
+    struct queued_message *k;
     bool any = false;
 
     memset(&g->receiver.held, 0, sizeof g->receiver.held);
-    while ((k = kept_pop(&old)) != NULL) {
+    while ((k = message_queue_pop(&old)) != NULL) {
         struct message m;
         enum guard_verdict verdict = GUARD_DROP;
 
         if (message_decode(k->body, k->size, &m) == ERR_OK)
             verdict = held_from(g, k->node) ? GUARD_HOLD : guard_recv(g, &m);
         if (verdict == GUARD_HOLD) {
-            kept_link(&g->receiver.held, k);
+            message_queue_link(&g->receiver.held, k);
             continue;
         }
         if (verdict == GUARD_PASS) {
@@ -445,7 +445,7 @@ void group_receive(struct group *g, node_id from, const uint8_t *body,
 
 void receiver_drop_held(struct group *g)
 {
-    kept_clear(&g->receiver.held);
+    message_queue_clear(&g->receiver.held);
 }
 
 void receiver_check_invariants(const struct group *g)
@@ -459,5 +459,5 @@ void receiver_check_invariants(const struct group *g)
 
 void receiver_check_queue(const struct group *g)
 {
-    kept_check_invariants(&g->receiver.held);
+    message_queue_check_invariants(&g->receiver.held);
 }

@@ -8,7 +8,7 @@
 #ifndef RAFT_GROUP_GROUP_RECEIVE_H
 #define RAFT_GROUP_GROUP_RECEIVE_H
 
-#include "raft/core/kept_queue.h"
+#include "raft/core/message_queue.h"
 #include "raft/group.h"
 
 /* What the core is being given. */
@@ -20,7 +20,7 @@ enum delivery {
 };
 
 struct group_receiver {
-    struct kept_queue held;
+    struct message_queue held;
     uint64_t seen_term, seen_round;     /* the leader's newest read round */
     uint64_t commit_term, commit_heard; /* the leader's commit index */
     /* Of the newest append. libraft keeps a follower's leader when a vote
@@ -41,7 +41,7 @@ void receiver_check_invariants(const struct group *group);
 void receiver_check_queue(const struct group *group);
 
 /* NULL: no message is held. */
-static inline const struct kept_message *receiver_first_held(
+static inline const struct queued_message *receiver_first_held(
     const struct group_receiver *r)
 {
     return r->held.head;

@@ -4,7 +4,7 @@
  * first failure is told to the owner, nothing of those groups settles from then
  * on, and the owner takes them out (raft_host_shelve). One where nothing ends
  * for LIMIT_DISK_HANGS_MS has failed, too. A failure of the log's own disk ends
- * the process. */
+ * the process. Runs on the shard's thread; workers write and fsync. */
 #ifndef RAFT_HOST_DISK_H
 #define RAFT_HOST_DISK_H
 

@@ -8,7 +8,9 @@
  * the log's files. Files are zero-filled once and recycled for ever.
  *
  * Positions: every record gets a position that only grows and is never used
- * twice over the life of the directory; `durable` speaks of positions. */
+ * twice over the life of the directory; `durable` speaks of positions.
+ *
+ * Runs on the shard's thread; workers write and fsync the files. */
 #ifndef RAFT_LOG_WAL_H
 #define RAFT_LOG_WAL_H
 

@@ -7,7 +7,7 @@
  * their creation record and has "REPLICA" alone: the record tells the nodes. A
  * replica that joins later begins with nobody in its list (MEMBERS_NOBODY), so
  * it neither votes nor campaigns until its leader's entries or state say that
- * it may. */
+ * it may. Runs on the shard's thread. */
 #ifndef RAFT_MEMBERSHIP_MEMBERS_H
 #define RAFT_MEMBERSHIP_MEMBERS_H
 

@@ -1,0 +1,35 @@
+/* A FIFO queue of copied Raft messages. It holds incoming messages that a
+ * guard delays, and outgoing messages that wait for a durable vote. `count`
+ * and `bytes` are the totals of the list, and the queue's owner limits them.
+ * Runs on the shard's thread. */
+#ifndef RAFT_CORE_MESSAGE_QUEUE_H
+#define RAFT_CORE_MESSAGE_QUEUE_H
+
+#include "raft/group.h"
+
+/* A delayed message: one that may not reach the core yet (guards), or one that
+ * may not leave before the term and vote it depends on are durable. */
+struct queued_message {
+    struct queued_message *next;
+    node_id node;
+    size_t size;
+    uint8_t body[];
+};
+
+struct message_queue {
+    struct queued_message *head, *tail;
+    uint32_t count;
+    size_t bytes;
+};
+
+/* Adds a message to the end; the queue owns it. */
+void message_queue_link(struct message_queue *queue,
+                        struct queued_message *message);
+/* Adds a copy of a body. */
+void message_queue_push(struct message_queue *queue, node_id node,
+                        const uint8_t *body, size_t size);
+struct queued_message *message_queue_pop(struct message_queue *queue);
+void message_queue_clear(struct message_queue *queue);
+void message_queue_check_invariants(const struct message_queue *queue);
+
+#endif
