@@ -222,13 +222,13 @@ static void answer_duplicate(struct partition *p, struct partition_produce *req,
     req->base_offset.v = original->last_offset.v - original->offset_delta;
     req->log_append_time_ms =
         p->config.timestamp_type == TIMESTAMP_APPEND ? original->timestamp : -1;
-    if (at == p->ring.count ||
+    if (at == ring_count(&p->ring) ||
         ring_at(&p->ring, at)->base_offset.v != req->base_offset.v) {
         ASSERT(original->last_offset.v < p->high_watermark.v);
         produce_succeed(req);
         return;
     }
-    req->index.v = p->ring.first.v + at;
+    req->index.v = ring_index(&p->ring, at).v;
     wait_for_entry(p, req);
 }
 

@@ -105,9 +105,9 @@ static void on_appended(void *sm, const struct group_entry *entry)
 static void producers_rebuild(struct partition *p)
 {
     producers_truncate(p->producers);
-    for (uint32_t i = 0; i < p->ring.count; i++) {
+    for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
         const struct log_entry *e = ring_at(&p->ring, i);
-        if (e->type == ENTRY_DATA && p->ring.first.v + i > p->applied.v) {
+        if (e->type == ENTRY_DATA && ring_index(&p->ring, i).v > p->applied.v) {
             struct batch_header h;
             struct group_entry view = ring_view(p, i);
             struct control_batch control = header_of(p, e, &view, &h);
@@ -123,8 +123,8 @@ static void on_truncated(void *sm, log_index first)
         return;
     }
     ASSERT(first.v > p->applied.v);
-    while (p->ring.count > 0 && p->last.v >= first.v) {
-        const struct log_entry *e = ring_at(&p->ring, p->ring.count - 1);
+    while (ring_count(&p->ring) > 0 && p->last.v >= first.v) {
+        const struct log_entry *e = ring_at(&p->ring, ring_count(&p->ring) - 1);
         p->end = e->base_offset;
         p->end_bytes = e->bytes;
         ring_pop_back(&p->ring);
@@ -142,7 +142,7 @@ static void apply_batch(struct partition *p, const struct group_entry *entry)
 {
     struct batch_header h;
     uint32_t at = ring_find(&p->ring, entry->index);
-    ASSERT(at < p->ring.count); /* not settled: in memory */
+    ASSERT(at < ring_count(&p->ring)); /* not settled: in memory */
     struct control_batch control =
         header_of(p, ring_at(&p->ring, at), entry, &h);
     ASSERT(h.base_offset.v == p->high_watermark.v);
@@ -195,11 +195,11 @@ static void on_evicted(void *sm, log_index upto)
 {
     struct partition *p = sm;
     ASSERT(upto.v <= p->applied.v);
-    while (p->ring.count > 0 && p->ring.first.v <= upto.v) {
+    while (ring_count(&p->ring) > 0 && ring_index(&p->ring, 0).v <= upto.v) {
         ring_pop_front(&p->ring);
     }
-    if (p->aborted.count > 0) {
-        aborted_forget(&p->aborted, p->ring.count > 0
+    if (!aborted_is_empty(&p->aborted)) {
+        aborted_forget(&p->aborted, ring_count(&p->ring) > 0
                                         ? ring_at(&p->ring, 0)->base_offset
                                         : p->high_watermark);
     }

@@ -48,6 +48,14 @@ void epochs_append(struct epochs *es, int32_t epoch, log_index index,
     es->starts[es->count++] = (struct epoch_start){epoch, index, offset};
 }
 
+void epochs_append_all(struct epochs *es, const struct epochs *from)
+{
+    for (uint32_t i = 0; i < from->count; i++) {
+        const struct epoch_start *start = &from->starts[i];
+        epochs_append(es, start->epoch, start->index, start->offset);
+    }
+}
+
 void epochs_truncate(struct epochs *es, log_index first)
 {
     while (es->count > 0 && es->starts[es->count - 1].index.v >= first.v) {
@@ -92,4 +100,17 @@ int32_t epochs_at(const struct epochs *es, kafka_offset offset)
         }
     }
     return -1;
+}
+
+void epochs_check_invariants(const struct epochs *es, log_index last,
+                             kafka_offset end)
+{
+    ASSERT(es->count <= LIMIT_EPOCHS && es->count <= es->capacity);
+    ASSERT(es->count == 0 || es->starts[es->count - 1].index.v <= last.v);
+    ASSERT(es->count == 0 || es->starts[es->count - 1].offset.v <= end.v);
+    for (uint32_t i = 1; i < es->count; i++) {
+        ASSERT(es->starts[i - 1].epoch < es->starts[i].epoch);
+        ASSERT(es->starts[i - 1].index.v < es->starts[i].index.v);
+        ASSERT(es->starts[i - 1].offset.v <= es->starts[i].offset.v);
+    }
 }

@@ -26,6 +26,11 @@ void epochs_free(struct epochs *es);
  * ends where the oldest begins, which denies no record that is here. */
 void epochs_append(struct epochs *es, int32_t epoch, log_index index,
                    kafka_offset offset);
+/* epochs_append for each epoch of `from`. */
+void epochs_append_all(struct epochs *es, const struct epochs *from);
+/* No epoch starts after the log's last index or its end offset. */
+void epochs_check_invariants(const struct epochs *es, log_index last,
+                             kafka_offset end);
 void epochs_truncate(struct epochs *es, log_index first);
 /* The log starts at `offset` now: epochs that ended before it are forgotten. */
 void epochs_trim(struct epochs *es, kafka_offset offset);

@@ -63,13 +63,13 @@ static void aheads_give_up(struct partition_shard *shard);
 static uint32_t memory_find(const struct partition *p, kafka_offset offset)
 {
     if (offset.v < segments_compacted(&p->segments).v) {
-        return p->ring.count;
+        return ring_count(&p->ring);
     }
     uint32_t at = ring_find_offset(&p->ring, offset);
-    return at < p->ring.count &&
+    return at < ring_count(&p->ring) &&
                    ring_at(&p->ring, at)->base_offset.v <= offset.v
                ? at
-               : p->ring.count;
+               : ring_count(&p->ring);
 }
 
 /* How many entries from place `from` on belong to the answer. */
@@ -77,11 +77,11 @@ static uint32_t memory_extent(const struct partition *p,
                               const struct partition_fetch *req, uint32_t from,
                               uint32_t *batches)
 {
-    ASSERT(from < p->ring.count);
+    ASSERT(from < ring_count(&p->ring));
     int64_t limit = partition_limit(p, req->isolation).v, bytes = 0;
     uint32_t at = from;
     *batches = 0;
-    for (; at < p->ring.count && *batches < LIMIT_FETCH_PIECES; at++) {
+    for (; at < ring_count(&p->ring) && *batches < LIMIT_FETCH_PIECES; at++) {
         const struct log_entry *e = ring_at(&p->ring, at);
         if (e->type != ENTRY_DATA) {
             continue;
@@ -132,7 +132,7 @@ static bool pin_chunk(struct fetch_pins *pins, struct log_chunk *chunk)
 static void fetch_copies(struct partition *p, struct partition_fetch *req,
                          uint32_t from, uint32_t end)
 {
-    ASSERT(from < end && end <= p->ring.count);
+    ASSERT(from < end && end <= ring_count(&p->ring));
     struct partition_shard *shard = p->shard;
     size_t size = 0;
     uint32_t at = from;
@@ -186,11 +186,13 @@ static void tell_aborted(struct partition_fetch *req)
 static void memory_aborted(struct partition *p, struct partition_fetch *req,
                            uint32_t from, uint32_t end)
 {
-    if (req->isolation == 0 || p->aborted.count == 0 || req->pins == NULL) {
+    if (req->isolation == 0 || aborted_is_empty(&p->aborted) ||
+        req->pins == NULL) {
         return;
     }
-    kafka_offset upto =
-        end < p->ring.count ? ring_at(&p->ring, end)->base_offset : p->end;
+    kafka_offset upto = end < ring_count(&p->ring)
+                            ? ring_at(&p->ring, end)->base_offset
+                            : p->end;
     aborted_find(&p->aborted, ring_at(&p->ring, from)->base_offset, upto,
                  &req->pins->aborted);
     aborted_sort(&req->pins->aborted);
@@ -527,7 +529,7 @@ static void ahead_begin(const struct fetch_read *r)
         shard->fetch.read_bytes + max > shard->options.read_bytes_max / 2 ||
         r->end.v < p->log_start.v ||
         r->end.v >= flush_state(&p->flush)->next.v ||
-        memory_find(p, r->end) < p->ring.count) {
+        memory_find(p, r->end) < ring_count(&p->ring)) {
         return;
     }
     struct fetch_read *a = mem_zalloc(sizeof *a);
@@ -635,7 +637,7 @@ static bool read_behind_gap(struct fetch_read *r)
     r->offset = r->view.segment.end;
     kafka_offset limit = partition_limit(p, req->isolation);
     uint32_t at = memory_find(p, r->offset);
-    if (r->offset.v < limit.v && at == p->ring.count &&
+    if (r->offset.v < limit.v && at == ring_count(&p->ring) &&
         r->offset.v < flush_state(&p->flush)->next.v) {
         read_segment(r);
         return true;
@@ -644,7 +646,7 @@ static bool read_behind_gap(struct fetch_read *r)
     fetch_describe(p, req);
     if (r->offset.v >= limit.v) {
         fetch_nothing_left(p, req, limit);
-    } else if (at < p->ring.count) {
+    } else if (at < ring_count(&p->ring)) {
         fetch_memory(p, req, at);
     }
     return false;
@@ -898,7 +900,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
         return true;
     }
     uint32_t at = memory_find(p, req->offset);
-    if (at < p->ring.count) {
+    if (at < ring_count(&p->ring)) {
         fetch_memory(p, req, at);
         p->traffic.bytes_out += (uint64_t)req->bytes;
         return true;
@@ -946,14 +948,14 @@ int64_t partition_available(const struct partition *p, kafka_offset offset,
         return 0;
     }
     uint32_t at = memory_find(p, offset);
-    if (at == p->ring.count) {
+    if (at == ring_count(&p->ring)) {
         return max; /* in files: certainly enough to be worth an answer */
     }
     uint32_t end = limit.v < p->high_watermark.v
                        ? ring_find_offset(&p->ring, limit)
-                       : p->ring.count;
-    uint64_t upto =
-        end < p->ring.count ? ring_at(&p->ring, end)->bytes : p->applied_bytes;
+                       : ring_count(&p->ring);
+    uint64_t upto = end < ring_count(&p->ring) ? ring_at(&p->ring, end)->bytes
+                                               : p->applied_bytes;
     int64_t bytes = (int64_t)(upto - ring_at(&p->ring, at)->bytes);
     ASSERT(bytes >= 0);
     return bytes < max ? bytes : max;

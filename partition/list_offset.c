@@ -211,8 +211,8 @@ static bool search_memory(struct partition_list_offset *req)
     struct partition *p = req->partition;
     struct offset_search *s = req->search;
     int64_t limit = partition_limit(p, req->isolation).v;
-    for (uint32_t i = ring_find_offset(&p->ring, s->from); i < p->ring.count;
-         i++) {
+    for (uint32_t i = ring_find_offset(&p->ring, s->from);
+         i < ring_count(&p->ring); i++) {
         const struct log_entry *e = ring_at(&p->ring, i);
         if (e->type != ENTRY_DATA || e->max_timestamp < s->timestamp) {
             continue;
@@ -326,7 +326,7 @@ static int64_t newest_timestamp(const struct partition *p, int8_t isolation)
         struct segment s = partition_segment_at(p, i);
         newest = s.max_timestamp > newest ? s.max_timestamp : newest;
     }
-    for (uint32_t i = 0; i < p->ring.count; i++) {
+    for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
         const struct log_entry *e = ring_at(&p->ring, i);
         if (e->type == ENTRY_DATA && e->base_offset.v + e->last_delta < limit &&
             e->max_timestamp > newest) {

@@ -10,6 +10,12 @@
 /* An emptied ring larger than this gives its memory back. */
 #define RING_KEEP 1024
 
+void ring_free(struct log_ring *ring)
+{
+    mem_free(ring->entries);
+    *ring = (struct log_ring){0};
+}
+
 struct log_entry *ring_at(const struct log_ring *ring, uint32_t i)
 {
     ASSERT(i < ring->count);

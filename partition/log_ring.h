@@ -33,6 +33,19 @@ struct log_ring {
     uint32_t count;
     log_index first; /* of the first, if there is one */
 };
+
+static inline uint32_t ring_count(const struct log_ring *ring)
+{
+    return ring->count;
+}
+
+/* The log index of the entry at place `i`. */
+static inline log_index ring_index(const struct log_ring *ring, uint32_t i)
+{
+    return (log_index){ring->first.v + i};
+}
+
+void ring_free(struct log_ring *ring);
 struct log_entry *ring_at(const struct log_ring *ring, uint32_t i);
 struct partition;
 /* The entry at place `i` with its payload, valid as group_entry says. */

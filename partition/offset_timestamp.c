@@ -53,7 +53,8 @@ static bool lookup(struct partition_timestamp *req)
 {
     struct partition *p = req->partition;
     uint32_t i = ring_find_offset(&p->ring, req->from);
-    const struct log_entry *e = i < p->ring.count ? ring_at(&p->ring, i) : NULL;
+    const struct log_entry *e =
+        i < ring_count(&p->ring) ? ring_at(&p->ring, i) : NULL;
     if (req->from.v >= flush_state(&p->flush)->next.v ||
         (e != NULL && e->base_offset.v <= req->from.v)) {
         req->status = e != NULL ? ERR_OK : ERR_NOT_FOUND;
@@ -73,7 +74,7 @@ int64_t partition_uncommitted_timestamp(const struct partition *p)
         return -1;
     }
     uint32_t i = ring_find_offset(&p->ring, (kafka_offset){p->end.v - 1});
-    return i < p->ring.count ? ring_at(&p->ring, i)->max_timestamp : -1;
+    return i < ring_count(&p->ring) ? ring_at(&p->ring, i)->max_timestamp : -1;
 }
 
 bool partition_timestamp_at(struct partition *p,

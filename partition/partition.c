@@ -182,7 +182,7 @@ static void partition_free(struct partition *p)
     producers_free(p->producers);
     aborted_free(&p->aborted);
     segments_free(p);
-    mem_free(p->ring.entries);
+    ring_free(&p->ring);
     mem_free(p->name);
     mem_free(p->dir);
     mem_free(p);

@@ -57,9 +57,9 @@ static void check_life(const struct partition *p)
 /* ---- the same, whole ----------------------------------------------------- */
 static void check_entries(const struct partition *p)
 {
-    for (uint32_t i = 0; i < p->ring.count; i++) {
+    for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
         const struct log_entry *e = ring_at(&p->ring, i);
-        bool last = i + 1 == p->ring.count;
+        bool last = i + 1 == ring_count(&p->ring);
         const struct log_entry *next = last ? NULL : ring_at(&p->ring, i + 1);
         uint64_t bytes = e->type == ENTRY_DATA ? e->size : 0;
         ASSERT((e->type == ENTRY_DATA) == (e->last_delta >= 0));
@@ -68,33 +68,6 @@ static void check_entries(const struct partition *p)
         ASSERT(e->base_offset.v + e->last_delta + 1 ==
                (last ? p->end.v : next->base_offset.v));
         ASSERT(e->bytes + bytes == (last ? p->end_bytes : next->bytes));
-    }
-}
-
-static void check_epochs(const struct partition *p)
-{
-    const struct epochs *es = &p->epochs;
-    ASSERT(es->count <= LIMIT_EPOCHS && es->count <= es->capacity);
-    ASSERT(es->count == 0 || es->starts[es->count - 1].index.v <= p->last.v);
-    ASSERT(es->count == 0 || es->starts[es->count - 1].offset.v <= p->end.v);
-    for (uint32_t i = 1; i < es->count; i++) {
-        ASSERT(es->starts[i - 1].epoch < es->starts[i].epoch);
-        ASSERT(es->starts[i - 1].index.v < es->starts[i].index.v);
-        ASSERT(es->starts[i - 1].offset.v <= es->starts[i].offset.v);
-    }
-}
-
-/* Of applied markers alone, in their order: they are found by bisection. */
-static void check_aborted(const struct partition *p)
-{
-    const struct aborted_list *list = &p->aborted;
-    ASSERT(list->from + list->count <= list->capacity);
-    ASSERT((list->count == 0) == (list->items == NULL));
-    for (uint32_t i = 0; i < list->count; i++) {
-        const struct aborted_transaction *t = &list->items[list->from + i];
-        ASSERT(t->first.v >= 0);
-        ASSERT(t->marker.v < p->high_watermark.v);
-        ASSERT(i == 0 || t[-1].marker.v < t->marker.v);
     }
 }
 
@@ -116,7 +89,7 @@ void partition_check(const struct partition *p)
     delete_records_check(p);
     if (assert_is_thorough()) {
         check_entries(p);
-        check_epochs(p);
-        check_aborted(p);
+        epochs_check_invariants(&p->epochs, p->last, p->end);
+        aborted_check_invariants(&p->aborted, p->high_watermark);
     }
 }

@@ -306,7 +306,7 @@ static void reset(struct partition *p)
     repair_stop(p);
     refetch_stop(p);
     compaction_stop(p);
-    while (p->ring.count > 0) {
+    while (ring_count(&p->ring) > 0) {
         ring_pop_back(&p->ring);
     }
     epochs_free(&p->epochs);
@@ -500,7 +500,7 @@ static kafka_offset aborted_from(const struct partition *p,
                                  const struct log_entry *e)
 {
     const struct aborted_transaction *t =
-        p->aborted.count == 0 || e->type != ENTRY_DATA
+        aborted_is_empty(&p->aborted) || e->type != ENTRY_DATA
             ? NULL
             : aborted_at(&p->aborted, e->base_offset);
     return t == NULL ? (kafka_offset){-1} : t->first;
@@ -513,7 +513,7 @@ static void plan_entries(struct partition *p, struct settle *s)
     for (size_t i = 0; i < s->n_entries; i++) {
         log_index index = {p->flush.state.index.v + 1 + i};
         uint32_t at = ring_find(&p->ring, index);
-        ASSERT(at < p->ring.count); /* not settled: in memory */
+        ASSERT(at < ring_count(&p->ring)); /* not settled: in memory */
         const struct log_entry *e = ring_at(&p->ring, at);
         struct group_entry view = ring_view(p, at);
         s->entries[i] = (struct settle_entry){
@@ -625,10 +625,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     for (size_t i = 0; i < s->n_closed_before; i++) {
         s->closed[i] = segments_closed(&p->segments)[i];
     }
-    for (uint32_t i = 0; i < p->epochs.count; i++) {
-        epochs_append(&c->epochs, p->epochs.starts[i].epoch,
-                      p->epochs.starts[i].index, p->epochs.starts[i].offset);
-    }
+    epochs_append_all(&c->epochs, &p->epochs);
     if (s->from.slots > 0 && !s->anew) {
         struct file_key key = {p->number, s->from.base.v, FILE_LOG_DIRECT, 0};
         file_cache_take(p->shard->files, &key, &s->log);

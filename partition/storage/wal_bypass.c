@@ -36,7 +36,7 @@ bool bypass_begin(void *sm, log_index index, raft_term_t term,
     struct partition *p = sm;
     uint32_t at = ring_find(&p->ring, index);
     p->bypass.wanted = true;
-    if (at == p->ring.count || p->bypass.paused ||
+    if (at == ring_count(&p->ring) || p->bypass.paused ||
         segments_switching(&p->segments) ||
         transfer_is_receiving(&p->catchup) ||
         flush_state(&p->flush)->position == 0 ||
@@ -62,7 +62,7 @@ void bypass_fail(void *sm, log_index index, raft_term_t term)
 {
     struct partition *p = sm;
     uint32_t at = ring_find(&p->ring, index);
-    if (at < p->ring.count && ring_at(&p->ring, at)->term.v == term.v) {
+    if (at < ring_count(&p->ring) && ring_at(&p->ring, at)->term.v == term.v) {
         ring_at(&p->ring, at)->bypass = BYPASS_NONE;
     }
 }
@@ -80,7 +80,7 @@ void bypass_recovered(struct partition *p, log_index index, struct log_entry *e)
 
 void bypass_invalidate(struct partition *p)
 {
-    for (uint32_t i = 0; i < p->ring.count; i++) {
+    for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
         struct log_entry *e = ring_at(&p->ring, i);
         if (e->bypass == BYPASS_WRITTEN) {
             e->bypass = BYPASS_UNVERIFIED;

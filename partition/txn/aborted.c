@@ -143,8 +143,8 @@ static void look_done(struct env_work *work);
 /* Markers behind this one are in memory. */
 static kafka_offset memory_from(const struct partition *p)
 {
-    return p->ring.count > 0 ? ring_at(&p->ring, 0)->base_offset
-                             : p->high_watermark;
+    return ring_count(&p->ring) > 0 ? ring_at(&p->ring, 0)->base_offset
+                                    : p->high_watermark;
 }
 
 /* Memory may still have markers that compaction took out of a segment. */
@@ -206,4 +206,17 @@ bool aborted_search(struct aborted_search *s)
     }
     partition_unref(s->partition);
     return true;
+}
+
+void aborted_check_invariants(const struct aborted_list *list,
+                              kafka_offset high_watermark)
+{
+    ASSERT(list->from + list->count <= list->capacity);
+    ASSERT((list->count == 0) == (list->items == NULL));
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct aborted_transaction *t = &list->items[list->from + i];
+        ASSERT(t->first.v >= 0);
+        ASSERT(t->marker.v < high_watermark.v);
+        ASSERT(i == 0 || t[-1].marker.v < t->marker.v);
+    }
 }

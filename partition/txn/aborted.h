@@ -14,6 +14,15 @@ struct aborted_list {
     struct aborted_transaction *items;
     uint32_t from, count, capacity; /* items [from, from + count) */
 };
+
+static inline bool aborted_is_empty(const struct aborted_list *list)
+{
+    return list->count == 0;
+}
+
+/* Every marker is below `high_watermark`, and they are in order. */
+void aborted_check_invariants(const struct aborted_list *list,
+                              kafka_offset high_watermark);
 void aborted_add(struct aborted_list *list,
                  const struct aborted_transaction *transaction);
 /* The one with this marker; NULL: it aborted nothing. */
