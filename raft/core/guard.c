@@ -377,7 +377,8 @@ static bool clip_send(struct group *g, struct message *m)
     progress = progress_of(g, m->to, &at);
     if (peer == NULL || progress == NULL)
         return true;
-    if (peer->behind) { /* it gets a transfer; this is for its timer only */
+    if (catchup_is_behind(&peer->catchup)) { /* it gets a transfer; this is for
+                                                its timer only */
         m->n_entries = 0;
         m->commit = min64(m->commit, m->prev_index);
         return true;
@@ -474,8 +475,7 @@ static bool reject_deliver(struct group *g, struct message *m,
         progress->next_index = m->rejected + 1;
     }
     if (m->rejected <= offset && group_peer(g, m->from) != NULL) {
-        group_peer(g, m->from)->behind = true;
-        group_list_add(g, LIST_SERVING);
+        catchup_mark_behind(g, group_peer(g, m->from));
     } else {
         progress->last_send = 0;
     }

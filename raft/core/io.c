@@ -441,7 +441,7 @@ void io_send_offer(struct group *g, struct group_peer *peer, uint64_t index,
 {
     struct message m = message_to(g, MESSAGE_OFFER, peer->id);
 
-    ASSERT(index <= g->settled && peer->behind);
+    ASSERT(index <= g->settled && catchup_is_behind(&peer->catchup));
     m.last_index = index;
     m.last_term = term;
     send_small(g, &m, peer->node);

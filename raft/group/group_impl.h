@@ -51,26 +51,24 @@ extern struct raft_tracer NoopTracer;
 enum { PROGRESS_PROBE = 0, PROGRESS_PIPELINE = 1, PROGRESS_SNAPSHOT = 2 };
 
 /* What is known of another replica of the group, beyond libraft's progress.
- * Indexes of the leader's term only; cleared when a leadership begins. */
+ * Indexes of the leader's term only; cleared when a leadership begins. The
+ * plain fields are the state of replication, which all modules share. */
 struct group_peer {
     replica_id id;
     node_id node;
-    uint64_t parked_next;   /* flow control: where to go on; 0: not parked */
-    uint64_t sent_commit;   /* the commit index it was told */
-    uint64_t ack_round;     /* read round it confirmed */
-    uint64_t match;         /* as the core has it, kept for the state above */
-    uint64_t target;        /* of being in sync: the end of the log then */
-    uint64_t heard_ms;      /* 0: never in this term */
-    uint64_t caught_up_ms;  /* 0: never in this term */
-    bool in_sync;           /* in_sync.h */
-    uint64_t goal, goal_ms; /* the high watermark to be reached, as of then */
+    uint64_t parked_next; /* flow control: where to go on; 0: not parked */
+    uint64_t sent_commit; /* the commit index it was told */
+    uint64_t ack_round;   /* read round it confirmed */
+    uint64_t match;       /* as the core has it, kept for the state above */
+    uint64_t heard_ms;    /* 0: never in this term */
     uint64_t sent_ms;
-    uint64_t rest_round; /* it said that it rests, in this round */
-    bool behind;         /* it lacks entries from before the window */
-    uint64_t unvoted;    /* the newest configuration, at this index, takes its
-                          * vote; 0: it does not */
-    uint64_t since_ms;   /* in this term, or not behind any more */
-    uint64_t hold_index, hold_until_ms; /* promised: entries from behind it */
+    uint64_t unvoted; /* the newest configuration, at this index, takes its
+                       * vote; 0: it does not */
+
+    /* modules */
+    struct peer_in_sync in_sync;
+    struct peer_quiesce quiesce;
+    struct peer_catchup catchup;
 };
 
 enum group_life {

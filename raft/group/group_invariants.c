@@ -75,7 +75,7 @@ static void check_peers(const struct group *g)
         ASSERT(IMPLIES(leads, p->match <= group_last(g)));
         ASSERT(IMPLIES(leads, p->sent_commit <= g->raft.commit_index));
         ASSERT(IMPLIES(leads, p->ack_round <= reads_round(&g->reads)));
-        ASSERT(IMPLIES(leads && p->in_sync, p->heard_ms != 0));
+        in_sync_check_peer(g, p);
     }
 }
 

@@ -246,14 +246,8 @@ static void note_match(struct group *g, const struct message *m)
     peer->match = match;
     if (peer->sent_commit < r->commit_index)
         g->told_commit = 0; /* it may be told now */
-    if (peer->behind && match >= r->log.offset) {
-        peer->behind = false;
-        peer->since_ms = group_now(g);
-    }
-    if (peer->match >= peer->target) {
-        peer->caught_up_ms = group_now(g);
-        peer->target = group_last(g);
-    }
+    catchup_on_match(g, peer);
+    in_sync_on_match(g, peer);
     if (m->type != MESSAGE_APPEND_RESULT || m->term != r->current_term)
         return;
     if ((m->flags & MESSAGE_UNPROVEN) != 0)

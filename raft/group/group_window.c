@@ -16,15 +16,15 @@ bool group_is_held(const struct group *g, uint64_t upto)
         return false;
     for (int i = 0; i < g->n_peers; i++) {
         const struct group_peer *peer = &g->peers[i];
-        uint64_t since = peer->caught_up_ms > peer->since_ms
-                             ? peer->caught_up_ms
-                             : peer->since_ms;
+        uint64_t caught_up = in_sync_caught_up_ms(&peer->in_sync);
+        uint64_t following = catchup_following_since_ms(&peer->catchup);
+        uint64_t since = caught_up > following ? caught_up : following;
 
         if (peer->match >= upto)
             continue;
-        if (now < peer->hold_until_ms && peer->hold_index < upto)
+        if (catchup_holds(&peer->catchup, upto, now))
             return true;
-        if (!peer->behind && peer->heard_ms != 0 &&
+        if (!catchup_is_behind(&peer->catchup) && peer->heard_ms != 0 &&
             now - peer->heard_ms < GROUP_ALIVE_MS && now - since < HOLD_MS)
             return true;
     }

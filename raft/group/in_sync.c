@@ -19,27 +19,37 @@ static uint64_t lag_ms(const struct group *g)
     return ms != 0 ? ms : LAG_MS;
 }
 
+void in_sync_on_match(struct group *g, struct group_peer *peer)
+{
+    if (peer->match < peer->in_sync.target)
+        return;
+    peer->in_sync.caught_up_ms = group_now(g);
+    peer->in_sync.target = group_last(g);
+}
+
 void in_sync_acked(struct group *g, struct group_peer *peer, uint64_t index)
 {
     uint64_t now = group_now(g), commit = g->raft.commit_index;
 
     ASSERT(g->raft.state == RAFT_LEADER);
-    if (index < peer->goal)
+    if (index < peer->in_sync.goal)
         return;
-    if (!peer->in_sync && (index >= commit || now - peer->goal_ms <= NEAR_MS)) {
-        peer->in_sync = true;
-        peer->caught_up_ms = now;
+    if (!peer->in_sync.joined &&
+        (index >= commit || now - peer->in_sync.goal_ms <= NEAR_MS)) {
+        peer->in_sync.joined = true;
+        peer->in_sync.caught_up_ms = now;
         in_sync_look(g);
     }
-    peer->goal = commit > peer->goal ? commit : peer->goal;
-    peer->goal_ms = now;
+    peer->in_sync.goal =
+        commit > peer->in_sync.goal ? commit : peer->in_sync.goal;
+    peer->in_sync.goal_ms = now;
 }
 
 /* Nothing was in the log when this leadership began, but what the creation
  * says: a replica that is not there yet lacks nothing. */
 static bool lacks_nothing(const struct group *g, const struct group_peer *peer)
 {
-    return peer->heard_ms == 0 && peer->goal <= 1 &&
+    return peer->heard_ms == 0 && peer->in_sync.goal <= 1 &&
            group_now(g) - election_leader_since_ms(&g->election) < lag_ms(g);
 }
 
@@ -47,10 +57,10 @@ bool in_sync_is(const struct group *g, const struct group_peer *peer)
 {
     if (raft_host_is_down(g->host, peer->node))
         return false;
-    if (!peer->in_sync)
+    if (!peer->in_sync.joined)
         return lacks_nothing(g, peer);
     return quiesce_is_active(&g->quiesce) || peer->match >= group_last(g) ||
-           group_now(g) - peer->caught_up_ms < lag_ms(g);
+           group_now(g) - peer->in_sync.caught_up_ms < lag_ms(g);
 }
 
 /* Bit i: peers[i] is not in sync. */
@@ -95,7 +105,7 @@ void in_sync_look(struct group *g)
 void in_sync_lost(struct group *g, struct group_peer *peer)
 {
     ASSERT(g->raft.state == RAFT_LEADER);
-    peer->in_sync = false;
+    peer->in_sync.joined = false;
     in_sync_look(g);
 }
 
@@ -155,6 +165,12 @@ void in_sync_renumber(struct group *g, uint64_t lagging)
 void in_sync_on_removed(struct group *g)
 {
     g->host->in_sync.version += g->in_sync.lagging != 0;
+}
+
+void in_sync_check_peer(const struct group *g, const struct group_peer *peer)
+{
+    ASSERT(IMPLIES(g->raft.state == RAFT_LEADER && peer->in_sync.joined,
+                   peer->heard_ms != 0));
 }
 
 void in_sync_check_invariants(const struct group *g)

@@ -53,9 +53,10 @@ static bool leader_may_rest(const struct group *g)
         const struct group_peer *peer = &g->peers[i];
 
         if (!group_is_voter(&r->configuration, peer->id) ||
-            peer->match != r->commit_index || peer->behind ||
-            peer->parked_next != 0 || !node_is_up(g, peer->node) ||
-            peer->heard_ms == 0 || now - peer->heard_ms > HEARD_MS)
+            peer->match != r->commit_index ||
+            catchup_is_behind(&peer->catchup) || peer->parked_next != 0 ||
+            !node_is_up(g, peer->node) || peer->heard_ms == 0 ||
+            now - peer->heard_ms > HEARD_MS)
             return false;
     }
     return true;
@@ -82,7 +83,7 @@ static void consider_resting(struct group *g)
         !leader_may_rest(g))
         return;
     for (int i = 0; i < g->n_peers; i++)
-        if (g->peers[i].rest_round != g->quiesce.round)
+        if (g->peers[i].quiesce.round != g->quiesce.round)
             return;
     set_resting(g);
 }
@@ -148,8 +149,10 @@ static void go_on(struct group *g)
     r->election_timer_start = now;
     if (r->state != RAFT_LEADER)
         return;
-    for (int i = 0; i < g->n_peers; i++)
-        g->peers[i].heard_ms = g->peers[i].caught_up_ms = now;
+    for (int i = 0; i < g->n_peers; i++) {
+        g->peers[i].heard_ms = now;
+        in_sync_on_caught_up(&g->peers[i].in_sync, now);
+    }
 }
 
 void rest_wake(struct group *g)
@@ -182,7 +185,7 @@ static void rest_told(struct group *g, const struct message *m)
         m->term != g->raft.current_term || m->rejected != 0 ||
         m->last_index != group_last(g))
         return;
-    peer->rest_round = m->round;
+    peer->quiesce.round = m->round;
     consider_resting(g);
 }
 

@@ -32,6 +32,11 @@ struct group_quiesce {
     bool active;
 };
 
+/* The leader's view of one follower. */
+struct peer_quiesce {
+    uint64_t round; /* in which it confirmed that it is quiesced */
+};
+
 static inline bool quiesce_is_active(const struct group_quiesce *quiesce)
 {
     return quiesce->active;

@@ -101,7 +101,8 @@ uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
             const struct group_peer *peer = &g->peers[i];
             struct raft_peer_stats *p = peer_get(sum, peer->node);
             /* of one not heard yet: what came since this leadership began */
-            uint64_t has = peer->heard_ms == 0 ? peer->target : peer->match;
+            uint64_t has = peer->heard_ms == 0 ? in_sync_target(&peer->in_sync)
+                                               : peer->match;
             if (p != NULL && has < last) {
                 p->lag += last - has;
             }

@@ -225,7 +225,7 @@ static struct step_member seen(const struct group *g,
         return s;
     }
     s.lives = answered(g, peer);
-    s.ready = !peer->behind && in_sync_is(g, peer) &&
+    s.ready = !catchup_is_behind(&peer->catchup) && in_sync_is(g, peer) &&
               entry_table_bytes(&g->table, peer->match, group_last(g)) <=
                   LIMIT_RAFT_APPEND_BYTES;
     s.knows = peer->match >= g->members.index;

@@ -269,10 +269,8 @@ void members_peer_init(const struct group *g, struct group_peer *peer)
         .id = peer->id,
         .node = peer->node,
         .unvoted = peer->unvoted,
-        .target = group_last(g),
-        .goal = group_last(g),
-        .goal_ms = group_now(g),
-        .since_ms = group_now(g),
+        .in_sync = in_sync_new_peer(group_last(g), group_now(g)),
+        .catchup = catchup_new_peer(group_now(g)),
     };
 }
 

@@ -12,6 +12,7 @@
 #include "raft/peer/message.h"
 
 struct group_config;
+struct group_peer;
 
 /* Bytes that may come now; it fills up to a quarter of a second. */
 struct catchup_bucket {
@@ -30,6 +31,13 @@ struct group_catchup {
     uint64_t lease_until_ms; /* a follower reads until then; 0: none does */
     uint32_t jobs;           /* of either side, with worker threads */
     bool has_suspect;
+};
+
+/* The leader's view of one follower. */
+struct peer_catchup {
+    uint64_t since_ms; /* it has not been behind since then, in this term */
+    uint64_t hold_index, hold_until_ms; /* promised: the entries after it */
+    bool behind; /* it lacks entries from before the window */
 };
 
 struct host_catchup {
@@ -58,6 +66,31 @@ static inline bool catchup_is_busy(const struct group_catchup *catchup)
 static inline bool catchup_newcomers_paused(const struct host_catchup *catchup)
 {
     return catchup->paused;
+}
+
+static inline struct peer_catchup catchup_new_peer(uint64_t now_ms)
+{
+    return (struct peer_catchup){.since_ms = now_ms};
+}
+
+/* Whether the follower needs a transfer instead of entries. */
+static inline bool catchup_is_behind(const struct peer_catchup *peer)
+{
+    return peer->behind;
+}
+
+/* When the follower last stopped being behind, or the leadership began. */
+static inline uint64_t catchup_following_since_ms(
+    const struct peer_catchup *peer)
+{
+    return peer->since_ms;
+}
+
+/* Whether the follower was promised any entry up to `upto`. */
+static inline bool catchup_holds(const struct peer_catchup *peer, uint64_t upto,
+                                 uint64_t now_ms)
+{
+    return now_ms < peer->hold_until_ms && peer->hold_index < upto;
 }
 
 void catchup_init(struct raft_host *host);
@@ -106,6 +139,10 @@ void catchup_serve_begin(struct raft_host *host);
 /* Looks at the groups in LIST_SERVING: offers to followers whose next entry has
  * left memory; ends leases nobody has used for a while. */
 void catchup_serve_tick(struct raft_host *host);
+/* The follower rejected an append at the start of the window. */
+void catchup_mark_behind(struct group *group, struct group_peer *peer);
+/* The follower's match index was updated: it may no longer be behind. */
+void catchup_on_match(struct group *group, struct group_peer *peer);
 
 /* ---- follower ------------------------------------------------------------ */
 /* A leader offers its settled state. */

@@ -47,6 +47,20 @@ static void catchup_lease_check(struct group *g)
 
 /* ---- offers -------------------------------------------------------------- */
 
+void catchup_mark_behind(struct group *g, struct group_peer *peer)
+{
+    peer->catchup.behind = true;
+    group_list_add(g, LIST_SERVING);
+}
+
+void catchup_on_match(struct group *g, struct group_peer *peer)
+{
+    if (!peer->catchup.behind || peer->match < g->raft.log.offset)
+        return;
+    peer->catchup.behind = false;
+    peer->catchup.since_ms = group_now(g);
+}
+
 /* Also by a leader that cannot commit yet: what is settled was committed, and
  * its first commit may need the very follower that is behind. */
 static void catchup_offer(struct group *g)
@@ -57,7 +71,7 @@ static void catchup_offer(struct group *g)
     for (int i = 0; i < g->n_peers; i++) {
         struct group_peer *peer = &g->peers[i];
 
-        if (peer->behind && !raft_host_is_down(g->host, peer->node))
+        if (peer->catchup.behind && !raft_host_is_down(g->host, peer->node))
             io_send_offer(g, peer, g->settled, g->settled_term);
     }
 }
@@ -69,7 +83,7 @@ static bool stays_serving(struct group *g)
     catchup_offer(g);
     catchup_lease_check(g);
     for (int i = 0; i < g->n_peers; i++)
-        behind = behind || g->peers[i].behind;
+        behind = behind || g->peers[i].catchup.behind;
     return is_leased(g) || (behind && g->raft.state == RAFT_LEADER);
 }
 
@@ -89,8 +103,8 @@ static void answer_go(struct group *g, struct rpc_request *request,
     for (int i = 0; i < g->n_peers; i++) {
         if (g->peers[i].node != from)
             continue;
-        g->peers[i].hold_index = index;
-        g->peers[i].hold_until_ms = group_now(g) + HOLD_MS;
+        g->peers[i].catchup.hold_index = index;
+        g->peers[i].catchup.hold_until_ms = group_now(g) + HOLD_MS;
     }
     le_put64(body, index);
     le_put64(body + 8, index <= g->settled ? g->settled_term : 0);

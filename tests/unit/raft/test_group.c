@@ -431,7 +431,7 @@ START_TEST(the_window_moves_on_over_one_that_is_away)
     lab_run(lab, 1000);
     lab_up(lab, C);
     lab_run(lab, 2000);
-    ck_assert(group_peer(group(A), C + 1)->behind);
+    ck_assert(group_peer(group(A), C + 1)->catchup.behind);
 }
 END_TEST
 
