@@ -1,5 +1,6 @@
 /* One directed test for each guard: the same story is played twice, and its
- * promise must hold with all guards and break without the one. */
+ * promise must hold with all guards and break without the one. G14 is tested
+ * in tests/unit/partition/test_repair.c, which has real files to corrupt. */
 #include <check.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -852,6 +853,40 @@ START_TEST(g13_change)
 }
 END_TEST
 
+/* ---- G15: a restored replica elects a leader without a committed entry --- */
+
+/* A and B commit X, and B is restored from a backup made before that. With A
+ * down, only B's vote can make C, which never had X, the leader. */
+static bool vote_after_rollback(uint32_t guards)
+{
+    struct lab *lab = begin(3, guards);
+    uint64_t backup = lab->nodes[B].durable, x;
+
+    lab->cut[A][C] = lab->cut[C][A] = true;
+    ck_assert_int_eq(lab_propose(lab, A, "X"), ERR_OK);
+    lab_settle(lab);
+    x = raft_last_index(lab_raft(lab, A));
+    ck_assert_uint_eq(lab_raft(lab, A)->commit_index, x);
+    lab_crash(lab, A, 0);
+    lab->nodes[B].durable = backup; /* the crash loses all later records */
+    lab_crash(lab, B, 0);
+    lab_up(lab, B);
+    ck_assert_uint_lt(raft_last_index(lab_raft(lab, B)), x);
+    ck_assert_uint_lt(raft_last_index(lab_raft(lab, C)), x);
+    rollback_mark(lab->nodes[B].group);
+    for (int i = 0; i < 3 && !leads(lab, C); i++) {
+        lab_pass(lab, 6000);
+        campaign(lab, C, B, -1);
+    }
+    return finish(lab, !leads(lab, C));
+}
+
+START_TEST(g15_rollback)
+{
+    holds_only_with(vote_after_rollback, GUARD_ROLLBACK);
+}
+END_TEST
+
 START_TEST(library)
 {
     ck_assert(guard_library_ok());
@@ -882,6 +917,7 @@ int main(void)
     tcase_add_test(tc, g11_reject);
     tcase_add_test(tc, g12_configuration);
     tcase_add_test(tc, g13_change);
+    tcase_add_test(tc, g15_rollback);
     suite_add_tcase(suite, tc);
     runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
