@@ -1,7 +1,5 @@
 #include "base/prng.h"
 
-#include "base/assert.h"
-
 /* Source: D. Blackman and S. Vigna, "Scrambled linear pseudorandom number
  * generators" (2021): xoshiro256**; splitmix64 fills the state. */
 static uint64_t splitmix(uint64_t *state)
@@ -36,16 +34,4 @@ uint64_t prng_next(struct prng *p)
     s[2] ^= t;
     s[3] = rotate_left(s[3], 45);
     return result;
-}
-
-uint64_t prng_below(struct prng *p, uint64_t bound)
-{
-    ASSERT(bound > 0);
-    uint64_t reject = (0 - bound) % bound; /* 2^64 mod bound */
-    for (;;) {
-        uint64_t x = prng_next(p);
-        if (x >= reject) {
-            return x % bound;
-        }
-    }
 }

@@ -13,7 +13,5 @@ struct prng {
 /* The same seed gives the same numbers everywhere. */
 void prng_seed(struct prng *p, uint64_t seed);
 uint64_t prng_next(struct prng *p);
-/* Evenly in 0 .. bound-1; bound > 0. */
-uint64_t prng_below(struct prng *p, uint64_t bound);
 
 #endif

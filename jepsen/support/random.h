@@ -5,6 +5,19 @@
 #include "base/assert.h"
 #include "base/prng.h"
 
+/* Evenly in 0 .. bound-1; bound > 0. */
+static inline uint64_t prng_below(struct prng *p, uint64_t bound)
+{
+    ASSERT(bound > 0);
+    uint64_t reject = (0 - bound) % bound; /* 2^64 mod bound */
+    for (;;) {
+        uint64_t x = prng_next(p);
+        if (x >= reject) {
+            return x % bound;
+        }
+    }
+}
+
 /* Evenly in low .. high, both included. */
 static inline uint64_t prng_between(struct prng *p, uint64_t low, uint64_t high)
 {

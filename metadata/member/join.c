@@ -84,7 +84,9 @@ void decide_join(struct decide *d, const struct change *change)
     } else if (joined != NULL) {
         d->answer.first_id = (int64_t)joined->replica;
     } else if (is_full(d->image)) {
-        refuse(d, "the cluster has reached the maximum number of brokers");
+        refuse(d,
+               "the cluster has reached the maximum number of brokers: remove "
+               "one first with `flotilla node remove`");
     } else {
         /* ids up to LIMIT_SEEDS are of those that formed the cluster */
         replica_id id =

@@ -911,13 +911,3 @@ const struct net_stats *connections_stats(struct connections *all)
     all->numbers->memory_max = all->options.memory_max;
     return all->numbers;
 }
-
-unsigned connections_count(const struct connections *all)
-{
-    return all->n;
-}
-
-size_t connections_memory(const struct connections *all)
-{
-    return all->memory;
-}

@@ -78,8 +78,4 @@ void connections_free(struct connections *c);
 struct net_stats;
 const struct net_stats *connections_stats(struct connections *c);
 
-unsigned connections_count(const struct connections *c);
-/* Bytes of requests and answers held, against memory_max. */
-size_t connections_memory(const struct connections *c);
-
 #endif

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "broker/broker.h"
 #include "broker/config_validate.h"
+#include "jepsen/support/random.h"
 #include "net/front.h"
 #include "net/wire/request.h"
 #include "broker/shard/shard.h"

@@ -31,7 +31,7 @@ class Audit:
         self.apis = messages.load()
 
     def all(self):
-        suite = self.report.suite("deeds in the audit")
+        suite = self.report.suite("audit log")
         check = self.report.check
         try:
             if not check("start of three brokers", self.start):

@@ -47,7 +47,7 @@ class MovesUnderLoad:
         self.writers = []
 
     def all(self):
-        self.report.suite("laden")
+        self.report.suite("moves under load")
         check = self.report.check
         try:
             if check("fetch Kafka's tools", self.java.fetch) and check("start", self.start):

@@ -1,4 +1,5 @@
 /* Included by the test programs that use it. */
+#include "jepsen/support/random.h"
 #include "tests/sim/raft_lab_impl.h"
 #include "tests/sim/raft_random.h"
 

@@ -158,7 +158,7 @@ PARTS = [
 
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
     suite("quotas", ALL, "rates under client quotas", BENCHMARK),
-    suite("laden", ALL, "replica moves under full load", BENCHMARK),
+    suite("moves-under-load", ALL, "replica moves under full load", BENCHMARK, sets="laden"),
     Part("kill-test", ALL, BENCHMARK, "kill -9 under load: no loss, and the failover time",
          "{make} kill-test ROUNDS=2 PATIENCE=3", "{make} kill-test"),
     target("stop-test", BENCHMARK, "brokers stop within three seconds under load"),

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/codec/codec.h"
+#include "jepsen/support/random.h"
 #include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "schema/consumer_group_heartbeat.h"

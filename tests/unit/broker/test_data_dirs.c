@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/disk/relocations.h"
+#include "jepsen/support/random.h"
 #include "metadata/placement/drain.h"
 #include "raft/group/group_impl.h"
 #include "raft/limits.h"

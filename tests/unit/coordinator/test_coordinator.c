@@ -4,6 +4,7 @@
 #include "base/log/log.h"
 #include "coordinator/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
+#include "jepsen/support/random.h"
 #include "partition/partition_impl.h"
 #include "tests/unit/support/coordinator_world.h"
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "coordinator/consumer/consumer.h"
+#include "jepsen/support/random.h"
 #include "metadata/image/record.h"
 #include "schema/consumer_protocol.h"
 #include "tests/unit/support/coordinator_world.h"

@@ -12,6 +12,7 @@
 #include "base/prng.h"
 #include "jepsen/checker.h"
 #include "jepsen/edn.h"
+#include "jepsen/support/random.h"
 
 static const struct check_config JEPSENS = {false, false, true};
 static const struct check_config OURS = {true, true, true};

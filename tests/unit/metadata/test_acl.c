@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "net/api/authorizer.h"

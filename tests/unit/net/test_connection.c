@@ -20,6 +20,7 @@
 #include "schema/header.h"
 #include "schema/heartbeat.h"
 #include "schema/produce.h"
+#include "tests/unit/net/connections_probe.h"
 
 #define REQUEST_MAX (1 << 20)
 

@@ -14,6 +14,7 @@
 #include "schema/heartbeat.h"
 #include "schema/list_groups.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/net/connections_probe.h"
 
 #define MEMORY_MAX 4000000
 #define BAD 100

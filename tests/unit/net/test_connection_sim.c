@@ -16,6 +16,7 @@
 #include "schema/heartbeat.h"
 #include "schema/produce.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/net/connections_probe.h"
 
 #define CLIENTS 12
 #define REQUESTS 60

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/prng.h"
+#include "jepsen/support/random.h"
 #include "partition/limits.h"
 #include "partition/storage/dump.h"
 #include "partition/partition_impl.h"

@@ -8,6 +8,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "raft/limits.h"
 #include "raft/recovery/catchup.h"
 #include "raft/group/group_impl.h"

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/prng.h"
+#include "jepsen/support/random.h"
 #include "raft/group/group_impl.h"
 #include "raft/host/group_index.h"
 

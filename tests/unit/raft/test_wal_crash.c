@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "jepsen/support/random.h"
 #include "tests/unit/support/wal_model.h"
 
 static struct model m;

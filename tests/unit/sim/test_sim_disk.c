@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "tests/sim/sim_env.h"
 
 static struct sim *sim;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 #include "tests/sim/sim_env.h"
 #include "tests/unit/support/flipped_stream.h"
 

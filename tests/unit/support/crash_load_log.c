@@ -3,6 +3,7 @@
  * wal_model. */
 #include <check.h>
 
+#include "jepsen/support/random.h"
 #include "tests/unit/support/crash_points.h"
 #include "tests/unit/support/wal_model.h"
 

@@ -19,6 +19,7 @@
 
 #include "base/codec/be.h"
 #include "base/crc32c.h"
+#include "jepsen/support/random.h"
 #include "partition/record/batch.h"
 #include "partition/storage/dump.h"
 #include "partition/partition.h"

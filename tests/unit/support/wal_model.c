@@ -7,6 +7,7 @@
 
 #include "base/crc32c.h"
 #include "base/mem.h"
+#include "jepsen/support/random.h"
 
 /* ---- payloads ------------------------------------------------------------ */
 static uint64_t mix(int group, replica_id self, uint64_t index, uint64_t term)

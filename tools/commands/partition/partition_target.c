@@ -130,9 +130,12 @@ static int check_row(const struct cli *cli, const struct nodes *nodes,
 {
     const json_t *to = json_object_get(row, "to");
     if (json_array_size(to) > GROUP_REPLICAS_MAX) {
-        return refuse(
-            cli, row,
-            "the replica list is longer than the maximum replication factor");
+        char why[96];
+        snprintf(why, sizeof why,
+                 "the replica list is longer than the maximum replication "
+                 "factor, %d",
+                 GROUP_REPLICAS_MAX);
+        return refuse(cli, row, why);
     }
     for (size_t i = 0; i < json_array_size(to); i++) {
         int32_t id = (int32_t)json_integer_value(json_array_get(to, i));
