@@ -9,7 +9,7 @@ import time
 
 import confluent_kafka as ck
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "harness"))
 from tokens import Issuer  # noqa: E402
 
 BOOTSTRAP, CA, FOLDER, USER, TOPIC = sys.argv[1:6]
