@@ -56,7 +56,8 @@ void offset_value_free(void *value)
 static struct committed_offset *offset_add(struct classic_group *g,
                                            const struct offset_record *r)
 {
-    ASSERT(offset_find(g, r->topic, r->partition) == NULL);
+    ASSERT(!assert_is_thorough() ||
+           offset_find(g, r->topic, r->partition) == NULL);
     struct committed_offset *o = mem_zalloc(sizeof *o);
     bytes_set(&o->topic, r->topic.p, r->topic.n);
     o->partition = r->partition;

@@ -206,7 +206,8 @@ static void commit_replay(struct replicated *r, int64_t most)
         c->at += batch_size(&h);
         most -= (int64_t)h.last_offset_delta + 1;
     }
-    if (c->at < batches->size) {
+    /* Removing the marker from the tail costs a slice of its own. */
+    if (c->at < batches->size || (c->marker_committed && most <= 0)) {
         env_timer_start(&c->timer, 0);
         return;
     }

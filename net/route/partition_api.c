@@ -41,7 +41,7 @@ static int fan_step(struct api_walk *walk)
         fan->topic++;
         fan->part = 0;
     }
-    return 1;
+    return 2; /* like a partition of a Produce */
 }
 
 static void fan_walked(struct api_walk *walk)

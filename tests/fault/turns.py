@@ -334,8 +334,8 @@ class Turns:
             self.metadata()
             self.partitions()
             self.groups()
-            self.transactions()
             self.scrapes()
+            self.transactions()  # its offsets would count against the scrape's limit
             if self.args.case in "order":
                 self.report.check("order behind a large request", self.in_order)
         finally:

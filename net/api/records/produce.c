@@ -355,7 +355,8 @@ static int call_step(struct api_walk *walk)
         call->topic_at++;
         call->part_at = 0;
     }
-    return 1;
+    return 2; /* an append takes some 10 microseconds when the caches are cold
+               */
 }
 
 /* Not before all parts are under way: the time-out gives up all of them. */
