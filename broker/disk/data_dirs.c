@@ -189,6 +189,7 @@ enum err data_dirs_check_first(struct env *env, const struct broker_config *c,
     if (kafka_dir_check(env, c, why, why_size) != ERR_OK) {
         return ERR_REFUSED;
     }
+    kafka_dir_warn(env, c);
     (void)config_log_dir(c, 0, path);
     enum err e =
         identity_look(env, path, node, &first, ignored, sizeof ignored);

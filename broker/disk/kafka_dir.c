@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/log/log.h"
 #include "base/mem.h"
 #include "config/log_dirs.h"
 
@@ -34,24 +35,38 @@ static bool is_kafka_dir(struct env *env, const char *dir)
     return kafka;
 }
 
+#define FOREIGN                                                             \
+    "The data directory %.300s was written by Apache Kafka, whose storage " \
+    "format Flotilla does not read. "
+#define MIGRATE                                                             \
+    "To migrate the data, run Kafka on this directory and copy its topics " \
+    "and offsets with MirrorMaker 2."
+
 enum err kafka_dir_check(struct env *env, const struct broker_config *c,
                          char *why, size_t why_size)
 {
     char dir[LIMIT_PATH];
-    for (int i = 0; config_log_dir(c, i, dir); i++) {
+    if (!config_log_dir(c, 0, dir) || !is_kafka_dir(env, dir)) {
+        return ERR_OK;
+    }
+    snprintf(
+        why, why_size,
+        FOREIGN
+        "Nothing was changed. Set log.dirs to an empty directory. " MIGRATE,
+        dir);
+    return ERR_REFUSED;
+}
+
+void kafka_dir_warn(struct env *env, const struct broker_config *c)
+{
+    char dir[LIMIT_PATH];
+    for (int i = 1; config_log_dir(c, i, dir); i++) {
         if (is_kafka_dir(env, dir)) {
-            snprintf(
-                why, why_size,
-                "The data directory %.300s was written by Apache Kafka, whose "
-                "storage format Flotilla does not read. Nothing was changed. "
-                "Set "
-                "log.dirs to an empty directory. To migrate the data, run "
-                "Kafka on "
-                "this directory and copy its topics and offsets with "
-                "MirrorMaker 2.",
-                dir);
-            return ERR_REFUSED;
+            log_warn("disk",
+                     FOREIGN
+                     "It stays offline and unchanged. Remove it from "
+                     "log.dirs. " MIGRATE,
+                     dir);
         }
     }
-    return ERR_OK;
 }

@@ -125,7 +125,12 @@ def test_a_kafka_data_directory_is_named_and_left_alone(containers, tmp_path, me
     (dirs[position] / "meta.properties").write_text(f"#\n#Mon Jan 05\ncluster.id=x\n{meta}")
     start(containers, KAFKA_LOG_DIRS=",".join(map(str, dirs)))
 
-    message = containers.failure(1)
+    if position == 0:
+        message = containers.failure(1)
+    else:  # as in earlier releases, the broker starts with that directory offline
+        containers.wait_ready(1)
+        containers.call(1, "topic create t -p 4")
+        message = containers.log(1)
     assert f"{dirs[position]} was written by Apache Kafka" in message
     assert "MirrorMaker 2" in message
     assert [path.name for path in dirs[position].iterdir()] == ["meta.properties"]
