@@ -69,7 +69,8 @@ static void fit_one(struct broker_config *c, int i, int64_t whole, int steps)
 
 #define RESPONSE_LEAST (32 * MIB)
 
-/* One large response may take what the other limits and connections leave. */
+/* One large response may take what the other limits and connections leave, but
+ * at least as much as a shard's ordinary responses together. */
 static void response_fit(const struct machine *m, struct broker_config *c,
                          unsigned n_shards)
 {
@@ -80,9 +81,12 @@ static void response_fit(const struct machine *m, struct broker_config *c,
     if (broker_config_is_set(c, key) || bound <= there) {
         return;
     }
-    int64_t value = broker_config_int(c, key) - (int64_t)(bound - there);
-    snprintf(text, sizeof text, "%" PRId64,
-             value > RESPONSE_LEAST ? value : RESPONSE_LEAST);
+    int64_t whole = broker_config_int(c, key);
+    int64_t value = whole - (int64_t)(bound - there);
+    int64_t least = broker_config_int(c, "request.memory.bytes");
+    least = least > RESPONSE_LEAST ? least : RESPONSE_LEAST;
+    value = value > least ? value : least;
+    snprintf(text, sizeof text, "%" PRId64, value < whole ? value : whole);
     enum err e = broker_config_set(c, key, text,
                                    "automatic sizing to the available memory",
                                    NULL, why, sizeof why);

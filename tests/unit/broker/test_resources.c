@@ -582,6 +582,20 @@ START_TEST(test_fit__descriptors_are_for_files_first)
 }
 END_TEST
 
+START_TEST(test_fit__more_request_memory_does_not_shrink_responses)
+{
+    struct machine m = {8, (uint64_t)4 << 30, 1 << 20};
+    char why[256];
+    struct broker_config *c = config_with("seeds", "a:1,b:1,c:1");
+    ck_assert_int_eq(broker_config_set(c, "request.memory.bytes", "536870912",
+                                       "test", NULL, why, sizeof why),
+                     ERR_OK);
+    resources_fit(&m, c, 2);
+    ck_assert_int_eq(broker_config_int(c, "response.memory.bytes"), 512 << 20);
+    broker_config_free(c);
+}
+END_TEST
+
 START_TEST(test_fit__shards)
 {
     struct machine m = {.processors = 1, .memory = (uint64_t)512 << 20};
@@ -692,6 +706,7 @@ int main(void)
     tcase_add_test(tc, test_fit__bounds_follow_the_memory);
     tcase_add_test(tc, test_fit__descriptors_are_for_files_first);
     tcase_add_test(tc, test_fit__shards);
+    tcase_add_test(tc, test_fit__more_request_memory_does_not_shrink_responses);
     tcase_add_test(tc, test_log__a_full_pipe_loses_lines_and_says_how_many);
     tcase_add_test(tc, test_log__a_closed_pipe_ends_nobody);
     suite_add_tcase(suite, tc);

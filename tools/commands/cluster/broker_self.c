@@ -22,10 +22,15 @@ struct self {
     char not_ready[512]; /* why; "": it is ready */
 };
 
-/* False: no response, an older release, or the user may not describe the
- * cluster. */
-static bool ask(const struct cli *cli, const char *address, int timeout_ms,
-                struct self *self)
+enum outcome {
+    SELF_DESCRIBED,
+    SELF_DECLINED, /* an older release, or the user may not describe the cluster
+                    */
+    SELF_NO_RESPONSE,
+};
+
+static enum outcome ask(const struct cli *cli, const char *address,
+                        int timeout_ms, struct self *self)
 {
     char why[256];
     void *frame;
@@ -44,9 +49,10 @@ static bool ask(const struct cli *cli, const char *address, int timeout_ms,
                                    .version = VERSION};
     arena_init(&arena, WIRE_CALL_ANSWER_MAX);
     int64_t begun = cli_now_ms();
+    bool responded =
+        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why);
     bool told =
-        wire_call(&call, &in, &arena, &out, &frame, why, sizeof why) &&
-        out.n_topics == 1 && out.topics->n_partitions == 1 &&
+        responded && out.n_topics == 1 && out.topics->n_partitions == 1 &&
         out.topics->partitions->n_current_voters == 1 &&
         out.topics->partitions->current_voters->last_fetch_timestamp >= 0;
     if (told) {
@@ -64,7 +70,7 @@ static bool ask(const struct cli *cli, const char *address, int timeout_ms,
     }
     mem_free(frame);
     arena_free(&arena);
-    return told;
+    return told ? SELF_DESCRIBED : responded ? SELF_DECLINED : SELF_NO_RESPONSE;
 }
 
 static int number(const json_t *row, const char *key)
@@ -97,7 +103,7 @@ bool broker_self_is_misdirected(const struct cli *cli, const json_t *brokers,
     struct self self;
     address_write(json_string_value(json_object_get(broker, "host")),
                   number(broker, "port"), address);
-    if (ask(cli, address, timeout_ms, &self)) {
+    if (ask(cli, address, timeout_ms, &self) == SELF_DESCRIBED) {
         snprintf(why, why_size,
                  "advertises %s, but broker %d responds at that address",
                  address, (int)self.node);
@@ -121,8 +127,14 @@ void broker_self_check_ready(const struct health_check *check)
         char address[ADDRESS_TEXT_SIZE];
         struct self self;
         address_write(b->host, b->port, address);
-        if (ask(check->cli, address, timeout_ms_of(check), &self) &&
-            self.not_ready[0] != '\0') {
+        enum outcome outcome =
+            ask(check->cli, address, timeout_ms_of(check), &self);
+        if (outcome == SELF_NO_RESPONSE &&
+            cli_has(check->cli, "until-healthy")) {
+            health_warn(check,
+                        "Broker %d did not respond to the readiness check.",
+                        (int)b->id);
+        } else if (outcome == SELF_DESCRIBED && self.not_ready[0] != '\0') {
             health_warn(check,
                         "Broker %d is not ready, so do not restart another "
                         "broker yet (%s).",
@@ -140,7 +152,7 @@ void broker_self_check_clocks(const struct health_check *check)
         char address[ADDRESS_TEXT_SIZE];
         struct self self;
         address_write(b->host, b->port, address);
-        if (!ask(check->cli, address, timeout_ms, &self)) {
+        if (ask(check->cli, address, timeout_ms, &self) != SELF_DESCRIBED) {
             continue;
         }
         if (behind.node < 0 || self.most_offset_ms < behind.most_offset_ms) {
