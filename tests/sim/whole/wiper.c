@@ -151,7 +151,7 @@ static unsigned still_waiting(const struct wiper *w)
     for (int i = 0; i < world->plan.n_brokers; i++) {
         const struct whole_broker *b = &world->brokers[i];
         const struct metadata *m =
-            b->broker == NULL ? NULL : broker_metadata(b->broker);
+            b->broker == NULL ? NULL : b->broker->metadata;
         if (m != NULL && metadata_group(m) == NULL &&
             strstr(metadata_waiting_for(m), "node replace-disk") != NULL) {
             waiting |= 1u << i;
