@@ -34,6 +34,8 @@ enum level {
                         * record how far each other's directories have got */
     LEVEL_ROLES, /* dedicated controllers register; listeners' stores are set
                   * while brokers run */
+    LEVEL_ROUTING, /* brokers forward clients' requests to each other */
+    LEVEL_QUEUES,  /* share groups and streams groups */
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE
