@@ -117,10 +117,15 @@
     X(MISMATCHED_ENDPOINT_TYPE, 114)             \
     X(UNSUPPORTED_ENDPOINT_TYPE, 115)            \
     X(TRANSACTION_ABORTABLE, 120)                \
+    X(INVALID_RECORD_STATE, 121)                 \
+    X(SHARE_SESSION_NOT_FOUND, 122)              \
+    X(INVALID_SHARE_SESSION_EPOCH, 123)          \
+    X(FENCED_STATE_EPOCH, 124)                   \
     X(DUPLICATE_VOTER, 126)                      \
     X(VOTER_NOT_FOUND, 127)                      \
     X(INVALID_REGULAR_EXPRESSION, 128)           \
     X(REBOOTSTRAP_REQUIRED, 129)                 \
+    X(SHARE_SESSION_LIMIT_REACHED, 133)          \
     X(GROUP_DELETION_FAILED, 134)
 
 enum kafka_error {

@@ -2,7 +2,7 @@
  * share group in one partition. Coordinators and request handlers fill it in,
  * and broker/share/share_calls.h carries it to the partition's leader.
  *
- * State epochs order INITIALIZE and DELETE, so both are safe to repeat. A
+ * State epochs order INITIALIZE, RESET and DELETE, which are safe to repeat. A
  * higher epoch takes effect, the current one succeeds without a change, and a
  * lower one fails with FENCED_STATE_EPOCH. */
 #ifndef PARTITION_SHARE_SHARE_CALL_H
@@ -14,10 +14,11 @@
 
 /* The numbers are sent to peers. */
 enum share_call_kind {
-    SHARE_CALL_INITIALIZE = 1, /* creates the state, or resets it */
+    SHARE_CALL_INITIALIZE = 1, /* creates the state, unless it exists */
     SHARE_CALL_DELETE = 2,     /* also succeeds if there is no state */
     SHARE_CALL_DESCRIBE = 3,
     SHARE_CALL_REDRIVE = 4, /* makes finished records available again */
+    SHARE_CALL_RESET = 5,   /* INITIALIZE, but replaces existing state */
 };
 
 /* As a start offset: the first fetch applies share.auto.offset.reset. */
