@@ -1,0 +1,152 @@
+/* One REST request, as a route sees it: authenticated, with its body parsed.
+ * Everything runs on the shard of the connection, except `run` of rest_work.
+ *
+ * A route is a chain of steps. Each step starts an operation that names the
+ * next step, or ends the call with a response. Invariants:
+ * - No step runs after the call has ended or its client has gone, so a route
+ *   needs no code for either case. Use the arena, or rest_on_free.
+ * - The call is freed after the current step and all its operations are over.
+ * - Only the first response counts; later ones are ignored. */
+#ifndef HTTP_CALL_CALL_H
+#define HTTP_CALL_CALL_H
+
+#include "base/kafka_error.h"
+#include "http/json/out.h"
+#include "http/server/request.h"
+
+struct broker_shard;
+struct rest_call;
+typedef void (*rest_step)(struct rest_call *call);
+
+/* ---- routes -------------------------------------------------------------- */
+enum rest_route_flags {
+    REST_PUBLIC = 1, /* no authentication, and so no Kafka requests */
+    /* The body may have http.request.max.bytes instead of LIMIT_REST_BODY. The
+     * route reads it inside rest_work. */
+    REST_LARGE_BODY = 2,
+    REST_STREAMED_BODY = 4, /* the route calls rest_body_more */
+};
+struct rest_route {
+    const char *method; /* GET also serves HEAD, and must change nothing */
+    /* "{name}" matches one segment, and a final "{name...}" all the rest. */
+    const char *path;
+    rest_step handle;
+    unsigned flags;
+};
+struct rest_error {
+    enum http_status status;
+    enum kafka_error kafka; /* or KAFKA_NONE */
+    const char *message;
+};
+/* Routes with common conventions. http/routes.c lists all of these. */
+struct rest_api {
+    const struct rest_route *routes; /* ends with an all-zero row */
+    const char *content_type;        /* NULL: application/json */
+    /* Writes an error's body to call->out, and may change its status. NULL:
+     * {"error": NAME, "message": ...}. */
+    void (*write_error)(struct rest_call *call, struct rest_error *error);
+};
+
+struct rest_call {
+    struct broker_shard *shard;
+    struct arena arena;
+    struct http_request request;
+    const char *user;         /* without "User:"; NULL on a public route */
+    bool tls;                 /* the connection is encrypted */
+    struct buffer body;       /* application/json or any "+json" type */
+    struct json_in json;      /* the body; absent if it is empty or streamed */
+    bool body_ended;          /* for rest_body_more */
+    struct json_out out;      /* the response */
+    const char *content_type; /* of the response; the route may change it */
+    void *state;              /* the route's */
+};
+
+/* Zeroed elements that live as long as the call. */
+#define REST_NEW(call, type, n) \
+    ((type *)arena_array(&(call)->arena, (size_t)(n), sizeof(type)))
+/* Runs when the call is freed, in reverse order of registration. */
+void rest_on_free(struct rest_call *call, void (*cleanup)(void *arg),
+                  void *arg);
+
+/* ---- input --------------------------------------------------------------- */
+/* Decoded and NUL-terminated; null (n == -1) if there is none. */
+struct wire_str rest_path(struct rest_call *call, const char *name);
+struct wire_str rest_query(struct rest_call *call, const char *name);
+/* Whether the Accept header names this media type explicitly. */
+bool rest_accepts(const struct rest_call *call, const char *type);
+
+/* These leave `out` unchanged if an optional value is absent or null. False:
+ * the value is invalid, and the call has ended with status 400. */
+enum rest_need { REST_OPTIONAL, REST_REQUIRED };
+bool rest_query_int(struct rest_call *call, const char *name, int64_t min,
+                    int64_t max, int64_t *out);
+/* `choices` is like "auto|base64"; `out` is the index. */
+bool rest_query_choice(struct rest_call *call, const char *name,
+                       const char *choices, int *out);
+bool rest_field(struct rest_call *call, struct json_in object, const char *name,
+                enum rest_need need, enum json_in_type type,
+                struct json_in *out);
+bool rest_field_int(struct rest_call *call, struct json_in object,
+                    const char *name, enum rest_need need, int64_t min,
+                    int64_t max, int64_t *out);
+/* At most 32767 bytes, as in the Kafka protocol, and without NUL. */
+bool rest_field_str(struct rest_call *call, struct json_in object,
+                    const char *name, enum rest_need need,
+                    struct wire_str *out);
+bool rest_field_bool(struct rest_call *call, struct json_in object,
+                     const char *name, bool *out);
+/* Checks that it is an object with no members but `names`, like "a|b". */
+bool rest_fields_are(struct rest_call *call, struct json_in object,
+                     const char *names);
+
+/* Runs `next` when more bytes were appended to call->body, or body_ended is
+ * set. The route removes the bytes it has used with buffer_consume. */
+void rest_body_more(struct rest_call *call, rest_step next);
+
+/* ---- responses ----------------------------------------------------------- */
+/* Adds a response header. Cache-Control and Content-Security-Policy replace
+ * the defaults. */
+void rest_header(struct rest_call *call, const char *name, const char *value);
+/* Ends the call with call->out, after closing its open objects and arrays. For
+ * other content, set call->content_type and append to call->out.text. */
+void rest_respond(struct rest_call *call, enum http_status status);
+/* Ends the call with an error, discarding call->out. In an event stream it is
+ * an "error" event; any other stream is cut off. Inside `run` of rest_work it
+ * takes effect afterwards, so the functions under "input" work there too. */
+void rest_fail(struct rest_call *call, enum http_status status,
+               const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Returns false for KAFKA_NONE. Otherwise ends the call with "Cannot ACTION:
+ * REASON", where the reason is `detail` unless that is null or empty. */
+bool rest_failed(struct rest_call *call, int16_t code, struct wire_str detail,
+                 const char *action, ...) __attribute__((format(printf, 4, 5)));
+enum http_status rest_status_of(int16_t code);
+/* A static sentence about a Kafka error, with what to do. */
+const char *rest_reason_of(int16_t code);
+
+#define REST_EVENT_STREAM "text/event-stream"
+/* Starts a response of unknown length, with status 200. */
+void rest_stream_begin(struct rest_call *call, const char *content_type);
+/* Sends and empties call->out.text. Runs `next` once the socket has taken it,
+ * if the user's credentials are still valid. */
+void rest_stream_send(struct rest_call *call, rest_step next);
+/* The same, with call->out as the data of a server-sent event. `id` may be
+ * NULL. */
+void rest_stream_event(struct rest_call *call, const char *event,
+                       const char *id, rest_step next);
+/* Sends call->out.text and ends the call. */
+void rest_stream_end(struct rest_call *call);
+
+/* ---- waiting ------------------------------------------------------------- */
+/* One at a time. With 0 ms, it lets the event loop do other work. */
+void rest_after(struct rest_call *call, uint64_t ms, rest_step next);
+/* Runs `run`, then `next`. If `bytes` exceeds LIMIT_REST_INLINE, `run` is on a
+ * worker thread, where it may use the call's fields except `shard`. No other
+ * operation may be in flight. */
+void rest_work(struct rest_call *call, size_t bytes, rest_step run,
+               rest_step next);
+/* Keep the call allocated during an operation of the route's own. If
+ * rest_release returns false, the call has ended and the route must stop. */
+void rest_hold(struct rest_call *call);
+bool rest_release(struct rest_call *call);
+
+#endif

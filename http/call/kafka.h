@@ -1,0 +1,37 @@
+/* Kafka requests of a REST call. They go through the router as the call's user,
+ * so ACLs, quotas and the audit log apply as on a Kafka listener. Runs on the
+ * call's shard; several requests may be in flight.
+ *
+ * A request is encoded at once, so it may be on the stack. It is sent again
+ * while its response has an error that a new leader or coordinator would fix,
+ * and `done` gets the last response. If there is none, the call fails. */
+#ifndef HTTP_CALL_KAFKA_H
+#define HTTP_CALL_KAFKA_H
+
+#include "http/call/call.h"
+#include "schema/apis.h"
+
+/* `response` is the API's generated response struct. */
+typedef void (*rest_kafka_done)(struct rest_call *call, const void *response);
+
+void rest_kafka(struct rest_call *call, int16_t api_key, int16_t version,
+                const void *request, rest_kafka_done done);
+
+#define REST_NO_RETRY (-1)
+struct rest_kafka_options {
+    int16_t api_key, version;
+    const void *request;
+    rest_kafka_done done;
+    int32_t retry_ms;    /* 0: LIMIT_REST_TIMEOUT_MS */
+    struct arena *arena; /* for the response; NULL: the call's */
+    bool to_broker;      /* `broker` handles it, instead of the owner */
+    node_id broker;
+    bool optional; /* without a response, `done` gets NULL */
+};
+void rest_kafka_with(struct rest_call *call,
+                     const struct rest_kafka_options *options);
+
+/* Whether the same request may succeed later. */
+bool rest_is_retriable(int16_t code);
+
+#endif

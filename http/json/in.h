@@ -1,0 +1,68 @@
+/* Reads JSON (RFC 8259) in place. A value is a view of its text, so numbers
+ * keep all their digits and nothing is allocated. Pure.
+ *
+ * Invariant: every view is absent or a part of a text that json_in_parse
+ * accepted. All functions accept absent views and views of the wrong type. */
+#ifndef HTTP_JSON_IN_H
+#define HTTP_JSON_IN_H
+
+#include "base/arena.h"
+#include "base/codec/wire.h"
+
+struct json_in {
+    const char *p; /* NULL: absent */
+    size_t n;
+};
+enum json_in_type {
+    JSON_IN_ABSENT,
+    JSON_IN_NULL,
+    JSON_IN_BOOL,
+    JSON_IN_NUMBER,
+    JSON_IN_STRING,
+    JSON_IN_ARRAY,
+    JSON_IN_OBJECT,
+};
+struct json_in_error {
+    const char *why; /* a static phrase */
+    size_t at;
+    bool incomplete; /* more text could make it valid */
+};
+
+/* Checks that the text is exactly one value. `error` may be NULL. */
+bool json_in_parse(const void *text, size_t size, struct json_in *out,
+                   struct json_in_error *error);
+/* The same for the first of several concatenated values. */
+bool json_in_parse_first(const void *text, size_t size, struct json_in *out,
+                         struct json_in_error *error);
+
+enum json_in_type json_in_type(struct json_in value);
+/* Neither absent nor null. */
+bool json_in_is_set(struct json_in value);
+/* A member of an object; takes time in proportion to the object's size. */
+struct json_in json_in_get(struct json_in object, const char *name);
+/* Steps through an array or an object. `*item` is all zero at first. `name`
+ * may be NULL. */
+bool json_in_next(struct json_in parent, struct json_in *name,
+                  struct json_in *item);
+int32_t json_in_count(struct json_in parent);
+
+/* Whether it is this string, which is short ASCII. */
+bool json_in_is(struct json_in value, const char *text);
+/* These return false, and leave `out` unchanged, for any other type. */
+bool json_in_bool(struct json_in value, bool *out);
+/* An integer in the range, written as a number or as a string of digits. */
+bool json_in_int(struct json_in value, int64_t min, int64_t max, int64_t *out);
+/* UTF-8, followed by a NUL; it may also contain NULs. */
+bool json_in_string(struct json_in value, struct arena *a,
+                    struct wire_str *out);
+bool json_in_base64(struct json_in value, struct arena *a,
+                    struct wire_bytes *out);
+
+/* A decimal integer in the range, and nothing else. */
+bool decimal_read(const char *text, size_t size, int64_t min, int64_t max,
+                  int64_t *out);
+/* The size of the UTF-8 character at `p`, or 0 if it is invalid. size > 0. */
+size_t utf8_char_size(const uint8_t *p, size_t size);
+bool utf8_is_valid(const uint8_t *p, size_t size);
+
+#endif

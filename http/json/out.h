@@ -1,0 +1,49 @@
+/* Writes JSON into a buffer, on one line. Pure. `name` is the member's name
+ * inside an object, and NULL elsewhere. Commas are added as needed.
+ *
+ * Invariant: the output is valid UTF-8, whatever the input is. */
+#ifndef HTTP_JSON_OUT_H
+#define HTTP_JSON_OUT_H
+
+#include "base/buffer.h"
+#include "http/json/in.h"
+
+/* All zero is ready. */
+struct json_out {
+    struct buffer text;
+    bool quote_int64; /* for JavaScript, which would round them */
+    /* private */
+    bool comma;
+    int depth;
+    uint64_t arrays; /* one bit for each depth */
+};
+
+void json_out_object(struct json_out *o, const char *name);
+void json_out_array(struct json_out *o, const char *name);
+/* Closes the innermost object or array. */
+void json_out_end(struct json_out *o);
+void json_out_end_all(struct json_out *o);
+/* Discards the text. */
+void json_out_reset(struct json_out *o);
+/* A name that is not a C string; the next value then has a NULL name. */
+void json_out_name(struct json_out *o, struct wire_str name);
+
+void json_out_null(struct json_out *o, const char *name);
+void json_out_bool(struct json_out *o, const char *name, bool value);
+void json_out_int(struct json_out *o, const char *name, int64_t value);
+/* For offsets, timestamps and ids: a string if `quote_int64` is set. */
+void json_out_int64(struct json_out *o, const char *name, int64_t value);
+/* Null if it is not finite. */
+void json_out_double(struct json_out *o, const char *name, double value);
+void json_out_ints(struct json_out *o, const char *name, const int32_t *values,
+                   int32_t n);
+/* A null string is written as null, and invalid UTF-8 as U+FFFD. */
+void json_out_str(struct json_out *o, const char *name, struct wire_str value);
+void json_out_text(struct json_out *o, const char *name, const char *value);
+void json_out_base64(struct json_out *o, const char *name,
+                     struct wire_bytes value);
+void json_out_uuid(struct json_out *o, const char *name, const struct uuid *id);
+/* As it was written, except that line breaks become spaces. */
+void json_out_value(struct json_out *o, const char *name, struct json_in value);
+
+#endif

@@ -1,0 +1,56 @@
+/* The bounds of the HTTP server and the REST API, each with its reason. */
+#ifndef HTTP_LIMITS_H
+#define HTTP_LIMITS_H
+
+/* An idle connection is closed after this time. Scrapes come at least every
+ * minute, and load balancers reuse a connection for about as long. */
+#define LIMIT_HTTP_IDLE_MS 120000
+/* In this time a client must finish a request head, or move LIMIT_HTTP_PROGRESS
+ * bytes of a request body or a response. */
+#define LIMIT_HTTP_SLOW_MS 20000
+#define LIMIT_HTTP_PROGRESS ((size_t)64 << 10)
+/* Header fields of a request; each lookup scans them. */
+#define LIMIT_HTTP_FIELDS 100
+
+/* A request head of the REST API: a token, cookies and the longest cursor. */
+#define LIMIT_REST_HEAD ((size_t)32 << 10)
+/* A body that is read on the event loop. */
+#define LIMIT_REST_BODY ((size_t)512 << 10)
+/* More bytes than this are parsed or formatted on a worker thread. */
+#define LIMIT_REST_INLINE ((size_t)64 << 10)
+/* Of one shard: request bodies in memory, beyond which large requests get 503,
+ * and separately records that wait to be sent, beyond which reads pause. */
+#define LIMIT_REST_MEMORY ((size_t)64 << 20)
+/* A decoded Kafka response: the metadata of about 500,000 partitions. */
+#define LIMIT_REST_DECODED ((size_t)64 << 20)
+/* How long Kafka requests are retried: several elections, and less than the
+ * timeouts of common proxies. */
+#define LIMIT_REST_TIMEOUT_MS 15000
+/* The longest long poll, for the same proxies. */
+#define LIMIT_REST_WAIT_MS 30000
+/* Nesting of JSON, which is checked recursively. */
+#define LIMIT_JSON_DEPTH 128
+
+/* Records of one produce request or page, and headers of one request. */
+#define LIMIT_REST_RECORDS 10000
+#define LIMIT_REST_RECORD_HEADERS 100000
+/* A page ends with the record that takes it beyond this size. */
+#define LIMIT_REST_PAGE ((size_t)1 << 20)
+/* Partitions of one cursor, which then has at most 16 KiB. */
+#define LIMIT_REST_PARTITIONS 1024
+/* Idle idempotent producers of a shard, and the partitions whose sequences all
+ * of them remember together (about 100 bytes each). */
+#define LIMIT_REST_PRODUCERS 1024
+#define LIMIT_REST_SEQUENCES 200000
+
+/* Password checks that wait on one shard for one client address. Each takes
+ * about 10 ms. */
+#define LIMIT_REST_LOGINS 256
+/* Verified passwords that a shard remembers. */
+#define LIMIT_REST_PASSWORDS 1024
+/* A login lasts for a working day. */
+#define LIMIT_REST_SESSION_MS (8 * 3600 * 1000)
+/* Browsers drop cookies of more than 4096 bytes. */
+#define LIMIT_REST_COOKIE 4000
+
+#endif

@@ -1,0 +1,43 @@
+/* Writes the records of a REST call to one topic, with acks=all. Runs on the
+ * call's shard, one operation per call at a time.
+ *
+ * Invariants: a record without an error is durable. Records of one partition
+ * keep their order. Retries use an idempotent producer, so they never write a
+ * record twice. */
+#ifndef HTTP_RECORDS_PRODUCE_H
+#define HTTP_RECORDS_PRODUCE_H
+
+#include "http/call/call.h"
+#include "partition/record/batch.h"
+
+struct rest_record {
+    struct wire_bytes key, value; /* n == -1: null */
+    struct record_header *headers;
+    int32_t n_headers;
+    /* Both are replaced by the values that were used. */
+    int32_t partition; /* -1: by the key as in Java, or any without a key */
+    int64_t timestamp; /* -1: now */
+    /* Results. After REQUEST_TIMED_OUT the record may have been written; after
+     * any other error it was not. */
+    int64_t offset;
+    int16_t error;
+    const char *message; /* of the error; valid until the next rest_produce */
+};
+
+struct rest_produce {
+    struct wire_str topic;
+    struct rest_record *records; /* at most LIMIT_REST_RECORDS */
+    int32_t n_records;
+    enum batch_codec codec;
+    bool auto_create;   /* if auto.create.topics.enable allows it */
+    int32_t timeout_ms; /* 0: LIMIT_REST_TIMEOUT_MS */
+    /* Result: the first record with an error, or NULL. An error of the whole
+     * topic is reported in every record, and sets `topic_failed`. */
+    const struct rest_record *failed;
+    bool topic_failed;
+};
+/* `produce` and its records must live until `done`. */
+void rest_produce(struct rest_call *call, struct rest_produce *produce,
+                  rest_step done);
+
+#endif

@@ -1,0 +1,72 @@
+/* Reads one topic for a REST call, page by page, without a consumer group. Runs
+ * on the call's shard, one operation per call at a time. An error ends the
+ * call.
+ *
+ * Invariant: a position only moves past records that `each` has received, and
+ * past transaction markers, aborted records and deleted offsets. */
+#ifndef HTTP_RECORDS_READ_H
+#define HTTP_RECORDS_READ_H
+
+#include "http/call/call.h"
+#include "partition/record/batch.h"
+
+/* Start offsets that rest_read_open resolves. */
+#define REST_LATEST (-1)
+#define REST_EARLIEST (-2)
+#define REST_AT_TIME (-3)
+
+struct rest_position {
+    int32_t partition;
+    int64_t offset; /* of the next record */
+    /* Results of the last page. */
+    int64_t end;     /* the partition's readable end; -1: not known yet */
+    int64_t deleted; /* offsets skipped because retention had removed them */
+    int16_t error;   /* a retriable error: the partition was not read */
+};
+
+struct rest_read_record {
+    int32_t partition;
+    int64_t offset;
+    const struct batch_header *batch;
+    struct batch_record record;
+};
+
+/* Lives as long as the call. */
+struct rest_read {
+    struct wire_str topic;
+    struct uuid topic_id; /* zero: set by rest_read_open */
+    /* Ascending by partition. The route may change offsets between pages. */
+    struct rest_position *positions;
+    int32_t n_positions;
+    /* Partitions without a position get one: at `start` when the read is
+     * opened, and at their first offset later. */
+    bool all_partitions;
+    int64_t start;
+    int64_t time_ms; /* for REST_AT_TIME */
+    int64_t last;    /* REST_LATEST starts this many offsets before the end */
+    bool uncommitted;
+    /* Receives each record, under the rules of rest_work's `run`. Returns false
+     * to end the page after this record. */
+    bool (*each)(struct rest_call *call, const struct rest_read_record *record);
+    int32_t n_records; /* result: of the last page */
+    int32_t first;     /* the position that is read first; it rotates */
+};
+
+/* Sets all but `topic` and `each` from the query parameters cursor, partitions,
+ * from, timestamp, last and isolation, and the Last-Event-ID header. False: the
+ * call has ended with status 400. */
+bool rest_read_from_query(struct rest_call *call, struct rest_read *read);
+/* Looks up the topic and resolves the start offsets. */
+void rest_read_open(struct rest_call *call, struct rest_read *read,
+                    rest_step done);
+/* Reads about LIMIT_REST_PAGE bytes at most. Waits up to `wait_ms` if there are
+ * no records. */
+void rest_read_page(struct rest_call *call, struct rest_read *read,
+                    int32_t wait_ms, rest_step done);
+/* Whether the last page reached the end of every partition. */
+bool rest_read_is_at_end(const struct rest_read *read);
+/* The cursor of the current positions; valid until the next one is made. */
+const char *rest_read_cursor(struct rest_call *call,
+                             const struct rest_read *read);
+
+#endif

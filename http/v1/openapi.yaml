@@ -1,0 +1,528 @@
+openapi: 3.1.0
+info:
+  title: Flotilla REST API
+  version: "1"
+  description: |
+    Any broker serves any request, with the ACLs and quotas of the authenticated user.
+    64-bit integers are accepted as numbers or strings. They are returned as numbers, or as
+    strings if the query has `int64=string`.
+  license: {name: Apache-2.0, identifier: Apache-2.0}
+security: [{}, {basic: []}, {bearer: []}, {session: []}, {certificate: []}]
+
+paths:
+  /v1/topics/{topic}/records:
+    parameters:
+      - $ref: "#/components/parameters/topic"
+      - $ref: "#/components/parameters/int64"
+    post:
+      operationId: produce
+      summary: Write records
+      parameters:
+        - name: compression
+          in: query
+          schema: {enum: [none, gzip, snappy, lz4, zstd], default: none}
+        - name: timeout_ms
+          in: query
+          description: How long the broker retries.
+          schema: {type: integer, minimum: 1000, maximum: 30000, default: 15000}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [records]
+              properties:
+                records: {type: array, minItems: 1, maxItems: 10000, items: {$ref: "#/components/schemas/NewRecord"}}
+            example: {records: [{key: order-1, value: {total: 12}}]}
+      responses:
+        "200":
+          description: Every record is durable.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [results]
+                properties:
+                  results: {$ref: "#/components/schemas/ProduceResults"}
+        default: {$ref: "#/components/responses/Error"}
+    get:
+      operationId: consume
+      summary: Read a page of records, or follow the topic
+      description: |
+        The start is the first of these that is given: `Last-Event-ID`, `cursor`, `group`,
+        `timestamp`, `last`, `from`. With `Accept: text/event-stream`, the response is an
+        endless stream of `records` events. Each has a Page as its data and the cursor as its id.
+      parameters:
+        - name: cursor
+          in: query
+          description: From an earlier page. It includes the partitions and the isolation level.
+          schema: {type: string}
+        - {name: Last-Event-ID, in: header, schema: {type: string}}
+        - name: group
+          in: query
+          description: Start at this group's committed offsets, where it has any.
+          schema: {type: string}
+        - name: timestamp
+          in: query
+          description: Start at this time, in milliseconds since 1970.
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: last
+          in: query
+          description: Start this many offsets before the end of each partition.
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: from
+          in: query
+          description: "`earliest`, `latest` or an offset."
+          schema: {type: string, pattern: "^(earliest|latest|[0-9]+)$", default: earliest}
+        - name: partitions
+          in: query
+          description: Such as `0,4-7`. The default is all, including those added later.
+          schema: {type: string, pattern: "^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$"}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 500}}
+        - name: wait_ms
+          in: query
+          description: How long to wait if there are no records.
+          schema: {type: integer, minimum: 0, maximum: 30000, default: 0}
+        - {name: isolation, in: query, schema: {enum: [read_committed, read_uncommitted], default: read_committed}}
+        - name: encoding
+          in: query
+          description: The preferred encoding. Bytes that it cannot hold exactly use the next in the list.
+          schema: {enum: [json, utf8, base64], default: utf8}
+      responses:
+        "200":
+          description: Records, in offset order within each partition.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/Page"}}
+            text/event-stream: {}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/topics:
+    get:
+      operationId: listTopics
+      summary: List the topics that the user may describe
+      responses:
+        "200":
+          description: Topics, sorted by name.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [topics]
+                properties:
+                  topics: {type: array, items: {$ref: "#/components/schemas/Topic"}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: createTopic
+      summary: Create a topic
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              additionalProperties: false
+              properties:
+                name: {$ref: "#/components/schemas/TopicName"}
+                partition_count: {$ref: "#/components/schemas/OptionalInteger"}
+                replication_factor: {$ref: "#/components/schemas/OptionalInteger"}
+                configs: {type: [object, "null"], additionalProperties: {type: [string, number, boolean, "null"]}}
+                validate_only: {type: [boolean, "null"]}
+            example: {name: orders, partition_count: 3}
+      responses:
+        "201":
+          description: The topic was created.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Topic"}}}
+        "204": {description: "With `validate_only`: the topic could be created."}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/topics/{topic}:
+    parameters: [{$ref: "#/components/parameters/topic"}]
+    get:
+      operationId: describeTopic
+      summary: Describe a topic and its partitions
+      parameters: [{$ref: "#/components/parameters/int64"}]
+      responses:
+        "200":
+          description: The topic.
+          content:
+            application/json:
+              schema:
+                allOf:
+                  - $ref: "#/components/schemas/Topic"
+                  - required: [partitions]
+                    properties:
+                      partitions: {type: array, items: {$ref: "#/components/schemas/Partition"}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: addPartitions
+      summary: Increase the number of partitions
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [partition_count]
+              additionalProperties: false
+              properties:
+                partition_count: {$ref: "#/components/schemas/Integer"}
+                validate_only: {type: [boolean, "null"]}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteTopic
+      summary: Delete a topic and its records
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/topics/{topic}/configs:
+    parameters: [{$ref: "#/components/parameters/topic"}]
+    get:
+      operationId: describeTopicConfigs
+      summary: Show a topic's configuration
+      responses:
+        "200":
+          description: All keys, including those with default values.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [configs]
+                properties:
+                  configs: {type: array, items: {$ref: "#/components/schemas/Config"}}
+        default: {$ref: "#/components/responses/Error"}
+    patch:
+      operationId: alterTopicConfigs
+      summary: Set keys, or reset them with null
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [configs]
+              additionalProperties: false
+              properties:
+                configs: {type: object, additionalProperties: {type: [string, number, boolean, "null"]}}
+                validate_only: {type: [boolean, "null"]}
+            example: {configs: {retention.ms: 86400000}}
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/groups:
+    get:
+      operationId: listGroups
+      summary: List the groups that the user may describe
+      responses:
+        "200":
+          description: Groups, in no particular order.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [groups]
+                properties:
+                  groups: {type: array, items: {$ref: "#/components/schemas/Group"}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/groups/{group}:
+    parameters: [{$ref: "#/components/parameters/group"}]
+    get:
+      operationId: describeGroup
+      summary: Describe a classic or consumer group and its members
+      responses:
+        "200":
+          description: The group.
+          content:
+            application/json:
+              schema:
+                allOf:
+                  - $ref: "#/components/schemas/Group"
+                  - required: [assignor, members]
+                    properties:
+                      assignor: {type: string}
+                      members: {type: array, items: {$ref: "#/components/schemas/Member"}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: deleteGroup
+      summary: Delete a group that has no members, and its offsets
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/groups/{group}/offsets:
+    parameters: [{$ref: "#/components/parameters/group"}]
+    get:
+      operationId: listOffsets
+      summary: Show a group's committed offsets and lag
+      parameters: [{$ref: "#/components/parameters/int64"}]
+      responses:
+        "200":
+          description: The offsets. An unknown group has none.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [offsets]
+                properties:
+                  offsets: {type: array, items: {$ref: "#/components/schemas/Offset"}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: commitOffsets
+      summary: Commit offsets for a group that has no members
+      description: An offset is that of the next record to read. After an error, some offsets may be committed.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              oneOf:
+                - type: object
+                  required: [cursor]
+                  additionalProperties: false
+                  properties:
+                    cursor: {type: string}
+                - type: object
+                  required: [offsets]
+                  additionalProperties: false
+                  properties:
+                    offsets:
+                      type: array
+                      minItems: 1
+                      items:
+                        type: object
+                        required: [topic, partition, offset]
+                        properties:
+                          topic: {$ref: "#/components/schemas/TopicName"}
+                          partition: {$ref: "#/components/schemas/Integer"}
+                          offset: {$ref: "#/components/schemas/Integer"}
+                          metadata: {type: [string, "null"]}
+            example: {offsets: [{topic: orders, partition: 0, offset: 0}]}
+      responses:
+        "204": {description: All offsets are committed.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/groups/{group}/offsets/{topic}:
+    parameters: [{$ref: "#/components/parameters/group"}, {$ref: "#/components/parameters/topic"}]
+    delete:
+      operationId: deleteOffsets
+      summary: Delete a group's offsets for one topic
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/session:
+    get:
+      operationId: describeSession
+      summary: Show the current user and the ways to log in
+      security: []
+      responses:
+        "200": {$ref: "#/components/responses/Session"}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      operationId: logIn
+      summary: Get a session cookie that every broker accepts
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              anyOf:
+                - type: object
+                  required: [username, password]
+                  properties: {username: {type: string}, password: {type: string}}
+                - type: object
+                  required: [token]
+                  properties: {token: {type: string}}
+      responses:
+        "200": {$ref: "#/components/responses/Session"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      operationId: logOut
+      summary: Remove the session cookie
+      security: []
+      responses:
+        "204": {description: Done.}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/openapi.yaml:
+    get:
+      operationId: getOpenApi
+      summary: Get this file
+      security: []
+      responses:
+        "200": {description: This file., content: {application/yaml: {}}}
+        default: {$ref: "#/components/responses/Error"}
+
+components:
+  securitySchemes:
+    basic: {type: http, scheme: basic}
+    bearer: {type: http, scheme: bearer, bearerFormat: JWT}
+    session: {type: apiKey, in: cookie, name: flotilla_session}
+    certificate: {type: mutualTLS}
+
+  parameters:
+    topic: {name: topic, in: path, required: true, schema: {$ref: "#/components/schemas/TopicName"}, example: orders}
+    group: {name: group, in: path, required: true, schema: {type: string, minLength: 1}, example: billing}
+    int64: {name: int64, in: query, schema: {enum: [number, string], default: number}}
+
+  responses:
+    Error:
+      description: The request failed. After status 429 or 503 it may succeed later.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [error, message]
+            properties:
+              error: {type: string, description: "The name of the Kafka error, or else of the HTTP status."}
+              message: {type: string}
+              results: {$ref: "#/components/schemas/ProduceResults"}
+    Session:
+      description: The session.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [user, method, login_methods, expires_ms]
+            properties:
+              user: {type: [string, "null"], description: Null if the client must log in.}
+              method: {enum: [none, password, token, certificate]}
+              login_methods: {type: array, items: {enum: [password, token]}}
+              expires_ms: {type: [integer, "null"]}
+
+  schemas:
+    Integer: {type: [integer, string], format: int64, pattern: "^-?[0-9]+$"}
+    OptionalInteger: {type: [integer, string, "null"], format: int64, pattern: "^-?[0-9]+$"}
+    TopicName: {type: string, pattern: "^[a-zA-Z0-9._-]{1,249}$"}
+    Data:
+      description: |
+        Bytes, in the encoding that the member beside them names. Without an encoding, a string
+        is UTF-8 text, null is null, and any other value is stored as its JSON text.
+    Encoding: {enum: [json, utf8, base64, null]}
+    Header:
+      type: object
+      required: [key]
+      additionalProperties: false
+      properties:
+        key: {$ref: "#/components/schemas/Data"}
+        key_encoding: {$ref: "#/components/schemas/Encoding"}
+        value: {$ref: "#/components/schemas/Data"}
+        value_encoding: {$ref: "#/components/schemas/Encoding"}
+    NewRecord:
+      type: object
+      required: [value]
+      additionalProperties: false
+      properties:
+        partition: {$ref: "#/components/schemas/OptionalInteger"}
+        offset: {description: "Ignored by produce, so that a consumed record can be sent again."}
+        timestamp: {$ref: "#/components/schemas/OptionalInteger"}
+        key: {$ref: "#/components/schemas/Data"}
+        key_encoding: {$ref: "#/components/schemas/Encoding"}
+        value: {$ref: "#/components/schemas/Data"}
+        value_encoding: {$ref: "#/components/schemas/Encoding"}
+        headers: {type: [array, "null"], items: {$ref: "#/components/schemas/Header"}}
+    Record:
+      description: An encoding is left out if it is `utf8`.
+      allOf:
+        - $ref: "#/components/schemas/NewRecord"
+        - required: [partition, offset, timestamp, key, value, headers]
+          properties:
+            offset: {$ref: "#/components/schemas/Integer"}
+    ProduceResults:
+      description: One for each record, in order. Each has an offset or an error.
+      type: array
+      items:
+        type: object
+        required: [partition]
+        properties:
+          partition: {type: integer}
+          offset: {$ref: "#/components/schemas/Integer"}
+          timestamp: {$ref: "#/components/schemas/Integer"}
+          error: {type: string, description: Only after REQUEST_TIMED_OUT may the record have been written.}
+    Page:
+      type: object
+      required: [records, cursor, at_end, warnings]
+      properties:
+        records: {type: array, items: {$ref: "#/components/schemas/Record"}}
+        cursor: {type: string}
+        at_end: {type: boolean, description: The page reached the end of every partition.}
+        warnings:
+          description: Partitions that are unavailable, or whose next records were deleted.
+          type: array
+          items:
+            type: object
+            required: [partition, error]
+            properties:
+              partition: {type: integer}
+              error: {type: string}
+              skipped: {$ref: "#/components/schemas/Integer"}
+    Topic:
+      type: object
+      required: [name, id, internal, partition_count, replication_factor]
+      properties:
+        name: {type: string}
+        id: {type: string}
+        internal: {type: boolean}
+        partition_count: {type: integer}
+        replication_factor: {type: integer}
+    Partition:
+      description: Without a leader, `leader` is -1 and the offsets are null.
+      type: object
+      required: [partition, leader, replicas, isr, start_offset, end_offset]
+      properties:
+        partition: {type: integer}
+        leader: {type: integer}
+        replicas: {type: array, items: {type: integer}}
+        isr: {type: array, items: {type: integer}}
+        start_offset: {$ref: "#/components/schemas/OptionalInteger"}
+        end_offset: {$ref: "#/components/schemas/OptionalInteger"}
+    Config:
+      type: object
+      required: [name, value, source, read_only, documentation]
+      properties:
+        name: {type: string}
+        value: {type: [string, "null"]}
+        source: {enum: [topic, broker, cluster, file, default]}
+        read_only: {type: boolean}
+        documentation: {type: [string, "null"]}
+    Group:
+      type: object
+      required: [name, type, state, protocol_type]
+      properties:
+        name: {type: string}
+        type: {type: string}
+        state: {type: string}
+        protocol_type: {type: string}
+    Member:
+      type: object
+      required: [member_id, instance_id, client_id, host, assignment]
+      properties:
+        member_id: {type: string}
+        instance_id: {type: [string, "null"]}
+        client_id: {type: string}
+        host: {type: string}
+        assignment:
+          type: array
+          items:
+            type: object
+            required: [topic, partitions]
+            properties:
+              topic: {type: string}
+              partitions: {type: array, items: {type: integer}}
+    Offset:
+      type: object
+      required: [topic, partition, offset, metadata, end_offset, lag]
+      properties:
+        topic: {type: string}
+        partition: {type: integer}
+        offset: {$ref: "#/components/schemas/Integer"}
+        metadata: {type: [string, "null"]}
+        end_offset: {$ref: "#/components/schemas/OptionalInteger"}
+        lag: {$ref: "#/components/schemas/OptionalInteger"}
