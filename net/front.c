@@ -22,6 +22,7 @@
 #include "auth/sasl.h"
 #include "net/store_settings.h"
 #include "net/quota/throttle.h"
+#include "net/usage/usage.h"
 #include "schema/apis.h"
 
 static uint32_t config_u32(const struct broker_config *c, const char *key)
@@ -251,6 +252,8 @@ static void front_shard_open(struct broker_shard *s)
         NULL) {
         s->clients->tls = env_tls_new(s->env);
     }
+    s->clients->usage =
+        usage_new(s->index, env_wall_ms(s->env), env_now_ms(s->env));
     s->clients->fetch_sessions =
         fetch_sessions_new(s->env, (slots + n_shards - 1) / n_shards,
                            memory_session_partitions(c));
@@ -263,6 +266,7 @@ static void front_shard_free(struct broker_shard *s)
     if (s->clients->tls != NULL) {
         env_tls_free(s->clients->tls);
     }
+    usage_free(s->clients->usage);
     fetch_sessions_free(s->clients->fetch_sessions);
     mem_free(s->clients);
 }

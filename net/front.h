@@ -14,6 +14,7 @@ struct shard_clients {
     struct connections *connections;
     struct env_tls *tls; /* NULL: no listener speaks it */
     struct fetch_sessions *fetch_sessions;
+    struct usage *usage;  /* net/usage/usage.h */
     struct login *logins; /* that take long, one after the other */
     /* producer ids of InitProducerId */
     int64_t producer_id_next, producer_id_end;

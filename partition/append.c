@@ -38,6 +38,8 @@ void produce_fail(struct partition_produce *req, enum kafka_error error,
     ASSERT(error != KAFKA_NONE);
     req->error = error;
     req->message = message;
+    req->partition->activity.rejected_batches++;
+    req->partition->activity.last_rejection = error;
     req->base_offset.v = -1;
     req->log_append_time_ms = -1;
     req->log_start = req->partition->log_start;
@@ -59,6 +61,9 @@ void produce_turn_away(struct partition_produce *req, enum kafka_error error,
 
 static void produce_succeed(struct partition_produce *req)
 {
+    struct partition *p = req->partition;
+    p->activity.batches++;
+    p->activity.batches_ms += env_now_ms(p->env) - req->came_ms;
     req->error = KAFKA_NONE;
     req->log_start = req->partition->log_start;
     produce_done(req);
@@ -541,6 +546,26 @@ bool partition_produce_cancel(struct partition_produce *req)
     }
     link_remove(&req->link);
     return true;
+}
+
+static int64_t oldest_wait_ms(const struct partition *p,
+                              const struct partition_link *list)
+{
+    if (list_empty(list)) {
+        return -1;
+    }
+    const struct partition_produce *oldest =
+        LINK_OF(struct partition_produce, link, list->next);
+    return (int64_t)(env_now_ms(p->env) - oldest->came_ms);
+}
+
+struct partition_waits partition_waits(const struct partition *p)
+{
+    int64_t commit = oldest_wait_ms(p, &p->produces.wait_commit);
+    int64_t durable = oldest_wait_ms(p, &p->produces.wait_durable);
+    return (struct partition_waits){
+        .commit_ms = commit > durable ? commit : durable,
+        .wal_space_ms = oldest_wait_ms(p, &p->produces.wait_room)};
 }
 
 /* ---- life cycle ---------------------------------------------------------- */

@@ -295,6 +295,26 @@ static void fetch_refuse(struct partition_fetch *req, enum kafka_error error)
     req->high_watermark.v = req->last_stable.v = req->log_start.v = -1;
 }
 
+/* Counts the batches of `req`, which end before offset `end`. */
+static void count_fetched(struct partition *p, struct partition_fetch *req,
+                          kafka_offset end)
+{
+    req->n_offsets = end.v - req->offset.v;
+    p->traffic.bytes_out += (uint64_t)req->bytes;
+    p->traffic.records_out += (uint64_t)req->n_offsets;
+}
+
+static kafka_offset fetched_end(const struct partition_fetch *req)
+{
+    bool transactions;
+    if (req->n_iov == 0) {
+        return req->offset;
+    }
+    const struct iovec *last = &req->iov[req->n_iov - 1];
+    return batches_end(last->iov_base, last->iov_len, req->offset,
+                       &transactions);
+}
+
 static void read_drop(struct fetch_read *r)
 {
     ASSERT(r->partition->shard->fetch.read_bytes >= r->budget);
@@ -316,7 +336,8 @@ static void read_keep(struct fetch_read *r)
     req->iov = pins->iov;
     req->n_iov = 1;
     req->bytes = (int32_t)r->size;
-    r->partition->traffic.bytes_out += r->size;
+    count_fetched(r->partition, req, r->end);
+    r->partition->activity.segment_bytes_out += r->size;
 }
 
 /* What was read ahead for another answer may be too much for this one, and a
@@ -881,6 +902,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
     req->bytes = 0;
     req->aborted = NULL;
     req->n_aborted = 0;
+    req->n_offsets = 0;
     req->diverging_epoch = -1;
     req->diverging_end.v = -1;
     fetch_describe(p, req);
@@ -902,7 +924,7 @@ bool partition_fetch(struct partition *p, struct partition_fetch *req)
     uint32_t at = memory_find(p, req->offset);
     if (at < ring_count(&p->ring)) {
         fetch_memory(p, req, at);
-        p->traffic.bytes_out += (uint64_t)req->bytes;
+        count_fetched(p, req, fetched_end(req));
         return true;
     }
     return fetch_file(p, req);

@@ -271,6 +271,7 @@ struct partition_fetch {
     struct iovec *iov; /* the batches, in order */
     int n_iov;
     int32_t bytes;
+    int64_t n_offsets; /* from `offset` to the end of the last batch */
     /* isolation 1: aborted transactions that may have batches among these, by
      * where they began */
     struct aborted_transaction *aborted;

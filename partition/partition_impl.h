@@ -107,6 +107,7 @@ struct partition {
     bool turn_queued;
     struct env_deferred turn;
     struct partition_traffic traffic;
+    struct partition_activity activity;
 
     /* files */
     struct segment_flush flush;

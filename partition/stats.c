@@ -7,6 +7,11 @@ struct partition_traffic partition_traffic(const struct partition *p)
     return p->traffic;
 }
 
+struct partition_activity partition_activity(const struct partition *p)
+{
+    return p->activity;
+}
+
 uint64_t partition_open_transaction_ms(const struct partition *p)
 {
     return producers_open_for_ms(p->producers, env_now_ms(p->env));

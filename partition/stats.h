@@ -10,8 +10,22 @@ struct partition_shard_stats {
 /* What clients wrote and read of one partition since it was opened here. */
 struct partition_traffic {
     uint64_t records_in, bytes_in, bytes_out;
+    uint64_t records_out; /* counted in offsets */
 };
 struct partition_traffic partition_traffic(const struct partition *p);
+/* How its requests fared since then. */
+struct partition_activity {
+    uint64_t batches, batches_ms; /* acknowledged, and their summed latency */
+    uint64_t rejected_batches;
+    enum kafka_error last_rejection;
+    uint64_t segment_bytes_out; /* fetched from files, not the log buffer */
+};
+struct partition_activity partition_activity(const struct partition *p);
+/* The age of the oldest batch that waits for each; -1: none does. */
+struct partition_waits {
+    int64_t commit_ms, wal_space_ms;
+};
+struct partition_waits partition_waits(const struct partition *p);
 /* For how long this replica has known its oldest open transaction; 0: none. */
 uint64_t partition_open_transaction_ms(const struct partition *p);
 /* Adds this shard's. */

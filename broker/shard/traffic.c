@@ -32,6 +32,7 @@ void past_traffic_add(struct broker_shard *s, const struct uuid *topic,
     past->sum.records_in += went.records_in;
     past->sum.bytes_in += went.bytes_in;
     past->sum.bytes_out += went.bytes_out;
+    past->sum.records_out += went.records_out;
 }
 
 const struct partition_traffic *past_traffic_of(const struct broker_shard *s,

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "config/keys.h"
 #include "net/api/api.h"
+#include "net/usage/request_usage.h"
 #include "schema/apis.h"
 
 struct throttle {
@@ -148,6 +149,9 @@ static void ask_finish(struct shard_task *task)
     for (int kind = 0; kind < QUOTA_KINDS; kind++) {
         if (ask->uses[kind].throttle_ms > rq->throttle_ms) {
             rq->throttle_ms = ask->uses[kind].throttle_ms;
+            usage_add_throttle(request_usage(rq), request_usage_client(rq),
+                               quota_key((enum quota_kind)kind),
+                               env_now_ms(rq->env), rq->throttle_ms);
         }
     }
     ask->done(ask);

@@ -447,4 +447,5 @@ OWN_CASES = [
         ),
     ),
     ("describe_audit", 0, "all", {"since_ms": 0}),
+    ("describe_statistics", 0, "clients", {"include_clients": True}),
 ]

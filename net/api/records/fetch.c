@@ -17,6 +17,7 @@
 #include "net/front.h"
 #include "net/quota/throttle.h"
 #include "raft/limits.h"
+#include "net/usage/request_usage.h"
 #include "schema/fetch.h"
 
 struct fetch_call;
@@ -59,6 +60,7 @@ struct fetch_call {
     struct request *rq;
     struct fetch_request in;
     struct fetch_response out;
+    struct usage_traffic sent;
     struct fetch_context context;
     bool by_rack; /* the consumer may read from a replica in its rack */
     struct fetch_part *parts;
@@ -209,6 +211,8 @@ static void part_answer(struct fetch_call *call, struct fetch_part *part)
     }
     out->records =
         (struct wire_records){.n = f->bytes, .n_iov = f->n_iov, .iov = f->iov};
+    call->sent.bytes_out += f->bytes;
+    call->sent.records_out += f->bytes > 0 ? f->n_offsets : 0;
     if (f->n_aborted > 0) {
         name_aborted(call, part);
     }
@@ -346,6 +350,7 @@ static int answer_step(struct api_walk *walk)
 static void answer_made(struct api_walk *walk)
 {
     struct fetch_call *call = walk->rq->handler_data;
+    request_count_traffic(call->rq, call->sent);
     request_respond(call->rq, &fetch_response_message, &call->out);
 }
 

@@ -7,6 +7,7 @@
 #include "net/api/api.h"
 #include "net/api/compatible_error.h"
 #include "net/api/walk.h"
+#include "net/usage/request_usage.h"
 #include "partition/limits.h"
 #include "partition/record/batch.h"
 #include "schema/produce.h"
@@ -36,6 +37,8 @@ struct produce_call {
     bool timer_on;
     bool refused; /* it is part of a transaction that is not the client's */
     uint64_t deadline_ms;
+    uint64_t begun_ns;
+    struct usage_traffic written;
     /* where the request is gone through */
     struct api_walk walk;
     int topic_at, part_at;
@@ -124,6 +127,8 @@ static void part_answer(struct produce_part *part)
         }
         return;
     }
+    part->call->written.bytes_in += p->size;
+    part->call->written.records_in += p->verdict.header.record_count;
     out->base_offset = p->base_offset.v;
     out->log_append_time_ms = p->log_append_time_ms;
     out->log_start_offset = p->log_start.v;
@@ -139,6 +144,9 @@ static void call_finish(struct produce_call *call)
     for (int i = 0; i < call->n_parts; i++) {
         part_answer(&call->parts[i]);
     }
+    request_count_traffic(rq, call->written);
+    usage_add_produce_latency(request_usage(rq),
+                              env_now_ns(rq->env) - call->begun_ns);
     if (call->in.acks != 0) {
         request_respond(rq, &produce_response_message, &call->out);
         return;
@@ -379,6 +387,7 @@ void api_produce(struct request *rq)
 {
     struct produce_call *call = api_alloc(rq, 1, sizeof *call);
     call->rq = rq;
+    call->begun_ns = env_now_ns(rq->env);
     if (!request_decode(rq, &produce_request_message, &call->in)) {
         return;
     }
