@@ -15,6 +15,7 @@
 #include "tools/commands/records/uncommitted_records.h"
 #include "tools/cli/interrupt.h"
 #include "tools/commands/records/last_records.h"
+#include "tools/commands/records/newest_records.h"
 #include "tools/cli/progress.h"
 #include "tools/commands/records/record_print.h"
 #include "tools/query/topic_match.h"
@@ -27,6 +28,8 @@ const struct cli_option consume_options[] = {
     {"offset", 'o', "WHERE", WHERE_WORDS " (default beginning)"},
     {"until", 'u', "WHERE", "stop before this position in every partition"},
     {"partition", 'p', "NUMBER", "only this partition (may be repeated)"},
+    {"key", 'k', "KEY", "only records with this key; base64:... if binary"},
+    {"last", 0, "COUNT", "print the newest COUNT records overall, and exit"},
     {"exit", 'e', NULL, "exit at the end of the partitions"},
     {"count", 'n', "COUNT", "exit after this many records"},
     {"idle", 0, "SECONDS",
@@ -46,11 +49,14 @@ const char consume_more[] =
     "%%, \\n, \\t, \\r, \\0, \\xNN and \\\\. A null prints "
     "nothing.\n" WHERE_TIMES
     "-N counts the records of each partition, and +N its offsets.\n"
+    "--last merges the partitions by timestamp. With --key, -N, --last and\n"
+    "--count count only the matching records.\n"
     "With --group, --offset is beginning or end, and applies where the group\n"
     "has no committed offset. --wait is the timeout for fetching existing\n"
     "records. New records are awaited indefinitely, or for --idle.\n"
     "Examples:\n"
     "  flotilla consume orders -o -5 -e\n"
+    "  flotilla consume orders --key alice --last 1\n"
     "  flotilla consume orders returns -f '%t %p %o %k %v\\n'\n"
     "  flotilla consume orders -o @-2h --until @-1h\n"
     "  flotilla consume '^shop-(eu|us)$' -g billing\n";
@@ -67,6 +73,7 @@ struct part {
     int32_t partition;
     int64_t until;  /* it ends before this offset; -1: never */
     int64_t beyond; /* what the group has committed, if beyond the end; or 0 */
+    int64_t clock;  /* for newest_records_add */
     bool behind;    /* there is more of it than has come */
     bool done;
 };
@@ -79,6 +86,9 @@ struct consuming {
     bool ends;          /* by --exit or --until */
     int64_t left;       /* records; -1: no limit */
     int64_t n;          /* records printed */
+    struct key_filter filter;
+    struct newest_records newest; /* for --last */
+    int64_t n_read;               /* records, printed or not */
     struct progress progress;
     /* in order; the list has their topics' names, and where they begin */
     rd_kafka_topic_partition_list_t *list;
@@ -229,12 +239,20 @@ static int failed(const struct consuming *c, const rd_kafka_message_t *m)
     return client_fail(c->cli, m->err, what, rd_kafka_message_errstr(m));
 }
 
-static bool print_one(struct consuming *c, const rd_kafka_message_t *m)
+static bool print_one(struct consuming *c, struct part *p,
+                      const rd_kafka_message_t *m)
 {
-    record_print(c->format, m);
-    c->n++;
-    c->left -= c->left > 0;
-    progress_step(&c->progress, c->n, c->n);
+    bool matches = key_filter_matches(&c->filter, m);
+    if (matches && c->newest.n > 0) {
+        newest_records_add(&c->newest, (int)(p - c->parts), &p->clock,
+                           c->format, m);
+    } else if (matches) {
+        record_print(stdout, c->format, m);
+        c->n++;
+        c->left -= c->left > 0;
+    }
+    c->n_read++;
+    progress_step(&c->progress, c->n_read, c->n_read);
     return ferror(stdout) == 0 || !cli_output_fails();
 }
 
@@ -286,7 +304,7 @@ static void take(struct consuming *c, const rd_kafka_message_t *m)
              * counts from here. */
             rd_kafka_offset_store(m->rkt, m->partition, m->offset - 1);
         }
-    } else if (wanted && !print_one(c, m)) {
+    } else if (wanted && !print_one(c, p, m)) {
         c->status = EXIT_FAILED;
         return;
     } else if (wanted && p->rkt == NULL) {
@@ -409,9 +427,10 @@ static void begin_progress(struct consuming *c)
         sum += p->done ? 0 : p->until - c->list->elems[i].offset;
     }
     bool counted = c->ends && c->list != NULL;
+    int64_t left = c->filter.key != NULL ? -1 : c->left;
     progress_begin(&c->progress,
-                   counted && (c->left < 0 || sum < c->left) ? sum : c->left,
-                   !is_seen(), false);
+                   counted && (left < 0 || sum < left) ? sum : left, !is_seen(),
+                   false);
 }
 
 /* ---- without a group ----------------------------------------------------- */
@@ -454,8 +473,9 @@ static int resolve(const struct consuming *c, struct where where,
     }
     int status =
         where_resolve(c->cli, c->rk, (struct where){.kind = WHERE_END}, list);
-    return status == EXIT_DONE ? last_records_find(c->cli, where.n, list)
-                               : status;
+    return status == EXIT_DONE
+               ? last_records_find(c->cli, &c->filter, where.n, list)
+               : status;
 }
 
 /* Where the partitions of the list end, in a copy; NULL: nowhere, or
@@ -472,7 +492,8 @@ static rd_kafka_topic_partition_list_t *find_ends(
     c->status = resolve(c, until, ends);
     for (int i = 0; i < ends->cnt; i++) {
         /* what is still to be written counts, unless --exit is there */
-        if (until.kind == WHERE_AT && !cli_has(c->cli, "exit")) {
+        if (until.kind == WHERE_AT && !cli_has(c->cli, "exit") &&
+            c->newest.n == 0) {
             ends->elems[i].offset = until.n;
         }
     }
@@ -523,13 +544,14 @@ static int find_starts(const struct consuming *c, struct where where,
                        const rd_kafka_topic_partition_list_t *ends)
 {
     bool from_ends = where.kind == WHERE_LAST && ends != NULL &&
-                     where_option(c->cli, "until", "end").kind == WHERE_END;
+                     (c->newest.n > 0 ||
+                      where_option(c->cli, "until", "end").kind == WHERE_END);
     for (int i = 0; i < list->cnt; i++) {
         list->elems[i].offset =
             from_ends ? ends->elems[i].offset : where_logical(where);
     }
     if (from_ends) {
-        return last_records_find(c->cli, where.n, list);
+        return last_records_find(c->cli, &c->filter, where.n, list);
     }
     return c->ends || (where.kind != WHERE_BEGINNING && where.kind != WHERE_END)
                ? resolve(c, where, list)
@@ -540,7 +562,9 @@ static int find_starts(const struct consuming *c, struct where where,
 static void choose_parts(struct consuming *c,
                          rd_kafka_topic_partition_list_t *list)
 {
-    struct where where = where_option(c->cli, "offset", "beginning");
+    struct where where = c->newest.n > 0
+                             ? (struct where){WHERE_LAST, (int64_t)c->newest.n}
+                             : where_option(c->cli, "offset", "beginning");
     rd_kafka_topic_partition_list_t *ends = find_ends(c, list);
     struct uncommitted_end *told = NULL;
     if (c->status == EXIT_DONE) {
@@ -1089,6 +1113,11 @@ static void check_options(const struct consuming *c)
     } else if (cli_has(cli, "format")) {
         cli_usage(cli, "--json and --format cannot be used together.");
     }
+    if (c->newest.n > 0 && (cli_has(cli, "offset") || cli_has(cli, "count") ||
+                            cli_has(cli, "group"))) {
+        cli_usage(cli,
+                  "--last cannot be used with --offset, --count or --group.");
+    }
     check_group(cli);
     cli_distinct(cli);
     cli_once(cli, "offset");
@@ -1142,20 +1171,29 @@ int consume_run(struct cli *cli)
         .cli = cli,
         .format =
             cli_has(cli, "json") ? NULL : cli_value(cli, "format", "%v\\n"),
-        .ends = cli_has(cli, "exit") || cli_has(cli, "until"),
+        .ends = cli_has(cli, "exit") || cli_has(cli, "until") ||
+                cli_has(cli, "last"),
+        .newest = {.n = (size_t)cli_number(cli, "last", 0, 1,
+                                           NEWEST_RECORDS_MAX)},
         .left = cli_number(cli, "count", -1, 1, INT64_MAX),
         .idle_ms = cli_number(cli, "idle", 0, 1, 86400) * 1000};
     check_options(&c);
+    c.filter = key_filter_read(cli);
     c.topics = topic_match_new(cli);
     c.watch = topic_watch_new(cli, c.topics);
     c.rk = make_consumer(&c);
     if (c.rk != NULL) {
         consume(&c);
         progress_end(&c.progress);
+        if (c.status == EXIT_DONE && c.n_open == 0) {
+            newest_records_print(&c.newest);
+        }
         tell_cut(&c);
     } else {
         c.status = EXIT_FAILED;
     }
+    newest_records_free(&c.newest);
+    key_filter_free(&c.filter);
     forget_parts(&c);
     client_free(c.rk);
     topic_watch_free(c.watch);

@@ -27,6 +27,7 @@ struct search {
 
 struct searches {
     const struct cli *cli;
+    const struct key_filter *filter;
     rd_kafka_t *rk;
     rd_kafka_queue_t *queue;
     struct search *all;
@@ -121,7 +122,8 @@ static void take(struct searches *all, const rd_kafka_message_t *m)
             client_fail(all->cli, m->err, what, rd_kafka_message_errstr(m));
         return;
     }
-    if (!at_end && m->offset >= s->p->offset && m->offset < s->to) {
+    if (!at_end && m->offset >= s->p->offset && m->offset < s->to &&
+        key_filter_matches(all->filter, m)) {
         count(s, m->offset);
     }
     if (at_end || m->offset >= s->to - 1) {
@@ -184,8 +186,8 @@ static void search_all(struct searches *all, int64_t n,
     rd_kafka_queue_destroy(all->queue);
 }
 
-int last_records_find(const struct cli *cli, int64_t n,
-                      rd_kafka_topic_partition_list_t *list)
+int last_records_find(const struct cli *cli, const struct key_filter *filter,
+                      int64_t n, rd_kafka_topic_partition_list_t *list)
 {
     if (list->cnt == 0) {
         return EXIT_DONE;
@@ -197,6 +199,7 @@ int last_records_find(const struct cli *cli, int64_t n,
     /* a fetch that waits at an end keeps the next stretch waiting */
     client_set(cli, conf, "fetch.wait.max.ms", "10");
     struct searches all = {.cli = cli,
+                           .filter = filter,
                            .rk = client_new(cli, RD_KAFKA_CONSUMER, conf)};
     if (all.rk == NULL) {
         return EXIT_FAILED;

@@ -62,7 +62,7 @@ bool line_record_from_text(char *line, size_t n, const struct line_form *form,
 
 /* ---- JSON ---------------------------------------------------------------- */
 /* What `consume --json` tells of a record; those of `names` that are behind
- * "headers" are passed over. */
+ * "headers" are passed over, unless the timestamp is to be kept. */
 enum field { KEY, VALUE, PARTITION, HEADERS, TOPIC, OFFSET, TIMESTAMP, FIELDS };
 static const char *const names[FIELDS] = {
     "key", "value", "partition", "headers", "topic", "offset", "timestamp"};
@@ -128,6 +128,17 @@ static bool read_partition(struct json_text value, int32_t *out)
     return true;
 }
 
+/* null and -1 mean that there is none. 0 is rejected, because librdkafka would
+ * replace it with the current time. */
+static bool read_timestamp(struct json_text value, int64_t *out)
+{
+    json_t *json = json_loadb(value.p, value.n, JSON_DECODE_ANY, NULL);
+    int64_t ms = json_is_null(json) ? -1 : json_integer_value(json);
+    json_decref(json);
+    *out = ms > 0 ? ms : 0;
+    return ms > 0 || ms == -1;
+}
+
 static bool take_field(struct line_record *r, enum field field,
                        struct json_text value)
 {
@@ -140,9 +151,10 @@ static bool take_field(struct line_record *r, enum field field,
             return read_partition(value, &r->partition);
         case HEADERS:
             return add_headers(value, r->headers);
+        case TIMESTAMP:
+            return !r->keeps_timestamp || read_timestamp(value, &r->timestamp);
         case TOPIC:
         case OFFSET:
-        case TIMESTAMP:
         case FIELDS:
             break;
     }

@@ -10,6 +10,8 @@ struct line_record {
     size_t key_n, value_n;
     rd_kafka_headers_t *headers; /* NULL: none */
     int32_t partition;           /* RD_KAFKA_PARTITION_UA: by key */
+    bool keeps_timestamp;        /* set by the caller: read that JSON field */
+    int64_t timestamp;           /* 0: none */
     bool owned;                  /* key and value are freed with it */
 };
 

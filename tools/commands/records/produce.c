@@ -32,6 +32,7 @@ const struct cli_option produce_options[] = {
     {"timestamp", 0, "TIME", "timestamp of every record (default: now)"},
     {"partition", 'p', "NUMBER", "partition to write to (default: by key)"},
     {"json", 'j', NULL, "read JSON objects, as printed by consume --json"},
+    {"keep-timestamps", 0, NULL, "with --json, use each record's timestamp"},
     {"null", 'Z', NULL, "write empty keys and values as null"},
     {"acks", 0, "0|1|all", "acknowledgements required (default all)"},
     {"compression", 'z', "none|gzip|snappy|lz4|zstd",
@@ -52,9 +53,9 @@ const char produce_more[] =
     "clients.\n" WHERE_TIMES
     "With --json, the optional fields are key, value, headers (a list of\n"
     "[name, value]) and partition. null is a null, \"base64:...\" is binary\n"
-    "data, and other JSON values are written verbatim. The fields topic,\n"
-    "offset and timestamp are ignored. A copy of a topic needs as many\n"
-    "partitions as the original.\n"
+    "data, and other JSON values are written verbatim. The fields topic and\n"
+    "offset are ignored, and so is timestamp without --keep-timestamps. A\n"
+    "copy of a topic needs as many partitions as the original.\n"
     "Examples:\n"
     "  echo 'k1:hello' | flotilla produce greetings -K :\n"
     "  flotilla produce orders -l monday.tsv -l tuesday.tsv -K '\\t'\n"
@@ -81,7 +82,7 @@ struct producing {
     int64_t timestamp; /* 0: now */
     struct line_form form;
     char separator[256];
-    bool verbose, json;
+    bool verbose, json, keeps_timestamps;
     bool noted_quotes; /* of a spreadsheet */
     bool whole;        /* an input is a record */
     bool stalled;      /* nothing was answered for longer than --wait */
@@ -155,11 +156,12 @@ static void send_record(struct producing *p, const struct line_record *r)
     /* librdkafka's macro drops the const itself */
     void *key = (void *)(uintptr_t)(other ? p->key : r->key);
     size_t key_n = other ? strlen(p->key) : r->key_n;
+    int64_t timestamp = r->timestamp > 0 ? r->timestamp : p->timestamp;
     do {
         err = rd_kafka_producev(
             p->rk, RD_KAFKA_V_RKT(p->topic), RD_KAFKA_V_PARTITION(r->partition),
             RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
-            RD_KAFKA_V_KEY(key, key_n), RD_KAFKA_V_TIMESTAMP(p->timestamp),
+            RD_KAFKA_V_KEY(key, key_n), RD_KAFKA_V_TIMESTAMP(timestamp),
             RD_KAFKA_V_VALUE(r->value, r->value_n),
             RD_KAFKA_V_HEADERS(r->headers), RD_KAFKA_V_OPAQUE((void *)p->line),
             RD_KAFKA_V_END);
@@ -207,6 +209,7 @@ static bool send_json(struct producing *p, char *line, size_t n)
         return true;
     }
     struct line_record r = {.partition = p->partition,
+                            .keeps_timestamp = p->keeps_timestamps,
                             .headers = p->headers != NULL
                                            ? rd_kafka_headers_copy(p->headers)
                                            : rd_kafka_headers_new(4)};
@@ -612,6 +615,9 @@ static void check_options(struct producing *p)
                   "--json cannot be used with --key-separator or --null: each "
                   "JSON object specifies its own key and nulls.");
     }
+    if (p->keeps_timestamps && !p->json) {
+        cli_usage(cli, "--keep-timestamps requires --json.");
+    }
     if (cli_has(cli, "key-optional") && p->form.separator == NULL) {
         cli_usage(cli, "--key-optional requires --key-separator.");
     }
@@ -687,6 +693,7 @@ int produce_run(struct cli *cli)
         .timestamp = where_time(cli, "timestamp", 0),
         .whole = cli_n_arguments(cli) > 1,
         .verbose = cli_has(cli, "verbose"),
+        .keeps_timestamps = cli_has(cli, "keep-timestamps"),
         .json = cli_has(cli, "json")};
     check_options(&p);
     p.headers = read_headers(cli);

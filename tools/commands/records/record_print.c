@@ -26,7 +26,7 @@ static json_t *headers_json(const rd_kafka_message_t *m)
     return list;
 }
 
-static void print_json(const rd_kafka_message_t *m)
+static void print_json(FILE *to, const rd_kafka_message_t *m)
 {
     json_t *record =
         json_pack("{s:s, s:i, s:I, s:I, s:o, s:o, s:o}", "topic",
@@ -35,12 +35,12 @@ static void print_json(const rd_kafka_message_t *m)
                   (json_int_t)rd_kafka_message_timestamp(m, NULL), "key",
                   output_bytes(m->key, m->key_len), "value",
                   output_bytes(m->payload, m->len), "headers", headers_json(m));
-    json_dumpf(record, stdout, JSON_COMPACT);
-    putchar('\n');
+    json_dumpf(record, to, JSON_COMPACT);
+    putc('\n', to);
     json_decref(record);
 }
 
-static void print_headers(const rd_kafka_message_t *m)
+static void print_headers(FILE *to, const rd_kafka_message_t *m)
 {
     rd_kafka_headers_t *headers;
     const char *name;
@@ -53,72 +53,72 @@ static void print_headers(const rd_kafka_message_t *m)
          rd_kafka_header_get_all(headers, i, &name, &value, &size) ==
          RD_KAFKA_RESP_ERR_NO_ERROR;
          i++) {
-        printf("%s%s=%.*s", i > 0 ? "," : "", name, (int)size,
-               value != NULL ? (const char *)value : "");
+        fprintf(to, "%s%s=%.*s", i > 0 ? "," : "", name, (int)size,
+                value != NULL ? (const char *)value : "");
     }
 }
 
-static void print_bytes(const void *data, size_t size)
+static void print_bytes(FILE *to, const void *data, size_t size)
 {
     if (data != NULL) {
-        fwrite(data, 1, size, stdout);
+        fwrite(data, 1, size, to);
     }
 }
 
-static void print_verb(const rd_kafka_message_t *m, char verb)
+static void print_verb(FILE *to, const rd_kafka_message_t *m, char verb)
 {
     switch (verb) {
         case 'k':
-            print_bytes(m->key, m->key_len);
+            print_bytes(to, m->key, m->key_len);
             return;
         case 'v':
         case 's':
-            print_bytes(m->payload, m->len);
+            print_bytes(to, m->payload, m->len);
             return;
         case 't':
-            fputs(rd_kafka_topic_name(m->rkt), stdout);
+            fputs(rd_kafka_topic_name(m->rkt), to);
             return;
         case 'p':
-            printf("%d", (int)m->partition);
+            fprintf(to, "%d", (int)m->partition);
             return;
         case 'o':
-            printf("%" PRId64, m->offset);
+            fprintf(to, "%" PRId64, m->offset);
             return;
         case 'T':
-            printf("%" PRId64, rd_kafka_message_timestamp(m, NULL));
+            fprintf(to, "%" PRId64, rd_kafka_message_timestamp(m, NULL));
             return;
         case 'h':
-            print_headers(m);
+            print_headers(to, m);
             return;
         case 'K':
-            printf("%lld", m->key != NULL ? (long long)m->key_len : -1LL);
+            fprintf(to, "%lld", m->key != NULL ? (long long)m->key_len : -1LL);
             return;
         case 'S':
         case 'V':
-            printf("%lld", m->payload != NULL ? (long long)m->len : -1LL);
+            fprintf(to, "%lld", m->payload != NULL ? (long long)m->len : -1LL);
             return;
         default:
-            putchar(verb);
+            putc(verb, to);
             return;
     }
 }
 
-void record_print(const char *format, const rd_kafka_message_t *m)
+void record_print(FILE *to, const char *format, const rd_kafka_message_t *m)
 {
     if (format == NULL) {
-        print_json(m);
+        print_json(to, m);
         return;
     }
     for (const char *f = format; *f != '\0'; f++) {
         if (*f == '%' && f[1] != '\0') {
-            print_verb(m, *++f);
+            print_verb(to, m, *++f);
         } else if (*f == '\\' && f[1] != '\0') {
             char meant = f[1];
             size_t n = cli_escape(f, &meant);
-            putchar(meant);
+            putc(meant, to);
             f += n > 0 ? n - 1 : 1;
         } else {
-            putchar(*f);
+            putc(*f, to);
         }
     }
 }

@@ -9,6 +9,6 @@
 /* Ends the process with EXIT_USAGE when the format has what there is not. */
 void record_print_check(const struct cli *cli, const char *format);
 /* `format` NULL: JSON. */
-void record_print(const char *format, const rd_kafka_message_t *m);
+void record_print(FILE *to, const char *format, const rd_kafka_message_t *m);
 
 #endif

@@ -1,0 +1,77 @@
+"""consume --key and --last, and produce --keep-timestamps."""
+
+import json
+
+import pytest
+from command_line import tool
+
+START = 1_700_000_000_000
+# Record i has the value i and is the i-th oldest. Partition 2 gets only old ones.
+RECORDS = [{"partition": i % 3 if i < 30 else i % 2, "timestamp": START + i, "value": str(i),
+            "key": {4: "rare", 5: "rare", 6: "", 7: None, 8: "base64:/wA="}.get(i, f"k{i % 5}")}
+           for i in range(100)]
+
+
+def write(cluster, topic, records, options="--keep-timestamps"):
+    cluster.call(f"topic create {topic} -p 3 -c retention.ms=-1 --if-not-exists")
+    return tool(cluster, f"produce {topic} --json {options}", "\n".join(map(json.dumps, records)))
+
+
+def read(cluster, line):
+    done = tool(cluster, "consume " + line)
+    assert done.returncode == 0, done.stderr
+    return [int(word) for word in done.stdout.split()]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def events(cluster):
+    assert write(cluster, "events", RECORDS).returncode == 0
+
+
+@pytest.mark.parametrize(("options", "expected"), [
+    ("--last 5", range(95, 100)),
+    ("--last 1000", range(100)),
+    ("--last 2 -p 2", [26, 29]),
+    (f"--last 3 --until @{START + 20}", [17, 18, 19]),
+    ("--last 1 --until 5000", [99]),
+    ("--last 1 --key rare", [5]),
+    ("--last 3 --key k1", [86, 91, 96]),
+    ("--last 3 --key k", []),
+    ("-e --key ''", [6]),
+    ("-e --key base64:/wA=", [8]),
+    ("-p 0 --key k0 --count 2", [0, 15]),
+    ("-p 0 --key k0 -o -2 -e", [80, 90]),
+])
+def test_selection(cluster, options, expected):
+    assert read(cluster, "events " + options) == list(expected)
+
+
+def test_last_keeps_a_partition_in_offset_order(cluster):
+    write(cluster, "unordered", [{"partition": 0, "value": i, "timestamp": START - i}
+                                 for i in range(5)])
+    assert read(cluster, "unordered --last 3") == [2, 3, 4]
+
+
+def test_a_copy_keeps_timestamps_only_on_request(cluster):
+    lines = cluster.call("consume events -e --json").splitlines()
+    copy = [*map(json.loads, lines), {"value": 1, "timestamp": None}]
+    write(cluster, "kept", copy, f"--keep-timestamps --timestamp {START + 100}")
+    write(cluster, "restamped", copy, "")
+    assert sorted(read(cluster, "kept -e -f '%T '")) == list(range(START, START + 101))
+    assert min(read(cluster, "restamped -e -f '%T '")) > START + 100
+
+
+@pytest.mark.parametrize("timestamp", [0, -2, 1.5, "today", 2**63])
+def test_an_invalid_timestamp_is_rejected(cluster, timestamp):
+    done = write(cluster, "invalid", [{"value": 1, "timestamp": timestamp}])
+    assert done.returncode == 1
+    assert "timestamp has an invalid value" in done.stderr
+
+
+@pytest.mark.parametrize("line", [
+    "consume events --last 1 -o 3", "consume events --last 1 -g g", "consume events --last 0",
+    "consume events --key k -g g", "consume events --key base64:?",
+    "produce events --keep-timestamps",
+])
+def test_invalid_usage(cluster, line):
+    assert tool(cluster, line).returncode == 2
