@@ -27,11 +27,13 @@
 #include "tools/commands/node/node_command.h"
 #include "tools/commands/partition/partition_describe.h"
 #include "tools/commands/partition/partition_command.h"
+#include "tools/commands/partition/partition_explain.h"
 #include "tools/commands/plan/plan_command.h"
 #include "tools/commands/records/produce.h"
 #include "tools/commands/security/quota_command.h"
 #include "tools/commands/partition/force_recover.h"
 #include "tools/server/server.h"
+#include "tools/commands/top/top.h"
 #include "tools/commands/topic/topic.h"
 #include "tools/commands/topic/topic_change.h"
 #include "tools/commands/txn/txn_command.h"
@@ -101,6 +103,8 @@ static const struct command commands[] = {
     {"partition describe", "TOPIC[/N]...", CLI_SOME,
      "Show the replicas of partitions.", partition_describe_more,
      partition_moves_options, partition_describe_run},
+    {"partition explain", "TOPIC[/N]", 1, "Explain why a partition is slow.",
+     partition_explain_more, partition_explain_options, partition_explain_run},
     {"partition move", "TOPIC[/N]...", CLI_SOME,
      "Reassign replicas to other brokers.", partition_move_more,
      partition_move_options, partition_move_run},
@@ -166,6 +170,8 @@ static const struct command commands[] = {
     {"acl test", "USER OPERATION RESOURCE", 3,
      "Explain whether an operation is allowed.",
      acl_test_more, acl_options, acl_test_run},
+    {"top", "", 0, "Show the busiest clients, topics or brokers.",
+     top_more, top_options, top_run},
     {"audit", "", 0, "Show the audit log.",
      audit_more, audit_options, audit_run},
     {"bench produce", "TOPIC", 1,

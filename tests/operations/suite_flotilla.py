@@ -647,7 +647,7 @@ class Verbs:
                     " ".join(typed)))
             return run(["bash", "-c", asked]).decode().split("\n")[:-1]
 
-        expect(words("flotilla", "top") == ["topic"], "nouns")
+        expect(sorted(words("flotilla", "top")) == ["top", "topic"], "nouns")
         expect(words("flotilla", "topic", "cr") == ["create"], "verbs")
         expect(words("flotilla", "topic", "create", "x", "--rep") ==
                ["--replicas"], "options")

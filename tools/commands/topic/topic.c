@@ -12,6 +12,7 @@
 #include "tools/commands/cluster/unreachable_brokers.h"
 #include "tools/query/topic_match.h"
 #include "tools/commands/cluster/two_replicas.h"
+#include "tools/commands/topic/topic_sizes.h"
 #include "tools/query/where.h"
 #include "tools/query/permissions.h"
 #include "tools/query/nodes.h"
@@ -138,7 +139,8 @@ const struct cli_option topic_list_options[] = {
     CLI_WAIT_OPTION,
     {0}};
 
-static json_t *topic_row(const struct rd_kafka_metadata_topic *t)
+static json_t *topic_row(const struct rd_kafka_metadata_topic *t,
+                         const json_t *sizes)
 {
     int replicas = t->partition_cnt > 0 ? t->partitions[0].replica_cnt : 0;
     int leaderless = 0, under = 0;
@@ -146,9 +148,12 @@ static json_t *topic_row(const struct rd_kafka_metadata_topic *t)
         leaderless += t->partitions[i].leader < 0;
         under += t->partitions[i].isr_cnt < t->partitions[i].replica_cnt;
     }
-    return json_pack("{s:s, s:i, s:i, s:i, s:i}", "topic", t->topic,
-                     "partitions", t->partition_cnt, "replicas", replicas,
-                     "leaderless", leaderless, "under_replicated", under);
+    json_t *row =
+        json_pack("{s:s, s:i, s:i, s:i, s:i}", "topic", t->topic, "partitions",
+                  t->partition_cnt, "replicas", replicas, "leaderless",
+                  leaderless, "under_replicated", under);
+    topic_sizes_set(sizes, t->topic, 0, t->partition_cnt, row);
+    return row;
 }
 
 static int compare_topics(const void *a, const void *b)
@@ -165,6 +170,8 @@ int topic_list_run(struct cli *cli)
         {"REPLICAS", "replicas", true, false},
         {"LEADERLESS", "leaderless", true, true},
         {"UNDER-REPLICATED", "under_replicated", true, true},
+        {"SIZE", "bytes", true, true},
+        {"ON-DISK", "disk_bytes", true, true},
         {0}};
     int status = EXIT_FAILED;
     enum cli_output form = cli_output(cli);
@@ -176,17 +183,20 @@ int topic_list_run(struct cli *cli)
         json_decref(unreachable_brokers_report(cli, m));
         qsort(m->topics, (size_t)m->topic_cnt, sizeof *m->topics,
               compare_topics);
+        json_t *sizes = topic_sizes_request(cli, m, m->topics, m->topic_cnt);
         for (int i = 0; i < m->topic_cnt; i++) {
             bool internal = topic_is_internal(m->topics[i].topic);
             if (!internal || cli_has(cli, "all")) {
-                json_array_append_new(rows, topic_row(&m->topics[i]));
+                json_array_append_new(rows, topic_row(&m->topics[i], sizes));
             }
         }
         if (form == OUTPUT_JSON) {
             output_json(rows);
         } else {
+            topic_sizes_show(rows);
             output_table(cli, rows, columns);
         }
+        json_decref(sizes);
         json_decref(rows);
         rd_kafka_metadata_destroy(m);
     }
@@ -233,6 +243,7 @@ static json_t *partition_row(const struct rd_kafka_metadata_partition *p,
 struct batch {
     const struct rd_kafka_metadata_topic *topics;
     int n;
+    const struct rd_kafka_metadata *cluster;
 };
 
 /* The offset `place` of every partition, in the order of the batch. */
@@ -324,6 +335,8 @@ static void print_description(const struct cli *cli, json_t *topic)
         {"IN-SYNC", "in_sync", false, false},
         {"START", "start", true, false},
         {"END", "end", true, false},
+        {"SIZE", "bytes", true, true},
+        {"ON-DISK", "disk_bytes", true, true},
         {0}};
     static const struct output_column configs[] = {
         {"KEY", "key", false, false},
@@ -336,6 +349,7 @@ static void print_description(const struct cli *cli, json_t *topic)
     }
     printf("%s: acks=all records are fsynced on a majority of the replicas\n\n",
            json_string_value(json_object_get(topic, "topic")));
+    topic_sizes_show(json_object_get(topic, "partitions"));
     output_table(cli, json_object_get(topic, "partitions"), partitions);
     json_t *rows = json_object_get(topic, "configs");
     if (json_array_size(rows) > 0) {
@@ -356,17 +370,21 @@ static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
         offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_BEGINNING);
     rd_kafka_topic_partition_list_t *ends =
         offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_END);
+    json_t *sizes =
+        topic_sizes_request(cli, batch->cluster, batch->topics, batch->n);
     for (int k = 0; k < batch->n; k++) {
         const struct rd_kafka_metadata_topic *t = &batch->topics[k];
         json_t *rows = json_array();
         for (int i = 0; i < t->partition_cnt; i++, at++) {
-            json_array_append_new(
-                rows, partition_row(&t->partitions[i], &starts->elems[at],
-                                    &ends->elems[at]));
+            json_t *row = partition_row(&t->partitions[i], &starts->elems[at],
+                                        &ends->elems[at]);
+            topic_sizes_set(sizes, t->topic, t->partitions[i].id, 1, row);
+            json_array_append_new(rows, row);
         }
         json_t *topic =
             json_pack("{s:s, s:o, s:O?}", "topic", t->topic, "partitions", rows,
                       "configs", json_object_get(configs, t->topic));
+        topic_sizes_set(sizes, t->topic, 0, t->partition_cnt, topic);
         printf("%s",
                (first && k == 0) || cli_output(cli) == OUTPUT_JSON ? "" : "\n");
         print_description(cli, topic);
@@ -375,6 +393,7 @@ static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
     rd_kafka_topic_partition_list_destroy(starts);
     rd_kafka_topic_partition_list_destroy(ends);
     json_decref(configs);
+    json_decref(sizes);
     return EXIT_DONE;
 }
 
@@ -394,7 +413,7 @@ static int describe(const struct cli *cli, rd_kafka_t *rk,
     json_decref(unreachable_brokers_report(cli, m));
     for (int i = 0; i < n && status == EXIT_DONE; i += BATCH_MAX) {
         const struct batch batch = {topics + i,
-                                    n - i < BATCH_MAX ? n - i : BATCH_MAX};
+                                    n - i < BATCH_MAX ? n - i : BATCH_MAX, m};
         status = describe_batch(cli, rk, &batch, i == 0);
         status = status != EXIT_DONE && i > 0 ? EXIT_PARTLY : status;
     }

@@ -1,0 +1,12 @@
+/* Sizes and measured values in rows of output (tools/cli/output.h). */
+#ifndef TOOLS_CLI_QUANTITY_H
+#define TOOLS_CLI_QUANTITY_H
+
+#include <jansson.h>
+
+/* Rounded to one decimal place; null if it is negative, which means unknown. */
+json_t *quantity_rounded(double value);
+/* For a table: replaces this number in every row by text like "1.5 GiB". */
+void quantity_show_as_size(json_t *rows, const char *key);
+
+#endif
