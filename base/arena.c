@@ -38,6 +38,17 @@ void arena_free(struct arena *a)
     arena_init(a, a->limit);
 }
 
+void arena_discard(struct arena *a)
+{
+    while (a->chunk != NULL) {
+        struct arena_chunk *c = a->chunk;
+        a->chunk = c->previous;
+        mem_discard(c);
+        mem_free(c);
+    }
+    arena_init(a, a->limit);
+}
+
 void arena_move(struct arena *to, struct arena *from)
 {
     struct arena_chunk *oldest = from->chunk;

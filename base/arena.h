@@ -19,6 +19,8 @@ struct arena {
 void arena_init(struct arena *a, size_t limit);
 /* Gives everything back; the arena is then as after arena_init. */
 void arena_free(struct arena *a);
+/* Like arena_free, and returns the pages to the kernel (mem_discard). */
+void arena_discard(struct arena *a);
 /* What `from` has handed out belongs to `to` from now on, whose limit is not
  * asked; `from` is empty. */
 void arena_move(struct arena *to, struct arena *from);

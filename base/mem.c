@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "base/assert.h"
 
@@ -290,6 +291,15 @@ void mem_give_back(void)
     while (n > 0) {
         malloc_trim(0);
         n = atomic_fetch_sub(&wanted, n) - n;
+    }
+}
+
+void mem_discard(void *p)
+{
+    size_t page = (size_t)getpagesize(), skip = -(uintptr_t)p % page;
+    if (p != NULL && head_of(p)->size >= skip + page) {
+        (void)madvise((char *)p + skip, (head_of(p)->size - skip) / page * page,
+                      MADV_DONTNEED);
     }
 }
 

@@ -32,6 +32,10 @@ void mem_free_huge(void *p, size_t size);
  * other threads may wait for memory: for workers, now and then while much is
  * freed. */
 void mem_give_back(void);
+/* Returns the pages of a block that is about to be freed to the kernel, and so
+ * destroys its contents. Otherwise the allocator may keep them for the thread
+ * that allocated the block. NULL is allowed. */
+void mem_discard(void *p);
 
 /* An arena groups allocations so that they can be dropped together. With an
  * arena entered (per thread), allocations belong to it; memory of an arena may

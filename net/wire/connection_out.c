@@ -42,6 +42,11 @@ static void slot_free(struct slot *s)
     if (s->rq.release != NULL) {
         s->rq.release(&s->rq);
     }
+    if (gathering_is_exempt(s)) {
+        /* Another shard may be next to use response.memory.bytes. */
+        arena_discard(&s->rq.arena);
+        mem_discard(s->out.own);
+    }
     gathering_end(s);
     c->out_bytes -= s->out.size;
     connections_return_answer(c->all, s->answer);
@@ -331,7 +336,11 @@ static void slot_shrink(struct slot *s)
         return;
     }
     size_t keeps = sizeof *s + s->answer;
-    arena_free(&s->rq.arena);
+    if (gathering_is_exempt(s)) {
+        arena_discard(&s->rq.arena);
+    } else {
+        arena_free(&s->rq.arena);
+    }
     mem_free(s->frame);
     s->frame = NULL;
     s->rq.body = NULL;
