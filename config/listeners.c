@@ -479,6 +479,37 @@ static enum err seeds_check(const struct broker_config *c, char *why,
     return ERR_OK;
 }
 
+static enum err gateways_read(const struct broker_config *c,
+                              struct config_listeners *out, char *why,
+                              size_t why_size)
+{
+    const char *names = broker_config_get(c, "gateway.listeners");
+    char name[CONFIG_LISTENER_NAME_MAX];
+    /* A dedicated controller may share its brokers' configuration. */
+    for (int i = 0; out->n > 0 && list_item(names, i, name, sizeof name); i++) {
+        int at = 0;
+        while (at < out->n && strcasecmp(out->listen[at].name, name) != 0) {
+            at++;
+        }
+        if (at == out->n) {
+            snprintf(why, why_size,
+                     "gateway.listeners names %s, which is not a client "
+                     "listener: add it to listeners.",
+                     name);
+            return ERR_INVALID;
+        }
+        if (broker_config_int(c, "node.id") == GATEWAY_NODE_ID) {
+            snprintf(why, why_size,
+                     "node.id %d is the id that gateway listeners show to "
+                     "clients: choose another.",
+                     GATEWAY_NODE_ID);
+            return ERR_INVALID;
+        }
+        out->listen[at].gateway = true;
+    }
+    return ERR_OK;
+}
+
 enum err config_listeners_read(const struct broker_config *c,
                                struct config_listeners *out, char *why,
                                size_t why_size)
@@ -504,6 +535,9 @@ enum err config_listeners_read(const struct broker_config *c,
     }
     if (e == ERR_OK) {
         e = ports_check(out, why, why_size);
+    }
+    if (e == ERR_OK) {
+        e = gateways_read(c, out, why, why_size);
     }
     if (e == ERR_OK) {
         e = admin_read(c, out, why, why_size);

@@ -8,6 +8,8 @@
 
 #define CONFIG_LISTENERS_MAX 8
 #define CONFIG_LISTENER_NAME_MAX 64
+/* The one broker that clients of a gateway listener see. */
+#define GATEWAY_NODE_ID 1000000000
 
 struct config_listener {
     /* "PLAINTEXT", as it was written; small letters and large ones are one */
@@ -15,6 +17,7 @@ struct config_listener {
     char host[LIMIT_ADDRESS]; /* listen: "" is every interface */
     int32_t port;             /* listen: 0 is any free one */
     bool tls, sasl;           /* by its protocol: SASL_SSL is both */
+    bool gateway;             /* listen: it is in gateway.listeners */
 };
 
 struct config_listeners {

@@ -494,6 +494,9 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "Bytes per second that new replicas on this broker may copy, in "
         "topics with throttled replicas."),
+    STATIC("gateway.listeners", LIST, "", INT64_MIN, INT64_MAX, NULL,
+        "Names of the listeners that present the whole cluster as one broker "
+        "at one address. Any broker then serves every partition and group."),
     STATIC("group.consumer.assignors", LIST, "uniform,range", INT64_MIN,
         INT64_MAX, NULL,
         "The first entry, uniform or range, assigns the partitions of a "

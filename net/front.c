@@ -23,12 +23,18 @@
 #include "net/store_settings.h"
 #include "net/quota/throttle.h"
 #include "net/usage/usage.h"
+#include "net/route/router.h"
 #include "schema/apis.h"
 
 static uint32_t config_u32(const struct broker_config *c, const char *key)
 {
     int64_t v = broker_config_int(c, key);
     return v < 0 ? 0 : v > INT32_MAX ? INT32_MAX : (uint32_t)v;
+}
+
+static bool is_short(struct broker_shard *shard)
+{
+    return shard_is_short(shard) || router_is_short(shard->clients->router);
 }
 
 static struct connections *connections_new(struct broker_shard *shard,
@@ -38,7 +44,7 @@ static struct connections *connections_new(struct broker_shard *shard,
     struct connections_options o = {
         .shard = shard,
         .env = shard->env,
-        .dispatch = request_dispatch,
+        .dispatch = router_dispatch,
         .has_handler = request_has_handler,
         .is_costly = throttle_concerns,
         .connection_first = (uint64_t)shard->index << 48,
@@ -49,7 +55,9 @@ static struct connections *connections_new(struct broker_shard *shard,
         .decoded_max = memory_decoded_max(c),
         .response_max = (size_t)broker_config_int(c, "response.memory.bytes"),
         .queue = queue,
-        .is_short = shard_is_short,
+        .is_short = is_short,
+        .route_ended = route_client_ended,
+        .route_free = route_client_free,
     };
     return connections_new_with(&o);
 }
@@ -102,6 +110,13 @@ static int listener_at(const struct shared *shared, const char *name)
 int front_listener_number(const struct broker *b, const char *listener)
 {
     return 1 + listener_at(broker_front_shared(b), listener);
+}
+
+bool front_is_gateway(const struct broker *b, const char *listener)
+{
+    const struct shared *shared = broker_front_shared(b);
+    int i = listener_at(shared, listener);
+    return i >= 0 && shared->listeners.listen[i].gateway;
 }
 
 const struct sasl_rules *front_sasl(const struct broker *b,
@@ -248,6 +263,7 @@ static void front_shard_open(struct broker_shard *s)
     s->clients = mem_zalloc(sizeof *s->clients);
     struct shared *shared = broker_front_shared(s->broker);
     s->clients->connections = connections_new(s, &shared->large_responses);
+    s->clients->router = router_new(s);
     if (certificates_number(front_certificates(s->broker), 0).listener !=
         NULL) {
         s->clients->tls = env_tls_new(s->env);
@@ -262,6 +278,7 @@ static void front_shard_open(struct broker_shard *s)
 static void front_shard_free(struct broker_shard *s)
 {
     ASSERT(s->clients->producer_id_waits == NULL && s->clients->logins == NULL);
+    router_free(s->clients->router);
     connections_free(s->clients->connections);
     if (s->clients->tls != NULL) {
         env_tls_free(s->clients->tls);

@@ -12,6 +12,7 @@ extern const struct broker_front net_front;
 /* A shard's: s->clients. */
 struct shard_clients {
     struct connections *connections;
+    struct router *router;
     struct env_tls *tls; /* NULL: no listener speaks it */
     struct fetch_sessions *fetch_sessions;
     struct usage *usage;  /* net/usage/usage.h */
@@ -31,6 +32,7 @@ const struct authorizer *front_authorizer(const struct broker *b);
 struct admission *front_admission(const struct broker *b);
 /* Its place in `listeners`, from 1 on; 0: there is none of that name. */
 int front_listener_number(const struct broker *b, const char *listener);
+bool front_is_gateway(const struct broker *b, const char *listener);
 struct certificates *front_certificates(const struct broker *b);
 /* How certificates name the clients of this listener
  * (auth/principal/principal.h); NULL: they do not. */

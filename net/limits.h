@@ -69,4 +69,22 @@
  * usual windows; beyond it the longest silent ones are forgotten. */
 #define LIMIT_QUOTA_CLIENTS 20000
 
+/* Bytes of one client's requests that a broker has forwarded to another without
+ * a response yet. One request may be larger. */
+#define LIMIT_ROUTE_WINDOW ((size_t)8 << 20)
+/* How long a forwarded request is offered again to a broker that is busy:
+ * clients' default request timeout. */
+#define LIMIT_ROUTE_BUSY_MS 30000
+/* How long a Produce with acks=0 is still forwarded after its client has
+ * disconnected. */
+#define LIMIT_ROUTE_LINGER_MS 2000
+/* A broker forgets a forwarded client that has been idle for so long. */
+#define LIMIT_ROUTE_IDLE_MS 30000
+/* Bytes of records that one Fetch collects from several brokers: copying them
+ * takes a few milliseconds. */
+#define LIMIT_ROUTE_FETCH ((size_t)8 << 20)
+/* Partitions of one connection whose failed batch has not been retried yet;
+ * beyond it the connection is closed. */
+#define LIMIT_ROUTE_BLOCKED 50000
+
 #endif

@@ -671,6 +671,29 @@ static enum err super_users_check(const struct broker_config *c, char *why,
     return ERR_OK;
 }
 
+/* A broker trusts the principal in the requests that its peers forward. */
+static enum err gateway_check(const struct broker_config *c,
+                              const struct config_listeners *all,
+                              const struct config_listener *l, char *why,
+                              size_t why_size)
+{
+    char host[LIMIT_ADDRESS];
+    int32_t port;
+    if (!(l->sasl || l->tls) || config_peer_tls(c) == PEER_TLS_REQUIRED ||
+        config_inter_broker_listener(c).sasl ||
+        config_controller_listener(c).sasl ||
+        (config_address_split(all->peer_listen, host, sizeof host, &port) &&
+         config_is_loopback(host))) {
+        return ERR_OK;
+    }
+    snprintf(why, why_size,
+             "The gateway listener %s uses TLS or SASL, but its requests would "
+             "be forwarded between brokers that do not authenticate each "
+             "other: set peer.tls=required.",
+             l->name);
+    return ERR_INVALID;
+}
+
 enum err config_security_check(const struct broker_config *c, char *why,
                                size_t why_size)
 {
@@ -705,6 +728,9 @@ enum err config_security_check(const struct broker_config *c, char *why,
         }
         if (e == ERR_OK && l.listen[i].sasl) {
             e = sasl_check(c, l.listen[i].name, why, why_size);
+        }
+        if (e == ERR_OK && l.listen[i].gateway) {
+            e = gateway_check(c, &l, &l.listen[i], why, why_size);
         }
     }
     return e;

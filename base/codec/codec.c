@@ -143,6 +143,11 @@ void codec_init(const struct codec_message *m, void *out)
     init_struct(m->body, out);
 }
 
+void codec_init_struct(const struct codec_struct *s, void *out)
+{
+    init_struct(s, out);
+}
+
 static bool is_default(const struct codec_field *f, const void *object);
 
 static bool is_default_struct(const struct codec_struct *s, const void *in)

@@ -65,6 +65,8 @@ struct codec_message {
 
 /* Sets every field of `out` to its default; all pointers to null. */
 void codec_init(const struct codec_message *m, void *out);
+/* The same for a struct within a message. */
+void codec_init_struct(const struct codec_struct *s, void *out);
 /* Reads `out` (fields absent in `version` get their default). Arrays are
  * taken from `a` with arena_try_alloc; strings, bytes and records point into
  * the frame. Errors, in r->err: ERR_INVALID (malformed), ERR_UNSUPPORTED (no

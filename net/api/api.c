@@ -3,6 +3,7 @@
 #include "broker/peers/peer_status.h"
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/listeners.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/limits.h"
 
@@ -118,6 +119,25 @@ void api_partition_state(struct request *rq, const struct image_topic *topic,
             out->isr[out->n_isr++] = nodes[i];
         }
     }
+    out->leader = api_shown_id(rq, out->leader);
+}
+
+node_id api_shown_id(const struct request *rq, node_id node)
+{
+    return rq->client->view == VIEW_GATEWAY && node >= 0 ? GATEWAY_NODE_ID
+                                                         : node;
+}
+
+bool api_hides_broker(const struct request *rq, node_id node)
+{
+    return rq->client->view == VIEW_GATEWAY &&
+           node != broker_node(rq->shard->broker);
+}
+
+struct wire_str api_shown_rack(struct request *rq,
+                               const struct image_broker *broker)
+{
+    return api_copy(rq, rq->client->view == VIEW_GATEWAY ? NULL : broker->rack);
 }
 
 struct api_address api_address_of(struct request *rq,
@@ -126,7 +146,21 @@ struct api_address api_address_of(struct request *rq,
     const char *host = NULL;
     int32_t n = 0;
     struct api_address out;
-    image_broker_address(broker, rq->client->listener, &host, &n, &out.port);
+    /* Other brokers need not have the gateway listener. */
+    const struct image_broker *entry =
+        rq->client->view == VIEW_DIRECT
+            ? NULL
+            : image_broker(rq->shard->image,
+                           rq->client->forwarded
+                               ? rq->client->entry
+                               : broker_node(rq->shard->broker));
+    image_broker_address(entry != NULL ? entry : broker, rq->client->listener,
+                         &host, &n, &out.port);
+    if (rq->client->view == VIEW_TAGGED) {
+        out.host = wire_str_of(arena_printf(&rq->arena, "%d@%.*s",
+                                            (int)broker->node, (int)n, host));
+        return out;
+    }
     out.host =
         (struct wire_str){.p = arena_copy(&rq->arena, host, (size_t)n), .n = n};
     return out;
@@ -163,7 +197,8 @@ bool api_leader_hint(const struct request *rq, const struct partition_id *id,
     const struct image_topic *topic = NULL;
     (void)access_topic(rq, ACCESS_GRANTED, WIRE_NULL_STR, &id->topic, &topic);
     *out = (struct api_leader){.node = -1, .epoch = -1};
-    if (topic == NULL || id->partition >= topic->n_partitions) {
+    if (topic == NULL || id->partition >= topic->n_partitions ||
+        rq->client->routed || rq->client->forwarded) {
         return false;
     }
     shard_leader_of(s, topic, id->partition, &out->node, &out->epoch);

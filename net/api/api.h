@@ -21,6 +21,7 @@ void api_describe_configs(struct request *rq);
 void api_alter_configs(struct request *rq);
 void api_incremental_alter_configs(struct request *rq);
 void api_describe_cluster(struct request *rq);
+void api_select_broker(struct request *rq);
 void api_find_coordinator(struct request *rq);
 void api_init_producer_id(struct request *rq);
 void api_join_group(struct request *rq);
@@ -135,6 +136,12 @@ struct api_partition_state {
 };
 void api_partition_state(struct request *rq, const struct image_topic *topic,
                          int32_t index, struct api_partition_state *out);
+/* A gateway's clients see only the broker that they are connected to, under
+ * another id and without a rack. */
+node_id api_shown_id(const struct request *rq, node_id node);
+bool api_hides_broker(const struct request *rq, node_id node);
+struct wire_str api_shown_rack(struct request *rq,
+                               const struct image_broker *broker);
 /* Where the client of this request reaches a broker: its address for the
  * listener that the client came by. The text lives as long as the request. */
 struct api_address {

@@ -32,6 +32,7 @@ static const struct {
     {API_DELETE_GROUPS, api_delete_groups},
     {API_INCREMENTAL_ALTER_CONFIGS, api_incremental_alter_configs},
     {API_DESCRIBE_CLUSTER, api_describe_cluster},
+    {API_SELECT_BROKER, api_select_broker},
     {API_DELETE_RECORDS, api_delete_records},
     {API_DESCRIBE_PRODUCERS, api_describe_producers},
     {API_DESCRIBE_STATISTICS, api_describe_statistics},

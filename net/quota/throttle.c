@@ -80,7 +80,7 @@ bool throttle_concerns(const struct request *rq)
 {
     struct quota_match match;
     const struct image *image = any_quota(rq) ? rq->shard->image : NULL;
-    return image != NULL &&
+    return image != NULL && !rq->client->forwarded &&
            (quota_find(image, rq->client->principal, rq->client_id,
                        QUOTA_REQUEST, &match) ||
             (rq->api_key == API_PRODUCE &&
@@ -112,8 +112,10 @@ static bool want(struct ask *ask, enum quota_kind kind, double amount)
     struct wire_str user = rq->client->principal;
     struct quota_use *use = &ask->uses[kind];
     use->amount = amount;
-    use->on = any_quota(rq) && quota_find(rq->shard->image, user, rq->client_id,
-                                          kind, &use->match);
+    /* The router has counted everything but mutations. */
+    use->on =
+        any_quota(rq) && (!rq->client->forwarded || kind == QUOTA_MUTATION) &&
+        quota_find(rq->shard->image, user, rq->client_id, kind, &use->match);
     if (use->on && user.n > 0) { /* who logs in meanwhile is another */
         use->user = (struct wire_str){
             arena_copy(&rq->arena, user.p, (size_t)user.n), user.n};

@@ -9,8 +9,9 @@
  * - Requests begin, and are called back, in the order of submission. A waiting
  *   Fetch or JoinGroup delays those behind it: use a second session.
  * - Nothing is retried. The caller sees Kafka's retriable errors, such as
- *   NOT_LEADER_OR_FOLLOWER or COORDINATOR_NOT_AVAILABLE (not applied) and
- *   REQUEST_TIMED_OUT (outcome unknown), and submits again after a pause.
+ *   NOT_LEADER_OR_FOLLOWER, COORDINATOR_NOT_AVAILABLE and REQUEST_TIMED_OUT,
+ *   and submits again after a pause. As in Kafka, the first attempt may still
+ *   have taken effect.
  * - FindCoordinator creates the coordinators' topics, so send one after
  *   COORDINATOR_NOT_AVAILABLE.
  *
@@ -75,8 +76,7 @@ struct route_call {
 
 /* Sends a request struct, such as struct fetch_request, to its owners and
  * merges their responses. The request is copied before this returns.
- * - Topics and partitions may return in another order. A Fetch may omit
- *   partitions without records, and has no fetch session.
+ * - Topics and partitions may return in another order. A Fetch has no session.
  * - ListGroups, ListTransactions and DescribeLogDirs go to every live broker;
  *   each log directory is prefixed with "ID:".
  * - A request without an owner is served by this broker. */

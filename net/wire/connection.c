@@ -38,6 +38,11 @@ static void wake_soon(struct connections *all)
     }
 }
 
+void connections_take_memory(struct connections *all, size_t size)
+{
+    all->memory += size;
+}
+
 void connections_return_memory(struct connections *all, size_t size)
 {
     ASSERT(all->memory >= size);
@@ -129,7 +134,8 @@ static bool is_answer_room(const struct connection *c)
     if (all->answers >= answers_max(c)) {
         return false;
     }
-    if (request_is_answered_shortly(&c->waiting->rq)) {
+    /* The requests that hold the memory may be waiting for a forwarded one. */
+    if (request_is_answered_shortly(&c->waiting->rq) || c->client.forwarded) {
         return true;
     }
     /* the last eighth is left to takers; a sixteenth is always for answers,
@@ -255,7 +261,9 @@ static void wake(struct env_deferred *d)
             unstarve(c);
             frame_progressed(c);
             connection_turn_soon(c);
-            env_stream_resume(c->stream);
+            if (c->stream != NULL) {
+                env_stream_resume(c->stream);
+            }
         }
     }
 }
@@ -606,7 +614,11 @@ void connection_end(struct connection *c)
     unstarve(c);
     env_timer_stop(&c->unmute);
     frame_drop(c);
-    env_stream_close(c->stream);
+    if (c->stream != NULL) {
+        env_stream_close(c->stream);
+    } else {
+        c->stream_gone = true;
+    }
     leave(c->place);
     c->ending = true;
     for (struct slot *s = c->slots; s != NULL; s = s->next) {
@@ -614,6 +626,9 @@ void connection_end(struct connection *c)
         if (s->state == SLOT_BEGUN && s->rq.abandoned != NULL) {
             s->rq.abandoned(&s->rq);
         }
+    }
+    if (c->client.route != NULL) {
+        c->all->options.route_ended(c->client.route);
     }
     c->ending = false;
     gathering_resume(c->all);
@@ -638,6 +653,11 @@ void connection_maybe_free(struct connection *c)
     ASSERT(c->ended && c->frame == NULL && !c->writing);
     DL_DELETE(all->list, c);
     all->n--;
+    all->numbers->connections -= c->stream != NULL;
+    if (c->client.route != NULL) {
+        all->options.route_free(c->client.route);
+    }
+    mem_free(c->inner.listener);
     if (c->client.sasl != NULL) {
         sasl_free(c->client.sasl);
         mem_free(c->client.sasl);
@@ -667,28 +687,46 @@ static void set_principal(void *arg, const char *user)
     c->client.principal = wire_str_of(c->principal);
 }
 
-void connections_adopt(struct connections *all, struct env_stream *stream,
-                       const struct connection_origin *origin)
+struct request_client *connection_client(struct request *rq)
+{
+    return &((struct slot *)rq->origin)->c->client;
+}
+
+struct connection *connection_new(struct connections *all, const char *listener)
 {
     ASSERT(env_is_current(all->env));
     if (all->stopping || all->n >= all->options.connections_max) {
-        leave(origin->place);
-        env_stream_close(stream);
-        return;
+        return NULL;
     }
     struct connection *c = mem_zalloc(sizeof *c);
     c->all = all;
-    c->stream = stream;
-    c->place = origin->place;
     c->active_ms = env_now_ms(all->env);
     c->turn = (struct env_deferred){.cb = connection_turn, .arg = c};
     env_timer_init(all->env, &c->unmute, unmute, c);
     c->client = (struct request_client){
         .principal = CLIENT_ANONYMOUS,
-        .listener = origin->listener,
+        .listener = listener,
         .connection = all->options.connection_first + all->n_adopted++,
         .opened_ms = c->active_ms,
     };
+    DL_APPEND(all->list, c);
+    all->n++;
+    return c;
+}
+
+void connections_adopt(struct connections *all, struct env_stream *stream,
+                       const struct connection_origin *origin)
+{
+    struct connection *c = connection_new(all, origin->listener);
+    if (c == NULL) {
+        leave(origin->place);
+        env_stream_close(stream);
+        return;
+    }
+    c->stream = stream;
+    c->place = origin->place;
+    c->client.routed = origin->gateway;
+    c->client.view = origin->gateway ? VIEW_GATEWAY : VIEW_DIRECT;
     if (origin->principal != NULL) {
         set_principal(c, origin->principal);
     }
@@ -697,8 +735,7 @@ void connections_adopt(struct connections *all, struct env_stream *stream,
         sasl_init(c->client.sasl, origin->sasl, set_principal, c);
     }
     host_of(env_stream_peer(stream), c->client.host, sizeof c->client.host);
-    DL_APPEND(all->list, c);
-    all->n++;
+    all->numbers->connections++;
     all->numbers->opened++;
     env_stream_start(stream, &stream_ops, c);
 }
@@ -716,7 +753,9 @@ static bool has_stalled(const struct connection *c, uint64_t now)
  * that is not there yet. */
 static bool is_not_taking(struct connection *c, uint64_t now, bool wanted)
 {
-    size_t unsent = c->out_bytes > 0 ? env_stream_unsent(c->stream) : 0;
+    size_t unsent = c->out_bytes > 0 && c->stream != NULL
+                        ? env_stream_unsent(c->stream)
+                        : 0;
     if (c->out_bytes == 0 || unsent + LIMIT_FRAME_PROGRESS <= c->unsent ||
         unsent > c->unsent) {
         c->unsent = unsent;
@@ -781,7 +820,7 @@ static bool is_idle(const struct connection *c, uint64_t now, bool crowded)
     if (crowded && (most == 0 || most > LIMIT_CONNECTION_IDLE_MS)) {
         most = LIMIT_CONNECTION_IDLE_MS;
     }
-    return most > 0 && c->n_begun == 0 && !c->muted &&
+    return most > 0 && c->stream != NULL && c->n_begun == 0 && !c->muted &&
            now - c->active_ms >= most;
 }
 
@@ -906,7 +945,6 @@ void connections_free(struct connections *all)
 
 const struct net_stats *connections_stats(struct connections *all)
 {
-    all->numbers->connections = all->n;
     all->numbers->memory = all->memory;
     all->numbers->memory_max = all->options.memory_max;
     return all->numbers;

@@ -46,6 +46,9 @@ struct connections_options {
     /* Does somebody wait for memory that answers hold beside that (fetched
      * data)? Asked once a second. NULL: never. */
     bool (*is_short)(struct broker_shard *shard);
+    /* For a client that has a `route`: its connection has ended; is freed. */
+    void (*route_ended)(struct route_client *route);
+    void (*route_free)(struct route_client *route);
 };
 struct connections *connections_new_with(
     const struct connections_options *options);
@@ -57,6 +60,7 @@ struct connection_origin {
     const char *principal; /* who the client has proved to be; NULL: nobody */
     struct admission_place *place; /* given up when it ends; NULL: none */
     const struct sasl_rules *sasl; /* who comes must log in; NULL: need not */
+    bool gateway;                  /* the listener is in gateway.listeners */
 };
 /* A stream that was accepted (and moved to this shard). */
 void connections_adopt(struct connections *c, struct env_stream *stream,
@@ -73,6 +77,12 @@ bool connections_may_complain(struct connections *c);
 void connections_close(struct connections *c, uint32_t ms,
                        void (*closed)(void *arg), void *arg);
 void connections_free(struct connections *c);
+
+/* The client of a request, for the router to change. */
+struct request_client *connection_client(struct request *rq);
+/* Counts memory that requests hold outside their frames and arenas. */
+void connections_take_memory(struct connections *all, size_t size);
+void connections_return_memory(struct connections *all, size_t size);
 
 /* What was counted up to now (net/wire/stats.h). */
 struct net_stats;

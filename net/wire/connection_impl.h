@@ -4,6 +4,7 @@
 
 #include "net/limits.h"
 #include "net/wire/connection.h"
+#include "net/wire/inner.h"
 #include "net/wire/stats.h"
 
 enum slot_state {
@@ -28,6 +29,7 @@ struct slot {
     struct slot *prev, *next; /* in order of arrival */
     enum slot_state state;
     const char *why;
+    bool hurried; /* a Fetch that must not wait */
     uint8_t *frame;
     size_t charged;   /* bytes counted for it, */
     size_t decoded;   /* of them, what its handler took until now */
@@ -53,7 +55,13 @@ struct connection {
     struct connections *all;
     struct connection *prev, *next;
     struct connection *starved_prev, *starved_next;
-    struct env_stream *stream;
+    struct env_stream *stream; /* NULL: an inner connection */
+    struct {
+        const struct inner_ops *ops; /* NULL once its owner has let go */
+        void *arg;
+        char *listener;
+        const char *why; /* a request has closed it */
+    } inner;
     struct admission_place *place;
     struct request_client client;
     char *principal;    /* its bytes; NULL: it is nobody */
@@ -145,7 +153,14 @@ struct connections {
     uint8_t piece[LIMIT_READ_PIECE];
 };
 
+/* inner.c */
+/* Reports the end to the owner of an inner connection, if it has one. */
+void inner_report_end(struct connection *c);
+
 /* connection.c */
+/* One without a stream yet. NULL: the shard is stopping or has too many. */
+struct connection *connection_new(struct connections *all,
+                                  const char *listener);
 /* Closes now; requests with handlers are abandoned. Twice is fine. */
 void connection_end(struct connection *c);
 /* Lets go of the memory when nothing refers to it any more. */
@@ -165,7 +180,6 @@ void connection_maybe_resume(struct connection *c);
 /* Reads and begins nothing for so long, but for the rest of the frame that it
  * is in the middle of, whose memory others may need. */
 void connection_mute(struct connection *c, uint32_t ms);
-void connections_return_memory(struct connections *all, size_t size);
 /* One line about a client's mistake, with the request if it has to do with
  * one (else NULL); bounded in rate. */
 void connection_complain(struct connection *c, const struct request *rq,

@@ -30,6 +30,7 @@ static struct slot *slot_new(struct connection *c)
     s->rq.may_gather = gathering_may_continue;
     s->rq.response_max = c->all->options.response_max;
     s->rq.origin = s;
+    s->rq.target = -1;
     return s;
 }
 
@@ -97,7 +98,9 @@ void connection_add_request(struct connection *c, uint8_t *frame, size_t size,
         c->doomed = true;
         connection_turn_soon(c);
     }
-    s->rq.numbers = net_stats_of(c->all->numbers, s->rq.api_key);
+    if (!c->client.forwarded) {
+        s->rq.numbers = net_stats_of(c->all->numbers, s->rq.api_key);
+    }
     slot_append(s);
 }
 
@@ -240,6 +243,9 @@ void connection_begin_requests(struct connection *c)
         if (may_dispatch(c, &s->rq)) {
             slot_park(s);
             all->options.dispatch(&s->rq);
+        }
+        if (s->hurried && s->state == SLOT_BEGUN && s->rq.abandoned != NULL) {
+            s->rq.abandoned(&s->rq);
         }
         /* answered or not, it is freed at the end of the turn at the
          * earliest */
@@ -428,9 +434,24 @@ static bool is_done(const struct connection *c)
            (c->slots == NULL || c->slots->state == SLOT_WAITING);
 }
 
+/* An inner connection's owner takes each response at once. */
+static void hand_over(struct connection *c)
+{
+    struct slot *s;
+    while ((s = c->slots) != NULL &&
+           (s->state == SLOT_ANSWERED || s->state == SLOT_SILENT)) {
+        DL_DELETE(c->slots, s);
+        c->inner.ops->response(c->inner.arg, &s->out, s->rq.throttle_ms);
+        slot_free(s);
+    }
+}
+
 static void flush(struct connection *c)
 {
     struct iovec iov[ENV_IOV_MAX];
+    if (c->stream == NULL) {
+        hand_over(c);
+    }
     int n = gather_answers(c, iov);
     if (n > 0) {
         c->writing = true;
@@ -438,6 +459,7 @@ static void flush(struct connection *c)
         env_stream_write(c->stream, &c->write, iov, n);
     } else if (c->slots != NULL && c->slots->state == SLOT_CLOSING) {
         connection_complain(c, &c->slots->rq, c->slots->why);
+        c->inner.why = c->slots->why;
         connection_end(c);
     } else if (is_done(c)) {
         connection_end(c);
@@ -456,6 +478,7 @@ void connection_turn(struct env_deferred *d)
     struct connection *c = d->arg;
     c->turn_pending = false;
     if (c->ended) {
+        inner_report_end(c);
         connection_drop_requests(c);
         connection_maybe_free(c);
         return;

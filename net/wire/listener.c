@@ -66,10 +66,12 @@ static void refuse(const struct move *m, struct env_stream *stream)
 static void adopt(const struct move *m, struct env_stream *stream,
                   const char *principal)
 {
-    struct connection_origin origin = {.listener = m->name,
-                                       .principal = principal,
-                                       .place = m->place,
-                                       .sasl = m->sasl};
+    struct connection_origin origin = {
+        .listener = m->name,
+        .principal = principal,
+        .place = m->place,
+        .sasl = m->sasl,
+        .gateway = front_is_gateway(m->to->broker, m->name)};
     connections_adopt(m->to->clients->connections, stream, &origin);
 }
 

@@ -12,6 +12,14 @@
 
 struct broker_shard;
 
+/* How responses describe the brokers. Sent to peers: only append. */
+enum client_view {
+    VIEW_DIRECT,  /* each with its own id and address */
+    VIEW_GATEWAY, /* as one broker, GATEWAY_NODE_ID */
+    VIEW_TAGGED, /* each with its own id, and "ID@" before the gateway's host */
+    VIEW_COUNT
+};
+
 /* Who asks; lives as long as its connection. */
 struct request_client {
     struct wire_str principal; /* of a user, without "User:" */
@@ -20,6 +28,15 @@ struct request_client {
     struct sasl *sasl;   /* auth/sasl.h; NULL: the listener asks for none */
     uint64_t connection; /* no two of a broker have the same */
     uint64_t opened_ms;  /* of the connection, by env_now_ms */
+    enum client_view view;
+    /* Of a gateway listener or an in-process session: this broker serves every
+     * partition and group (net/route/router.h). */
+    bool routed;
+    /* Its requests come from a router, which counts their quotas and metrics.
+     */
+    bool forwarded;
+    node_id entry;              /* the broker of that router */
+    struct route_client *route; /* the router's state, or NULL */
 };
 /* Who has not proved to be anybody. */
 #define CLIENT_ANONYMOUS WIRE_STR("ANONYMOUS")
@@ -47,6 +64,8 @@ struct request {
     struct wire_str client_id; /* views into the frame, like the body */
     const uint8_t *body;       /* without header */
     size_t body_size;
+
+    node_id target; /* the broker that an in-process session named, or -1 */
 
     bool raw; /* a message of SASL without header; so is its answer */
     /* It would wait for other clients, and such requests hold too much memory:

@@ -191,8 +191,9 @@ enum rpc_kind {
  * valid until the handler returns. Requests are served by shard 0's handlers,
  * whichever shard called, except RPC_CATCHUP and RPC_COORDINATOR, whose bodies
  * begin with a partition's id (16 bytes of topic, 4 of partition little-endian)
- * and which are served by the shard that owns it. Without a handler:
- * ERR_NOT_READY. */
+ * and which are served by the shard that owns it. RPC_CLIENT_REQUEST is served
+ * by the shard of its connection, and its handler limits how many are pending.
+ * Without a handler: ERR_NOT_READY. */
 struct rpc_request;
 typedef void (*rpc_handler)(void *arg, struct rpc_request *request,
                             node_id from, const uint8_t *body, size_t size);

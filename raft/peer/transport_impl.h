@@ -52,6 +52,7 @@ struct incoming {
     uint32_t shard; /* of the peer */
     uint64_t since_ms;
     uint32_t pending;        /* requests not yet answered */
+    uint32_t forwarded;      /* of these, RPC_CLIENT_REQUEST */
     uint64_t incarnation;    /* of the peer */
     struct peer_hello *held; /* not answered yet (transport_duplicate.c) */
     uint64_t held_ns;

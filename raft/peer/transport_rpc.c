@@ -300,6 +300,14 @@ static void answer(struct transport *from, struct transport *origin,
     env_post(origin->env, &a->post);
 }
 
+static void forwarded_answered(struct transport *t, uint64_t serial)
+{
+    struct incoming *in;
+    HASH_FIND(hh, t->incoming, &serial, sizeof serial, in);
+    if (in != NULL)
+        in->forwarded--;
+}
+
 void rpc_respond(struct rpc_request *request, enum err status, const void *body,
                  size_t size)
 {
@@ -308,6 +316,8 @@ void rpc_respond(struct rpc_request *request, enum err status, const void *body,
     if (err_is_shortage(status) && status != ERR_NOSPACE)
         status = ERR_BUSY; /* which every version knows, and asks again */
     if (t != NULL) {
+        if (request->kind == RPC_CLIENT_REQUEST)
+            forwarded_answered(t, request->serial);
         DL_DELETE(t->requests, request);
         answer(t, request->origin, request->serial, request->id, status, body,
                size);
@@ -367,7 +377,7 @@ static bool is_of_partition(uint16_t kind)
 static struct transport *serving_shard(struct transport *t, uint16_t kind,
                                        const uint8_t *body, size_t size)
 {
-    if (t->n_shards <= 1)
+    if (t->n_shards <= 1 || kind == RPC_CLIENT_REQUEST)
         return t;
     if (!is_of_partition(kind))
         return t->shards[0];
@@ -404,7 +414,8 @@ void rpc_request_received(struct incoming *in, const struct peer_frame *frame,
 {
     ASSERT(in->peer != NULL);
     in->pending++;
-    if (in->pending > LIMIT_RPC_PENDING) {
+    bool forwarded = frame->code == RPC_CLIENT_REQUEST;
+    if (!forwarded && in->pending - in->forwarded > LIMIT_RPC_PENDING) {
         answer_deliver(in->t, in->serial, frame->id, ERR_BUSY, NULL, 0);
         return;
     }
@@ -413,6 +424,7 @@ void rpc_request_received(struct incoming *in, const struct peer_frame *frame,
         answer_deliver(in->t, in->serial, frame->id, ERR_UNREACHABLE, NULL, 0);
         return;
     }
+    in->forwarded += forwarded;
     request_route(in->t, in->serial, frame->id, frame->code, in->peer->node,
                   body, frame->size);
 }

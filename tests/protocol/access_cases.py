@@ -439,6 +439,7 @@ CASES = [
 
 # APIs that Kafka has not: access_differences.json has their answers.
 OWN_CASES = [
+    ("select_broker", 0, "on a direct listener", {"broker_id": -1}),
     (
         *("explain_group", 0, "acc-g", {"group_id": "acc-g"}),
         (

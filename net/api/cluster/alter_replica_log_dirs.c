@@ -78,6 +78,9 @@ static enum kafka_error part_error(struct request *rq, int dir,
 {
     const struct broker *b = rq->shard->broker;
     enum kafka_error e = access_cluster(rq, ACCESS_ALTER);
+    if (e == KAFKA_NONE && rq->client->view == VIEW_GATEWAY) {
+        e = KAFKA_INVALID_REQUEST; /* it would act on an arbitrary broker */
+    }
     if (e != KAFKA_NONE) {
         return e;
     }

@@ -30,7 +30,7 @@ static bool is_another(const struct request *rq,
     char cluster[UUID_TEXT_SIZE];
     uuid_format(image_cluster_id(rq->shard->image), cluster);
     return (in->node_id >= 0 &&
-            in->node_id != broker_node(rq->shard->broker)) ||
+            in->node_id != api_shown_id(rq, broker_node(rq->shard->broker))) ||
            (in->cluster_id.n >= 0 && !wire_str_is(in->cluster_id, cluster));
 }
 

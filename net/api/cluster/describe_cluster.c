@@ -24,23 +24,25 @@ void api_describe_cluster(struct request *rq)
     char id[UUID_TEXT_SIZE];
     uuid_format(image_cluster_id(s->image), id);
     out.cluster_id = api_copy(rq, id);
-    out.controller_id = api_controller_id(s);
+    out.controller_id = api_shown_id(rq, api_controller_id(s));
     const struct image_broker *const *brokers = NULL;
     int n = image_brokers(s->image, &brokers);
     out.brokers = api_alloc(rq, (size_t)n, sizeof *out.brokers);
     for (int i = 0; i < n; i++) {
-        bool up = shard_broker_is_up(s, brokers[i]->node);
+        bool up = rq->client->view == VIEW_GATEWAY ||
+                  shard_broker_is_up(s, brokers[i]->node);
         if (is_dedicated_controller(brokers[i]) ||
+            api_hides_broker(rq, brokers[i]->node) ||
             (!up && !in.include_fenced_brokers)) {
             continue;
         }
         struct api_address address = api_address_of(rq, brokers[i]);
         out.brokers[out.n_brokers++] =
             (struct describe_cluster_response_broker){
-                .broker_id = brokers[i]->node,
+                .broker_id = api_shown_id(rq, brokers[i]->node),
                 .host = address.host,
                 .port = address.port,
-                .rack = api_copy(rq, brokers[i]->rack),
+                .rack = api_shown_rack(rq, brokers[i]),
                 .is_fenced = !up,
             };
     }

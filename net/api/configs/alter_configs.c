@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "auth/settings/store_keys.h"
 #include "metadata/image/config_effective.h"
@@ -225,6 +226,12 @@ static struct metadata_config_change *change_for(struct alter_call *call,
             refuse(a, KAFKA_INVALID_REQUEST,
                    "The name of a broker resource must be a broker id, or "
                    "empty for the cluster default.");
+            return NULL;
+        }
+        if (call->rq->client->view == VIEW_GATEWAY && id == GATEWAY_NODE_ID) {
+            refuse(a, KAFKA_INVALID_REQUEST,
+                   "This broker id stands for a gateway listener. Alter the "
+                   "cluster default, or name a real broker.");
             return NULL;
         }
         c->node = (node_id)id;

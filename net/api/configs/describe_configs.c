@@ -268,6 +268,9 @@ static void describe_broker(struct describe *d)
                      "empty for the cluster default."));
         return;
     }
+    if (id == api_shown_id(d->rq, broker_node(d->rq->shard->broker))) {
+        id = broker_node(d->rq->shard->broker);
+    }
     if (id != broker_node(d->rq->shard->broker) && id <= INT32_MAX &&
         is_away(d->rq->shard, (node_id)id)) {
         describe_dynamic(d, (node_id)id);

@@ -73,7 +73,7 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
         out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
         return;
     }
-    out->node_id = leader;
+    out->node_id = api_shown_id(rq, leader);
     struct api_address address = api_address_of(rq, b);
     out->host = address.host;
     out->port = address.port;

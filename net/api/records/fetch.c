@@ -953,6 +953,14 @@ void api_fetch(struct request *rq)
     }
     struct fetch_request *in = &call->in;
     fetch_response_init(&call->out);
+    if (rq->client->routed || rq->client->forwarded) {
+        /* The router keeps no sessions, and reads from leaders. */
+        in->rack_id = WIRE_STR("");
+        in->session_id = FETCH_SESSION_NONE;
+        if (in->session_epoch == FETCH_EPOCH_FIRST) {
+            in->session_epoch = FETCH_EPOCH_NONE;
+        }
+    }
     fetch_context_begin(rq->shard->clients->fetch_sessions, in, rq->api_version,
                         &call->context);
     if (call->context.kind == FETCH_REFUSED) {

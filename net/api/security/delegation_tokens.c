@@ -65,6 +65,9 @@ const char *api_token_credential(const struct request *rq, const char *id,
 static bool may_ask(const struct request *rq)
 {
     const struct sasl *sasl = rq->client->sasl;
+    if (rq->client->forwarded) {
+        return false; /* it may have logged in with a token */
+    }
     return sasl != NULL
                ? !sasl->by_token
                : !wire_str_equal(rq->client->principal, CLIENT_ANONYMOUS);

@@ -57,7 +57,7 @@ static bool is_listed(const struct request *rq, node_id node)
 {
     const struct topics_call *call = rq->handler_data;
     const struct broker_shard *s = rq->shard;
-    return shard_broker_is_up(s, node) ||
+    return rq->client->view == VIEW_GATEWAY || shard_broker_is_up(s, node) ||
            (!call->all && call->n_asked > 0 && node == s->failover.node &&
             env_now_ms(s->env) < s->failover.until_ms);
 }
@@ -79,7 +79,7 @@ static void answer_brokers(struct request *rq, struct metadata_response *out)
     out->brokers = api_alloc(rq, (size_t)n, sizeof *out->brokers);
     for (int i = 0; i < n; i++) {
         const struct image_broker *at = brokers[i];
-        if (is_dedicated_controller(at)) {
+        if (is_dedicated_controller(at) || api_hides_broker(rq, at->node)) {
             continue;
         }
         if (!is_listed(rq, at->node) &&
@@ -89,10 +89,10 @@ static void answer_brokers(struct request *rq, struct metadata_response *out)
         }
         struct api_address address = api_address_of(rq, at);
         out->brokers[out->n_brokers++] = (struct metadata_response_broker){
-            .node_id = brokers[i]->node,
+            .node_id = api_shown_id(rq, brokers[i]->node),
             .host = address.host,
             .port = address.port,
-            .rack = api_copy(rq, brokers[i]->rack),
+            .rack = api_shown_rack(rq, brokers[i]),
         };
     }
 }
@@ -128,7 +128,7 @@ static void respond(struct api_walk *walk)
     answer_brokers(rq, out);
     uuid_format(image_cluster_id(rq->shard->image), id);
     out->cluster_id = api_copy(rq, id);
-    out->controller_id = api_controller_id(rq->shard);
+    out->controller_id = api_shown_id(rq, api_controller_id(rq->shard));
     if (call->in.include_cluster_authorized_operations) {
         out->cluster_authorized_operations = access_cluster_operations(rq);
     }

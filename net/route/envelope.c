@@ -1,0 +1,87 @@
+#include "net/route/envelope.h"
+
+#include "schema/header.h"
+
+void envelope_write(struct wire_writer *w, const struct envelope *e)
+{
+    wire_write_i8(w, (int8_t)e->kind);
+    wire_write_i64(w, (int64_t)e->incarnation);
+    wire_write_i64(w, (int64_t)e->connection);
+    wire_write_i64(w, (int64_t)e->generation);
+    if (e->kind != ENVELOPE_REQUEST) {
+        return;
+    }
+    struct wire_bytes principal = {(const uint8_t *)e->client.principal.p,
+                                   e->client.principal.n};
+    wire_write_i64(w, (int64_t)e->sequence);
+    wire_write_bool(w, e->hurried);
+    wire_write_i8(w, (int8_t)e->client.view);
+    wire_write_bytes(w, principal, false, false);
+    wire_write_string(w, wire_str_of(e->client.host), false, false);
+    wire_write_string(w, wire_str_of(e->client.listener), false, false);
+}
+
+/* `out` is zeroed. */
+static void read_text(struct wire_reader *r, char *out, size_t size)
+{
+    struct wire_str s = wire_read_string(r, false, false);
+    if ((size_t)s.n >= size) {
+        wire_fail(r, ERR_INVALID);
+    } else if (s.n > 0) {
+        memcpy(out, s.p, (size_t)s.n);
+    }
+}
+
+static int read_enum(struct wire_reader *r, int count)
+{
+    uint8_t value = (uint8_t)wire_read_i8(r);
+    if (value >= count) {
+        wire_fail(r, ERR_INVALID);
+        return 0;
+    }
+    return value;
+}
+
+bool envelope_read(struct wire_reader *r, struct envelope *e)
+{
+    memset(e, 0, sizeof *e);
+    e->kind = (enum envelope_kind)read_enum(r, ENVELOPE_KINDS);
+    e->incarnation = (uint64_t)wire_read_i64(r);
+    e->connection = (uint64_t)wire_read_i64(r);
+    e->generation = (uint64_t)wire_read_i64(r);
+    if (e->kind == ENVELOPE_REQUEST) {
+        e->sequence = (uint64_t)wire_read_i64(r);
+        e->hurried = wire_read_bool(r);
+        e->client.view = (enum client_view)read_enum(r, VIEW_COUNT);
+        struct wire_bytes user = wire_read_bytes(r, false, false);
+        e->client.principal = (struct wire_str){(const char *)user.p, user.n};
+        read_text(r, e->client.host, sizeof e->client.host);
+        read_text(r, e->listener, sizeof e->listener);
+        e->client.listener = e->listener;
+    }
+    return r->err == ERR_OK;
+}
+
+void envelope_begin_request(struct wire_writer *w, const struct codec_api *api,
+                            int16_t version, struct wire_str client_id)
+{
+    struct request_header header = {.request_api_key = api->key,
+                                    .request_api_version = version,
+                                    .client_id = client_id};
+    request_header_encode(w, &header, codec_request_header(api, version));
+}
+
+void *envelope_read_response(const struct codec_api *api, int16_t version,
+                             const uint8_t *frame, size_t size,
+                             struct arena *arena)
+{
+    struct wire_reader r;
+    struct response_header header;
+    void *body = arena_alloc(arena, api->response->body->size);
+    wire_reader_init(&r, frame, size);
+    (void)wire_read_i32(&r);
+    response_header_decode(&r, codec_response_header(api, version), arena,
+                           &header);
+    codec_decode(api->response, &r, version, arena, body);
+    return r.err == ERR_OK ? body : NULL;
+}

@@ -1,0 +1,52 @@
+/* The body of RPC_CLIENT_REQUEST, which is sent only to brokers that support
+ * LEVEL_ROUTING. Pure. The types are those of the Kafka protocol:
+ *
+ *   i8 kind, i64 incarnation, i64 connection, i64 generation
+ *   with ENVELOPE_REQUEST: i64 sequence, bool hurried, i8 view,
+ *   bytes principal, string host, string listener, and then the Kafka request
+ *   without its size
+ *
+ * The status of the response to an ENVELOPE_REQUEST is:
+ *   ERR_OK            the body is the Kafka response with its size, or empty
+ *   ERR_BUSY          not executed: there is no memory for it now
+ *   ERR_OUT_OF_ORDER  not executed: its sequence is not the next one
+ *   ERR_NOT_READY     not executed: the broker is starting or stopping
+ *   ERR_CLOSED        its handler has closed the connection
+ *   any other         the outcome is unknown */
+#ifndef NET_ROUTE_ENVELOPE_H
+#define NET_ROUTE_ENVELOPE_H
+
+#include "config/listeners.h"
+#include "net/wire/request.h"
+
+enum envelope_kind {
+    ENVELOPE_REQUEST,
+    ENVELOPE_HURRY, /* waiting fetches respond now */
+    ENVELOPE_CLOSE, /* pending requests are abandoned */
+    ENVELOPE_KINDS
+};
+
+struct envelope {
+    enum envelope_kind kind;
+    uint64_t incarnation, connection; /* of the entry broker */
+    uint64_t generation;              /* rises when a channel starts again */
+    uint64_t sequence;                /* from 0 in each generation */
+    bool hurried;
+    struct request_client client; /* principal, host, listener and view */
+    char listener[CONFIG_LISTENER_NAME_MAX]; /* holds the one that was read */
+};
+
+void envelope_write(struct wire_writer *w, const struct envelope *e);
+/* Leaves the reader at the Kafka request. False: it is malformed. */
+bool envelope_read(struct wire_reader *r, struct envelope *e);
+
+/* Writes the header of a Kafka request. */
+void envelope_begin_request(struct wire_writer *w, const struct codec_api *api,
+                            int16_t version, struct wire_str client_id);
+/* Decodes a Kafka response that begins with its size. The result points into
+ * the frame and the arena. NULL: it is malformed or too large. */
+void *envelope_read_response(const struct codec_api *api, int16_t version,
+                             const uint8_t *frame, size_t size,
+                             struct arena *arena);
+
+#endif

@@ -1,0 +1,173 @@
+/* What a routed Produce and Fetch need beyond splitting and merging: the order
+ * of batches, and the limits of a Fetch response. */
+#include <utlist.h>
+
+#include "base/crc32c.h"
+#include "net/api/api.h"
+#include "net/limits.h"
+#include "net/quota/throttle.h"
+#include "net/route/router_impl.h"
+#include "partition/record/batch.h"
+#include "schema/fetch.h"
+#include "schema/produce.h"
+
+/* ---- Produce ------------------------------------------------------------- */
+struct leg_batch {
+    struct leg_batch *prev, *next;
+    struct order_batch batch;
+};
+
+/* A name is hashed, not looked up: this broker may learn of the topic between
+ * two batches. */
+static struct uuid topic_key(const struct produce_request_topic *topic)
+{
+    struct uuid key = topic->topic_id;
+    if (topic->name.n > 0) {
+        size_t n = (size_t)topic->name.n;
+        unsigned hashes[2] = {crc32c(0, topic->name.p, n)};
+        HASH_VALUE(topic->name.p, n, hashes[1]);
+        memcpy(key.b, hashes, sizeof hashes);
+    }
+    return key;
+}
+
+static struct order_batch batch_of(struct wire_records records)
+{
+    struct batch_header h;
+    if (records.n <= 0 ||
+        batch_header_read(records.p, (size_t)records.n, &h) != ERR_OK) {
+        return (struct order_batch){.producer_id = -1};
+    }
+    return (struct order_batch){.producer_id = h.producer_id,
+                                .producer_epoch = h.producer_epoch,
+                                .sequence = h.base_sequence,
+                                .n_records = h.record_count};
+}
+
+struct leg *relay_produce_admit(struct relay *relay, node_id node)
+{
+    const struct produce_request_partition *in = relay->path.nodes[2];
+    struct partition_id id = {.topic = topic_key(relay->path.nodes[1]),
+                              .partition = in->index};
+    struct leg_batch *item = api_alloc(relay->rq, 1, sizeof *item);
+    item->batch = batch_of(in->records);
+    if (!produce_order_admit(&relay->client->order, &id, node, &item->batch,
+                             env_now_ms(relay->rq->env))) {
+        return relay_leg(relay, LEG_REJECTED);
+    }
+    struct leg *leg = relay_leg(relay, node);
+    DL_APPEND(leg->batches, item);
+    return leg;
+}
+
+/* The handler responds in the order of the request. */
+void relay_produce_done(const struct leg *leg)
+{
+    struct relay *relay = leg->relay;
+    struct tree_path path = {.nodes = {leg->response}};
+    const struct leg_batch *item = leg->response != NULL ? leg->batches : NULL;
+    while (item != NULL && tree_next(&relay->response_shape, 2, &path)) {
+        const struct produce_response_partition *out = path.nodes[2];
+        produce_order_result(&relay->client->order, &item->batch,
+                             (enum kafka_error)out->error_code,
+                             env_now_ms(relay->rq->env));
+        item = item->next;
+    }
+}
+
+void relay_produce_release(struct relay *relay)
+{
+    struct produce_order *order = &relay->client->order;
+    for (const struct leg *leg = relay->legs; leg != NULL; leg = leg->next) {
+        for (struct leg_batch *b = leg->batches; b != NULL; b = b->next) {
+            produce_order_release(order, &b->batch);
+        }
+    }
+    if (order->n_blocked > LIMIT_ROUTE_BLOCKED) {
+        relay->rq->closes =
+            "too many of the client's partitions have failed batches";
+    }
+}
+
+/* ---- Fetch --------------------------------------------------------------- */
+static int32_t at_most(int32_t value, int64_t limit)
+{
+    return value < 0 || value > limit ? (int32_t)limit : value;
+}
+
+void relay_fetch_prepare(struct relay *relay)
+{
+    struct fetch_request *in = relay->request;
+    const struct broker_config *c =
+        broker_static_config(relay->rq->shard->broker);
+    in->max_bytes = throttle_fetch_max(
+        relay->rq,
+        at_most(in->max_bytes, broker_config_int(c, "fetch.max.bytes")));
+    int32_t total = at_most(at_most(in->max_bytes, LIMIT_ROUTE_FETCH),
+                            (int64_t)relay->router->relayed_max / 4);
+    for (struct leg *leg = relay->legs; leg != NULL; leg = leg->next) {
+        struct fetch_request *part = leg->items.nodes[0];
+        if (part != NULL) {
+            /* Rounded up: a share of 0 would not wait for records. */
+            part->max_bytes = (total + relay->n_legs - 1) / relay->n_legs;
+        }
+    }
+}
+
+/* The partitions of a response that have records; returns how many. */
+static size_t with_records(const struct fetch_response *response,
+                           struct fetch_response_partition **out)
+{
+    size_t n = 0;
+    for (int t = 0; t < response->n_responses; t++) {
+        const struct fetch_response_topic *topic = &response->responses[t];
+        for (int p = 0; p < topic->n_partitions; p++) {
+            if (topic->partitions[p].records.n > 0 && out != NULL) {
+                out[n] = &topic->partitions[p];
+            }
+            n += topic->partitions[p].records.n > 0;
+        }
+    }
+    return n;
+}
+
+/* Each leader returns at least one batch, which together may exceed max_bytes.
+ * Starts at a random partition, so that none starves. Returns the bytes kept.
+ */
+static int64_t trim(struct relay *relay)
+{
+    const struct fetch_request *in = relay->request;
+    size_t n = with_records(relay->merged.message, NULL);
+    struct fetch_response_partition **list =
+        api_alloc(relay->rq, n, sizeof(struct fetch_response_partition *));
+    size_t first = n > 1 ? env_random(relay->rq->env) % n : 0;
+    int64_t bytes = 0;
+    (void)with_records(relay->merged.message, list);
+    for (size_t i = 0; i < n; i++) {
+        struct fetch_response_partition *p = list[(first + i) % n];
+        if (bytes > 0 && bytes + p->records.n > in->max_bytes) {
+            p->records = (struct wire_records){.n = 0};
+            p->n_aborted_transactions = p->n_aborted_transactions < 0 ? -1 : 0;
+        }
+        bytes += p->records.n;
+    }
+    return bytes;
+}
+
+static void fetch_counted(struct request *rq)
+{
+    struct relay *relay = rq->handler_data;
+    struct fetch_response *out = relay->merged.message;
+    if (rq->throttle_ms > 0) {
+        out->throttle_time_ms = (int32_t)rq->throttle_ms;
+        out->n_responses = 0;
+    }
+    request_respond(rq, &fetch_response_message, out);
+}
+
+void relay_fetch_respond(struct relay *relay)
+{
+    if (!throttle_fetch(relay->rq, trim(relay), fetch_counted)) {
+        fetch_counted(relay->rq);
+    }
+}

@@ -1,0 +1,171 @@
+#include "net/route/router_impl.h"
+
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "net/api/api.h"
+#include "net/quota/throttle.h"
+#include "net/route/forwarded.h"
+#include "net/wire/connection.h"
+#include "schema/apis.h"
+
+/* A younger connection stays with an isolated broker, so that clients do not
+ * reconnect in a loop while most of the cluster is down. */
+#define ISOLATED_STAY_MS 1000
+
+struct router *router_new(struct broker_shard *shard)
+{
+    struct router *router = mem_zalloc(sizeof *router);
+    size_t memory = (size_t)broker_config_int(
+        broker_static_config(shard->broker), "request.memory.bytes");
+    router->forwarded = forwarded_new(shard, memory / 2);
+    router->relayed_max = memory / 2;
+    return router;
+}
+
+void router_free(struct router *router)
+{
+    ASSERT(router->relayed == 0);
+    forwarded_free(router->forwarded);
+    mem_free(router);
+}
+
+bool router_is_short(const struct router *router)
+{
+    /* The other half is for the fetches that are in flight. */
+    return router->relayed >= router->relayed_max / 2;
+}
+
+/* ---- connections --------------------------------------------------------- */
+struct route_client *route_client_of(struct request *rq)
+{
+    struct request_client *client = connection_client(rq);
+    if (client->route == NULL) {
+        client->route = mem_zalloc(sizeof *client->route);
+        client->route->selected = -1;
+    }
+    return client->route;
+}
+
+struct route_channel *route_channel_to(struct request *rq, node_id node)
+{
+    struct route_client *client = route_client_of(rq);
+    struct route_channel *channel = NULL;
+    LL_SEARCH_SCALAR(client->channels, channel, node, node);
+    if (channel == NULL) {
+        channel = mem_alloc(sizeof *channel);
+        channel_init(channel, rq->shard, rq->client, node);
+        LL_PREPEND(client->channels, channel);
+    }
+    return channel;
+}
+
+void route_client_ended(struct route_client *client)
+{
+    for (struct route_channel *c = client->channels; c != NULL; c = c->next) {
+        channel_end(c);
+    }
+}
+
+void route_client_free(struct route_client *client)
+{
+    while (client->channels != NULL) {
+        struct route_channel *channel = client->channels;
+        client->channels = channel->next;
+        ASSERT(channel->calls == NULL);
+        channel_end(channel);
+        mem_free(channel);
+    }
+    produce_order_free(&client->order);
+    mem_free(client);
+}
+
+enum kafka_error router_select(struct request *rq, node_id broker)
+{
+    const struct image_broker *known = NULL;
+    if (rq->client->view != VIEW_GATEWAY || !rq->client->routed) {
+        return KAFKA_INVALID_REQUEST;
+    }
+    if (broker != -1 && !(api_endpoint(rq->shard, broker, &known) &&
+                          channel_reaches(rq->shard, broker))) {
+        return KAFKA_BROKER_NOT_AVAILABLE;
+    }
+    struct route_client *client = route_client_of(rq);
+    route_client_ended(client); /* its channels have the old view */
+    client->selected = broker;
+    connection_client(rq)->view = VIEW_TAGGED;
+    return KAFKA_NONE;
+}
+
+/* ---- requests ------------------------------------------------------------ */
+/* These depend on the connection's own state, such as how it authenticated. */
+static bool is_about_connection(int16_t api_key)
+{
+    return api_key == API_SASL_HANDSHAKE || api_key == API_SASL_AUTHENTICATE ||
+           api_key == API_SELECT_BROKER ||
+           (api_key >= API_CREATE_DELEGATION_TOKEN &&
+            api_key <= API_DESCRIBE_DELEGATION_TOKEN);
+}
+
+static node_id target_of(const struct request *rq)
+{
+    const struct route_client *client = rq->client->route;
+    if (is_about_connection(rq->api_key)) {
+        return -1;
+    }
+    return rq->target < 0 && client != NULL ? client->selected : rq->target;
+}
+
+/* It reaches fewer than half of the live brokers, itself included. */
+static bool is_isolated(const struct broker_shard *shard)
+{
+    const struct image_broker *const *brokers = NULL;
+    int n = image_brokers(shard->image, &brokers), live = 0, reached = 0;
+    for (int i = 0; i < n; i++) {
+        bool up = transport_peer_is_up(shard->transport, brokers[i]->node);
+        live += up || brokers[i]->live;
+        reached += up;
+    }
+    return 2 * reached < live;
+}
+
+/* A gateway's client knows no other broker, and would stay with an isolated one
+ * for as long as it responds. */
+static void leave_if_isolated(struct request *rq)
+{
+    if (rq->client->view == VIEW_GATEWAY &&
+        env_now_ms(rq->env) - rq->client->opened_ms >= ISOLATED_STAY_MS &&
+        is_isolated(rq->shard)) {
+        rq->closes =
+            "this broker cannot reach most of the cluster, so the gateway's "
+            "client should reconnect to another one";
+    }
+}
+
+void router_dispatch(struct request *rq)
+{
+    if (!rq->client->routed) {
+        request_dispatch(rq);
+        return;
+    }
+    const struct image_broker *const *brokers = NULL;
+    const struct route_rule *rule =
+        route_rule_find(rq->api_key, rq->api_version);
+    node_id target = target_of(rq);
+    bool alone = image_brokers(rq->shard->image, &brokers) == 1;
+    bool local = target >= 0 ? target == broker_node(rq->shard->broker)
+                             : rule == NULL ||
+                                   (alone && rule->owner != OWNER_EVERY_BROKER);
+    if (rule != NULL || rq->api_key == API_METADATA ||
+        rq->api_key == API_FIND_COORDINATOR) {
+        leave_if_isolated(rq);
+    }
+    if (local) {
+        request_dispatch(rq);
+        return;
+    }
+    throttle_begin(rq);
+    relay_begin(rq, target >= 0 ? NULL : rule, target);
+    throttle_end(rq);
+}

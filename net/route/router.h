@@ -1,0 +1,30 @@
+/* Takes the requests of gateway listeners and in-process sessions to the
+ * brokers that own them. README.md explains the design.
+ *
+ * Invariants: a request is forwarded at most one hop and executed at most once,
+ * as its original client. Its owner authorizes it; this broker counts its
+ * quotas.
+ *
+ * Thread: one router per shard, for that shard's connections. */
+#ifndef NET_ROUTE_ROUTER_H
+#define NET_ROUTE_ROUTER_H
+
+#include "base/kafka_error.h"
+#include "net/wire/request.h"
+
+struct router *router_new(struct broker_shard *shard);
+/* After the shard's connections have been closed. */
+void router_free(struct router *router);
+/* Whether fetches wait for the memory that other brokers' responses hold. */
+bool router_is_short(const struct router *router);
+
+/* Routes the request if its client is `routed`, else as request_dispatch. */
+void router_dispatch(struct request *rq);
+/* Implements SelectBroker. */
+enum kafka_error router_select(struct request *rq, node_id broker);
+
+/* For connections_options. */
+void route_client_ended(struct route_client *client);
+void route_client_free(struct route_client *client);
+
+#endif

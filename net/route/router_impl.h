@@ -1,0 +1,86 @@
+/* Private to router.c and relay*.c. */
+#ifndef NET_ROUTE_ROUTER_IMPL_H
+#define NET_ROUTE_ROUTER_IMPL_H
+
+#include "net/api/walk.h"
+#include "net/route/channel.h"
+#include "net/route/produce_order.h"
+#include "net/route/router.h"
+#include "net/route/rules.h"
+#include "net/route/tree.h"
+
+struct router {
+    struct forwarded *forwarded;
+    /* Bytes of brokers' responses that clients have not read yet. */
+    size_t relayed, relayed_max;
+};
+
+/* The state of one routed connection. */
+struct route_client {
+    struct route_channel *channels;
+    struct produce_order order;
+    node_id selected; /* by SelectBroker; -1: none */
+};
+
+/* In place of a broker: the router itself rejects these items. */
+#define LEG_REJECTED (-1)
+
+/* The part of a request that goes to one broker. */
+struct leg {
+    struct leg *prev, *next;
+    struct relay *relay;
+    node_id node;
+    struct tree_subset items;  /* empty: it is the whole request */
+    struct leg_batch *batches; /* of a Produce, in the order of its items */
+    struct channel_call call;
+    enum err status; /* as channel_call.done reports it */
+    void *response;  /* NULL: it is pending, or there is none */
+};
+
+/* One request on its way through the router. Lives in the request's arena. */
+struct relay {
+    struct request *rq;
+    struct router *router;
+    struct route_client *client;
+    const struct codec_api *api;
+    const struct route_rule *rule; /* NULL: it goes to a named broker */
+    struct tree_shape request_shape, response_shape;
+    void *request;
+    bool silent;  /* a Produce with acks=0 */
+    bool delayed; /* it has waited to see whether its client is gone */
+    struct leg *legs;
+    int n_legs, n_pending;
+    struct api_walk walk;
+    struct tree_path path; /* in the request, and later in a leg's response */
+    struct leg *merging;
+    struct tree_union merged;
+    struct arena responses;
+    size_t charged; /* of `responses`, in router.relayed */
+};
+
+/* router.c */
+struct route_client *route_client_of(struct request *rq);
+struct route_channel *route_channel_to(struct request *rq, node_id node);
+
+/* relay.c: with a rule, or else to `target`. */
+void relay_begin(struct request *rq, const struct route_rule *rule,
+                 node_id target);
+struct leg *relay_leg(struct relay *relay, node_id node);
+
+/* relay_response.c */
+void relay_leg_done(struct channel_call *call, enum err status,
+                    const uint8_t *frame, size_t size);
+/* For request.release. */
+void relay_release(struct request *rq);
+
+/* relay_records.c */
+/* The leg for the batch at relay->path, whose leader is `node`. */
+struct leg *relay_produce_admit(struct relay *relay, node_id node);
+void relay_produce_done(const struct leg *leg);
+void relay_produce_release(struct relay *relay);
+/* Divides max_bytes among the legs. */
+void relay_fetch_prepare(struct relay *relay);
+/* Applies max_bytes and the quota to the merged response, and sends it. */
+void relay_fetch_respond(struct relay *relay);
+
+#endif
