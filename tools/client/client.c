@@ -14,6 +14,7 @@
 #include "schema/metadata.h"
 #include "tools/client/wire_call.h"
 #include "tools/client/channel.h"
+#include "tools/client/gateway.h"
 
 #define DEFAULT_WAIT_S 30
 #define GRACE_MS 1000 /* the library tells by itself that time is over */
@@ -543,6 +544,9 @@ static const struct rd_kafka_metadata *ask(const struct cli *cli,
         tell_waiting(cli, why, left);
         err = rd_kafka_metadata(rk, all_topics, NULL, &metadata,
                                 client_timeout_ms(cli));
+    }
+    if (err == RD_KAFKA_RESP_ERR_NO_ERROR && all_topics) {
+        err = gateway_real_metadata(cli, &metadata);
     }
     if (err == RD_KAFKA_RESP_ERR_NO_ERROR) {
         answered = true;

@@ -18,6 +18,7 @@
 #include "tools/client/address.h"
 #include "tools/cli/cli.h"
 #include "tools/client/wire_login.h"
+#include "tools/client/gateway.h"
 
 #define AGAIN_MS 200
 #define GREETING_MS \
@@ -225,6 +226,16 @@ static bool ask_on(const struct wire_call *call, struct channel *channel,
         *call->sent = true;
         limit(fd, call->end_ms);
     }
+    if (!wire_ask(channel, call->api, call->version, request, arena, response,
+                  frame, why)) {
+        return false;
+    }
+    /* The selection fails where a real broker has the gateway's id. */
+    if (!gateway_is_in(call->api, response) ||
+        !gateway_select(channel, -1, why)) {
+        return true;
+    }
+    mem_free(*frame);
     return wire_ask(channel, call->api, call->version, request, arena, response,
                     frame, why);
 }
@@ -240,21 +251,23 @@ static bool call_one(const struct wire_call *call,
     if (is_spent(call)) {
         return false;
     }
-    int fd = wire_connect(address, greeted_ms != 0 ? greeted_ms : end_ms, why,
+    struct address entry = *address;
+    int32_t broker = gateway_take_broker(&entry);
+    int fd = wire_connect(&entry, greeted_ms != 0 ? greeted_ms : end_ms, why,
                           why_size);
     if (fd < 0) {
         return false;
     }
     struct channel *channel =
-        channel_new(call->cli, fd, address->host, reason, sizeof reason);
+        channel_new(call->cli, fd, entry.host, reason, sizeof reason);
     bool ok = channel != NULL && (greeted_ms == 0 || greet(channel, &phrase));
     if (ok) {
         limit(fd, end_ms);
     }
     ok = ok &&
          (!channel_logs_in(call->cli) ||
-          wire_login(call->cli, channel, address->host, reason,
-                     sizeof reason)) &&
+          wire_login(call->cli, channel, entry.host, reason, sizeof reason)) &&
+         (broker < 0 || gateway_select(channel, broker, &phrase)) &&
          ask_on(call, channel, fd, request, arena, response, frame, &phrase);
     if (ok && call->kept != NULL) {
         *call->kept = (struct wire_kept){channel, fd};

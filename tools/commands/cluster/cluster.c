@@ -19,6 +19,7 @@
 #include "tools/cli/output.h"
 #include "tools/client/probe.h"
 #include "tools/commands/cluster/unreachable_brokers.h"
+#include "tools/client/gateway.h"
 
 #define PROBE_MS 5000 /* a broker that needs longer is not well */
 
@@ -204,7 +205,9 @@ static json_t *status_json(const struct cli *cli, rd_kafka_t *rk,
 {
     char *id = rd_kafka_clusterid(rk, 1000);
     int32_t controller =
-        json_array_size(dead) > 0 ? -1 : rd_kafka_controllerid(rk, 1000);
+        json_array_size(dead) > 0
+            ? -1
+            : gateway_real_controller(cli, rd_kafka_controllerid(rk, 1000));
     struct totals sum = count_all(m, min_isr);
     json_t *all = json_pack(
         "{s:s?, s:i, s:i, s:i, s:i, s:i, s:i, s:o}", "cluster", id,

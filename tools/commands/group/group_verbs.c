@@ -16,6 +16,7 @@
 #include "tools/client/quorum_check.h"
 #include "tools/query/where.h"
 #include "tools/query/permissions.h"
+#include "tools/client/gateway.h"
 
 const struct cli_option group_list_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
@@ -267,8 +268,11 @@ static json_t *classic_group(const struct cli *cli, rd_kafka_t *rk,
         output_text(cli_argument(cli, 0)), "state",
         rd_kafka_consumer_group_state_name(state), "assignor",
         output_text(assignor != NULL && assignor[0] != '\0' ? assignor : "-"),
-        "coordinator", node != NULL ? (int)rd_kafka_Node_id(node) : -1, "lag",
-        total_lag(offsets), "members", members, "offsets", offsets);
+        "coordinator",
+        node != NULL ? (int)gateway_real_coordinator(cli, cli_argument(cli, 0),
+                                                     rd_kafka_Node_id(node))
+                     : -1,
+        "lag", total_lag(offsets), "members", members, "offsets", offsets);
 }
 
 /* ---- describe: groups of the newer protocol ------------------------------ */

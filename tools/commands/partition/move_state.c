@@ -14,6 +14,7 @@
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/client/wire_call.h"
+#include "tools/client/gateway.h"
 
 #define DIRS_VERSION 4
 #define ANSWER_BYTES_MAX ((size_t)1 << 30)
@@ -508,7 +509,8 @@ const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
     json_t *before = m == NULL ? NULL : explain(cli, m);
     if (before != NULL && any_lacks(m) &&
         rd_kafka_metadata(rk, 1, NULL, &again, client_timeout_ms(cli)) ==
-            RD_KAFKA_RESP_ERR_NO_ERROR) {
+            RD_KAFKA_RESP_ERR_NO_ERROR &&
+        gateway_real_metadata(cli, &again) == RD_KAFKA_RESP_ERR_NO_ERROR) {
         rd_kafka_metadata_destroy(m);
         m = again;
         json_decref(explain(cli, m));

@@ -21,6 +21,7 @@
 #include "tools/client/client.h"
 #include "tools/client/client_call.h"
 #include "tools/cli/output.h"
+#include "tools/client/gateway.h"
 
 #define VERSION 3
 #define TYPE "User:"
@@ -495,7 +496,7 @@ static bool read_settings(const struct cli *cli, struct settings *out,
     if (m != NULL && m->broker_cnt > 0) {
         char id[16];
         struct client_call call;
-        snprintf(id, sizeof id, "%d", m->brokers[0].id);
+        snprintf(id, sizeof id, "%d", gateway_first_broker(m));
         rd_kafka_ConfigResource_t *resource =
             rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, id);
         /* these keys alone, whatever values are named here */
