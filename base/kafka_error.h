@@ -125,6 +125,7 @@
     X(VOTER_NOT_FOUND, 127)                      \
     X(INVALID_REGULAR_EXPRESSION, 128)           \
     X(REBOOTSTRAP_REQUIRED, 129)                 \
+    X(STREAMS_INVALID_TOPOLOGY, 130)             \
     X(SHARE_SESSION_LIMIT_REACHED, 133)          \
     X(GROUP_DELETION_FAILED, 134)
 

@@ -406,6 +406,13 @@ static void drop_obsolete_tls(const struct config_key *key, char *text,
     warn_sentence(warn, sentence);
 }
 
+/* Earlier releases ignored these keys, and so started with any value. */
+static bool tolerates_invalid(const struct config_key *key)
+{
+    return strncmp(key->name, "group.share.", strlen("group.share.")) == 0 ||
+           strncmp(key->name, "group.streams.", strlen("group.streams.")) == 0;
+}
+
 /* Reads a value of a key; *out NULL: as if it were not set, as `key=` says of
  * one without default. */
 static enum err value_read(const struct config_key *key, const char *value,
@@ -420,6 +427,14 @@ static enum err value_read(const struct config_key *key, const char *value,
     char problem[384];
     enum err e =
         unset ? ERR_OK : config_value_check(key, text, problem, sizeof problem);
+    if (e != ERR_OK && tolerates_invalid(key)) {
+        char sentence[640];
+        snprintf(sentence, sizeof sentence,
+                 "%s (In %.128s.) The default is used.", problem, source);
+        warn_sentence(warn, sentence);
+        unset = true;
+        e = ERR_OK;
+    }
     if (e != ERR_OK) {
         snprintf(why, why_size, "%s (In %.128s.)", problem, source);
     }
@@ -482,7 +497,7 @@ static bool was_ignored(const struct config_key *key)
             return true;
         }
     }
-    return false;
+    return tolerates_invalid(key);
 }
 
 /* Not one that is only accepted, as those of other parts of a Kafka. */

@@ -57,7 +57,6 @@
             max, values, doc                                                   \
     }
 #define NO_SHARE_GROUPS " No effect: share groups are not supported."
-#define NO_STREAMS_GROUPS " No effect: streams groups are not supported."
 
 /* clang-format off */
 const struct config_key config_topic_table[] = {
@@ -184,8 +183,7 @@ const struct config_key config_topic_table[] = {
 const int config_topic_table_size =
     (int)(sizeof config_topic_table / sizeof config_topic_table[0]);
 
-/* Ranges are those that Kafka's brokers have at their defaults; share and streams
- * groups do not exist here yet. */
+/* Broker keys narrow some of these ranges (metadata/controller/group_timeouts.h). */
 const struct config_key config_group_table[] = {
     GROUP("consumer.assignment.interval.ms", INT, "1000",
         "group.consumer.assignment.interval.ms", 0, 15000, NULL,
@@ -201,10 +199,10 @@ const struct config_key config_group_table[] = {
         "Session timeout of a consumer group's members. It must be between "
         "the brokers' group.consumer.min.session.timeout.ms and "
         "group.consumer.max.session.timeout.ms."),
-    GROUP("share.assignment.interval.ms", INT, "1000",
-        "group.share.assignment.interval.ms", 0, 15000, NULL,
-        "Minimum interval between assignments of a share group."
-        NO_SHARE_GROUPS),
+    GROUP_READ("share.assignment.interval.ms", INT, "1000",
+        "group.share.assignment.interval.ms", 0, INT32_MAX,
+        "Minimum interval between assignments of a share group with several "
+        "members."),
     GROUP("share.auto.offset.reset", STRING, "latest", NULL, INT64_MIN,
         INT64_MAX, "latest|earliest|by_duration:*",
         "Where a share group begins to read."
@@ -213,10 +211,10 @@ const struct config_key config_group_table[] = {
         "group.share.delivery.count.limit", 2, 10, NULL,
         "Maximum delivery attempts for a record in a share group."
         NO_SHARE_GROUPS),
-    GROUP("share.heartbeat.interval.ms", INT, "5000",
-        "group.share.heartbeat.interval.ms", 5000, 15000, NULL,
-        "Heartbeat interval of a share group's members."
-        NO_SHARE_GROUPS),
+    GROUP_READ("share.heartbeat.interval.ms", INT, "5000",
+        "group.share.heartbeat.interval.ms", 1, INT32_MAX,
+        "Heartbeat interval of a share group's members. It is shorter while a"
+        " member waits for its assignment."),
     GROUP("share.isolation.level", STRING, "read_uncommitted", NULL, INT64_MIN,
         INT64_MAX, "read_committed|read_uncommitted",
         "Which transactional records a share group reads."
@@ -233,30 +231,26 @@ const struct config_key config_group_table[] = {
         INT64_MAX, NULL,
         "Whether members of a share group may renew the lock on a record."
         NO_SHARE_GROUPS),
-    GROUP("share.session.timeout.ms", INT, "45000",
-        "group.share.session.timeout.ms", 45000, 60000, NULL,
-        "Session timeout of a share group's members."
-        NO_SHARE_GROUPS),
-    GROUP("streams.assignment.interval.ms", INT, "1000",
-        "group.streams.assignment.interval.ms", 0, 15000, NULL,
-        "Minimum interval between assignments of a streams group."
-        NO_STREAMS_GROUPS),
-    GROUP("streams.heartbeat.interval.ms", INT, "5000",
-        "group.streams.heartbeat.interval.ms", 5000, 15000, NULL,
-        "Heartbeat interval of a streams group's members."
-        NO_STREAMS_GROUPS),
-    GROUP("streams.initial.rebalance.delay.ms", INT, "3000",
-        "group.streams.initial.rebalance.delay.ms", 0, INT32_MAX, NULL,
-        "How long a new streams group waits for more members."
-        NO_STREAMS_GROUPS),
-    GROUP("streams.num.standby.replicas", INT, "0",
-        "group.streams.num.standby.replicas", 0, 2, NULL,
-        "Standby replicas of a streams group's tasks."
-        NO_STREAMS_GROUPS),
-    GROUP("streams.session.timeout.ms", INT, "45000",
-        "group.streams.session.timeout.ms", 45000, 60000, NULL,
-        "Session timeout of a streams group's members."
-        NO_STREAMS_GROUPS),
+    GROUP_READ("share.session.timeout.ms", INT, "45000",
+        "group.share.session.timeout.ms", 1, INT32_MAX,
+        "Session timeout of a share group's members."),
+    GROUP_READ("streams.assignment.interval.ms", INT, "1000",
+        "group.streams.assignment.interval.ms", 0, INT32_MAX,
+        "Minimum interval between assignments of a streams group with several"
+        " members."),
+    GROUP_READ("streams.heartbeat.interval.ms", INT, "5000",
+        "group.streams.heartbeat.interval.ms", 1, INT32_MAX,
+        "Heartbeat interval of a streams group's members. It is shorter while"
+        " a member waits for its assignment."),
+    GROUP_READ("streams.initial.rebalance.delay.ms", INT, "3000",
+        "group.streams.initial.rebalance.delay.ms", 0, INT32_MAX,
+        "How long a new or empty streams group waits for more members."),
+    GROUP_READ("streams.num.standby.replicas", INT, "0",
+        "group.streams.num.standby.replicas", 0, INT32_MAX,
+        "Standby replicas of each stateful task of a streams group."),
+    GROUP_READ("streams.session.timeout.ms", INT, "45000",
+        "group.streams.session.timeout.ms", 1, INT32_MAX,
+        "Session timeout of a streams group's members."),
 };
 const int config_group_table_size =
     (int)(sizeof config_group_table / sizeof config_group_table[0]);
@@ -540,9 +534,8 @@ const struct config_key config_broker_table[] = {
     NO_OP("group.coordinator.rebalance.protocols", LIST, "classic,consumer",
         true,
         INT64_MIN, INT64_MAX, "classic|consumer|share|streams",
-        "No effect: the classic and consumer protocols are always enabled, "
-        "and each client chooses with group.protocol. Share and streams "
-        "groups are not supported."),
+        "No effect: all protocols are enabled, and each client chooses "
+        "its own."),
     NO_OP("group.coordinator.threads", INT, "4", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: the key shards sets the number of threads."),
@@ -555,6 +548,77 @@ const struct config_key config_broker_table[] = {
         "Maximum members of a classic group."),
     STATIC("group.min.session.timeout.ms", INT, "6000", 0, INT32_MAX, NULL,
         "Shortest session timeout that a classic group member may request."),
+    STATIC("group.share.assignment.interval.ms", INT, "1000",
+        0, INT32_MAX, NULL,
+        "Default of the groups' share.assignment.interval.ms."),
+    STATIC("group.share.heartbeat.interval.ms", INT, "5000",
+        1, INT32_MAX, NULL,
+        "Default of the groups' share.heartbeat.interval.ms."),
+    STATIC("group.share.max.assignment.interval.ms", INT, "15000",
+        0, INT32_MAX, NULL,
+        "Largest share.assignment.interval.ms that can be set for a group."),
+    STATIC("group.share.max.heartbeat.interval.ms", INT, "15000",
+        1, INT32_MAX, NULL,
+        "Largest share.heartbeat.interval.ms that can be set for a group."),
+    STATIC("group.share.max.session.timeout.ms", INT, "60000",
+        1, INT32_MAX, NULL,
+        "Largest share.session.timeout.ms that can be set for a group."),
+    STATIC("group.share.max.size", INT, "200",
+        1, 1000, NULL,
+        "Maximum members of a share group."),
+    STATIC("group.share.min.assignment.interval.ms", INT, "0",
+        0, INT32_MAX, NULL,
+        "Smallest share.assignment.interval.ms that can be set for a group."),
+    STATIC("group.share.min.heartbeat.interval.ms", INT, "5000",
+        1, INT32_MAX, NULL,
+        "Smallest share.heartbeat.interval.ms that can be set for a group."),
+    STATIC("group.share.min.session.timeout.ms", INT, "45000",
+        1, INT32_MAX, NULL,
+        "Smallest share.session.timeout.ms that can be set for a group."),
+    STATIC("group.share.session.timeout.ms", INT, "45000",
+        1, INT32_MAX, NULL,
+        "Default of the groups' share.session.timeout.ms."),
+    STATIC("group.streams.assignment.interval.ms", INT, "1000",
+        0, INT32_MAX, NULL,
+        "Default of the groups' streams.assignment.interval.ms."),
+    STATIC("group.streams.heartbeat.interval.ms", INT, "5000",
+        1, INT32_MAX, NULL,
+        "Default of the groups' streams.heartbeat.interval.ms."),
+    STATIC("group.streams.initial.rebalance.delay.ms", INT, "3000",
+        0, INT32_MAX, NULL,
+        "Default of the groups' streams.initial.rebalance.delay.ms."),
+    STATIC("group.streams.max.assignment.interval.ms", INT, "15000",
+        0, INT32_MAX, NULL,
+        "Largest streams.assignment.interval.ms that can be set for a group."),
+    STATIC("group.streams.max.heartbeat.interval.ms", INT, "15000",
+        1, INT32_MAX, NULL,
+        "Largest streams.heartbeat.interval.ms that can be set for a group."),
+    STATIC("group.streams.max.session.timeout.ms", INT, "60000",
+        1, INT32_MAX, NULL,
+        "Largest streams.session.timeout.ms that can be set for a group."),
+    STATIC("group.streams.max.size", INT, "2147483647",
+        1, INT32_MAX, NULL,
+        "Maximum members (stream threads) of a streams group. Values above "
+        "2000 count as 2000."),
+    STATIC("group.streams.max.standby.replicas", INT, "2",
+        0, INT32_MAX, NULL,
+        "Largest streams.num.standby.replicas that can be set for a group. At"
+        " most 8 are assigned."),
+    STATIC("group.streams.min.assignment.interval.ms", INT, "0",
+        0, INT32_MAX, NULL,
+        "Smallest streams.assignment.interval.ms that can be set for a group."),
+    STATIC("group.streams.min.heartbeat.interval.ms", INT, "5000",
+        1, INT32_MAX, NULL,
+        "Smallest streams.heartbeat.interval.ms that can be set for a group."),
+    STATIC("group.streams.min.session.timeout.ms", INT, "45000",
+        1, INT32_MAX, NULL,
+        "Smallest streams.session.timeout.ms that can be set for a group."),
+    STATIC("group.streams.num.standby.replicas", INT, "0",
+        0, INT32_MAX, NULL,
+        "Default of the groups' streams.num.standby.replicas."),
+    STATIC("group.streams.session.timeout.ms", INT, "45000",
+        1, INT32_MAX, NULL,
+        "Default of the groups' streams.session.timeout.ms."),
     STATIC("gssapi.sasl.jaas.config", PASSWORD, NULL, INT64_MIN, INT64_MAX,
         NULL,
         "The broker's Kerberos keytab, in JAAS syntax: "

@@ -4,6 +4,7 @@
 #include "base/log/log.h"
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/limits.h"
+#include "coordinator/share/share_jobs.h"
 
 #define SWEEP_MS 600000
 
@@ -129,13 +130,17 @@ struct classic_group *classic_group_make(struct group_partition *gp,
 bool group_is_empty(const struct classic_group *g)
 {
     return g->state == GROUP_EMPTY &&
-           (g->consumer == NULL || g->consumer->members == NULL);
+           (g->consumer == NULL || g->consumer->members == NULL) &&
+           (g->roster == NULL || g->roster->members == NULL);
 }
 
 void classic_group_free(struct classic_group *g)
 {
     if (g->consumer != NULL) {
         consumer_group_free(g->consumer);
+    }
+    if (g->roster != NULL) {
+        roster_free(g->roster);
     }
     ASSERT(g->record.p == NULL || !g->owner->live);
     classic_group_drop(g, KAFKA_NOT_COORDINATOR);
@@ -200,6 +205,9 @@ static enum err replay(void *state, const struct batch_record *record,
 {
     struct replaying now = {state, record, before};
     enum err e = consumer_replay(state, record);
+    if (e == ERR_NOT_FOUND) {
+        e = roster_replay(state, record);
+    }
     if (e != ERR_NOT_FOUND) {
         return e;
     }
@@ -242,6 +250,9 @@ static void live(void *state)
             bytes_free(&g->record); /* whoever wrote it: it counts no more */
             consumer_live(g->consumer);
             migrate_down(g); /* who led before may have lost that write */
+        } else if (g->roster != NULL) {
+            bytes_free(&g->record);
+            roster_live(g->roster);
         } else if (g->log == GROUP_LOG_RECORD) {
             restore(g);
         } else if (g->offsets == NULL) {
@@ -268,6 +279,7 @@ static void *begin(void *arg, struct replicated *log)
 static void end(void *state)
 {
     struct group_partition *gp = state;
+    share_jobs_abandon(gp);
     while (gp->groups != NULL) {
         classic_group_free(gp->groups);
     }
@@ -384,6 +396,10 @@ static void list_partition(void *arg, void *state)
                 newer ? TEXT("consumer") : bytes_text(&g->protocol_type),
             .type = newer ? TEXT("consumer") : TEXT("classic"),
         };
+        if (roster_of(g) != NULL) {
+            v.state = wire_str_of(roster_state(g->roster));
+            v.type = v.protocol_type = wire_str_of(g->roster->type->name);
+        }
         l->each(l->arg, &v);
     }
 }

@@ -19,6 +19,13 @@
 
 #define OFFSETS_TOPIC "__consumer_offsets"
 
+/* The broker's settings for share groups, or for streams groups. */
+struct roster_settings {
+    int32_t session_ms, heartbeat_ms, assignment_interval_ms, size_max;
+    int32_t initial_delay_ms, standby_replicas; /* streams groups only */
+};
+
+struct share_call;
 struct coordinator;
 struct coordinator_options {
     struct env *env;
@@ -39,6 +46,10 @@ struct coordinator_options {
     /* Between two looks for offsets that are older; 0: ten minutes. */
     uint32_t offsets_check_ms;
     int32_t offset_metadata_max; /* as Java counts: UTF-16's units */
+    struct roster_settings share, streams;
+    /* Carries a call to the leader of its partition. */
+    void (*share_call)(void *arg, struct share_call *call);
+    void *share_call_arg;
 };
 struct coordinator *coordinator_new(const struct coordinator_options *options);
 /* The broker stops: everything parked is answered NOT_COORDINATOR, so that
@@ -260,7 +271,7 @@ void coordinator_fetch(struct coordinator *c, struct coordinator_fetch *req);
 struct coordinator_group_view {
     enum kafka_error error;
     struct wire_str group_id, state, protocol_type, protocol;
-    struct wire_str type; /* "classic", "consumer" */
+    struct wire_str type; /* "classic", "consumer", "share", "streams" */
     int n_members;
     const struct coordinator_member *members;
 };

@@ -2,6 +2,7 @@
  * request and each commit. */
 #include "base/assert.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/roster/roster.h"
 
 static void check_member(const struct classic_group *g,
                          const struct group_member *m)
@@ -85,6 +86,9 @@ void group_partition_check(const struct group_partition *gp)
         ASSERT(classic_group_find(gp, bytes_text(&g->id)) == g);
         check_classic(g);
         check_offsets(g);
+        if (g->roster != NULL) {
+            roster_check(g->roster);
+        }
         if (g->consumer != NULL) {
             check_consumer(g->consumer);
         }

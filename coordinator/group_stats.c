@@ -2,6 +2,7 @@
  * metrics, and the details of one group for diagnosis. */
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/offsets.h"
+#include "coordinator/roster/roster.h"
 
 void group_stats_cursor_free(struct group_stats_cursor *at)
 {
@@ -42,6 +43,15 @@ static const struct classic_group *cursor_find(
     return found != NULL ? g : g->hh.next;
 }
 
+static uint32_t count_members(const struct classic_group *g)
+{
+    if (roster_of(g) != NULL) {
+        return HASH_COUNT(g->roster->members);
+    }
+    return g->consumer != NULL ? HASH_COUNT(g->consumer->members)
+                               : HASH_COUNT(g->members);
+}
+
 bool coordinator_group_stats(struct coordinator *c, int32_t index,
                              struct group_stats_cursor *at, int *left,
                              const struct group_stats_visitor *visitor,
@@ -55,10 +65,7 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
     group_stats_cursor_free(at);
     for (; g != NULL && *left > 0; --*left) {
         if (o == NULL) {
-            visitor->group(arg, bytes_text(&g->id),
-                           g->consumer != NULL
-                               ? HASH_COUNT(g->consumer->members)
-                               : HASH_COUNT(g->members));
+            visitor->group(arg, bytes_text(&g->id), count_members(g));
             o = g->offsets;
         } else {
             visitor->offset(arg, bytes_text(&g->id), bytes_text(&o->topic),
@@ -92,6 +99,12 @@ enum kafka_error coordinator_explain(
     }
     for (const struct consumer_member *m =
              g->consumer == NULL ? NULL : g->consumer->members;
+         m != NULL; m = m->hh.next) {
+        explainer->member(arg, bytes_text(&m->id),
+                          (int64_t)(now_ms - m->heard_ms));
+    }
+    for (const struct roster_member *m = g->roster == NULL ? NULL
+                                                           : g->roster->members;
          m != NULL; m = m->hh.next) {
         explainer->member(arg, bytes_text(&m->id),
                           (int64_t)(now_ms - m->heard_ms));

@@ -112,6 +112,7 @@ struct classic_group {
     struct bytes record; /* while loading: the value of the newest record */
     struct committed_offset *offsets; /* uthash */
     struct consumer_group *consumer;  /* it has the newer protocol; or NULL */
+    struct roster *roster; /* it is a share or streams group; or NULL */
     UT_hash_handle hh;
 };
 /* Has no members, of neither protocol. */
@@ -126,6 +127,8 @@ struct group_partition {
     int32_t index;
     bool live;
     struct classic_group *groups; /* uthash */
+    struct share_job *share_jobs; /* oldest first */
+    int n_share_jobs;
 };
 
 /* group_invariants.c: what is always true of its groups, when it is live; the

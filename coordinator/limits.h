@@ -22,4 +22,21 @@
  * the keys that one request may make of it. */
 #define LIMIT_OFFSET_KEYS ((int64_t)64 << 20)
 
+/* Share groups and streams groups. Their assignments are computed in one event
+ * loop iteration and written as one batch, which these limits keep small. */
+#define LIMIT_ROSTER_MEMBERS 2000
+/* Bytes of a group, member or rack id. */
+#define LIMIT_ROSTER_ID 1024
+/* Topic names in one subscription or topology. */
+#define LIMIT_ROSTER_TOPICS 5000
+/* Bytes of a ShareGroupHeartbeat, most of which are stored. */
+#define LIMIT_SHARE_HEARTBEAT (256 << 10)
+/* Topic names in the subscriptions of all members of a share group. */
+#define LIMIT_SHARE_SUBSCRIPTIONS 100000
+/* A share group takes on no topic that brings it above so many partitions. */
+#define LIMIT_SHARE_GROUP_PARTITIONS 20000
+/* Running and queued changes to delivery state, for the groups of one
+ * partition of __consumer_offsets. */
+#define LIMIT_SHARE_JOBS 64
+
 #endif

@@ -2,6 +2,7 @@
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/limits.h"
 #include "coordinator/offsets.h"
+#include "coordinator/roster/roster.h"
 
 /* Length as Java has it, which Kafka's limit counts in: UTF-16's units. */
 static int32_t utf16_units(struct wire_str text)
@@ -70,17 +71,26 @@ static enum kafka_error commit_in_transaction(
                : e;
 }
 
+static enum kafka_error check_committer(const struct classic_group *g,
+                                        const struct coordinator_commit *req)
+{
+    struct group_member *who = NULL;
+    if (roster_is_share_group(g)) {
+        return KAFKA_GROUP_ID_NOT_FOUND;
+    }
+    return g != NULL && g->consumer != NULL
+               ? consumer_check_commit(g->consumer, req)
+               : classic_group_check_commit(g, req, &who);
+}
+
 static enum kafka_error commit_decide(struct replicated_write *w,
                                       const void *state)
 {
     const struct group_partition *gp = state;
     struct coordinator_commit *req = w->arg;
-    struct group_member *who = NULL;
     int64_t now = env_wall_ms(gp->c->options.env);
     const struct classic_group *g = classic_group_find(gp, req->group_id);
-    enum kafka_error e = g != NULL && g->consumer != NULL
-                             ? consumer_check_commit(g->consumer, req)
-                             : classic_group_check_commit(g, req, &who);
+    enum kafka_error e = check_committer(g, req);
     if (e == KAFKA_NONE &&
         offsets_exceed_key_limit(req->group_id, req->n_offsets)) {
         e = KAFKA_INVALID_COMMIT_OFFSET_SIZE;

@@ -1,5 +1,6 @@
 /* DeleteGroups and OffsetDelete. */
 #include "coordinator/offsets.h"
+#include "coordinator/share/share_jobs.h"
 
 /* ---- deletion of groups -------------------------------------------------- */
 /* What it was refused for; or what became of the write. */
@@ -18,7 +19,7 @@ static enum kafka_error delete_decide(struct replicated_write *w,
     const struct coordinator_delete *req = w->arg;
     const struct classic_group *g = classic_group_find(gp, req->group_id);
     int64_t now = env_wall_ms(gp->c->options.env);
-    if (g == NULL) {
+    if (g == NULL || roster_is_share_group(g)) {
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
     if (!group_is_empty(g)) {
@@ -36,6 +37,11 @@ static void delete_done(struct replicated_write *w, void *state)
     struct coordinator_delete *req = w->arg;
     struct classic_group *g =
         state == NULL ? NULL : classic_group_find(state, req->group_id);
+    if (w->error == KAFKA_GROUP_ID_NOT_FOUND && g != NULL &&
+        roster_is_share_group(g)) {
+        share_jobs_delete_group(g->owner->c, req);
+        return;
+    }
     req->error = deletion_error(w);
     if (g != NULL && req->error == KAFKA_NONE) {
         classic_group_forget_deleted(g);
@@ -70,7 +76,7 @@ static void offset_delete_fire(struct answer *a)
 
 static enum kafka_error offset_delete_check(const struct classic_group *g)
 {
-    if (g == NULL) {
+    if (g == NULL || roster_is_share_group(g)) {
         return KAFKA_GROUP_ID_NOT_FOUND;
     }
     bool consumers =

@@ -1,6 +1,7 @@
 /* Deletes expired offsets and groups, and the offsets of deleted topics. */
 #include "base/assert.h"
 #include "coordinator/offsets.h"
+#include "coordinator/roster/roster.h"
 
 /* Of all groups of a partition; tried again at the next sweep when it is not
  * committed. */
@@ -95,7 +96,8 @@ static void group_expire(struct replicated_write *w,
 {
     bool all = true;
     bool rested = g->state_since_ms <= before;
-    if ((g->protocol_type.n > 0 || g->consumer != NULL) && !rested) {
+    if ((g->protocol_type.n > 0 || g->consumer != NULL || g->roster != NULL) &&
+        !rested) {
         before = -1;
     }
     for (struct committed_offset *o = g->offsets; o != NULL; o = o->hh.next) {
@@ -145,9 +147,12 @@ static enum kafka_error expire_decide(struct replicated_write *w,
     int64_t now = env_wall_ms(gp->c->options.env);
     int64_t before = now - gp->c->options.offsets_retention_ms;
     for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
+        if (roster_is_share_group(g)) {
+            continue; /* a queue keeps its position until it is deleted */
+        }
         if (group_is_empty(g) && g->pending == NULL) {
             group_expire(w, g, before, now);
-        } else if (g->consumer != NULL ||
+        } else if (g->consumer != NULL || roster_of(g) != NULL ||
                    (g->state == GROUP_STABLE &&
                     bytes_is(&g->protocol_type, TEXT("consumer")))) {
             group_expire_unsubscribed(w, g, before, now);

@@ -1,6 +1,7 @@
 /* OffsetFetch. It returns only offsets whose records are committed. */
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/offsets.h"
+#include "coordinator/roster/roster.h"
 
 static int by_topic(const void *a, const void *b)
 {
@@ -151,6 +152,8 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
     req->error = read->error;
     if (g != NULL && g->consumer != NULL) {
         req->error = consumer_check_fetch(g->consumer, req);
+    } else if (roster_is_share_group(g)) {
+        req->error = KAFKA_GROUP_ID_NOT_FOUND;
     }
     if (req->error == KAFKA_NONE && !req->all &&
         offsets_exceed_key_limit(req->group_id, req->n_offsets)) {

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/codec/fields.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/roster/roster.h"
 
 /* Topic, NUL, partition: names of topics have no NUL. */
 static void offset_key(struct bytes *key, struct wire_str topic,
@@ -127,6 +128,9 @@ void offsets_put_group_tombstone(struct replicated_write *w,
     struct group_record r = {.group_id = bytes_text(&g->id)};
     if (g->consumer != NULL) {
         consumer_forget_group(replicated_more_records(w), now, r.group_id);
+    }
+    if (g->roster != NULL) {
+        roster_put_deletion(w, g->roster);
     }
     records_add_group(replicated_more_records(w), now, &r, true);
 }

@@ -11,6 +11,7 @@
 #include "broker/peers/peer_status.h"
 #include "broker/shard/traffic.h"
 #include "broker/peers/transaction_calls.h"
+#include "broker/share/share_calls.h"
 #include "config/assignors.h"
 #include "auth/settings/security.h"
 
@@ -59,6 +60,38 @@ static uint32_t interval_ms(const struct broker_config *c, const char *key)
     return ms < LIMIT_CHECK_MS_MIN ? LIMIT_CHECK_MS_MIN
            : ms > INT32_MAX        ? INT32_MAX
                                    : (uint32_t)ms;
+}
+
+static struct roster_settings share_group_settings(
+    const struct broker_config *c)
+{
+    return (struct roster_settings){
+        .session_ms =
+            (int32_t)broker_config_int(c, "group.share.session.timeout.ms"),
+        .heartbeat_ms =
+            (int32_t)broker_config_int(c, "group.share.heartbeat.interval.ms"),
+        .assignment_interval_ms =
+            (int32_t)broker_config_int(c, "group.share.assignment.interval.ms"),
+        .size_max = (int32_t)broker_config_int(c, "group.share.max.size"),
+    };
+}
+
+static struct roster_settings streams_group_settings(
+    const struct broker_config *c)
+{
+    return (struct roster_settings){
+        .session_ms =
+            (int32_t)broker_config_int(c, "group.streams.session.timeout.ms"),
+        .heartbeat_ms = (int32_t)broker_config_int(
+            c, "group.streams.heartbeat.interval.ms"),
+        .assignment_interval_ms = (int32_t)broker_config_int(
+            c, "group.streams.assignment.interval.ms"),
+        .size_max = (int32_t)broker_config_int(c, "group.streams.max.size"),
+        .initial_delay_ms = (int32_t)broker_config_int(
+            c, "group.streams.initial.rebalance.delay.ms"),
+        .standby_replicas =
+            (int32_t)broker_config_int(c, "group.streams.num.standby.replicas"),
+    };
 }
 
 static enum transport_tls peers_tls(const struct broker_config *c)
@@ -181,6 +214,10 @@ enum err shard_open(struct broker_shard *s)
             interval_ms(c, "offsets.retention.check.interval.ms"),
         .offset_metadata_max =
             (int32_t)broker_config_int(c, "offset.metadata.max.bytes"),
+        .share = share_group_settings(c),
+        .streams = streams_group_settings(c),
+        .share_call = share_call_start,
+        .share_call_arg = s,
     };
     s->coordinator = coordinator_new(&co);
     struct transactions_options to_end = {

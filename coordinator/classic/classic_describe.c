@@ -1,5 +1,6 @@
 /* DescribeGroups, for classic groups. */
 #include "coordinator/impl.h"
+#include "coordinator/roster/roster.h"
 
 static void describe_fire(struct answer *a)
 {
@@ -47,7 +48,8 @@ static void describe_confirmed(struct replicated_read *read, const void *state)
     const struct classic_group *g =
         state == NULL ? NULL : classic_group_find(state, req->group_id);
     req->view.error = read->error;
-    if (req->view.error == KAFKA_NONE && (g == NULL || g->consumer != NULL)) {
+    if (req->view.error == KAFKA_NONE &&
+        (g == NULL || g->consumer != NULL || roster_of(g) != NULL)) {
         req->view.error = KAFKA_GROUP_ID_NOT_FOUND;
     }
     if (req->view.error != KAFKA_NONE) {

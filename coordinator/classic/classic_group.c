@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "coordinator/consumer/consumer.h"
+#include "coordinator/roster/roster.h"
 
 struct env *classic_group_env(const struct classic_group *g)
 {
@@ -70,7 +71,7 @@ void classic_group_forget_unused(struct classic_group *g)
 {
     if (g->state == GROUP_EMPTY && g->generation == 0 && g->members == NULL &&
         g->pending == NULL && g->offsets == NULL && g->consumer == NULL &&
-        g->log != GROUP_LOG_RECORD) {
+        g->roster == NULL && g->log != GROUP_LOG_RECORD) {
         classic_group_free(g);
     }
 }
@@ -79,7 +80,7 @@ void classic_group_forget_deleted(struct classic_group *g)
 {
     if (g->log == GROUP_LOG_TOMBSTONE && g->state == GROUP_EMPTY &&
         g->members == NULL && g->pending == NULL && g->offsets == NULL &&
-        g->consumer == NULL) {
+        g->consumer == NULL && g->roster == NULL) {
         classic_group_free(g);
     }
 }
@@ -126,8 +127,12 @@ static enum kafka_error group_decide(struct replicated_write *write,
     const struct classic_group *g =
         classic_group_find(state, bytes_text(&w->id));
     if (g == NULL || g->generation != w->generation || g->state != w->state ||
-        (g->consumer != NULL && g->consumer->members != NULL)) {
+        (g->consumer != NULL && g->consumer->members != NULL) ||
+        roster_excludes_classic(g)) {
         return KAFKA_REBALANCE_IN_PROGRESS; /* it has moved on */
+    }
+    if (g->roster != NULL) {
+        roster_put_deletion(write, g->roster);
     }
     add_record(g, replicated_records(write));
     if (g->consumer != NULL) { /* it was empty, and has the classic protocol */

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/limits.h"
+#include "coordinator/roster/roster.h"
 
 /* Bytes of a client's name in a member id, and of the id with its UUID. */
 #define MEMBER_NAME_MAX 200
@@ -245,6 +246,10 @@ void coordinator_join(struct coordinator *c, struct coordinator_join *req)
     }
     if (e != KAFKA_NONE) {
         join_error(c, req, e, req->member_id);
+        return;
+    }
+    if (roster_excludes_classic(g)) {
+        join_error(c, req, KAFKA_INCONSISTENT_GROUP_PROTOCOL, TEXT(""));
         return;
     }
     int32_t index = req->index;

@@ -316,8 +316,8 @@ static enum kafka_error heartbeat_decide(struct replicated_write *w,
     const struct group_partition *gp = state;
     const struct classic_group *g = classic_group_find(gp, req->group_id);
     const struct consumer_group *cg = g == NULL ? NULL : g->consumer;
-    if (g != NULL && g->state != GROUP_EMPTY) {
-        return KAFKA_GROUP_ID_NOT_FOUND; /* it has the classic protocol */
+    if (g != NULL && (g->state != GROUP_EMPTY || g->roster != NULL)) {
+        return KAFKA_GROUP_ID_NOT_FOUND; /* it has another protocol */
     }
     struct draft d = {
         .gp = gp,
@@ -373,7 +373,8 @@ static void heartbeat_done(struct replicated_write *w, void *state)
     struct classic_group *g =
         state == NULL ? NULL : classic_group_find(state, req->group_id);
     if (w->error == KAFKA_GROUP_ID_NOT_FOUND && req->member_epoch == 0 &&
-        req->classic == NULL && !req->converted && g != NULL && migrate_up(g)) {
+        req->classic == NULL && !req->converted && g != NULL &&
+        g->roster == NULL && migrate_up(g)) {
         req->converted = true;
         heartbeat_write(g->owner->c, req); /* is decided behind that */
         return;

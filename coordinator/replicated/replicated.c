@@ -74,6 +74,11 @@ int32_t replicated_index(const struct replicated *r)
     return r->index;
 }
 
+kafka_offset replicated_end_offset(const struct replicated *r)
+{
+    return r->replayed;
+}
+
 int32_t replicated_epoch(const struct replicated *r)
 {
     return r->epoch;

@@ -90,6 +90,8 @@ enum kafka_error replicated_each(struct replicated_topic *t,
 int32_t replicated_index(const struct replicated *r);
 /* The term of the leadership that the state is of. */
 int32_t replicated_epoch(const struct replicated *r);
+/* The offset after the last replayed record. */
+kafka_offset replicated_end_offset(const struct replicated *r);
 /* The largest batch that the topic lets in now. */
 uint32_t replicated_batch_bytes_max(const struct replicated *r);
 /* Is anything under way, not committed? */

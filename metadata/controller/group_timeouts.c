@@ -7,14 +7,30 @@ struct timeout_keys {
     const char *of_group, *fallback, *min, *max;
 };
 
-static const struct timeout_keys session = {
-    "consumer.session.timeout.ms", "group.consumer.session.timeout.ms",
-    "group.consumer.min.session.timeout.ms",
-    "group.consumer.max.session.timeout.ms"};
-static const struct timeout_keys heartbeat = {
-    "consumer.heartbeat.interval.ms", "group.consumer.heartbeat.interval.ms",
-    "group.consumer.min.heartbeat.interval.ms",
-    "group.consumer.max.heartbeat.interval.ms"};
+#define KEYS(type, name)                                                   \
+    {                                                                      \
+        type "." name, "group." type "." name, "group." type ".min." name, \
+            "group." type ".max." name                                     \
+    }
+
+static const struct {
+    struct timeout_keys session, heartbeat;
+} timeouts[] = {
+    {KEYS("consumer", "session.timeout.ms"),
+     KEYS("consumer", "heartbeat.interval.ms")},
+    {KEYS("share", "session.timeout.ms"),
+     KEYS("share", "heartbeat.interval.ms")},
+    {KEYS("streams", "session.timeout.ms"),
+     KEYS("streams", "heartbeat.interval.ms")},
+};
+
+/* Other group keys that broker keys bound. Without `min`, it is 0. */
+static const struct timeout_keys bounded[] = {
+    KEYS("share", "assignment.interval.ms"),
+    KEYS("streams", "assignment.interval.ms"),
+    {"streams.num.standby.replicas", "group.streams.num.standby.replicas", NULL,
+     "group.streams.max.standby.replicas"},
+};
 
 static long long broker_ms(const struct decide *d, const char *key)
 {
@@ -44,7 +60,8 @@ static long long group_ms(const struct decide *d,
 static bool is_in_range(const struct decide *d, const struct timeout_keys *keys,
                         long long ms, struct metadata_topic_result *result)
 {
-    long long min = broker_ms(d, keys->min), max = broker_ms(d, keys->max);
+    long long min = keys->min == NULL ? 0 : broker_ms(d, keys->min);
+    long long max = broker_ms(d, keys->max);
     if (ms >= min && ms <= max) {
         return true;
     }
@@ -56,24 +73,46 @@ static bool is_in_range(const struct decide *d, const struct timeout_keys *keys,
     return false;
 }
 
-enum err group_timeouts_check(const struct decide *d,
-                              const struct metadata_config_change *c,
-                              struct metadata_topic_result *result)
+static enum err check_timeouts(const struct decide *d,
+                               const struct timeout_keys *session,
+                               const struct timeout_keys *heartbeat,
+                               const struct metadata_config_change *c,
+                               struct metadata_topic_result *result)
 {
     bool sets_session = false, sets_heartbeat = false;
-    long long session_ms = group_ms(d, c, &session, &sets_session);
-    long long heartbeat_ms = group_ms(d, c, &heartbeat, &sets_heartbeat);
-    if ((sets_session && !is_in_range(d, &session, session_ms, result)) ||
-        (sets_heartbeat && !is_in_range(d, &heartbeat, heartbeat_ms, result))) {
+    long long session_ms = group_ms(d, c, session, &sets_session);
+    long long heartbeat_ms = group_ms(d, c, heartbeat, &sets_heartbeat);
+    if ((sets_session && !is_in_range(d, session, session_ms, result)) ||
+        (sets_heartbeat && !is_in_range(d, heartbeat, heartbeat_ms, result))) {
         return ERR_INVALID;
     }
     if ((sets_session || sets_heartbeat) && heartbeat_ms >= session_ms) {
         decide_refuse(result, KAFKA_INVALID_CONFIG,
                       "%s (%lld) must be less than %s (%lld), or members "
                       "would be removed between two heartbeats.",
-                      heartbeat.of_group, heartbeat_ms, session.of_group,
+                      heartbeat->of_group, heartbeat_ms, session->of_group,
                       session_ms);
         return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+enum err group_timeouts_check(const struct decide *d,
+                              const struct metadata_config_change *c,
+                              struct metadata_topic_result *result)
+{
+    for (size_t i = 0; i < sizeof timeouts / sizeof *timeouts; i++) {
+        if (check_timeouts(d, &timeouts[i].session, &timeouts[i].heartbeat, c,
+                           result) != ERR_OK) {
+            return ERR_INVALID;
+        }
+    }
+    for (size_t i = 0; i < sizeof bounded / sizeof *bounded; i++) {
+        bool is_set = false;
+        long long value = group_ms(d, c, &bounded[i], &is_set);
+        if (is_set && !is_in_range(d, &bounded[i], value, result)) {
+            return ERR_INVALID;
+        }
     }
     return ERR_OK;
 }

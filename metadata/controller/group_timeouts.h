@@ -1,4 +1,4 @@
-/* Limits on the session timeout and heartbeat interval of one consumer group.
+/* Limits on the timeouts and other numeric settings of one group.
  * They come from the controller's own configuration. */
 #ifndef METADATA_CONTROLLER_GROUP_TIMEOUTS_H
 #define METADATA_CONTROLLER_GROUP_TIMEOUTS_H

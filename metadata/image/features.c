@@ -24,6 +24,10 @@ static const struct feature features[] = {
      .max = 30,
      .at = {30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30},
      .rises_only = true},
+    /* 1: share groups (KIP-932). */
+    {.name = FEATURE_SHARE, .max = 1, .at = {[LEVEL_QUEUES] = 1}},
+    /* 1: streams groups (KIP-1071). */
+    {.name = FEATURE_STREAMS, .max = 1, .at = {[LEVEL_QUEUES] = 1}},
     /* 2: producers have another epoch after each transaction (KIP-890). */
     {.name = "transaction.version",
      .max = 2,
@@ -74,4 +78,15 @@ bool features_have_groups(const struct image *image)
     const struct feature *f =
         feature_find(features, N_FEATURES, FEATURE_GROUPS);
     return feature_version(image, f, NULL) > 0;
+}
+
+bool feature_is_enabled(const struct image *image, const char *name)
+{
+    const struct feature *f = feature_find(features, N_FEATURES, name);
+    return f->at[image_level(image)] > 0 && feature_version(image, f, NULL) > 0;
+}
+
+bool features_have_share_groups(const struct image *image)
+{
+    return feature_is_enabled(image, FEATURE_SHARE);
 }

@@ -11,6 +11,8 @@
 #define FEATURE_METADATA "metadata.version"
 /* Whether groups may have the newer protocol. */
 #define FEATURE_GROUPS "group.version"
+#define FEATURE_SHARE "share.version"
+#define FEATURE_STREAMS "streams.version"
 /* How Kafka's controllers begin when they refuse; the reason follows. */
 #define FEATURES_REFUSED                                                     \
     "The update failed for all features since the following feature had an " \
@@ -33,5 +35,9 @@ uint16_t feature_version(const struct image *image,
                          const struct feature *feature, uint64_t *epoch);
 
 bool features_have_groups(const struct image *image);
+/* For FEATURE_SHARE and FEATURE_STREAMS: the version is above 0, and the
+ * cluster's level allows their records. */
+bool feature_is_enabled(const struct image *image, const char *name);
+bool features_have_share_groups(const struct image *image);
 
 #endif

@@ -35,6 +35,13 @@ void api_list_groups(struct request *rq);
 void api_delete_groups(struct request *rq);
 void api_consumer_group_heartbeat(struct request *rq);
 void api_consumer_group_describe(struct request *rq);
+void api_share_group_heartbeat(struct request *rq);
+void api_share_group_describe(struct request *rq);
+void api_describe_share_group_offsets(struct request *rq);
+void api_alter_share_group_offsets(struct request *rq);
+void api_delete_share_group_offsets(struct request *rq);
+void api_streams_group_heartbeat(struct request *rq);
+void api_streams_group_describe(struct request *rq);
 void api_explain_group(struct request *rq);
 
 void api_delete_records(struct request *rq);

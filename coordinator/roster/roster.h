@@ -1,0 +1,191 @@
+/* What share groups and streams groups have in common: members, epochs, timers,
+ * and the records of __consumer_offsets that store them.
+ *
+ * A roster is the newest value of each of its keys, decoded. Nothing is derived
+ * from the order of records, so a compacted log loads to the same state. Only
+ * replay changes these values. Runs on the group's shard. */
+#ifndef COORDINATOR_ROSTER_ROSTER_H
+#define COORDINATOR_ROSTER_ROSTER_H
+
+#include "coordinator/impl.h"
+#include "coordinator/roster/roster_request.h"
+#include "schema/consumer_offsets.h"
+
+#define ROSTER_JOINS 0 /* member epochs with a special meaning */
+#define ROSTER_LEAVES (-1)
+
+enum roster_key {
+    ROSTER_EPOCH, /* its value starts with the group epoch */
+    ROSTER_TARGET_EPOCH,
+    ROSTER_TOPICS, /* initialized partitions, or the topology */
+    /* One of each for every member. */
+    ROSTER_MEMBER,
+    ROSTER_TARGET,
+    ROSTER_CURRENT,
+    ROSTER_KEYS
+};
+
+struct roster;
+struct roster_member;
+
+struct roster_type {
+    const char *name; /* in ListGroups, and the prefix of its settings */
+    struct {
+        int16_t key_type;
+        const struct codec_message *value;
+    } records[ROSTER_KEYS];
+    /* The state of a group that has members. */
+    const char *(*state)(const struct roster *r);
+    /* How long the member may take to revoke; -1: it has nothing to revoke.
+     * May be NULL. */
+    int32_t (*revocation_ms)(const struct roster_member *m);
+};
+extern const struct roster_type share_group_type, streams_group_type;
+
+struct roster_record {
+    const void *value;         /* the defaults if there is no record */
+    struct wire_bytes encoded; /* empty if there is no record */
+    uint32_t checksum;
+    struct arena memory;
+};
+
+struct roster_member {
+    struct roster *roster;
+    struct bytes id;
+    struct roster_record records[ROSTER_KEYS - ROSTER_MEMBER];
+    struct env_timer session, revocation;
+    uint64_t heard_ms;
+    UT_hash_handle hh;
+};
+
+struct roster {
+    const struct roster_type *type;
+    struct classic_group *group; /* has the id and the committed offsets */
+    struct roster_record records[ROSTER_MEMBER];
+    struct roster_member *members; /* uthash */
+
+    /* The rest is not stored. Times are monotonic, and 0 after loading. */
+    uint64_t checked; /* image version that is known to change nothing */
+    uint64_t first_join_ms, assigned_ms;
+    uint64_t failed_ms;       /* share: when initializing partitions failed */
+    struct bytes shutdown_by; /* streams: the member that requested it */
+};
+
+/* ---- roster.c ------------------------------------------------------------ */
+/* NULL for other types of group, and once classic members are taking over an
+ * empty streams group. `g` may be NULL. */
+struct roster *roster_of(const struct classic_group *g);
+/* `gp` may be NULL. */
+struct roster *roster_find(const struct group_partition *gp, struct wire_str id,
+                           const struct roster_type *type);
+bool roster_is_share_group(const struct classic_group *g);
+/* Only an empty streams group can become a classic group. */
+bool roster_excludes_classic(const struct classic_group *g);
+/* `r` may be NULL. */
+struct roster_member *roster_member(const struct roster *r, struct wire_str id);
+
+static inline const struct roster_record *roster_member_record(
+    const struct roster_member *m, enum roster_key key)
+{
+    return &m->records[key - ROSTER_MEMBER];
+}
+static inline const void *roster_member_value(const struct roster_member *m,
+                                              enum roster_key key)
+{
+    return roster_member_record(m, key)->value;
+}
+
+/* Both epochs start at 1, also if `r` is NULL. */
+int32_t roster_epoch(const struct roster *r);
+int32_t roster_target_epoch(const struct roster *r);
+const char *roster_state(const struct roster *r);
+/* The broker's settings with the group's overrides. */
+struct roster_settings roster_settings(const struct coordinator *c,
+                                       const struct roster_type *type,
+                                       const char *group_id);
+/* NULL: no such topic. */
+const struct image_topic *roster_find_topic(const struct image *image,
+                                            struct wire_str name);
+
+/* ERR_NOT_FOUND: the record belongs to another type of group. ERR_CORRUPT. */
+enum err roster_replay(struct group_partition *gp,
+                       const struct batch_record *record);
+/* Starts a new session, and the revocation timer if it is due. */
+void roster_touch(struct roster_member *m);
+void roster_live(struct roster *r);
+void roster_free(struct roster *r);
+void roster_check(const struct roster *r);
+
+/* ---- roster_draft.c ------------------------------------------------------ */
+/* One decision. Its records form one batch. */
+struct roster_draft {
+    const struct roster_type *type;
+    const struct coordinator *c;
+    const struct classic_group *group; /* of any type; NULL: none */
+    const struct roster *roster;       /* NULL: none of this type */
+    struct wire_str group_id;
+    struct roster_settings settings;
+    int32_t epoch, target_epoch; /* including this decision */
+    struct replicated_write *write;
+    struct arena scratch;
+};
+void roster_draft_begin(struct roster_draft *d, const struct roster_type *type,
+                        struct replicated_write *w,
+                        const struct group_partition *gp, struct wire_str id);
+void roster_draft_end(struct roster_draft *d);
+
+/* `member` is ignored for keys of the group. A NULL value is a tombstone. */
+void roster_put(struct roster_draft *d, enum roster_key key,
+                struct wire_str member, const void *value);
+bool roster_is_stored(struct roster_draft *d, enum roster_key key,
+                      struct wire_str member, const void *value);
+/* Writes the value unless it is stored already. True: it was written. */
+bool roster_update(struct roster_draft *d, enum roster_key key,
+                   struct wire_str member, const void *value);
+/* Records that the target assignment is that of the group epoch. */
+void roster_put_target_epoch(struct roster_draft *d);
+/* The previous assignment is too recent to compute another. */
+bool roster_assignment_waits(const struct roster_draft *d,
+                             const struct roster_member *self);
+void roster_put_removal(struct roster_draft *d, struct wire_str member);
+/* Tombstones for a group without members. */
+void roster_put_deletion(struct replicated_write *w, const struct roster *r);
+/* The callback of both timers of a member. */
+void roster_member_expired(struct env_timer *timer);
+
+/* ---- roster_request.c ---------------------------------------------------- */
+/* Sets the request's error and message, and returns the error. */
+enum kafka_error roster_fail(struct roster_request *req, enum kafka_error error,
+                             const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* GROUP_ID_NOT_FOUND. `other` is the group that has the id, or NULL. */
+enum kafka_error roster_not_found(struct roster_request *req,
+                                  const struct roster_type *type,
+                                  const struct classic_group *other);
+/* Completes a request whose error is set. */
+void roster_respond_later(struct coordinator *c, struct roster_request *req);
+/* Makes a response independent of the state and of scratch memory. */
+void roster_keep(struct roster_request *req, const struct codec_message *m,
+                 void *response);
+
+enum kafka_error roster_check_ids(struct roster_request *req,
+                                  struct wire_str rack_id);
+/* Checks that the sender of a heartbeat is a member, or may become one. */
+enum kafka_error roster_admit(const struct roster_draft *d,
+                              struct roster_request *req, int32_t member_epoch);
+enum kafka_error roster_fence(struct roster_request *req, int32_t sent,
+                              int32_t current);
+/* Submits req->write, unless the request already has an error. */
+void roster_heartbeat_begin(struct coordinator *c,
+                            const struct roster_type *type,
+                            struct roster_request *req);
+/* For the write's `done`. Returns the roster, or NULL after an error. */
+struct roster *roster_heartbeat_end(struct group_partition *gp,
+                                    const struct roster_type *type,
+                                    struct roster_request *req);
+/* For the callback of req->read. Returns the roster, or NULL after an error. */
+const struct roster *roster_read_end(const struct group_partition *gp,
+                                     const struct roster_type *type,
+                                     struct roster_request *req);
+
+#endif

@@ -1,0 +1,29 @@
+/* A request about one share group or streams group. The caller owns it, and
+ * keeps it and its input until `cb`, which is called once and never inside the
+ * call. Runs on the group's shard. */
+#ifndef COORDINATOR_ROSTER_ROSTER_REQUEST_H
+#define COORDINATOR_ROSTER_ROSTER_REQUEST_H
+
+#include "coordinator/coordinator.h"
+
+struct roster_request {
+    int32_t index; /* partition of __consumer_offsets */
+    struct wire_str group_id;
+    struct wire_str member_id, client_id, client_host; /* heartbeats only */
+    struct arena *arena;                               /* receives the output */
+    void (*cb)(struct roster_request *req);
+    void *arg;
+    /* Output. Any other output is valid only without an error. */
+    enum kafka_error error;
+    const char *message; /* NULL: none */
+    /* Private. */
+    struct roster_checked { /* the decision found nothing left to do for these
+                             */
+        uint64_t image_version;
+        int32_t epoch;
+    } checked;
+    struct replicated_write write;
+    struct replicated_read read;
+};
+
+#endif

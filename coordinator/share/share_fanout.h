@@ -1,0 +1,25 @@
+/* Sends many calls to partition leaders, a slice in each event loop iteration,
+ * and reports when all have completed. Runs on any one shard. */
+#ifndef COORDINATOR_SHARE_SHARE_FANOUT_H
+#define COORDINATOR_SHARE_SHARE_FANOUT_H
+
+#include "base/env/env.h"
+#include "partition/share/share_call.h"
+
+struct share_fanout {
+    void (*send)(void *arg, struct share_call *call);
+    void *send_arg;
+    struct share_call *calls; /* their callbacks and timeouts are set here */
+    int n_calls;
+    void (*done)(void *arg); /* once, never inside a call of this module */
+    void *arg;
+    /* Private. */
+    int n_sent, n_in_flight;
+    struct env_timer timer;
+};
+/* There must be at least one call. */
+void share_fanout_start(struct share_fanout *f, struct env *env);
+/* Fails the calls that are not sent yet. True: `done` is still to come. */
+bool share_fanout_cancel(struct share_fanout *f);
+
+#endif

@@ -1,0 +1,57 @@
+/* Share groups (KIP-932) at their coordinator: membership, assignment and
+ * administration. Delivery state is kept by the partitions' leaders.
+ *
+ * A partition is assigned only after its leader has initialized that state.
+ * Runs on the group's shard. */
+#ifndef COORDINATOR_SHARE_SHARE_GROUP_H
+#define COORDINATOR_SHARE_SHARE_GROUP_H
+
+#include "coordinator/roster/roster_request.h"
+#include "partition/share/share_call.h"
+#include "schema/share_group_describe.h"
+#include "schema/share_group_heartbeat.h"
+
+struct share_group_heartbeat {
+    struct roster_request request;
+    struct share_group_heartbeat_request in;
+    struct share_group_heartbeat_response out;
+    bool initializes; /* private */
+};
+void share_group_heartbeat(struct coordinator *c,
+                           struct share_group_heartbeat *beat);
+
+struct share_group_describe {
+    struct roster_request request;
+    struct share_group_describe_response_group out;
+};
+void share_group_describe(struct coordinator *c,
+                          struct share_group_describe *describe);
+
+/* The initialized partitions, sorted. A missing group has none. */
+struct share_group_partitions {
+    struct roster_request request;
+    struct partition_id *list;
+    int n;
+};
+void share_group_partitions(struct coordinator *c,
+                            struct share_group_partitions *partitions);
+
+/* A change to a group without members. After an item fails with
+ * COORDINATOR_NOT_AVAILABLE its outcome is unknown, and it can be repeated. */
+struct share_group_change {
+    struct roster_request request;
+    struct share_group_item {
+        struct partition_id partition;
+        int64_t start_offset;
+        enum kafka_error error; /* output; skipped if preset */
+    } * items;
+    int n_items; /* at most LIMIT_SHARE_GROUP_PARTITIONS */
+};
+/* Sets start offsets, and creates the group if it is missing. */
+void share_group_reset(struct coordinator *c,
+                       struct share_group_change *change);
+/* Deletes the state of each item's whole topic. */
+void share_group_delete_topics(struct coordinator *c,
+                               struct share_group_change *change);
+
+#endif

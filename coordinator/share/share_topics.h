@@ -1,0 +1,58 @@
+/* For one decision: the topics of a share group, and which of their partitions
+ * have delivery state. Built from the group's record and the metadata, without
+ * topics that no longer exist. Runs on the group's shard. */
+#ifndef COORDINATOR_SHARE_SHARE_TOPICS_H
+#define COORDINATOR_SHARE_SHARE_TOPICS_H
+
+#include "coordinator/roster/roster.h"
+
+enum share_topic_phase {
+    SHARE_TOPIC_NEW, /* not in the record */
+    SHARE_TOPIC_KNOWN,
+    SHARE_TOPIC_DELETING,
+};
+
+enum share_readiness {
+    /* Created after its topic became known. All its records are new to the
+     * group, so it starts at offset 0 whatever share.auto.offset.reset is. */
+    SHARE_ADDED,
+    SHARE_INITIALIZING,
+    SHARE_INITIALIZED,
+};
+
+struct share_topic {
+    const struct image_topic *topic;
+    enum share_topic_phase phase;
+    uint8_t *readiness; /* by partition; NULL unless SHARE_TOPIC_KNOWN */
+    bool subscribed;
+    /* For the caller. */
+    int index;
+    int *numbers; /* by partition */
+    UT_hash_handle hh;
+};
+
+struct share_topics {
+    const struct image *image;
+    struct arena *arena;
+    struct share_topic *table; /* uthash, by topic id */
+    int64_t n_partitions;      /* of the topics that are not new */
+};
+
+/* `r` may be NULL. */
+void share_topics_load(struct share_topics *ts, struct arena *arena,
+                       const struct image *image, const struct roster *r);
+void share_topics_free(struct share_topics *ts);
+/* Finds a topic, or adds it as new. NULL: it does not exist. */
+struct share_topic *share_topics_get(struct share_topics *ts,
+                                     const struct uuid *id);
+/* The same by name, and marks it as subscribed. */
+struct share_topic *share_topics_subscribe(struct share_topics *ts,
+                                           struct wire_str name);
+void share_topics_sort(struct share_topics *ts);
+/* Makes a new topic known. False: the group would have too many partitions. */
+bool share_topics_adopt(struct share_topics *ts, struct share_topic *t);
+bool share_topic_is_ready(const struct share_topic *t, int32_t partition);
+/* Writes the record, even if it is unchanged. */
+void share_topics_put(const struct share_topics *ts, struct roster_draft *d);
+
+#endif
