@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/http_server.h"
 #include "admin/impl.h"
+#include "admin/limits.h"
 #include "base/limits.h"
 #include "base/log/log.h"
 #include "base/mem.h"
@@ -53,6 +53,29 @@ static void handle(void *arg, struct http_exchange *exchange,
     answer_unknown(exchange);
 }
 
+static void reject(void *arg, struct http_exchange *exchange,
+                   const struct http_request *request)
+{
+    struct buffer body = {0};
+    (void)arg;
+    text_add(&body,
+             "This port supports only GET, HEAD and OPTIONS requests.\n");
+    http_response(exchange, request->status, NULL, &body);
+}
+
+struct http_server *admin_server_new(struct env *env, http_handler handler,
+                                     void *arg)
+{
+    struct http_server_options options = {
+        .dialect = HTTP_PROBES,
+        .head_max = LIMIT_HTTP_HEAD,
+        .connections_max = LIMIT_HTTP_CONNECTIONS,
+        .handle = handler,
+        .reject = reject,
+        .arg = arg};
+    return http_server_new(env, &options);
+}
+
 static void listen_at(struct admin *a, const char *address, const char *what,
                       const char *key)
 {
@@ -72,7 +95,7 @@ struct admin *admin_new(const struct admin_options *options)
     char local[LIMIT_PATH + 8];
     a->options = *options;
     a->env = options->env;
-    a->http = http_server_new(a->env, handle, a);
+    a->http = admin_server_new(a->env, handle, a);
     a->started_ms = env_wall_ms(a->env);
     a->loops = loops_new(a);
     a->gathering = gathering_new(a);

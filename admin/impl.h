@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "admin/admin.h"
-#include "admin/http_server.h"
+#include "http/server/server.h"
 #include "admin/stats.h"
 
 /* Somebody who waits for an answer of the shards, but not for ever. */
@@ -70,5 +70,9 @@ void answer_metrics(struct admin *admin, struct http_exchange *exchange,
                     const struct http_request *request);
 void answer_exporter(struct admin *admin, struct http_exchange *exchange,
                      const struct http_request *request);
+
+/* admin.c: an HTTP server with the dialect and the limits of this port. */
+struct http_server *admin_server_new(struct env *env, http_handler handler,
+                                     void *arg);
 
 #endif

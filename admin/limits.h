@@ -8,12 +8,6 @@
 /* Connections to the admin port: a few monitoring systems and people. When all
  * are in use, the one that was idle longest is closed for the next. */
 #define LIMIT_HTTP_CONNECTIONS 64
-/* A connection that asks for nothing is closed after this: scrapes come every
- * minute at least. */
-#define LIMIT_HTTP_IDLE_MS 120000
-/* And one that does not finish its request, or takes less than
- * LIMIT_FRAME_PROGRESS of its answer, in this time. */
-#define LIMIT_HTTP_SLOW_MS 20000
 /* Committed offsets, and groups and their topics, of which a broker tells the
  * lag: some 10 MB while they are gathered. A metric says how many are left out.
  */

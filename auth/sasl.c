@@ -117,6 +117,32 @@ int sasl_rules_mechanisms(const struct sasl_rules *r,
     return n;
 }
 
+bool sasl_rules_take_tokens(const struct sasl_rules *r)
+{
+    return r->takes[OAUTHBEARER];
+}
+
+bool sasl_rules_take_password(const struct sasl_rules *r,
+                              enum scram_mechanism m)
+{
+    bool takes = r->takes[PLAIN];
+    for (int i = 0; i < SASL_MECHANISMS; i++) {
+        takes |= r->takes[i] && mechanisms[i].scram == m;
+    }
+    return takes;
+}
+
+void sasl_rules_passwords(const struct sasl_rules *r, const char *user,
+                          struct buffer *out)
+{
+    for (int i = 0; i < r->n_users; i++) {
+        if (strcmp(r->users[i].name, user) == 0) {
+            buffer_append(out, r->users[i].password,
+                          sizeof r->users[i].password);
+        }
+    }
+}
+
 /* ---- PLAIN (RFC 4616) ---------------------------------------------------- */
 /* Goes through all users, whoever it is. */
 static bool is_password(const struct sasl_rules *r, const char *user,
@@ -151,13 +177,16 @@ static void password_end(struct sasl *s)
 }
 
 /* Both, whoever it is. */
-static void password_try(struct sasl_password *p)
+static void password_try(const struct sasl_rules *r, struct sasl_password *p)
 {
     static const enum scram_mechanism kinds[] = {SCRAM_SHA_256, SCRAM_SHA_512};
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         const struct scram_credential *c = &p->of[i];
         struct scram_credential made;
         uint8_t salted[DIGEST_MAX];
+        if (!sasl_rules_take_password(r, kinds[i])) {
+            continue;
+        }
         enum digest d = scram_digest(kinds[i]);
         digest_password(d, p->bytes, p->size, c->salt, c->salt_size,
                         c->iterations, salted);
@@ -270,7 +299,7 @@ void sasl_work(struct sasl *s, const void *message, size_t size,
     struct sasl_kerberos *k = s->kerberos;
     ASSERT(s->state == SASL_WORKS);
     if (s->password != NULL) {
-        password_try(s->password);
+        password_try(s->rules, s->password);
         return;
     }
     if (k == NULL) {
@@ -385,6 +414,13 @@ bool sasl_choose(struct sasl *s, const char *name, size_t size)
     s->mechanism = mechanisms[i].name;
     s->state = SASL_CHOSEN;
     return true;
+}
+
+void sasl_choose_password(struct sasl *s)
+{
+    ASSERT(s->state == SASL_BEGINS);
+    s->mechanism = mechanisms[PLAIN].name;
+    s->state = SASL_CHOSEN;
 }
 
 /* False: tokens let nobody in here. */

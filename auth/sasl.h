@@ -25,6 +25,13 @@ void sasl_rules_free(struct sasl_rules *rules);
 #define SASL_MECHANISMS 5
 int sasl_rules_mechanisms(const struct sasl_rules *rules,
                           const char *names[SASL_MECHANISMS]);
+bool sasl_rules_take_tokens(const struct sasl_rules *rules);
+/* Whether a stored credential of this kind lets its user in. */
+bool sasl_rules_take_password(const struct sasl_rules *rules,
+                              enum scram_mechanism m);
+/* Appends the hashes of the user's passwords in the configuration. */
+void sasl_rules_passwords(const struct sasl_rules *rules, const char *user,
+                          struct buffer *out);
 
 /* One connection's. */
 enum sasl_state {
@@ -69,6 +76,9 @@ static inline bool sasl_is_inside(const struct sasl *s)
 bool sasl_begin_again(struct sasl *s, uint64_t now_ms);
 /* False: the listener does not take it, or it is too late. */
 bool sasl_choose(struct sasl *s, const char *name, size_t size);
+/* For HTTP, which has no SCRAM exchange: the next message is one of PLAIN, and
+ * is checked against the credentials that the listener accepts. */
+void sasl_choose_password(struct sasl *s);
 
 /* The client chose OAUTHBEARER, and the listener has no keys yet. */
 bool sasl_lacks_keys(const struct sasl *s);

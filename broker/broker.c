@@ -155,6 +155,9 @@ static void client_listen(struct broker *b)
         snprintf(b->address, sizeof b->address, "%s",
                  b->addresses.peer_advertised);
     }
+    if (b->options.front->listening != NULL) {
+        b->options.front->listening(b->shards[0]);
+    }
     b->ready = true;
     broker_check(b);
     b->options.ready(b->options.arg, b);

@@ -629,6 +629,21 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "Java classes cannot be loaded. The broker does not start if this is "
         "set."),
+    STATIC("http.allowed.hosts", LIST, "", INT64_MIN, INT64_MAX, NULL,
+        "Host names that http.listener serves, besides IP addresses, localhost "
+        "and those in advertised.listeners. * allows all."),
+    STATIC("http.allowed.origins", LIST, "", INT64_MIN, INT64_MAX, NULL,
+        "Other sites whose pages may call the REST API (CORS), as "
+        "SCHEME://HOST[:PORT]."),
+    STATIC("http.listener", STRING, "", INT64_MIN, INT64_MAX, NULL,
+        "HOST:PORT for the REST API and the console. Empty disables them."),
+    STATIC("http.max.connections", INT, "1024", 1, 65536, NULL,
+        "Connections to http.listener, divided evenly among the shards."),
+    STATIC("http.request.max.bytes", INT, "4194304", 65536, 67108864, NULL,
+        "Largest body of an HTTP produce request."),
+    STATIC("http.security.listener", STRING, "", INT64_MIN, INT64_MAX, NULL,
+        "Name of the listener whose TLS and authentication settings apply to "
+        "http.listener. Empty selects the strictest one."),
     NO_OP("initial.broker.registration.timeout.ms", INT, "60000", true,
         INT64_MIN, INT32_MAX, NULL,
         "No effect: a starting broker waits for the metadata quorum without "

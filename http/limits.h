@@ -2,6 +2,9 @@
 #ifndef HTTP_LIMITS_H
 #define HTTP_LIMITS_H
 
+#include <stddef.h>
+#include <stdint.h>
+
 /* An idle connection is closed after this time. Scrapes come at least every
  * minute, and load balancers reuse a connection for about as long. */
 #define LIMIT_HTTP_IDLE_MS 120000
@@ -11,6 +14,8 @@
 #define LIMIT_HTTP_PROGRESS ((size_t)64 << 10)
 /* Header fields of a request; each lookup scans them. */
 #define LIMIT_HTTP_FIELDS 100
+/* A chunk size with its extensions, or a trailer. */
+#define LIMIT_HTTP_LINE ((size_t)1024)
 
 /* A request head of the REST API: a token, cookies and the longest cursor. */
 #define LIMIT_REST_HEAD ((size_t)32 << 10)
@@ -21,17 +26,21 @@
 /* Of one shard: request bodies in memory, beyond which large requests get 503,
  * and separately records that wait to be sent, beyond which reads pause. */
 #define LIMIT_REST_MEMORY ((size_t)64 << 20)
-/* A decoded Kafka response: the metadata of about 500,000 partitions. */
-#define LIMIT_REST_DECODED ((size_t)64 << 20)
 /* How long Kafka requests are retried: several elections, and less than the
  * timeouts of common proxies. */
 #define LIMIT_REST_TIMEOUT_MS 15000
+/* The same where a response can leave out a partition: about one election. */
+#define LIMIT_REST_PARTIAL_MS 2000
+/* How long a request waits for this broker to learn of an unknown topic. */
+#define LIMIT_REST_STALE_MS 300
+/* Configuration keys of one request; a topic has about 40. */
+#define LIMIT_REST_CONFIGS 256
 /* The longest long poll, for the same proxies. */
 #define LIMIT_REST_WAIT_MS 30000
 /* Nesting of JSON, which is checked recursively. */
 #define LIMIT_JSON_DEPTH 128
 
-/* Records of one produce request or page, and headers of one request. */
+/* Records of one produce request or page, and headers of one record. */
 #define LIMIT_REST_RECORDS 10000
 #define LIMIT_REST_RECORD_HEADERS 100000
 /* A page ends with the record that takes it beyond this size. */
@@ -43,13 +52,10 @@
 #define LIMIT_REST_PRODUCERS 1024
 #define LIMIT_REST_SEQUENCES 200000
 
-/* Password checks that wait on one shard for one client address. Each takes
- * about 10 ms. */
-#define LIMIT_REST_LOGINS 256
 /* Verified passwords that a shard remembers. */
 #define LIMIT_REST_PASSWORDS 1024
 /* A login lasts for a working day. */
-#define LIMIT_REST_SESSION_MS (8 * 3600 * 1000)
+#define LIMIT_REST_SESSION_MS ((int64_t)8 * 3600 * 1000)
 /* Browsers drop cookies of more than 4096 bytes. */
 #define LIMIT_REST_COOKIE 4000
 

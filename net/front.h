@@ -15,8 +15,9 @@ struct shard_clients {
     struct router *router;
     struct env_tls *tls; /* NULL: no listener speaks it */
     struct fetch_sessions *fetch_sessions;
-    struct usage *usage;  /* net/usage/usage.h */
-    struct login *logins; /* that take long, one after the other */
+    struct usage *usage;     /* net/usage/usage.h */
+    struct login *logins;    /* that take long, one after the other */
+    struct rest_shard *rest; /* of http/front.h; NULL: no HTTP listener */
     /* producer ids of InitProducerId */
     int64_t producer_id_next, producer_id_end;
     struct producer_id_wait *producer_id_waits;

@@ -59,6 +59,11 @@ struct rest_call {
     struct json_out out;      /* the response */
     const char *content_type; /* of the response; the route may change it */
     void *state;              /* the route's */
+    /* If `list` is set, rest_fail's messages start with "LIST[INDEX]: ". */
+    struct {
+        const char *list;
+        int32_t index;
+    } item;
 };
 
 /* Zeroed elements that live as long as the call. */
@@ -83,6 +88,8 @@ bool rest_query_int(struct rest_call *call, const char *name, int64_t min,
 /* `choices` is like "auto|base64"; `out` is the index. */
 bool rest_query_choice(struct rest_call *call, const char *name,
                        const char *choices, int *out);
+/* Checks that the query has no parameters but `names`, like "a|b". */
+bool rest_query_is(struct rest_call *call, const char *names);
 bool rest_field(struct rest_call *call, struct json_in object, const char *name,
                 enum rest_need need, enum json_in_type type,
                 struct json_in *out);
@@ -93,23 +100,30 @@ bool rest_field_int(struct rest_call *call, struct json_in object,
 bool rest_field_str(struct rest_call *call, struct json_in object,
                     const char *name, enum rest_need need,
                     struct wire_str *out);
+bool rest_check_str(struct rest_call *call, const char *name,
+                    struct wire_str value);
 bool rest_field_bool(struct rest_call *call, struct json_in object,
                      const char *name, bool *out);
 /* Checks that it is an object with no members but `names`, like "a|b". */
 bool rest_fields_are(struct rest_call *call, struct json_in object,
                      const char *names);
+/* The same, and sets values[i] to the member with the i-th name. */
+bool rest_fields(struct rest_call *call, struct json_in object,
+                 const char *names, struct json_in *values);
 
 /* Runs `next` when more bytes were appended to call->body, or body_ended is
  * set. The route removes the bytes it has used with buffer_consume. */
 void rest_body_more(struct rest_call *call, rest_step next);
 
 /* ---- responses ----------------------------------------------------------- */
+#define REST_JSON "application/json"
 /* Adds a response header. Cache-Control and Content-Security-Policy replace
  * the defaults. */
 void rest_header(struct rest_call *call, const char *name, const char *value);
 /* Ends the call with call->out, after closing its open objects and arrays. For
  * other content, set call->content_type and append to call->out.text. */
 void rest_respond(struct rest_call *call, enum http_status status);
+void rest_respond_ok(struct rest_call *call);
 /* Ends the call with an error, discarding call->out. In an event stream it is
  * an "error" event; any other stream is cut off. Inside `run` of rest_work it
  * takes effect afterwards, so the functions under "input" work there too. */

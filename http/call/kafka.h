@@ -9,6 +9,7 @@
 #define HTTP_CALL_KAFKA_H
 
 #include "http/call/call.h"
+#include "net/route/session.h"
 #include "schema/apis.h"
 
 /* `response` is the API's generated response struct. */
@@ -33,5 +34,12 @@ void rest_kafka_with(struct rest_call *call,
 
 /* Whether the same request may succeed later. */
 bool rest_is_retriable(int16_t code);
+
+/* The pause before a retry; the first is attempt 0. */
+uint64_t rest_backoff_ms(unsigned attempt);
+/* Checks that a request for one item got one result. If not, the call fails. */
+bool rest_has_one(struct rest_call *call, int32_t n_results);
+/* For a session that outlives the call. Its strings are the call's. */
+struct route_identity rest_identity_of(struct rest_call *call);
 
 #endif

@@ -48,6 +48,9 @@ int32_t json_in_count(struct json_in parent);
 
 /* Whether it is this string, which is short ASCII. */
 bool json_in_is(struct json_in value, const char *text);
+/* Its index in `choices`, which is like "a|b", or -1. */
+int json_in_choice(struct json_in value, const char *choices);
+int choice_index(struct wire_str text, const char *choices);
 /* These return false, and leave `out` unchanged, for any other type. */
 bool json_in_bool(struct json_in value, bool *out);
 /* An integer in the range, written as a number or as a string of digits. */

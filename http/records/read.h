@@ -45,6 +45,7 @@ struct rest_read {
     int64_t time_ms; /* for REST_AT_TIME */
     int64_t last;    /* REST_LATEST starts this many offsets before the end */
     bool uncommitted;
+    int32_t fetch_bytes; /* 0: LIMIT_REST_PAGE */
     /* Receives each record, under the rules of rest_work's `run`. Returns false
      * to end the page after this record. */
     bool (*each)(struct rest_call *call, const struct rest_read_record *record);
@@ -56,6 +57,8 @@ struct rest_read {
  * from, timestamp, last and isolation, and the Last-Event-ID header. False: the
  * call has ended with status 400. */
 bool rest_read_from_query(struct rest_call *call, struct rest_read *read);
+bool rest_read_from_cursor(struct rest_call *call, struct rest_read *read,
+                           struct wire_str cursor);
 /* Looks up the topic and resolves the start offsets. */
 void rest_read_open(struct rest_call *call, struct rest_read *read,
                     rest_step done);
@@ -63,6 +66,9 @@ void rest_read_open(struct rest_call *call, struct rest_read *read,
  * no records. */
 void rest_read_page(struct rest_call *call, struct rest_read *read,
                     int32_t wait_ms, rest_step done);
+/* NULL: the read does not have this partition. */
+struct rest_position *rest_read_position(const struct rest_read *read,
+                                         int32_t partition);
 /* Whether the last page reached the end of every partition. */
 bool rest_read_is_at_end(const struct rest_read *read);
 /* The cursor of the current positions; valid until the next one is made. */

@@ -59,6 +59,9 @@ struct http_text http_text_take(struct http_text *rest, char end);
 struct http_text http_text_trim(struct http_text text);
 /* Whether a comma-separated list has this word, ignoring case. */
 bool http_list_has(struct http_text list, const char *word);
+bool http_text_is_token(struct http_text text);
+/* Whether a line without its LF is a well-formed header field. */
+bool http_line_is_field(struct http_text line);
 /* The value of a hexadecimal digit, or -1. */
 int http_hex_digit(char c);
 /* Percent-decodes into `out`, which has text.n + 1 bytes. In a query, "+" is a

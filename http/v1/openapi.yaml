@@ -77,8 +77,8 @@ paths:
           schema: {type: string, pattern: "^(earliest|latest|[0-9]+)$", default: earliest}
         - name: partitions
           in: query
-          description: Such as `0,4-7`. The default is all, including those added later.
-          schema: {type: string, pattern: "^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$"}
+          description: Such as `0,4-7`, or with start offsets `0:15,1:20`. The default is all, including those added later.
+          schema: {type: string, pattern: "^[0-9]+(-[0-9]+)?(:[0-9]+)?(,[0-9]+(-[0-9]+)?(:[0-9]+)?)*$"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 500}}
         - name: wait_ms
           in: query

@@ -35,7 +35,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPIES = os.path.join(ROOT, "build-mutants")
 FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata", "coordinator",
-           "broker", "net", "admin", "tools", "tests", "make", "jepsen")
+           "broker", "net", "http", "admin", "tools", "tests", "make", "jepsen")
 LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
 PAGE_TABLE = "| defect | detected by | first failure |\n| --- | --- | --- |\n"

@@ -74,7 +74,7 @@ class Reader:
 
     def localize(self, text):
         port = self.cluster.port
-        addresses = {"localhost:9092": port, "localhost:9644": port + 30}
+        addresses = {"localhost:9092": port, "localhost:9644": port + 30, "localhost:8082": port + 31}
         for node in (1, 2, 3):
             addresses[f"host{node}:9092"] = port + node - 1
             addresses[f"host{node}:9093"] = port + node + 2
@@ -186,6 +186,7 @@ def operator(reader):
         # All three share one machine here, so they cannot use the default ports.
         text += f"peer.listener=host{node}:9093\n"
         text += f"admin.listener={'localhost:9644' if node == 3 else ''}\n"
+        text += f"http.listener={'localhost:8082' if node == 3 else ''}\n"
         text += "shards=1\ngroup.initial.rebalance.delay.ms=0\n"
         text += "peer.silence.ms=10000\n"  # a busy machine must not look like a dead broker
         text += "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n"

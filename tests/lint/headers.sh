@@ -12,6 +12,6 @@ while read -r header; do
         bad=1
     }
 done < <(find base config auth raft partition metadata coordinator \
-    broker net admin tools jepsen tests \
+    broker net http admin tools jepsen tests \
     -name '*.h' -type f 2>/dev/null | LC_ALL=C sort)
 exit $bad

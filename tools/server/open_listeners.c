@@ -9,6 +9,7 @@
 #include "auth/settings/peer_listeners.h"
 #include "auth/settings/security.h"
 #include "auth/oauth/https_get.h"
+#include "http/call/settings.h"
 
 static bool asks_who(const struct broker_config *c,
                      const struct config_listener *l)
@@ -58,6 +59,9 @@ void open_listeners_tell(const struct broker_config *c,
                 l->name, (int)l->port);
             tell(arg, sentence);
         }
+    }
+    if (rest_settings_warning(c, sentence, sizeof sentence)) {
+        tell(arg, sentence);
     }
     if (config_peer_tls(c) != PEER_TLS_REQUIRED &&
         !config_inter_broker_listener(c).sasl &&

@@ -21,7 +21,8 @@
 #include "config/listeners.h"
 #include "config/log_dirs.h"
 #include "metadata/member/identity.h"
-#include "net/front.h"
+#include "broker/shard/shard.h"
+#include "http/front.h"
 #include "tools/server/config_load.h"
 #include "tools/server/notify.h"
 #include "tools/server/reload.h"
@@ -50,6 +51,7 @@ struct server {
     const struct cli *cli;
     struct broker_config *config;
     struct broker_config *asked; /* the reload's, once there is one */
+    struct broker_front front;
     struct broker *broker;
     struct reload *reload;
     unsigned n_shards;
@@ -110,6 +112,11 @@ static void on_ready(void *arg, struct broker *broker)
     char line[LIMIT_ADDRESS + 32];
     snprintf(line, sizeof line, "ready: %s", broker_address(broker));
     env_uv_print(STDOUT_FILENO, line);
+    char url[LIMIT_ADDRESS + 20];
+    if (http_front_url(broker, url, sizeof url)) {
+        snprintf(line, sizeof line, "console: %s", url);
+        env_uv_print(STDOUT_FILENO, line);
+    }
     notify("READY=1\nSTATUS=Serving clients at %s", broker_address(broker));
     s->manager_knows = true;
     if (strncmp(broker_config_source(s->config, "listeners"), "KAFKA_", 6) ==
@@ -349,7 +356,8 @@ static void serve(struct server *s)
         return;
     }
     uint32_t strangers = resources_strangers(env_uv_machine("").descriptors);
-    struct broker_options options = {.front = &net_front,
+    s->front = http_front();
+    struct broker_options options = {.front = &s->front,
                                      .strangers_max = strangers,
                                      .n_shards = s->n_shards,
                                      .config = s->config,

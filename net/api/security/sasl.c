@@ -9,6 +9,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "net/api/api.h"
+#include "net/api/security/credentials.h"
 #include "net/limits.h"
 #include "net/wire/connection.h"
 #include "net/front.h"
@@ -72,6 +73,35 @@ static void find(void *arg, enum scram_mechanism m, const char *user,
     if (text != NULL && scram_credential_read(&real, m, text)) {
         *out = real;
     }
+}
+
+/* Reading credentials needs only the shard of a request. */
+void credentials_find(void *shard, enum scram_mechanism m, const char *user,
+                      struct scram_credential *out)
+{
+    find(&(struct request){.shard = shard}, m, user, out);
+}
+
+bool credentials_key(struct broker_shard *shard, const struct sasl_rules *rules,
+                     const char *user, uint8_t key[32])
+{
+    const struct request rq = {.shard = shard};
+    struct wire_str secret = access_secret(&rq);
+    struct buffer all = {0};
+    sasl_rules_passwords(rules, user, &all);
+    for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++) {
+        const char *text = access_credential(&rq, user, scram_name(m));
+        if (text != NULL && sasl_rules_take_password(rules, m)) {
+            buffer_append(&all, text, strlen(text) + 1);
+        }
+    }
+    bool exists = all.size > 0;
+    buffer_append(&all, user, strlen(user) + 1);
+    digest_hmac(DIGEST_SHA256, secret.p, (size_t)secret.n, all.data, all.size,
+                key);
+    digest_forget(all.data, all.size);
+    buffer_free(&all);
+    return exists;
 }
 
 static bool is_token(void *arg, enum scram_mechanism m, const char *name)

@@ -5,9 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/http_server.h"
+#include "admin/impl.h"
 #include "admin/limits.h"
 #include "base/mem.h"
+#include "http/limits.h"
 #include "tests/sim/sim_env.h"
 
 /* ---- heads --------------------------------------------------------------- */
@@ -15,7 +16,7 @@ static struct http_request rq;
 
 static size_t read_text(const char *text)
 {
-    return http_request_read(text, strlen(text), &rq);
+    return http_request_read(text, strlen(text), HTTP_PROBES, &rq);
 }
 
 START_TEST(test_http_request__reads_what_clients_send)
@@ -32,7 +33,7 @@ START_TEST(test_http_request__reads_what_clients_send)
     ck_assert(http_request_asks(&rq, "x"));
     ck_assert(!http_request_asks(&rq, "verb"));
     for (size_t i = 0; i < n; i++) {
-        ck_assert_uint_eq(http_request_read(curl, i, &rq), 0);
+        ck_assert_uint_eq(http_request_read(curl, i, HTTP_PROBES, &rq), 0);
     }
     ck_assert_uint_ne(read_text("HEAD http://b:1/metrics HTTP/1.0\n\n"), 0);
     ck_assert(rq.head && !rq.keep && rq.status == HTTP_OK);
@@ -102,7 +103,7 @@ static void handle(void *arg, struct http_exchange *exchange,
 
 static void boot_server(struct env *env, void *arg)
 {
-    struct http_server *s = http_server_new(env, handle, NULL);
+    struct http_server *s = admin_server_new(env, handle, NULL);
     (void)arg;
     ck_assert_int_eq(http_server_listen(s, "server:80"), ERR_OK);
 }

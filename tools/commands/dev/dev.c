@@ -32,8 +32,11 @@
 /* A broker that does not stop in this time is killed. */
 #define STOP_MS 30000
 #define PROBE_MS 1000
+#define LOG_LINE 1024
 #define FULL_BYTES (1 << 20) /* a disk that has less is full */
 #define ADMIN_KEY "admin.listener"
+#define HTTP_KEY "http.listener"
+#define HTTP_PORT 8082
 
 const struct cli_option dev_options[] = {
     {"brokers", 'n', "COUNT", "number of brokers (default 3)"},
@@ -50,6 +53,8 @@ const char dev_more[] =
     "admin.listener=HOST:PORT, on PORT+N-1). Its data, server.properties, pid\n"
     "and broker.log are in DIR/broker-N. The line \"ready: HOST:PORT,...\" is\n"
     "printed when all brokers accept requests. Ctrl-C stops them.\n"
+    "The console and the REST API are on port 8081+N (with -D\n"
+    "http.listener=HOST:PORT, on PORT+N-1; an empty value disables them).\n"
     "A broker that exits is reported, but not restarted. To restart it:\n"
     "  flotilla server --config DIR/broker-N/server.properties\n"
     "{n} in a -D value stands for the broker's id, as in -D\n"
@@ -100,17 +105,18 @@ static void put(FILE *f, const char *key, const char *value, int number)
 }
 
 /* Brokers on one machine cannot share a port: number N gets N - 1 more. */
-static void put_admin(FILE *f, const char *address, int number)
+static void put_address(FILE *f, const char *key, const char *address,
+                        int number)
 {
     char host[LIMIT_ADDRESS];
     int32_t port;
     if (!config_address_split(address, host, sizeof host, &port) || port == 0 ||
         strstr(address, "{n}") != NULL) {
-        put(f, ADMIN_KEY, address, number);
+        put(f, key, address, number);
         return;
     }
     bool v6 = strchr(host, ':') != NULL;
-    fprintf(f, "%s=%s%s%s:%d\n", ADMIN_KEY, v6 ? "[" : "", host, v6 ? "]" : "",
+    fprintf(f, "%s=%s%s%s:%d\n", key, v6 ? "[" : "", host, v6 ? "]" : "",
             (int)port + number - 1);
 }
 
@@ -143,15 +149,21 @@ static void put_properties(FILE *f, const struct dev *dev,
     put_number(f, "group.initial.rebalance.delay.ms", 0);
     put_number(f, "default.replication.factor", replicas);
     put_number(f, "offsets.topic.replication.factor", replicas);
-    put_admin(f, config_key_find(CONFIG_BROKER, ADMIN_KEY)->default_value,
-              b->number);
+    /* unless --port has taken these ports */
+    if (dev->port >= HTTP_PORT + dev->n ||
+        dev->port + 2 * dev->n <= HTTP_PORT) {
+        fprintf(f, HTTP_KEY "=127.0.0.1:%d\n", HTTP_PORT + b->number - 1);
+    }
+    put_address(f, ADMIN_KEY,
+                config_key_find(CONFIG_BROKER, ADMIN_KEY)->default_value,
+                b->number);
     const char *text;
     for (int i = 0; (text = cli_value_at(dev->cli, "define", i)) != NULL; i++) {
         char key[CONFIG_NAME_MAX];
         const char *value =
             cli_key_value(dev->cli, "define", text, key, sizeof key);
-        if (strcmp(key, ADMIN_KEY) == 0) {
-            put_admin(f, value, b->number);
+        if (strcmp(key, ADMIN_KEY) == 0 || strcmp(key, HTTP_KEY) == 0) {
+            put_address(f, key, value, b->number);
         } else {
             put(f, key, value, b->number);
         }
@@ -363,23 +375,33 @@ static int look(struct dev *dev)
     return running;
 }
 
+/* Finds `text` in the broker's output since its start, and returns where it is
+ * in `line`. NULL: it is not there. */
+static const char *find_in_log(const struct dev_broker *b, const char *text,
+                               char line[LOG_LINE])
+{
+    char path[LIMIT_PATH];
+    const char *found = NULL;
+    snprintf(path, sizeof path, "%s/broker.log", b->dir);
+    FILE *f = fopen(path, "r");
+    if (f == NULL) {
+        return NULL;
+    }
+    (void)fseek(f, b->log_was, SEEK_SET);
+    line[0] = '\n'; /* so that `text` can match the start of a line */
+    while (found == NULL && fgets(line + 1, LOG_LINE - 1, f) != NULL) {
+        found = strstr(line, text);
+    }
+    fclose(f);
+    return found;
+}
+
 /* The broker that we started says that it listens: on its port another's may
  * answer. */
 static bool says_ready(const struct dev_broker *b)
 {
-    char path[LIMIT_PATH], line[1024];
-    bool ready = false;
-    snprintf(path, sizeof path, "%s/broker.log", b->dir);
-    FILE *f = fopen(path, "r");
-    if (f == NULL) {
-        return false;
-    }
-    (void)fseek(f, b->log_was, SEEK_SET);
-    while (!ready && fgets(line, sizeof line, f) != NULL) {
-        ready = strncmp(line, "ready: ", 7) == 0;
-    }
-    fclose(f);
-    return ready;
+    char line[LOG_LINE];
+    return find_in_log(b, "\nready: ", line) != NULL;
 }
 
 /* ---- the whole ----------------------------------------------------------- */
@@ -409,11 +431,30 @@ static void addresses_of(const struct dev *dev, char *out, size_t size)
     }
 }
 
+/* The URL of the first broker that got its HTTP port. */
+static void print_console(const struct dev *dev)
+{
+    char line[LOG_LINE];
+    for (int i = 0; i < dev->n; i++) {
+        const char *url = find_in_log(&dev->brokers[i], "\nconsole: ", line);
+        if (url != NULL) {
+            fputs(url + 1, stdout);
+            return;
+        }
+    }
+    if (find_in_log(&dev->brokers[0], "change `" HTTP_KEY "`", line) != NULL) {
+        puts(
+            "console: not available, because its ports cannot be opened. "
+            "Choose others with -D " HTTP_KEY "=127.0.0.1:PORT.");
+    }
+}
+
 static void print_ready(const struct dev *dev)
 {
     char addresses[BROKERS_MAX * 24];
     addresses_of(dev, addresses, sizeof addresses);
     printf("ready: %s\n", addresses);
+    print_console(dev);
     fflush(stdout);
 }
 

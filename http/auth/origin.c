@@ -1,0 +1,98 @@
+#include "http/auth/origin.h"
+
+#include <strings.h>
+
+#include "http/call/call_impl.h"
+
+static const char *copy(struct rest_call *call, struct http_text text)
+{
+    return arena_printf(&call->arena, "%.*s", (int)text.n, text.p);
+}
+
+static bool is_listed(const char *list, const char *item)
+{
+    return http_list_has((struct http_text){list, strlen(list)}, item);
+}
+
+static struct http_text without_port(struct http_text host)
+{
+    if (host.p[0] != '[') {
+        return http_text_take(&host, ':');
+    }
+    (void)http_text_take(&host, '[');
+    return http_text_take(&host, ']');
+}
+
+static bool is_own_host(const struct rest_settings *s, const char *host)
+{
+    for (int i = 0; i < s->listeners.n; i++) {
+        if (strcasecmp(host, s->listeners.advertised[i].host) == 0) {
+            return true;
+        }
+    }
+    return config_is_address(host) || strcasecmp(host, "localhost") == 0 ||
+           strcasecmp(host, s->host) == 0 ||
+           is_listed(s->allowed_hosts, host) ||
+           is_listed(s->allowed_hosts, "*");
+}
+
+static bool check_host(struct rest_call *call, const struct rest_settings *s)
+{
+    if (call->request.host.p == NULL) {
+        return true; /* HTTP/1.0, so not a browser */
+    }
+    const char *host = copy(call, without_port(call->request.host));
+    if (!is_own_host(s, host)) {
+        rest_fail(call, HTTP_MISDIRECTED,
+                  "This broker does not serve the host name `%.255s`. Add it "
+                  "to http.allowed.hosts.",
+                  host);
+        return false;
+    }
+    return true;
+}
+
+/* A proxy may have terminated TLS, so https also matches a plain listener. */
+static bool is_same_origin(const struct rest_call *call, const char *origin)
+{
+    size_t scheme = strncmp(origin, "https://", 8) == 0                ? 8
+                    : strncmp(origin, "http://", 7) == 0 && !call->tls ? 7
+                                                                       : 0;
+    return scheme > 0 && http_text_is_word(call->request.host, origin + scheme);
+}
+
+static void respond_to_preflight(struct rest_call *call)
+{
+    rest_header(call, "Access-Control-Allow-Methods",
+                "GET, POST, PUT, PATCH, DELETE");
+    rest_header(call, "Access-Control-Allow-Headers",
+                "Authorization, Content-Type, Last-Event-ID");
+    rest_header(call, "Access-Control-Max-Age", "600");
+    rest_respond(call, HTTP_NO_CONTENT);
+}
+
+bool rest_check_origin(struct rest_call *call)
+{
+    const struct rest_settings *s = &call_of(call)->home->settings;
+    struct http_text field = http_request_field(&call->request, "origin");
+    if (!check_host(call, s)) {
+        return false;
+    }
+    const char *origin = field.p == NULL ? NULL : copy(call, field);
+    if (origin == NULL || is_same_origin(call, origin)) {
+        return true;
+    }
+    if (!is_listed(s->allowed_origins, origin)) {
+        rest_fail(call, HTTP_FORBIDDEN,
+                  "Requests from pages of `%.255s` are not allowed. Add this "
+                  "origin to http.allowed.origins.",
+                  origin);
+        return false;
+    }
+    rest_header(call, "Access-Control-Allow-Origin", origin);
+    rest_header(call, "Vary", "Origin");
+    if (call->request.options) {
+        respond_to_preflight(call);
+    }
+    return !call->request.options;
+}

@@ -1,0 +1,28 @@
+/* Proofs of a password that are cheaper than checking it: a cache for Basic
+ * authentication, and session cookies. Runs on the call's shard.
+ *
+ * Invariant: both are MACs under a key that is derived from the user's stored
+ * credentials. Every broker derives the same key, and changing the password or
+ * deleting the user invalidates all proofs at once. */
+#ifndef HTTP_AUTH_PASSWORD_H
+#define HTTP_AUTH_PASSWORD_H
+
+#include "http/call/call_impl.h"
+
+/* False: the user has no password on this listener. */
+bool password_key(const struct rest_shard *home, const char *user,
+                  uint8_t key[REST_KEY_SIZE]);
+
+bool password_is_cached(const struct rest_shard *home, const uint8_t *key,
+                        struct wire_str password);
+void password_cache(struct rest_shard *home, const uint8_t *key,
+                    struct wire_str password);
+
+/* For the call's user, key and expiry time. */
+const char *password_cookie_write(struct rest_call *call);
+/* Returns the user, and sets the call's key and expiry time. NULL: the cookie
+ * is invalid or has expired. */
+const char *password_cookie_read(struct rest_call *call,
+                                 struct http_text cookie);
+
+#endif

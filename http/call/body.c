@@ -1,0 +1,111 @@
+/* Receives the body of a call, within its limits. */
+#include <strings.h>
+
+#include "http/call/call_impl.h"
+#include "http/limits.h"
+
+/* Whether the call may hold a body of this size. If not, it has ended. */
+static bool admit(struct call *c, uint64_t size)
+{
+    bool large =
+        (c->route->flags & (REST_LARGE_BODY | REST_STREAMED_BODY)) != 0;
+    size_t most = large ? c->home->settings.body_max : LIMIT_REST_BODY;
+    if ((c->route->flags & REST_PUBLIC) != 0) {
+        most = LIMIT_REST_HEAD;
+    }
+    if (size > most) {
+        rest_fail(
+            &c->pub, HTTP_CONTENT_TOO_LARGE,
+            "The request body is larger than %zu bytes. Send less at a time%s.",
+            most, large ? ", or raise http.request.max.bytes" : "");
+        return false;
+    }
+    if (size > LIMIT_REST_INLINE &&
+        c->home->body_bytes - c->body_bytes + size > LIMIT_REST_MEMORY) {
+        rest_fail(&c->pub, HTTP_UNAVAILABLE,
+                  "The broker is busy with other large requests. Try again.");
+        return false;
+    }
+    return true;
+}
+
+void call_body_take(struct call *c)
+{
+    struct rest_call *call = &c->pub;
+    size_t before = call->body.size;
+    enum http_body_state state = http_body_take(c->exchange, &call->body);
+    c->home->body_bytes = c->home->body_bytes - c->body_bytes + call->body.size;
+    c->body_bytes = call->body.size;
+    call->body_ended = state == HTTP_BODY_ENDED;
+    if (state == HTTP_BODY_MALFORMED) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The request body is incomplete, or its chunked encoding is "
+                  "malformed.");
+    } else if ((call->body_ended || call->body.size > before) &&
+               admit(c, call->body.size) &&
+               (!c->streaming || call_check_identity(c))) {
+        c->after_body(call);
+    }
+}
+
+void rest_body_more(struct rest_call *call, rest_step next)
+{
+    struct call *c = call_of(call);
+    if (c->exchange != NULL) {
+        c->after_body = next;
+        call_body_take(c);
+    }
+}
+
+static void parse(struct rest_call *call)
+{
+    struct json_in_error error;
+    if (call->body.size > 0 &&
+        !json_in_parse(call->body.data, call->body.size, &call->json, &error)) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The request body is not valid JSON: %s at byte %zu.",
+                  error.why, error.at + 1);
+    }
+}
+
+static void receive(struct rest_call *call)
+{
+    if (call->body_ended) {
+        rest_work(call, call->body.size, parse, call_of(call)->route->handle);
+    } else {
+        rest_body_more(call, receive);
+    }
+}
+
+/* A form on another site cannot send these types. */
+static bool is_json(const struct http_request *request)
+{
+    struct http_text field = http_request_field(request, "content-type");
+    struct http_text subtype = http_text_trim(http_text_take(&field, ';'));
+    return http_text_is_word(http_text_take(&subtype, '/'), "application") &&
+           (http_text_is_word(subtype, "json") ||
+            (subtype.n > 5 &&
+             strncasecmp(subtype.p + subtype.n - 5, "+json", 5) == 0));
+}
+
+void call_body_then_route(struct rest_call *call)
+{
+    struct call *c = call_of(call);
+    const struct http_request *request = &call->request;
+    struct http_text coding = http_request_field(request, "content-encoding");
+    bool has_body = request->chunked || request->content_length > 0;
+    if (has_body && !is_json(request)) {
+        rest_fail(call, HTTP_UNSUPPORTED_MEDIA_TYPE,
+                  "The request body must be JSON. Send the header "
+                  "Content-Type: application/json.");
+    } else if (has_body && coding.n > 0 &&
+               !http_text_is_word(coding, "identity")) {
+        rest_fail(
+            call, HTTP_UNSUPPORTED_MEDIA_TYPE,
+            "Content-Encoding is not supported. Send the body uncompressed.");
+    } else if ((c->route->flags & REST_STREAMED_BODY) != 0) {
+        c->route->handle(call);
+    } else if (admit(c, request->content_length)) {
+        receive(call);
+    }
+}

@@ -1,0 +1,117 @@
+/* The parts of a call, and of a shard's REST state, that routes do not see. */
+#ifndef HTTP_CALL_CALL_IMPL_H
+#define HTTP_CALL_CALL_IMPL_H
+
+#include "http/call/call.h"
+#include "http/call/settings.h"
+#include "http/server/server.h"
+
+/* shard->clients->rest */
+struct rest_shard {
+    struct broker_shard *shard;
+    struct rest_settings settings;
+    struct http_server *server;
+    struct env_listener *listener; /* on shard 0 */
+    unsigned next_shard, n_handshakes;
+    unsigned n_calls;
+    size_t body_bytes, fetched_bytes; /* see LIMIT_REST_MEMORY */
+    /* Queues for worker threads. Only the first call of each is running, which
+     * leaves the other threads to the disks. */
+    struct call *work, *logins;
+    struct rest_passwords *passwords;
+    struct rest_producers *producers;
+    bool closing;
+    unsigned n_closing; /* parts that have not closed yet, besides the calls */
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+/* Calls `closed` if the shard is closing and nothing is left. */
+void rest_shard_check_closed(struct rest_shard *home);
+
+#define REST_KEY_SIZE 32
+enum rest_method {
+    REST_BY_NONE,
+    REST_BY_PASSWORD,
+    REST_BY_TOKEN,
+    REST_BY_CERTIFICATE
+};
+struct rest_identity {
+    const char *host;             /* the client's IP address */
+    const char *certificate_user; /* or NULL */
+    enum rest_method method;
+    int64_t expires_ms;         /* wall clock; 0: never */
+    uint8_t key[REST_KEY_SIZE]; /* see http/auth/password.h */
+    /* Whether the credentials still hold; NULL: they always do. */
+    bool (*is_valid)(struct rest_call *call);
+};
+
+struct call {
+    struct rest_call pub; /* must be first */
+    struct rest_shard *home;
+    struct http_exchange *exchange; /* NULL: the call has ended */
+    const struct rest_api *api;     /* NULL: no route matches */
+    const struct rest_route *route;
+    struct rest_identity identity;
+    struct cleanup *cleanups;
+    unsigned holds;
+    struct env_deferred free_later;
+    bool streaming, events, has_policy;
+    size_t body_bytes; /* its share of home->body_bytes */
+
+    struct env_timer timer;
+    rest_step after_timer, after_body, after_send;
+
+    struct call_work {
+        struct env_work item;
+        struct call **queue; /* not NULL while it is queued or running */
+        struct call *behind;
+        uint64_t turn;
+        rest_step run, next;
+        struct rest_error error; /* of rest_fail inside `run` */
+    } work;
+
+    /* State of the modules that a call uses; NULL until then. */
+    struct kafka_request *requests;
+    struct login_attempt *login;
+    struct finding *finding;
+    struct producing *producing;
+    struct reading *reading;
+};
+
+static inline struct call *call_of(struct rest_call *call)
+{
+    return (struct call *)call;
+}
+
+/* call.c */
+struct rest_call *rest_call_new(struct rest_shard *home,
+                                struct http_exchange *exchange,
+                                const struct http_request *request);
+/* The exchange was ended: cancels the call's operations, and frees it later. */
+void call_end(struct call *c);
+
+/* work.c: as rest_work, but always on a worker thread. Client addresses take
+ * turns. */
+void call_work(struct call *c, struct call **queue, rest_step run,
+               rest_step next);
+void call_work_cancel(struct call *c);
+
+/* body.c */
+void call_body_take(struct call *c);
+/* Reads and parses the body as the route's flags say, then runs the route. */
+void call_body_then_route(struct rest_call *call);
+
+/* input.c: whether `path` matches a route's pattern. If `name` is not NULL,
+ * `value` gets that parameter. */
+bool call_path_matches(const char *pattern, struct http_text path,
+                       const char *name, struct http_text *value);
+
+/* respond.c */
+void call_fail(struct call *c, struct rest_error error);
+/* False: the credentials no longer hold, and the call has ended. */
+bool call_check_identity(struct call *c);
+
+/* kafka.c */
+void call_kafka_cancel(struct call *c);
+
+#endif

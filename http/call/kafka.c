@@ -1,0 +1,254 @@
+#include "http/call/kafka.h"
+
+#include <utlist.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "broker/shard/shard.h"
+#include "http/call/call_impl.h"
+#include "http/limits.h"
+#include "net/route/session.h"
+#include "schema/find_coordinator.h"
+
+#define CLIENT_ID "flotilla-http"
+#define BACKOFF_FIRST_MS 10
+#define BACKOFF_MAX_MS 250
+
+/* Each has a session of its own, so that none waits behind another. */
+struct kafka_request {
+    struct kafka_request *prev, *next;
+    struct call *call;
+    struct rest_kafka_options options;
+    struct route_session *session;
+    struct route_call routed, find;
+    struct arena copy; /* of the request, for retries */
+    uint64_t deadline_ms;
+    unsigned attempts;
+    struct env_timer timer;
+    bool complete; /* the timer delivers `response` instead of retrying */
+    const void *response;
+    const char *why; /* there is no response */
+};
+
+uint64_t rest_backoff_ms(unsigned attempt)
+{
+    return attempt < 5 ? (uint64_t)BACKOFF_FIRST_MS << attempt : BACKOFF_MAX_MS;
+}
+
+static void request_free(struct kafka_request *r)
+{
+    DL_DELETE(r->call->requests, r);
+    env_timer_stop(&r->timer);
+    route_session_close(r->session);
+    arena_free(&r->copy);
+    mem_free(r);
+}
+
+void call_kafka_cancel(struct call *c)
+{
+    struct kafka_request *r = NULL;
+    struct kafka_request *next = NULL;
+    DL_FOREACH_SAFE(c->requests, r, next)
+    {
+        request_free(r);
+    }
+}
+
+static void submit(struct kafka_request *r)
+{
+    if (r->options.to_broker) {
+        route_submit_to(r->session, r->options.broker, &r->routed,
+                        r->options.request);
+    } else {
+        route_submit(r->session, &r->routed, r->options.request);
+    }
+}
+
+static void deliver(struct kafka_request *r)
+{
+    struct rest_call *call = &r->call->pub;
+    const void *response = r->response;
+    rest_kafka_done done = r->options.done;
+    if (response == NULL && !r->options.optional) {
+        rest_fail(call, HTTP_UNAVAILABLE, "The %s request got no response: %s",
+                  codec_api_find(r->options.api_key)->name,
+                  r->why != NULL ? r->why : "acks is 0");
+        return;
+    }
+    request_free(r);
+    done(call, response);
+}
+
+static void on_timer(struct env_timer *timer)
+{
+    struct kafka_request *r = timer->arg;
+    if (r->complete) {
+        deliver(r);
+    } else {
+        submit(r);
+    }
+}
+
+/* ---- retries ------------------------------------------------------------- */
+struct errors {
+    bool retriable, unknown_outcome, no_coordinator;
+};
+
+static void note_error(void *arg, int16_t code)
+{
+    struct errors *e = arg;
+    e->retriable |= rest_is_retriable(code);
+    e->unknown_outcome |=
+        code == KAFKA_REQUEST_TIMED_OUT || code == KAFKA_NETWORK_EXCEPTION;
+    e->no_coordinator |= code == KAFKA_COORDINATOR_NOT_AVAILABLE;
+}
+
+/* Whether a second copy of the request is harmless if the first was applied. */
+static bool is_repeatable(int16_t key)
+{
+    return key == API_LIST_OFFSETS || key == API_OFFSET_FETCH ||
+           key == API_OFFSET_COMMIT || key == API_LIST_GROUPS ||
+           key == API_DESCRIBE_GROUPS || key == API_CONSUMER_GROUP_DESCRIBE;
+}
+
+static void on_found(struct route_call *find, struct route_response *response)
+{
+    (void)find;
+    (void)response;
+}
+
+/* The first FindCoordinator of a cluster creates the offsets topic. It must
+ * name a group that the user may describe, so it names that of the URL. */
+static void find_coordinator(struct kafka_request *r)
+{
+    struct find_coordinator_request in = {
+        .key = rest_path(&r->call->pub, "group")};
+    if (in.key.n <= 0) {
+        in.key = rest_query(&r->call->pub, "group");
+    }
+    if (in.key.n <= 0) {
+        in.key = WIRE_STR(CLIENT_ID);
+    }
+    route_cancel(&r->find);
+    r->find = (struct route_call){
+        .api_key = API_FIND_COORDINATOR, .version = 3, .done = on_found};
+    route_submit(r->session, &r->find, &in);
+}
+
+static bool retry(struct kafka_request *r,
+                  const struct route_response *response)
+{
+    const struct rest_kafka_options *o = &r->options;
+    struct errors e = {0};
+    uint64_t pause = rest_backoff_ms(r->attempts++) + response->throttle_ms;
+    if (response->body == NULL || r->call->home->closing ||
+        env_now_ms(r->call->pub.shard->env) + pause >= r->deadline_ms) {
+        return false;
+    }
+    codec_errors(codec_api_find(o->api_key)->response, response->body,
+                 o->version, note_error, &e);
+    if (!e.retriable || (e.unknown_outcome && !is_repeatable(o->api_key))) {
+        return false;
+    }
+    if (e.no_coordinator) {
+        find_coordinator(r);
+    }
+    env_timer_start(&r->timer, pause);
+    return true;
+}
+
+static void on_response(struct route_call *routed,
+                        struct route_response *response)
+{
+    struct kafka_request *r = routed->arg;
+    if (retry(r, response)) {
+        return;
+    }
+    r->complete = true;
+    r->response = response->body;
+    r->why = response->why;
+    if (response->body != NULL) {
+        arena_move(r->options.arena, response->arena);
+    }
+    /* HTTP clients do not throttle themselves, so the response is delayed. */
+    if (response->throttle_ms > 0 && !r->call->home->closing) {
+        env_timer_start(&r->timer, response->throttle_ms);
+    } else {
+        deliver(r);
+    }
+}
+
+/* Copies the request with all that it points to, by way of its encoding. */
+static bool keep_request(struct kafka_request *r)
+{
+    const struct codec_message *m = codec_api_find(r->options.api_key)->request;
+    struct wire_writer writer;
+    struct wire_reader reader;
+    wire_writer_init(&writer, 0);
+    codec_encode(m, &writer, r->options.request, r->options.version);
+    void *bytes = arena_alloc(&r->copy, writer.size);
+    void *request = arena_alloc(&r->copy, m->body->size);
+    wire_writer_copy(&writer, bytes);
+    wire_reader_init(&reader, bytes, writer.size);
+    wire_writer_free(&writer);
+    codec_decode(m, &reader, r->options.version, &r->copy, request);
+    r->options.request = request;
+    return reader.err == ERR_OK;
+}
+
+struct route_identity rest_identity_of(struct rest_call *call)
+{
+    const struct call *c = call_of(call);
+    ASSERT(call->user != NULL);
+    return (struct route_identity){.principal = call->user,
+                                   .host = c->identity.host,
+                                   .listener = c->home->settings.security.name,
+                                   .client_id = CLIENT_ID};
+}
+
+void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
+{
+    struct call *c = call_of(call);
+    if (c->exchange == NULL) {
+        return;
+    }
+    struct route_identity identity = rest_identity_of(call);
+    struct kafka_request *r = mem_zalloc(sizeof *r);
+    r->call = c;
+    r->options = *o;
+    r->options.arena = o->arena != NULL ? o->arena : &call->arena;
+    r->session = route_session_open(call->shard, &identity);
+    r->routed = (struct route_call){.api_key = o->api_key,
+                                    .version = o->version,
+                                    .done = on_response,
+                                    .arg = r};
+    env_timer_init(call->shard->env, &r->timer, on_timer, r);
+    DL_APPEND(c->requests, r);
+    submit(r);
+    /* In Metadata, a partition without a leader is a result, not a failure. */
+    bool retries =
+        o->retry_ms > 0 || (o->retry_ms == 0 && o->api_key != API_METADATA);
+    if (retries && keep_request(r)) {
+        r->deadline_ms =
+            env_now_ms(call->shard->env) +
+            (uint64_t)(o->retry_ms > 0 ? o->retry_ms : LIMIT_REST_TIMEOUT_MS);
+    }
+}
+
+void rest_kafka(struct rest_call *call, int16_t api_key, int16_t version,
+                const void *request, rest_kafka_done done)
+{
+    rest_kafka_with(call, &(struct rest_kafka_options){.api_key = api_key,
+                                                       .version = version,
+                                                       .request = request,
+                                                       .done = done});
+}
+
+bool rest_has_one(struct rest_call *call, int32_t n_results)
+{
+    if (n_results != 1) {
+        rest_fail(call, HTTP_BAD_GATEWAY,
+                  "A broker returned %d results instead of one.", n_results);
+    }
+    return n_results == 1;
+}

@@ -1,0 +1,224 @@
+/* Responses, errors and streams of a call. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <strings.h>
+
+#include "http/call/call_impl.h"
+
+#define MESSAGE_MAX 1024
+#define POLICY "Content-Security-Policy"
+
+void rest_header(struct rest_call *call, const char *name, const char *value)
+{
+    struct call *c = call_of(call);
+    if (c->exchange != NULL && !c->streaming) {
+        c->has_policy |= strcasecmp(name, POLICY) == 0;
+        http_header(c->exchange, name, value);
+    }
+}
+
+/* Records are untrusted: a browser must never run or embed a response. */
+static void add_safety_headers(struct rest_call *call)
+{
+    rest_header(call, "X-Content-Type-Options", "nosniff");
+    rest_header(call, "Cross-Origin-Resource-Policy", "same-origin");
+    if (!call_of(call)->has_policy) {
+        rest_header(call, POLICY, "default-src 'none'; frame-ancestors 'none'");
+    }
+}
+
+void rest_respond(struct rest_call *call, enum http_status status)
+{
+    struct call *c = call_of(call);
+    if (c->exchange == NULL) {
+        return;
+    }
+    if (call->out.depth > 0) {
+        json_out_end_all(&call->out);
+        buffer_append(&call->out.text, "\n", 1);
+    }
+    if (status == HTTP_UNAVAILABLE || status == HTTP_TOO_MANY_REQUESTS) {
+        rest_header(call, "Retry-After", "1");
+    }
+    add_safety_headers(call);
+    http_response(c->exchange, status, call->content_type, &call->out.text);
+    call_end(c);
+}
+
+void rest_respond_ok(struct rest_call *call)
+{
+    rest_respond(call, HTTP_OK);
+}
+
+/* ---- streams ------------------------------------------------------------- */
+void rest_stream_begin(struct rest_call *call, const char *content_type)
+{
+    struct call *c = call_of(call);
+    if (c->exchange == NULL) {
+        return;
+    }
+    add_safety_headers(call);
+    rest_header(call, "X-Accel-Buffering", "no"); /* for nginx */
+    http_stream_begin(c->exchange, content_type);
+    c->streaming = true;
+    c->events = strcmp(content_type, REST_EVENT_STREAM) == 0;
+    if (call->request.head) {
+        http_stream_end(c->exchange);
+        call_end(c);
+    }
+}
+
+bool call_check_identity(struct call *c)
+{
+    if (c->identity.is_valid == NULL || c->identity.is_valid(&c->pub)) {
+        return true;
+    }
+    rest_fail(&c->pub, HTTP_UNAUTHORIZED,
+              "The credentials have expired or changed. Authenticate again.");
+    return false;
+}
+
+void rest_stream_send(struct rest_call *call, rest_step next)
+{
+    struct call *c = call_of(call);
+    if (c->exchange == NULL || !call_check_identity(c)) {
+        return;
+    }
+    if (call->out.text.size == 0) {
+        rest_after(call, 0, next);
+        return;
+    }
+    c->after_send = next;
+    http_stream_write(c->exchange, call->out.text.data, call->out.text.size);
+    buffer_free(&call->out.text);
+}
+
+static void put_line(struct buffer *b, const char *prefix, const void *text,
+                     size_t size)
+{
+    buffer_append(b, prefix, strlen(prefix));
+    buffer_append(b, text, size);
+    buffer_append(b, "\n", 1);
+}
+
+/* The id is last: some clients remember it before the event is complete. */
+static void frame_event(struct json_out *out, const char *event, const char *id)
+{
+    struct buffer framed = {0};
+    json_out_end_all(out);
+    put_line(&framed, "event: ", event, strlen(event));
+    put_line(&framed, "data: ", out->text.data, out->text.size);
+    if (id != NULL) {
+        put_line(&framed, "id: ", id, strlen(id));
+    }
+    buffer_append(&framed, "\n", 1);
+    json_out_reset(out);
+    out->text = framed;
+}
+
+void rest_stream_event(struct rest_call *call, const char *event,
+                       const char *id, rest_step next)
+{
+    frame_event(&call->out, event, id);
+    rest_stream_send(call, next);
+}
+
+void rest_stream_end(struct rest_call *call)
+{
+    struct call *c = call_of(call);
+    if (c->exchange != NULL) {
+        http_stream_write(c->exchange, call->out.text.data,
+                          call->out.text.size);
+        http_stream_end(c->exchange);
+        call_end(c);
+    }
+}
+
+/* ---- errors -------------------------------------------------------------- */
+static const char *status_name(enum http_status status)
+{
+    switch (status) {
+#define X(name, code, reason) \
+    case HTTP_##name:         \
+        return #name;
+        HTTP_STATUS_MAP(X)
+#undef X
+    }
+    return "UNKNOWN";
+}
+
+static void write_error(struct call *c, struct rest_error *error)
+{
+    struct json_out *o = &c->pub.out;
+    bool has_type = c->api != NULL && c->api->content_type != NULL;
+    c->pub.content_type = has_type ? c->api->content_type : REST_JSON;
+    json_out_reset(o);
+    if (c->api != NULL && c->api->write_error != NULL) {
+        c->api->write_error(&c->pub, error);
+        return;
+    }
+    json_out_object(o, NULL);
+    json_out_text(o, "error",
+                  error->kafka != KAFKA_NONE
+                      ? kafka_error_name((int16_t)error->kafka)
+                      : status_name(error->status));
+    json_out_text(o, "message", error->message);
+}
+
+void call_fail(struct call *c, struct rest_error error)
+{
+    if (c->work.queue != NULL) { /* this is a worker thread */
+        c->work.error = c->work.error.message == NULL ? error : c->work.error;
+        return;
+    }
+    if (c->exchange == NULL) {
+        return;
+    }
+    write_error(c, &error);
+    if (!c->streaming) {
+        rest_respond(&c->pub, error.status);
+    } else if (c->events) {
+        frame_event(&c->pub.out, "error", NULL);
+        rest_stream_end(&c->pub);
+    } else {
+        http_abort(c->exchange);
+        call_end(c);
+    }
+}
+
+void rest_fail(struct rest_call *call, enum http_status status,
+               const char *format, ...)
+{
+    char text[MESSAGE_MAX];
+    va_list args;
+    int n = call->item.list == NULL
+                ? 0
+                : snprintf(text, sizeof text, "%s[%d]: ", call->item.list,
+                           call->item.index);
+    va_start(args, format);
+    vsnprintf(text + n, sizeof text - (size_t)n, format, args);
+    va_end(args);
+    call_fail(call_of(call),
+              (struct rest_error){status, KAFKA_NONE,
+                                  arena_strdup(&call->arena, text)});
+}
+
+bool rest_failed(struct rest_call *call, int16_t code, struct wire_str detail,
+                 const char *action, ...)
+{
+    char text[MESSAGE_MAX];
+    va_list args;
+    if (code == KAFKA_NONE) {
+        return false;
+    }
+    va_start(args, action);
+    vsnprintf(text, sizeof text, action, args);
+    va_end(args);
+    detail = detail.n > 0 ? detail : wire_str_of(rest_reason_of(code));
+    const char *message =
+        arena_printf(&call->arena, "Cannot %s: %.*s", text, detail.n, detail.p);
+    call_fail(call_of(call),
+              (struct rest_error){rest_status_of(code), (enum kafka_error)code,
+                                  message});
+    return true;
+}

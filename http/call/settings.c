@@ -1,0 +1,98 @@
+#include "http/call/settings.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "auth/settings/security.h"
+
+static bool authenticates(const struct broker_config *c,
+                          const struct config_listener *l)
+{
+    struct config_tls tls;
+    config_tls_read(c, l, &tls);
+    return l->sasl || (l->tls && strcmp(tls.client_auth, "required") == 0);
+}
+
+/* The named listener, or else the first of the strictest ones. */
+static const struct config_listener *choose(const struct broker_config *c,
+                                            const struct config_listeners *all,
+                                            const char *name)
+{
+    const struct config_listener *best = NULL;
+    int best_rank = -1;
+    for (const struct config_listener *l = all->listen;
+         l < all->listen + all->n; l++) {
+        int rank = 2 * authenticates(c, l) + l->tls;
+        if (rank > best_rank &&
+            (name[0] == '\0' || strcasecmp(name, l->name) == 0)) {
+            best = l;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+static const char *text_of(const struct broker_config *c, const char *key)
+{
+    const char *value = broker_config_get(c, key);
+    return value != NULL ? value : "";
+}
+
+bool rest_settings_read(const struct broker_config *c,
+                        struct rest_settings *out, char *why, size_t why_size)
+{
+    const char *name = text_of(c, "http.security.listener");
+    *out = (struct rest_settings){
+        .address = text_of(c, "http.listener"),
+        .allowed_hosts = text_of(c, "http.allowed.hosts"),
+        .allowed_origins = text_of(c, "http.allowed.origins"),
+        .body_max = (size_t)broker_config_int(c, "http.request.max.bytes"),
+        .connections_max = (int)broker_config_int(c, "http.max.connections")};
+    why[0] = '\0';
+    if (out->address[0] == '\0' ||
+        config_listeners_read(c, &out->listeners, why, why_size) != ERR_OK ||
+        out->listeners.n == 0) { /* a dedicated controller serves no clients */
+        return false;
+    }
+    if (!config_address_split(out->address, out->host, sizeof out->host,
+                              &out->port)) {
+        snprintf(why, why_size,
+                 "The REST API is disabled, because http.listener=%.120s "
+                 "cannot be parsed: expected HOST:PORT.",
+                 out->address);
+        return false;
+    }
+    const struct config_listener *l = choose(c, &out->listeners, name);
+    if (l == NULL) {
+        snprintf(
+            why, why_size,
+            "The REST API is disabled, because http.security.listener=%.120s "
+            "is not the name of a client listener in `listeners`.",
+            name);
+        return false;
+    }
+    out->security = *l;
+    out->authenticates = authenticates(c, l);
+    return true;
+}
+
+bool rest_settings_warning(const struct broker_config *c, char *why,
+                           size_t why_size)
+{
+    struct rest_settings s;
+    if (!rest_settings_read(c, &s, why, why_size)) {
+        return why[0] != '\0';
+    }
+    if (config_is_loopback(s.host) || (s.authenticates && s.security.tls)) {
+        return false;
+    }
+    snprintf(why, why_size,
+             "http.listener accepts %s on port %d without %s, like listener "
+             "%s: keep it in a closed network, or name a SASL_SSL listener in "
+             "http.security.listener.",
+             s.authenticates ? "passwords and tokens" : "any client",
+             (int)s.port, s.authenticates ? "TLS" : "authentication",
+             s.security.name);
+    return true;
+}

@@ -1,0 +1,31 @@
+/* The http.* configuration keys, checked and resolved. Pure.
+ *
+ * Invariant: unless http.security.listener says otherwise, HTTP requires
+ * authentication if any Kafka listener of the broker does. */
+#ifndef HTTP_CALL_SETTINGS_H
+#define HTTP_CALL_SETTINGS_H
+
+#include "config/listeners.h"
+
+/* Lives as long as the configuration. */
+struct rest_settings {
+    const char *address;
+    char host[LIMIT_ADDRESS];
+    int32_t port;
+    struct config_listeners listeners;
+    struct config_listener security; /* its TLS and SASL settings apply */
+    bool authenticates;
+    const char *allowed_hosts, *allowed_origins;
+    size_t body_max;
+    int connections_max;
+};
+
+/* False: there is no HTTP listener. `why` is then a sentence if it is
+ * misconfigured, and otherwise empty. */
+bool rest_settings_read(const struct broker_config *c,
+                        struct rest_settings *out, char *why, size_t why_size);
+/* Writes a sentence if the listener is misconfigured or exposed. */
+bool rest_settings_warning(const struct broker_config *c, char *why,
+                           size_t why_size);
+
+#endif

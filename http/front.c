@@ -1,0 +1,283 @@
+#include "http/front.h"
+
+#include <stdio.h>
+
+#include "auth/certificates.h"
+#include "auth/principal/principal.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "base/tls/env_tls.h"
+#include "http/call/call_impl.h"
+#include "http/limits.h"
+#include "http/records/producers.h"
+#include "http/routes.h"
+#include "metadata/image/config_effective.h"
+#include "net/front.h"
+#include "net/wire/admission.h"
+#include "net/wire/connection.h"
+
+/* The client of one connection. */
+struct peer {
+    struct broker_shard *shard;
+    struct admission_place *place;
+    struct tls_context *tls; /* NULL: plaintext */
+    char *certificate_user;
+    char host[LIMIT_ADDRESS];
+};
+
+static void peer_free(void *arg)
+{
+    struct peer *p = arg;
+    if (p->place != NULL) {
+        admission_leave(p->place);
+    }
+    tls_context_free(p->tls);
+    mem_free(p->certificate_user);
+    mem_free(p);
+}
+
+static void drop(struct peer *p, struct env_stream *stream)
+{
+    if (stream != NULL) {
+        env_stream_close(stream);
+    }
+    peer_free(p);
+}
+
+/* ---- connections --------------------------------------------------------- */
+static int connections_per_shard(const struct rest_shard *home)
+{
+    int n = (int)broker_n_shards(home->shard->broker);
+    return (home->settings.connections_max + n - 1) / n;
+}
+
+/* As on the Kafka listener, a certificate names the user only without SASL. */
+static bool read_certificate(struct peer *p, const struct env_stream *stream)
+{
+    const struct config_listener *l =
+        &p->shard->clients->rest->settings.security;
+    const struct principal_rules *rules =
+        front_principals(p->shard->broker, l->name);
+    char *subject;
+    if (!env_tls_subject(stream, &subject)) {
+        return false;
+    }
+    bool names_user = subject != NULL && !l->sasl;
+    if (names_user && rules != NULL) {
+        p->certificate_user = principal_rules_apply(rules, subject);
+    }
+    mem_free(subject);
+    return !names_user || p->certificate_user != NULL;
+}
+
+static void on_handshake(void *arg, struct env_stream *stream, const char *why)
+{
+    struct peer *p = arg;
+    struct shard_clients *clients = p->shard->clients;
+    clients->rest->n_handshakes--;
+    if (stream != NULL && read_certificate(p, stream)) {
+        http_server_adopt(clients->rest->server, stream, p);
+        return;
+    }
+    if (stream != NULL) {
+        why =
+            "no rule of ssl.principal.mapping.rules maps the client's "
+            "certificate to a user";
+    }
+    if (why[0] != '\0' && connections_may_complain(clients->connections)) {
+        log_warn("http", "TLS handshake failed client=%s reason=%s", p->host,
+                 LOG_VALUE(why));
+    }
+    drop(p, stream);
+}
+
+/* On the connection's shard, which may have stopped meanwhile. */
+static void on_arrival(void *arg, struct env_stream *stream)
+{
+    struct peer *p = arg;
+    struct shard_clients *clients = p->shard->clients;
+    if (stream == NULL || clients == NULL || clients->rest->closing ||
+        (int)clients->rest->n_handshakes >=
+            connections_per_shard(clients->rest)) {
+        drop(p, stream);
+    } else if (p->tls == NULL) {
+        http_server_adopt(clients->rest->server, stream, p);
+    } else {
+        clients->rest->n_handshakes++;
+        env_tls_accept(clients->tls, stream, p->tls, on_handshake, p);
+    }
+}
+
+/* HTTP connections also count toward the broker's limits. */
+static struct admission_place *admit(const struct broker_shard *s,
+                                     const char *host)
+{
+    const struct broker_config *c = broker_current_config(s->broker);
+    node_id node = broker_node(s->broker);
+    struct admission_limits limits = {
+        .all =
+            config_broker_effective_int(s->image, c, node, "max.connections"),
+        .per_address = config_broker_effective_int(s->image, c, node,
+                                                   "max.connections.per.ip"),
+        .overrides = config_broker_effective(
+            s->image, c, node, "max.connections.per.ip.overrides")};
+    return admission_enter(front_admission(s->broker), &limits, host,
+                           env_now_ms(s->env));
+}
+
+static void on_accept(void *arg, struct env_stream *stream)
+{
+    struct rest_shard *first = arg;
+    const struct config_listener *security = &first->settings.security;
+    struct broker *b = first->shard->broker;
+    struct peer *p = mem_zalloc(sizeof *p);
+    int32_t port;
+    if (config_address_split(env_stream_peer(stream), p->host, sizeof p->host,
+                             &port)) {
+        p->place = admit(first->shard, p->host);
+    }
+    p->shard = broker_shard(b, first->next_shard++ % broker_n_shards(b));
+    p->tls = certificates_take(front_certificates(b), security->name);
+    if (p->place == NULL || (security->tls && p->tls == NULL)) {
+        drop(p, stream);
+    } else if (p->shard == first->shard) {
+        on_arrival(p, stream);
+    } else {
+        env_stream_move(stream, p->shard->env, on_arrival, p);
+    }
+}
+
+static void on_request(void *arg, struct http_exchange *exchange,
+                       const struct http_request *request)
+{
+    const struct peer *p = http_peer(exchange);
+    struct rest_call *call = rest_call_new(arg, exchange, request);
+    struct rest_identity *id = &call_of(call)->identity;
+    id->host = arena_strdup(&call->arena, p->host);
+    if (p->certificate_user != NULL) {
+        id->certificate_user = arena_strdup(&call->arena, p->certificate_user);
+    }
+    rest_dispatch(call);
+}
+
+static void on_rejected(void *arg, struct http_exchange *exchange,
+                        const struct http_request *request)
+{
+    rest_fail(rest_call_new(arg, exchange, request), request->status, "%s",
+              request->why);
+}
+
+/* ---- shards -------------------------------------------------------------- */
+static void front_shard_open(struct broker_shard *s)
+{
+    char why[512]; /* rest_settings_warning has reported it */
+    struct rest_settings settings;
+    net_front.shard_open(s);
+    if (!rest_settings_read(broker_static_config(s->broker), &settings, why,
+                            sizeof why)) {
+        return;
+    }
+    struct rest_shard *home = s->clients->rest = mem_zalloc(sizeof *home);
+    home->shard = s;
+    home->settings = settings;
+    home->producers = rest_producers_new();
+    struct http_server_options options = {
+        .dialect = HTTP_STRICT,
+        .head_max = LIMIT_REST_HEAD,
+        .connections_max = connections_per_shard(home),
+        .handle = on_request,
+        .reject = on_rejected,
+        .release = peer_free,
+        .arg = home};
+    home->server = http_server_new(s->env, &options);
+}
+
+static void front_listening(struct broker_shard *first)
+{
+    struct rest_shard *home = first->clients->rest;
+    if (home == NULL) {
+        return;
+    }
+    const struct rest_settings *s = &home->settings;
+    enum err e =
+        env_listen(first->env, s->address, on_accept, home, &home->listener);
+    if (e != ERR_OK) {
+        home->listener = NULL;
+        log_warn(
+            "http",
+            "the REST API and the console will not be available: cannot listen "
+            "on %s: %s; to use another address, change `http.listener`",
+            s->address, broker_listen_why(e));
+        return;
+    }
+    env_listener_yield(home->listener);
+    log_info("http", "listening address=%s security_listener=%s",
+             LOG_VALUE(env_listener_address(home->listener)), s->security.name);
+}
+
+bool http_front_url(const struct broker *b, char *url, size_t size)
+{
+    const struct rest_shard *home = broker_shard(b, 0)->clients->rest;
+    char host[LIMIT_ADDRESS];
+    int32_t port;
+    if (home == NULL || home->listener == NULL ||
+        !config_address_split(env_listener_address(home->listener), host,
+                              sizeof host, &port)) {
+        return false;
+    }
+    bool any = host[strspn(host, "0.:")] == '\0';
+    bool v6 = !any && strchr(host, ':') != NULL;
+    snprintf(url, size, "%s://%s%s%s:%d/",
+             home->settings.security.tls ? "https" : "http", v6 ? "[" : "",
+             any ? "localhost" : host, v6 ? "]" : "", (int)port);
+    return true;
+}
+
+static void on_part_closed(void *arg)
+{
+    struct rest_shard *home = arg;
+    home->n_closing--;
+    rest_shard_check_closed(home);
+}
+
+static void front_shard_close(struct broker_shard *s, uint32_t ms,
+                              void (*closed)(void *arg), void *arg)
+{
+    struct rest_shard *home = s->clients->rest;
+    if (home == NULL) {
+        net_front.shard_close(s, ms, closed, arg);
+        return;
+    }
+    if (home->listener != NULL) {
+        env_listener_close(home->listener);
+        home->listener = NULL;
+    }
+    home->closing = true;
+    home->n_closing = 2;
+    home->closed = closed;
+    home->closed_arg = arg;
+    http_server_close(home->server, ms, on_part_closed, home);
+    net_front.shard_close(s, ms, on_part_closed, home);
+}
+
+static void front_shard_free(struct broker_shard *s)
+{
+    struct rest_shard *home = s->clients->rest;
+    if (home != NULL) {
+        http_server_free(home->server);
+        rest_producers_free(home->producers);
+        mem_free(home->passwords);
+        mem_free(home);
+    }
+    net_front.shard_free(s);
+}
+
+struct broker_front http_front(void)
+{
+    struct broker_front front = net_front;
+    front.shard_open = front_shard_open;
+    front.listening = front_listening;
+    front.shard_close = front_shard_close;
+    front.shard_free = front_shard_free;
+    return front;
+}

@@ -1,0 +1,84 @@
+#include "http/records/cursor.h"
+
+#include "base/crc32c.h"
+#include "base/digest.h"
+#include "http/limits.h"
+
+#define VERSION 1
+#define ALL_PARTITIONS 1
+#define UNCOMMITTED 2
+
+void cursor_write(const struct rest_read *read, struct buffer *out)
+{
+    struct wire_writer w;
+    int32_t previous = -1;
+    wire_writer_init(&w, 0);
+    wire_write_i8(&w, VERSION);
+    wire_write_i8(&w, (int8_t)((read->all_partitions ? ALL_PARTITIONS : 0) |
+                               (read->uncommitted ? UNCOMMITTED : 0)));
+    wire_write_uuid(&w, &read->topic_id);
+    wire_write_uvarint(&w, (uint32_t)read->first);
+    wire_write_uvarint(&w, (uint32_t)read->n_positions);
+    for (int32_t i = 0; i < read->n_positions; i++) {
+        const struct rest_position *p = &read->positions[i];
+        wire_write_uvarint(&w, (uint32_t)(p->partition - 1 - previous));
+        wire_write_uvarint(&w, (uint32_t)(p->offset >> 32));
+        wire_write_uvarint(&w, (uint32_t)p->offset);
+        previous = p->partition;
+    }
+    wire_write_i32(&w, (int32_t)crc32c(0, w.own, w.n_own));
+    buffer_clear(out);
+    char *text = (char *)buffer_reserve(out, BASE64_SIZE(w.n_own));
+    base64_write(w.own, w.n_own, text);
+    wire_writer_free(&w);
+    size_t n = strcspn(text, "=");
+    for (size_t i = 0; i < n; i++) {
+        text[i] = (char)(text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i]);
+    }
+    text[n] = '\0';
+    buffer_added(out, n + 1);
+}
+
+static bool read_positions(struct wire_reader *r, struct arena *a,
+                           struct rest_read *read)
+{
+    uint32_t first = wire_read_uvarint(r);
+    uint32_t n = wire_read_uvarint(r);
+    int64_t partition = -1;
+    if (n > LIMIT_REST_PARTITIONS || first >= n) {
+        return false;
+    }
+    read->first = (int32_t)first;
+    read->n_positions = (int32_t)n;
+    read->positions = arena_array(a, n, sizeof *read->positions);
+    for (uint32_t i = 0; i < n; i++) {
+        partition += 1 + (int64_t)wire_read_uvarint(r);
+        int64_t high = wire_read_uvarint(r);
+        if (partition > INT32_MAX || high > INT32_MAX) {
+            return false;
+        }
+        read->positions[i] =
+            (struct rest_position){.partition = (int32_t)partition,
+                                   .offset = high << 32 | wire_read_uvarint(r)};
+    }
+    return true;
+}
+
+bool cursor_read(struct wire_str text, struct arena *a, struct rest_read *read)
+{
+    struct wire_reader r;
+    size_t size = text.n > 0 ? (size_t)text.n : 0;
+    uint8_t *bytes = arena_alloc(a, size + 1);
+    if (!base64url_read(text.p, size, bytes, size, &size)) {
+        return false;
+    }
+    wire_reader_init(&r, bytes, size);
+    int8_t version = wire_read_i8(&r);
+    int8_t flags = wire_read_i8(&r);
+    read->all_partitions = (flags & ALL_PARTITIONS) != 0;
+    read->uncommitted = (flags & UNCOMMITTED) != 0;
+    read->topic_id = wire_read_uuid(&r);
+    return version == VERSION && !uuid_is_zero(&read->topic_id) &&
+           read_positions(&r, a, read) && wire_left(&r) == 4 &&
+           (uint32_t)wire_read_i32(&r) == crc32c(0, bytes, size - 4);
+}

@@ -1,0 +1,293 @@
+/* Where a read starts. */
+#include <stdlib.h>
+
+#include "broker/shard/shard.h"
+#include "http/call/kafka.h"
+#include "http/limits.h"
+#include "http/records/cursor.h"
+#include "http/records/read_impl.h"
+#include "http/records/topic.h"
+#include "schema/list_offsets.h"
+
+static bool fail_too_many(struct rest_call *call)
+{
+    rest_fail(call, HTTP_BAD_REQUEST,
+              "A request can read at most %d partitions. Select some, as in "
+              "partitions=0-%d.",
+              LIMIT_REST_PARTITIONS, LIMIT_REST_PARTITIONS - 1);
+    return false;
+}
+
+/* ---- the query ----------------------------------------------------------- */
+static bool read_number(struct http_text text, int64_t min, int64_t max,
+                        int64_t *out)
+{
+    return decimal_read(text.p, text.n, min, max, out);
+}
+
+/* FIRST[-LAST][:OFFSET] */
+static bool read_range(struct http_text item, int64_t range[2], int64_t *offset)
+{
+    size_t size = item.n;
+    struct http_text last = http_text_take(&item, ':');
+    size_t range_size = last.n;
+    struct http_text first = http_text_take(&last, '-');
+    return read_number(first, 0, INT32_MAX, &range[0]) &&
+           read_number(first.n == range_size ? first : last, range[0],
+                       INT32_MAX, &range[1]) &&
+           (range_size == size || read_number(item, 0, INT64_MAX, offset));
+}
+
+static bool read_partitions(struct rest_call *call, struct rest_read *read,
+                            struct http_text list)
+{
+    bool valid = list.n > 0 && list.p[list.n - 1] != ',';
+    read->positions =
+        REST_NEW(call, struct rest_position, LIMIT_REST_PARTITIONS);
+    while (valid && list.n > 0) {
+        int64_t range[2] = {0}, offset = read->start;
+        valid = read_range(http_text_take(&list, ','), range, &offset);
+        for (int64_t p = range[0]; valid && p <= range[1]; p++) {
+            if (read->n_positions == LIMIT_REST_PARTITIONS) {
+                return fail_too_many(call);
+            }
+            read->positions[read->n_positions++] = (struct rest_position){
+                .partition = (int32_t)p, .offset = offset};
+        }
+    }
+    qsort(read->positions, (size_t)read->n_positions, sizeof *read->positions,
+          rest_partition_order);
+    for (int32_t i = 1; valid && i < read->n_positions; i++) {
+        valid =
+            read->positions[i].partition != read->positions[i - 1].partition;
+    }
+    if (!valid) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The parameter `partitions` must list each partition once, "
+                  "as in 0,4-7, or with offsets, as in 0:15,1:20.");
+    }
+    return valid;
+}
+
+static bool read_start(struct rest_call *call, struct rest_read *read)
+{
+    struct wire_str from = rest_query(call, "from");
+    int64_t time_ms = -1, last = -1;
+    read->start = wire_str_is(from, "latest") ? REST_LATEST : REST_EARLIEST;
+    if (from.n >= 0 && choice_index(from, "earliest|latest") < 0 &&
+        !decimal_read(from.p, (size_t)from.n, 0, INT64_MAX, &read->start)) {
+        rest_fail(
+            call, HTTP_BAD_REQUEST,
+            "The parameter `from` must be earliest, latest or an offset.");
+        return false;
+    }
+    if (!rest_query_int(call, "timestamp", 0, INT64_MAX, &time_ms) ||
+        !rest_query_int(call, "last", 0, INT64_MAX, &last)) {
+        return false;
+    }
+    if (time_ms >= 0) {
+        read->start = REST_AT_TIME;
+        read->time_ms = time_ms;
+    } else if (last >= 0) {
+        read->start = REST_LATEST;
+        read->last = last;
+    }
+    return true;
+}
+
+bool rest_read_from_cursor(struct rest_call *call, struct rest_read *read,
+                           struct wire_str cursor)
+{
+    read->start = 0; /* of partitions that were added since */
+    if (!cursor_read(cursor, &call->arena, read)) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The cursor is not valid. Pass the cursor of an earlier page "
+                  "unchanged.");
+        return false;
+    }
+    return true;
+}
+
+bool rest_read_from_query(struct rest_call *call, struct rest_read *read)
+{
+    struct http_text event =
+        http_request_field(&call->request, "last-event-id");
+    struct wire_str cursor = event.n > 0
+                                 ? (struct wire_str){event.p, (int32_t)event.n}
+                                 : rest_query(call, "cursor");
+    struct wire_str partitions = rest_query(call, "partitions");
+    int isolation = 0;
+    if (!read_start(call, read) ||
+        !rest_query_choice(call, "isolation", "read_committed|read_uncommitted",
+                           &isolation)) {
+        return false;
+    }
+    read->uncommitted = isolation == 1;
+    read->all_partitions = partitions.n < 0;
+    return (read->all_partitions ||
+            read_partitions(
+                call, read,
+                (struct http_text){partitions.p, (size_t)partitions.n})) &&
+           (cursor.n <= 0 || rest_read_from_cursor(call, read, cursor));
+}
+
+/* ---- offsets ------------------------------------------------------------- */
+bool reading_add_partitions(struct rest_call *call, int32_t count,
+                            int64_t start)
+{
+    struct rest_read *read = call_of(call)->reading->read;
+    if (count <= read->n_positions) {
+        return true;
+    }
+    if (count > LIMIT_REST_PARTITIONS) {
+        return fail_too_many(call);
+    }
+    struct rest_position *all = REST_NEW(call, struct rest_position, count);
+    for (int32_t i = 0; i < count; i++) {
+        const struct rest_position *known = rest_read_position(read, i);
+        all[i] = known != NULL
+                     ? *known
+                     : (struct rest_position){
+                           .partition = i, .offset = start, .end = -1};
+    }
+    read->positions = all;
+    read->n_positions = count;
+    return true;
+}
+
+/* The end is listed first. A search by time that finds nothing starts there,
+ * and so cannot miss a record that arrives between the two requests. */
+static int64_t next_question(const struct rest_read *read,
+                             const struct rest_position *p)
+{
+    if (p->offset != REST_EARLIEST && p->end < 0) {
+        return REST_LATEST;
+    }
+    return p->offset == REST_AT_TIME ? read->time_ms : REST_EARLIEST;
+}
+
+static void take_offset(const struct rest_read *read, struct rest_position *p,
+                        int64_t offset)
+{
+    if (next_question(read, p) == REST_LATEST) {
+        p->end = offset;
+        p->offset =
+            p->offset == REST_LATEST && read->last == 0 ? offset : p->offset;
+    } else if (p->offset == REST_LATEST && p->end - read->last > offset) {
+        p->offset = p->end - read->last;
+    } else {
+        p->offset = offset >= 0 ? offset : p->end;
+    }
+}
+
+static void list_offsets(struct rest_call *call);
+
+static void on_offsets(struct rest_call *call, const void *response)
+{
+    const struct list_offsets_response *r = response;
+    struct reading *g = call_of(call)->reading;
+    bool in_time =
+        env_now_ms(call->shard->env) - g->begun_ms < LIMIT_REST_TIMEOUT_MS;
+    uint64_t pause = 0;
+    if (!rest_has_one(call, r->n_topics)) {
+        return;
+    }
+    for (int32_t i = 0; i < r->topics->n_partitions; i++) {
+        const struct list_offsets_response_partition *result =
+            &r->topics->partitions[i];
+        struct rest_position *p =
+            rest_read_position(g->read, result->partition_index);
+        if (in_time && rest_topic_may_recover(call, &g->read->topic_id,
+                                              result->error_code)) {
+            pause = rest_backoff_ms(g->attempts);
+        } else if (reading_failed(call, result->error_code,
+                                  result->partition_index)) {
+            return;
+        } else if (p != NULL) {
+            take_offset(g->read, p, result->offset);
+        }
+    }
+    g->attempts++;
+    rest_after(call, pause, list_offsets);
+}
+
+static void list_offsets(struct rest_call *call)
+{
+    struct reading *g = call_of(call)->reading;
+    const struct rest_read *read = g->read;
+    arena_free(&g->round);
+    struct list_offsets_request_topic topic = {
+        .name = read->topic,
+        .partitions = arena_array(&g->round, (size_t)read->n_positions,
+                                  sizeof *topic.partitions)};
+
+    for (int32_t i = 0; i < read->n_positions; i++) {
+        const struct rest_position *p = &read->positions[i];
+        if (p->offset < 0) {
+            topic.partitions[topic.n_partitions++] =
+                (struct list_offsets_request_partition){
+                    .partition_index = p->partition,
+                    .current_leader_epoch = -1,
+                    .timestamp = next_question(read, p)};
+        }
+    }
+    if (topic.n_partitions == 0) {
+        g->done(call);
+        return;
+    }
+    reading_list_offsets(call, &topic, on_offsets);
+}
+
+void reading_list_offsets(struct rest_call *call,
+                          struct list_offsets_request_topic *topic,
+                          rest_kafka_done done)
+{
+    struct reading *g = call_of(call)->reading;
+    struct list_offsets_request in = {
+        .replica_id = -1,
+        .isolation_level = (int8_t)!g->read->uncommitted,
+        .topics = topic,
+        .n_topics = 1};
+    rest_kafka_with(call,
+                    &(struct rest_kafka_options){.api_key = API_LIST_OFFSETS,
+                                                 .version = 7,
+                                                 .request = &in,
+                                                 .done = done,
+                                                 .retry_ms = REST_NO_RETRY,
+                                                 .arena = &g->round});
+}
+
+static void on_topic(struct rest_call *call,
+                     const struct metadata_response_topic *topic)
+{
+    struct rest_read *read = call_of(call)->reading->read;
+    if (rest_failed(call, topic->error_code, WIRE_NULL_STR, "read topic %.*s",
+                    read->topic.n, read->topic.p)) {
+        return;
+    }
+    /* A cursor may come from a broker that already knows more partitions. */
+    bool resumed = !uuid_is_zero(&read->topic_id);
+    read->topic_id = topic->topic_id;
+    for (int32_t i = 0; i < read->n_positions; i++) {
+        struct rest_position *p = &read->positions[i];
+        p->end = -1;
+        if (!resumed && p->partition >= topic->n_partitions) {
+            (void)reading_failed(call, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                                 p->partition);
+            return;
+        }
+    }
+    if (!read->all_partitions ||
+        reading_add_partitions(call, topic->n_partitions, read->start)) {
+        list_offsets(call);
+    }
+}
+
+void rest_read_open(struct rest_call *call, struct rest_read *read,
+                    rest_step done)
+{
+    (void)reading_begin(call, read, done);
+    rest_topic_find(
+        call, &(struct rest_topic_lookup){
+                  .name = read->topic, .id = read->topic_id, .done = on_topic});
+}

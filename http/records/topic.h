@@ -1,0 +1,30 @@
+/* Looks up one topic for a REST call, as the call's user. Runs on the call's
+ * shard, one lookup per call at a time.
+ *
+ * A topic that was just created through another broker may not be known here
+ * yet, so an unknown topic is looked up again for a moment. */
+#ifndef HTTP_RECORDS_TOPIC_H
+#define HTTP_RECORDS_TOPIC_H
+
+#include "http/call/call.h"
+#include "schema/metadata.h"
+
+struct rest_topic_lookup {
+    struct wire_str name; /* null: by id */
+    struct uuid id;       /* with a name: zero, or the id that it must have */
+    bool auto_create;
+    /* Must check error_code. The topic is valid until the next lookup. */
+    void (*done)(struct rest_call *call,
+                 const struct metadata_response_topic *topic);
+};
+void rest_topic_find(struct rest_call *call,
+                     const struct rest_topic_lookup *lookup);
+
+/* Whether a partition's error is retriable, or comes from a leader that does
+ * not know this existing topic yet. */
+bool rest_topic_may_recover(const struct rest_call *call, const struct uuid *id,
+                            int16_t code);
+/* For qsort and bsearch of structs that start with an int32_t partition. */
+int rest_partition_order(const void *a, const void *b);
+
+#endif

@@ -1,0 +1,112 @@
+#include "http/routes.h"
+
+#include "http/auth/authenticate.h"
+#include "http/auth/origin.h"
+#include "http/call/call_impl.h"
+#include "http/v1/v1.h"
+
+/* The first matching route wins. */
+static const struct rest_api *const apis[] = {
+    &v1_api,
+    NULL,
+};
+
+static bool serves_method(const struct rest_route *route,
+                          const struct http_request *request)
+{
+    return request->head ? strcmp(route->method, "GET") == 0
+                         : http_text_is(request->method, route->method);
+}
+
+static const char *add_method(struct arena *a, const char *list,
+                              const char *method)
+{
+    if (strstr(list, method) != NULL) {
+        return list;
+    }
+    return arena_printf(a, "%s, %s%s", list, method,
+                        strcmp(method, "GET") == 0 ? ", HEAD" : "");
+}
+
+/* Sets c->api if the path exists, and c->route if the method does too.
+ * Otherwise returns the path's methods. */
+static const char *find_route(struct call *c)
+{
+    const struct http_request *request = &c->pub.request;
+    const char *methods = "OPTIONS";
+    for (const struct rest_api *const *api = apis; *api != NULL; api++) {
+        for (const struct rest_route *r = (*api)->routes; r->path != NULL;
+             r++) {
+            if (!call_path_matches(r->path, request->path, NULL, NULL)) {
+                continue;
+            }
+            c->api = *api;
+            if (serves_method(r, request)) {
+                c->route = r;
+                return NULL;
+            }
+            methods = add_method(&c->pub.arena, methods, r->method);
+        }
+    }
+    return methods;
+}
+
+static void respond_without_route(struct rest_call *call, const char *methods)
+{
+    if (call_of(call)->api == NULL) {
+        rest_fail(call, HTTP_NOT_FOUND,
+                  "There is no such route. See /v1/openapi.yaml.");
+        return;
+    }
+    rest_header(call, "Allow", methods);
+    if (call->request.options) {
+        rest_respond(call, HTTP_NO_CONTENT);
+    } else {
+        rest_fail(call, HTTP_METHOD_NOT_ALLOWED, "This route supports only %s.",
+                  methods);
+    }
+}
+
+static bool check_url(struct rest_call *call)
+{
+    const struct http_request *r = &call->request;
+    char *scratch = arena_alloc(&call->arena, r->path.n + r->query.n + 1);
+    int quoted = 0;
+    if (!http_text_decode(r->path, false, scratch) ||
+        !http_text_decode(r->query, true, scratch)) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The URL has a malformed percent escape, or %%00.");
+        return false;
+    }
+    bool valid = rest_query_choice(call, "int64", "number|string", &quoted);
+    call->out.quote_int64 = quoted == 1;
+    return valid;
+}
+
+static void authenticated(struct rest_call *call)
+{
+    if (call->user == NULL) {
+        rest_fail_unauthenticated(call);
+    } else {
+        call_body_then_route(call);
+    }
+}
+
+void rest_dispatch(struct rest_call *call)
+{
+    struct call *c = call_of(call);
+    const char *methods = find_route(c);
+    if (c->api != NULL && c->api->content_type != NULL) {
+        call->content_type = c->api->content_type;
+    }
+    if (!rest_check_origin(call) || !check_url(call)) {
+        return;
+    }
+    if (c->route == NULL) {
+        respond_without_route(call, methods);
+    } else if ((c->route->flags & REST_PUBLIC) != 0) {
+        call_body_then_route(call);
+    } else {
+        rest_authenticate(call, authenticated);
+    }
+}

@@ -1,0 +1,85 @@
+/* An HTTP/1.1 server, on the thread of its env.
+ *
+ * Invariants: a connection has one request at a time, and is closed after any
+ * framing error. A body is read only as fast as the handler takes it. A client
+ * that makes no progress is disconnected (http/limits.h). */
+#ifndef HTTP_SERVER_SERVER_H
+#define HTTP_SERVER_SERVER_H
+
+#include "base/env/env.h"
+#include "http/server/body.h"
+
+struct http_server;
+struct http_exchange;
+typedef void (*http_handler)(void *arg, struct http_exchange *exchange,
+                             const struct http_request *request);
+
+struct http_server_options {
+    enum http_dialect dialect;
+    size_t head_max;
+    /* When all are in use, the longest idle connection is closed. If none is
+     * idle, the new one is rejected. */
+    int connections_max;
+    /* Ends the exchange once, now or later, with http_response, http_stream_end
+     * or http_abort. `request` is valid during the call. */
+    http_handler handle;
+    /* The same for a request whose status is not HTTP_OK. */
+    http_handler reject;
+    /* An adopted connection is gone. */
+    void (*release)(void *peer);
+    void *arg;
+};
+struct http_server *http_server_new(struct env *env,
+                                    const struct http_server_options *options);
+/* Listens on one more address, as env_listen does, until the env ends. */
+MUST_USE enum err http_server_listen(struct http_server *server,
+                                     const char *address);
+/* The latest of these addresses, with the port that it got. */
+const char *http_server_address(const struct http_server *server);
+/* Serves a stream that the caller has accepted, such as one with TLS. */
+void http_server_adopt(struct http_server *server, struct env_stream *stream,
+                       void *peer);
+/* Bytes of responses that the sockets have not taken yet. */
+size_t http_server_unsent(const struct http_server *server);
+/* Closes idle connections and streams, and gives other requests `ms` to finish.
+ * Calls back later, once. */
+void http_server_close(struct http_server *server, uint32_t ms,
+                       void (*closed)(void *arg), void *arg);
+/* After that, or when its env no longer runs. */
+void http_server_free(struct http_server *server);
+
+/* ---- one request --------------------------------------------------------- */
+/* None is called after the exchange has ended, or inside a function below. */
+struct http_events {
+    void (*readable)(void *arg); /* http_body_take has more */
+    void (*stalled)(void *arg);  /* the body is too slow; end the exchange */
+    void (*drained)(void *arg);  /* the socket took all of the stream */
+    void (*gone)(void *arg);     /* the client is gone; end the exchange */
+};
+void http_watch(struct http_exchange *exchange,
+                const struct http_events *events, void *arg);
+/* As given to http_server_adopt. */
+void *http_peer(const struct http_exchange *exchange);
+/* Appends what has arrived of the body, at most `head_max` bytes. Sends "100
+ * Continue" if the client waits for it. If there was nothing and the body goes
+ * on, `readable` follows. */
+enum http_body_state http_body_take(struct http_exchange *exchange,
+                                    struct buffer *into);
+
+/* Adds a response header, which must have no line break. Without one named
+ * Cache-Control, the response has "no-store". */
+void http_header(struct http_exchange *exchange, const char *name,
+                 const char *value);
+/* Takes the contents of `body`. A NULL `type` is plain text. */
+void http_response(struct http_exchange *exchange, enum http_status status,
+                   const char *type, struct buffer *body);
+/* A response of unknown length, with status 200. */
+void http_stream_begin(struct http_exchange *exchange, const char *type);
+/* Copies the bytes. Unless there are none, `drained` follows. */
+void http_stream_write(struct http_exchange *exchange, const void *data,
+                       size_t size);
+void http_stream_end(struct http_exchange *exchange);
+/* Closes the connection. */
+void http_abort(struct http_exchange *exchange);
+
+#endif

@@ -1,0 +1,268 @@
+/* /v1/groups/{group}/offsets: committed offsets, without joining the group. */
+#include "http/limits.h"
+#include "http/records/read.h"
+#include "http/records/topic.h"
+#include "http/v1/v1.h"
+#include "schema/list_offsets.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_delete.h"
+#include "schema/offset_fetch.h"
+
+static bool failed(struct rest_call *call, int16_t code, const char *action)
+{
+    return code != KAFKA_NONE &&
+           rest_failed(call, code, WIRE_NULL_STR, "%s the offsets of group %s",
+                       action, rest_path(call, "group").p);
+}
+
+/* ---- list ---------------------------------------------------------------- */
+struct listing {
+    const struct offset_fetch_response *committed;
+    const struct list_offsets_response *ends;
+    size_t n_rows;
+};
+
+static void write_row(struct json_out *o, struct wire_str topic,
+                      const struct offset_fetch_response_partition *p,
+                      int64_t end)
+{
+    int64_t offset = p->committed_offset;
+    json_out_object(o, NULL);
+    json_out_str(o, "topic", topic);
+    json_out_int(o, "partition", p->partition_index);
+    json_out_int64(o, "offset", offset);
+    json_out_str(o, "metadata", p->metadata);
+    v1_write_offset(o, "end_offset", end);
+    v1_write_offset(o, "lag",
+                    end < 0 || offset < 0 ? -1
+                    : end > offset        ? end - offset
+                                          : 0);
+    json_out_end(o);
+}
+
+static void write_list(struct rest_call *call)
+{
+    const struct listing *l = call->state;
+    v1_sort_offsets(l->ends);
+    json_out_object(&call->out, NULL);
+    json_out_array(&call->out, "offsets");
+    for (int32_t i = 0; i < l->committed->n_topics; i++) {
+        const struct offset_fetch_response_topic *t = &l->committed->topics[i];
+        for (int32_t j = 0; j < t->n_partitions; j++) {
+            write_row(&call->out, t->name, &t->partitions[j],
+                      v1_offset_of(l->ends, t->name,
+                                   t->partitions[j].partition_index));
+        }
+    }
+}
+
+static void on_ends(struct rest_call *call, const void *response)
+{
+    struct listing *l = call->state;
+    l->ends = response;
+    v1_respond_rows(call, l->n_rows, write_list);
+}
+
+static void on_fetched(struct rest_call *call, const void *response)
+{
+    const struct offset_fetch_response *r = response;
+    if (failed(call, r->error_code, "read")) {
+        return;
+    }
+    struct listing *l = call->state = REST_NEW(call, struct listing, 1);
+    struct list_offsets_request_topic *topics =
+        REST_NEW(call, struct list_offsets_request_topic, r->n_topics);
+    l->committed = r;
+    for (int32_t i = 0; i < r->n_topics; i++) {
+        const struct offset_fetch_response_topic *t = &r->topics[i];
+        topics[i].name = t->name;
+        topics[i].partitions = REST_NEW(
+            call, struct list_offsets_request_partition, t->n_partitions);
+        topics[i].n_partitions = t->n_partitions;
+        for (int32_t j = 0; j < t->n_partitions; j++, l->n_rows++) {
+            topics[i].partitions[j] = (struct list_offsets_request_partition){
+                .partition_index = t->partitions[j].partition_index,
+                .current_leader_epoch = -1,
+                .timestamp = REST_LATEST};
+        }
+    }
+    v1_list_offsets(call, topics, r->n_topics, on_ends);
+}
+
+void v1_offset_list(struct rest_call *call)
+{
+    struct offset_fetch_request in = {.group_id = rest_path(call, "group"),
+                                      .n_topics = -1};
+    rest_kafka(call, API_OFFSET_FETCH, 7, &in, on_fetched);
+}
+
+/* ---- commit -------------------------------------------------------------- */
+struct committing {
+    struct json_in list;
+    struct rest_read cursor;
+    struct offset_commit_request request;
+    struct offset_commit_request_partition *next;
+};
+
+static void reserve(struct rest_call *call, int32_t n)
+{
+    struct committing *c = call->state;
+    c->request.topics = REST_NEW(call, struct offset_commit_request_topic, n);
+    c->next = REST_NEW(call, struct offset_commit_request_partition, n);
+}
+
+static void add(struct committing *c, struct wire_str topic,
+                const struct rest_position *p, struct wire_str metadata)
+{
+    struct offset_commit_request *r = &c->request;
+    if (r->n_topics == 0 ||
+        !wire_str_equal(r->topics[r->n_topics - 1].name, topic)) {
+        r->topics[r->n_topics++] = (struct offset_commit_request_topic){
+            .name = topic, .partitions = c->next};
+    }
+    r->topics[r->n_topics - 1].n_partitions++;
+    *c->next++ = (struct offset_commit_request_partition){
+        .partition_index = p->partition,
+        .committed_offset = p->offset,
+        .committed_leader_epoch = -1,
+        .committed_metadata = metadata};
+}
+
+static void on_committed(struct rest_call *call, const void *response)
+{
+    const struct offset_commit_response *r = response;
+    const char *group = rest_path(call, "group").p;
+    for (int32_t i = 0; i < r->n_topics; i++) {
+        const struct offset_commit_response_topic *t = &r->topics[i];
+        for (int32_t j = 0; j < t->n_partitions; j++) {
+            if (rest_failed(call, t->partitions[j].error_code, WIRE_NULL_STR,
+                            "commit the offset of group %s for partition %d of "
+                            "topic %.*s",
+                            group, t->partitions[j].partition_index, t->name.n,
+                            t->name.p)) {
+                return;
+            }
+        }
+    }
+    rest_respond(call, HTTP_NO_CONTENT);
+}
+
+static void commit(struct rest_call *call)
+{
+    const struct committing *c = call->state;
+    rest_kafka(call, API_OFFSET_COMMIT, 8, &c->request, on_committed);
+}
+
+static void read_offsets(struct rest_call *call)
+{
+    struct committing *c = call->state;
+    int32_t n = json_in_count(c->list);
+    if (json_in_type(c->list) != JSON_IN_ARRAY || n == 0 ||
+        n > LIMIT_REST_RECORDS) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The field `offsets` must be an array of 1 to %d offsets.",
+                  LIMIT_REST_RECORDS);
+        return;
+    }
+    reserve(call, n);
+    call->item.list = "offsets";
+    for (struct json_in item = {0}; json_in_next(c->list, NULL, &item);
+         call->item.index++) {
+        struct wire_str topic, metadata = WIRE_STR("");
+        int64_t partition, offset;
+        if (!rest_field_str(call, item, "topic", REST_REQUIRED, &topic) ||
+            !rest_field_int(call, item, "partition", REST_REQUIRED, 0,
+                            INT32_MAX, &partition) ||
+            !rest_field_int(call, item, "offset", REST_REQUIRED, 0, INT64_MAX,
+                            &offset) ||
+            !rest_field_str(call, item, "metadata", REST_OPTIONAL, &metadata)) {
+            return;
+        }
+        add(c, topic,
+            &(struct rest_position){.partition = (int32_t)partition,
+                                    .offset = offset},
+            metadata);
+    }
+    call->item.list = NULL;
+}
+
+static void commit_cursor(struct rest_call *call,
+                          const struct metadata_response_topic *topic)
+{
+    struct committing *c = call->state;
+    if (failed(call, topic->error_code, "commit")) {
+        return;
+    }
+    reserve(call, c->cursor.n_positions);
+    for (int32_t i = 0; i < c->cursor.n_positions; i++) {
+        add(c, topic->name, &c->cursor.positions[i], WIRE_STR(""));
+    }
+    commit(call);
+}
+
+void v1_offset_commit(struct rest_call *call)
+{
+    struct committing *c = call->state = REST_NEW(call, struct committing, 1);
+    struct json_in fields[2] = {{0}};
+    struct wire_str cursor;
+    offset_commit_request_init(&c->request);
+    c->request.group_id = rest_path(call, "group");
+    if (!rest_fields(call, call->json, "offsets|cursor", fields)) {
+        return;
+    }
+    c->list = fields[0];
+    if ((fields[0].p == NULL) == (fields[1].p == NULL)) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The body needs either `offsets` or `cursor`.");
+    } else if (c->list.p != NULL) {
+        rest_work(call, c->list.n, read_offsets, commit);
+    } else if (rest_field_str(call, call->json, "cursor", REST_REQUIRED,
+                              &cursor) &&
+               rest_read_from_cursor(call, &c->cursor, cursor)) {
+        rest_topic_find(call,
+                        &(struct rest_topic_lookup){.name = WIRE_NULL_STR,
+                                                    .id = c->cursor.topic_id,
+                                                    .done = commit_cursor});
+    }
+}
+
+/* ---- delete -------------------------------------------------------------- */
+static void on_deleted(struct rest_call *call, const void *response)
+{
+    const struct offset_delete_response *r = response;
+    int16_t code = r->error_code;
+    for (int32_t i = 0;
+         code == KAFKA_NONE && r->n_topics > 0 && i < r->topics->n_partitions;
+         i++) {
+        code = r->topics->partitions[i].error_code;
+    }
+    if (!failed(call, code, "delete")) {
+        rest_respond(call, HTTP_NO_CONTENT);
+    }
+}
+
+static void delete_offsets(struct rest_call *call,
+                           const struct metadata_response_topic *t)
+{
+    if (failed(call, t->error_code, "delete")) {
+        return;
+    }
+    struct offset_delete_request_topic topic = {
+        .name = t->name,
+        .partitions = REST_NEW(call, struct offset_delete_request_partition,
+                               t->n_partitions),
+        .n_partitions = t->n_partitions};
+    struct offset_delete_request in = {
+        .group_id = rest_path(call, "group"), .topics = &topic, .n_topics = 1};
+    for (int32_t i = 0; i < t->n_partitions; i++) {
+        topic.partitions[i].partition_index = i;
+    }
+    rest_kafka(call, API_OFFSET_DELETE, 0, &in, on_deleted);
+}
+
+void v1_offset_delete(struct rest_call *call)
+{
+    rest_topic_find(
+        call, &(struct rest_topic_lookup){.name = rest_path(call, "topic"),
+                                          .done = delete_offsets});
+}

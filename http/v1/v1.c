@@ -1,0 +1,108 @@
+#include "http/v1/v1.h"
+
+#include <stdlib.h>
+
+#include "http/limits.h"
+#include "http/records/topic.h"
+#include "schema/list_offsets.h"
+
+#define ROW_BYTES 128
+
+static void get_openapi(struct rest_call *call)
+{
+    static const uint8_t text[] = {
+#include "http/v1/openapi.inc"
+    };
+    call->content_type = "application/yaml";
+    buffer_append(&call->out.text, text, sizeof text);
+    rest_respond(call, HTTP_OK);
+}
+
+static const struct rest_route routes[] = {
+    {"POST", "/v1/topics/{topic}/records", v1_produce, REST_LARGE_BODY},
+    {"GET", "/v1/topics/{topic}/records", v1_consume, 0},
+    {"GET", "/v1/topics", v1_topic_list, 0},
+    {"POST", "/v1/topics", v1_topic_create, 0},
+    {"GET", "/v1/topics/{topic}", v1_topic_describe, 0},
+    {"PATCH", "/v1/topics/{topic}", v1_topic_grow, 0},
+    {"DELETE", "/v1/topics/{topic}", v1_topic_delete, 0},
+    {"GET", "/v1/topics/{topic}/configs", v1_config_describe, 0},
+    {"PATCH", "/v1/topics/{topic}/configs", v1_config_alter, 0},
+    {"GET", "/v1/groups", v1_group_list, 0},
+    {"GET", "/v1/groups/{group}", v1_group_describe, 0},
+    {"DELETE", "/v1/groups/{group}", v1_group_delete, 0},
+    {"GET", "/v1/groups/{group}/offsets", v1_offset_list, 0},
+    {"POST", "/v1/groups/{group}/offsets", v1_offset_commit, 0},
+    {"DELETE", "/v1/groups/{group}/offsets/{topic}", v1_offset_delete, 0},
+    {"GET", "/v1/session", v1_session_describe, REST_PUBLIC},
+    {"POST", "/v1/session", v1_session_create, REST_PUBLIC},
+    {"DELETE", "/v1/session", v1_session_delete, REST_PUBLIC},
+    {"GET", "/v1/openapi.yaml", get_openapi, REST_PUBLIC},
+    {0},
+};
+const struct rest_api v1_api = {.routes = routes};
+
+void v1_respond_rows(struct rest_call *call, size_t n_rows, rest_step write)
+{
+    rest_work(call, n_rows * ROW_BYTES, write, rest_respond_ok);
+}
+
+void v1_write_offset(struct json_out *o, const char *name, int64_t offset)
+{
+    if (offset < 0) {
+        json_out_null(o, name);
+    } else {
+        json_out_int64(o, name, offset);
+    }
+}
+
+void v1_list_offsets(struct rest_call *call,
+                     struct list_offsets_request_topic *topics,
+                     int32_t n_topics, rest_kafka_done done)
+{
+    struct list_offsets_request in = {
+        .replica_id = -1, .topics = topics, .n_topics = n_topics};
+    rest_kafka_with(
+        call, &(struct rest_kafka_options){.api_key = API_LIST_OFFSETS,
+                                           .version = 7,
+                                           .request = &in,
+                                           .done = done,
+                                           .retry_ms = LIMIT_REST_PARTIAL_MS});
+}
+
+static int topic_order(const void *a, const void *b)
+{
+    struct wire_str x = ((const struct list_offsets_response_topic *)a)->name;
+    struct wire_str y = ((const struct list_offsets_response_topic *)b)->name;
+    return x.n != y.n || x.n <= 0 ? x.n - y.n : memcmp(x.p, y.p, (size_t)x.n);
+}
+
+void v1_sort_offsets(const struct list_offsets_response *r)
+{
+    if (r->n_topics > 1) {
+        qsort(r->topics, (size_t)r->n_topics, sizeof *r->topics, topic_order);
+    }
+    for (int32_t i = 0; i < r->n_topics; i++) {
+        const struct list_offsets_response_topic *t = &r->topics[i];
+        if (t->n_partitions > 1) {
+            qsort(t->partitions, (size_t)t->n_partitions, sizeof *t->partitions,
+                  rest_partition_order);
+        }
+    }
+}
+
+int64_t v1_offset_of(const struct list_offsets_response *r,
+                     struct wire_str topic, int32_t partition)
+{
+    const struct list_offsets_response_topic key = {.name = topic}, *t = NULL;
+    const struct list_offsets_response_partition *p = NULL;
+    if (r->n_topics > 0) {
+        t = bsearch(&key, r->topics, (size_t)r->n_topics, sizeof key,
+                    topic_order);
+    }
+    if (t != NULL && t->n_partitions > 0) {
+        p = bsearch(&partition, t->partitions, (size_t)t->n_partitions,
+                    sizeof *p, rest_partition_order);
+    }
+    return p != NULL && p->error_code == KAFKA_NONE ? p->offset : -1;
+}
