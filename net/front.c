@@ -15,6 +15,7 @@
 #include "auth/certificates.h"
 #include "net/wire/connection.h"
 #include "net/api/records/fetch_session.h"
+#include "net/api/rest/instance_copies.h"
 #include "metadata/security/bootstrap_users.h"
 #include "auth/oauth/jwks.h"
 #include "net/wire/listener.h"
@@ -270,6 +271,7 @@ static void front_shard_open(struct broker_shard *s)
     }
     s->clients->usage =
         usage_new(s->index, env_wall_ms(s->env), env_now_ms(s->env));
+    s->clients->instances = instance_copies_new();
     s->clients->fetch_sessions =
         fetch_sessions_new(s->env, (slots + n_shards - 1) / n_shards,
                            memory_session_partitions(c));
@@ -284,6 +286,7 @@ static void front_shard_free(struct broker_shard *s)
         env_tls_free(s->clients->tls);
     }
     usage_free(s->clients->usage);
+    instance_copies_free(s->clients->instances);
     fetch_sessions_free(s->clients->fetch_sessions);
     mem_free(s->clients);
 }

@@ -18,6 +18,8 @@ struct shard_clients {
     struct usage *usage;     /* net/usage/usage.h */
     struct login *logins;    /* that take long, one after the other */
     struct rest_shard *rest; /* of http/front.h; NULL: no HTTP listener */
+    /* of REST Proxy consumers; empty except on shard 0 */
+    struct instance_copies *instances;
     /* producer ids of InitProducerId */
     int64_t producer_id_next, producer_id_end;
     struct producer_id_wait *producer_id_waits;

@@ -47,6 +47,7 @@ void api_explain_group(struct request *rq);
 void api_delete_records(struct request *rq);
 void api_describe_producers(struct request *rq);
 void api_describe_statistics(struct request *rq);
+void api_rest_instance(struct request *rq);
 void api_describe_log_dirs(struct request *rq);
 void api_alter_replica_log_dirs(struct request *rq);
 void api_describe_topic_partitions(struct request *rq);

@@ -36,6 +36,7 @@ static const struct {
     {API_DELETE_RECORDS, api_delete_records},
     {API_DESCRIBE_PRODUCERS, api_describe_producers},
     {API_DESCRIBE_STATISTICS, api_describe_statistics},
+    {API_REST_INSTANCE, api_rest_instance},
     {API_DESCRIBE_LOG_DIRS, api_describe_log_dirs},
     {API_ALTER_REPLICA_LOG_DIRS, api_alter_replica_log_dirs},
     {API_DESCRIBE_TOPIC_PARTITIONS, api_describe_topic_partitions},

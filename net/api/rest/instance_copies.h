@@ -1,0 +1,30 @@
+/* One broker's in-memory copies of REST Proxy consumer instances. A copy is an
+ * opaque, versioned value; http/confluent/instance_store.h replicates it.
+ *
+ * Invariants: a user reaches only that user's copies. A copy's version only
+ * grows, until the copy expires. Pure; the broker's table is on shard 0. */
+#ifndef NET_API_REST_INSTANCE_COPIES_H
+#define NET_API_REST_INSTANCE_COPIES_H
+
+#include "schema/rest_instance.h"
+
+/* Confluent's default consumer.instance.timeout.ms. */
+#define LIMIT_INSTANCE_IDLE_MS 300000
+/* Bytes of a group id or an instance name. */
+#define LIMIT_INSTANCE_NAME 255
+/* One state: the most topics and partitions, with the longest names. */
+#define LIMIT_INSTANCE_STATE (512 << 10)
+/* Of a broker, and of one user there. A typical instance has under 1 KiB. */
+#define LIMIT_INSTANCE_BYTES ((size_t)32 << 20)
+#define LIMIT_INSTANCE_USER_BYTES ((size_t)8 << 20)
+
+enum instance_action { INSTANCE_READ, INSTANCE_WRITE, INSTANCE_RECEIPT };
+
+struct instance_copies *instance_copies_new(void);
+void instance_copies_free(struct instance_copies *copies);
+/* The state in the result is valid until the next call. */
+struct rest_instance_response instance_copies_apply(
+    struct instance_copies *copies, struct wire_str user,
+    const struct rest_instance_request *request, uint64_t now_ms);
+
+#endif
