@@ -43,7 +43,8 @@ void call_body_take(struct call *c)
                   "malformed.");
     } else if ((call->body_ended || call->body.size > before) &&
                admit(c, call->body.size) &&
-               (!c->streaming || call_check_identity(c))) {
+               (!c->streaming || call_check_identity(c)) &&
+               c->after_body != NULL) {
         c->after_body(call);
     }
 }
@@ -55,6 +56,28 @@ void rest_body_more(struct rest_call *call, rest_step next)
         c->after_body = next;
         call_body_take(c);
     }
+}
+
+size_t rest_body_poll(struct rest_call *call)
+{
+    struct call *c = call_of(call);
+    size_t before = call->body.size;
+    if (before + LIMIT_REST_HEAD <= c->home->settings.body_max &&
+        c->home->body_bytes < LIMIT_REST_MEMORY / 2) {
+        rest_body_more(call, NULL);
+    }
+    return call->body.size - before;
+}
+
+bool rest_check_client_waits(struct rest_call *call)
+{
+    const struct call *c = call_of(call);
+    if (c->exchange != NULL && http_input_has_ended(c->exchange)) {
+        rest_fail(call, HTTP_REQUEST_TIMEOUT,
+                  "The request was cancelled because the client closed its "
+                  "side of the connection. Keep it open until the response.");
+    }
+    return c->exchange != NULL;
 }
 
 static void parse(struct rest_call *call)

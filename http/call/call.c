@@ -85,7 +85,10 @@ void rest_after(struct rest_call *call, uint64_t ms, rest_step next)
 
 static void on_readable(void *arg)
 {
-    call_body_take(arg);
+    struct call *c = arg;
+    if (c->after_body != NULL) { /* not after rest_body_poll */
+        call_body_take(c);
+    }
 }
 
 static void on_stalled(void *arg)

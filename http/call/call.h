@@ -114,6 +114,13 @@ bool rest_fields(struct rest_call *call, struct json_in object,
 /* Runs `next` when more bytes were appended to call->body, or body_ended is
  * set. The route removes the bytes it has used with buffer_consume. */
 void rest_body_more(struct rest_call *call, rest_step next);
+/* Appends what has already arrived, unless the body is near its limit. Returns
+ * how many bytes that were. */
+size_t rest_body_poll(struct rest_call *call);
+/* A client that has closed its side of the connection may have stopped waiting.
+ * For a response that must not be lost, this then fails the call and returns
+ * false. */
+bool rest_check_client_waits(struct rest_call *call);
 
 /* ---- responses ----------------------------------------------------------- */
 #define REST_JSON "application/json"

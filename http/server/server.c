@@ -146,6 +146,11 @@ void *http_peer(const struct http_exchange *c)
     return c->peer;
 }
 
+bool http_input_has_ended(const struct http_exchange *c)
+{
+    return c->input_ended;
+}
+
 enum http_body_state http_body_take(struct http_exchange *c,
                                     struct buffer *into)
 {

@@ -60,6 +60,8 @@ void http_watch(struct http_exchange *exchange,
                 const struct http_events *events, void *arg);
 /* As given to http_server_adopt. */
 void *http_peer(const struct http_exchange *exchange);
+/* Whether the client has closed its side, or the whole connection. */
+bool http_input_has_ended(const struct http_exchange *exchange);
 /* Appends what has arrived of the body, at most `head_max` bytes. Sends "100
  * Continue" if the client waits for it. If there was nothing and the body goes
  * on, `readable` follows. */
