@@ -3,11 +3,14 @@
 #include "http/auth/authenticate.h"
 #include "http/auth/origin.h"
 #include "http/call/call_impl.h"
+#include "http/confluent/proxy.h"
 #include "http/v1/v1.h"
 
 /* The first matching route wins. */
 static const struct rest_api *const apis[] = {
     &v1_api,
+    &confluent_v2_api,
+    &confluent_v3_api,
     NULL,
 };
 

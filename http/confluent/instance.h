@@ -1,0 +1,95 @@
+/* The state of a v2 consumer instance between two requests, and its encoding.
+ * The encoding is exchanged between brokers, so later releases may only append
+ * to it. Pure.
+ *
+ * Invariants: topics are sorted by name and partitions by number, without
+ * duplicates. No topic is without partitions, and there are at most
+ * LIMIT_REST_PARTITIONS in all. */
+#ifndef HTTP_CONFLUENT_INSTANCE_H
+#define HTTP_CONFLUENT_INSTANCE_H
+
+#include "http/confluent/record_format.h"
+
+/* Names in a subscription, and bytes of its pattern. */
+#define LIMIT_INSTANCE_TOPICS 256
+#define LIMIT_INSTANCE_PATTERN 4096
+
+/* Besides REST_LATEST and REST_EARLIEST: start at the committed offset. */
+#define NO_POSITION (-4)
+
+struct instance_partition {
+    int32_t index;
+    int64_t offset; /* of the next record, once it is not negative */
+    int64_t
+        delivered; /* `offset` if the last poll's response was sent; or -1 */
+    int64_t committed; /* the group's offset when it was last seen; or -1 */
+    /* If not 0, records up to here may have been processed meanwhile, so a new
+     * committed offset moves `offset` forward. */
+    int64_t skip_limit;
+};
+
+struct instance_topic {
+    struct wire_str name;
+    struct uuid id;
+    struct instance_partition *partitions; /* a part of the instance's */
+    int32_t n_partitions;
+    int32_t first; /* the partition that is read first; it rotates */
+};
+
+struct instance {
+    enum record_format format;
+    int64_t reset; /* REST_LATEST, REST_EARLIEST or NO_POSITION */
+    bool auto_commit, read_committed;
+    int32_t timeout_ms; /* of a poll that names none */
+
+    struct wire_str *subscribed;
+    int32_t n_subscribed;
+    struct wire_str pattern; /* empty: none */
+    struct wire_str member_id;
+    int32_t member_epoch; /* 0: not a member */
+
+    struct instance_topic *topics;
+    int32_t n_topics;
+    struct instance_partition *partitions;
+    int32_t n_partitions;
+    int32_t first;   /* the topic that is read first; it rotates */
+    node_id witness; /* that has the receipt for `delivered`, or -1 */
+};
+
+struct wire_bytes instance_encode(const struct instance *instance,
+                                  struct arena *arena);
+/* False: the bytes are invalid. The result points into them. */
+bool instance_decode(struct wire_bytes bytes, struct arena *arena,
+                     struct instance *out);
+
+bool instance_is_subscribed(const struct instance *instance);
+/* NULL: it is not assigned. */
+struct instance_partition *instance_find(const struct instance *instance,
+                                         struct wire_str topic,
+                                         int32_t partition);
+
+struct named_partition {
+    struct wire_str topic;
+    struct uuid topic_id;
+    int32_t partition;
+    int64_t offset;
+    struct wire_str metadata;
+};
+/* Sorts by topic and partition, and drops duplicates. Returns the new length.
+ */
+int32_t named_partitions_sort(struct named_partition *list, int32_t n);
+/* How many at the start of the list have the same topic. n > 0. */
+int32_t named_partitions_of_topic(const struct named_partition *list,
+                                  int32_t n);
+/* Replaces the assignment. Partitions that stay keep their positions. Returns
+ * whether any was removed. */
+bool instance_assign(struct instance *instance, struct arena *arena,
+                     struct named_partition *list, int32_t n);
+/* Moves past the last poll's records if they were `sent`, and otherwise leaves
+ * them to be delivered again. */
+void instance_confirm(struct instance *instance, bool sent);
+/* The group's committed offset was read; -1: there is none. */
+void instance_see_committed(const struct instance *instance,
+                            struct instance_partition *p, int64_t committed);
+
+#endif

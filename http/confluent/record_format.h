@@ -1,0 +1,36 @@
+/* Records in the JSON forms of REST Proxy v2 and v3. Pure.
+ *
+ * Invariant: a JSON key or value keeps its digits, escapes and member order. */
+#ifndef HTTP_CONFLUENT_RECORD_FORMAT_H
+#define HTTP_CONFLUENT_RECORD_FORMAT_H
+
+#include "http/records/produce.h"
+#include "http/records/read.h"
+
+/* Instance states store these numbers. */
+enum record_format { FORMAT_BINARY, FORMAT_JSON, FORMAT_TEXT, N_FORMATS };
+struct format_names {
+    const char *v2, *v3, *media_type;
+};
+extern const struct format_names format_names[N_FORMATS];
+
+/* For the records of one rest_produce. */
+struct record_parser {
+    struct arena *arena;
+    int32_t n_headers; /* so far */
+};
+
+/* Both return NULL, or a static sentence about what is invalid. */
+const char *record_parse_v2(struct record_parser *parser, struct json_in json,
+                            enum record_format format, struct rest_record *out);
+/* `types` gets the formats of the key and the value. */
+const char *record_parse_v3(struct record_parser *parser, struct json_in json,
+                            enum record_format types[2],
+                            struct rest_record *out);
+/* `details` adds the timestamp and the headers. False: the key or value is not
+ * in this format, and nothing was written. */
+bool record_write_v2(struct json_out *o, struct wire_str topic,
+                     const struct rest_read_record *r,
+                     enum record_format format, bool details);
+
+#endif
