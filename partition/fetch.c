@@ -527,6 +527,12 @@ bool fetch_shard_is_idle(const struct partition_shard *shard)
            list_empty(&shard->fetch.aheads) && shard->fetch.read_bytes == 0;
 }
 
+bool fetch_has_spare_memory(const struct partition_shard *shard)
+{
+    return !shard->fetch.is_short &&
+           shard->fetch.read_bytes <= shard->options.read_bytes_max / 2;
+}
+
 void fetch_closed(struct partition *p)
 {
     struct partition_shard *shard = p->shard;

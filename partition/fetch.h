@@ -35,6 +35,8 @@ static inline uint64_t fetch_read_bytes(const struct shard_fetch *f)
 
 void fetch_init_shard(struct partition_shard *shard);
 bool fetch_shard_is_idle(const struct partition_shard *shard);
+/* Whether data may be kept for a fetch that has not arrived yet. */
+bool fetch_has_spare_memory(const struct partition_shard *shard);
 /* Starts the queued reads for which there is memory. */
 void fetch_next_waiting(struct partition_shard *shard);
 void fetch_closed(struct partition *p);

@@ -72,4 +72,25 @@
 /* Aborted transactions that a compaction knows, 24 bytes each. */
 #define LIMIT_COMPACTION_ABORTED (1u << 20)
 
+/* Share groups with state in one partition. As many deleted groups are
+ * remembered, to fence late initializations. */
+#define LIMIT_SHARE_GROUPS 256
+/* Bytes of a share group's id, which is part of each control entry. */
+#define LIMIT_SHARE_GROUP_ID 1024
+/* Unfinished ranges of one share-partition, 40 bytes each, at which it stops
+ * delivering new records. Redelivery can still split ranges, so at twice this
+ * number it is confined to the oldest records. */
+#define LIMIT_SHARE_RANGES 10000
+/* Ranges of all groups of a partition at which all are confined that way. */
+#define LIMIT_SHARE_PARTITION_RANGES 200000
+/* Ranges in one acknowledgement, in one control entry (26 bytes each), and
+ * waiting to be proposed before acquisitions pause. */
+#define LIMIT_SHARE_CHANGES 20000
+/* Ranges that one acquisition or one redrive changes. */
+#define LIMIT_SHARE_STEP_RANGES 1000
+/* Records by which an acquisition is rounded up to the end of a batch. */
+#define LIMIT_SHARE_ROUNDING 10000
+/* Bytes of a snapshot of producer state and delivery state. */
+#define LIMIT_SNAPSHOT_BYTES (LIMIT_PRODUCERS_BYTES + ((size_t)256 << 20))
+
 #endif

@@ -180,6 +180,7 @@ static void partition_free(struct partition *p)
     file_cache_forget(p->shard->files, p->number, -1);
     epochs_free(&p->epochs);
     producers_free(p->producers);
+    share_free(p);
     aborted_free(&p->aborted);
     segments_free(p);
     ring_free(&p->ring);
@@ -347,6 +348,7 @@ static void partition_turn(struct env_deferred *d)
     delete_records_turn(p);
     list_offset_turn(p);
     waiters_turn(p);
+    share_turn(p);
     partition_check(p);
     partition_unref(p);
 }

@@ -65,6 +65,9 @@ struct partition_shard_options {
      * NULL: it does. Itself NULL: all do, always. */
     const char *(*refuses)(void *arg, const struct partition_id *id);
     void *refuses_arg;
+    /* Needed once a share group is used (share/share_op.h). */
+    const struct share_host *share;
+    void *share_arg;
 };
 struct partition_shard *partition_shard_new(
     const struct partition_shard_options *options);

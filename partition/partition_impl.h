@@ -20,6 +20,7 @@
 #include "partition/repair/catchup.h"
 #include "partition/repair/refetch.h"
 #include "partition/repair/repair.h"
+#include "partition/share/share_leader.h"
 #include "partition/stats.h"
 #include "partition/storage/retention.h"
 #include "partition/storage/segment_list.h"
@@ -99,6 +100,7 @@ struct partition {
     uint64_t end_bytes, applied_bytes; /* of all batches ever, up to there */
     struct epochs epochs;
     struct producers *producers;
+    struct partition_shares shares;
     struct aborted_list aborted; /* applied, with markers in the ring */
     raft_term_t led_term;        /* term that waiting requests belong to */
     struct env_timer leaderless; /* they wait for the next leader's name */

@@ -36,6 +36,7 @@
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/repair/catchup_internal.h"
+#include "partition/state_snapshot.h"
 
 const char *transfer_suffix(enum transfer_file kind)
 {
@@ -53,11 +54,9 @@ enum err transfer_check_snapshot(struct env *env, const char *path)
     void *data;
     size_t size;
     enum err status =
-        env_file_read_whole(env, path, LIMIT_PRODUCERS_BYTES, &data, &size);
+        env_file_read_whole(env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
     if (status == ERR_OK) {
-        struct producers *ps = producers_new();
-        status = producers_load(ps, data, size, 0);
-        producers_free(ps);
+        status = state_snapshot_verify(data, size);
         mem_free(data);
     }
     return status;

@@ -6,6 +6,7 @@
  * Control entries: u16 version 1, u16 kind, then
  *   kind 1, log start:       i64 offset
  *   kind 2, forget producers: u32 count, each i64 producer id, i64 last offset
+ *   kind 3, share groups:    an entry of share/share_table.h
  * Big-endian. An entry that is not understood ends the process. A new kind
  * comes with a level (base/feature_level.h): no broker gets one that it does
  * not know.
@@ -24,6 +25,7 @@
 #define CONTROL_VERSION 1
 #define CONTROL_LOG_START 1
 #define CONTROL_FORGET 2
+#define CONTROL_SHARE 3
 #define CONTROL_HEAD 4
 /* Producers forgotten by one entry; the next round goes on. */
 #define FORGET_MAX 256
@@ -81,6 +83,9 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
             case CONTROL_FORGET:
                 good = apply_forget(p, body, rest);
                 break;
+            case CONTROL_SHARE:
+                good = share_table_apply(&p->shares.table, body, rest);
+                break;
             default:
                 break;
         }
@@ -104,6 +109,12 @@ static enum err propose_control(struct partition *p, uint16_t kind,
     enum err status = group_propose(p->group, ENTRY_CONTROL, payload, 2, index);
     ASSERT(IMPLIES(status == ERR_OK, index->v == p->last.v));
     return status;
+}
+
+enum err control_propose_share(struct partition *p, const void *body,
+                               size_t size, log_index *index)
+{
+    return propose_control(p, CONTROL_SHARE, body, size, index);
 }
 
 static enum err propose_log_start(struct partition *p, kafka_offset offset,

@@ -29,6 +29,9 @@ void retention_skip(struct partition *p);
 
 /* Applies a committed control entry. */
 void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
+/* Proposes an encoded share_entry; fails as group_propose does. */
+MUST_USE enum err control_propose_share(struct partition *p, const void *body,
+                                        size_t size, log_index *index);
 /* On a leader, proposes a control entry that changes nothing. */
 void retention_touch(struct partition *p);
 /* Removes the closed segments below the flushed log start. */

@@ -23,6 +23,7 @@
 #include "base/mem.h"
 #include "partition/limits.h"
 #include "partition/partition_impl.h"
+#include "partition/state_snapshot.h"
 #include "partition/storage/tail.h"
 
 #define BLOB_VERSION 1
@@ -233,9 +234,10 @@ static enum err load_snapshot(struct partition *p)
     segment_path(path, p->dir, (int64_t)p->flush.state.snapshot_index.v,
                  "producers");
     enum err status =
-        env_file_read_whole(p->env, path, LIMIT_PRODUCERS_BYTES, &data, &size);
+        env_file_read_whole(p->env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
     if (status == ERR_OK) {
-        status = producers_load(p->producers, data, size, env_now_ms(p->env));
+        status = state_snapshot_load(p->producers, &p->shares.table, data, size,
+                                     env_now_ms(p->env));
         mem_free(data);
     }
     return status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
@@ -312,6 +314,7 @@ static void reset(struct partition *p)
     epochs_free(&p->epochs);
     producers_free(p->producers);
     p->producers = producers_new();
+    share_table_clear(&p->shares.table);
     aborted_free(&p->aborted);
     segments_reset(p);
     memset(&p->flush.state, 0, sizeof p->flush.state);
@@ -544,9 +547,7 @@ static void plan_snapshot(struct partition *p, struct settle *s)
         return;
     }
     s->snapshot_due = true;
-    if (producers_count(p->producers) > 0) {
-        producers_save(p->producers, &s->snapshot);
-    }
+    state_snapshot_save(p->producers, &p->shares.table, &s->snapshot);
 }
 
 /* A segment begins with two files, the list of them and a snapshot. */

@@ -1,0 +1,303 @@
+#include "partition/share/delivery.h"
+
+#include "partition/limits.h"
+
+/* The wall clock can jump, so waits are checked at least this often. */
+#define WALL_CHECK_MS 1000
+#define DOUBLINGS_MAX 31
+
+static void summarize(struct delivery *d)
+{
+    struct delivery_summary s = {.lock_expiry_ms = SHARE_NEVER,
+                                 .wait_end_ms = SHARE_NEVER};
+    for (uint32_t i = d->map.n; i-- > 0;) {
+        const struct share_range *r = &d->map.at[i];
+        if (r->state == DELIVERY_AVAILABLE) {
+            s.first_available = i;
+        } else if (r->state == DELIVERY_ACQUIRED) {
+            s.acquired += share_range_size(r);
+            s.lock_expiry_ms = share_min(s.lock_expiry_ms, r->until_ms);
+        } else if (r->state == DELIVERY_WAITING) {
+            s.waiting += share_range_size(r);
+            s.wait_end_ms = share_min(s.wait_end_ms, r->until_ms);
+        } else {
+            s.archiving += share_range_size(r);
+        }
+    }
+    d->summary = s;
+}
+
+void delivery_start(struct delivery *d, const struct share_ranges *replicated)
+{
+    for (uint32_t i = 0; i < replicated->n; i++) {
+        share_ranges_push(&d->map, replicated->at[i]);
+    }
+    d->held_offset = -1;
+    summarize(d);
+}
+
+void delivery_free(struct delivery *d)
+{
+    share_ranges_free(&d->map);
+    share_ranges_free(&d->journal);
+}
+
+static void change_in_memory(struct delivery *d, struct share_ranges *changes)
+{
+    if (changes->n > 0) {
+        share_ranges_apply(&d->map, changes);
+        summarize(d);
+    }
+    share_ranges_free(changes);
+}
+
+void delivery_change(struct delivery *d, struct share_ranges *changes)
+{
+    for (uint32_t i = 0; i < changes->n; i++) {
+        const struct share_range *c = &changes->at[i];
+        bool is_delay = c->state == DELIVERY_WAITING && c->count == 0;
+        if (c->state != DELIVERY_ACQUIRED && !is_delay) {
+            share_ranges_push(&d->journal, *c);
+        }
+    }
+    change_in_memory(d, changes);
+}
+
+/* ---- the end of an attempt ----------------------------------------------- */
+static struct share_range failed(const struct delivery *d,
+                                 struct share_range held,
+                                 enum delivery_state cause)
+{
+    if (d->policy.dead_letter_topic[0] == '\0') {
+        return share_range_as(held, DELIVERY_DISCARDED);
+    }
+    struct share_range r = share_range_as(held, cause);
+    r.count = held.count;
+    return r;
+}
+
+static int64_t backoff_ms(const struct share_policy *p, int count)
+{
+    int64_t ms = (int64_t)p->backoff_ms << share_min(count - 1, DOUBLINGS_MAX);
+    return share_min(ms, share_max(p->backoff_max_ms, p->backoff_ms));
+}
+
+static struct share_range released(const struct delivery *d,
+                                   struct share_range held)
+{
+    if (held.count >= d->policy.count_limit) {
+        return failed(d, held, DELIVERY_EXHAUSTED);
+    }
+    struct share_range r = share_range_as(held, DELIVERY_AVAILABLE);
+    r.count = held.count;
+    if (d->policy.backoff_ms > 0) {
+        r.state = DELIVERY_WAITING;
+        r.until_ms = share_max(0, d->wall_ms + backoff_ms(&d->policy, r.count));
+    }
+    return r;
+}
+
+static struct share_range acknowledged(const struct delivery *d,
+                                       struct share_range held, uint8_t type)
+{
+    switch (type) {
+        case SHARE_ACK_GAP:
+            return share_range_as(held, DELIVERY_SKIPPED);
+        case SHARE_ACK_ACCEPT:
+            return share_range_as(held, DELIVERY_ACCEPTED);
+        case SHARE_ACK_RELEASE:
+            return released(d, held);
+        case SHARE_ACK_REJECT:
+            return failed(d, held, DELIVERY_REJECTED);
+        default:
+            held.until_ms = d->now_ms + d->policy.lock_ms;
+            return held;
+    }
+}
+
+static bool is_held_by(const struct share_range *r, uint64_t member)
+{
+    return r->state == DELIVERY_ACQUIRED && r->owner == member;
+}
+
+static enum kafka_error plan_ack(const struct delivery *d, uint64_t member,
+                                 const struct share_ack *ack,
+                                 struct share_ranges *changes)
+{
+    if (ack->type == SHARE_ACK_RENEW && !d->policy.may_renew) {
+        return KAFKA_INVALID_RECORD_STATE;
+    }
+    if (ack->last >= d->map.at[d->map.n - 1].first) { /* never delivered */
+        return d->map.n > 1 ? KAFKA_INVALID_REQUEST
+                            : KAFKA_INVALID_RECORD_STATE;
+    }
+    /* Offsets below the start offset are ignored. */
+    int64_t next = share_max(ack->first, d->map.at[0].first);
+    for (uint32_t i = share_ranges_find(&d->map, next); next <= ack->last;
+         i++) {
+        const struct share_range *r = &d->map.at[i];
+        if (r->first > next || !is_held_by(r, member)) {
+            return KAFKA_INVALID_RECORD_STATE;
+        }
+        struct share_range held = share_range_cut(*r, next, ack->last);
+        share_ranges_push(changes, acknowledged(d, held, ack->type));
+        next = held.last + 1;
+    }
+    return KAFKA_NONE;
+}
+
+enum kafka_error delivery_acknowledge(struct delivery *d, uint64_t member,
+                                      const struct share_ack *acks, uint32_t n)
+{
+    struct share_ranges changes = {0};
+    for (uint32_t i = 0; i < n; i++) {
+        if (acks[i].first > acks[i].last || acks[i].type > SHARE_ACK_RENEW ||
+            (i > 0 && acks[i].first <= acks[i - 1].last)) {
+            return KAFKA_INVALID_REQUEST;
+        }
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        enum kafka_error error = plan_ack(d, member, &acks[i], &changes);
+        if (error != KAFKA_NONE) {
+            share_ranges_free(&changes);
+            return error;
+        }
+    }
+    delivery_change(d, &changes);
+    return KAFKA_NONE;
+}
+
+void delivery_release(struct delivery *d, uint64_t member)
+{
+    struct share_ranges changes = {0};
+    for (uint32_t i = 0; i < d->map.n; i++) {
+        if (is_held_by(&d->map.at[i], member)) {
+            share_ranges_push(&changes, released(d, d->map.at[i]));
+        }
+    }
+    delivery_change(d, &changes);
+}
+
+/* ---- time and retention -------------------------------------------------- */
+static void expire_locks(struct delivery *d)
+{
+    struct share_ranges changes = {0};
+    for (uint32_t i = 0; i < d->map.n; i++) {
+        const struct share_range *r = &d->map.at[i];
+        if (r->state == DELIVERY_ACQUIRED && r->until_ms <= d->now_ms) {
+            share_ranges_push(&changes, released(d, *r));
+        }
+    }
+    delivery_change(d, &changes);
+}
+
+static void end_waits(struct delivery *d)
+{
+    struct share_ranges changes = {0};
+    for (uint32_t i = 0; i < d->map.n; i++) {
+        struct share_range r = d->map.at[i];
+        if (r.state == DELIVERY_WAITING && r.until_ms <= d->wall_ms) {
+            r.state = DELIVERY_AVAILABLE;
+            r.until_ms = 0;
+            r.delayed = r.count == 0;
+            share_ranges_push(&changes, r);
+        }
+    }
+    change_in_memory(d, &changes);
+}
+
+/* Acquired records can still be acknowledged, and dead letters are still
+ * written, after retention has deleted the originals. */
+static void drop_deleted(struct delivery *d, int64_t log_start)
+{
+    struct share_ranges changes = {0};
+    for (uint32_t i = 0; i < d->map.n && d->map.at[i].first < log_start; i++) {
+        struct share_range r = share_range_cut(d->map.at[i], 0, log_start - 1);
+        if (r.state == DELIVERY_AVAILABLE || r.state == DELIVERY_WAITING) {
+            share_ranges_push(&changes, share_range_as(r, DELIVERY_EXPIRED));
+        }
+    }
+    delivery_change(d, &changes);
+}
+
+void delivery_advance(struct delivery *d, int64_t log_start)
+{
+    if (d->summary.lock_expiry_ms <= d->now_ms) {
+        expire_locks(d);
+    }
+    if (d->summary.wait_end_ms <= d->wall_ms) {
+        end_waits(d);
+    }
+    drop_deleted(d, log_start);
+}
+
+bool delivery_tail_is_held(const struct delivery *d)
+{
+    return d->held_offset == d->map.at[d->map.n - 1].first &&
+           d->policy.delay_ms > 0 &&
+           d->held_timestamp + d->policy.delay_ms > d->wall_ms;
+}
+
+int64_t delivery_idle_ms(const struct delivery *d)
+{
+    int64_t ms = SHARE_NEVER, due = d->summary.wait_end_ms;
+    if (delivery_tail_is_held(d)) {
+        due = share_min(due, d->held_timestamp + d->policy.delay_ms);
+    }
+    if (due != SHARE_NEVER) {
+        ms = share_min(due, d->wall_ms + WALL_CHECK_MS) - d->wall_ms;
+    }
+    if (d->summary.acquired > 0) {
+        ms = share_min(ms, d->summary.lock_expiry_ms - d->now_ms);
+    }
+    return share_max(ms, 0);
+}
+
+/* ---- redrive ------------------------------------------------------------- */
+/* Adds the holes of the map within `span`. False if a dead letter there is not
+ * recorded as written yet: skipping it would lose the redrive. */
+static bool plan_reopen(const struct delivery *d, struct share_range span,
+                        struct share_ranges *changes)
+{
+    for (uint32_t i = share_ranges_find(&d->map, span.first);
+         span.first <= span.last; i++) {
+        const struct share_range *r = &d->map.at[i];
+        if (r->first <= span.last && share_range_is_archiving(r)) {
+            return false;
+        }
+        share_ranges_push(changes, share_range_cut(span, 0, r->first - 1));
+        span.first = r->last + 1;
+    }
+    return true;
+}
+
+enum kafka_error delivery_redrive(struct delivery *d, struct share_call *call,
+                                  int64_t end)
+{
+    const struct share_range log = {.first = call->log_start, .last = end - 1};
+    struct share_ranges changes = {0};
+    enum kafka_error error = KAFKA_NONE;
+    for (uint32_t i = 0; i < call->n_spans && error == KAFKA_NONE; i++) {
+        const struct share_span *s = &call->spans[i];
+        if (s->first < 0 || s->first > s->last ||
+            (i > 0 && s->first <= s[-1].last)) {
+            error = KAFKA_INVALID_REQUEST;
+        } else if (!plan_reopen(d, share_range_cut(log, s->first, s->last),
+                                &changes)) {
+            error = KAFKA_THROTTLING_QUOTA_EXCEEDED;
+        }
+    }
+    if (error == KAFKA_NONE && !call->dry_run && changes.n > 0 &&
+        (d->crowded || d->map.n + changes.n > LIMIT_SHARE_RANGES)) {
+        error = KAFKA_THROTTLING_QUOTA_EXCEEDED;
+    }
+    call->n_redriven = 0;
+    for (uint32_t i = 0; i < changes.n && error == KAFKA_NONE; i++) {
+        call->n_redriven += share_range_size(&changes.at[i]);
+    }
+    if (error == KAFKA_NONE && !call->dry_run) {
+        delivery_change(d, &changes);
+    }
+    share_ranges_free(&changes);
+    return error;
+}

@@ -1,0 +1,130 @@
+/* The rules of delivery for one share-partition, on its leader. Pure: the
+ * caller supplies the time, the settings and the batches.
+ *
+ * The map starts as a copy of the replicated one, and runs ahead of it. Changes
+ * that must survive a failover are also appended to the journal, which the
+ * caller proposes in order. Nothing is rolled back: a leader that cannot commit
+ * its journal loses its term, and this state with it. Locks and delivery delays
+ * are not journaled. */
+#ifndef PARTITION_SHARE_DELIVERY_H
+#define PARTITION_SHARE_DELIVERY_H
+
+#include "base/buffer.h"
+#include "partition/share/share_call.h"
+#include "partition/share/share_ranges.h"
+
+#define SHARE_NAME_SIZE 256
+#define SHARE_NEVER INT64_MAX
+/* As ListOffsets has them. */
+#define SHARE_RESET_LATEST (-1)
+#define SHARE_RESET_EARLIEST (-2)
+
+/* A group's effective settings. */
+struct share_policy {
+    uint64_t version; /* of their source; 0 before they are first read */
+    int32_t lock_ms, count_limit, max_locks;
+    int32_t backoff_ms, backoff_max_ms, delay_ms;
+    int64_t reset; /* SHARE_RESET_*, or an age in milliseconds */
+    bool read_committed, may_renew, copies_records;
+    char dead_letter_topic[SHARE_NAME_SIZE]; /* empty: none */
+    char time_header[SHARE_NAME_SIZE];       /* empty: none */
+};
+
+/* Kafka's numbers. */
+enum share_ack_type {
+    SHARE_ACK_GAP = 0,
+    SHARE_ACK_ACCEPT = 1,
+    SHARE_ACK_RELEASE = 2,
+    SHARE_ACK_REJECT = 3,
+    SHARE_ACK_RENEW = 4,
+};
+
+struct share_ack {
+    int64_t first, last;
+    uint8_t type;
+};
+
+struct delivery {
+    /* The caller keeps these current. */
+    struct share_policy policy;
+    int64_t now_ms, wall_ms;
+    bool crowded; /* LIMIT_SHARE_PARTITION_RANGES is reached */
+
+    struct share_ranges map, journal;
+    /* The group's delay holds the tail back, if that begins at this offset. */
+    int64_t held_offset, held_timestamp;
+    struct delivery_summary { /* of the map */
+        int64_t acquired, waiting, archiving;
+        int64_t lock_expiry_ms, wait_end_ms; /* the earliest, or SHARE_NEVER */
+        uint32_t first_available;            /* an index */
+    } summary;
+};
+
+void delivery_start(struct delivery *d, const struct share_ranges *replicated);
+void delivery_free(struct delivery *d);
+/* Ends the locks and waits that are due, and drops deleted records. */
+void delivery_advance(struct delivery *d, int64_t log_start);
+/* Milliseconds until something is due; SHARE_NEVER if nothing will be. */
+int64_t delivery_idle_ms(const struct delivery *d);
+bool delivery_tail_is_held(const struct delivery *d);
+/* Applies and journals changes, and frees the list. */
+void delivery_change(struct delivery *d, struct share_ranges *changes);
+
+/* Applies all of the acknowledgements, or none. */
+enum kafka_error delivery_acknowledge(struct delivery *d, uint64_t member,
+                                      const struct share_ack *acks, uint32_t n);
+/* Releases every record that the member holds. */
+void delivery_release(struct delivery *d, uint64_t member);
+/* Reopens the finished offsets of call->spans, from call->log_start up to
+ * `end`, and sets call->n_redriven. */
+enum kafka_error delivery_redrive(struct delivery *d, struct share_call *call,
+                                  int64_t end);
+
+/* ---- acquiring (delivery_acquire.c) -------------------------------------- */
+struct share_batch {
+    int64_t first, last;
+    int64_t timestamp; /* its largest; -1 if it has none */
+    const uint8_t *data;
+    uint32_t size;
+    bool skipped; /* a marker, aborted or empty */
+};
+
+/* All batches of the log from offset `from` up to `end`. */
+struct share_extent {
+    int64_t from, end; /* end is at most the end of the last batch */
+    struct share_batch *batches;
+    uint32_t n_batches;
+    struct share_ranges times; /* records whose header names a delivery time */
+};
+
+struct share_demand {
+    int32_t max_records, max_bytes;
+    int32_t batch_size; /* records after which a new range begins */
+    bool exact;         /* do not round up to the end of a batch */
+    bool has_records;   /* the response has some from another partition */
+};
+
+struct share_acquired {
+    int64_t first, last;
+    uint8_t count;
+};
+
+/* All zero is empty. */
+struct share_grant {
+    struct buffer ranges; /* of struct share_acquired, ascending */
+    struct buffer pieces; /* of struct iovec: the batches of those ranges */
+    int32_t n_records, bytes;
+    bool alone; /* a last attempt: the response must hold nothing else */
+};
+
+/* The lowest offset that may be acquired, which may not have been produced yet;
+ * SHARE_NEVER if a limit or the delay allows none. */
+int64_t delivery_next(const struct delivery *d);
+/* Acquires from an extent that contains delivery_next(). Returns false if
+ * nothing changed, because the next record does not suit the demand. */
+bool delivery_acquire(struct delivery *d, uint64_t member,
+                      const struct share_demand *demand,
+                      const struct share_extent *extent,
+                      struct share_grant *grant);
+
+#endif

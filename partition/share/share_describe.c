@@ -1,0 +1,70 @@
+/* The statistics of a share-partition. Offsets and totals come from the
+ * replicated state, so a failover does not take them back. */
+#include "base/mem.h"
+#include "partition/partition_impl.h"
+#include "partition/share/share_queue.h"
+
+static void count_records(const struct share_queue *q, struct share_stats *out)
+{
+    const struct share_state *s = q->state;
+    const struct delivery *d = &q->delivery;
+    int64_t log_start = q->partition->log_start.v;
+    uint32_t i = share_ranges_find(&s->map, log_start);
+    out->start_offset = share_max(s->map.at[i].first, log_start);
+    out->end_offset = share_queue_end(q);
+    for (out->lag = 0; i < s->map.n; i++) {
+        struct share_range r =
+            share_range_cut(s->map.at[i], log_start, out->end_offset - 1);
+        out->lag += share_max(0, share_range_size(&r));
+    }
+    out->in_flight = d->summary.acquired;
+    out->waiting = d->summary.waiting;
+    if (delivery_tail_is_held(d)) {
+        out->waiting += share_max(0, out->end_offset - d->held_offset);
+    }
+    out->archiving = d->summary.archiving;
+    out->accepted = (int64_t)s->totals.accepted;
+    out->redeliveries = (int64_t)s->totals.redeliveries;
+    out->dead_letters = (int64_t)s->totals.dead_letters;
+    out->discarded = (int64_t)s->totals.discarded;
+    out->expired = (int64_t)s->totals.expired;
+}
+
+static struct share_op *take_timestamp(struct partition_timestamp *lookup)
+{
+    struct share_op *op = lookup->arg;
+    op->call->stats.oldest_timestamp = lookup->timestamp_ms;
+    mem_free(lookup);
+    return op;
+}
+
+static void timestamp_found(struct partition_timestamp *lookup)
+{
+    struct share_op *op = take_timestamp(lookup);
+    op->cb(op);
+}
+
+void share_describe(struct partition *p, const struct share_queue *q,
+                    struct share_op *op)
+{
+    struct share_stats *stats = &op->call->stats;
+    *stats = (struct share_stats){.start_offset = -1,
+                                  .lag = -1,
+                                  .oldest_timestamp = -1,
+                                  .end_offset = p->high_watermark.v,
+                                  .leader_epoch = p->leader_epoch};
+    if (q != NULL && q->delivery.map.n > 0) {
+        count_records(q, stats);
+    }
+    if (stats->lag <= 0) {
+        share_complete(p, NULL, op, KAFKA_NONE);
+        return;
+    }
+    struct partition_timestamp *lookup = mem_zalloc(sizeof *lookup);
+    lookup->offset.v = stats->start_offset;
+    lookup->cb = timestamp_found;
+    lookup->arg = op;
+    if (partition_timestamp_at(p, lookup)) {
+        share_complete(p, NULL, take_timestamp(lookup), KAFKA_NONE);
+    }
+}

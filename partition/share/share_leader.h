@@ -1,0 +1,23 @@
+/* Share groups as the rest of the partition sees them. Every replica has the
+ * table. The leader also has a queue (share_queue.h) for each group in use,
+ * which lasts for one term and one generation of the group's state.
+ *
+ * All decisions are made in share_turn, on the shard's thread. Timers, reads
+ * and writes only record their result and request a turn. */
+#ifndef PARTITION_SHARE_SHARE_LEADER_H
+#define PARTITION_SHARE_SHARE_LEADER_H
+
+#include "partition/partition.h"
+#include "partition/share/share_table.h"
+
+/* All zero at first. */
+struct partition_shares {
+    struct share_table table;
+    struct share_leader *leader; /* NULL unless this replica leads */
+    struct share_op *submitted, *completed;
+};
+
+void share_turn(struct partition *p);
+void share_free(struct partition *p);
+
+#endif

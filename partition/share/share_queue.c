@@ -1,0 +1,371 @@
+#include "partition/share/share_queue.h"
+
+#include <utlist.h>
+
+#include "base/mem.h"
+#include "partition/limits.h"
+#include "partition/partition_impl.h"
+
+/* After a proposal was rejected, or a read had no memory. */
+#define RETRY_MS 5
+#define BACKLOG_READ_BYTES (1 << 20)
+/* Small enough to use the page cache, and to leave the read-ahead alone. */
+#define REDELIVERY_READ_BYTES (192 << 10)
+#define WINDOW_KEEP_MS 1000
+/* Reads and acquisitions of one queue in one turn. */
+#define TURN_STEPS 32
+
+struct start_lookup {
+    struct partition_list_offset request;
+    struct partition *partition;
+    int64_t end; /* the start offset if no record is new enough */
+    bool done, abandoned;
+};
+
+void share_queue_wake_at(struct share_queue *q, int64_t ms)
+{
+    q->wake_ms = share_min(q->wake_ms, ms);
+}
+
+static void retry_soon(struct share_queue *q)
+{
+    share_queue_wake_at(q, q->delivery.now_ms + RETRY_MS);
+}
+
+int64_t share_queue_end(const struct share_queue *q)
+{
+    return partition_limit(q->partition,
+                           (int8_t)q->delivery.policy.read_committed)
+        .v;
+}
+
+static bool has_records(const struct share_queue *q)
+{
+    return delivery_next(&q->delivery) < share_queue_end(q);
+}
+
+/* ---- share.auto.offset.reset --------------------------------------------- */
+static void start_found(struct partition_list_offset *request)
+{
+    struct start_lookup *lookup = request->arg;
+    struct partition *p = lookup->partition;
+    lookup->done = true;
+    if (lookup->abandoned) {
+        mem_free(lookup);
+    }
+    partition_turn_later(p);
+    partition_unref(p);
+}
+
+static void look_up_start(struct share_queue *q)
+{
+    const struct delivery *d = &q->delivery;
+    int64_t reset = d->policy.reset;
+    q->lookup = mem_zalloc(sizeof *q->lookup);
+    q->lookup->partition = q->partition;
+    q->lookup->end = q->partition->high_watermark.v;
+    q->lookup->request = (struct partition_list_offset){
+        .timestamp = reset < 0 ? reset : share_max(0, d->wall_ms - reset),
+        .current_leader_epoch = -1,
+        .api_version = INT16_MAX,
+        .cb = start_found,
+        .arg = q->lookup,
+    };
+    partition_ref(q->partition);
+    partition_list_offset(q->partition, &q->lookup->request);
+}
+
+/* Nothing is delivered until the start offset is committed: the next leader
+ * would resolve `latest` to another offset. */
+static void resolve_start(struct share_queue *q)
+{
+    if (q->lookup == NULL) {
+        if (q->acquiring != NULL && q->proposed.v == 0) {
+            look_up_start(q);
+        }
+        return;
+    }
+    if (!q->lookup->done) {
+        return;
+    }
+    const struct partition_list_offset *found = &q->lookup->request;
+    struct share_entry entry = {
+        .kind = SHARE_ENTRY_START,
+        .group = q->group,
+        .epoch = q->generation,
+        .start_offset = found->offset.v >= 0 ? found->offset.v : q->lookup->end,
+    };
+    if (found->error != KAFKA_NONE) {
+        share_complete_all(q->partition, &q->acquiring,
+                           KAFKA_OFFSET_NOT_AVAILABLE);
+    } else if (!share_propose(q->partition, &entry, &q->proposed)) {
+        retry_soon(q);
+        return;
+    }
+    mem_free(q->lookup);
+    q->lookup = NULL;
+}
+
+/* ---- acquiring ----------------------------------------------------------- */
+static void finish_acquire(struct share_queue *q, enum kafka_error error)
+{
+    q->acquiring->drained = !has_records(q);
+    share_complete(q->partition, &q->acquiring, q->acquiring, error);
+}
+
+static void start_read(struct share_queue *q, int64_t offset)
+{
+    const struct delivery *d = &q->delivery;
+    bool in_tail = d->summary.first_available == d->map.n - 1;
+    q->reading = &q->windows[in_tail ? WINDOW_BACKLOG : WINDOW_REDELIVERY];
+    share_window_drop(q->reading);
+    *q->reading = share_window_read(
+        q->partition, offset,
+        in_tail ? BACKLOG_READ_BYTES : REDELIVERY_READ_BYTES, &d->policy);
+}
+
+/* False if acquisitions must wait. */
+static bool finish_read(struct share_queue *q)
+{
+    const struct share_window *w = *q->reading;
+    if (!w->ready) {
+        return false;
+    }
+    q->reading = NULL;
+    if (w->error == KAFKA_KAFKA_STORAGE_ERROR) {
+        share_complete_all(q->partition, &q->acquiring, w->error);
+    } else if (w->extent.n_batches == 0) {
+        retry_soon(q);
+        return false;
+    }
+    return true;
+}
+
+static void acquire_from(struct share_queue *q, struct share_window *w)
+{
+    struct share_op *op = q->acquiring;
+    struct share_grant grant = {0};
+    bool changed = delivery_acquire(&q->delivery, op->member, &op->demand,
+                                    &w->extent, &grant);
+    if (grant.n_records > 0) {
+        op->records = mem_zalloc(sizeof *op->records);
+        op->records->grant = grant;
+        op->records->window = share_window_ref(w);
+    }
+    if (grant.n_records > 0 || !changed) {
+        finish_acquire(q, KAFKA_NONE);
+    }
+}
+
+static bool declines(const struct share_queue *q, struct share_op *op,
+                     int64_t offset)
+{
+    if (op->min_bytes <= 1) {
+        return false;
+    }
+    int64_t bytes = partition_available(
+        q->partition, (kafka_offset){offset},
+        (int8_t)q->delivery.policy.read_committed, op->min_bytes);
+    op->declined_bytes = bytes < op->min_bytes ? (int32_t)bytes : 0;
+    return bytes < op->min_bytes;
+}
+
+static void acquire_step(struct share_queue *q, int64_t offset)
+{
+    for (int i = 0; i < WINDOW_COUNT; i++) {
+        if (share_window_serves(q->windows[i], offset, &q->delivery.policy)) {
+            acquire_from(q, q->windows[i]);
+            return;
+        }
+    }
+    start_read(q, offset);
+}
+
+static void serve_acquires(struct share_queue *q)
+{
+    int steps = 0;
+    while ((q->reading == NULL || finish_read(q)) && q->acquiring != NULL) {
+        int64_t next = delivery_next(&q->delivery);
+        if (!has_records(q) || declines(q, q->acquiring, next)) {
+            finish_acquire(q, KAFKA_NONE);
+        } else if (steps++ < TURN_STEPS) {
+            acquire_step(q, next);
+        } else {
+            share_queue_wake_at(q, 0);
+            return;
+        }
+    }
+}
+
+/* A window is kept briefly, while it has unfinished records and other fetches
+ * do not need its memory. */
+static void trim_windows(struct share_queue *q)
+{
+    const struct delivery *d = &q->delivery;
+    for (int i = 0; i < WINDOW_COUNT; i++) {
+        const struct share_window *w = q->windows[i];
+        if (w == NULL || q->reading == &q->windows[i]) {
+            continue;
+        }
+        if (d->now_ms >= w->ready_ms + WINDOW_KEEP_MS ||
+            d->map.at[0].first >= w->extent.end ||
+            !fetch_has_spare_memory(q->partition->shard)) {
+            share_window_drop(&q->windows[i]);
+        } else {
+            share_queue_wake_at(q, w->ready_ms + WINDOW_KEEP_MS);
+        }
+    }
+}
+
+/* ---- committing ---------------------------------------------------------- */
+/* False if some of it must wait for space in the log. */
+static bool propose_journal(struct share_queue *q)
+{
+    struct share_ranges *journal = &q->delivery.journal;
+    while (journal->n > 0) {
+        struct share_entry entry = {.kind = SHARE_ENTRY_UPDATE,
+                                    .group = q->group,
+                                    .epoch = q->generation,
+                                    .changes = *journal};
+        entry.changes.n = (uint32_t)share_min(journal->n, LIMIT_SHARE_CHANGES);
+        if (!share_propose(q->partition, &entry, &q->proposed)) {
+            return false;
+        }
+        share_ranges_drop(journal, entry.changes.n);
+    }
+    return true;
+}
+
+/* An operation waits for all earlier changes too, because its outcome may
+ * depend on them. */
+static void commit(struct share_queue *q)
+{
+    struct partition *p = q->partition;
+    if (propose_journal(q)) {
+        for (struct share_op *op = q->journaled; op != NULL; op = op->next) {
+            op->index = q->proposed;
+        }
+        DL_CONCAT(q->committing, q->journaled);
+        q->journaled = NULL;
+    } else {
+        retry_soon(q);
+    }
+    while (q->committing != NULL && q->committing->index.v <= p->applied.v) {
+        share_complete(p, &q->committing, q->committing, KAFKA_NONE);
+    }
+}
+
+static enum kafka_error change(struct share_queue *q, struct share_op *op)
+{
+    struct delivery *d = &q->delivery;
+    if (op->kind == SHARE_OP_ACKNOWLEDGE) {
+        return delivery_acknowledge(d, op->member, op->acks, op->n_acks);
+    }
+    if (op->kind == SHARE_OP_RELEASE) {
+        delivery_release(d, op->member);
+        return KAFKA_NONE;
+    }
+    op->call->log_start = q->partition->log_start.v;
+    return delivery_redrive(d, op->call, q->partition->high_watermark.v);
+}
+
+/* ---- the turn ------------------------------------------------------------ */
+void share_queue_refresh(struct share_queue *q, bool crowded)
+{
+    const struct partition *p = q->partition;
+    const struct partition_shard_options *o = &p->shard->options;
+    struct delivery *d = &q->delivery;
+    o->share->read_policy(o->share_arg, q->group, &d->policy);
+    d->now_ms = (int64_t)env_now_ms(p->env);
+    d->wall_ms = env_wall_ms(p->env);
+    d->crowded = crowded;
+    q->wake_ms = SHARE_NEVER;
+    if (d->map.n == 0) {
+        delivery_start(d, &q->state->map);
+    }
+    delivery_advance(d, p->log_start.v);
+}
+
+void share_queue_submit(struct share_queue *q, struct share_op *op)
+{
+    struct share_op **list = op->kind == SHARE_OP_ACQUIRE ? &q->acquiring
+                             : op->kind == SHARE_OP_WATCH ? &q->watching
+                                                          : &q->journaled;
+    enum kafka_error error = list == &q->journaled ? change(q, op) : KAFKA_NONE;
+    if (error == KAFKA_NONE) {
+        DL_APPEND(*list, op);
+    } else {
+        share_complete(q->partition, NULL, op, error);
+    }
+}
+
+static void deliver(struct share_queue *q)
+{
+    struct delivery *d = &q->delivery;
+    /* Records that were just released may be below the log start. */
+    delivery_advance(d, q->partition->log_start.v);
+    serve_acquires(q);
+    trim_windows(q);
+    dead_letters_run(q);
+    commit(q);
+    if (has_records(q)) {
+        share_complete_all(q->partition, &q->watching, KAFKA_NONE);
+    }
+    int64_t idle_ms = delivery_idle_ms(d);
+    if (idle_ms != SHARE_NEVER) {
+        share_queue_wake_at(q, d->now_ms + idle_ms);
+    }
+}
+
+static void time_out(struct share_queue *q, struct share_op **list,
+                     enum kafka_error error)
+{
+    share_queue_wake_at(q, share_complete_overdue(q->partition, list, error));
+}
+
+void share_queue_run(struct share_queue *q)
+{
+    if (q->delivery.map.n > 0) {
+        deliver(q);
+    } else {
+        resolve_start(q);
+        share_complete_all(q->partition, &q->watching, KAFKA_NONE);
+    }
+    time_out(q, &q->acquiring, KAFKA_NONE);
+    time_out(q, &q->watching, KAFKA_NONE);
+    time_out(q, &q->journaled, KAFKA_REQUEST_TIMED_OUT);
+    time_out(q, &q->committing, KAFKA_REQUEST_TIMED_OUT);
+}
+
+/* ---- life cycle ---------------------------------------------------------- */
+struct share_queue *share_queue_new(struct partition *p,
+                                    const struct share_state *state)
+{
+    struct share_queue *q = mem_zalloc(sizeof *q + (size_t)state->group.n + 1);
+    memcpy(q->name, state->group.p, (size_t)state->group.n);
+    q->group = (struct wire_str){q->name, state->group.n};
+    q->partition = p;
+    q->state = state;
+    q->generation = state->generation;
+    return q;
+}
+
+void share_queue_free(struct share_queue *q)
+{
+    struct partition *p = q->partition;
+    share_complete_all(p, &q->acquiring, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    share_complete_all(p, &q->watching, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    share_complete_all(p, &q->journaled, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    share_complete_all(p, &q->committing, KAFKA_NOT_LEADER_OR_FOLLOWER);
+    if (q->lookup != NULL && !q->lookup->done) {
+        q->lookup->abandoned = true;
+    } else {
+        mem_free(q->lookup);
+    }
+    for (int i = 0; i < WINDOW_COUNT; i++) {
+        share_window_drop(&q->windows[i]);
+    }
+    dead_letters_stop(&q->dead_letters);
+    delivery_free(&q->delivery);
+    mem_free(q);
+}

@@ -1,0 +1,62 @@
+/* One share-partition on its leader: connects the rules of delivery.h to the
+ * log, and holds the operations that wait. Private to this folder; everything
+ * here is called from share_turn. */
+#ifndef PARTITION_SHARE_SHARE_QUEUE_H
+#define PARTITION_SHARE_SHARE_QUEUE_H
+
+#include "partition/share/dead_letters.h"
+#include "partition/share/share_table.h"
+#include "partition/share/share_window.h"
+
+/* Redeliveries have their own window, so that they do not evict the backlog. */
+enum { WINDOW_BACKLOG, WINDOW_REDELIVERY, WINDOW_COUNT };
+
+struct share_queue {
+    struct share_queue *prev, *next;
+    struct partition *partition;
+    const struct share_state *state; /* the replicated one */
+    int64_t generation;
+    struct delivery delivery;    /* its map is empty until the start is known */
+    struct start_lookup *lookup; /* in progress, or NULL */
+    log_index proposed;          /* this queue's last entry */
+    struct share_window *windows[WINDOW_COUNT];
+    struct share_window **reading; /* the one whose result is awaited */
+    struct dead_letters dead_letters;
+    /* Waiting operations, oldest first. */
+    struct share_op *acquiring, *watching, *journaled, *committing;
+    int64_t wake_ms;       /* when it needs the next turn */
+    struct wire_str group; /* refers to `name`, which is NUL-terminated */
+    char name[];
+};
+
+struct share_queue *share_queue_new(struct partition *p,
+                                    const struct share_state *state);
+/* Fails the waiting operations with NOT_LEADER_OR_FOLLOWER. */
+void share_queue_free(struct share_queue *q);
+/* A turn refreshes the queue, submits the new operations, and runs it. */
+void share_queue_refresh(struct share_queue *q, bool crowded);
+void share_queue_submit(struct share_queue *q, struct share_op *op);
+void share_queue_run(struct share_queue *q);
+void share_queue_wake_at(struct share_queue *q, int64_t ms);
+/* The offset below which the group may read. */
+int64_t share_queue_end(const struct share_queue *q);
+
+/* ---- share_leader.c ------------------------------------------------------ */
+/* Removes the operation from `list`, unless that is NULL. Its callback follows
+ * at the end of the turn. */
+void share_complete(struct partition *p, struct share_op **list,
+                    struct share_op *op, enum kafka_error error);
+void share_complete_all(struct partition *p, struct share_op **list,
+                        enum kafka_error error);
+/* Completes the operations that are overdue, and returns the next deadline. */
+int64_t share_complete_overdue(struct partition *p, struct share_op **list,
+                               enum kafka_error error);
+MUST_USE bool share_propose(struct partition *p,
+                            const struct share_entry *entry, log_index *index);
+
+/* ---- share_describe.c ---------------------------------------------------- */
+/* `q` is NULL if the group has no state. */
+void share_describe(struct partition *p, const struct share_queue *q,
+                    struct share_op *op);
+
+#endif

@@ -1,0 +1,75 @@
+/* The replicated delivery state of all share groups in one partition. Pure: it
+ * depends only on the control entries that were applied, never on the log's
+ * offsets, the configuration or the time. Requires LEVEL_QUEUES.
+ *
+ * Formats, big-endian; a blob is a u32 length and its bytes:
+ *   ranges    u32 count, each: i64 first, i64 last, i64 until, u8 state,
+ *             u8 delivery count
+ *   entry     u8 kind, blob group, i64 epoch, i64 start offset, ranges
+ *   snapshot  u32 count, each: blob group, i64 epoch, i64 generation,
+ *             bool deleted, the five u64 of share_totals, ranges */
+#ifndef PARTITION_SHARE_SHARE_TABLE_H
+#define PARTITION_SHARE_SHARE_TABLE_H
+
+#include "base/buffer.h"
+#include "base/codec/wire.h"
+#include "base/err.h"
+#include "partition/share/share_ranges.h"
+
+/* See struct share_stats. */
+struct share_totals {
+    uint64_t accepted, redeliveries, dead_letters, discarded, expired;
+};
+
+struct share_state {
+    struct share_state *prev, *next;
+    int64_t epoch;      /* of the newest INITIALIZE, RESET or DELETE */
+    int64_t generation; /* the epoch at which this state was created */
+    bool deleted;       /* kept only to fence older epochs */
+    struct share_totals totals;
+    struct share_ranges map; /* empty while the start offset is unknown */
+    struct wire_str group;   /* refers to `name` */
+    char name[];
+};
+
+/* All zero is empty. */
+struct share_table {
+    struct share_state *states; /* oldest first */
+    uint32_t n_removed; /* pointers to states are valid until this changes */
+};
+
+enum share_entry_kind {
+    SHARE_ENTRY_INITIALIZE = 1,
+    SHARE_ENTRY_RESET = 2,
+    SHARE_ENTRY_DELETE = 3,
+    /* These are ignored unless their epoch is the state's generation. */
+    SHARE_ENTRY_START = 4, /* sets a start offset that was unknown */
+    SHARE_ENTRY_UPDATE = 5,
+};
+
+struct share_entry {
+    enum share_entry_kind kind;
+    struct wire_str group;
+    int64_t epoch;
+    int64_t start_offset;        /* INITIALIZE, RESET, START; -1: unknown */
+    struct share_ranges changes; /* UPDATE */
+};
+
+void share_entry_encode(const struct share_entry *entry, struct buffer *out);
+/* False if the entry is malformed; the table is then unchanged. */
+MUST_USE bool share_table_apply(struct share_table *table, const uint8_t *data,
+                                size_t size);
+
+bool share_id_is_valid(struct wire_str group);
+/* Also finds deleted states. NULL if there is none. */
+struct share_state *share_table_find(const struct share_table *table,
+                                     struct wire_str group);
+uint64_t share_table_range_count(const struct share_table *table);
+void share_table_clear(struct share_table *table);
+
+void share_table_save(const struct share_table *table, struct buffer *out);
+/* Into an empty table, which stays empty after ERR_CORRUPT. */
+MUST_USE enum err share_table_load(struct share_table *table,
+                                   const uint8_t *data, size_t size);
+
+#endif

@@ -1,0 +1,249 @@
+#include "partition/share/share_window.h"
+
+#include "base/env/env_thread.h"
+#include "base/mem.h"
+#include "partition/limits.h"
+#include "partition/partition_impl.h"
+
+#define TIME_DIGITS_MAX 18
+
+struct share_window *share_window_ref(struct share_window *w)
+{
+    w->refs++;
+    return w;
+}
+
+void share_window_drop(struct share_window **slot)
+{
+    struct share_window *w = *slot;
+    *slot = NULL;
+    if (w != NULL && --w->refs == 0) {
+        partition_fetch_release(&w->fetch);
+        share_ranges_free(&w->extent.times);
+        mem_free(w->extent.batches);
+        mem_free(w);
+    }
+}
+
+static void records_destroy(struct env_post *post)
+{
+    struct share_records *records = post->arg;
+    share_window_drop(&records->window);
+    buffer_free(&records->grant.ranges);
+    buffer_free(&records->grant.pieces);
+    mem_free(records->copy);
+    mem_free(records);
+}
+
+void share_records_free(struct share_records *records)
+{
+    if (records == NULL) {
+        return;
+    }
+    records->post = (struct env_post){.cb = records_destroy, .arg = records};
+    if (records->window == NULL || env_is_current(records->window->env)) {
+        records_destroy(&records->post);
+    } else {
+        env_post(records->window->env, &records->post);
+    }
+}
+
+/* ---- batches ------------------------------------------------------------- */
+/* For batches in ascending order; *from skips transactions that have ended. */
+static bool is_aborted(const struct partition_fetch *f,
+                       const struct batch_header *h, int32_t *from)
+{
+    int64_t offset = h->base_offset.v;
+    if ((h->attributes & BATCH_TRANSACTIONAL) == 0) {
+        return false;
+    }
+    while (*from < f->n_aborted && f->aborted[*from].marker.v < offset) {
+        ++*from;
+    }
+    for (int32_t i = *from; i < f->n_aborted && f->aborted[i].first.v <= offset;
+         i++) {
+        if (f->aborted[i].producer_id == h->producer_id &&
+            f->aborted[i].marker.v > offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void list_batches(struct share_window *w)
+{
+    const struct partition_fetch *f = &w->fetch;
+    struct buffer list = {0};
+    int32_t aborted = 0;
+    for (int i = 0; i < f->n_iov; i++) {
+        const uint8_t *at = f->iov[i].iov_base, *end = at + f->iov[i].iov_len;
+        struct batch_header h;
+        while (batch_header_read(at, (size_t)(end - at), &h) == ERR_OK) {
+            struct share_batch b = {
+                .first = h.base_offset.v,
+                .last = batch_last_offset(&h).v,
+                .timestamp = h.max_timestamp,
+                .data = at,
+                .size = (uint32_t)batch_size(&h),
+                .skipped = (h.attributes & BATCH_CONTROL) != 0 ||
+                           h.record_count == 0 || is_aborted(f, &h, &aborted),
+            };
+            buffer_append(&list, &b, sizeof b);
+            w->extent.n_batches++;
+            w->extent.end = b.last + 1;
+            at += b.size;
+        }
+    }
+    w->extent.batches = (void *)list.data;
+}
+
+/* ---- delivery times, on a worker ----------------------------------------- */
+/* Zero unless the value is a decimal number. */
+static int64_t parse_time(const struct record_header *h)
+{
+    int64_t ms = 0;
+    for (int32_t i = 0; i < h->value_size; i++) {
+        if (i == TIME_DIGITS_MAX || h->value[i] < '0' || h->value[i] > '9') {
+            return 0;
+        }
+        ms = ms * 10 + (h->value[i] - '0');
+    }
+    return ms;
+}
+
+static int64_t record_time(const struct batch_record *record, const char *name)
+{
+    const uint8_t *at = record->headers;
+    struct record_header h;
+    int64_t ms = 0;
+    while (batch_record_header(record, &at, &h)) {
+        if (wire_str_is((struct wire_str){(const char *)h.key, h.key_size},
+                        name)) {
+            ms = parse_time(&h);
+        }
+    }
+    return ms;
+}
+
+/* Returns the bytes that were decompressed. The extent ends early if it has too
+ * many different times. */
+static size_t read_batch_times(struct share_window *w,
+                               const struct share_batch *b)
+{
+    struct share_extent *x = &w->extent;
+    struct batch_records records;
+    struct batch_record record;
+    enum err status =
+        batch_records_open(&records, b->data, b->size, LIMIT_BATCH_PLAIN);
+    while (status == ERR_OK && batch_records_next(&records, &record)) {
+        struct share_range r = {.until_ms =
+                                    record_time(&record, w->time_header)};
+        r.first = r.last = b->first + record.offset_delta;
+        if (x->times.n == LIMIT_SHARE_RANGES) {
+            x->end = r.first;
+            break;
+        }
+        if (r.until_ms > 0 && r.first >= x->from) {
+            share_ranges_push(&x->times, r);
+        }
+    }
+    size_t bytes = status == ERR_OK ? records.plain.size : LIMIT_BATCH_PLAIN;
+    batch_records_close(&records);
+    return bytes;
+}
+
+static void read_times(struct env_work *work)
+{
+    struct share_window *w = work->arg;
+    struct share_extent *x = &w->extent;
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < x->n_batches && x->batches[i].first < x->end;
+         i++) {
+        if (bytes >= LIMIT_BATCH_PLAIN) {
+            x->end = x->batches[i].first;
+        } else if (!x->batches[i].skipped) {
+            bytes += read_batch_times(w, &x->batches[i]);
+        }
+    }
+}
+
+/* ---- reading ------------------------------------------------------------- */
+static void set_ready(struct share_window *w)
+{
+    w->ready = true;
+    w->ready_ms = (int64_t)env_now_ms(w->env);
+    w->partition = NULL;
+}
+
+static void finish_later_read(struct share_window *w)
+{
+    struct partition *p = w->partition;
+    set_ready(w);
+    share_window_drop(&w);
+    partition_turn_later(p);
+    partition_unref(p);
+}
+
+static void times_done(struct env_work *work)
+{
+    finish_later_read(work->arg);
+}
+
+/* False if a worker continues. */
+static bool examine(struct share_window *w)
+{
+    w->error = w->fetch.error;
+    list_batches(w);
+    if (w->time_header[0] == '\0' || w->extent.n_batches == 0) {
+        return true;
+    }
+    partition_work(w->env, &w->work, read_times, times_done, w);
+    return false;
+}
+
+static void fetched(struct partition_fetch *fetch)
+{
+    if (examine(fetch->arg)) {
+        finish_later_read(fetch->arg);
+    }
+}
+
+struct share_window *share_window_read(struct partition *p, int64_t offset,
+                                       int32_t max_bytes,
+                                       const struct share_policy *policy)
+{
+    struct share_window *w = mem_zalloc(sizeof *w);
+    w->refs = 1;
+    w->env = p->env;
+    w->partition = p;
+    w->extent.from = w->extent.end = offset;
+    w->fetch = (struct partition_fetch){
+        .offset = {offset},
+        .max_bytes = max_bytes,
+        .at_least_one = true,
+        .current_leader_epoch = -1,
+        .last_fetched_epoch = -1,
+        .cb = fetched,
+        .arg = w,
+    };
+    if (policy != NULL) {
+        w->fetch.isolation = (int8_t)policy->read_committed;
+        memcpy(w->time_header, policy->time_header, sizeof w->time_header);
+    }
+    if (partition_fetch(p, &w->fetch) && examine(w)) {
+        set_ready(w);
+    } else {
+        w->refs++;
+        partition_ref(p);
+    }
+    return w;
+}
+
+bool share_window_serves(const struct share_window *w, int64_t offset,
+                         const struct share_policy *policy)
+{
+    return w != NULL && w->ready && offset >= w->extent.from &&
+           offset < w->extent.end &&
+           (w->fetch.isolation != 0) == policy->read_committed &&
+           strcmp(w->time_header, policy->time_header) == 0;
+}

@@ -1,0 +1,54 @@
+#include "partition/state_snapshot.h"
+
+#include "base/codec/fields.h"
+#include "base/crc32c.h"
+
+#define VERSION_SHARES 3
+#define HEAD_BYTES 6
+#define CRC_BYTES 4
+
+void state_snapshot_save(const struct producers *producers,
+                         const struct share_table *shares, struct buffer *out)
+{
+    ASSERT(out->size == 0);
+    if (shares->states == NULL) {
+        if (producers_count(producers) > 0) {
+            producers_save(producers, out);
+        }
+        return;
+    }
+    codec_put_u16(out, VERSION_SHARES);
+    codec_put_u32(out, 0);
+    producers_save(producers, out);
+    put_u32(out->data + 2, (uint32_t)(out->size - HEAD_BYTES));
+    share_table_save(shares, out);
+    codec_put_u32(out, crc32c(0, out->data, out->size));
+}
+
+enum err state_snapshot_load(struct producers *producers,
+                             struct share_table *shares, const uint8_t *data,
+                             size_t size, uint64_t now_ms)
+{
+    if (size < HEAD_BYTES + CRC_BYTES || get_u16(data) != VERSION_SHARES) {
+        return producers_load(producers, data, size, now_ms);
+    }
+    size -= CRC_BYTES;
+    struct reader in = codec_reader(data + 2, size - 2);
+    uint32_t n;
+    const uint8_t *section = codec_get_blob(&in, &n);
+    if (!codec_ok(&in) || get_u32(data + size) != crc32c(0, data, size)) {
+        return ERR_CORRUPT;
+    }
+    enum err status = producers_load(producers, section, n, now_ms);
+    return status == ERR_OK ? share_table_load(shares, in.at, in.left) : status;
+}
+
+enum err state_snapshot_verify(const uint8_t *data, size_t size)
+{
+    struct producers *producers = producers_new();
+    struct share_table shares = {0};
+    enum err status = state_snapshot_load(producers, &shares, data, size, 0);
+    share_table_clear(&shares);
+    producers_free(producers);
+    return status;
+}
