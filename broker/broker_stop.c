@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/share/share_route.h"
 #include "broker/disk/orphans.h"
 #include "broker/shard/copy_rate.h"
 #include "broker/disk/relocations.h"
@@ -59,7 +60,7 @@ static void shard_partitions_gone(void *arg)
 {
     struct shard_stop *stop = arg;
     struct broker_shard *s = stop->shard;
-    if (relocations_busy(s) || shard_disks_busy(s) ||
+    if (relocations_busy(s) || shard_disks_busy(s) || s->shares->n_busy > 0 ||
         (s->index == 0 && peer_history_is_writing(s->broker))) {
         env_timer_init(s->env, &stop->timer, workers_due, stop);
         env_timer_start(&stop->timer, STOP_POLL_MS);
@@ -227,6 +228,7 @@ static void shard_stop_step(struct env_timer *timer)
     coordinator_stop(s->coordinator); /* parked joins would be waited for */
     transactions_stop(s->transactions);
     transaction_calls_stop(s);
+    share_route_stop(s);
     s->broker->options.front->shard_close(s, STOP_ANSWERS_MS,
                                           shard_connections_closed, stop);
 }

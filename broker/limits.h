@@ -25,5 +25,10 @@
 /* A partition that could not be opened for want of descriptors or memory is
  * tried again after this. */
 #define LIMIT_OPEN_AGAIN_MS 500
+/* Administrative share group calls that a shard has in flight; more wait. */
+#define LIMIT_SHARE_CALLS 128
+/* Share-partitions that a shard watches at other brokers, for the clients of
+ * gateways; more are polled. With the calls, well below LIMIT_RPC_PENDING. */
+#define LIMIT_SHARE_REMOTE_WATCHES 256
 
 #endif

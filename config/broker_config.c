@@ -410,6 +410,7 @@ static void drop_obsolete_tls(const struct config_key *key, char *text,
 static bool tolerates_invalid(const struct config_key *key)
 {
     return strncmp(key->name, "group.share.", strlen("group.share.")) == 0 ||
+           strncmp(key->name, "errors.", strlen("errors.")) == 0 ||
            strncmp(key->name, "group.streams.", strlen("group.streams.")) == 0;
 }
 

@@ -27,6 +27,11 @@
         name, CONFIG_GROUP, CONFIG_##type, value, synonym, false, false, min, \
             max, NULL, doc                                                    \
     }
+#define GROUP_CHOICE(name, value, values, doc)                        \
+    {                                                                 \
+        name, CONFIG_GROUP, CONFIG_STRING, value, NULL, false, false, \
+            INT64_MIN, INT64_MAX, values, doc                         \
+    }
 /* A quota of clients. */
 #define CLIENT(name, type, doc)                                          \
     {                                                                    \
@@ -56,7 +61,6 @@
         name, CONFIG_BROKER, CONFIG_##type, value, NULL, true, read_only, min, \
             max, values, doc                                                   \
     }
-#define NO_SHARE_GROUPS " No effect: share groups are not supported."
 
 /* clang-format off */
 const struct config_key config_topic_table[] = {
@@ -77,6 +81,9 @@ const struct config_key config_topic_table[] = {
     TOPIC("delete.retention.ms", LONG, "86400000",
         "log.cleaner.delete.retention.ms", false, 0, INT64_MAX, NULL,
         "How long a tombstone stays readable in a compacted topic."),
+    TOPIC("errors.deadletterqueue.group.enable", BOOLEAN, "false", NULL, false,
+        INT64_MIN, INT64_MAX, NULL,
+        "Whether share groups may write dead letters to this topic."),
     TOPIC("file.delete.delay.ms", LONG, "60000", "log.segment.delete.delay.ms",
         true, 0, INT64_MAX, NULL,
         "No effect: a deleted segment is removed without a fixed delay."),
@@ -199,38 +206,52 @@ const struct config_key config_group_table[] = {
         "Session timeout of a consumer group's members. It must be between "
         "the brokers' group.consumer.min.session.timeout.ms and "
         "group.consumer.max.session.timeout.ms."),
+    GROUP_READ("errors.deadletterqueue.copy.record.enable", BOOLEAN, "false",
+        NULL, INT64_MIN, INT64_MAX,
+        "Whether a dead letter has the original record's key and value."),
+    GROUP_READ("errors.deadletterqueue.topic.name", STRING, "", NULL, INT64_MIN,
+        INT64_MAX,
+        "Topic for a share group's rejected and exhausted records. If empty, "
+        "they are discarded."),
     GROUP_READ("share.assignment.interval.ms", INT, "1000",
         "group.share.assignment.interval.ms", 0, INT32_MAX,
         "Minimum interval between assignments of a share group with several "
         "members."),
-    GROUP("share.auto.offset.reset", STRING, "latest", NULL, INT64_MIN,
-        INT64_MAX, "latest|earliest|by_duration:*",
-        "Where a share group begins to read."
-        NO_SHARE_GROUPS),
-    GROUP("share.delivery.count.limit", INT, "5",
-        "group.share.delivery.count.limit", 2, 10, NULL,
-        "Maximum delivery attempts for a record in a share group."
-        NO_SHARE_GROUPS),
+    GROUP_CHOICE("share.auto.offset.reset", "latest",
+        "latest|earliest|by_duration:*",
+        "Where a share group begins to read. by_duration takes an ISO 8601 "
+        "duration, such as PT1H."),
+    GROUP_READ("share.delivery.count.limit", INT, "5",
+        "group.share.delivery.count.limit", 2, 25,
+        "Maximum delivery attempts for a record in a share group."),
+    GROUP_READ("share.delivery.delay.ms", INT, "0", NULL, 0, INT32_MAX,
+        "How long after its batch's timestamp a record is first delivered to "
+        "a share group."),
+    GROUP_READ("share.delivery.time.header", STRING, "", NULL, INT64_MIN,
+        INT64_MAX,
+        "Name of a record header with the record's earliest delivery time, "
+        "in decimal milliseconds since 1970."),
     GROUP_READ("share.heartbeat.interval.ms", INT, "5000",
         "group.share.heartbeat.interval.ms", 1, INT32_MAX,
         "Heartbeat interval of a share group's members. It is shorter while a"
         " member waits for its assignment."),
-    GROUP("share.isolation.level", STRING, "read_uncommitted", NULL, INT64_MIN,
-        INT64_MAX, "read_committed|read_uncommitted",
-        "Which transactional records a share group reads."
-        NO_SHARE_GROUPS),
-    GROUP("share.partition.max.record.locks", INT, "2000",
-        "group.share.partition.max.record.locks", 100, 10000, NULL,
-        "Maximum in-flight records per partition in a share group."
-        NO_SHARE_GROUPS),
-    GROUP("share.record.lock.duration.ms", INT, "30000",
-        "group.share.record.lock.duration.ms", 15000, 60000, NULL,
-        "How long a member of a share group holds the lock on a record."
-        NO_SHARE_GROUPS),
-    GROUP("share.renew.acknowledge.enable", BOOLEAN, "true", NULL, INT64_MIN,
-        INT64_MAX, NULL,
-        "Whether members of a share group may renew the lock on a record."
-        NO_SHARE_GROUPS),
+    GROUP_CHOICE("share.isolation.level", "read_uncommitted",
+        "read_committed|read_uncommitted",
+        "Which transactional records a share group reads."),
+    GROUP_READ("share.partition.max.record.locks", INT, "2000",
+        "group.share.partition.max.record.locks", 100, 10000,
+        "Maximum acquired records per partition in a share group."),
+    GROUP_READ("share.record.lock.duration.ms", INT, "30000",
+        "group.share.record.lock.duration.ms", 1000, 3600000,
+        "How long a member of a share group holds the lock on a record."),
+    GROUP_READ("share.renew.acknowledge.enable", BOOLEAN, "true", NULL,
+        INT64_MIN, INT64_MAX,
+        "Whether members of a share group may renew the lock on a record."),
+    GROUP_READ("share.retry.backoff.max.ms", INT, "900000", NULL, 0, INT32_MAX,
+        "Limit for the doubling of share.retry.backoff.ms."),
+    GROUP_READ("share.retry.backoff.ms", INT, "0", NULL, 0, INT32_MAX,
+        "Wait before the second delivery of a record in a share group. It "
+        "doubles with each further attempt."),
     GROUP_READ("share.session.timeout.ms", INT, "45000",
         "group.share.session.timeout.ms", 1, INT32_MAX,
         "Session timeout of a share group's members."),
@@ -478,6 +499,13 @@ const struct config_key config_broker_table[] = {
         NULL,
         "No effect: brokers reach each other on peer.listener, so no client "
         "listener has to start early."),
+    STATIC("errors.deadletterqueue.auto.create.topics.enable", BOOLEAN, "false",
+        INT64_MIN, INT64_MAX, NULL,
+        "Whether a missing dead-letter topic is created when it is first "
+        "needed."),
+    STATIC("errors.deadletterqueue.topic.name.prefix", STRING, "dlq.",
+        INT64_MIN, INT64_MAX, NULL,
+        "Required prefix of dead-letter topics; empty for any name."),
     STATIC("fetch.max.bytes", INT, "57671680", 1024, INT32_MAX, NULL,
         "Maximum size of a fetch response."),
     NO_OP("fetch.purgatory.purge.interval.requests", INT, "1000", true,
@@ -551,30 +579,58 @@ const struct config_key config_broker_table[] = {
     STATIC("group.share.assignment.interval.ms", INT, "1000",
         0, INT32_MAX, NULL,
         "Default of the groups' share.assignment.interval.ms."),
+    STATIC("group.share.delivery.count.limit", INT, "5", 2, 25, NULL,
+        "Default of the groups' share.delivery.count.limit."),
     STATIC("group.share.heartbeat.interval.ms", INT, "5000",
         1, INT32_MAX, NULL,
         "Default of the groups' share.heartbeat.interval.ms."),
     STATIC("group.share.max.assignment.interval.ms", INT, "15000",
         0, INT32_MAX, NULL,
         "Largest share.assignment.interval.ms that can be set for a group."),
+    STATIC("group.share.max.delivery.count.limit", INT, "10", 2, 25, NULL,
+        "Largest share.delivery.count.limit that can be set for a group."),
     STATIC("group.share.max.heartbeat.interval.ms", INT, "15000",
         1, INT32_MAX, NULL,
         "Largest share.heartbeat.interval.ms that can be set for a group."),
+    STATIC("group.share.max.partition.max.record.locks", INT, "10000", 100,
+        10000, NULL,
+        "Largest share.partition.max.record.locks that can be set for a "
+        "group."),
+    STATIC("group.share.max.record.lock.duration.ms", INT, "60000", 1000,
+        3600000, NULL,
+        "Largest share.record.lock.duration.ms that can be set for a group."),
     STATIC("group.share.max.session.timeout.ms", INT, "60000",
         1, INT32_MAX, NULL,
         "Largest share.session.timeout.ms that can be set for a group."),
+    STATIC("group.share.max.share.sessions", INT, "2000", 1, INT32_MAX, NULL,
+        "Maximum share sessions on a broker. Each share consumer has one."),
     STATIC("group.share.max.size", INT, "200",
         1, 1000, NULL,
         "Maximum members of a share group."),
     STATIC("group.share.min.assignment.interval.ms", INT, "0",
         0, INT32_MAX, NULL,
         "Smallest share.assignment.interval.ms that can be set for a group."),
+    STATIC("group.share.min.delivery.count.limit", INT, "2", 2, 25, NULL,
+        "Smallest share.delivery.count.limit that can be set for a group."),
     STATIC("group.share.min.heartbeat.interval.ms", INT, "5000",
         1, INT32_MAX, NULL,
         "Smallest share.heartbeat.interval.ms that can be set for a group."),
+    STATIC("group.share.min.partition.max.record.locks", INT, "100", 100, 10000,
+        NULL,
+        "Smallest share.partition.max.record.locks that can be set for a "
+        "group."),
+    STATIC("group.share.min.record.lock.duration.ms", INT, "15000", 1000,
+        3600000, NULL,
+        "Smallest share.record.lock.duration.ms that can be set for a group."),
     STATIC("group.share.min.session.timeout.ms", INT, "45000",
         1, INT32_MAX, NULL,
         "Smallest share.session.timeout.ms that can be set for a group."),
+    STATIC("group.share.partition.max.record.locks", INT, "2000", 100, 10000,
+        NULL,
+        "Default of the groups' share.partition.max.record.locks."),
+    STATIC("group.share.record.lock.duration.ms", INT, "30000", 1000, 3600000,
+        NULL,
+        "Default of the groups' share.record.lock.duration.ms."),
     STATIC("group.share.session.timeout.ms", INT, "45000",
         1, INT32_MAX, NULL,
         "Default of the groups' share.session.timeout.ms."),

@@ -16,6 +16,7 @@
 #include "net/wire/connection.h"
 #include "net/api/records/fetch_session.h"
 #include "net/api/rest/instance_copies.h"
+#include "net/api/share/share_session.h"
 #include "metadata/security/bootstrap_users.h"
 #include "auth/oauth/jwks.h"
 #include "net/wire/listener.h"
@@ -54,6 +55,7 @@ static struct connections *connections_new(struct broker_shard *shard,
         .connections_max = LIMIT_CONNECTIONS,
         .memory_max = (size_t)broker_config_int(c, "request.memory.bytes"),
         .decoded_max = memory_decoded_max(c),
+        .share_ended = share_sessions_disconnect,
         .response_max = (size_t)broker_config_int(c, "response.memory.bytes"),
         .queue = queue,
         .is_short = is_short,
@@ -272,6 +274,7 @@ static void front_shard_open(struct broker_shard *s)
     s->clients->usage =
         usage_new(s->index, env_wall_ms(s->env), env_now_ms(s->env));
     s->clients->instances = instance_copies_new();
+    s->clients->share_sessions = share_sessions_new();
     s->clients->fetch_sessions =
         fetch_sessions_new(s->env, (slots + n_shards - 1) / n_shards,
                            memory_session_partitions(c));
@@ -288,6 +291,7 @@ static void front_shard_free(struct broker_shard *s)
     usage_free(s->clients->usage);
     instance_copies_free(s->clients->instances);
     fetch_sessions_free(s->clients->fetch_sessions);
+    share_sessions_free(s->clients->share_sessions);
     mem_free(s->clients);
 }
 

@@ -15,6 +15,7 @@ struct shard_clients {
     struct router *router;
     struct env_tls *tls; /* NULL: no listener speaks it */
     struct fetch_sessions *fetch_sessions;
+    struct share_sessions *share_sessions;
     struct usage *usage;     /* net/usage/usage.h */
     struct login *logins;    /* that take long, one after the other */
     struct rest_shard *rest; /* of http/front.h; NULL: no HTTP listener */

@@ -3,6 +3,12 @@
 #ifndef NET_LIMITS_H
 #define NET_LIMITS_H
 
+/* Partitions in one share session, and in all of a shard's (20 bytes each). */
+#define LIMIT_SHARE_SESSION_PARTITIONS 10000
+#define LIMIT_SHARE_SHARD_PARTITIONS 1000000
+/* Acknowledgement types in one request: a few milliseconds of work. */
+#define LIMIT_SHARE_ACK_TYPES 500000
+
 /* Connections beyond connection_creation_rate that are kept waiting, so that
  * who opened them does not come again at once; more are closed as they come.
  * Those that wait for max.connection.creation.rate count as well, and wait so

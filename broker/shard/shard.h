@@ -47,6 +47,7 @@ struct broker_shard {
     struct coordinator *coordinator;
     struct transactions *transactions;
     struct transaction_calls *transaction_calls;
+    struct shard_shares *shares;
     struct shard_partition *partitions; /* uthash */
     struct shard_leader *leaders;       /* uthash */
     struct {                            /* the broker that went down last */

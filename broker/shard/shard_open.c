@@ -2,6 +2,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/share/share_host.h"
+#include "broker/share/share_route.h"
 #include "broker/limits.h"
 #include "broker/peers/end_offsets.h"
 #include "broker/memory.h"
@@ -186,6 +188,8 @@ enum err shard_open(struct broker_shard *s)
             (uint64_t)broker_config_int(c, "log.scrub.max.bytes.per.second"),
         .refuses = shard_refuses_records,
         .refuses_arg = s,
+        .share = &broker_share_host,
+        .share_arg = s,
     };
     s->partitions_of = partition_shard_new(&po);
     struct coordinator_options co = {
@@ -230,6 +234,7 @@ enum err shard_open(struct broker_shard *s)
     };
     s->transactions = transactions_new(&to_end);
     transaction_calls_open(s);
+    share_route_open(s);
     b->options.front->shard_open(s);
     peer_status_start(s);
     copy_rate_start(s);
@@ -260,6 +265,7 @@ void shard_free(struct broker_shard *s)
     if (s->partitions_of != NULL) {
         partition_shard_free(s->partitions_of);
     }
+    mem_free(s->shares);
     relocations_free(s);
     shard_disks_free(s);
     if (s->transport != NULL) {

@@ -1,7 +1,7 @@
-/* Carries a share_call to the leader of its partition, and serves the calls of
- * other brokers. A call is retried until its timeout while the partition has no
- * reachable leader. Any number may be started at once, on any shard; each
- * completes on the shard that started it. */
+/* Carries a share_call to the leader of its partition. A call is retried until
+ * its timeout while the partition has no reachable leader. Any number may be
+ * started at once, on any shard; each completes on the shard that started it.
+ */
 #ifndef BROKER_SHARE_SHARE_CALLS_H
 #define BROKER_SHARE_SHARE_CALLS_H
 

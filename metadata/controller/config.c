@@ -12,6 +12,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/placement/drain.h"
 #include "metadata/controller/group_timeouts.h"
+#include "metadata/controller/share_settings.h"
 #include "metadata/image/record.h"
 #include "metadata/placement/replace_disk.h"
 #include "metadata/controller/voters.h"
@@ -428,7 +429,9 @@ static enum err check_all(const struct decide *d,
         }
     }
     if (scope == CONFIG_GROUP) {
-        return group_timeouts_check(d, c, result);
+        return share_settings_check(d, c, result) == ERR_OK
+                   ? group_timeouts_check(d, c, result)
+                   : ERR_INVALID;
     }
     return scope == CONFIG_TOPIC || scope == CONFIG_BROKER
                ? check_lags(&all, result)

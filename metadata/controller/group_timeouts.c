@@ -27,6 +27,9 @@ static const struct {
 /* Other group keys that broker keys bound. Without `min`, it is 0. */
 static const struct timeout_keys bounded[] = {
     KEYS("share", "assignment.interval.ms"),
+    KEYS("share", "delivery.count.limit"),
+    KEYS("share", "partition.max.record.locks"),
+    KEYS("share", "record.lock.duration.ms"),
     KEYS("streams", "assignment.interval.ms"),
     {"streams.num.standby.replicas", "group.streams.num.standby.replicas", NULL,
      "group.streams.max.standby.replicas"},

@@ -10,6 +10,10 @@
 
 void api_produce(struct request *rq);
 void api_fetch(struct request *rq);
+void api_share_fetch(struct request *rq);
+void api_share_acknowledge(struct request *rq);
+void api_describe_share_state(struct request *rq);
+void api_redrive_share_group(struct request *rq);
 void api_list_offsets(struct request *rq);
 void api_metadata(struct request *rq);
 void api_api_versions(struct request *rq);

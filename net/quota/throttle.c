@@ -200,6 +200,8 @@ bool throttle_answer(struct request *rq, const struct codec_message *message,
     bool time = want_time(ask);
     bool bytes = rq->api_key == API_PRODUCE &&
                  want(ask, QUOTA_PRODUCE, (double)rq->body_size);
+    bytes |= rq->acquired_bytes > 0 &&
+             want(ask, QUOTA_FETCH, (double)rq->acquired_bytes);
     if (!time && !bytes && !later) {
         return false;
     }

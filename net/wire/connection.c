@@ -93,6 +93,8 @@ bool request_is_answered_shortly(const struct request *rq)
     switch (rq->api_key) {
         case API_PRODUCE:
         case API_FETCH:
+        case API_SHARE_FETCH:
+        case API_SHARE_ACKNOWLEDGE:
         case API_LIST_OFFSETS:
         case API_OFFSET_COMMIT:
         case API_FIND_COORDINATOR:
@@ -651,6 +653,9 @@ void connection_maybe_free(struct connection *c)
         return;
     }
     ASSERT(c->ended && c->frame == NULL && !c->writing);
+    if (c->has_share_fetch && all->options.share_ended != NULL) {
+        all->options.share_ended(all->options.shard, c->client.connection);
+    }
     DL_DELETE(all->list, c);
     all->n--;
     all->numbers->connections -= c->stream != NULL;
@@ -771,7 +776,8 @@ static size_t held_by_waiting(const struct connection *c)
     const struct slot *first = c->slots;
     size_t bytes = 0;
     if (c->ended || first == NULL || first->state != SLOT_BEGUN ||
-        (first->rq.api_key != API_FETCH && first->parked == 0) ||
+        (first->rq.api_key != API_FETCH &&
+         first->rq.api_key != API_SHARE_FETCH && first->parked == 0) ||
         env_now_ms(c->all->env) - first->begun_ms < LIMIT_FRAME_STALL_MS) {
         return 0;
     }

@@ -43,6 +43,8 @@ struct connections_options {
                                     * LIMIT_REQUEST_DECODED */
     size_t response_max;           /* response.memory.bytes; 0: no limit */
     struct gathering_queue *queue; /* NULL: there are no other shards */
+    /* A connection that carried a ShareFetch is being freed. May be NULL. */
+    void (*share_ended)(struct broker_shard *shard, uint64_t connection);
     /* Does somebody wait for memory that answers hold beside that (fetched
      * data)? Asked once a second. NULL: never. */
     bool (*is_short)(struct broker_shard *shard);

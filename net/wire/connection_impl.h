@@ -105,6 +105,7 @@ struct connection {
     bool ended;   /* the stream is being closed */
     bool ending;  /* ... right now */
     bool stream_gone;
+    bool has_share_fetch; /* it may own share sessions */
 };
 
 /* The large responses of a shard; private to response_memory.c, except

@@ -241,6 +241,7 @@ void connection_begin_requests(struct connection *c)
         s->begun_ms = env_now_ms(all->env);
         c->n_begun++;
         if (may_dispatch(c, &s->rq)) {
+            c->has_share_fetch |= s->rq.api_key == API_SHARE_FETCH;
             slot_park(s);
             all->options.dispatch(&s->rq);
         }

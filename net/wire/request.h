@@ -84,6 +84,9 @@ struct request {
                            * for as long once it is answered; set before
                            * `deliver` */
     bool counted;         /* quotas know of it */
+    /* Records in the response to a ShareFetch. They are locked, so they are
+     * sent even if the client is over its quota. */
+    int64_t acquired_bytes;
 
     /* Set by the handler before it answers; called once when the bytes of the
      * response are written or dropped (pins of fetched data). May be NULL. */

@@ -183,6 +183,8 @@ enum rpc_kind {
                              (broker/peers/end_offsets.h) */
     RPC_JOIN,    /* metadata: a broker that the cluster does not know */
     RPC_HISTORY, /* broker: how far a directory has got (peer_history.h) */
+    RPC_SHARE,   /* broker: share groups (share_wire.h); on the bulk lane, and
+                  * served by the shard of its partition */
     RPC_KIND_COUNT
 };
 #define RPC_SIZE_MAX (64u << 20)

@@ -96,6 +96,7 @@ static enum peer_lane lane_of(enum rpc_kind kind)
 {
     switch (kind) {
         case RPC_CATCHUP:
+        case RPC_SHARE:
         case RPC_CLIENT_REQUEST:
             return LANE_BULK;
         case RPC_FORMATION:
@@ -370,7 +371,7 @@ static struct rpc_request *request_new(struct transport *origin,
 /* Whether the body begins with the partition that it is about. */
 static bool is_of_partition(uint16_t kind)
 {
-    return kind == RPC_CATCHUP || kind == RPC_COORDINATOR;
+    return kind == RPC_CATCHUP || kind == RPC_COORDINATOR || kind == RPC_SHARE;
 }
 
 /* The shard that serves such a request; NULL: there is none. */

@@ -213,6 +213,7 @@ bool security_is_metadata(unsigned code, const uint8_t *body, size_t size)
         case RPC_CLIENT_REQUEST:
         case RPC_COORDINATOR:
         case RPC_END_OFFSETS:
+        case RPC_SHARE:
         case RPC_KIND_COUNT:
             break;
     }

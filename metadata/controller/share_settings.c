@@ -1,0 +1,68 @@
+#include "metadata/controller/share_settings.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "config/iso_duration.h"
+
+#define PREFIX_KEY "errors.deadletterqueue.topic.name.prefix"
+#define NAME_BYTES_MAX 249
+#define TOPIC_CHARACTERS \
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+static const char *topic_problem(const struct decide *d, const char *name)
+{
+    const char *prefix =
+        d->config != NULL
+            ? broker_config_get(d->config, PREFIX_KEY)
+            : config_key_find(CONFIG_BROKER, PREFIX_KEY)->default_value;
+    size_t n = strlen(name);
+    if (n > NAME_BYTES_MAX || strspn(name, TOPIC_CHARACTERS) != n ||
+        strncmp(name, "__", 2) == 0) {
+        return "it must be a valid topic name that does not start with __";
+    }
+    if (n > 0 && strncmp(name, prefix, strlen(prefix)) != 0) {
+        return "it must start with the broker's " PREFIX_KEY
+               " (\"dlq.\" by default)";
+    }
+    return NULL;
+}
+
+static const char *problem(const struct decide *d, const char *key,
+                           const char *value)
+{
+    const char *colon = strchr(value, ':');
+    int64_t ms;
+    if (strcmp(key, "errors.deadletterqueue.topic.name") == 0) {
+        return topic_problem(d, value);
+    }
+    if (strcmp(key, "share.auto.offset.reset") == 0 && colon != NULL &&
+        !iso_duration_parse(colon + 1, &ms)) {
+        return "it must have an ISO 8601 duration, as in by_duration:PT1H";
+    }
+    if (strcmp(key, "share.delivery.time.header") == 0 &&
+        strlen(value) > NAME_BYTES_MAX) {
+        return "it must have at most 249 bytes";
+    }
+    return NULL;
+}
+
+enum err share_settings_check(const struct decide *d,
+                              const struct metadata_config_change *c,
+                              struct metadata_topic_result *result)
+{
+    for (int i = 0; i < c->n_configs; i++) {
+        const struct image_config *config = &c->configs[i];
+        char *value = config_spell(CONFIG_GROUP, config->name, config->value);
+        const char *why =
+            value != NULL ? problem(d, config->name, value) : NULL;
+        mem_free(value);
+        if (why != NULL) {
+            decide_refuse(result, KAFKA_INVALID_CONFIG,
+                          "Invalid value %.40s for configuration %s: %s.",
+                          config->value, config->name, why);
+            return ERR_INVALID;
+        }
+    }
+    return ERR_OK;
+}

@@ -1,0 +1,84 @@
+/* RedriveShareGroup, Flotilla's own API. It needs the same permissions as
+ * AlterShareGroupOffsets, but the group may have members. */
+#include "schema/redrive_share_group.h"
+
+#include "broker/share/share_calls.h"
+#include "net/api/api.h"
+#include "partition/limits.h"
+
+#define TIMEOUT_MS 10000
+
+static const char *explain(enum kafka_error error)
+{
+    if (error == KAFKA_INVALID_REQUEST) {
+        return "A redrive takes at most 1000 ascending, disjoint ranges.";
+    }
+    if (error == KAFKA_GROUP_ID_NOT_FOUND) {
+        return "The group has not consumed from this partition.";
+    }
+    if (error == KAFKA_THROTTLING_QUOTA_EXCEEDED) {
+        return "The group has too many unfinished records in this partition, "
+               "or these dead letters are still being written. Retry later.";
+    }
+    return NULL;
+}
+
+static void respond(struct share_call *call)
+{
+    struct request *rq = call->arg;
+    struct redrive_share_group_response *out = api_alloc(rq, 1, sizeof *out);
+    out->error_code = (int16_t)call->error;
+    out->error_message = wire_str_of(explain(call->error));
+    out->redriven = call->error == KAFKA_NONE ? call->n_redriven : 0;
+    out->log_start_offset = call->error == KAFKA_NONE ? call->log_start : -1;
+    request_respond(rq, &redrive_share_group_response_message, out);
+}
+
+static enum kafka_error prepare(struct request *rq,
+                                const struct redrive_share_group_request *in,
+                                struct share_call *call)
+{
+    const struct image_topic *topic = NULL;
+    enum kafka_error error = access_group(rq, ACCESS_READ, in->group_id);
+    if (error == KAFKA_NONE) {
+        error = access_partition(rq, ACCESS_READ, in->topic, NULL,
+                                 in->partition_index, &topic);
+    }
+    if (error != KAFKA_NONE) {
+        return error;
+    }
+    if (in->n_ranges > LIMIT_SHARE_STEP_RANGES) {
+        return KAFKA_INVALID_REQUEST;
+    }
+    struct share_span *spans =
+        api_alloc(rq, (size_t)in->n_ranges, sizeof *spans);
+    for (int32_t i = 0; i < in->n_ranges; i++) {
+        spans[i].first = in->ranges[i].first_offset;
+        spans[i].last = in->ranges[i].last_offset;
+    }
+    call->partition = (struct partition_id){topic->id, in->partition_index};
+    call->spans = spans;
+    call->n_spans = (uint32_t)in->n_ranges;
+    return KAFKA_NONE;
+}
+
+void api_redrive_share_group(struct request *rq)
+{
+    struct redrive_share_group_request in;
+    if (!request_decode(rq, &redrive_share_group_request_message, &in)) {
+        return;
+    }
+    struct share_call *call = api_alloc(rq, 1, sizeof *call);
+    *call = (struct share_call){.kind = SHARE_CALL_REDRIVE,
+                                .group = in.group_id,
+                                .dry_run = in.dry_run,
+                                .timeout_ms = TIMEOUT_MS,
+                                .cb = respond,
+                                .arg = rq};
+    call->error = prepare(rq, &in, call);
+    if (call->error == KAFKA_NONE) {
+        share_call_start(rq->shard, call);
+    } else {
+        respond(call);
+    }
+}

@@ -1,0 +1,168 @@
+/* The acquiring half of a ShareFetch. A round asks the session's partitions one
+ * after another, so that max_records holds for the whole response; each fetch
+ * starts at the next partition. Partitions that are known to be drained are not
+ * asked. After a round without records the fetch waits for their watches. */
+#include "broker/share/share_route.h"
+#include "net/api/share/share_request.h"
+
+/* For what no watch reports: min_bytes, and a new leader behind a gateway. */
+#define POLL_MS 50
+/* Records wait for at most this many further partitions. */
+#define EXTRA_PARTITIONS 16
+#define VISITS_PER_TURN 500
+
+static struct share_watch_key key_of(const struct share_request *r,
+                                     const struct share_part *part)
+{
+    return (struct share_watch_key){r->session.group, part->id,
+                                    r->rq->client->routed};
+}
+
+static void woken(void *request)
+{
+    struct share_request *r = request;
+    r->acquire.again = true;
+    share_request_schedule(r);
+}
+
+static bool join_watch(struct share_request *r, struct share_part *part)
+{
+    struct share_watch_key key = key_of(r, part);
+    part->watcher.wake = woken;
+    part->watcher.arg = r;
+    return share_watch_join(r->rq->shard, &key, &part->watcher);
+}
+
+static void count_grant(struct share_demand *demand,
+                        const struct share_grant *g)
+{
+    demand->has_records = true;
+    demand->max_records = g->alone ? 0 : demand->max_records - g->n_records;
+    demand->max_bytes -= g->bytes;
+}
+
+static void acquired(struct share_op *op)
+{
+    struct share_request *r = op->arg;
+    struct share_acquire *a = &r->acquire;
+    struct share_part *part = a->asking;
+    struct share_watch_key key = key_of(r, part);
+    a->asking = NULL;
+    a->declined_bytes += op->declined_bytes;
+    part->records = op->records;
+    if (op->records != NULL) {
+        count_grant(&a->demand, &op->records->grant);
+    }
+    if (op->drained && a->waits) {
+        share_watch_start(r->rq->shard, &key);
+    }
+    /* A gateway's client has no other broker to go to. */
+    if (op->error != KAFKA_NONE &&
+        !(key.forward && op->error == KAFKA_NOT_LEADER_OR_FOLLOWER)) {
+        part->fetch_error = op->error;
+        a->failed = true;
+    } else if (op->records == NULL && !join_watch(r, part)) {
+        a->polls = true;
+    }
+    share_request_schedule(r);
+}
+
+static void visit(struct share_request *r, struct share_part *part)
+{
+    struct share_acquire *a = &r->acquire;
+    if (!part->in_session || part->watcher.watch != NULL) {
+        return;
+    }
+    /* Checked each time: permissions can change while the fetch waits. */
+    part->fetch_error = share_part_authorize(r, part);
+    a->failed |= part->fetch_error != KAFKA_NONE;
+    if (part->fetch_error != KAFKA_NONE || (a->waits && join_watch(r, part))) {
+        return;
+    }
+    bool takes_any = a->last_round || a->failed || a->demand.has_records;
+    a->n_extra += a->demand.has_records;
+    a->asking = part;
+    a->op = (struct share_op){
+        .kind = SHARE_OP_ACQUIRE,
+        .partition = part->id,
+        .group = r->session.group,
+        .member = r->member,
+        .demand = a->demand,
+        .min_bytes =
+            takes_any ? 0 : (int32_t)(a->min_bytes - a->declined_bytes),
+        .cb = acquired,
+        .arg = r,
+    };
+    share_send(r->rq->shard, &a->op, r->rq->client->routed);
+}
+
+static bool has_enough(const struct share_request *r)
+{
+    const struct share_acquire *a = &r->acquire;
+    if (a->demand.max_records <= 0 || a->demand.max_bytes <= 0 ||
+        a->n_extra >= EXTRA_PARTITIONS || atomic_load(&r->rq->client_gone)) {
+        return true;
+    }
+    if (a->n_visited < r->n_parts) { /* unless slow leaders took too long */
+        return env_now_ms(r->rq->env) >= a->deadline_ms + SHARE_WAIT_MS;
+    }
+    return a->demand.has_records || a->failed || a->last_round;
+}
+
+/* False if the fetch must wait first. */
+static bool next_round(struct share_request *r)
+{
+    struct share_acquire *a = &r->acquire;
+    int64_t left = (int64_t)a->deadline_ms - (int64_t)env_now_ms(r->rq->env);
+    if (left > 0 && !a->again) {
+        env_timer_start(&r->timer,
+                        (uint64_t)(a->polls ? share_min(left, POLL_MS) : left));
+        return false;
+    }
+    /* The next request reports a permission that was revoked meanwhile. */
+    if (access_group(r->rq, ACCESS_READ, r->session.group) != KAFKA_NONE) {
+        a->failed = true;
+        return true;
+    }
+    a->last_round = left <= 0;
+    a->again = a->polls = false;
+    a->n_visited = 0;
+    a->declined_bytes = 0;
+    return true;
+}
+
+/* False if the fetch continues after a callback. */
+static bool advance(struct share_request *r)
+{
+    struct share_acquire *a = &r->acquire;
+    if (a->n_visited == r->n_parts) {
+        return next_round(r);
+    }
+    if (a->n_turn_visits++ == VISITS_PER_TURN) {
+        a->n_turn_visits = 0;
+        env_timer_start(&r->timer, 0);
+        return false;
+    }
+    uint64_t at = (uint64_t)r->session.rotation + a->n_visited++;
+    visit(r, &r->parts[at % r->n_parts]);
+    return a->asking == NULL;
+}
+
+bool share_acquire_continue(struct share_request *r)
+{
+    struct share_acquire *a = &r->acquire;
+    if (a->done || a->asking != NULL) {
+        return a->done;
+    }
+    a->last_round |= !a->waits;
+    while (!has_enough(r)) {
+        if (!advance(r)) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < r->n_parts; i++) {
+        share_watch_leave(&r->parts[i].watcher);
+    }
+    a->done = true;
+    return true;
+}

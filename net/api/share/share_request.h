@@ -1,0 +1,93 @@
+/* What ShareFetch and ShareAcknowledge have in common. A handler describes its
+ * request here, and builds the response from the parts. In between:
+ *
+ *   1. The session checks the epoch, and lists its partitions.
+ *   2. Acknowledgements go to their partitions, as do releases if it closes.
+ *   3. While those commit, a fetch acquires records (share_acquire.c).
+ *
+ * Runs on the connection's shard. Callbacks only record their result and
+ * schedule the request, so it responds in one place, with nothing in flight. */
+#ifndef NET_API_SHARE_SHARE_REQUEST_H
+#define NET_API_SHARE_SHARE_REQUEST_H
+
+#include "broker/share/share_watch.h"
+#include "net/api/api.h"
+#include "net/api/share/share_session.h"
+#include "partition/share/share_op.h"
+
+struct share_part {
+    struct partition_id id; /* first, for share_partition_compare */
+    bool named;             /* by the request */
+    bool in_session, has_acks;
+    struct share_ack *acks;
+    uint32_t n_acks;
+    enum kafka_error ack_error, fetch_error;
+    struct share_records *records;
+    struct share_watcher watcher;
+};
+
+/* The progress of a fetch through the partitions of its session. */
+struct share_acquire {
+    struct share_demand demand; /* what is still wanted */
+    int32_t min_bytes;
+    uint64_t deadline_ms;
+    bool waits;             /* max_wait_ms is not zero */
+    uint32_t n_visited;     /* in this round */
+    uint32_t n_extra;       /* acquisitions since the first records */
+    uint32_t n_turn_visits; /* since it last yielded to the event loop */
+    int64_t declined_bytes; /* in this round */
+    bool again, polls;      /* start another round at once; after a pause */
+    bool last_round, failed, done;
+    struct share_part *asking; /* has `op` in flight, or is NULL */
+    struct share_op op;
+};
+
+struct share_request {
+    struct request *rq;
+    /* Set by the handler. */
+    struct share_session_step session; /* group, member_id, epoch, forgotten */
+    bool is_fetch, is_renew;
+    struct share_acquire acquire; /* demand, min_bytes, deadline_ms, waits */
+    void (*respond)(struct share_request *r);
+
+    /* For the response. There are no parts after an error. */
+    enum kafka_error error;
+    const char *message;
+    int32_t lock_ms;
+    struct share_part *parts; /* sorted */
+    uint32_t n_parts;
+
+    /* private */
+    struct buffer acks; /* of the newest part */
+    int64_t n_ack_types;
+    uint64_t member;
+    uint32_t n_sent, n_pending; /* parts in step 2; their operations */
+    struct env_deferred step;
+    struct env_timer timer;
+};
+
+/* For a request that names `n_parts` partitions. Sets `error` if too many. */
+struct share_request *share_request_new(struct request *rq, int64_t n_parts);
+/* Sets the top-level error, unless there is one. */
+void share_request_fail(struct share_request *r, enum kafka_error error,
+                        const char *message);
+void share_request_add_part(struct share_request *r, struct uuid topic,
+                            int32_t partition);
+/* Adds an acknowledgement batch to the newest part. */
+void share_request_add_acks(struct share_request *r, struct share_span span,
+                            const int8_t *types, int32_t n_types);
+void share_request_run(struct share_request *r);
+
+void share_request_schedule(struct share_request *r);
+enum kafka_error share_part_authorize(const struct share_request *r,
+                                      const struct share_part *part);
+/* False, with -1 and -1, unless the client should go to another broker. */
+bool share_part_redirect(const struct share_request *r,
+                         const struct share_part *part, struct api_leader *to);
+/* Explains an acknowledgement's error; null if there is nothing to add. */
+struct wire_str share_ack_message(enum kafka_error error);
+
+/* share_acquire.c: continues step 3, and returns true when it has ended. */
+bool share_acquire_continue(struct share_request *r);
+
+#endif

@@ -1,0 +1,49 @@
+/* Share sessions: the epoch and the partitions of each member at this broker. A
+ * session is on the shard that its group and member hash to, because clients
+ * use it from several connections. It ends with its final epoch, or with the
+ * connection that opened it, which releases the member's records. */
+#ifndef NET_API_SHARE_SHARE_SESSION_H
+#define NET_API_SHARE_SHARE_SESSION_H
+
+#include "broker/shard/shard.h"
+#include "net/wire/request.h"
+
+#define SHARE_EPOCH_OPEN 0
+#define SHARE_EPOCH_CLOSE (-1)
+#define SHARE_MEMBER_ID_MAX 36
+
+/* Sorted by share_partition_compare. */
+struct share_partitions {
+    struct partition_id *ids;
+    uint32_t n;
+};
+int share_partition_compare(const void *a, const void *b);
+
+/* One request's use of its session. */
+struct share_session_step {
+    struct request *rq;
+    struct wire_str group, member_id; /* valid */
+    int32_t epoch;
+    struct share_partitions added, forgotten;
+    bool lists; /* `partitions` is wanted */
+    void (*done)(
+        struct request *rq); /* on the request's shard, maybe at once */
+    /* Output */
+    enum kafka_error error;
+    const char *message;
+    struct share_partitions partitions; /* in the request's arena */
+    uint32_t rotation;                  /* counts the session's fetches */
+    /* private */
+    struct shard_task task;
+};
+void share_session_use(struct share_session_step *step);
+
+/* share_op.member. */
+uint64_t share_owner_of(struct wire_str member_id);
+
+struct share_sessions *share_sessions_new(void);
+void share_sessions_free(struct share_sessions *sessions);
+/* A connection of shard `s` has ended, and all of its requests have too. */
+void share_sessions_disconnect(struct broker_shard *s, uint64_t connection);
+
+#endif
