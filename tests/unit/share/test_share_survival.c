@@ -1,0 +1,255 @@
+/* Delivery state survives failover, power loss, compaction, retention, replica
+ * moves and repair. No test has an idempotent producer, so the snapshot exists
+ * only for the share group. */
+#include "partition/partition_impl.h"
+#include "schema/alter_partition_reassignments.h"
+#include "tests/unit/support/share_world.h"
+
+/* Of offsets 0-9: five accepted, one rejected, two released, two acquired. */
+static struct share_member *make_state(void)
+{
+    struct share_member *m = member_new("a");
+    world_produce(0, 1, 10);
+    ck_assert_str_eq(member_fetch(m, 10), "0-9:1");
+    member_ack(m, 0, 1, SHARE_ACK_ACCEPT);
+    member_ack(m, 4, 5, SHARE_ACK_RELEASE);
+    member_ack(m, 6, 6, SHARE_ACK_REJECT);
+    member_ack(m, 7, 9, SHARE_ACK_ACCEPT);
+    return m;
+}
+
+static void expect_totals(void)
+{
+    struct share_stats s = world_stats();
+    ck_assert(s.accepted == 5 && s.discarded == 1 && s.redeliveries == 2);
+}
+
+static void expect_state(void)
+{
+    expect_totals();
+    ck_assert_str_eq(member_fetch(member_new("b"), 4), "2-3:1 4-5:2");
+}
+
+static bool is_flushed(int broker)
+{
+    const struct partition *p = world_replica(broker, "t", 0);
+    return p != NULL && p->flush.state.index.v ==
+                            world_replica(world_leader("t", 0), "t", 0)->last.v;
+}
+
+static void await_flush(void)
+{
+    WORLD_AWAIT(is_flushed(0) && is_flushed(1) && is_flushed(2));
+}
+
+static void lose_power(void)
+{
+    for (int i = 0; i < WORLD_BROKERS; i++) {
+        world_kill(i);
+        world_restart(i);
+    }
+}
+
+static void roll_segments(void)
+{
+    world_set_topic("t", "segment.bytes", "5000");
+    world.value_bytes = 300;
+    world_produce(0, 4, 10);
+    await_flush();
+}
+
+/* Leaves one replica, on this broker. */
+static void move_to(int broker)
+{
+    int32_t node = broker + 1;
+    struct alter_partition_reassignments_request_partition p = {0, &node, 1};
+    struct alter_partition_reassignments_request_topic t = {WIRE_STR("t"), &p,
+                                                            1};
+    struct alter_partition_reassignments_request q = {10000, true, &t, 1};
+    struct alter_partition_reassignments_response a;
+    WORLD_AWAIT(world.brokers[broker].ready);
+    world_ask(broker, API_ALTER_PARTITION_REASSIGNMENTS, 1, &q, &a);
+    ck_assert_int_eq(a.responses[0].partitions[0].error_code, KAFKA_NONE);
+    WORLD_AWAIT(world_replica((broker + 1) % 3, "t", 0) == NULL &&
+                world_replica((broker + 2) % 3, "t", 0) == NULL);
+}
+
+START_TEST(test_survival__failover)
+{
+    make_state();
+    world_kill(0);
+    expect_state();
+}
+END_TEST
+
+/* KAFKA-20330. From the WAL; from a snapshot and the segment index after it. */
+START_TEST(test_survival__power_loss)
+{
+    if (_i == 1) {
+        await_flush();
+    }
+    make_state();
+    if (_i == 1) {
+        await_flush();
+    }
+    lose_power();
+    struct share_member *m = member_new("a");
+    m->request.share_session_epoch = 5;
+    ck_assert_int_eq(member_try_ack(m, 2, 3, 1), KAFKA_SHARE_SESSION_NOT_FOUND);
+    m->request.share_session_epoch = 0;
+    member_fetch(m, 0);
+    ck_assert_int_eq(member_try_ack(m, 2, 3, 1), KAFKA_INVALID_RECORD_STATE);
+    expect_state();
+}
+END_TEST
+
+START_TEST(test_survival__an_isolated_leader_confirms_nothing)
+{
+    struct share_member *m = make_state();
+    sim_net_cut_both(world.sim, world.brokers[0].node, world.brokers[1].node);
+    sim_net_cut_both(world.sim, world.brokers[0].node, world.brokers[2].node);
+    ck_assert_int_eq(member_try_ack(m, 2, 3, 1), KAFKA_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_ne(world_leader("t", 0), 0);
+    sim_net_heal_all(world.sim);
+    world_run_ms(5000);
+    move_to(0); /* it must have forgotten the failed acknowledgement */
+    expect_state();
+}
+END_TEST
+
+START_TEST(test_survival__backoff)
+{
+    world_set_group("share.retry.backoff.ms", "20000");
+    make_state();
+    uint64_t due = sim_now_ns(world.sim) + 20 * SIM_S;
+    world_kill(0);
+    struct share_member *m = member_new("b");
+    ck_assert_str_eq(member_fetch(m, 10), "2-3:1");
+    sim_run_until(world.sim, due - SIM_S / 2);
+    ck_assert_str_eq(member_fetch(m, 10), "");
+    sim_run_until(world.sim, due);
+    ck_assert_str_eq(member_fetch(m, 10), "4-5:2");
+}
+END_TEST
+
+static bool is_compacted(int broker)
+{
+    return segments_compacted(&world_replica(broker, "t", 0)->segments).v >= 20;
+}
+
+/* KAFKA-17351, if newer records replace the unfinished ones. */
+START_TEST(test_survival__compaction)
+{
+    world_set_topic("t", "cleanup.policy", "compact");
+    make_state();
+    world.next_key = _i == 0 ? 7 : 0;
+    roll_segments();
+    WORLD_AWAIT(is_compacted(0) && is_compacted(1) && is_compacted(2));
+    lose_power();
+    if (_i == 0) {
+        expect_state();
+    } else {
+        ck_assert_str_eq(member_fetch(member_new("b"), 4), "10-13:1");
+        WORLD_AWAIT(world_stats().start_offset == 10);
+    }
+}
+END_TEST
+
+/* The segments with the control entries are deleted. */
+START_TEST(test_survival__retention)
+{
+    make_state();
+    roll_segments();
+    world_set_topic("t", "retention.bytes", "5000");
+    WORLD_AWAIT(world_stats().start_offset == 30);
+    await_flush();
+    lose_power();
+    ck_assert_str_eq(member_fetch(member_new("b"), 4), "30-33:1");
+    WORLD_AWAIT(world_stats().expired == 24);
+    expect_totals();
+}
+END_TEST
+
+/* After the restart the entries are not in memory, so files are copied. */
+START_TEST(test_survival__replica_move)
+{
+    make_state();
+    if (_i == 1) {
+        roll_segments();
+    }
+    await_flush();
+    lose_power();
+    move_to(1);
+    move_to(2);
+    expect_state();
+}
+END_TEST
+
+START_TEST(test_survival__replica_move_without_segments)
+{
+    make_state();
+    world_delete_records(10);
+    await_flush();
+    lose_power();
+    move_to(1);
+    ck_assert_uint_eq(world_replica(1, "t", 0)->flush.state.slots, 0);
+    move_to(2);
+    lose_power();
+    expect_totals();
+    world_produce(0, 1, 2);
+    ck_assert_str_eq(member_fetch(member_new("b"), 4), "10-11:1");
+}
+END_TEST
+
+static int n_corrupted;
+
+/* In the snapshot; or in the last control entry of the segment index. */
+static void corrupt(void *suffix, const char *path, uint64_t size)
+{
+    if (strstr(path, "/t-0.") != NULL && strstr(path, suffix) != NULL) {
+        ck_assert(sim_disk_flip(world.brokers[2].node, path, size - 60, 0));
+        n_corrupted++;
+    }
+}
+
+START_TEST(test_survival__repair)
+{
+    char suffixes[][16] = {".producers", ".side"};
+    await_flush();
+    make_state();
+    if (_i == 0) {
+        roll_segments();
+    }
+    await_flush();
+    world_kill(2);
+    n_corrupted = 0;
+    sim_disk_list(world.brokers[2].node, corrupt, suffixes[_i]);
+    ck_assert_int_gt(n_corrupted, 0);
+    world_restart(2);
+    move_to(2);
+    expect_state();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("share_survival");
+    TCase *c = tcase_create("share_survival");
+    tcase_set_timeout(c, 300);
+    tcase_add_checked_fixture(c, world_begin, world_end);
+    tcase_add_test(c, test_survival__failover);
+    tcase_add_loop_test(c, test_survival__power_loss, 0, 2);
+    tcase_add_test(c, test_survival__an_isolated_leader_confirms_nothing);
+    tcase_add_test(c, test_survival__backoff);
+    tcase_add_loop_test(c, test_survival__compaction, 0, 2);
+    tcase_add_test(c, test_survival__retention);
+    tcase_add_loop_test(c, test_survival__replica_move, 0, 2);
+    tcase_add_test(c, test_survival__replica_move_without_segments);
+    tcase_add_loop_test(c, test_survival__repair, 0, 2);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
