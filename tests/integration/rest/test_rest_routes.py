@@ -306,7 +306,7 @@ def test_schemathesis(cluster, http, tmp_path):
     done = subprocess.run(
         [Path(sys.executable).with_name("schemathesis"), "run",
          f"http://127.0.0.1:{cluster.http_ports[0]}/v1/openapi.yaml",
-         "--max-examples", "20", "--seed", "1", "--workers", "4", "--request-timeout", "60",
+         "--max-examples", "20", "--seed", "1", "--request-timeout", "60",
          "--suppress-health-check", "all", "--no-shrink",
          # A schema cannot say which cursors, configuration keys and replica counts are valid.
          "--checks", "all", "--exclude-checks", "positive_data_acceptance"],

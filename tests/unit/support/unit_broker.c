@@ -38,7 +38,7 @@ void unit_broker_boot(struct env *env, void *arg)
     char why[256] = "";
     struct broker_config *config = broker_config_new();
     struct broker_options options = {
-        .front = &net_front,
+        .front = b->front != NULL ? b->front : &net_front,
         .n_shards = b->n_shards == 0 ? 1 : b->n_shards,
         .config = config,
         .levels = b->levels,

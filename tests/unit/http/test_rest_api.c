@@ -1,0 +1,465 @@
+/* The REST API on simulated brokers: faults, timeouts and memory. */
+#include <check.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/prng.h"
+#include "http/call/call_impl.h"
+#include "http/front.h"
+#include "http/limits.h"
+#include "net/front.h"
+#include "tests/unit/support/unit_broker.h"
+
+#define N_BROKERS 3
+#define RECORDS "/v1/topics/t/records"
+#define FOLLOW "GET " RECORDS " HTTP/1.0\r\nAccept: text/event-stream\r\n"
+#define POST "POST " RECORDS " HTTP/1.0\r\nContent-Type: application/json\r\n"
+#define KEPT (64 << 10)
+
+static struct sim *sim;
+static struct sim_node *host;
+static struct unit_broker brokers[N_BROKERS];
+
+/* ---- clients ------------------------------------------------------------- */
+/* Of HTTP/1.0, so that a response ends with its connection. */
+static struct client {
+    struct client *next;
+    struct env_stream *stream;
+    struct env_write write;
+    int broker;
+    char *request;
+    size_t n_in, allowance; /* it stops reading at the allowance */
+    bool ended;
+    char in[KEPT + 1];
+} * clients;
+
+static void on_connected(struct env_stream *stream, enum err status)
+{
+    ((struct client *)env_stream_arg(stream))->ended = status != ERR_OK;
+}
+
+static struct iovec on_alloc(struct env_stream *stream)
+{
+    static char discarded[KEPT];
+    struct client *c = env_stream_arg(stream);
+    if (c->n_in >= c->allowance) {
+        return (struct iovec){0};
+    }
+    return c->n_in < KEPT ? (struct iovec){c->in + c->n_in, KEPT - c->n_in}
+                          : (struct iovec){discarded, KEPT};
+}
+
+static void on_read(struct env_stream *stream, size_t size, enum err status)
+{
+    struct client *c = env_stream_arg(stream);
+    c->n_in += size;
+    if (status != ERR_OK) {
+        env_stream_close(stream);
+    }
+}
+
+static void on_closed(struct env_stream *stream)
+{
+    ((struct client *)env_stream_arg(stream))->ended = true;
+}
+
+static void on_written(struct env_write *write, enum err status)
+{
+    (void)write;
+    (void)status;
+}
+
+static void call_send(struct env *env, void *arg)
+{
+    static const struct env_stream_ops ops = {on_connected, on_alloc, on_read,
+                                              on_closed};
+    struct client *c = arg;
+    char address[32];
+    snprintf(address, sizeof address, "b%d:80", c->broker);
+    c->stream = env_stream_connect(env, address, &ops, c);
+    c->write.cb = on_written;
+    env_stream_write(c->stream, &c->write,
+                     &(struct iovec){c->request, strlen(c->request)}, 1);
+}
+
+static void call_resume(struct env *env, void *arg)
+{
+    (void)env;
+    env_stream_resume(((struct client *)arg)->stream);
+}
+
+__attribute__((format(printf, 2, 3))) static struct client *send_to(
+    int broker, const char *format, ...)
+{
+    struct client *c = calloc(1, sizeof *c);
+    va_list args;
+    va_start(args, format);
+    ck_assert_int_gt(vasprintf(&c->request, format, args), 0);
+    va_end(args);
+    c->broker = broker;
+    c->allowance = SIZE_MAX;
+    c->next = clients;
+    clients = c;
+    sim_node_call(host, 0, call_send, c);
+    return c;
+}
+
+/* One record, whose value is the number padded to `size` bytes. */
+static struct client *produce(int broker, int number, int size)
+{
+    return send_to(
+        broker,
+        POST "Content-Length: %d\r\n\r\n{\"records\":[{\"value\":\"%*d\"}]}",
+        size + 26, size, number);
+}
+
+static bool has_ended(void *arg)
+{
+    return ((struct client *)arg)->ended;
+}
+
+/* Waits for the response; 0: there is none. */
+static int status_of(struct client *c)
+{
+    (void)sim_run_while_not(sim, has_ended, c, 30 * SIM_S);
+    return atoi(c->in + strlen("HTTP/1.1"));
+}
+
+/* ---- the cluster --------------------------------------------------------- */
+static void wait_until_ready(void)
+{
+    for (int i = 0; i < N_BROKERS; i++) {
+        ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &brokers[i],
+                                    60 * SIM_S));
+    }
+}
+
+static void begin(int seed, unsigned n_shards, const char *more)
+{
+    static char properties[N_BROKERS][512];
+    static struct broker_front front;
+    front = http_front();
+    sim = sim_new((uint64_t)seed);
+    for (int i = 0; i < N_BROKERS; i++) {
+        snprintf(properties[i], sizeof properties[i],
+                 "node.id=%d\nlisteners=PLAINTEXT://"
+                 "b%d:9092\npeer.listener=b%d:9093\nhttp.listener=b%d:80\n"
+                 "log.dirs=/data\nshards=%u\nseeds=b0:9093,b1:9093,b2:9093\n%s",
+                 i + 1, i, i, i, n_shards, more);
+        brokers[i] = (struct unit_broker){
+            .properties = properties[i], .n_shards = n_shards, .front = &front};
+        unit_broker_start(sim, (char[]){'b', (char)('0' + i), '\0'},
+                          &brokers[i]);
+    }
+    host = sim_node_add(sim, "host", 1);
+    sim_node_start(host, NULL, NULL);
+    wait_until_ready();
+    unit_broker_create(sim, &brokers[0], "t", 3);
+}
+
+static const struct rest_shard *first_shard(void)
+{
+    return broker_shard(brokers[0].broker, 0)->clients->rest;
+}
+
+/* Without clients, nothing may be left of their calls. */
+static void end(void)
+{
+    sim_net_reset(sim, host, brokers[0].node);
+    sim_run_for(sim, 30 * SIM_S);
+    if (brokers[0].broker != NULL) {
+        const struct rest_shard *s = first_shard();
+        ck_assert_uint_eq(s->n_calls, 0);
+        ck_assert_uint_eq(
+            s->body_bytes + s->fetched_bytes + http_server_unsent(s->server),
+            0);
+    }
+    sim_free(sim);
+    while (clients != NULL) {
+        struct client *next = clients->next;
+        free(clients->request);
+        free(clients);
+        clients = next;
+    }
+}
+
+static int below(int n)
+{
+    return (int)(prng_next(sim_prng(sim)) % (uint64_t)n);
+}
+
+/* ---- faults -------------------------------------------------------------- */
+#define N_ROUNDS 8
+#define PER_ROUND 12
+#define N_RECORDS (N_ROUNDS * PER_ROUND)
+
+static void inject_fault(void)
+{
+    int i = below(N_BROKERS);
+    struct sim_node *victim = brokers[i].node,
+                    *other = brokers[(i + 1) % N_BROKERS].node;
+    switch (below(5)) {
+        case 0:
+            sim_net_reset(sim, victim, other);
+            break;
+        case 1:
+            sim_net_reset(sim, host, victim);
+            break;
+        case 2: /* for longer than requests are retried */
+            sim_net_cut(sim, other, victim);
+            sim_net_cut(sim, brokers[(i + 2) % N_BROKERS].node, victim);
+            sim_run_for(sim, 22 * SIM_S);
+            sim_net_heal_all(sim);
+            break;
+        default:
+            sim_node_crash(victim, below(2) == 0 ? SIM_KILL : SIM_RANDOM);
+            brokers[i].ready = false;
+            sim_run_for(sim, 2 * SIM_S);
+            sim_node_restart(victim);
+    }
+    wait_until_ready();
+    sim_run_for(sim, 3 * SIM_S);
+}
+
+struct pager {
+    char cursor[128];
+    int seen[N_RECORDS];
+};
+
+static struct client *request_page(const struct pager *r)
+{
+    return send_to(below(N_BROKERS),
+                   "GET " RECORDS "?limit=7&cursor=%s HTTP/1.0\r\n\r\n",
+                   r->cursor);
+}
+
+/* Returns whether it was the last page. */
+static bool take_page(struct pager *r, struct client *c)
+{
+    const char *body = status_of(c) == 200 ? strchr(c->in, '{') : NULL;
+    json_t *page = body != NULL ? json_loads(body, 0, NULL) : NULL;
+    if (page == NULL) {
+        return false;
+    }
+    const json_t *records = json_object_get(page, "records");
+    for (size_t i = 0; i < json_array_size(records); i++) {
+        r->seen[atoi(json_string_value(
+            json_object_get(json_array_get(records, i), "value")))]++;
+    }
+    snprintf(r->cursor, sizeof r->cursor, "%s",
+             json_string_value(json_object_get(page, "cursor")));
+    bool at_end = json_is_true(json_object_get(page, "at_end"));
+    json_decref(page);
+    return at_end;
+}
+
+START_TEST(test_rest__acknowledged_records_are_read_once_despite_faults)
+{
+    struct client *sent[N_RECORDS];
+    struct pager reader = {.cursor = ""};
+    int n_acknowledged = 0;
+    begin(_i, 2, "");
+    for (int i = 0; i < N_RECORDS; i++) {
+        sent[i] = produce(below(N_BROKERS), i, 4);
+        sim_run_for(sim, (uint64_t)below(400) * SIM_MS / 1000);
+        if (i % PER_ROUND == PER_ROUND - 1) {
+            struct client *page = request_page(&reader);
+            inject_fault();
+            (void)take_page(&reader, page);
+        }
+    }
+    sim_run_for(sim, 30 * SIM_S);
+    for (int n = 0; !take_page(&reader, request_page(&reader)); n++) {
+        ck_assert_int_lt(n, N_RECORDS);
+    }
+    for (int i = 0; i < N_RECORDS; i++) {
+        const char *response = sent[i]->in;
+        bool acknowledged = strstr(response, " 200 OK") != NULL;
+        bool rejected = !acknowledged && strstr(response, "}\n") != NULL &&
+                        strstr(response, "REQUEST_TIMED_OUT") == NULL;
+        ck_assert_msg(
+            reader.seen[i] >= acknowledged && reader.seen[i] <= !rejected,
+            "record %d was read %d times: %s", i, reader.seen[i], response);
+        n_acknowledged += acknowledged;
+    }
+    ck_assert_int_gt(n_acknowledged, N_RECORDS / 2);
+    end();
+}
+END_TEST
+
+/* Were the producer reused, the second record would look like a retry. */
+START_TEST(test_rest__record_after_an_unknown_outcome_is_written)
+{
+    static const char body[] = "{\"records\":[{\"partition\":0,\"value\":\"";
+    struct pager reader = {.cursor = ""};
+    begin(_i, 1, "");
+    for (int n = 0; n < 3; n++) {
+        for (int i = 0; n == 1 && i < N_BROKERS; i++) {
+            sim_disk_stall(brokers[i].node, sim_now_ns(sim) + 2 * SIM_S);
+        }
+        struct client *c =
+            send_to(0,
+                    "POST " RECORDS
+                    "?timeout_ms=%d HTTP/1.0\r\nContent-Type: "
+                    "application/json\r\nContent-Length: %zu\r\n\r\n%s%d\"}]}",
+                    n == 1 ? 1000 : 9000, strlen(body) + 5, body, n);
+        ck_assert_int_eq(status_of(c), n == 1 ? 503 : 200);
+        ck_assert((strstr(c->in, "REQUEST_TIMED_OUT") != NULL) == (n == 1));
+        sim_run_for(sim, 5 * SIM_S);
+    }
+    ck_assert(take_page(&reader, request_page(&reader)));
+    ck_assert_int_eq(reader.seen[2], 1);
+    end();
+}
+END_TEST
+
+START_TEST(test_rest__broker_stops_with_calls_in_flight)
+{
+    begin(_i, 2, "");
+    send_to(0, FOLLOW "\r\n");
+    send_to(0, "GET " RECORDS "?wait_ms=30000 HTTP/1.0\r\n\r\n");
+    send_to(0, "GET /v1/groups/g/offsets HTTP/1.0\r\n\r\n");
+    send_to(0, POST "Content-Length: 9\r\n\r\n{");
+    for (int i = 0; i < 40 && !brokers[0].stopped; i++) {
+        produce(0, i, i % 4 == 0 ? 100000 : 4);
+        sim_run_for(sim, (uint64_t)below(3000) * SIM_MS / 1000);
+        if (i == 10) {
+            unit_broker_stop(&brokers[0]);
+        }
+    }
+    ck_assert(sim_run_while_not(sim, unit_broker_is_stopped, &brokers[0],
+                                15 * SIM_S));
+    unit_broker_free(&brokers[0]);
+    sim_node_crash(brokers[0].node, SIM_KILL);
+    end();
+}
+END_TEST
+
+/* ---- limits -------------------------------------------------------------- */
+START_TEST(test_rest__slow_senders_time_out_and_free_their_connections)
+{
+    begin(_i, 1, "http.max.connections=3\n");
+    struct client *head = send_to(0, POST);
+    struct client *body = send_to(0, POST "Content-Length: 9\r\n\r\n{");
+    struct client *idle = send_to(0, FOLLOW "\r\n");
+    sim_run_for(sim, (LIMIT_HTTP_SLOW_MS - 5000) * SIM_MS);
+    ck_assert_int_eq(status_of(produce(0, 1, 4)), 503);
+    ck_assert_uint_eq(head->n_in + body->n_in, 0);
+    ck_assert_int_eq(status_of(head), 408);
+    ck_assert_int_eq(status_of(body), 408);
+    size_t before = idle->n_in;
+    sim_run_for(sim, (LIMIT_HTTP_IDLE_MS + 5000) * SIM_MS);
+    ck_assert(!idle->ended && idle->n_in > before); /* heartbeats */
+    ck_assert_int_eq(status_of(produce(0, 4711, 4)), 200);
+    sim_run_for(sim, 100 * SIM_MS);
+    ck_assert_ptr_nonnull(strstr(idle->in, "\"4711\""));
+    end();
+}
+END_TEST
+
+START_TEST(test_rest__slow_reader_holds_one_page_and_stalled_one_is_closed)
+{
+    begin(_i, 1, "");
+    for (int i = 0; i < 16; i++) {
+        ck_assert_int_eq(status_of(produce(1, i, 500000)), 200);
+    }
+    struct client *slow = send_to(0, FOLLOW "\r\n");
+    send_to(0, FOLLOW "\r\n")->allowance = 0;
+    slow->allowance = 0;
+    for (int i = 0; i < 8; i++) {
+        sim_run_for(sim, 5 * SIM_S);
+        ck_assert_uint_lt(http_server_unsent(first_shard()->server),
+                          2 * LIMIT_REST_PAGE);
+        slow->allowance += 300000;
+        ck_assert(!slow->ended);
+        sim_node_call(host, 0, call_resume, slow);
+    }
+    ck_assert_uint_eq(first_shard()->n_calls, 1);
+    slow->allowance = SIZE_MAX;
+    sim_node_call(host, 0, call_resume, slow);
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_uint_eq(slow->n_in / 500000, 16);
+    end();
+}
+END_TEST
+
+START_TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
+{
+    begin(_i, 1, "");
+    ck_assert_int_eq(status_of(produce(0, 0, 1000000)), 200);
+    for (int i = 0; i < 16; i++) { /* one byte is missing */
+        send_to(0, POST "Content-Length: %d\r\n\r\n%*s", 4 << 20, (4 << 20) - 1,
+                "");
+    }
+    for (int i = 0; i < 80; i++) {
+        send_to(0, FOLLOW "\r\n")->allowance = 0;
+    }
+    sim_run_for(sim, 10 * SIM_S);
+    size_t unsent = http_server_unsent(first_shard()->server);
+    ck_assert_uint_ge(unsent, LIMIT_REST_MEMORY);
+    ck_assert_uint_le(unsent, LIMIT_REST_MEMORY + LIMIT_REST_PAGE);
+    ck_assert_int_eq(status_of(produce(0, 1, 100000)), 503);
+    ck_assert_int_eq(status_of(produce(0, 2, 100)), 200);
+    sim_run_for(sim, LIMIT_HTTP_SLOW_MS * SIM_MS);
+    ck_assert_int_eq(status_of(produce(0, 3, 100000)), 200);
+    ck_assert_int_eq(status_of(send_to(0, "GET " RECORDS " HTTP/1.0\r\n\r\n")),
+                     200);
+    end();
+}
+END_TEST
+
+START_TEST(test_rest__stream_ends_with_its_session)
+{
+    begin(_i, 1,
+          "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT\nsasl."
+          "enabled.mechanisms=PLAIN\n"
+          "plain.sasl.jaas.config=org.apache.kafka.common.security.plain."
+          "PlainLoginModule required user_a=\"b\";\n");
+    struct client *login =
+        send_to(1,
+                "POST /v1/session HTTP/1.0\r\nContent-Type: "
+                "application/json\r\nContent-Length: "
+                "31\r\n\r\n{\"username\":\"a\",\"password\":\"b\"}");
+    ck_assert_int_eq(status_of(login), 200);
+    const char *cookie = strtok(strstr(login->in, "Cookie: "), ";");
+    struct client *stream = send_to(0, FOLLOW "%s\r\n\r\n", cookie);
+    ck_assert(status_of(stream) == 200 && !stream->ended);
+    sim_node_set_wall_offset_ms(brokers[0].node, LIMIT_REST_SESSION_MS);
+    ck_assert(sim_run_while_not(sim, has_ended, stream, 15 * SIM_S));
+    ck_assert_ptr_nonnull(strstr(stream->in, "UNAUTHORIZED"));
+    ck_assert_int_eq(
+        status_of(send_to(0, "GET /v1/topics HTTP/1.0\r\n%s\r\n\r\n", cookie)),
+        401);
+    end();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("rest");
+    TCase *faults = tcase_create("faults"), *limits = tcase_create("limits");
+    tcase_set_timeout(faults, 300);
+    tcase_set_timeout(limits, 300);
+    tcase_add_loop_test(
+        faults, test_rest__acknowledged_records_are_read_once_despite_faults, 1,
+        9);
+    tcase_add_test(faults,
+                   test_rest__record_after_an_unknown_outcome_is_written);
+    tcase_add_loop_test(faults, test_rest__broker_stops_with_calls_in_flight, 1,
+                        7);
+    tcase_add_test(limits,
+                   test_rest__slow_senders_time_out_and_free_their_connections);
+    tcase_add_test(
+        limits,
+        test_rest__slow_reader_holds_one_page_and_stalled_one_is_closed);
+    tcase_add_test(limits, test_rest__memory_of_bodies_and_pages_is_bounded);
+    tcase_add_test(limits, test_rest__stream_ends_with_its_session);
+    suite_add_tcase(s, faults);
+    suite_add_tcase(s, limits);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
