@@ -411,6 +411,7 @@ static bool tolerates_invalid(const struct config_key *key)
 {
     return strncmp(key->name, "group.share.", strlen("group.share.")) == 0 ||
            strncmp(key->name, "errors.", strlen("errors.")) == 0 ||
+           strncmp(key->name, "http.", strlen("http.")) == 0 ||
            strncmp(key->name, "group.streams.", strlen("group.streams.")) == 0;
 }
 

@@ -90,7 +90,8 @@ static void authenticated(struct rest_call *call)
 {
     if (call->user == NULL) {
         rest_fail_unauthenticated(call);
-    } else {
+    } else if ((call_of(call)->route->flags & REST_NO_QUERY) == 0 ||
+               rest_query_is(call, "int64")) {
         call_body_then_route(call);
     }
 }

@@ -61,6 +61,22 @@ static bool is_same_origin(const struct rest_call *call, const char *origin)
     return scheme > 0 && http_text_is_word(call->request.host, origin + scheme);
 }
 
+/* An image or a link on another site sends a GET without Origin. */
+static bool check_site(struct rest_call *call)
+{
+    const struct rest_route *route = call_of(call)->route;
+    struct http_text site =
+        http_request_field(&call->request, "sec-fetch-site");
+    if (route != NULL && (route->flags & REST_PUBLIC) == 0 &&
+        (http_text_is(site, "cross-site") || http_text_is(site, "same-site"))) {
+        rest_fail(call, HTTP_FORBIDDEN,
+                  "Other sites may not link to the REST API. Enter the address "
+                  "directly.");
+        return false;
+    }
+    return true;
+}
+
 static void respond_to_preflight(struct rest_call *call)
 {
     rest_header(call, "Access-Control-Allow-Methods",
@@ -78,8 +94,11 @@ bool rest_check_origin(struct rest_call *call)
     if (!check_host(call, s)) {
         return false;
     }
-    const char *origin = field.p == NULL ? NULL : copy(call, field);
-    if (origin == NULL || is_same_origin(call, origin)) {
+    if (field.p == NULL) {
+        return check_site(call);
+    }
+    const char *origin = copy(call, field);
+    if (is_same_origin(call, origin)) {
         return true;
     }
     if (!is_listed(s->allowed_origins, origin)) {

@@ -2,12 +2,18 @@
 #include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
+#include "http/limits.h"
 
 struct cleanup {
     void (*run)(void *arg);
     void *arg;
     struct cleanup *next;
 };
+
+bool rest_shard_is_congested(const struct rest_shard *home)
+{
+    return http_server_unsent(home->server) > LIMIT_REST_MEMORY;
+}
 
 void rest_shard_check_closed(struct rest_shard *home)
 {

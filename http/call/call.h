@@ -25,6 +25,9 @@ enum rest_route_flags {
      * route reads it inside rest_work. */
     REST_LARGE_BODY = 2,
     REST_STREAMED_BODY = 4, /* the route calls rest_body_more */
+    /* Rejects query parameters, so that a guess such as ?dry_run does not
+     * delete anything. */
+    REST_NO_QUERY = 8,
 };
 struct rest_route {
     const char *method; /* GET also serves HEAD, and must change nothing */

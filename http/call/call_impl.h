@@ -25,6 +25,8 @@ struct rest_shard {
     void (*closed)(void *arg);
     void *closed_arg;
 };
+/* Too many bytes of responses wait for their clients. */
+bool rest_shard_is_congested(const struct rest_shard *home);
 /* Calls `closed` if the shard is closing and nothing is left. */
 void rest_shard_check_closed(struct rest_shard *home);
 
@@ -67,6 +69,7 @@ struct call {
         struct call *behind;
         uint64_t turn;
         rest_step run, next;
+        bool congested; /* rest_shard_is_congested, when `run` started */
         struct rest_error error; /* of rest_fail inside `run` */
     } work;
 

@@ -22,7 +22,7 @@ struct kafka_request {
     struct route_session *session;
     struct route_call routed, find;
     struct arena copy; /* of the request, for retries */
-    uint64_t deadline_ms;
+    uint64_t begun_ms, deadline_ms;
     unsigned attempts;
     struct env_timer timer;
     bool complete; /* the timer delivers `response` instead of retrying */
@@ -91,7 +91,7 @@ static void on_timer(struct env_timer *timer)
 
 /* ---- retries ------------------------------------------------------------- */
 struct errors {
-    bool retriable, unknown_outcome, no_coordinator;
+    bool retriable, unknown_outcome, no_coordinator, no_topic;
 };
 
 static void note_error(void *arg, int16_t code)
@@ -100,15 +100,17 @@ static void note_error(void *arg, int16_t code)
     e->retriable |= rest_is_retriable(code);
     e->unknown_outcome |=
         code == KAFKA_REQUEST_TIMED_OUT || code == KAFKA_NETWORK_EXCEPTION;
+    e->no_topic |= code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     e->no_coordinator |= code == KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
 /* Whether a second copy of the request is harmless if the first was applied. */
 static bool is_repeatable(int16_t key)
 {
-    return key == API_LIST_OFFSETS || key == API_OFFSET_FETCH ||
-           key == API_OFFSET_COMMIT || key == API_LIST_GROUPS ||
-           key == API_DESCRIBE_GROUPS || key == API_CONSUMER_GROUP_DESCRIBE;
+    return key == API_DESCRIBE_CONFIGS || key == API_LIST_OFFSETS ||
+           key == API_OFFSET_FETCH || key == API_OFFSET_COMMIT ||
+           key == API_LIST_GROUPS || key == API_DESCRIBE_GROUPS ||
+           key == API_CONSUMER_GROUP_DESCRIBE;
 }
 
 static void on_found(struct route_call *find, struct route_response *response)
@@ -147,6 +149,10 @@ static bool retry(struct kafka_request *r,
     }
     codec_errors(codec_api_find(o->api_key)->response, response->body,
                  o->version, note_error, &e);
+    /* The topic may just have been created through another broker. */
+    e.retriable |=
+        e.no_topic && is_repeatable(o->api_key) &&
+        env_now_ms(r->call->pub.shard->env) - r->begun_ms < LIMIT_REST_STALE_MS;
     if (!e.retriable || (e.unknown_outcome && !is_repeatable(o->api_key))) {
         return false;
     }
@@ -215,6 +221,7 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
     struct route_identity identity = rest_identity_of(call);
     struct kafka_request *r = mem_zalloc(sizeof *r);
     r->call = c;
+    r->begun_ms = env_now_ms(call->shard->env);
     r->options = *o;
     r->options.arena = o->arena != NULL ? o->arena : &call->arena;
     r->session = route_session_open(call->shard, &identity);
@@ -230,7 +237,7 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
         o->retry_ms > 0 || (o->retry_ms == 0 && o->api_key != API_METADATA);
     if (retries && keep_request(r)) {
         r->deadline_ms =
-            env_now_ms(call->shard->env) +
+            r->begun_ms +
             (uint64_t)(o->retry_ms > 0 ? o->retry_ms : LIMIT_REST_TIMEOUT_MS);
     }
 }

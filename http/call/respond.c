@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "http/call/call_impl.h"
+#include "http/limits.h"
 
 #define MESSAGE_MAX 1024
 #define POLICY "Content-Security-Policy"
@@ -27,7 +28,7 @@ static void add_safety_headers(struct rest_call *call)
     }
 }
 
-void rest_respond(struct rest_call *call, enum http_status status)
+static void respond(struct rest_call *call, enum http_status status)
 {
     struct call *c = call_of(call);
     if (c->exchange == NULL) {
@@ -43,6 +44,21 @@ void rest_respond(struct rest_call *call, enum http_status status)
     add_safety_headers(call);
     http_response(c->exchange, status, call->content_type, &call->out.text);
     call_end(c);
+}
+
+void rest_respond(struct rest_call *call, enum http_status status)
+{
+    const struct call *c = call_of(call);
+    /* Reads of records wait for memory before their positions move. */
+    bool repeatable =
+        http_text_is(call->request.method, "GET") && c->reading == NULL;
+    if (repeatable && call->out.text.size > LIMIT_REST_INLINE &&
+        rest_shard_is_congested(c->home)) {
+        rest_fail(call, HTTP_UNAVAILABLE,
+                  "The broker is busy with other large responses. Try again.");
+    } else {
+        respond(call, status);
+    }
 }
 
 void rest_respond_ok(struct rest_call *call)
@@ -176,7 +192,7 @@ void call_fail(struct call *c, struct rest_error error)
     }
     write_error(c, &error);
     if (!c->streaming) {
-        rest_respond(&c->pub, error.status);
+        respond(&c->pub, error.status);
     } else if (c->events) {
         frame_event(&c->pub.out, "error", NULL);
         rest_stream_end(&c->pub);

@@ -13,6 +13,7 @@ static void on_worker(struct env_work *item)
 static void start(struct call *c)
 {
     if (c != NULL) {
+        c->work.congested = rest_shard_is_congested(c->home);
         rest_hold(&c->pub);
         env_work_submit(c->pub.shard->env, ENV_POOL_IO, &c->work.item);
     }
@@ -23,6 +24,7 @@ static void on_done(struct env_work *item)
     struct call *c = item->arg;
     *c->work.queue = c->work.behind;
     c->work.queue = NULL;
+    c->work.congested = false;
     start(c->work.behind);
     if (!rest_release(&c->pub)) {
         return;

@@ -451,6 +451,8 @@ void rest_produce(struct rest_call *call, struct rest_produce *job,
     p->deadline_ms = env_now_ms(call->shard->env) +
                      (uint64_t)(job->timeout_ms > 0 ? job->timeout_ms
                                                     : LIMIT_REST_TIMEOUT_MS);
+    struct rest_topic_lookup lookup = {
+        .name = job->topic, .auto_create = job->auto_create, .done = on_topic};
     job->failed = NULL;
     job->topic_failed = false;
     for (int32_t i = 0; i < job->n_records; i++) {
@@ -460,9 +462,8 @@ void rest_produce(struct rest_call *call, struct rest_produce *job,
         r->error = KAFKA_NONE;
         r->message = NULL;
         p->cost += size_of(r);
+        lookup.partition =
+            r->partition > lookup.partition ? r->partition : lookup.partition;
     }
-    rest_topic_find(call,
-                    &(struct rest_topic_lookup){.name = job->topic,
-                                                .auto_create = job->auto_create,
-                                                .done = on_topic});
+    rest_topic_find(call, &lookup);
 }

@@ -190,6 +190,9 @@ static void decode(struct rest_call *call)
     struct reading *g = reading_of(call);
     struct rest_read *read = g->read;
     int32_t first = read->first;
+    if (call_of(call)->work.congested) {
+        return; /* the pages before it in the queue have used up the memory */
+    }
     for (int32_t n = 0; n < read->n_positions && !g->full; n++) {
         int32_t i = (first + n) % read->n_positions;
         bool empty = read->n_records == 0;

@@ -287,7 +287,10 @@ void rest_read_open(struct rest_call *call, struct rest_read *read,
                     rest_step done)
 {
     (void)reading_begin(call, read, done);
-    rest_topic_find(
-        call, &(struct rest_topic_lookup){
-                  .name = read->topic, .id = read->topic_id, .done = on_topic});
+    struct rest_topic_lookup lookup = {
+        .name = read->topic, .id = read->topic_id, .done = on_topic};
+    if (read->n_positions > 0) {
+        lookup.partition = read->positions[read->n_positions - 1].partition;
+    }
+    rest_topic_find(call, &lookup);
 }

@@ -17,11 +17,14 @@ static void finding_free(void *arg)
     arena_free(&((struct finding *)arg)->response);
 }
 
-static uint64_t patience_ms(int16_t code)
+static uint64_t patience_ms(const struct finding *f,
+                            const struct metadata_response_topic *t)
 {
-    bool unknown = code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
-                   code == KAFKA_UNKNOWN_TOPIC_ID ||
-                   code == KAFKA_INCONSISTENT_TOPIC_ID;
+    int16_t code = t->error_code;
+    bool unknown =
+        code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+        code == KAFKA_UNKNOWN_TOPIC_ID || code == KAFKA_INCONSISTENT_TOPIC_ID ||
+        (code == KAFKA_NONE && f->lookup.partition >= t->n_partitions);
     return unknown                   ? LIMIT_REST_STALE_MS
            : rest_is_retriable(code) ? LIMIT_REST_TIMEOUT_MS
                                      : 0;
@@ -41,8 +44,7 @@ static void on_metadata(struct rest_call *call, const void *response)
         !uuid_equal(&f->lookup.id, &t->topic_id)) {
         t->error_code = KAFKA_INCONSISTENT_TOPIC_ID;
     }
-    if (env_now_ms(call->shard->env) - f->begun_ms <
-        patience_ms(t->error_code)) {
+    if (env_now_ms(call->shard->env) - f->begun_ms < patience_ms(f, t)) {
         rest_after(call, rest_backoff_ms(f->attempts++), request_metadata);
     } else {
         f->lookup.done(call, t);

@@ -32,6 +32,9 @@ paths:
             schema:
               type: object
               required: [records]
+              additionalProperties: false
+              patternProperties:
+                "^(cursor|at_end|warnings)$": {description: "Ignored, so that a Page can be posted."}
               properties:
                 records: {type: array, minItems: 1, maxItems: 10000, items: {$ref: "#/components/schemas/NewRecord"}}
             example: {records: [{key: order-1, value: {total: 12}}]}
@@ -134,6 +137,14 @@ paths:
         "201":
           description: The topic was created.
           content: {application/json: {schema: {$ref: "#/components/schemas/Topic"}}}
+          links:
+            produce: {operationId: produce, parameters: {topic: "$response.body#/name"}}
+            consume: {operationId: consume, parameters: {topic: "$response.body#/name"}}
+            describeTopic: {operationId: describeTopic, parameters: {topic: "$response.body#/name"}}
+            addPartitions: {operationId: addPartitions, parameters: {topic: "$response.body#/name"}}
+            describeTopicConfigs: {operationId: describeTopicConfigs, parameters: {topic: "$response.body#/name"}}
+            alterTopicConfigs: {operationId: alterTopicConfigs, parameters: {topic: "$response.body#/name"}}
+            deleteTopic: {operationId: deleteTopic, parameters: {topic: "$response.body#/name"}}
         "204": {description: "With `validate_only`: the topic could be created."}
         default: {$ref: "#/components/responses/Error"}
 

@@ -71,13 +71,15 @@ static void read_records(struct rest_call *call)
 {
     struct rest_produce *job = call->state;
     struct json_in list;
-    if (!rest_field(call, call->json, "records", REST_REQUIRED, JSON_IN_ARRAY,
+    /* The others are those of a page, which can be posted as it is. */
+    if (!rest_fields_are(call, call->json, "records|cursor|at_end|warnings") ||
+        !rest_field(call, call->json, "records", REST_REQUIRED, JSON_IN_ARRAY,
                     &list)) {
         return;
     }
     int32_t n = json_in_count(list);
     if (n == 0 || n > LIMIT_REST_RECORDS) {
-        rest_fail(call, n == 0 ? HTTP_BAD_REQUEST : HTTP_CONTENT_TOO_LARGE,
+        rest_fail(call, HTTP_BAD_REQUEST,
                   "The field `records` must have 1 to %d records.",
                   LIMIT_REST_RECORDS);
         return;
@@ -178,9 +180,12 @@ static void send_page(struct rest_call *call)
     json_out_text(&call->out, "cursor", cursor);
     json_out_bool(&call->out, "at_end", rest_read_is_at_end(&c->read));
     int32_t n_unavailable = write_warnings(&call->out, &c->read);
-    if (c->follows) {
+    bool unavailable = n_unavailable == c->read.n_positions;
+    /* This broker may be cut off: end the stream, so that the client tries
+     * another. Browsers reconnect only if it began with status 200. */
+    if (c->follows && !(unavailable && c->streaming)) {
         send_event(call, cursor);
-    } else if (n_unavailable == c->read.n_positions) {
+    } else if (unavailable) {
         (void)rest_failed(call, c->read.positions->error, WIRE_NULL_STR,
                           "read topic %s", c->read.topic.p);
     } else {

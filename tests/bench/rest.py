@@ -42,14 +42,18 @@ def consume(connection, partition, batch, _):
 
 
 def measure(port, work, batch, seconds):
-    clients = [work(HTTPConnection("127.0.0.1", port + n % 3), n, batch, seconds) for n in range(CLIENTS)]
+    clients = [
+        work(HTTPConnection("127.0.0.1", port + n % 3), n, batch, seconds) for n in range(CLIENTS)
+    ]
     begun = time.monotonic()
     with ThreadPoolExecutor(CLIENTS) as pool:
         counts, times = zip(*(row for rows in pool.map(list, clients) for row in rows), strict=True)
     rate = sum(counts) / (time.monotonic() - begun)
     cuts = statistics.quantiles(times, n=100, method="inclusive")
-    print(f"{work.__name__}, {batch} x 1 KiB per request: {rate:,.0f} records/s, "
-          f"p50 {cuts[49] * 1000:.1f} ms, p99 {cuts[98] * 1000:.1f} ms")
+    print(
+        f"{work.__name__}, {batch} x 1 KiB per request: {rate:,.0f} records/s, "
+        f"p50 {cuts[49] * 1000:.1f} ms, p99 {cuts[98] * 1000:.1f} ms"
+    )
 
 
 def main(seconds="10", build="build"):

@@ -74,7 +74,8 @@ class Reader:
 
     def localize(self, text):
         port = self.cluster.port
-        addresses = {"localhost:9092": port, "localhost:9644": port + 30, "localhost:8082": port + 31}
+        addresses = {"localhost:9092": port, "localhost:9644": port + 30}
+        addresses["localhost:8082"] = port + 31
         for node in (1, 2, 3):
             addresses[f"host{node}:9092"] = port + node - 1
             addresses[f"host{node}:9093"] = port + node + 2

@@ -6,7 +6,7 @@ import random
 import socket
 
 import httpx
-from harness import free_ports
+from harness import comes_to, free_ports
 from httpx_sse import connect_sse
 from members import Members
 
@@ -40,13 +40,15 @@ class RestCluster(Members):
         self.close(failed=True)
 
     def client(self, tls=None, ports=None, **options):
-        return httpx.Client(
+        client = httpx.Client(
             base_url=f"{'https' if tls else 'http'}://127.0.0.1/v1",
             transport=Balancer(ports or self.http_ports, verify=tls or False),
             timeout=90,
             trust_env=False,
             **options,
         )
+        client.ports = ports or self.http_ports
+        return client
 
     def connect(self):
         return socket.create_connection(("127.0.0.1", self.http_ports[0]), timeout=60)
@@ -57,10 +59,20 @@ def ok(response, status=200):
     return response.json() if response.content else None
 
 
+def wait_for_topic(http, name, partitions):
+    """Brokers wait only briefly for a new topic, which a busy machine can exceed."""
+    for port in http.ports:
+        url = http.base_url.copy_with(port=port).join(f"topics/{name}")
+        comes_to(
+            lambda url=url: http.get(url).json(), lambda t: t.get("partition_count") == partitions
+        )
+
+
 def create(http, name, partitions=1, **configs):
     """Creates a topic, and returns the path of its records."""
     body = {"name": name, "partition_count": partitions, "configs": configs}
     ok(http.post("/topics", json=body), 201)
+    wait_for_topic(http, name, partitions)
     return f"/topics/{name}/records"
 
 

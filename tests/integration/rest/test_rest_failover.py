@@ -31,7 +31,9 @@ class Workload:
         while not self.stop_writing.is_set():
             sent = [f"{name}{next(numbers)}" for _ in range(8)]
             with contextlib.suppress(httpx.TransportError):
-                response = http.post(self.path, json={"records": [{"key": v, "value": v} for v in sent]})
+                response = http.post(
+                    self.path, json={"records": [{"key": v, "value": v} for v in sent]}
+                )
                 assert response.status_code in (200, 503), response.text
                 results = response.json().get("results", [{"error": ""}] * len(sent))
                 for value, result in zip(sent, results, strict=True):
@@ -55,8 +57,13 @@ class Workload:
     def stream(self):
         http, headers = self.cluster.client(), {}
         while self.is_reading(self.streamed):
-            with contextlib.suppress(httpx.HTTPError), follow(http, self.path, headers=headers) as events:
+            with (
+                contextlib.suppress(httpx.HTTPError),
+                follow(http, self.path, headers=headers) as events,
+            ):
                 for event in events:
+                    if event.event == "error":
+                        break
                     self.streamed += rows(event.json()["records"])
                     headers["Last-Event-ID"] = event.id
                     if not self.is_reading(self.streamed):
@@ -65,23 +72,31 @@ class Workload:
     def wait_for_progress(self, tasks):
         lists = (self.acknowledged, self.paged, self.streamed)
         for seen, goal in [(seen, len(seen) + 300) for seen in lists]:
-            comes_to(lambda: [t.result() for t in tasks if t.done()],
-                     lambda _, seen=seen, goal=goal: len(seen) >= goal, 120)
+            comes_to(
+                lambda: [t.result() for t in tasks if t.done()],
+                lambda _, seen=seen, goal=goal: len(seen) >= goal,
+                120,
+            )
 
 
 def kafka_log(cluster, count):
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "check",
-                         "enable.auto.commit": False})
+    consumer = Consumer(
+        {"bootstrap.servers": cluster.bootstrap, "group.id": "check", "enable.auto.commit": False}
+    )
     consumer.assign([TopicPartition("load", p, 0) for p in range(PARTITIONS)])
     log = [(m.partition(), m.offset(), m.value().decode()) for m in consumer.consume(count, 120)]
     consumer.close()
     return sorted(log)
 
 
-@pytest.mark.parametrize("signals", [
-    [signal.SIGKILL] * 3,
-    pytest.param([signal.SIGKILL, signal.SIGTERM] * 6, marks=pytest.mark.slow),
-], ids=["short", "long"])
+@pytest.mark.parametrize(
+    "signals",
+    [
+        [signal.SIGKILL] * 3,
+        pytest.param([signal.SIGKILL, signal.SIGTERM] * 6, marks=pytest.mark.slow),
+    ],
+    ids=["short", "long"],
+)
 def test_no_loss_gap_or_duplicate(build, first_port, signals):
     with RestCluster(build, 3, first_port) as cluster, ThreadPoolExecutor(6) as pool:
         load = Workload(cluster)

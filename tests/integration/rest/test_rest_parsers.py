@@ -17,12 +17,28 @@ REQUESTS = [
     b"POST /a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
     b"2;x=y\r\nab\r\nA\r\n0123456789\r\n0\r\nT: v\r\n\r\nGET",
 ]
-HTTP_PIECES = [b"\r\n", b"Content-Length: 5\r\n", b"Transfer-Encoding: chunked\r\n", b", gzip",
-               b"0\r\n\r\n", b"0x", b"f" * 16, *(bytes([c]) for c in b'\r\n \t\v\0:;="+-01\x80')]
-DOCUMENTS = [b'{"a": [1, -0.5e+3, true, null], "b": {"": false}}', b"[[],{},0]",
-             '"é€😀\\n\\u00e9\\ud83d\\ude00\\\\"'.encode()]
-JSON_PIECES = [b"\\u", b"\xed\xa0\x80", b"\xf4\x90\x80\x80", b"\xe0\x80\x80",
-               *(bytes([c]) for c in b'{}[],:"\\ \n0e.-d')]
+HTTP_PIECES = [
+    b"\r\n",
+    b"Content-Length: 5\r\n",
+    b"Transfer-Encoding: chunked\r\n",
+    b", gzip",
+    b"0\r\n\r\n",
+    b"0x",
+    b"f" * 16,
+    *(bytes([c]) for c in b'\r\n \t\v\0:;="+-01\x80'),
+]
+DOCUMENTS = [
+    b'{"a": [1, -0.5e+3, true, null], "b": {"": false}}',
+    b"[[],{},0]",
+    '"é€😀\\n\\u00e9\\ud83d\\ude00\\\\"'.encode(),
+]
+JSON_PIECES = [
+    b"\\u",
+    b"\xed\xa0\x80",
+    b"\xf4\x90\x80\x80",
+    b"\xe0\x80\x80",
+    *(bytes([c]) for c in b'{}[],:"\\ \n0e.-d'),
+]
 
 
 @pytest.fixture(scope="module")
@@ -30,8 +46,22 @@ def library(tmp_path_factory):
     path = tmp_path_factory.mktemp("parsers") / "parsers.so"
     sources = """tests/integration/rest/parsers http/server/request http/server/body http/json/in
         base/buffer base/mem base/arena base/assert base/digest""".split()
-    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-iquote", ".", "-o", path,
-                    *(f"{name}.c" for name in sources), "-lcrypto"], cwd=ROOT, check=True)
+    subprocess.run(
+        [
+            "cc",
+            "-shared",
+            "-fPIC",
+            "-D_GNU_SOURCE",
+            "-iquote",
+            ".",
+            "-o",
+            path,
+            *(f"{name}.c" for name in sources),
+            "-lcrypto",
+        ],
+        cwd=ROOT,
+        check=True,
+    )
     loaded = ctypes.CDLL(path)
     loaded.json_in_parse.restype = ctypes.c_bool
     return loaded

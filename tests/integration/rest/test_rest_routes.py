@@ -14,7 +14,18 @@ import pytest
 import yaml
 from confluent_kafka import Consumer, Producer, TopicPartition
 from harness import ROOT, comes_to, die_with_parent
-from rest_cluster import RestCluster, b64, create, error_event, follow, ok, produce, read_all, values
+from rest_cluster import (
+    RestCluster,
+    b64,
+    create,
+    error_event,
+    follow,
+    ok,
+    produce,
+    read_all,
+    values,
+    wait_for_topic,
+)
 
 LARGEST = 9223372036854775807
 
@@ -33,8 +44,14 @@ def http(cluster):
 
 
 def kafka_read(cluster, topic, count):
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "unused",
-                         "enable.auto.commit": False, "check.crcs": True})
+    consumer = Consumer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "group.id": "unused",
+            "enable.auto.commit": False,
+            "check.crcs": True,
+        }
+    )
     consumer.assign([TopicPartition(topic, 0, 0)])
     messages = consumer.consume(count, 60)
     consumer.close()
@@ -43,9 +60,21 @@ def kafka_read(cluster, topic, count):
 
 @pytest.mark.parametrize("encoding", ["json", "utf8", "base64"])
 def test_bytes_survive_view_and_resend(cluster, http, encoding):
-    samples = [b"%d" % LARGEST, b'{"n":%d}' % LARGEST, b"\xff\xfe\xc0\x80", b"\xed\xa0\x80", b"",
-               b"<script>alert(1)</script>", None, b"null", b'"a"', b" 1", b"[1,\n2]", b"\0",
-               'é\u2028😀"\\\t'.encode()]
+    samples = [
+        b"%d" % LARGEST,
+        b'{"n":%d}' % LARGEST,
+        b"\xff\xfe\xc0\x80",
+        b"\xed\xa0\x80",
+        b"",
+        b"<script>alert(1)</script>",
+        None,
+        b"null",
+        b'"a"',
+        b" 1",
+        b"[1,\n2]",
+        b"\0",
+        'é\u2028😀"\\\t'.encode(),
+    ]
     path = create(http, topic := f"exact-{encoding}")
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True})
     for data in samples:
@@ -75,8 +104,11 @@ def test_keys_are_partitioned_as_in_java(cluster, http):
     expected = {}
     producer = Producer({"bootstrap.servers": cluster.bootstrap, "partitioner": "murmur2"})
     for key in keys:
-        producer.produce("keyed", key=key,
-                         on_delivery=lambda _, m, key=key: expected.update({key: m.partition()}))
+        producer.produce(
+            "keyed",
+            key=key,
+            on_delivery=lambda _, m, key=key: expected.update({key: m.partition()}),
+        )
     assert producer.flush(60) == 0
     records = [{"key": b64(key), "key_encoding": "base64", "value": None} for key in keys]
     assert [r["partition"] for r in produce(http, path, records)] == [expected[k] for k in keys]
@@ -100,20 +132,33 @@ def test_large_request_is_split_and_stops_at_a_failure(http):
     results = produce(http, path, [{"value": text} for text in texts])
     assert [r["offset"] for r in results] == list(range(10000))
     assert values(read_all(http, path, limit=10000)) == texts
-    records = [{"value": v, "partition": p}
-               for p, v in [(0, "a"), (0, "x" * 200001), (0, "b"), (1, "c"), (2, "d")]]
+    records = [
+        {"value": v, "partition": p}
+        for p, v in [(0, "a"), (0, "x" * 200001), (0, "b"), (1, "c"), (2, "d")]
+    ]
     results = ok(http.post(path, json={"records": records}), 413)["results"]
     assert [r.get("error") for r in results] == [
-        None, "MESSAGE_TOO_LARGE", "OPERATION_NOT_ATTEMPTED", None, "UNKNOWN_TOPIC_OR_PARTITION"]
+        None,
+        "MESSAGE_TOO_LARGE",
+        "OPERATION_NOT_ATTEMPTED",
+        None,
+        "UNKNOWN_TOPIC_OR_PARTITION",
+    ]
     assert sorted(values(read_all(http, path, last=1))) == ["a", "c"]
 
 
 def test_start_positions_and_deleted_records(cluster, http):
     path = create(http, "seek", **{"retention.ms": -1})
     produce(http, path, [{"value": str(n), "timestamp": 1000 * n} for n in range(5)])
-    for query, expected in [({"from": 3}, "34"), ({"from": "latest"}, ""), ({"last": 2}, "34"),
-                            ({"last": 99}, "01234"), ({"timestamp": 1500}, "234"),
-                            ({"timestamp": 9000}, ""), ({"partitions": "0:4"}, "4")]:
+    for query, expected in [
+        ({"from": 3}, "34"),
+        ({"from": "latest"}, ""),
+        ({"last": 2}, "34"),
+        ({"last": 99}, "01234"),
+        ({"timestamp": 1500}, "234"),
+        ({"timestamp": 9000}, ""),
+        ({"partitions": "0:4"}, "4"),
+    ]:
         assert "".join(values(read_all(http, path, **query))) == expected, query
     ok(http.get(path, params={"from": 6}), 409)
     ok(http.get(path, params={"partitions": 1}), 404)
@@ -154,6 +199,7 @@ def test_long_poll_and_stream_get_new_records(http):
         first = next(events)
         poll = pool.submit(http.get, path, params={"cursor": first.id, "wait_ms": 30000})
         ok(http.patch("/topics/live", json={"partition_count": 4}), 204)
+        wait_for_topic(http, "live", 4)
         produce(http, path, [{"value": "new", "partition": 3}, {"value": "old", "partition": 0}])
         assert ok(poll.result())["records"]
         seen = []
@@ -168,8 +214,11 @@ def test_topics(cluster):
     http = cluster.client(ports=cluster.http_ports[1:2])
     ok(http.post("/topics", json={"name": "admin", "validate_only": True}), 204)
     ok(http.get("/topics/admin"), 404)
-    produce(http, create(http, "admin", 2, **{"retention.ms": 500000}), [{"value": 1, "partition": 1}])
+    produce(
+        http, create(http, "admin", 2, **{"retention.ms": 500000}), [{"value": 1, "partition": 1}]
+    )
     assert ok(http.post("/topics", json={"name": "admin"}), 409)["error"] == "TOPIC_ALREADY_EXISTS"
+    ok(http.delete("/topics/admin?validate_only=true"), 400)
     topic = ok(http.get("/topics/admin"))
     partitions = topic.pop("partitions")
     assert [p["replicas"] for p in partitions] == cluster.replicas("admin")
@@ -192,8 +241,14 @@ def test_groups_and_offsets(cluster, http, protocol):
     assert values(read_all(http, path, group=name)) == ["b", "c"]
     (row,) = ok(http.get(f"{group}/offsets"))["offsets"]
     assert (row["offset"], row["end_offset"], row["lag"]) == (1, 3, 2)
-    consumer = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": name,
-                         "group.protocol": protocol, "enable.auto.commit": False})
+    consumer = Consumer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "group.id": name,
+            "group.protocol": protocol,
+            "enable.auto.commit": False,
+        }
+    )
     consumer.subscribe([protocol])
     assert consumer.poll(60).value() == b"b"
     described = ok(http.get(group))
@@ -212,16 +267,20 @@ def test_groups_and_offsets(cluster, http, protocol):
     ok(http.get(group), 404)
 
 
-@pytest.mark.parametrize(("headers", "status"), [
-    ({"host": "other.example"}, 421),
-    ({"host": "localhost.other.example:80"}, 421),
-    ({"host": "REST.example:443", "origin": "https://rest.example:443"}, 200),
-    ({"host": "[::1]:1"}, 200),
-    ({"host": "localhost:1", "origin": "http://localhost:2"}, 403),
-    ({"origin": "null"}, 403),
-    ({"origin": "https://app.example.other"}, 403),
-    ({"origin": "https://app.example"}, 200),
-])
+@pytest.mark.parametrize(
+    ("headers", "status"),
+    [
+        ({"host": "other.example"}, 421),
+        ({"host": "localhost.other.example:80"}, 421),
+        ({"host": "REST.example:443", "origin": "https://rest.example:443"}, 200),
+        ({"host": "[::1]:1"}, 200),
+        ({"host": "localhost:1", "origin": "http://localhost:2"}, 403),
+        ({"origin": "null"}, 403),
+        ({"sec-fetch-site": "cross-site"}, 403),
+        ({"origin": "https://app.example.other"}, 403),
+        ({"origin": "https://app.example"}, 200),
+    ],
+)
 def test_host_and_origin(http, headers, status):
     ok(http.get("/topics", headers=headers), status)
     allowed = http.options("/topics", headers=headers).headers.get("access-control-allow-origin")
@@ -239,22 +298,33 @@ def response_of(connection):
     return response.status, json.loads(response.read())
 
 
-@pytest.mark.parametrize(("sent", "status", "hint"), [
-    (JSON + b"Content-Length: 4194305\r\n\r\n", 413, "http.request.max.bytes"),
-    (CHUNKED + b"\r\n400001\r\n" + b" " * 0x400001, 413, "http.request.max.bytes"),
-    (CHUNKED + b"Content-Length: 1\r\n\r\n", 400, "only one"),
-    (CHUNKED + b"\r\n1\r\nab\r\n", 400, "chunked"),
-    (POST + b"Content-Type: text/plain\r\nContent-Length: 2\r\n\r\n{}", 415, "application/json"),
-    (JSON + b"Content-Length: 200\r\n\r\n" + b"[" * 200, 400, "nested"),
-    (JSON + b'Content-Length: 36\r\n\r\n{"records":[{"value":1},{"valu":1}]}',
-     400, 'records[1]: The field "valu" is unknown'),
-    (POST + b"A: " + b"a" * 33000, 431, "too large"),
-    (POST + b"A: a\r\n" * 100 + b"\r\n", 431, "too many"),
-    (b"GET /v1/topics/a%00 HTTP/1.0\r\n\r\n", 400, "%00"),
-    (b"GET /v1/topics/a/records?form=1 HTTP/1.0\r\n\r\n", 400, "`form` is unknown"),
-    (b"GET /v1/topics/a/records?partitions=0-1024 HTTP/1.0\r\n\r\n", 400, "at most 1024"),
-    (b"\x16\x03\x01", 400, "not an HTTP request"),
-], ids=lambda value: "" if isinstance(value, bytes) else None)
+@pytest.mark.parametrize(
+    ("sent", "status", "hint"),
+    [
+        (JSON + b"Content-Length: 4194305\r\n\r\n", 413, "http.request.max.bytes"),
+        (CHUNKED + b"\r\n400001\r\n" + b" " * 0x400001, 413, "http.request.max.bytes"),
+        (CHUNKED + b"Content-Length: 1\r\n\r\n", 400, "only one"),
+        (CHUNKED + b"\r\n1\r\nab\r\n", 400, "chunked"),
+        (
+            POST + b"Content-Type: text/plain\r\nContent-Length: 2\r\n\r\n{}",
+            415,
+            "application/json",
+        ),
+        (JSON + b"Content-Length: 200\r\n\r\n" + b"[" * 200, 400, "nested"),
+        (
+            JSON + b'Content-Length: 36\r\n\r\n{"records":[{"value":1},{"valu":1}]}',
+            400,
+            'records[1]: The field "valu" is unknown',
+        ),
+        (POST + b"A: " + b"a" * 33000, 431, "too large"),
+        (POST + b"A: a\r\n" * 100 + b"\r\n", 431, "too many"),
+        (b"GET /v1/topics/a%00 HTTP/1.0\r\n\r\n", 400, "%00"),
+        (b"GET /v1/topics/a/records?form=1 HTTP/1.0\r\n\r\n", 400, "`form` is unknown"),
+        (b"GET /v1/topics/a/records?partitions=0-1024 HTTP/1.0\r\n\r\n", 400, "at most 1024"),
+        (b"\x16\x03\x01", 400, "not an HTTP request"),
+    ],
+    ids=lambda value: "" if isinstance(value, bytes) else None,
+)
 def test_rejections(cluster, sent, status, hint):
     with cluster.connect() as connection:
         connection.sendall(sent)
@@ -300,16 +370,33 @@ def test_dev_prints_the_console_url(flotilla, port, taken):
 @pytest.mark.slow
 def test_schemathesis(cluster, http, tmp_path):
     produce(http, create(http, "orders", 3), [{"value": "x"}])
-    # Generated values would create huge topics, and wait in long polls.
-    (tmp_path / "hooks.py").write_text(Path(__file__).with_name("schemathesis_hooks.py").read_text())
-    (tmp_path / "schemathesis.toml").write_text('hooks = "hooks"\n')
+    (tmp_path / "hooks.py").write_text(
+        Path(__file__).with_name("schemathesis_hooks.py").read_text()
+    )
+    # The file has links. Guessed ones would address a topic by its id.
+    settings = 'hooks = "hooks"\n[phases.stateful.inference]\nalgorithms = []\n'
+    (tmp_path / "schemathesis.toml").write_text(settings)
     done = subprocess.run(
-        [Path(sys.executable).with_name("schemathesis"), "run",
-         f"http://127.0.0.1:{cluster.http_ports[0]}/v1/openapi.yaml",
-         "--max-examples", "20", "--seed", "1", "--request-timeout", "60",
-         "--suppress-health-check", "all", "--no-shrink",
-         # A schema cannot say which cursors, configuration keys and replica counts are valid.
-         "--checks", "all", "--exclude-checks", "positive_data_acceptance"],
-        cwd=tmp_path, check=False,
+        [
+            Path(sys.executable).with_name("schemathesis"),
+            "run",
+            f"http://127.0.0.1:{cluster.http_ports[0]}/v1/openapi.yaml",
+            "--max-examples",
+            "20",
+            "--seed",
+            "1",
+            "--request-timeout",
+            "60",
+            "--suppress-health-check",
+            "all",
+            "--no-shrink",
+            # A schema cannot say which cursors, configuration keys and replica counts are valid.
+            "--checks",
+            "all",
+            "--exclude-checks",
+            "positive_data_acceptance",
+        ],
+        cwd=tmp_path,
+        check=False,
     )
     assert done.returncode == 0

@@ -26,17 +26,31 @@ JAAS = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 def two_listeners(build, n, first_port, protocol, *settings):
     """The first listener is open, for the test's administration. HTTP must follow the second."""
     port = free_ports(first_port - first_port % 10 + 10, 80)
-    listeners = f"PLAINTEXT://127.0.0.1:{port // 10}{{n}},{protocol}://127.0.0.1:{port // 10 + 2}{{n}}"
-    return RestCluster(build, n, port + 1, f"listeners={listeners}", AUTHORIZER,
-                       "super.users=User:ANONYMOUS;User:root", "peer.silence.ms=10000", *settings)
+    listeners = (
+        f"PLAINTEXT://127.0.0.1:{port // 10}{{n}},{protocol}://127.0.0.1:{port // 10 + 2}{{n}}"
+    )
+    return RestCluster(
+        build,
+        n,
+        port + 1,
+        f"listeners={listeners}",
+        AUTHORIZER,
+        "super.users=User:ANONYMOUS;User:root",
+        "peer.silence.ms=10000",
+        *settings,
+    )
 
 
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory):
     ca = Authority(tmp_path_factory.mktemp("ca"))
-    ca.settings = [f"ssl.keystore.location={ca.issue('broker')}",
-                   f"ssl.keystore.password={STORE_PASSWORD}", f"ssl.key.password={KEY_PASSWORD}",
-                   f"ssl.truststore.location={ca.pem}", "ssl.truststore.type=PEM"]
+    ca.settings = [
+        f"ssl.keystore.location={ca.issue('broker')}",
+        f"ssl.keystore.password={STORE_PASSWORD}",
+        f"ssl.key.password={KEY_PASSWORD}",
+        f"ssl.truststore.location={ca.pem}",
+        "ssl.truststore.type=PEM",
+    ]
     return ca
 
 
@@ -55,8 +69,15 @@ def issuer(authority):
 def cluster(build, first_port, authority, issuer):
     issuer.publish(keys := f"{authority.folder}/keys.json")
     with two_listeners(
-        build, 3, first_port, "SASL_SSL", *authority.settings, "peer.tls=required", "quota.window.num=2",
-        "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER", "auto.create.topics.enable=false",
+        build,
+        3,
+        first_port,
+        "SASL_SSL",
+        *authority.settings,
+        "peer.tls=required",
+        "quota.window.num=2",
+        "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512,OAUTHBEARER",
+        "auto.create.topics.enable=false",
         f'plain.sasl.jaas.config={JAAS} user_root="r:t";',
         f"sasl.oauthbearer.jwks.endpoint.url=file://{keys}",
     ) as brokers:
@@ -104,8 +125,14 @@ def test_credentials_are_required(cluster, client, root, issuer, tmp_path):
     assert (session["user"], session["login_methods"]) == (None, ["password", "token"])
     passwords = [b"root:r", b"root:", b":", b"ANONYMOUS:", b"other:r:t", b"root\0x:r:t"]
     tokens = ["x", issuer.token("root", seconds=-600), Issuer(str(tmp_path)).token("root")]
-    for value in ["", "Basic", "Basic !", "Bearer", *(f"Basic {b64(p)}" for p in passwords),
-                  *(f"Bearer {token}" for token in tokens)]:
+    for value in [
+        "",
+        "Basic",
+        "Basic !",
+        "Bearer",
+        *(f"Basic {b64(p)}" for p in passwords),
+        *(f"Bearer {token}" for token in tokens),
+    ]:
         ok(http.get("/topics", headers={"authorization": value}), 401)
     ok(http.post("/session", json={"username": "root", "password": "x"}), 401)
     ok(http.post("/session", json={"token": issuer.token("root") + "\x01a=\r\nB: c"}), 401)
@@ -153,11 +180,16 @@ ACL_CASES = {
     "reader": (["allow read topic"], "describe consume"),
     "member": (["allow read topic", "allow read group"], "describe consume commit offsets"),
     "tuner": (["allow alter-configs topic"], "configs configure"),
-    "owner": (["allow all topic", "deny write topic", "deny delete topic"],
-              "describe consume configs configure create grow"),
+    "owner": (
+        ["allow all topic", "deny write topic", "deny delete topic"],
+        "describe consume configs configure create grow",
+    ),
     "remote": (["allow all topic --from 192.0.2.1"], ""),
     "local": (["allow write topic --from 127.0.0.1"], "describe produce"),
-    "cleaner": (["allow delete topic", "allow delete group"], "describe offsets delete delete-group"),
+    "cleaner": (
+        ["allow delete topic", "allow delete group"],
+        "describe offsets delete delete-group",
+    ),
 }
 
 
@@ -167,8 +199,9 @@ def allowed_over_http(http, name, way):
         "describe": http.get(topic),
         "produce": http.post(f"{topic}/records", json={"records": [{"value": 1}]}),
         "consume": http.get(f"{topic}/records"),
-        "commit": http.post(f"{group}/offsets",
-                            json={"offsets": [{"topic": name, "partition": 0, "offset": 0}]}),
+        "commit": http.post(
+            f"{group}/offsets", json={"offsets": [{"topic": name, "partition": 0, "offset": 0}]}
+        ),
         "offsets": http.get(f"{group}/offsets"),
         "configs": http.get(f"{topic}/configs"),
         "configure": http.patch(f"{topic}/configs", json={"configs": {"retention.ms": -1}}),
@@ -178,7 +211,9 @@ def allowed_over_http(http, name, way):
         "delete-group": http.delete(f"{group}-absent"),
     }
     for key, response in responses.items():
-        assert response.status_code in ((403, 404) if key == "delete-group" else (200, 204, 403)), key
+        assert response.status_code in ((403, 404) if key == "delete-group" else (200, 204, 403)), (
+            key
+        )
     return {key for key, response in responses.items() if response.status_code != 403}
 
 
@@ -192,12 +227,24 @@ def kafka_requests(name):
         "describe": ("metadata", 9, {"topics": [{"name": name}]}),
         "produce": ("produce", 9, {"acks": -1, "timeout_ms": 30000, "topic_data": data}),
         "consume": ("fetch", 12, {"topics": [{"topic": name, "partitions": [{}]}]}),
-        "commit": ("offset_commit", 8, {"group_id": name, "topics": [{"name": name, "partitions": [{}]}]}),
+        "commit": (
+            "offset_commit",
+            8,
+            {"group_id": name, "topics": [{"name": name, "partitions": [{}]}]},
+        ),
         "offsets": ("offset_fetch", 7, {"group_id": name, "topics": None}),
         "configs": ("describe_configs", 4, {"resources": [resource]}),
-        "configure": ("incremental_alter_configs", 1, {"resources": [{**resource, "configs": [setting]}]}),
+        "configure": (
+            "incremental_alter_configs",
+            1,
+            {"resources": [{**resource, "configs": [setting]}]},
+        ),
         "create": ("create_topics", 7, {"topics": [new], **dry}),
-        "grow": ("create_partitions", 3, {"topics": [{"name": name, "count": 2, "assignments": None}], **dry}),
+        "grow": (
+            "create_partitions",
+            3,
+            {"topics": [{"name": name, "count": 2, "assignments": None}], **dry},
+        ),
         "delete": ("delete_topics", 5, {"topic_names": [f"{name}-kafka"], "timeout_ms": 30000}),
         "delete-group": ("delete_groups", 2, {"groups_names": [f"{name}-absent"]}),
     }
@@ -233,7 +280,9 @@ def test_same_verdicts(cluster, client, root, issuer, authority, set_password, n
     verdicts = {
         "basic": allowed_over_http(client(auth=(name, "pw")), name, "basic"),
         "bearer": allowed_over_http(client(headers=bearer), name, "bearer"),
-        "console": allowed_over_http(logged_in(client, username=name, password="pw"), name, "console"),
+        "console": allowed_over_http(
+            logged_in(client, username=name, password="pw"), name, "console"
+        ),
         "kafka": allowed_over_kafka(cluster, authority, name),
     }
     assert verdicts == dict.fromkeys(verdicts, set(expected.split()))
@@ -242,7 +291,8 @@ def test_same_verdicts(cluster, client, root, issuer, authority, set_password, n
 def test_audit_names_the_user(cluster, client):
     create(logged_in(client, username="root", password="r:t"), "audited")
     (event,) = comes_to(
-        lambda: [e for e in map(json.dumps, cluster.ask("audit")) if "audited" in e], bool)
+        lambda: [e for e in map(json.dumps, cluster.ask("audit")) if "audited" in e], bool
+    )
     assert "root" in event
     assert "127.0.0.1" in event
 
@@ -270,8 +320,15 @@ def test_client_certificates(build, first_port, authority, tmp_path):
         context.load_cert_chain(ca.folder / f"{name}.crt", ca.folder / f"{name}.key")
         return context
 
-    with two_listeners(build, 1, first_port, "SSL", *authority.settings, "ssl.client.auth=required",
-                       "ssl.principal.mapping.rules=RULE:^CN=([a-z]+)$/$1/") as brokers:
+    with two_listeners(
+        build,
+        1,
+        first_port,
+        "SSL",
+        *authority.settings,
+        "ssl.client.auth=required",
+        "ssl.principal.mapping.rules=RULE:^CN=([a-z]+)$/$1/",
+    ) as brokers:
         path = create(brokers.client(holding(authority, "root")), "orders")
         http = brokers.client(holding(authority, "carol"))
         assert ok(http.get("/session"))["user"] == "carol"
@@ -283,18 +340,33 @@ def test_client_certificates(build, first_port, authority, tmp_path):
 
 
 def test_only_enabled_mechanisms_count(build, first_port):
-    with two_listeners(build, 1, first_port, "SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512",
-                       f'plain.sasl.jaas.config={JAAS} user_root="pw";') as brokers:
+    with two_listeners(
+        build,
+        1,
+        first_port,
+        "SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms=SCRAM-SHA-512",
+        f'plain.sasl.jaas.config={JAAS} user_root="pw";',
+    ) as brokers:
         http = brokers.client()
         # Without stored users, all that a cookie's key could be derived from is public.
-        key = base64.urlsafe_b64decode(WireClient(brokers).request("metadata", 9)["cluster_id"] + "==")
+        key = base64.urlsafe_b64decode(
+            WireClient(brokers).request("metadata", 9)["cluster_id"] + "=="
+        )
         claim = (2**62).to_bytes(8, "big") + b"\0\4root"
         for data in (b"root\0", b"cookie", claim):
             key = hmac.digest(key, data, "sha256")
         ok(http.get("/topics", headers={"cookie": f"flotilla_session=p.{b64(claim + key)}"}), 401)
-        users = [{"name": f"u{bits}", "mechanism": bits // 256, "iterations": 4096, "salt": b"salt",
-                  "salted_password": hashlib.pbkdf2_hmac(f"sha{bits}", b"pw", b"salt", 4096)}
-                 for bits in (256, 512)]
+        users = [
+            {
+                "name": f"u{bits}",
+                "mechanism": bits // 256,
+                "iterations": 4096,
+                "salt": b"salt",
+                "salted_password": hashlib.pbkdf2_hmac(f"sha{bits}", b"pw", b"salt", 4096),
+            }
+            for bits in (256, 512)
+        ]
         WireClient(brokers).request("alter_user_scram_credentials", 0, upsertions=users)
         comes_to(lambda: http.get("/topics", auth=("u512", "pw")), lambda r: r.is_success)
         for user in ("u256", "root"):

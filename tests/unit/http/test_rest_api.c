@@ -314,6 +314,34 @@ START_TEST(test_rest__record_after_an_unknown_outcome_is_written)
 }
 END_TEST
 
+START_TEST(test_rest__request_waits_for_the_news_of_a_topic)
+{
+    begin(_i, 1, "");
+    struct client *records =
+        send_to(0, "GET /v1/topics/new/records HTTP/1.0\r\n\r\n");
+    struct client *configs =
+        send_to(0, "GET /v1/topics/new/configs HTTP/1.0\r\n\r\n");
+    sim_run_for(sim, 100 * SIM_MS);
+    unit_broker_create(sim, &brokers[1], "new", 1);
+    ck_assert_int_eq(status_of(records), 200);
+    ck_assert_int_eq(status_of(configs), 200);
+    end();
+}
+END_TEST
+
+START_TEST(test_rest__isolated_broker_ends_its_streams)
+{
+    begin(_i, 1, "");
+    struct client *stream = send_to(0, FOLLOW "\r\n");
+    ck_assert(status_of(stream) == 200 && !stream->ended);
+    sim_net_cut_both(sim, brokers[0].node, brokers[1].node);
+    sim_net_cut_both(sim, brokers[0].node, brokers[2].node);
+    ck_assert(sim_run_while_not(sim, has_ended, stream, 30 * SIM_S));
+    ck_assert_ptr_nonnull(strstr(stream->in, "event: error"));
+    end();
+}
+END_TEST
+
 START_TEST(test_rest__broker_stops_with_calls_in_flight)
 {
     begin(_i, 2, "");
@@ -409,6 +437,29 @@ START_TEST(test_rest__memory_of_bodies_and_pages_is_bounded)
 }
 END_TEST
 
+/* All fetches arrive, small, before the first page is decompressed. */
+START_TEST(test_rest__memory_of_decompressed_pages_is_bounded)
+{
+    const int size = 4000000;
+    begin(_i, 1, "");
+    for (int i = 0; i < 60; i++) {
+        send_to(0, FOLLOW "\r\n")->allowance = 0;
+    }
+    sim_run_for(sim, SIM_S);
+    send_to(0,
+            "POST " RECORDS
+            "?compression=zstd HTTP/1.0\r\nContent-Type: "
+            "application/json\r\nContent-Length: "
+            "%d\r\n\r\n{\"records\":[{\"value\":\"%*s\"}]}",
+            size + 26, size, "");
+    sim_run_for(sim, 5 * SIM_S);
+    size_t unsent = http_server_unsent(first_shard()->server);
+    ck_assert_uint_ge(unsent, LIMIT_REST_MEMORY);
+    ck_assert_uint_le(unsent, LIMIT_REST_MEMORY + 2 * (size_t)size);
+    end();
+}
+END_TEST
+
 START_TEST(test_rest__stream_ends_with_its_session)
 {
     begin(_i, 1,
@@ -441,6 +492,8 @@ int main(void)
     TCase *faults = tcase_create("faults"), *limits = tcase_create("limits");
     tcase_set_timeout(faults, 300);
     tcase_set_timeout(limits, 300);
+    tcase_add_test(faults, test_rest__request_waits_for_the_news_of_a_topic);
+    tcase_add_test(faults, test_rest__isolated_broker_ends_its_streams);
     tcase_add_loop_test(
         faults, test_rest__acknowledged_records_are_read_once_despite_faults, 1,
         9);
@@ -455,6 +508,7 @@ int main(void)
         test_rest__slow_reader_holds_one_page_and_stalled_one_is_closed);
     tcase_add_test(limits, test_rest__memory_of_bodies_and_pages_is_bounded);
     tcase_add_test(limits, test_rest__stream_ends_with_its_session);
+    tcase_add_test(limits, test_rest__memory_of_decompressed_pages_is_bounded);
     suite_add_tcase(s, faults);
     suite_add_tcase(s, limits);
     SRunner *runner = srunner_create(s);
