@@ -38,5 +38,17 @@
 /* Running and queued changes to delivery state, for the groups of one
  * partition of __consumer_offsets. */
 #define LIMIT_SHARE_JOBS 64
+/* Bytes of a StreamsGroupHeartbeat, which are mostly its topology. */
+#define LIMIT_STREAMS_HEARTBEAT (1 << 20)
+/* Bytes of a member's process id, endpoint and client tags. */
+#define LIMIT_STREAMS_LABELS 4096
+#define LIMIT_SUBTOPOLOGIES 1000
+/* Kafka Streams numbers them, and every assignment repeats the ids. */
+#define LIMIT_SUBTOPOLOGY_ID 64
+#define LIMIT_STREAMS_TASKS 20000
+/* Partitions that all tasks read, which responses list for interactive queries.
+ */
+#define LIMIT_STREAMS_INPUTS 100000
+#define LIMIT_STANDBY_REPLICAS 8
 
 #endif

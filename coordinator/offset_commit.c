@@ -3,6 +3,7 @@
 #include "coordinator/limits.h"
 #include "coordinator/offsets.h"
 #include "coordinator/roster/roster.h"
+#include "coordinator/streams/streams_group.h"
 
 /* Length as Java has it, which Kafka's limit counts in: UTF-16's units. */
 static int32_t utf16_units(struct wire_str text)
@@ -77,6 +78,9 @@ static enum kafka_error check_committer(const struct classic_group *g,
     struct group_member *who = NULL;
     if (roster_is_share_group(g)) {
         return KAFKA_GROUP_ID_NOT_FOUND;
+    }
+    if (roster_of(g) != NULL) {
+        return streams_check_commit(roster_of(g), req);
     }
     return g != NULL && g->consumer != NULL
                ? consumer_check_commit(g->consumer, req)

@@ -2,6 +2,7 @@
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/offsets.h"
 #include "coordinator/roster/roster.h"
+#include "coordinator/streams/streams_group.h"
 
 static int by_topic(const void *a, const void *b)
 {
@@ -154,6 +155,8 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
         req->error = consumer_check_fetch(g->consumer, req);
     } else if (roster_is_share_group(g)) {
         req->error = KAFKA_GROUP_ID_NOT_FOUND;
+    } else if (roster_of(g) != NULL) {
+        req->error = streams_check_fetch(roster_of(g), req);
     }
     if (req->error == KAFKA_NONE && !req->all &&
         offsets_exceed_key_limit(req->group_id, req->n_offsets)) {

@@ -4,6 +4,7 @@
 #include "base/codec/fields.h"
 #include "coordinator/consumer/consumer.h"
 #include "coordinator/roster/roster.h"
+#include "coordinator/streams/streams_group.h"
 
 /* Topic, NUL, partition: names of topics have no NUL. */
 static void offset_key(struct bytes *key, struct wire_str topic,
@@ -176,6 +177,9 @@ void offsets_find_subscribed(const struct classic_group *g,
         return;
     }
     topic_set_init(&marks, topics, (size_t)n);
+    if (g->roster != NULL && g->roster->type == &streams_group_type) {
+        streams_mark_subscribed(g->roster, &marks);
+    }
     bool known = g->consumer != NULL
                      ? consumer_mark_subscribed(g->consumer, &marks)
                      : classic_mark_subscribed(g, &marks);

@@ -235,7 +235,8 @@ static enum err read_key(const struct batch_record *record,
     }
     wire_reader_init(&in, record->key, (size_t)record->key_size);
     int16_t key_type = wire_read_i16(&in);
-    if (!find_key(&share_group_type, key_type, out)) {
+    if (!find_key(&share_group_type, key_type, out) &&
+        !find_key(&streams_group_type, key_type, out)) {
         return ERR_NOT_FOUND;
     }
     bool of_member = out->key >= ROSTER_MEMBER;

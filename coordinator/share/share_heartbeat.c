@@ -12,6 +12,8 @@
 
 /* The heartbeat interval while an assignment is about to be ready. */
 #define PENDING_HEARTBEAT_MS 250
+/* ShareFetch would reject a longer one. */
+#define MEMBER_ID_MAX 36
 
 typedef struct share_group_member_metadata_value subscription;
 typedef struct share_group_target_assignment_member_value target_assignment;
@@ -406,6 +408,11 @@ static enum kafka_error check_request(struct share_group_heartbeat *beat)
     if (in->member_epoch < ROSTER_LEAVES) {
         return roster_fail(req, KAFKA_INVALID_REQUEST,
                            "The member epoch must be at least -1.");
+    }
+    if (in->member_id.n > MEMBER_ID_MAX) {
+        return roster_fail(req, KAFKA_INVALID_REQUEST,
+                           "The member id is longer than %d bytes.",
+                           MEMBER_ID_MAX);
     }
     if (in->member_epoch == ROSTER_JOINS && in->n_subscribed_topic_names <= 0) {
         return roster_fail(req, KAFKA_INVALID_REQUEST,

@@ -77,6 +77,8 @@ static const struct {
     {API_DESCRIBE_SHARE_GROUP_OFFSETS, api_describe_share_group_offsets},
     {API_ALTER_SHARE_GROUP_OFFSETS, api_alter_share_group_offsets},
     {API_DELETE_SHARE_GROUP_OFFSETS, api_delete_share_group_offsets},
+    {API_STREAMS_GROUP_HEARTBEAT, api_streams_group_heartbeat},
+    {API_STREAMS_GROUP_DESCRIBE, api_streams_group_describe},
     {API_EXPLAIN_GROUP, api_explain_group},
     {API_CREATE_DELEGATION_TOKEN, api_create_delegation_token},
     {API_RENEW_DELEGATION_TOKEN, api_renew_delegation_token},

@@ -1,6 +1,6 @@
 /* FindCoordinator: the leader of the group's partition of __consumer_offsets,
  * or of the transactional id's of __transaction_state; the topic is made at the
- * first need. Share groups are not offered yet: refused for good. */
+ * first need. Kafka's share state coordinators do not exist here. */
 #include <stdio.h>
 
 #include "metadata/controller/dedicated_controllers.h"

@@ -80,8 +80,10 @@ static void read_group(struct env_timer *timer)
     }
     if (roster_api_prepare(step, req, reader->feature, ACCESS_DESCRIBE,
                            reader->groups[reader->at])) {
-        req->error = group_api_locate(step->rq, ACCESS_GRANTED, req->group_id,
-                                      &req->index, &owner);
+        req->error = req->group_id.n == 0
+                         ? KAFKA_INVALID_GROUP_ID
+                         : group_api_locate(step->rq, ACCESS_GRANTED,
+                                            req->group_id, &req->index, &owner);
     }
     if (req->error != KAFKA_NONE) {
         step->back(step);

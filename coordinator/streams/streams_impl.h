@@ -1,0 +1,36 @@
+/* The working state of one StreamsGroupHeartbeat, and the steps that decide it.
+ * Runs on the group's shard. */
+#ifndef COORDINATOR_STREAMS_STREAMS_IMPL_H
+#define COORDINATOR_STREAMS_STREAMS_IMPL_H
+
+#include "coordinator/streams/tasks.h"
+#include "coordinator/streams/topology.h"
+
+typedef struct streams_group_member_metadata_value streams_member_metadata;
+
+struct streams_decision {
+    struct roster_draft draft;
+    struct streams_group_heartbeat *beat;
+    const struct roster_member *member; /* NULL: it is new */
+    const streams_topology *topology;
+    struct topology_layout layout;
+    /* The member, including this decision. */
+    streams_member_metadata metadata;
+    struct task_set target[TASK_ROLES];
+    struct streams_current current;
+    /* What the request says that it owns, if it `reports` that. */
+    bool reports;
+    struct task_set owned[TASK_ROLES];
+};
+
+/* streams_request.c: all that can be checked without the group. */
+enum kafka_error streams_check_request(struct streams_group_heartbeat *beat);
+/* streams_target.c: computes and writes the target assignment. */
+void streams_assign(struct streams_decision *d);
+/* streams_reconcile.c: moves the member one step towards its target. */
+void streams_reconcile(struct streams_decision *d);
+/* streams_endpoints.c: adds them to the response, if the member's are stale. */
+void streams_fill_endpoints(const struct roster *r,
+                            struct streams_group_heartbeat *beat);
+
+#endif
