@@ -60,8 +60,11 @@ TOPICS = ("data echo max min min-suppressed min-raw dif sum sws-raw "
 STREAMS = """bootstrap.servers=%s
 state.dir=%s
 processing.guarantee=%s
+group.protocol=%s
 num.stream.threads=3
-session.timeout.ms=10000
+%s"""
+# In a streams group, the broker has these settings.
+CLASSIC = """session.timeout.ms=10000
 acceptable.recovery.lag=9223372036854775807
 """
 
@@ -96,13 +99,15 @@ class Frameworks:
         else:
             self.on_cluster(self.streams, "at_least_once")
             self.on_cluster(self.streams, "exactly_once_v2")
+            self.on_cluster(self.streams, "exactly_once_v2", "streams")
         if not self.suite.failed:
             shutil.rmtree(self.folder, ignore_errors=True)
 
     def on_cluster(self, part, *args):
         """Each part has a cluster of its own."""
         self.cluster = Cluster(self.build, 3, self.port, [
-            "group.initial.rebalance.delay.ms=100"])
+            "group.initial.rebalance.delay.ms=100",
+            "group.streams.session.timeout.ms=15000"])
         failed = self.suite.failed
         try:
             if self.report.check("start of three brokers", lambda: (
@@ -264,19 +269,21 @@ class Frameworks:
             time.sleep(pause)
 
     # ---- Streams -----------------------------------------------------------
-    def streams(self, guarantee):
+    def streams(self, guarantee, protocol="classic"):
         """Exactly once, an instance and a broker are killed on the way."""
         for topic in TOPICS:
             run([self.cluster.binary, "topic", "create", topic, "-p", "5",
                  "-b", self.cluster.bootstrap])
         main = "org.apache.kafka.streams.tests.StreamsSmokeTest"
-        props = [self.put("%s-%d.properties" % (guarantee, i), STREAMS % (
+        name = guarantee if protocol == "classic" else guarantee + "_streams_group"
+        props = [self.put("%s-%d.properties" % (name, i), STREAMS % (
             self.cluster.bootstrap, os.path.join(
-                self.folder, "%s-%d" % (guarantee, i)), guarantee))
+                self.folder, "%s-%d" % (name, i)), guarantee, protocol,
+            CLASSIC if protocol == "classic" else ""))
             for i in range(2)]
         workers = [self.instance(p, main) for p in props]
         begun = time.monotonic()
-        driver_log = os.path.join(self.folder, guarantee + ".log")
+        driver_log = os.path.join(self.folder, name + ".log")
         with open(driver_log, "wb") as log:
             driver = subprocess.Popen(java(self.jars, main, props[0], "run"),
                                       stdout=log, stderr=log)
@@ -298,7 +305,7 @@ class Frameworks:
         for case, word in (("all_records_delivered", "ALL-RECORDS-DELIVERED"),
                            ("results_verified", "SUCCESS")):
             self.report.outcome(self.suite, self.kept,
-                                "%s_%s" % (guarantee, case),
+                                "%s_%s" % (name, case),
                                 "pass" if word in words else "fail",
                                 "" if word in words else note + out[-3000:],
                                 time.monotonic() - begun)

@@ -16,6 +16,12 @@ SCRIPTS = {
         "org.apache.kafka.tools.consumer.ConsoleConsumer",
     "kafka-consumer-groups":
         "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+    "kafka-console-share-consumer":
+        "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
+    "kafka-share-groups":
+        "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
+    "kafka-streams-groups":
+        "org.apache.kafka.tools.streams.StreamsGroupCommand",
     "kafka-transactions": "org.apache.kafka.tools.TransactionsCommand",
 }
 

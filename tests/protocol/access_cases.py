@@ -2,6 +2,7 @@
 groups acc-g and other-g; acc-none and other-none do not exist. A case is (API, version,
 name, values) and what is asked before, as somebody who may do everything."""
 
+from rosters import share_delete, share_join, share_offsets, share_reset, streams_join, subtopology
 from suite_wire import batch
 
 # Kafka's numbers: topics, groups, the cluster, transactional ids, delegation tokens, users.
@@ -431,6 +432,44 @@ CASES = [
         },
         ("consumer_group_heartbeat", 1, joins("acc-d", "acc-a")),
         ("consumer_group_heartbeat", 1, joins("acc-hidden", "other-a")),
+    ),
+    *(
+        case
+        for g in ("acc", "other")
+        for t in THERE
+        for case in (
+            ("share_group_heartbeat", 1, f"{g} reads {t}", share_join(g + "-share", t)),
+            (
+                *("streams_group_heartbeat", 0, f"{g} reads {t}"),
+                streams_join(f"{g}-streams-{t}", subtopology(t)),
+            ),
+        )
+    ),
+    ("alter_share_group_offsets", 0, "topics", share_reset("acc-idle", *THERE)),
+    ("describe_share_group_offsets", 1, "topics", share_offsets("acc-idle", *THERE)),
+    (
+        *("describe_share_group_offsets", 1, "all", share_offsets("acc-queue")),
+        ("alter_share_group_offsets", 0, share_reset("acc-queue", *THERE)),
+    ),
+    (
+        *("delete_share_group_offsets", 0, "topics", share_delete("acc-idle", *THERE)),
+        ("alter_share_group_offsets", 0, share_reset("acc-idle", "acc-a")),
+    ),
+    (
+        *("share_group_describe", 1, "groups"),
+        {
+            "group_ids": ["acc-idle", "acc-queue", "other-none"],
+            "include_authorized_operations": True,
+        },
+        ("share_group_heartbeat", 1, share_join("acc-queue", "other-a")),
+    ),
+    (
+        *("streams_group_describe", 0, "groups"),
+        {
+            "group_ids": ["acc-streams-acc-a", "acc-app", "other-none"],
+            "include_authorized_operations": True,
+        },
+        ("streams_group_heartbeat", 0, streams_join("acc-app", subtopology("other-a"))),
     ),
     ("api_versions", 3, "all", {"client_software_name": "a", "client_software_version": "1"}),
     ("sasl_handshake", 1, "once more", {"mechanism": "PLAIN"}),

@@ -25,6 +25,7 @@ from access_cases import CASES, OWN_CASES, USERS
 from bad_requests import first_code, wait
 from harness import ROOT, Failed, Lines, Report, die_with_parent, expect, free_ports
 from kafka_peer import KafkaPeer
+from rosters import KAFKA_SETTINGS
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 EXPECTED = os.path.join(HERE, "access_expected.json")
@@ -59,7 +60,7 @@ class Kafka(KafkaPeer):
     """With a listener for those who are somebody, beside that of ANONYMOUS."""
 
     def __init__(self, build, port):
-        super().__init__(build)
+        super().__init__(build, defines=KAFKA_SETTINGS)
         self.port = free_ports(port, 3)
         self.known = self.port + 2
 

@@ -21,6 +21,7 @@ import messages
 from bad_requests_table import BASE, TABLE
 from harness import Cluster, Failed, Report, expect
 from kafka_peer import KafkaPeer
+from rosters import KAFKA_SETTINGS
 from suite_wire import batch
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -430,7 +431,7 @@ def main():
         return report.finish()
     if options.peer == "kafka":
         cluster = KafkaPeer(options.build, port=options.port,
-                            defines=SETTINGS)
+                            defines=SETTINGS + KAFKA_SETTINGS)
     else:
         cluster = Cluster(options.build, 1, options.port, SETTINGS)
     try:

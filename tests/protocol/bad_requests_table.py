@@ -12,6 +12,7 @@ from bad_requests_members import CONSUMER_GROUP_DESCRIBE, \
 from bad_requests_transactions import ADD_OFFSETS_TO_TXN, \
     ADD_PARTITIONS_TO_TXN, DESCRIBE_TRANSACTIONS, END_TXN, \
     LIST_TRANSACTIONS, NOBODY, TXN_OFFSET_COMMIT, WRITE_TXN_MARKERS
+from bad_requests_rosters import ROSTERS
 from suite_wire import batch
 
 NO_ID = uuid.UUID(int=0)
@@ -1080,6 +1081,7 @@ TABLE = {
     "list_transactions": LIST_TRANSACTIONS,
     "consumer_group_heartbeat": CONSUMER_GROUP_HEARTBEAT,
     "consumer_group_describe": CONSUMER_GROUP_DESCRIBE,
+    **ROSTERS,
     "update_features": UPDATE_FEATURES,
 }
 
