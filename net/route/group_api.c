@@ -1,6 +1,7 @@
 #include "net/route/group_api.h"
 
 #include "base/assert.h"
+#include "coordinator/limits.h"
 #include "net/limits.h"
 
 /* Reserved for the first attempt of a read: a group of some 100 members. */
@@ -129,6 +130,20 @@ void group_pieces_begin(struct group_pieces *pieces, struct request *rq,
     *pieces = (struct group_pieces){.rq = rq, .run = run, .total = total};
     env_timer_init(rq->shard->env, &pieces->timer, piece_due, pieces);
     piece_run(pieces);
+}
+
+void group_pieces_begin_commit(struct group_pieces *pieces, struct request *rq,
+                               struct wire_str group, int total,
+                               void (*run)(struct group_pieces *pieces))
+{
+    if ((int64_t)group.n * total <= LIMIT_OFFSET_KEYS) {
+        group_pieces_begin(pieces, rq, total, run);
+        return;
+    }
+    *pieces =
+        (struct group_pieces){.rq = rq, .run = run, .n = total, .total = total};
+    env_timer_init(rq->shard->env, &pieces->timer, piece_due, pieces);
+    run(pieces);
 }
 
 bool group_pieces_next(struct group_pieces *pieces, bool failed)

@@ -57,6 +57,11 @@ struct group_pieces {
 /* Runs the first piece, at once; also where there are no offsets. */
 void group_pieces_begin(struct group_pieces *pieces, struct request *rq,
                         int total, void (*run)(struct group_pieces *pieces));
+/* The same for a commit. One beyond LIMIT_OFFSET_KEYS is not split, so that the
+ * coordinator sees its size and rejects it. */
+void group_pieces_begin_commit(struct group_pieces *pieces, struct request *rq,
+                               struct wire_str group, int total,
+                               void (*run)(struct group_pieces *pieces));
 /* A piece has ended. True: the next is run in a later turn. False: it was the
  * last or has `failed` as a whole, and the request is to be answered. */
 bool group_pieces_next(struct group_pieces *pieces, bool failed);

@@ -132,6 +132,7 @@ class Repeats:
         who.update(transactional_id="y", group_id=group)
         self.done("add_offsets_to_txn", 2, who)
         commit = dict(who, topics=[{"name": "t", "partitions": many}])
+        self.case("offset_commit", 5, {"group_id": group, "topics": commit["topics"]}, True)
         return self.case("txn_offset_commit", 2, commit, True)
 
     def protocols(self):

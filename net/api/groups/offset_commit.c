@@ -117,5 +117,6 @@ void api_offset_commit(struct request *rq)
     rq->handler_data = call;
     call->step.start = commit_start;
     call->step.back = respond;
-    group_pieces_begin(&call->pieces, rq, fill_offsets(call, rq), commit_piece);
+    group_pieces_begin_commit(&call->pieces, rq, in->group_id,
+                              fill_offsets(call, rq), commit_piece);
 }

@@ -122,8 +122,8 @@ static void asked(struct transaction_ask *ask)
         respond(&call->step);
         return;
     }
-    group_pieces_begin(&call->pieces, call->step.rq, call->n_offsets,
-                       commit_piece);
+    group_pieces_begin_commit(&call->pieces, call->step.rq, call->in.group_id,
+                              call->n_offsets, commit_piece);
 }
 
 void api_txn_offset_commit(struct request *rq)
