@@ -74,8 +74,10 @@ static void file_remove(struct env *env, const char *path,
 {
     if (file != NULL) {
         env_file_close(file);
-        if (env_file_unlink(env, path) != ERR_OK) {
-            log_warn("wal", "cannot delete the unused WAL file %s", path);
+        enum err e = env_file_unlink(env, path);
+        if (e != ERR_OK) {
+            log_warn("wal", "cannot delete the unused WAL file %s: %s", path,
+                     err_text(e));
         }
     }
 }
