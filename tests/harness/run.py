@@ -74,7 +74,7 @@ FOREIGN = ("waits", "outages", "moves", "disks", "drain", "plans", "laden", "rec
 FOREIGN_SHORT = ("waits", "outages", "moves", "disks", "drain", "plans", "recover",
                  "reasons",
                  "bad-requests", "elections",
-                 "state", "service", "security", "monitoring", "quotas", "codecs",
+                 "state", "service", "security", "logins", "monitoring", "quotas", "codecs",
                  "transactions", "copier", "groups", "librdkafka",
                  "kafka-python", "sarama")
 # of these, the half that mostly waits: it may run beside the other
@@ -211,7 +211,7 @@ def foreign(args, report):
     if "security" in args.only:
         Security(report, args.build, args.port + 700).all()
         PeerTls(report, args.build, args.port + 780).all()
-    if "security" in args.only or "logins" in args.only:
+    if "logins" in args.only:
         Logins(report, args.build, args.port + 700).all(args.full)
     if "security" in args.only or "operators" in args.only:
         Operators(report, args.build, args.port + 700).all()

@@ -128,7 +128,7 @@ PARTS = [
     suite("mirror", ALL, "MirrorMaker 2"),
     suite("flink", ALL, "Flink's exactly-once sink"),
     suite("database", ALL, "Debezium and the JDBC sink with PostgreSQL"),
-    suite("monitoring", ALL, "metrics, lag and readiness", sets="monitoring,metrics"),
+    suite("metrics", ALL, "the values of the metrics"),
     suite("service", ALL, "logs, SIGHUP, debug bundles, memory of repeated names"),
     suite("outages", ALL, "subcommands during outages", sets="waits,outages,moves"),
     suite("state", ALL, "health, status and leader elections", sets="state,elections"),
@@ -157,6 +157,8 @@ PARTS = [
     target("testcontainers", ALONE, "Testcontainers' Kafka modules", root=True),
 
     suite("first-record", ALL, "time from start to the first record", BENCHMARK),
+    suite("logins", ALL, "every SASL mechanism; failed logins delay no other client", BENCHMARK),
+    suite("monitoring", ALL, "lag and readiness; scrapes delay no producer", BENCHMARK),
     suite("quotas", ALL, "rates under client quotas", BENCHMARK),
     suite("moves-under-load", ALL, "replica moves under full load", BENCHMARK, sets="laden"),
     Part("kill-test", ALL, BENCHMARK, "kill -9 under load: no loss, and the failover time",
