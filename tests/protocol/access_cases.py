@@ -487,5 +487,6 @@ OWN_CASES = [
         ),
     ),
     ("describe_audit", 0, "all", {"since_ms": 0}),
+    ("rest_instance", 0, "acc-g", {"group_id": "acc-g", "name": "one"}),
     ("describe_statistics", 0, "clients", {"include_clients": True}),
 ]

@@ -33,10 +33,13 @@ def v3(http):
 
 
 @pytest.fixture
-def topic(http, v3):
+def topic(cluster, http, v3):
     """A new topic with two partitions. Tests also use its name for their group."""
     name = next(names)
     ok(http.post(f"{v3}/topics", json={"topic_name": name, "partitions_count": 2}), 201)
+    for port in cluster.http_ports:
+        comes_to(lambda port=port: ok(http.get(f"http://127.0.0.1:{port}/topics")),
+                 lambda listed: name in listed)
     return name
 
 
@@ -301,7 +304,8 @@ def test_invalid_consumer_requests(http, topic):
     instance.delete()
 
 
-def test_v3_topic_administration(http, v3):
+def test_v3_topic_administration(cluster, v3):
+    http = proxy_client(cluster, ports=cluster.http_ports[1:2])  # reads its own changes
     new = {"topic_name": "managed", "replicas_assignments": {"0": [3, 1]},
            "configs": [{"name": "retention.ms", "value": 5000}]}
     ok(http.post(f"{v3}/topics", json=new | {"validate_only": True}))
