@@ -109,14 +109,12 @@ static void on_ready(void *arg, struct broker *broker)
              "ready, committed records are fsynced on a majority of replicas "
              "address=%s",
              broker_address(broker));
-    char line[LIMIT_ADDRESS + 32];
-    snprintf(line, sizeof line, "ready: %s", broker_address(broker));
+    /* In one write: `flotilla dev` reads the URL as soon as it sees "ready". */
+    char url[LIMIT_ADDRESS + 20] = "", line[2 * LIMIT_ADDRESS + 64];
+    bool has_console = http_front_url(broker, url, sizeof url);
+    snprintf(line, sizeof line, "ready: %s%s%s", broker_address(broker),
+             has_console ? "\nconsole: " : "", url);
     env_uv_print(STDOUT_FILENO, line);
-    char url[LIMIT_ADDRESS + 20];
-    if (http_front_url(broker, url, sizeof url)) {
-        snprintf(line, sizeof line, "console: %s", url);
-        env_uv_print(STDOUT_FILENO, line);
-    }
     notify("READY=1\nSTATUS=Serving clients at %s", broker_address(broker));
     s->manager_knows = true;
     if (strncmp(broker_config_source(s->config, "listeners"), "KAFKA_", 6) ==
