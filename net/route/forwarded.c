@@ -9,6 +9,7 @@
 #include "net/route/envelope.h"
 #include "net/wire/inner.h"
 #include "raft/peer/transport.h"
+#include "schema/apis.h"
 
 #define SWEEP_MS 1000
 #define REQUEST_OVERHEAD 2048 /* its slot and its handler's state, roughly */
@@ -141,13 +142,25 @@ static enum err admit(const struct forwarded *all,
     return full || !has_room(all, size) ? ERR_BUSY : ERR_OK;
 }
 
+/* JoinGroup and SyncGroup can wait for minutes, and would keep all other
+ * requests out. Once they have begun, they have a limit of their own. */
+static size_t cost_of(const struct remote_client *client,
+                      struct wire_reader request)
+{
+    size_t size = wire_left(&request);
+    int16_t key = wire_read_i16(&request);
+    bool parks = client->pending == NULL &&
+                 (key == API_JOIN_GROUP || key == API_SYNC_GROUP);
+    return REQUEST_OVERHEAD + (parks ? 0 : size);
+}
+
 static void execute(struct remote_client *client, struct rpc_request *rpc,
                     const struct wire_reader *request, bool hurried)
 {
     size_t size = wire_left(request);
     struct pending *pending = mem_zalloc(sizeof *pending);
     pending->rpc = rpc;
-    pending->cost = size + REQUEST_OVERHEAD;
+    pending->cost = cost_of(client, *request);
     DL_APPEND(client->pending, pending);
     client->n_pending++;
     client->next_sequence++;
@@ -207,6 +220,9 @@ static void sweep(struct env_timer *timer)
     struct remote_client *client, *next;
     uint64_t now = env_now_ms(all->shard->env);
     env_timer_start(timer, SWEEP_MS);
+    if (!has_room(all, SIZE_MAX)) {
+        inner_evict_waiting(all->shard->clients->connections);
+    }
     HASH_ITER(hh, all->clients, client, next)
     {
         bool idle = client->pending == NULL &&

@@ -95,6 +95,15 @@ static int32_t at_most(int32_t value, int64_t limit)
     return value < 0 || value > limit ? (int32_t)limit : value;
 }
 
+/* Responses shrink as memory runs out, so that a few slow consumers cannot make
+ * all others wait. */
+static int64_t fair_share(const struct router *router)
+{
+    size_t left =
+        router_is_short(router) ? 0 : router->relayed_max / 2 - router->relayed;
+    return (int64_t)(LIMIT_FRAME_FIRST + left / 4);
+}
+
 void relay_fetch_prepare(struct relay *relay)
 {
     struct fetch_request *in = relay->request;
@@ -104,7 +113,7 @@ void relay_fetch_prepare(struct relay *relay)
         relay->rq,
         at_most(in->max_bytes, broker_config_int(c, "fetch.max.bytes")));
     int32_t total = at_most(at_most(in->max_bytes, LIMIT_ROUTE_FETCH),
-                            (int64_t)relay->router->relayed_max / 4);
+                            fair_share(relay->router));
     for (struct leg *leg = relay->legs; leg != NULL; leg = leg->next) {
         struct fetch_request *part = leg->items.nodes[0];
         if (part != NULL) {

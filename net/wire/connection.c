@@ -814,6 +814,11 @@ static void end_who_waits_with_much(struct connections *all)
     }
 }
 
+void inner_evict_waiting(struct connections *all)
+{
+    end_who_waits_with_much(all);
+}
+
 static bool is_outside(const struct connection *c)
 {
     return c->client.sasl != NULL && !sasl_is_inside(c->client.sasl);

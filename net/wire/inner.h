@@ -35,5 +35,8 @@ void inner_submit(struct connection *c, uint8_t *frame, size_t size,
 void inner_hurry(struct connection *c);
 /* Abandons its requests. No callback follows. */
 void inner_close(struct connection *c);
+/* An owner is short of memory: closes the connections of the shard that hold
+ * the most in long polls, as a shortage of request memory does. */
+void inner_evict_waiting(struct connections *all);
 
 #endif

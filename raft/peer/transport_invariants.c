@@ -58,7 +58,8 @@ static void check_incoming(const struct transport *t)
     const struct incoming *in;
     for (in = t->incoming; in != NULL; in = in->hh.next) {
         ASSERT(in->t == t && in->serial != 0 && in->serial <= t->next_serial);
-        ASSERT(in->pending <= LIMIT_RPC_PENDING);
+        ASSERT(in->forwarded <= in->pending);
+        ASSERT(in->pending - in->forwarded <= LIMIT_RPC_PENDING);
         ASSERT(IMPLIES(in->pending > 0, in->peer != NULL));
     }
 }
