@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "base/limits.h"
+#include "config/networks.h"
 
 #define PEER_PORT 9093
 
@@ -485,6 +486,13 @@ static enum err gateways_read(const struct broker_config *c,
 {
     const char *names = broker_config_get(c, "gateway.listeners");
     char name[CONFIG_LISTENER_NAME_MAX];
+    if (!config_networks_are_valid(
+            broker_config_get(c, "gateway.proxy.sources"))) {
+        snprintf(why, why_size,
+                 "gateway.proxy.sources must list IP addresses or networks, "
+                 "such as 10.0.0.0/8.");
+        return ERR_INVALID;
+    }
     /* A dedicated controller may share its brokers' configuration. */
     for (int i = 0; out->n > 0 && list_item(names, i, name, sizeof name); i++) {
         int at = 0;

@@ -519,6 +519,9 @@ const struct config_key config_broker_table[] = {
     STATIC("gateway.listeners", LIST, "", INT64_MIN, INT64_MAX, NULL,
         "Names of the listeners that present the whole cluster as one broker "
         "at one address. Any broker then serves every partition and group."),
+    STATIC("gateway.proxy.sources", LIST, "", INT64_MIN, INT64_MAX, NULL,
+        "IP addresses or CIDR networks of load balancers that send the PROXY "
+        "protocol to gateway listeners. They are trusted to name their clients."),
     STATIC("group.consumer.assignors", LIST, "uniform,range", INT64_MIN,
         INT64_MAX, NULL,
         "The first entry, uniform or range, assigns the partitions of a "

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_impl.h"
+#include "base/env/env_peer.h"
 #include "base/env/env_thread.h"
 #include "base/limits.h"
 #include "base/log/log.h"
@@ -538,6 +539,11 @@ void env_stream_close(struct env_stream *stream)
 const char *env_stream_peer(const struct env_stream *stream)
 {
     return stream->peer;
+}
+
+void env_stream_set_peer(struct env_stream *stream, const char *address)
+{
+    snprintf(stream->peer, sizeof stream->peer, "%s", address);
 }
 
 enum err env_listen(struct env *env, const char *address, env_accept_cb accept,

@@ -7,46 +7,19 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "config/networks.h"
 #include "metadata/limits.h"
-
-#define ADDRESS_BITS 128
 
 /* ---- hosts --------------------------------------------------------------- */
 bool acl_network_read(const char *host, struct acl_network *out)
 {
-    char text[80];
-    size_t n = strcspn(host, "/");
-    bool v4 = strchr(host, ':') == NULL;
-    if (n > 64 || (v4 && strchr(host, '.') == NULL)) {
-        return false; /* "a" would be taken for the end of an IPv6 address */
-    }
-    snprintf(text, sizeof text, "%s%.*s", v4 ? "::ffff:" : "", (int)n, host);
-    if (inet_pton(AF_INET6, text, &out->address) != 1) {
-        return false;
-    }
-    out->bits = ADDRESS_BITS;
-    if (host[n] == '\0') {
-        return true;
-    }
-    const char *digits = host + n + 1;
-    size_t n_digits = strspn(digits, "0123456789");
-    unsigned long bits = strtoul(digits, NULL, 10);
-    if (n_digits == 0 || n_digits > 3 || digits[n_digits] != '\0' ||
-        bits > (v4 ? 32 : ADDRESS_BITS)) {
-        return false;
-    }
-    out->bits = (unsigned)bits + (v4 ? ADDRESS_BITS - 32 : 0);
-    return true;
+    return config_network_read(host, &out->address, &out->bits);
 }
 
 static bool network_has(const struct acl_network *network,
                         const struct in6_addr *address)
 {
-    ASSERT(network->bits <= ADDRESS_BITS);
-    unsigned whole = network->bits / 8, rest = network->bits % 8;
-    const uint8_t *a = network->address.s6_addr, *b = address->s6_addr;
-    return memcmp(a, b, whole) == 0 &&
-           (rest == 0 || ((a[whole] ^ b[whole]) >> (8 - rest)) == 0);
+    return config_network_has(&network->address, network->bits, address);
 }
 
 /* ---- words --------------------------------------------------------------- */

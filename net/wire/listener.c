@@ -5,15 +5,18 @@
 #include <utlist.h>
 
 #include "base/tls/env_tls.h"
+#include "base/env/env_peer.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "config/listeners.h"
+#include "config/networks.h"
 #include "auth/principal/principal.h"
 #include "metadata/image/config_effective.h"
 #include "net/limits.h"
 #include "net/wire/admission.h"
 #include "auth/certificates.h"
 #include "net/wire/connection.h"
+#include "net/wire/proxied.h"
 #include "net/front.h"
 #include "net/quota/throttle.h"
 
@@ -35,7 +38,9 @@ struct listener {
     struct env_listener *listening;
     struct broker *broker;
     const char *name;
-    unsigned next; /* shard of the next connection */
+    unsigned next;             /* shard of the next connection */
+    const char *proxy_sources; /* "": none */
+    struct proxied_streams proxied;
     /* its own limits */
     int number;
     int64_t most, rate;
@@ -137,6 +142,9 @@ static void arrive(const struct move *m, struct env_stream *stream)
 static void moved(void *arg, struct env_stream *stream)
 {
     struct move *m = arg;
+    if (stream != NULL) {
+        env_stream_set_peer(stream, m->host); /* it may be a PROXY header's */
+    }
     arrive(m, stream);
     mem_free(m);
 }
@@ -186,6 +194,7 @@ static void let_in(struct listener *l, struct env_stream *stream,
     }
     struct move *m = mem_alloc(sizeof *m);
     *m = here;
+    snprintf(m->host, sizeof m->host, "%s", env_stream_peer(stream));
     env_stream_move(stream, here.to->env, moved, m);
 }
 
@@ -288,7 +297,7 @@ static void let_in_turn(struct listener *l, struct env_stream *stream,
     }
 }
 
-static void listener_accept(void *arg, struct env_stream *stream)
+static void client_accept(void *arg, struct env_stream *stream)
 {
     struct listener *l = arg;
     if (!is_in_time(l, stream)) {
@@ -300,6 +309,20 @@ static void listener_accept(void *arg, struct env_stream *stream)
         return;
     }
     let_in_turn(l, stream, place);
+}
+
+static void listener_accept(void *arg, struct env_stream *stream)
+{
+    struct listener *l = arg;
+    char host[LIMIT_ADDRESS];
+    int32_t port;
+    if (config_address_split(env_stream_peer(stream), host, sizeof host,
+                             &port) &&
+        config_networks_contain(l->proxy_sources, host)) {
+        proxied_accept(&l->proxied, stream);
+    } else {
+        client_accept(l, stream);
+    }
 }
 
 static int64_t own_limit(const struct listener *l, const char *key)
@@ -319,6 +342,15 @@ enum err listener_open(struct broker_shard *first, const char *address,
     l->number = front_listener_number(l->broker, name);
     l->most = own_limit(l, "max.connections");
     l->rate = own_limit(l, RATE_KEY);
+    l->proxy_sources = front_is_gateway(l->broker, name)
+                           ? broker_config_get(broker_static_config(l->broker),
+                                               "gateway.proxy.sources")
+                           : "";
+    l->proxied =
+        (struct proxied_streams){.env = l->env,
+                                 .connections = first->clients->connections,
+                                 .accept = client_accept,
+                                 .arg = l};
     enum err e = env_listen(l->env, address, listener_accept, l, &l->listening);
     if (e != ERR_OK) {
         mem_free(l);
@@ -334,6 +366,7 @@ void listener_close(struct listener *l)
     while (l->late != NULL) {
         late_end(l->late);
     }
+    proxied_close(&l->proxied);
     env_listener_close(l->listening);
     mem_free(l);
 }

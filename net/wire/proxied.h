@@ -1,0 +1,26 @@
+/* Reads the PROXY header of connections from a trusted load balancer, before
+ * TLS and before the limits per address apply. It reads no byte beyond the
+ * header.
+ *
+ * Thread: the listener's. */
+#ifndef NET_WIRE_PROXIED_H
+#define NET_WIRE_PROXIED_H
+
+#include "net/wire/connection.h"
+
+struct proxied_streams {
+    struct env *env;
+    struct connections *connections; /* logs rejections */
+    /* Gets a stream that is not started, and whose peer is the real client. */
+    env_accept_cb accept;
+    void *arg;
+    /* private */
+    struct proxied *list;
+    unsigned n;
+};
+
+void proxied_accept(struct proxied_streams *all, struct env_stream *stream);
+/* Closes the streams that are waiting. `all` may be freed afterwards. */
+void proxied_close(struct proxied_streams *all);
+
+#endif

@@ -1,0 +1,18 @@
+/* Parses the header of the PROXY protocol, versions 1 and 2, with which a load
+ * balancer reports its client's address. Pure. */
+#ifndef NET_WIRE_PROXY_HEADER_H
+#define NET_WIRE_PROXY_HEADER_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define PROXY_HEADER_MAX 2048 /* with the extensions of version 2 */
+#define PROXY_ADDRESS_SIZE 64
+
+/* Takes the first bytes of a connection. Returns how many more can be read
+ * without passing the header's end, or -1 if it is malformed. With 0, `address`
+ * is the client's "host:port", or "" if the balancer speaks for itself. */
+int proxy_header_parse(const uint8_t *bytes, size_t size,
+                       char address[PROXY_ADDRESS_SIZE]);
+
+#endif
