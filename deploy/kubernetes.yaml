@@ -22,6 +22,19 @@ spec:
     - {name: peers, port: 9093}
     - {name: admin, port: 9644}
 ---
+# The whole cluster at one address, for `kubectl port-forward` or, with
+# `type: LoadBalancer`, for clients outside Kubernetes. It serves once the
+# brokers have the settings of deploy/gateway.env.
+apiVersion: v1
+kind: Service
+metadata:
+  name: flotilla-gateway
+  labels: {app.kubernetes.io/name: flotilla}
+spec:
+  selector: {app.kubernetes.io/name: flotilla}
+  ports:
+    - {name: gateway, port: 9094}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -52,7 +52,8 @@ class Writer(threading.Thread):
 class KubernetesTest:
     def __init__(self, manifest):
         with open(manifest, encoding="utf-8") as f:
-            self.objects = {o["kind"]: o for o in yaml.safe_load_all(f)}
+            self.objects = {o["kind"] + o["metadata"]["name"].removeprefix("flotilla"): o
+                            for o in yaml.safe_load_all(f)}
         self.set = self.objects["StatefulSet"]["spec"]
         self.ordinals = range(self.set["replicas"])
         self.pods = Pods(self.objects["StatefulSet"], self.objects["Service"])
@@ -133,6 +134,9 @@ class KubernetesTest:
 
     def rolling_update(self):
         self.pods.container["env"].append({"name": "FLOTILLA_BROKER_DISK_REPLACE", "value": "auto"})
+        with open(os.path.join(ROOT, "deploy", "gateway.env"), encoding="utf-8") as f:
+            settings = [line.strip().split("=", 1) for line in f if not line.startswith("#")]
+        self.pods.container["env"] += [{"name": name, "value": value} for name, value in settings]
         for n in reversed(self.ordinals):
             expect(self.pods.delete(n) == 0, "pod %d did not end well" % n)
             self.pods.create(n)
@@ -194,6 +198,12 @@ class KubernetesTest:
         expect(read == list(range(self.writer.written)), text)
         return text
 
+    def port_forward(self):
+        """`kubectl port-forward` also reaches one pod, at localhost."""
+        (port,) = self.objects["Service-gateway"]["spec"]["ports"]
+        read = self.inside(1, "consume", "orders", "-e", "-b", "localhost:%d" % port["port"])
+        expect(len(read.split()) == self.writer.written, "%d records" % len(read.split()))
+
     def all(self, archive):
         report, engine = Report(), Engine()
         report.suite("Kubernetes")
@@ -214,6 +224,7 @@ class KubernetesTest:
                 ("every record was acknowledged", lambda: self.writer.finish()),
                 ("all are killed and get each other's addresses", self.swapped),
                 ("each record is there once", self.nothing_lost),
+                ("one pod serves them all on the gateway's port", self.port_forward),
             ):
                 if not report.check(*step):
                     for n in self.pods.addresses:
