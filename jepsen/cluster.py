@@ -9,11 +9,13 @@ import subprocess
 import threading
 import time
 
-from world import Disk, Impossible, address, in_namespace
+from world import CLIENTS, Disk, Impossible, address, in_namespace
 
 FAKETIME = "/usr/lib/%s/faketime/libfaketimeMT.so.1"
 PORT = 9092
 PEER_PORT = 9093
+GATEWAY_PORT = 9094
+GATEWAY = "%s:%d" % (CLIENTS, GATEWAY_PORT)  # the balancer
 EXIT_DISK = 70  # a broker whose disk fails ends with this
 # The one damage after which a broker may refuse to start for good.
 HALT = b"a term or a vote may be lost"
@@ -86,6 +88,11 @@ class Broker:
             "log.buffer.bytes": 32 * MIB,
             "shards": c.shards,
         }
+        if c.gateway:
+            values["advertised.listeners"] = values["listeners"] + ",GATEWAY://" + GATEWAY
+            values["listeners"] += ",GATEWAY://%s:%d" % (address(self.number), GATEWAY_PORT)
+            values["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,GATEWAY:PLAINTEXT"
+            values["gateway.listeners"] = "GATEWAY"
         return "".join("%s=%s\n" % item for item in values.items())
 
     # ---- the process
@@ -190,7 +197,8 @@ MIB = 1 << 20
 
 
 class Cluster:
-    def __init__(self, run_dir, disks_dir, binary, n, shards, size_mib):
+    def __init__(self, run_dir, disks_dir, binary, n, shards, size_mib, gateway=False):
+        self.gateway = gateway
         self.run_dir, self.binary, self.n = run_dir, binary, n
         self.replicas = min(3, n)
         self.shards = shards
@@ -216,6 +224,9 @@ class Cluster:
     def bootstrap(self):
         return ",".join("%s:%d" % (address(i), PORT)
                         for i in range(1, self.n + 1))
+
+    def gateways(self) -> list[str]:
+        return ["%s:%d" % (address(i), GATEWAY_PORT) for i in range(1, self.n + 1)]
 
     def tool(self, *args):
         """The status of a verb that asks the cluster."""

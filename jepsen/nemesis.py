@@ -618,6 +618,8 @@ class Clone(Copying):
         host = address(hit.number)
         args = [self.cluster.binary, "server", "--config", hit.config, "-D", "log.dirs=" + data,
                 "-D", "listeners=PLAINTEXT://%s:%d" % (host, PORT + 100),
+                "-D", "advertised.listeners=PLAINTEXT://%s:%d" % (host, PORT + 100),
+                "-D", "gateway.listeners=",
                 "-D", "peer.listener=%s:%d" % (host, PEER_PORT + 100), "-D", "admin.listener="]
         try:
             done = subprocess.run(in_namespace(hit.number, args), stdin=subprocess.DEVNULL,

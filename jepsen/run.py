@@ -21,10 +21,12 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.insert(0, os.path.join(ROOT, "jepsen"))
+sys.path.append(os.path.join(ROOT, "tests", "harness"))
 
+import balancer  # noqa: E402
 import causes  # noqa: E402
 import nemesis  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import GATEWAY, Cluster  # noqa: E402
 from world import Impossible, Network, command, copy_sparse  # noqa: E402
 
 INSIDE = "JEPSEN_INSIDE"
@@ -52,6 +54,9 @@ def options():
                    help="comma-separated kinds of fault, or all, or none")
     p.add_argument("--workload", default="plain", choices=("plain", "txn"),
                    help="txn: clients produce in transactions")
+    p.add_argument("--gateway", action="store_true",
+                   help="clients use a balancer that sends each connection to the gateway "
+                   "listener of a random broker")
     p.add_argument("--seed", type=int, default=None)
     p.add_argument("--nodes", type=int, default=3, choices=(1, 3, 5, 7))
     p.add_argument("--rate", type=int, default=500,
@@ -164,7 +169,9 @@ class Run:
                     disks)
         self.network = Network(o.nodes)
         self.cluster = Cluster(self.dir, disks, self.flotilla, o.nodes,
-                               self.rng.choice([1, 2]), size)
+                               self.rng.choice([1, 2]), size, o.gateway)
+        if o.gateway:
+            self.started.append(balancer.start(GATEWAY, self.cluster.gateways()))
 
     def choose_nemeses(self):
         if self.o.control:
@@ -205,8 +212,9 @@ class Run:
         if o.workload == "txn":
             args += ("--transactions",)
         log = open(os.path.join(self.dir, "worker-%d.log" % process), "ab")
+        bootstrap = GATEWAY if o.gateway else self.cluster.bootstrap()
         p = subprocess.Popen(
-            [self.worker, "--bootstrap", self.cluster.bootstrap(), "--dir",
+            [self.worker, "--bootstrap", bootstrap, "--dir",
              self.parts, "--start", str(self.cluster.begun_ns), "--seed",
              str(o.seed), "--process", str(process)] + [str(a) for a in args],
             stdin=subprocess.DEVNULL,

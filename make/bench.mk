@@ -36,3 +36,8 @@ PARTS ?= idle,wire,rdkafka,kill,restart,again
 scale: all
 	@python3 tests/bench/scale.py --build $(B) --partitions $(PARTITIONS) \
 	  --parts $(PARTS)
+
+# A gateway listener and the direct listeners of one cluster, in turns.
+.PHONY: bench-gateway
+bench-gateway: all
+	@python3 tests/bench/gateway_bench.py --build $(B) $(ARGS)

@@ -22,6 +22,9 @@ sim-brief: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief faults=$$(($(N) * 25)) \
 	  joined=$$(($(N) / 2)) drained=$$(($(N) / 3)) wiped=$$(($(N) / 4)) \
 	  removed=$$(($(N) / 6)) forced=$$(($(N) / 20))
+.PHONY: sim-gateway
+sim-gateway: $(B)/sim_main
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief gateway faults=$$(($(N) * 20))
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \
 	  days=$$(($(SIM_SEEDS) * 94))e-4 \

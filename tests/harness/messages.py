@@ -268,7 +268,15 @@ class Connection:
     def ask_raw(self, name, version, body):
         api = self.apis[name]
         flexible = version >= api.request.flexible
-        answer = self.exchange(self.header(api.key, version, flexible) + body)
+        return self.decode(api, version,
+                           self.exchange(self.header(api.key, version, flexible) + body))
+
+    def receive(self, name, version):
+        """The next response, to a request of `send`."""
+        size = struct.unpack(">i", self.read(4))[0]
+        return self.decode(self.apis[name], version, self.read(size)[4:])
+
+    def decode(self, api, version, answer):
         if version >= api.response.flexible and api.key != 18:
             if answer[:1] != b"\0":
                 raise ValueError("tags in a response's header")

@@ -3,7 +3,7 @@
  *   sim_main SEED [COUNT] [CUT...]
  *       of whole brokers (tests/sim/whole), cut down in what they do:
  *       chaos=SECONDS clients=NUMBER groups=0 admins=0 moves=0 keys=0
- *       transactions=0 without=FAULT,... brief
+ *       transactions=0 without=FAULT,... brief gateway
  *   sim_main raft SEED [COUNT [WITHOUT]]
  *       of Raft groups alone, which is faster; without one of the guards of
  *       raft/core/guard.h when it is named by its number
@@ -212,6 +212,8 @@ static void cut_down(struct whole_options *o, int argc, char **argv)
             o->clients_max = (int)strtol(argv[i] + 8, NULL, 10);
         else if (strcmp(argv[i], "brief") == 0)
             o->brief = true;
+        else if (strcmp(argv[i], "gateway") == 0)
+            o->gateway = true;
         else if (strcmp(argv[i], "groups=0") == 0)
             o->no_groups = true;
         else if (strcmp(argv[i], "admins=0") == 0)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""seeds.py PROGRAM FIRST COUNT [brief] [no-regressions] [AIM=NUMBER ...]: runs seeds of
+"""seeds.py PROGRAM FIRST COUNT [brief] [gateway] [no-regressions] [AIM=NUMBER ...]: runs seeds of
 whole brokers, one for each core at a time, and prints the totals. Those that once
 failed (seeds.txt) come first, unless no-regressions leaves them out.
 Every twentieth runs a second time and must have the same event hash. A seed
@@ -131,7 +131,7 @@ class Runs:
         with self.lock:
             self.violations += 1
             print(f"seed {seed}: {why}\nreplay: make sim SEED={seed}"
-                  + (" CUT=brief" if self.form else "")
+                  + (f" CUT='{' '.join(self.form)}'" if self.form else "")
                   + (f"\nsmaller: make sim SEED={seed} CUT=\"{cut}\""
                      if cut else ""), flush=True)
 
@@ -157,7 +157,7 @@ class Runs:
 def main():
     program, first, count = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
     aims = dict(a.split("=") for a in sys.argv[4:] if "=" in a)
-    form = ["brief"] if "brief" in sys.argv[4:] else []
+    form = [word for word in ("brief", "gateway") if word in sys.argv[4:]]
     seeds = [] if "no-regressions" in sys.argv[4:] else listed(form)
     seeds += [s for s in range(first, first + count) if s not in seeds]
     runs = Runs(program, form)

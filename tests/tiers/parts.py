@@ -80,6 +80,8 @@ PARTS = [
          "{make} lint-fast"),
     Part("sim-brief", TEST, COMPUTE, "one-minute seeds of whole brokers under constant faults",
          "{make} sim-brief N=100", "{make} sim-brief N=320"),
+    Part("sim-gateway", TEST, COMPUTE, "one-minute seeds whose clients use gateway listeners",
+         "{make} sim-gateway N=16", "{make} sim-gateway N=200"),
     Part("sim-long", TEST, COMPUTE, "long seeds of whole brokers",
          SEEDS + "6 no-regressions", "{make} sim-ci"),
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",
@@ -108,6 +110,11 @@ PARTS = [
     Part("chaos-control", TEST, CLUSTER, "the checker detects the loss when fsync does nothing",
          "{make} jepsen-control", root=True),
 
+    Part("chaos-gateway", ALL, CLUSTER, "faults while clients use a balancer and gateway listeners",
+         f"{{make}} jepsen TIME={CHAOS_SECONDS or 180} ARGS=--gateway", root=True),
+    Part("chaos-gateway-txn", ALL, CLUSTER, "the same under a transactional workload",
+         "{make} jepsen WORKLOAD=txn TIME=90 PACE=fast RATE=30"
+         " NEMESIS=kill,pause,reset,rolling,partition ARGS='--clients 2 --gateway'", root=True),
     suite("librdkafka", ALL, "librdkafka's own tests"),
     suite("security", ALL, "TLS, SASL, ACLs, audit, first users"),
     suite("commands", ALL, "our subcommands, invalid configurations, `flotilla dev`",

@@ -49,16 +49,23 @@ static void on_stopped(void *arg)
 struct broker_config *broker_config_on(struct whole_broker *b, const char *host)
 {
     struct broker_config *config = broker_config_new();
-    char text[4096], why[512] = "", seeds[256] = "";
+    char text[4096], why[512] = "", seeds[256] = "", gateway[256] = "";
     for (int i = 0; i < b->world->plan.n_founders; i++) {
         size_t n = strlen(seeds);
         snprintf(seeds + n, sizeof seeds - n, "%sb%d:9093", i == 0 ? "" : ",",
                  i);
     }
+    if (b->world->plan.gateway) {
+        snprintf(gateway, sizeof gateway,
+                 ",GATEWAY://%s:9094\ngateway.listeners=GATEWAY\n"
+                 "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,GATEWAY:"
+                 "PLAINTEXT",
+                 host);
+    }
     snprintf(text, sizeof text,
-             "node.id=%d\nlisteners=PLAINTEXT://%s:9092\n"
+             "node.id=%d\nlisteners=PLAINTEXT://%s:9092%s\n"
              "peer.listener=%s:9093\nlog.dirs=%s\nseeds=%s\n%s",
-             b->at + 1, host, host,
+             b->at + 1, host, gateway, host,
              b->world->plan.spread ? "/data," SECOND_DISK : "/data", seeds,
              b->world->plan.properties);
     struct config_problem_fn warn = {.warn = NULL};

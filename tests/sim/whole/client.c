@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/buffer.h"
 #include "base/mem.h"
+#include "config/listeners.h"
 #include "jepsen/support/random.h"
 #include "schema/api_versions.h"
 #include "schema/header.h"
@@ -275,7 +276,9 @@ static struct client_conn *conn_to(struct client *c, int broker)
     conn->broker = broker;
     conn->last = &conn->first;
     env_timer_init(c->env, &conn->timeout, conn_timeout, conn);
-    snprintf(address, sizeof address, "b%d:9092", broker);
+    snprintf(address, sizeof address, "b%d:%d",
+             c->gateway ? broker_any(c->world, &c->prng) : broker,
+             c->gateway ? 9094 : 9092);
     c->conns[broker] = conn;
     conn->stream = env_stream_connect(c->env, address, &conn_ops, conn);
     return conn;
@@ -328,7 +331,17 @@ void client_ask(struct client *c, int broker, int16_t api_key,
 /* ---- metadata ------------------------------------------------------------ */
 int client_any_broker(struct client *c)
 {
-    return broker_any(c->world, &c->prng);
+    return c->gateway ? 0 : broker_any(c->world, &c->prng);
+}
+
+void client_draw_gateway(struct client *c)
+{
+    c->gateway = c->world->plan.gateway && prng_chance(&c->prng, 3, 4);
+}
+
+int client_broker_of(int32_t id)
+{
+    return id == GATEWAY_NODE_ID ? 0 : id - 1;
 }
 
 bool client_has_ids(const struct client *c)
@@ -356,7 +369,11 @@ static void learn_partition(struct client *c, int topic,
         return;
     }
     part->epoch = in->leader_epoch;
-    part->leader = in->leader_id - 1;
+    if (in->leader_id >= 0 &&
+        c->gateway != (in->leader_id == GATEWAY_NODE_ID)) {
+        sim_fail(c->world->sim, "%s: leader %d", c->name, in->leader_id);
+    }
+    part->leader = client_broker_of(in->leader_id);
 }
 
 static void refresh_done(void *arg, const struct answer *a)
@@ -365,7 +382,7 @@ static void refresh_done(void *arg, const struct answer *a)
     c->refreshing = false;
     if (a->fate == FATE_ANSWERED) {
         const struct metadata_response *in = a->response;
-        c->controller = in->controller_id - 1;
+        c->controller = client_broker_of(in->controller_id);
         for (int i = 0; i < in->n_topics; i++) {
             int topic = topic_find(in->topics[i].name);
             if (topic < 0 || in->topics[i].error_code != KAFKA_NONE) {
@@ -492,6 +509,7 @@ void client_share(struct client *c, const struct client *owner)
     c->world = owner->world;
     c->node = owner->node;
     c->env = owner->env;
+    c->gateway = owner->gateway;
     c->request_ms = owner->request_ms;
     snprintf(c->name, sizeof c->name, "%s", owner->name);
     memcpy(c->version, owner->version, sizeof c->version);

@@ -156,7 +156,8 @@ static void check_watermark(struct consumer *c, int part, int64_t watermark,
     struct in_part *in = &c->parts[part];
     char topic[16];
     topic_name(part_topic(part), topic);
-    if (watermark < in->watermark[a->broker] &&
+    /* A gateway does not say which replica responded. */
+    if (!c->client.gateway && watermark < in->watermark[a->broker] &&
         probe_opened_ns(c->client.world, topic, part_index(part), a->broker) <
             in->asked_ns[a->broker]) {
         sim_fail(c->client.world->sim,
@@ -354,6 +355,7 @@ struct consumer *consumer_new(struct world *w, const char *name,
     c->actor = actor;
     c->process = w->n_readers++;
     client_add(w, &c->client, name, boot, c);
+    client_draw_gateway(&c->client);
     return c;
 }
 

@@ -83,11 +83,12 @@ struct plan {
     int replication[TOPICS_MAX];
     int n_idempotent, n_plain, n_consumers, n_groups, n_members, n_admins;
     enum group_protocol protocols[GROUPS_MAX];
-    bool moves;  /* replicas of partitions */
-    bool drains; /* and all of a broker's */
-    int wipes;   /* brokers that lose their disks, in one moment */
-    bool spread; /* brokers have two data directories */
-    bool upkeep; /* the cluster moves replicas by itself */
+    bool moves;   /* replicas of partitions */
+    bool drains;  /* and all of a broker's */
+    int wipes;    /* brokers that lose their disks, in one moment */
+    bool spread;  /* brokers have two data directories */
+    bool upkeep;  /* the cluster moves replicas by itself */
+    bool gateway; /* brokers have a gateway listener */
     int n_transactors;
     int n_id_partitions; /* of __transaction_state */
     bool txn_compacted;  /* the topic that transactions write to */
@@ -285,6 +286,9 @@ struct client {
     char name[16];
     int version[API_KEYS];
     struct client_conn *conns[BROKERS_MAX];
+    /* It knows only broker 0, and each connection to that reaches the gateway
+     * listener of a random broker. */
+    bool gateway;
     int32_t next_correlation;
     uint32_t request_ms;
     /* metadata */
@@ -312,6 +316,10 @@ void client_ask(struct client *c, int broker, int16_t api_key,
 void client_refresh(struct client *c);
 /* An error of a fetch that passes: its client tries again. */
 bool fetch_again_later(enum kafka_error e);
+/* Where brokers have a gateway listener, three clients in four use it. */
+void client_draw_gateway(struct client *c);
+/* The broker that a response names by this id; negative: none. */
+int client_broker_of(int32_t id);
 int client_any_broker(struct client *c);
 bool client_has_ids(const struct client *c);
 /* Topic of a part, part of a topic's partition. */

@@ -127,6 +127,7 @@ static void find_done(void *arg, const struct answer *a)
         node = in->coordinators[0].node_id;
     }
     if (member_take_error(m, (enum kafka_error)e)) {
+        node = client_broker_of(node) + 1;
         if (node < 1 || node > m->coord.world->plan.n_brokers) {
             sim_fail(m->coord.world->sim, "%s: coordinator %d", m->coord.name,
                      node);

@@ -94,7 +94,8 @@ static void beat_done(void *arg, const struct answer *a)
     if (in->assignment != NULL) {
         take_assignment(m, in->assignment);
     }
-    m->beat.told_by = a->broker;
+    /* A gateway hides a change of the coordinator. */
+    m->beat.told_by = m->coord.gateway ? -1 : a->broker;
     note_since(m, unbroken);
 }
 

@@ -359,6 +359,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
     p->request_ms = (uint32_t)ONE_OF(&rng, 2000, 5000, 30000);
     draw_faults(p, &rng);
     p->change_ms_max = 20000;
+    p->gateway = o->gateway;
     if (o->brief) {
         make_brief(p);
     }

@@ -476,6 +476,7 @@ void producer_add(struct world *w, int at, enum producer_kind kind)
     w->producers[at] = p;
     w->n_producers = at + 1;
     client_add(w, &p->client, name, boot, p);
+    client_draw_gateway(&p->client);
     p->codec = prng_chance(&p->client.prng, 1, 2)
                    ? CODEC_NONE
                    : (enum batch_codec)prng_below(&p->client.prng, 5);

@@ -171,7 +171,7 @@ int transactor_found(const struct answer *a)
         in->coordinators[0].error_code != KAFKA_NONE) {
         return -1;
     }
-    return in->coordinators[0].node_id - 1;
+    return client_broker_of(in->coordinators[0].node_id);
 }
 
 static void found(void *arg, const struct answer *a)
@@ -787,6 +787,7 @@ void transactor_add(struct world *w, int at)
     w->transactors[at] = t;
     w->n_transactors = at + 1;
     client_add(w, &t->client, t->id, boot, t);
+    client_draw_gateway(&t->client);
     int *version = t->client.version;
     t->bumps = prng_chance(&t->client.prng, 1, 2);
     t->timeout_ms =
@@ -806,6 +807,7 @@ void txn_reader_add(struct world *w)
     struct txn_reader *r = calloc(1, sizeof *r);
     w->txn_reader = r;
     client_add(w, &r->client, "y0", reader_boot, r);
+    client_draw_gateway(&r->client);
     r->client.version[API_METADATA] = codec_api_find(API_METADATA)->offer_max;
 }
 

@@ -12,7 +12,8 @@
 struct whole_options {
     uint64_t seed;
     bool verbose;
-    bool brief; /* one minute of faults and changes, without calm */
+    bool brief;   /* one minute of faults and changes, without calm */
+    bool gateway; /* most clients use a gateway listener */
     /* Shrinking: what a seed decided is cut down further. -1 / 0: as decided */
     int clients_max; /* of each kind */
     bool no_groups, no_admins, no_keys;

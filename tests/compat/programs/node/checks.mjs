@@ -6,6 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 export { sleep }
 export const [bootstrap, replicas, records] = [
   process.argv[2].split(','), Number(process.argv[3]), Number(process.argv[4])]
+// A gateway listener shows fewer brokers than there are replicas.
+export const shownBrokers = Number(process.env.SHOWN_BROKERS ?? replicas)
 export const tag = Date.now().toString(16)
 
 export function need (condition, text) {

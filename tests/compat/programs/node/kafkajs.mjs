@@ -3,7 +3,7 @@
 import kafkajs from 'kafkajs'
 import SnappyCodec from 'kafkajs-snappy'
 import {
-  bootstrap, check, killBroker, need, once, records, replicas, sleep, tag, until
+  bootstrap, check, killBroker, need, once, records, replicas, shownBrokers, sleep, tag, until
 } from './checks.mjs'
 
 const { Kafka, CompressionTypes, CompressionCodecs, ConfigResourceTypes } =
@@ -86,7 +86,7 @@ await check('admin: topics, partitions, configuration', async () => {
   await admin.deleteTopics({ topics: [name] })
   need(!(await admin.listTopics()).includes(name), 'still listed')
   const cluster = await admin.describeCluster()
-  need(cluster.brokers.length >= replicas && cluster.controller !== null,
+  need(cluster.brokers.length >= shownBrokers && cluster.controller !== null,
     JSON.stringify(cluster))
 })
 

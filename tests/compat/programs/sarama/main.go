@@ -189,7 +189,12 @@ func administration() string {
 	need(err != nil, "created twice")
 	brokers, controller, err := admin.DescribeCluster()
 	must(err)
-	need(len(brokers) >= replicas && controller >= 0, "%v", brokers)
+	// A gateway listener shows fewer brokers than there are replicas.
+	shown, err := strconv.Atoi(os.Getenv("SHOWN_BROKERS"))
+	if err != nil {
+		shown = replicas
+	}
+	need(len(brokers) >= shown && controller >= 0, "%v", brokers)
 	dirs, err := admin.DescribeLogDirs([]int32{brokers[0].ID()})
 	must(err)
 	need(len(dirs) == 1, "%v", dirs)

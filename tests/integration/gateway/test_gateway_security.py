@@ -1,0 +1,126 @@
+"""A forwarded request has its client's user and address, also behind a PROXY protocol balancer."""
+
+import socket
+import struct
+import subprocess
+
+import pytest
+from command_line import tool
+from gateway_cluster import GatewayCluster
+from gateway_wire import PARTITIONS, Client, create, fetched, produced
+from messages import Closed
+
+DENIED = 29
+OFFICE, ELSEWHERE = "192.0.2.7", "192.0.2.8"
+BALANCER = "127.0.0.2"
+SASL = [
+    "sasl.enabled.mechanisms=PLAIN",
+    "listener.name.gateway.plain.sasl.jaas.config="
+    "org.apache.kafka.common.security.plain.PlainLoginModule required"
+    ' user_writer="writer-secret" user_other="other-secret" user_admin="admin-secret";',
+]
+SETTINGS = [
+    *SASL,
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    # A request that lost its principal on the way would be allowed.
+    "super.users=User:ANONYMOUS;User:admin",
+    f"gateway.proxy.sources={BALANCER}/31",
+    "shards=2",
+]
+
+
+@pytest.fixture(scope="module")
+def cluster(build, first_port):
+    with GatewayCluster(build, first_port, SETTINGS, "SASL_PLAINTEXT") as started:
+        create(started, "guarded")
+        write = {
+            "resource_type": 2,
+            "resource_name": "guarded",
+            "resource_pattern_type": 3,
+            "principal": "User:writer",
+            "host": OFFICE,
+            "operation": 4,
+            "permission_type": 3,
+        }
+        Client(started).login("admin").ask("create_acls", 3, {"creations": [write]})
+        yield started
+
+
+def version_1(host):
+    return f"PROXY TCP4 {host} 192.0.2.1 40000 9094\r\n".encode()
+
+
+def version_2(host):
+    body = socket.inet_aton(host) + bytes(4) + struct.pack(">HH", 40000, 9094) + b"\4\0\1x"
+    return b"\r\n\r\n\0\r\nQUIT\n\x21\x11" + struct.pack(">H", len(body)) + body
+
+
+def proxied(cluster, header, source=BALANCER):
+    client = Client(cluster)
+    address = client.socket.getpeername()
+    client.close()
+    client.socket = socket.create_connection(address, 60, (source, 0))
+    client.socket.sendall(header)
+    return client
+
+
+@pytest.mark.parametrize("header", [version_1, version_2])
+@pytest.mark.parametrize(
+    ("user", "host", "error"),
+    [("writer", OFFICE, 0), ("writer", ELSEWHERE, DENIED), ("other", OFFICE, DENIED)],
+)
+def test_every_leader_applies_the_acls_of_the_client(cluster, header, user, host, error):
+    for _ in range(2):  # three connections in each round, so both shards get a proxied one
+        Client(cluster).login(user)
+        client = proxied(cluster, header(host)).login(user)
+        assert produced(client.produce("guarded")) == dict.fromkeys(PARTITIONS, error)
+        assert fetched(client.fetch("guarded"), "error_code") == dict.fromkeys(PARTITIONS, DENIED)
+
+
+@pytest.mark.parametrize(("header", "source"), [(b"", BALANCER), (version_1(OFFICE), "127.0.0.4")])
+def test_exactly_the_trusted_sources_send_a_header(cluster, header, source):
+    with pytest.raises(Closed):
+        proxied(cluster, header, source).login("writer")
+
+
+def test_selecting_a_broker_grants_nothing(cluster):
+    with pytest.raises(Closed):
+        Client(cluster).ask("select_broker", 0, {"broker_id": 2})
+    client = Client(cluster).login("other")
+    assert client.ask("select_broker", 0, {"broker_id": 2})["error_code"] == 0
+    assert produced(client.produce("guarded")) == dict.fromkeys(PARTITIONS, DENIED)
+
+
+def test_commands_log_in_through_the_gateway(cluster):
+    login = (
+        f"-b {cluster.gateway} -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN"
+        " -X sasl.username=admin -X sasl.password=admin-secret"
+    )
+    for line in (
+        "config get node.id -n 3",
+        "cluster status",
+        f"acl test writer write topic:guarded --from {OFFICE}",
+    ):
+        done = tool(cluster, f"{line} {login}")
+        assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize(
+    ("setting", "message"),
+    [
+        ("gateway.listeners=OTHER", "not a client listener"),
+        ("node.id=1000000000", "choose another"),
+        ("gateway.proxy.sources=10.0.0.0/33", "addresses or networks"),
+        ("peer.listener=:9093", "peer.tls=required"),
+    ],
+)
+def test_invalid_settings_stop_the_start(cluster, setting, message):
+    done = subprocess.run(
+        [cluster.binary, "server", "--config", cluster.path(1, "server.properties"), "-D", setting],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=False,
+    )
+    assert done.returncode != 0
+    assert message in done.stderr

@@ -1,0 +1,281 @@
+/* In-process sessions on the first of three simulated brokers. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "net/front.h"
+#include "net/limits.h"
+#include "net/route/envelope.h"
+#include "net/route/session.h"
+#include "net/wire/stats.h"
+#include "raft/limits.h"
+#include "raft/peer/transport.h"
+#include "schema/apis.h"
+#include "schema/fetch.h"
+#include "tests/unit/support/unit_broker.h"
+
+#define BROKERS 3 /* each leads one partition */
+#define HOUR_MS 3600000
+
+static struct sim *sim;
+static struct unit_broker units[BROKERS];
+
+/* `last`: the feature levels of the last broker, or NULL. */
+static void begin(const struct levels *last)
+{
+    static char properties[BROKERS][256];
+    sim = sim_new(1);
+    for (int i = 0; i < BROKERS; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "b%d", i);
+        snprintf(properties[i], sizeof properties[i],
+                 "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\nlog.dirs=/data\n"
+                 "peer.listener=b%d:9093\nseeds=b0:9093,b1:9093,b2:9093\n",
+                 i + 1, i, i);
+        units[i] =
+            (struct unit_broker){.properties = properties[i],
+                                 .levels = i == BROKERS - 1 ? last : NULL};
+        unit_broker_start(sim, name, &units[i]);
+    }
+    for (int i = 0; i < BROKERS; i++) {
+        ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &units[i],
+                                    60 * SIM_S));
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    unit_broker_create(sim, &units[0], "t", BROKERS);
+}
+
+static void teardown(void)
+{
+    sim_free(sim);
+}
+
+static uint64_t request_memory(int unit)
+{
+    return front_stats(broker_shard(units[unit].broker, 0))->memory;
+}
+
+/* Fetches all partitions, which are empty. */
+struct reader {
+    struct route_session *session;
+    struct route_call call;
+    node_id broker; /* 0: the leaders */
+    int32_t wait_ms;
+    bool done;
+    enum err status;
+    int n_served;
+};
+
+static void on_fetched(struct route_call *call, struct route_response *response)
+{
+    struct reader *r = call->arg;
+    const struct fetch_response *body = response->body;
+    r->done = true;
+    r->status = response->status;
+    r->n_served = 0;
+    for (int i = 0; body != NULL && i < BROKERS; i++) {
+        ck_assert_int_eq(body->responses->n_partitions, BROKERS);
+        int16_t error = body->responses->partitions[i].error_code;
+        ck_assert(error == KAFKA_NONE || error == KAFKA_NOT_LEADER_OR_FOLLOWER);
+        r->n_served += error == KAFKA_NONE;
+    }
+}
+
+static void call_fetch(struct env *env, void *arg)
+{
+    struct reader *r = arg;
+    struct route_identity identity = {.host = "192.0.2.7"};
+    struct fetch_request_partition parts[BROKERS] = {
+        {.partition = 0}, {.partition = 1}, {.partition = 2}};
+    struct fetch_request_topic topic = {
+        .topic = WIRE_STR("t"), .partitions = parts, .n_partitions = BROKERS};
+    struct fetch_request request = {.replica_id = -1,
+                                    .max_wait_ms = r->wait_ms,
+                                    .min_bytes = 1,
+                                    .max_bytes = 1,
+                                    .topics = &topic,
+                                    .n_topics = 1};
+    (void)env;
+    if (r->session == NULL) {
+        r->session =
+            route_session_open(broker_shard(units[0].broker, 0), &identity);
+    }
+    r->done = false;
+    r->call = (struct route_call){
+        .api_key = API_FETCH, .version = 4, .done = on_fetched, .arg = r};
+    if (r->broker > 0) {
+        route_submit_to(r->session, r->broker, &r->call, &request);
+    } else {
+        route_submit(r->session, &r->call, &request);
+    }
+}
+
+static void call_close(struct env *env, void *arg)
+{
+    (void)env;
+    route_session_close(((struct reader *)arg)->session);
+}
+
+static void fetch(struct reader *r)
+{
+    sim_node_call(units[0].node, 0, call_fetch, r);
+    sim_run_for(sim, 50 * SIM_MS);
+}
+
+static void expect(const struct reader *r, enum err status, int n_served)
+{
+    ck_assert(r->done);
+    ck_assert_int_eq(r->status, status);
+    ck_assert_int_eq(r->n_served, n_served);
+}
+
+START_TEST(test_forgotten_channel__starts_again_unnoticed)
+{
+    struct reader r = {0};
+    begin(NULL);
+    fetch(&r);
+    expect(&r, ERR_OK, BROKERS);
+    sim_run_for(sim, SIM_MS * 2 * LIMIT_ROUTE_IDLE_MS);
+    fetch(&r);
+    expect(&r, ERR_OK, BROKERS);
+}
+END_TEST
+
+START_TEST(test_named_broker__responds_alone_or_is_unreachable)
+{
+    struct reader r = {.broker = 2};
+    begin(NULL);
+    fetch(&r);
+    expect(&r, ERR_OK, 1);
+    sim_node_crash(units[1].node, SIM_KILL);
+    fetch(&r);
+    expect(&r, ERR_UNREACHABLE, 0);
+}
+END_TEST
+
+START_TEST(test_many_long_polls__block_nothing_and_end_with_their_clients)
+{
+    static struct reader polls[LIMIT_RPC_PENDING + 10];
+    struct reader quick = {0};
+    begin(NULL);
+    for (size_t i = 0; i < sizeof polls / sizeof *polls; i++) {
+        polls[i] = (struct reader){.wait_ms = HOUR_MS};
+        sim_node_call(units[0].node, 0, call_fetch, &polls[i]);
+    }
+    sim_run_for(sim, SIM_S);
+    fetch(&quick);
+    expect(&quick, ERR_OK, BROKERS);
+    ck_assert_uint_gt(request_memory(1), 0);
+    for (size_t i = 0; i < sizeof polls / sizeof *polls; i++) {
+        ck_assert(!polls[i].done);
+        sim_node_call(units[0].node, 0, call_close, &polls[i]);
+    }
+    sim_run_for(sim, SIM_S);
+    ck_assert_uint_eq(request_memory(0) + request_memory(1), 0);
+}
+END_TEST
+
+START_TEST(test_cut_link__ends_a_long_poll_on_both_sides)
+{
+    struct reader r = {.wait_ms = HOUR_MS};
+    begin(NULL);
+    fetch(&r);
+    sim_net_cut_both(sim, units[0].node, units[1].node);
+    sim_run_for(sim, 2 * SIM_S);
+    expect(&r, ERR_OK, BROKERS - 1);
+    ck_assert_uint_eq(request_memory(1), 0);
+}
+END_TEST
+
+START_TEST(test_older_release__is_sent_nothing)
+{
+    static const struct levels older = {LEVEL_OLDEST, LEVEL_ROUTING - 1};
+    struct reader r = {0};
+    begin(&older);
+    fetch(&r);
+    expect(&r, ERR_OK, BROKERS - 1);
+}
+END_TEST
+
+START_TEST(test_stopped_broker__fails_calls_and_can_be_freed)
+{
+    struct reader r = {.wait_ms = HOUR_MS};
+    begin(NULL);
+    fetch(&r);
+    unit_broker_stop(&units[0]);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &units[0], 60 * SIM_S));
+    ck_assert(r.done);
+    fetch(&r);
+    expect(&r, ERR_CLOSED, 0);
+    sim_node_call(units[0].node, 0, call_close, &r);
+    sim_run_for(sim, SIM_S);
+    unit_broker_free(&units[0]);
+}
+END_TEST
+
+static void on_status(struct rpc_call *call, enum err status,
+                      const uint8_t *body, size_t size)
+{
+    (void)body;
+    (void)size;
+    ((int *)call->arg)[status]++;
+}
+
+/* Sends an envelope cut short at each byte, and with each byte inverted. */
+static void call_malformed(struct env *env, void *statuses)
+{
+    static struct rpc_call calls[128][2];
+    struct transport *t = broker_shard(units[0].broker, 0)->transport;
+    (void)env;
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        struct envelope e = {.connection = 1000 + i,
+                             .client = {.listener = "A"}};
+        struct wire_writer w = {0};
+        envelope_write(&w, &e);
+        envelope_begin_request(&w, codec_api_find(API_API_VERSIONS), 0,
+                               WIRE_STR("x"));
+        calls[i][0] = calls[i][1] =
+            (struct rpc_call){.cb = on_status, .arg = statuses};
+        transport_call(t, 2, RPC_CLIENT_REQUEST, w.own, i % w.size, 500,
+                       &calls[i][0]);
+        w.own[i % w.size] ^= 0xff;
+        transport_call(t, 3, RPC_CLIENT_REQUEST, w.own, w.size, 500,
+                       &calls[i][1]);
+        wire_writer_free(&w);
+    }
+}
+
+START_TEST(test_malformed_envelopes__are_rejected)
+{
+    int statuses[ERR_COUNT] = {0};
+    begin(NULL);
+    sim_node_call(units[0].node, 0, call_malformed, statuses);
+    sim_run_for(sim, SIM_S);
+    ck_assert(statuses[ERR_INVALID] > 0 && statuses[ERR_CLOSED] > 0);
+    ck_assert_int_eq(statuses[ERR_TIMEOUT], 0);
+    ck_assert_uint_eq(request_memory(1) + request_memory(2), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("router");
+    TCase *tc = tcase_create("all");
+    tcase_set_timeout(tc, 120);
+    tcase_add_checked_fixture(tc, NULL, teardown);
+    tcase_add_test(tc, test_forgotten_channel__starts_again_unnoticed);
+    tcase_add_test(tc, test_named_broker__responds_alone_or_is_unreachable);
+    tcase_add_test(
+        tc, test_many_long_polls__block_nothing_and_end_with_their_clients);
+    tcase_add_test(tc, test_cut_link__ends_a_long_poll_on_both_sides);
+    tcase_add_test(tc, test_older_release__is_sent_nothing);
+    tcase_add_test(tc, test_stopped_broker__fails_calls_and_can_be_freed);
+    tcase_add_test(tc, test_malformed_envelopes__are_rejected);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
