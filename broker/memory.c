@@ -65,6 +65,12 @@ uint64_t memory_connection(const struct broker_config *c)
     return MEMORY_CONNECTION + (tls ? MEMORY_TLS : 0);
 }
 
+static bool routes_requests(const struct broker_config *c)
+{
+    return broker_config_get(c, "gateway.listeners")[0] != '\0' ||
+           broker_config_get(c, "http.listener")[0] != '\0';
+}
+
 uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
                         unsigned n_peers)
 {
@@ -79,6 +85,9 @@ uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
     uint64_t peer = 2 * bytes_of(c, "peer.queue.bytes");
     if (config_peer_tls(c) != PEER_TLS_OFF) { /* two lanes, both ways */
         peer += 4 * n_shards * MEMORY_TLS;
+    }
+    if (n_peers > 0 && routes_requests(c)) {
+        shard += bytes_of(c, "request.memory.bytes");
     }
     return MEMORY_PROCESS + n_shards * shard + n_peers * peer;
 }

@@ -9,6 +9,8 @@
  *   responses  large ones that are being built (net/wire/response_memory.c):
  * half of request.memory.bytes and as much for their encodings, and one in
  *              response.memory.bytes for the whole broker
+ *   routing    half of request.memory.bytes for forwarded requests, and half
+ *              for their responses (net/route/README.md)
  *   log        log.buffer.bytes: what is not settled, and the cache at the
  *              tail; chunks that fetched answers or peers hold count as long as
  *              they do. Answers hold at most as much as `memory_lent_max` says

@@ -117,6 +117,7 @@ void relay_fetch_prepare(struct relay *relay)
     for (struct leg *leg = relay->legs; leg != NULL; leg = leg->next) {
         struct fetch_request *part = leg->items.nodes[0];
         if (part != NULL) {
+            part->n_forgotten_topics_data = 0; /* there is no session */
             /* Rounded up: a share of 0 would not wait for records. */
             part->max_bytes = (total + relay->n_legs - 1) / relay->n_legs;
         }

@@ -546,6 +546,7 @@ static void call_deadline(struct env_timer *timer)
     env_defer(call->rq->shard->env, &call->wake);
 }
 
+/* Also called by inner_hurry, whose caller uses the response. */
 static void call_abandoned(struct request *rq)
 {
     struct fetch_call *call = rq->handler_data;

@@ -122,9 +122,8 @@ def test_overloaded_brokers_lose_and_reorder_nothing(build, port):
 def test_a_huge_long_poll_does_not_keep_other_clients_out(build, port):
     with GatewayCluster(build, port, ["request.memory.bytes=4194304", "shards=1"]) as cluster:
         remote = create(cluster, "idle").index(2)
-        padding = [{"topic": "x" * 30000, "partitions": []}] * 60
-        request = fetch_request("idle", max_wait_ms=FOREVER_MS, forgotten_topics_data=padding)
-        request["topics"][0]["partitions"] = [{"partition": remote}]
+        request = fetch_request("idle", max_wait_ms=FOREVER_MS)
+        request["topics"][0]["partitions"] = [{"partition": remote}] * 50000
         hog = Client(cluster)
         hog.send("fetch", 12, request)
         hog.receive("fetch", 12)  # the leader has evicted it
