@@ -14,7 +14,7 @@
 #include "schema/metadata.h"
 #include "tools/client/wire_call.h"
 #include "tools/client/channel.h"
-#include "tools/client/gateway.h"
+#include "tools/client/gateway/gateway.h"
 
 #define DEFAULT_WAIT_S 30
 #define GRACE_MS 1000 /* the library tells by itself that time is over */

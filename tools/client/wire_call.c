@@ -18,7 +18,7 @@
 #include "tools/client/address.h"
 #include "tools/cli/cli.h"
 #include "tools/client/wire_login.h"
-#include "tools/client/gateway.h"
+#include "tools/client/gateway/gateway.h"
 
 #define AGAIN_MS 200
 #define GREETING_MS \

@@ -19,7 +19,7 @@
 #include "tools/cli/output.h"
 #include "tools/client/probe.h"
 #include "tools/commands/cluster/unreachable_brokers.h"
-#include "tools/client/gateway.h"
+#include "tools/client/gateway/gateway.h"
 
 #define PROBE_MS 5000 /* a broker that needs longer is not well */
 

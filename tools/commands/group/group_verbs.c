@@ -16,7 +16,7 @@
 #include "tools/client/quorum_check.h"
 #include "tools/query/where.h"
 #include "tools/query/permissions.h"
-#include "tools/client/gateway.h"
+#include "tools/client/gateway/gateway.h"
 
 const struct cli_option group_list_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};

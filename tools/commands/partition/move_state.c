@@ -14,7 +14,7 @@
 #include "tools/commands/partition/partition_target.h"
 #include "tools/commands/partition/partition_command.h"
 #include "tools/client/wire_call.h"
-#include "tools/client/gateway.h"
+#include "tools/client/gateway/gateway.h"
 
 #define DIRS_VERSION 4
 #define ANSWER_BYTES_MAX ((size_t)1 << 30)

@@ -21,7 +21,7 @@
 #include "tools/client/client.h"
 #include "tools/client/client_call.h"
 #include "tools/cli/output.h"
-#include "tools/client/gateway.h"
+#include "tools/client/gateway/gateway.h"
 
 #define VERSION 3
 #define TYPE "User:"

@@ -1,4 +1,4 @@
-#include "tools/client/gateway.h"
+#include "tools/client/gateway/gateway.h"
 
 #include <stdlib.h>
 

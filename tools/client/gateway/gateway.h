@@ -6,8 +6,8 @@
  * HOST:PORT and selecting that broker. librdkafka keeps using the one broker.
  *
  * Blocking; any thread. */
-#ifndef TOOLS_CLIENT_GATEWAY_H
-#define TOOLS_CLIENT_GATEWAY_H
+#ifndef TOOLS_CLIENT_GATEWAY_GATEWAY_H
+#define TOOLS_CLIENT_GATEWAY_GATEWAY_H
 
 #include <librdkafka/rdkafka.h>
 
