@@ -14,6 +14,8 @@ from harness import comes_to, die_with_parent
 from kafka_path import JAVA, jars
 from suite_programs import CLIENTS, PROGRAMS
 
+# For librdkafka (see docs/gateway.md); the Java worker ignores it.
+NO_REBOOTSTRAP = "metadata.recovery.strategy=none"
 WORKERS = {
     "java": lambda: [*JAVA.split(), jars() + "/*", f"{PROGRAMS}/java/Transform.java"],
     "librdkafka": lambda: [sys.executable, f"{PROGRAMS}/python/transform.py"],
@@ -46,10 +48,11 @@ def test_exactly_once_while_each_broker_is_killed(cluster, client):
             lambda: sorted(map(int, cluster.call("consume to -e").split())),
             lambda values: len(values) >= count,
             seconds=180,
+            pause=0.5,
         )
 
     with subprocess.Popen(
-        [*WORKERS[client](), cluster.gateway, "g", "worker", "from", "to", "lz4"],
+        [*WORKERS[client](), cluster.gateway, "g", "worker", "from", "to", "lz4", NO_REBOOTSTRAP],
         stdin=subprocess.PIPE,
         preexec_fn=die_with_parent,
     ) as worker:

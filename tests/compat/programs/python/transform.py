@@ -2,7 +2,7 @@
 one transaction, with the offsets of what was read. Every fifth is aborted and
 done again. Ends when a line comes on its standard input.
 
-    transform.py BOOTSTRAP GROUP ID FROM TO CODEC
+    transform.py BOOTSTRAP GROUP ID FROM TO CODEC [PRODUCER_KEY=VALUE...]
 """
 import json
 import random
@@ -15,7 +15,8 @@ BATCH = 200
 
 
 class Worker:
-    def __init__(self, bootstrap, group, name, source, to, codec):
+    def __init__(self, bootstrap, group, name, source, to, codec, *settings):
+        self.settings = dict(setting.split("=") for setting in settings)
         self.bootstrap, self.name, self.to = bootstrap, name, to
         self.codec = codec
         self.committed = self.aborted = self.errors = 0
@@ -30,7 +31,7 @@ class Worker:
         producer = ck.Producer({
             "bootstrap.servers": self.bootstrap, "transactional.id": self.name,
             "transaction.timeout.ms": 10000, "linger.ms": 5,
-            "compression.type": self.codec})
+            "compression.type": self.codec, **self.settings})
         producer.init_transactions(60)
         return producer
 
@@ -83,7 +84,7 @@ class Worker:
 
 
 def main():
-    worker = Worker(*sys.argv[1:7])
+    worker = Worker(*sys.argv[1:])
     worker.run()
     print(json.dumps({"committed": worker.committed, "aborted": worker.aborted,
                       "errors": worker.errors}), flush=True)
