@@ -187,7 +187,7 @@ static void job_start(struct share_queue *q)
 static void job_finish(struct share_queue *q, const struct dead_letter_job *job)
 {
     if (job->append.error != KAFKA_NONE) {
-        retry_later(q, kafka_error_name(job->append.error));
+        retry_later(q, kafka_error_name((int16_t)job->append.error));
         return;
     }
     const struct dead_letter_batch *b = &job->batch;

@@ -232,7 +232,7 @@ void share_turn(struct partition *p)
         (!role.ready || shares->leader->term.v != role.term.v)) {
         step_down(p);
     }
-    if (role.ready) {
+    if (role.ready && p->shard->options.share != NULL) {
         if (shares->leader == NULL) {
             take_over(p, role.term);
         }

@@ -8,9 +8,9 @@
 
 /* After a proposal was rejected, or a read had no memory. */
 #define RETRY_MS 5
-#define BACKLOG_READ_BYTES (1 << 20)
+#define LARGE_READ_BYTES (1 << 20)
 /* Small enough to use the page cache, and to leave the read-ahead alone. */
-#define REDELIVERY_READ_BYTES (192 << 10)
+#define SMALL_READ_BYTES (192 << 10)
 #define WINDOW_KEEP_MS 1000
 /* Reads and acquisitions of one queue in one turn. */
 #define TURN_STEPS 32
@@ -113,6 +113,14 @@ static void finish_acquire(struct share_queue *q, enum kafka_error error)
     share_complete(q->partition, &q->acquiring, q->acquiring, error);
 }
 
+/* With many busy partitions, large windows would be dropped half used. */
+static int32_t backlog_read_bytes(const struct partition_shard *shard)
+{
+    return fetch_read_bytes(&shard->fetch) < shard->options.read_bytes_max / 4
+               ? LARGE_READ_BYTES
+               : SMALL_READ_BYTES;
+}
+
 static void start_read(struct share_queue *q, int64_t offset)
 {
     const struct delivery *d = &q->delivery;
@@ -121,7 +129,8 @@ static void start_read(struct share_queue *q, int64_t offset)
     share_window_drop(q->reading);
     *q->reading = share_window_read(
         q->partition, offset,
-        in_tail ? BACKLOG_READ_BYTES : REDELIVERY_READ_BYTES, &d->policy);
+        in_tail ? backlog_read_bytes(q->partition->shard) : SMALL_READ_BYTES,
+        &d->policy);
 }
 
 /* False if acquisitions must wait. */

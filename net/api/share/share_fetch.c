@@ -35,9 +35,9 @@ static void add_records(struct request *rq, const struct share_grant *g,
                 ranges[i].first, ranges[i].last, ranges[i].count};
     }
     rq->acquired_bytes += g->bytes;
-    request_count_traffic(
-        rq, (struct usage_traffic){.bytes_out = (uint64_t)g->bytes,
-                                   .records_out = (uint64_t)g->n_records});
+    request_count_traffic(rq,
+                          (struct usage_traffic){.bytes_out = g->bytes,
+                                                 .records_out = g->n_records});
 }
 
 static void add_endpoint(const struct share_request *r,
