@@ -1,4 +1,5 @@
 /* Dead letters and redrive on simulated brokers. */
+#include "schema/delete_topics.h"
 #include "schema/fetch.h"
 #include "schema/redrive_share_group.h"
 #include "tests/unit/support/share_world.h"
@@ -166,6 +167,38 @@ START_TEST(test_redrive__reaches_one_group_and_survives_a_failover)
 }
 END_TEST
 
+/* The source topic is deleted, or its broker stops, while a fetch waits and
+ * letters are being written one by one. */
+START_TEST(test_dead_letters__are_interrupted_cleanly)
+{
+    struct wire_str name = WIRE_STR("t");
+    struct delete_topics_request q = {
+        .topic_names = &name, .n_topic_names = 1, .timeout_ms = 10000};
+    struct delete_topics_response a;
+    world_create(TOPIC, 1);
+    world_set_topic(TOPIC, DLQ "group.enable", "true");
+    world_set_topic(TOPIC, "max.message.bytes", "400");
+    struct share_member *m = begin("true");
+    world_produce(0, 1, 1990);
+    member_fetch(m, 1990);
+    member_ack(m, 0, 1999, SHARE_ACK_REJECT);
+    member_send(m, 1, 60000);
+    ck_assert_int_gt(world_stats().archiving, 1000);
+    if (_i == 0) {
+        world_ask(1, API_DELETE_TOPICS, 4, &q, &a);
+        ck_assert_str_eq(member_receive(m), "UNKNOWN_TOPIC_ID");
+        return;
+    }
+    unit_broker_stop(&world.brokers[0]);
+    ck_assert_str_eq(member_receive(m), "NOT_LEADER_OR_FOLLOWER");
+    WORLD_AWAIT(world.brokers[0].stopped);
+    unit_broker_free(&world.brokers[0]);
+    world_kill(0);
+    WORLD_AWAIT(world_stats().dead_letters == 2000);
+    ck_assert_int_ge(partition_end(world_replica(1, TOPIC, 0)).v, 2000);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("dead_letters");
@@ -177,6 +210,7 @@ int main(void)
     tcase_add_test(c, test_dead_letters__a_new_leader_resumes_failed_writes);
     tcase_add_test(c, test_dead_letters__are_split_to_fit_their_topic);
     tcase_add_test(c, test_redrive__reaches_one_group_and_survives_a_failover);
+    tcase_add_loop_test(c, test_dead_letters__are_interrupted_cleanly, 0, 2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

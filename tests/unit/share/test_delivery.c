@@ -141,6 +141,7 @@ END_TEST
 START_TEST(test_acquire__a_poison_record_fails_alone)
 {
     extent.end = 40;
+    d.policy.count_limit = _i == 0 ? 3 : 5;
     while (acquire(1, 40)[0] != '\0') {
         const struct share_acquired *r = (const void *)grant.ranges.data;
         if (d.map.at[share_ranges_find(&d.map, 17)].state !=
@@ -302,7 +303,7 @@ int main(void)
     tcase_add_test(
         c, test_acquire__a_slow_record_stalls_nothing_and_costs_one_range);
     tcase_add_test(c, test_acquire__pauses_at_the_limit_of_ranges);
-    tcase_add_test(c, test_acquire__a_poison_record_fails_alone);
+    tcase_add_loop_test(c, test_acquire__a_poison_record_fails_alone, 0, 2);
     tcase_add_test(c, test_acknowledge__errors);
     tcase_add_test(c, test_delay__of_the_group_needs_no_ranges);
     tcase_add_test(c, test_delay__a_future_timestamp_blocks_nothing);

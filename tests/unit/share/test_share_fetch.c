@@ -400,8 +400,8 @@ START_TEST(test_acls__on_the_topic_and_on_the_group)
     member_send(waiting, 10, 20000);
     set_describe(of_group, true);
     ck_assert_str_eq(receive_within(waiting, SHARE_WAIT_MS),
-                     of_group ? "" : kafka_error_name(denied));
-    ck_assert_str_eq(member_fetch(m, 10), kafka_error_name(denied));
+                     of_group ? "" : kafka_error_name((int16_t)denied));
+    ck_assert_str_eq(member_fetch(m, 10), kafka_error_name((int16_t)denied));
     ck_assert_int_eq(member_try_ack(m, 0, 9, SHARE_ACK_ACCEPT), denied);
     world_ask(0, API_REDRIVE_SHARE_GROUP, 0, &redrive, &redriven);
     ck_assert_int_eq(redriven.error_code, denied);
