@@ -2,7 +2,7 @@
 #include "schema/delete_topics.h"
 #include "schema/fetch.h"
 #include "schema/redrive_share_group.h"
-#include "tests/unit/support/share_world.h"
+#include "tests/unit/support/share/share_world.h"
 
 #define DLQ "errors.deadletterqueue."
 #define TOPIC "dlq.g"

@@ -4,7 +4,7 @@
 
 #include "config/iso_duration.h"
 #include "partition/state_snapshot.h"
-#include "tests/unit/support/delivery_world.h"
+#include "tests/unit/support/share/delivery_world.h"
 
 /* The ranges as "first-last:count ...". */
 static const char *granted(void)

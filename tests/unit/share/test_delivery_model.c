@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/prng.h"
-#include "tests/unit/support/delivery_world.h"
+#include "tests/unit/support/share/delivery_world.h"
 
 #define SEEDS 40
 #define STEPS 2000

@@ -7,7 +7,7 @@
 #include "schema/find_coordinator.h"
 #include "schema/init_producer_id.h"
 #include "schema/redrive_share_group.h"
-#include "tests/unit/support/share_world.h"
+#include "tests/unit/support/share/share_world.h"
 
 #define LONG_WAIT_MS 60000
 

@@ -3,7 +3,7 @@
  * only for the share group. */
 #include "partition/partition_impl.h"
 #include "schema/alter_partition_reassignments.h"
-#include "tests/unit/support/share_world.h"
+#include "tests/unit/support/share/share_world.h"
 
 /* Of offsets 0-9: five accepted, one rejected, two released, two acquired. */
 static struct share_member *make_state(void)

@@ -2,8 +2,8 @@
  * and members of share groups that speak the wire protocol. State is created
  * through share_call, without a coordinator. Functions that take no topic or
  * partition mean t-0 and group "g". A failure fails the test. */
-#ifndef TESTS_UNIT_SUPPORT_SHARE_WORLD_H
-#define TESTS_UNIT_SUPPORT_SHARE_WORLD_H
+#ifndef TESTS_UNIT_SUPPORT_SHARE_SHARE_WORLD_H
+#define TESTS_UNIT_SUPPORT_SHARE_SHARE_WORLD_H
 
 #include <check.h>
 

@@ -1,8 +1,8 @@
 /* One share-partition without I/O: a leader's delivery state, the replicated
  * table that its journal is applied to, and a log of equal batches. Included by
  * one test program at a time. */
-#ifndef TESTS_UNIT_SUPPORT_DELIVERY_WORLD_H
-#define TESTS_UNIT_SUPPORT_DELIVERY_WORLD_H
+#ifndef TESTS_UNIT_SUPPORT_SHARE_DELIVERY_WORLD_H
+#define TESTS_UNIT_SUPPORT_SHARE_DELIVERY_WORLD_H
 
 #include <check.h>
 

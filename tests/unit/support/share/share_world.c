@@ -1,4 +1,4 @@
-#include "tests/unit/support/share_world.h"
+#include "tests/unit/support/share/share_world.h"
 
 #include <stdio.h>
 #include <stdlib.h>
