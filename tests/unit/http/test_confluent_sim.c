@@ -1,6 +1,6 @@
 /* REST Proxy consumer instances on simulated brokers: faults and timeouts. */
 #include "net/api/rest/instance_copies.h"
-#include "tests/unit/support/rest_world.h"
+#include "tests/unit/http/rest_world.h"
 
 #define N_SEEDS 4
 #define N_RECORDS 90

@@ -1,5 +1,5 @@
 /* The REST API on simulated brokers: faults, timeouts and memory. */
-#include "tests/unit/support/rest_world.h"
+#include "tests/unit/http/rest_world.h"
 
 /* ---- faults -------------------------------------------------------------- */
 #define N_ROUNDS 8

@@ -1,7 +1,7 @@
 /* Three simulated brokers with HTTP listeners and a topic "t", and their
  * clients. */
-#ifndef TESTS_UNIT_SUPPORT_REST_WORLD_H
-#define TESTS_UNIT_SUPPORT_REST_WORLD_H
+#ifndef TESTS_UNIT_HTTP_REST_WORLD_H
+#define TESTS_UNIT_HTTP_REST_WORLD_H
 
 #include <check.h>
 #include <jansson.h>
