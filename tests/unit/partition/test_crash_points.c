@@ -7,8 +7,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "tests/unit/support/crash_load_store.h"
-#include "tests/unit/support/crash_points.h"
+#include "tests/unit/support/crash/crash_load_store.h"
+#include "tests/unit/support/crash/crash_points.h"
 
 static const struct crash_load *const all[] = {
     &crash_load_log, &crash_load_store, &crash_load_apart};

@@ -11,7 +11,7 @@
 #include "base/env/disk_space.h"
 #include "base/mem.h"
 #include "raft/log/wal_format.h"
-#include "tests/unit/support/wal_model.h"
+#include "tests/unit/support/crash/wal_model.h"
 
 static struct model m;
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "jepsen/support/random.h"
-#include "tests/unit/support/wal_model.h"
+#include "tests/unit/support/crash/wal_model.h"
 
 static struct model m;
 

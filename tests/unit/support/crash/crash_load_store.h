@@ -24,7 +24,7 @@
 #include "partition/storage/dump.h"
 #include "partition/partition.h"
 #include "raft/peer/transport.h"
-#include "tests/unit/support/crash_points.h"
+#include "tests/unit/support/crash/crash_points.h"
 #include "tests/unit/support/raft/probe.h"
 
 #define PARTS 3

@@ -4,8 +4,8 @@
 #include <check.h>
 
 #include "jepsen/support/random.h"
-#include "tests/unit/support/crash_points.h"
-#include "tests/unit/support/wal_model.h"
+#include "tests/unit/support/crash/crash_points.h"
+#include "tests/unit/support/crash/wal_model.h"
 
 static struct model m;
 

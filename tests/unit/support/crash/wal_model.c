@@ -1,4 +1,4 @@
-#include "tests/unit/support/wal_model.h"
+#include "tests/unit/support/crash/wal_model.h"
 
 #include <check.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "tests/unit/support/crash_points.h"
+#include "tests/unit/support/crash/crash_points.h"
 
 #include <inttypes.h>
 #include <stdio.h>
