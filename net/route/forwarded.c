@@ -8,7 +8,7 @@
 #include "net/limits.h"
 #include "net/route/envelope.h"
 #include "net/wire/inner.h"
-#include "raft/peer/transport.h"
+#include "raft/peer/rpc_pieces.h"
 #include "schema/apis.h"
 
 #define SWEEP_MS 1000
@@ -43,30 +43,47 @@ struct forwarded {
     struct env_timer sweep; /* runs while there are clients */
 };
 
-static void respond(struct remote_client *client, enum err status,
-                    const uint8_t *body, size_t size)
+static struct rpc_request *take_first(struct remote_client *client)
 {
     struct pending *first = client->pending;
+    struct rpc_request *rpc = first->rpc;
     DL_DELETE(client->pending, first);
     client->n_pending--;
     client->all->used -= first->cost;
     client->active_ms = env_now_ms(client->all->shard->env);
-    rpc_respond(first->rpc, status, body, size);
     mem_free(first);
+    return rpc;
+}
+
+static void respond_in_pieces(struct rpc_request *rpc,
+                              const struct wire_writer *frame)
+{
+    struct iovec iov[RPC_PIECES_MAX];
+    int n = wire_writer_iov(frame, iov, RPC_PIECES_MAX);
+    struct transport_piece *pieces = mem_alloc((size_t)n * sizeof *pieces);
+    for (int i = 0; i < n; i++) {
+        pieces[i] = (struct transport_piece){.data = iov[i].iov_base,
+                                             .size = iov[i].iov_len};
+    }
+    rpc_respond_pieces(rpc, pieces, n);
+    mem_free(pieces);
 }
 
 static void on_response(void *arg, const struct wire_writer *frame,
                         uint32_t throttle_ms)
 {
+    struct rpc_request *rpc = take_first(arg);
     (void)throttle_ms;
     if (frame->size > RPC_SIZE_MAX) {
-        respond(arg, ERR_TOO_LARGE, NULL, 0);
+        rpc_respond(rpc, ERR_TOO_LARGE, NULL, 0);
     } else if (frame->n_refs == 0) {
-        respond(arg, ERR_OK, frame->own, frame->size);
+        rpc_respond(rpc, ERR_OK, frame->own, frame->size);
+    } else if (2 * frame->n_refs + 1 <= RPC_PIECES_MAX) {
+        respond_in_pieces(rpc, frame);
     } else {
         uint8_t *body = mem_alloc(frame->size);
         wire_writer_copy(frame, body);
-        respond(arg, ERR_OK, body, frame->size);
+        rpc_respond(rpc, ERR_OK, body, frame->size);
         mem_free(body);
     }
 }
@@ -76,10 +93,10 @@ static void on_ended(void *arg, const char *why)
     struct remote_client *client = arg;
     struct forwarded *all = client->all;
     if (why != NULL && client->pending != NULL) {
-        respond(client, ERR_CLOSED, NULL, 0);
+        rpc_respond(take_first(client), ERR_CLOSED, NULL, 0);
     }
     while (client->pending != NULL) {
-        respond(client, ERR_CANCELED, NULL, 0);
+        rpc_respond(take_first(client), ERR_CANCELED, NULL, 0);
     }
     HASH_DEL(all->clients, client);
     mem_free(client);

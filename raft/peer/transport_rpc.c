@@ -3,6 +3,7 @@
  * that an answer that comes too late finds nothing instead of something else.
  */
 #include "raft/limits.h"
+#include "raft/peer/rpc_pieces.h"
 #include "raft/peer/transport_impl.h"
 
 #include "base/assert.h"
@@ -51,17 +52,11 @@ static void waiting_call_back(struct rpc_waiting *w, enum err status,
     mem_free(own);
 }
 
-/* Calls back at the end of the turn, with a copy of the body. */
-static void waiting_finish(struct rpc_waiting *w, enum err status,
-                           const void *body, size_t size)
+/* Calls back at the end of the turn, with w->body. */
+static void waiting_finish(struct rpc_waiting *w, enum err status)
 {
     waiting_settle(w);
     w->status = status;
-    if (size > 0) {
-        w->body = mem_alloc(size);
-        memcpy(w->body, body, size);
-        w->size = size;
-    }
     DL_APPEND(w->t->done, w);
     transport_defer(w->t);
 }
@@ -123,11 +118,11 @@ static void call_peer(struct transport *t, struct peer *peer,
                       struct rpc_waiting *w)
 {
     if (size > RPC_SIZE_MAX) {
-        waiting_finish(w, ERR_TOO_LARGE, NULL, 0);
+        waiting_finish(w, ERR_TOO_LARGE);
         return;
     }
     if (peer == NULL) {
-        waiting_finish(w, ERR_UNREACHABLE, NULL, 0);
+        waiting_finish(w, ERR_UNREACHABLE);
         return;
     }
     struct link *link = &peer->links[lane_of(kind)];
@@ -135,13 +130,13 @@ static void call_peer(struct transport *t, struct peer *peer,
     if (link->state != LINK_UP ||
         (link->metadata_only && !security_is_metadata(kind, body, size))) {
         peer->stats.calls_failed++;
-        waiting_finish(w, ERR_UNREACHABLE, NULL, 0);
+        waiting_finish(w, ERR_UNREACHABLE);
         return;
     }
     uint64_t queued = peer_conn_queued(link->conn);
     if (queued > 0 && queued >= t->options.queue_bytes_max) {
         peer->stats.calls_failed++;
-        waiting_finish(w, ERR_BUSY, NULL, 0);
+        waiting_finish(w, ERR_BUSY);
         return;
     }
     w->link = link;
@@ -209,7 +204,7 @@ void rpc_link_lost(struct link *link)
 {
     while (link->calls != NULL) {
         link->peer->stats.calls_failed++;
-        waiting_finish(link->calls, ERR_UNREACHABLE, NULL, 0);
+        waiting_finish(link->calls, ERR_UNREACHABLE);
     }
 }
 
@@ -238,14 +233,25 @@ struct answer {
 };
 
 /* On the origin's shard. */
-static void answer_deliver(struct transport *t, uint64_t serial, uint64_t id,
-                           enum err status, const void *body, size_t size)
+static void answer_deliver_pieces(struct transport *t, uint64_t serial,
+                                  uint64_t id, enum err status,
+                                  const struct transport_piece *pieces,
+                                  int n_pieces)
 {
+    size_t size = 0;
+    for (int i = 0; i < n_pieces; i++)
+        size += pieces[i].size;
     if (serial == 0) {
         struct rpc_waiting *w;
         HASH_FIND(hh, t->waiting, &id, sizeof id, w);
-        if (w != NULL && w->link == NULL)
-            waiting_finish(w, status, body, size);
+        if (w == NULL || w->link != NULL)
+            return;
+        w->body = size > 0 ? mem_alloc(size) : NULL;
+        for (int i = 0; w->size < size; i++) {
+            memcpy(w->body + w->size, pieces[i].data, pieces[i].size);
+            w->size += pieces[i].size;
+        }
+        waiting_finish(w, status);
         return;
     }
     struct incoming *in;
@@ -263,9 +269,15 @@ static void answer_deliver(struct transport *t, uint64_t serial, uint64_t id,
         status = ERR_UNREACHABLE; /* done, but it cannot be told */
         size = 0;
     }
+    peer_conn_send(in->conn, PEER_RPC_RESPONSE, id, (uint16_t)status, pieces,
+                   size > 0 ? n_pieces : 0);
+}
+
+static void answer_deliver(struct transport *t, uint64_t serial, uint64_t id,
+                           enum err status, const void *body, size_t size)
+{
     struct transport_piece piece = {.data = body, .size = size};
-    peer_conn_send(in->conn, PEER_RPC_RESPONSE, id, (uint16_t)status, &piece,
-                   size > 0 ? 1 : 0);
+    answer_deliver_pieces(t, serial, id, status, &piece, 1);
 }
 
 static void answer_posted(struct env_post *post)
@@ -322,6 +334,20 @@ void rpc_respond(struct rpc_request *request, enum err status, const void *body,
         DL_DELETE(t->requests, request);
         answer(t, request->origin, request->serial, request->id, status, body,
                size);
+    }
+    mem_free(request);
+}
+
+void rpc_respond_pieces(struct rpc_request *request,
+                        const struct transport_piece *pieces, int n_pieces)
+{
+    struct transport *t = request->serving;
+    ASSERT(request->kind == RPC_CLIENT_REQUEST && n_pieces <= RPC_PIECES_MAX);
+    if (t != NULL) {
+        forwarded_answered(t, request->serial);
+        DL_DELETE(t->requests, request);
+        answer_deliver_pieces(t, request->serial, request->id, ERR_OK, pieces,
+                              n_pieces);
     }
     mem_free(request);
 }
@@ -436,7 +462,7 @@ static void call_self(struct rpc_waiting *w, enum rpc_kind kind,
 {
     struct transport *t = w->t;
     if (size > RPC_SIZE_MAX) {
-        waiting_finish(w, ERR_TOO_LARGE, NULL, 0);
+        waiting_finish(w, ERR_TOO_LARGE);
         return;
     }
     struct rpc_request *request =
