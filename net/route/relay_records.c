@@ -12,6 +12,11 @@
 #include "schema/produce.h"
 
 /* ---- Produce ------------------------------------------------------------- */
+/* Blocked partitions of a shard, at about 150 bytes each. Beyond that, a
+ * connection may have only a few. */
+#define LIMIT_SHARD_BLOCKED 100000
+#define LIMIT_FEW_BLOCKED 64
+
 struct leg_batch {
     struct leg_batch *prev, *next;
     struct order_batch batch;
@@ -75,6 +80,17 @@ void relay_produce_done(const struct leg *leg)
     }
 }
 
+/* Updates the shard's count. False: the client has exceeded its limit. */
+static bool count_blocked(struct route_client *client)
+{
+    struct router *router = client->router;
+    unsigned before = client->n_blocked, now = client->order.n_blocked;
+    router->n_blocked = router->n_blocked - before + now;
+    client->n_blocked = now;
+    bool scarce = router->n_blocked > LIMIT_SHARD_BLOCKED && now > before;
+    return now <= (scarce ? LIMIT_FEW_BLOCKED : LIMIT_ROUTE_BLOCKED);
+}
+
 void relay_produce_release(struct relay *relay)
 {
     struct produce_order *order = &relay->client->order;
@@ -83,7 +99,7 @@ void relay_produce_release(struct relay *relay)
             produce_order_release(order, &b->batch);
         }
     }
-    if (order->n_blocked > LIMIT_ROUTE_BLOCKED) {
+    if (!count_blocked(relay->client)) {
         relay->rq->closes =
             "too many of the client's partitions have failed batches";
     }
@@ -120,6 +136,9 @@ void relay_fetch_prepare(struct relay *relay)
             part->n_forgotten_topics_data = 0; /* there is no session */
             /* Rounded up: a share of 0 would not wait for records. */
             part->max_bytes = (total + relay->n_legs - 1) / relay->n_legs;
+            /* Whole batches seldom fill a share, however many are waiting. */
+            int32_t enough = (part->max_bytes + 1) / 2;
+            part->min_bytes = in->min_bytes < enough ? in->min_bytes : enough;
         }
     }
 }

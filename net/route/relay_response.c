@@ -128,6 +128,9 @@ static enum err decode(struct leg *leg, const uint8_t *frame, size_t size)
     if (size == 0 || !has_room(relay, size)) {
         return ERR_UNREACHABLE;
     }
+    if (relay->api->key == API_FETCH) {
+        relay->responses.limit += size; /* has_room limits the records */
+    }
     leg->response = envelope_read_response(
         relay->api, relay->rq->api_version,
         arena_copy(&relay->responses, frame, size), size, &relay->responses);

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "net/api/api.h"
+#include "net/front.h"
 #include "net/quota/throttle.h"
 #include "net/route/forwarded.h"
 #include "net/wire/connection.h"
@@ -26,7 +27,7 @@ struct router *router_new(struct broker_shard *shard)
 
 void router_free(struct router *router)
 {
-    ASSERT(router->relayed == 0);
+    ASSERT(router->relayed == 0 && router->n_blocked == 0);
     forwarded_free(router->forwarded);
     mem_free(router);
 }
@@ -43,6 +44,7 @@ struct route_client *route_client_of(struct request *rq)
     struct request_client *client = connection_client(rq);
     if (client->route == NULL) {
         client->route = mem_zalloc(sizeof *client->route);
+        client->route->router = rq->shard->clients->router;
         client->route->selected = -1;
     }
     return client->route;
@@ -77,6 +79,7 @@ void route_client_free(struct route_client *client)
         channel_end(channel);
         mem_free(channel);
     }
+    client->router->n_blocked -= client->n_blocked;
     produce_order_free(&client->order);
     mem_free(client);
 }
@@ -99,11 +102,13 @@ enum kafka_error router_select(struct request *rq, node_id broker)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-/* These depend on the connection's own state, such as how it authenticated. */
+/* These depend on the connection's own state, such as how it authenticated or
+ * its share session. Only its handler can count a ShareFetch for the quota. */
 static bool is_about_connection(int16_t api_key)
 {
     return api_key == API_SASL_HANDSHAKE || api_key == API_SASL_AUTHENTICATE ||
-           api_key == API_SELECT_BROKER ||
+           api_key == API_SELECT_BROKER || api_key == API_SHARE_FETCH ||
+           api_key == API_SHARE_ACKNOWLEDGE ||
            (api_key >= API_CREATE_DELEGATION_TOKEN &&
             api_key <= API_DESCRIBE_DELEGATION_TOKEN);
 }

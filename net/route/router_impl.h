@@ -13,13 +13,16 @@ struct router {
     struct forwarded *forwarded;
     /* Bytes of brokers' responses that clients have not read yet. */
     size_t relayed, relayed_max;
+    size_t n_blocked; /* partitions, of all its clients (produce_order.h) */
 };
 
 /* The state of one routed connection. */
 struct route_client {
+    struct router *router;
     struct route_channel *channels;
     struct produce_order order;
-    node_id selected; /* by SelectBroker; -1: none */
+    unsigned n_blocked; /* of `order`, in router.n_blocked */
+    node_id selected;   /* by SelectBroker; -1: none */
 };
 
 /* In place of a broker: the router itself rejects these items. */
