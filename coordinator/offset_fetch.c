@@ -153,9 +153,7 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
     req->error = read->error;
     if (g != NULL && g->consumer != NULL) {
         req->error = consumer_check_fetch(g->consumer, req);
-    } else if (roster_is_share_group(g)) {
-        req->error = KAFKA_GROUP_ID_NOT_FOUND;
-    } else if (roster_of(g) != NULL) {
+    } else if (roster_of(g) != NULL && !roster_is_share_group(g)) {
         req->error = streams_check_fetch(roster_of(g), req);
     }
     if (req->error == KAFKA_NONE && !req->all &&
