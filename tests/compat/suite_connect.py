@@ -19,6 +19,7 @@ LINES = 5000
 STREAMS_S = 400
 KILL_EVERY = 3000  # of the 20,000 records that the smoke test echoes
 DOWN_S = 5
+SMOKE_DRIVER = os.path.join(os.path.dirname(__file__), "programs", "SmokeDriver.java")
 CONNECT = """bootstrap.servers=%(b)s
 key.converter=org.apache.kafka.connect.storage.StringConverter
 value.converter=org.apache.kafka.connect.storage.StringConverter
@@ -284,8 +285,10 @@ class Frameworks:
         workers = [self.instance(p, main) for p in props]
         begun = time.monotonic()
         driver_log = os.path.join(self.folder, name + ".log")
+        drives = ((main, props[0], "run") if protocol == "classic" else
+                  (SMOKE_DRIVER, self.cluster.bootstrap))
         with open(driver_log, "wb") as log:
-            driver = subprocess.Popen(java(self.jars, main, props[0], "run"),
+            driver = subprocess.Popen(java(self.jars, *drives),
                                       stdout=log, stderr=log)
         note = ""
         try:

@@ -17,15 +17,17 @@ def test_consume_describe_reset_and_delete(start_cluster, request):
                 *arguments.split()]
 
     def tool(arguments):
-        return run(command("kafka-share-groups", arguments), timeout=180).decode()
+        return run(command("kafka-share-groups", f"--timeout 120000 {arguments}"),
+                   timeout=180).decode()
 
     def start_and_lag():
         rows = tool("--describe --group workers").splitlines()
         return [row.split()[-2:] for row in rows if " jobs " in row]
 
     cluster.call("topic create jobs -p 1")
-    cluster.call("produce jobs", stdin=b"skipped\nfirst\n")
-    tool("--reset-offsets --group workers --topic jobs --to-offset 1 --execute")
+    cluster.call("produce jobs", stdin=b"skipped\n")
+    tool("--reset-offsets --group workers --topic jobs --to-latest --execute")
+    cluster.call("produce jobs", stdin=b"first\n")
     consumer = subprocess.Popen(
         command("kafka-console-share-consumer", "--group workers --topic jobs"),
         stdout=subprocess.PIPE, preexec_fn=die_with_parent)

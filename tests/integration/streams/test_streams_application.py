@@ -39,7 +39,8 @@ def test_a_standby_takes_over_and_the_tool_manages_the_group(start_cluster, tmp_
 
     def tool(arguments):
         return run([f"{kafka_path()}/bin/kafka-streams-groups.sh", "--bootstrap-server",
-                    cluster.bootstrap, *arguments.split()], timeout=180).decode()
+                    cluster.bootstrap, "--timeout", "120000", *arguments.split()],
+                   timeout=180).decode()
 
     cluster.call("topic create words -p 4")
     cluster.call("produce words", stdin=b"tea\n" * 5)

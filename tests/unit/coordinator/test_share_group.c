@@ -1,6 +1,6 @@
 /* Share groups at their coordinator, with a model of the partition leaders. */
 #include "coordinator/share/share_group.h"
-#include "tests/unit/support/roster_world.h"
+#include "tests/unit/coordinator/roster_world.h"
 
 #define PARTITIONS_MAX 8
 #define NO_STATE (-2)

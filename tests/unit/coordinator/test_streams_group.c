@@ -2,7 +2,7 @@
  * "moved"; subtopology 1 reads that, and has the changelog "store". */
 #include "coordinator/streams/streams_group.h"
 #include "coordinator/streams/tasks.h"
-#include "tests/unit/support/roster_world.h"
+#include "tests/unit/coordinator/roster_world.h"
 
 #define WIDTH \
     4 /* tasks of each subtopology; a set of tasks has a bit for each */

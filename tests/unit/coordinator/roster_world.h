@@ -1,7 +1,7 @@
 /* coordinator_world.h with topics, for share groups and streams groups. A
  * topic's id is the first letter of its name. */
-#ifndef TESTS_UNIT_SUPPORT_ROSTER_WORLD_H
-#define TESTS_UNIT_SUPPORT_ROSTER_WORLD_H
+#ifndef TESTS_UNIT_COORDINATOR_ROSTER_WORLD_H
+#define TESTS_UNIT_COORDINATOR_ROSTER_WORLD_H
 
 #include <stdio.h>
 
