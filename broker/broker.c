@@ -148,15 +148,18 @@ static void client_listen(struct broker *b)
             return;
         }
     }
+    char why[1024];
+    if (b->options.front->listening != NULL &&
+        !b->options.front->listening(b->shards[0], why, sizeof why)) {
+        broker_fail(b, "%s", why);
+        return;
+    }
     const struct config_listener *a = &b->addresses.advertised[0];
     if (b->addresses.n > 0) {
         address_of(a->host, a->port, b->address, sizeof b->address);
     } else { /* a dedicated controller */
         snprintf(b->address, sizeof b->address, "%s",
                  b->addresses.peer_advertised);
-    }
-    if (b->options.front->listening != NULL) {
-        b->options.front->listening(b->shards[0]);
     }
     b->ready = true;
     broker_check(b);

@@ -55,8 +55,9 @@ struct broker_front {
     enum err (*listen)(struct broker_shard *first, const char *address,
                        const char *name, struct listener **out);
     void (*unlisten)(struct listener *listener);
-    /* All of those listeners are open. May be NULL. */
-    void (*listening)(struct broker_shard *first);
+    /* All of those listeners are open. False: the start fails, with the
+     * sentence in `why`. May be NULL. */
+    bool (*listening)(struct broker_shard *first, char *why, size_t why_size);
     /* How long requests to produce took at this shard so far; on its thread.
      * NULL: nobody counts. */
     const struct histogram *(*produced)(const struct broker_shard *s);

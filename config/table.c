@@ -696,6 +696,10 @@ const struct config_key config_broker_table[] = {
         "SCHEME://HOST[:PORT]."),
     STATIC("http.listener", STRING, "", INT64_MIN, INT64_MAX, NULL,
         "HOST:PORT for the REST API and the console. Empty disables them."),
+    STATIC("http.listener.required", BOOLEAN, "true", INT64_MIN, INT64_MAX,
+        NULL,
+        "Whether the start fails if http.listener cannot be opened. If false, "
+        "the broker only warns."),
     STATIC("http.max.connections", INT, "1024", 1, 65536, NULL,
         "Connections to http.listener, divided evenly among the shards."),
     STATIC("http.request.max.bytes", INT, "4194304", 65536, 67108864, NULL,

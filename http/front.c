@@ -192,27 +192,36 @@ static void front_shard_open(struct broker_shard *s)
     home->server = http_server_new(s->env, &options);
 }
 
-static void front_listening(struct broker_shard *first)
+static bool front_listening(struct broker_shard *first, char *why,
+                            size_t why_size)
 {
     struct rest_shard *home = first->clients->rest;
     if (home == NULL) {
-        return;
+        return true;
     }
     const struct rest_settings *s = &home->settings;
     enum err e =
         env_listen(first->env, s->address, on_accept, home, &home->listener);
     if (e != ERR_OK) {
         home->listener = NULL;
+        if (s->required) {
+            snprintf(why, why_size,
+                     "Cannot listen on %s: %s. To use another address, change "
+                     "`http.listener`.",
+                     s->address, broker_listen_why(e));
+            return false;
+        }
         log_warn(
             "http",
             "the REST API and the console will not be available: cannot listen "
             "on %s: %s; to use another address, change `http.listener`",
             s->address, broker_listen_why(e));
-        return;
+        return true;
     }
     env_listener_yield(home->listener);
     log_info("http", "listening address=%s security_listener=%s",
              LOG_VALUE(env_listener_address(home->listener)), s->security.name);
+    return true;
 }
 
 bool http_front_url(const struct broker *b, char *url, size_t size)

@@ -45,6 +45,7 @@ bool rest_settings_read(const struct broker_config *c,
     const char *name = text_of(c, "http.security.listener");
     *out = (struct rest_settings){
         .address = text_of(c, "http.listener"),
+        .required = broker_config_bool(c, "http.listener.required"),
         .allowed_hosts = text_of(c, "http.allowed.hosts"),
         .allowed_origins = text_of(c, "http.allowed.origins"),
         .body_max = (size_t)broker_config_int(c, "http.request.max.bytes"),

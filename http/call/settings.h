@@ -12,6 +12,7 @@ struct rest_settings {
     const char *address;
     char host[LIMIT_ADDRESS];
     int32_t port;
+    bool required; /* the broker does not start without the port */
     struct config_listeners listeners;
     struct config_listener security; /* its TLS and SASL settings apply */
     bool authenticates;

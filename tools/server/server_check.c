@@ -17,6 +17,7 @@
 #include "config/limits.h"
 #include "config/listeners.h"
 #include "config/log_dirs.h"
+#include "http/call/settings.h"
 #include "metadata/member/identity.h"
 #include "auth/certificates.h"
 #include "metadata/security/bootstrap_users.h"
@@ -205,6 +206,11 @@ static void check_addresses(struct check *c)
         check_address(c, address, "listeners");
     }
     check_address(c, l.peer_listen, "peer.listener");
+    struct rest_settings http;
+    if (rest_settings_read(c->config, &http, why, sizeof why) &&
+        http.required) {
+        check_address(c, http.address, "http.listener");
+    }
     if (l.admin_listen[0] != '\0') {
         check_admin(c, l.admin_listen);
     }

@@ -367,6 +367,23 @@ def test_dev_prints_the_console_url(flotilla, port, taken):
     assert rest.startswith("console: " + ("not" if taken else f"http://127.0.0.1:{port + 5}/\n"))
 
 
+@pytest.mark.parametrize("flags", [[], ["--check"]])
+def test_server_needs_its_http_port(flotilla, port, tmp_path, flags):
+    config = tmp_path / "server.properties"
+    config.write_text(
+        f"node.id=1\nlog.dirs={tmp_path}/data\nshards=2\nadmin.listener=\n"
+        f"listeners=PLAINTEXT://127.0.0.1:{port}\npeer.listener=127.0.0.1:{port + 1}\n"
+        f"http.listener=127.0.0.1:{port + 2}\n"
+    )
+    command = [flotilla, "server", "--config", config, *flags]
+    with socket.create_server(("127.0.0.1", port + 2)):
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode > 0
+    assert "ready:" not in done.stdout
+    assert f"Cannot listen on 127.0.0.1:{port + 2}: the port is in use" in done.stderr
+    assert "change `http.listener`" in done.stderr
+
+
 @pytest.mark.slow
 def test_schemathesis(cluster, http, tmp_path):
     produce(http, create(http, "orders", 3), [{"value": "x"}])

@@ -149,6 +149,7 @@ static void put_properties(FILE *f, const struct dev *dev,
     put_number(f, "group.initial.rebalance.delay.ms", 0);
     put_number(f, "default.replication.factor", replicas);
     put_number(f, "offsets.topic.replication.factor", replicas);
+    fputs(HTTP_KEY ".required=false\n", f);
     /* unless --port has taken these ports */
     if (dev->port >= HTTP_PORT + dev->n ||
         dev->port + 2 * dev->n <= HTTP_PORT) {
