@@ -3,6 +3,7 @@
 #include "auth/sasl.h"
 #include "base/codec/fields.h"
 #include "base/mem.h"
+#include "http/call/controller.h"
 #include "http/limits.h"
 #include "net/api/security/credentials.h"
 #include "net/front.h"
@@ -57,6 +58,22 @@ void password_cache(struct rest_shard *home, const uint8_t *key,
     memcpy(home->passwords->macs[slot], mac, sizeof mac);
 }
 
+/* False: the cluster has no secret. Without it, a stolen cookie would allow
+ * offline guessing of the password. */
+static bool sign_cookie(struct rest_call *call, const void *data, size_t size,
+                        uint8_t *mac)
+{
+    const char *secret = rest_secret(call);
+    uint8_t key[REST_KEY_SIZE];
+    if (secret == NULL) {
+        return false;
+    }
+    digest_hmac(DIGEST_SHA256, secret, strlen(secret),
+                call_of(call)->identity.key, REST_KEY_SIZE, key);
+    sign(key, "cookie", data, size, mac);
+    return true;
+}
+
 /* A cookie is the base64 of: u64 expiry time, text user, MAC of both. */
 const char *password_cookie_write(struct rest_call *call)
 {
@@ -65,8 +82,9 @@ const char *password_cookie_write(struct rest_call *call)
     uint8_t mac[REST_KEY_SIZE];
     codec_put_u64(&b, (uint64_t)id->expires_ms);
     codec_put_text(&b, call->user);
-    sign(id->key, "cookie", b.data, b.size, mac);
-    buffer_append(&b, mac, sizeof mac);
+    if (sign_cookie(call, b.data, b.size, mac)) {
+        buffer_append(&b, mac, sizeof mac);
+    }
     char *text = arena_alloc(&call->arena, BASE64_SIZE(b.size));
     base64_write(b.data, b.size, text);
     buffer_free(&b);
@@ -92,8 +110,8 @@ const char *password_cookie_read(struct rest_call *call,
     const char *user =
         arena_printf(&call->arena, "%.*s", (int)name.size, name.s);
     bool exists = password_key(c->home, user, c->identity.key);
-    sign(c->identity.key, "cookie", bytes, size - sizeof mac, mac);
-    if (!digest_equal(given, mac, sizeof mac) || !exists) {
+    if (!sign_cookie(call, bytes, size - sizeof mac, mac) ||
+        !digest_equal(given, mac, sizeof mac) || !exists) {
         return NULL;
     }
     c->identity.expires_ms = expires_ms;

@@ -58,6 +58,7 @@ struct call {
     unsigned holds;
     struct env_deferred free_later;
     bool streaming, events, has_policy;
+    bool synced;       /* see rest_metadata_sync */
     size_t body_bytes; /* its share of home->body_bytes */
 
     struct env_timer timer;

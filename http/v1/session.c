@@ -3,6 +3,7 @@
 #include "broker/shard/shard.h"
 #include "http/auth/authenticate.h"
 #include "http/auth/password.h"
+#include "http/call/controller.h"
 #include "http/limits.h"
 #include "http/v1/v1.h"
 
@@ -49,6 +50,15 @@ static void set_cookie(struct rest_call *call, const char *value)
                      value[0] == '\0' ? "; Max-Age=0" : ""));
 }
 
+static void begin_password_session(struct rest_call *call)
+{
+    call_of(call)->identity.expires_ms =
+        env_wall_ms(call->shard->env) + LIMIT_REST_SESSION_MS;
+    set_cookie(call, arena_printf(&call->arena, REST_COOKIE_PASSWORD ".%s",
+                                  password_cookie_write(call)));
+    describe(call);
+}
+
 static void logged_in(struct rest_call *call)
 {
     struct rest_identity *id = &call_of(call)->identity;
@@ -60,12 +70,10 @@ static void logged_in(struct rest_call *call)
     if (id->method == REST_BY_TOKEN) {
         set_cookie(call, arena_printf(&call->arena, REST_COOKIE_TOKEN ".%s",
                                       token->p));
+        describe(call);
     } else {
-        id->expires_ms = env_wall_ms(call->shard->env) + LIMIT_REST_SESSION_MS;
-        set_cookie(call, arena_printf(&call->arena, REST_COOKIE_PASSWORD ".%s",
-                                      password_cookie_write(call)));
+        rest_secret_ensure(call, begin_password_session);
     }
-    describe(call);
 }
 
 void v1_session_create(struct rest_call *call)

@@ -11,8 +11,8 @@ struct broker_shard;
 void credentials_find(void *shard, enum scram_mechanism m, const char *user,
                       struct scram_credential *out);
 /* A secret that is the same on every broker, and changes with any password of
- * the user that the listener accepts. False: there is no such password, and
- * `key` is not secret. */
+ * the user that the listener accepts. It is only as hard to guess as the
+ * password. False: there is no such password, and `key` is not secret. */
 bool credentials_key(struct broker_shard *shard, const struct sasl_rules *rules,
                      const char *user, uint8_t key[32]);
 

@@ -86,7 +86,7 @@ bool credentials_key(struct broker_shard *shard, const struct sasl_rules *rules,
                      const char *user, uint8_t key[32])
 {
     const struct request rq = {.shard = shard};
-    struct wire_str secret = access_secret(&rq);
+    const struct uuid *cluster = image_cluster_id(shard->image);
     struct buffer all = {0};
     sasl_rules_passwords(rules, user, &all);
     for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++) {
@@ -97,8 +97,8 @@ bool credentials_key(struct broker_shard *shard, const struct sasl_rules *rules,
     }
     bool exists = all.size > 0;
     buffer_append(&all, user, strlen(user) + 1);
-    digest_hmac(DIGEST_SHA256, secret.p, (size_t)secret.n, all.data, all.size,
-                key);
+    digest_hmac(DIGEST_SHA256, cluster->b, sizeof cluster->b, all.data,
+                all.size, key);
     digest_forget(all.data, all.size);
     buffer_free(&all);
     return exists;

@@ -373,6 +373,25 @@ def test_only_enabled_mechanisms_count(build, first_port):
             ok(http.get("/topics", auth=(user, "pw")), 401)
 
 
+def test_cookie_cannot_be_derived_from_the_password(build, first_port):
+    """A cluster without SCRAM users has no secret until the first login."""
+    jaas = f'plain.sasl.jaas.config={JAAS} user_root="pw";'
+    with two_listeners(
+        build, 1, first_port, "SASL_PLAINTEXT", "sasl.enabled.mechanisms=PLAIN", jaas
+    ) as brokers:
+        basic, http = brokers.client(auth=("root", "pw")), brokers.client()
+        with follow(basic, path := create(basic, "orders")) as events:
+            ok(http.post("/session", json={"username": "root", "password": "pw"}))
+            produce(http, path, [{"value": "the new secret ends no stream"}])
+            assert any(event.json()["records"] for event in events)
+        proof = base64.b64decode(http.cookies["flotilla_session"][2:])
+        cluster_id = WireClient(brokers).request("metadata", 9)["cluster_id"]
+        guess = base64.urlsafe_b64decode(cluster_id + "==")
+        for data in (b"pw\0root\0", b"cookie", proof[:-32]):
+            guess = hmac.digest(guess, data, "sha256")
+        assert guess != proof[-32:]
+
+
 def test_unknown_security_listener_keeps_the_port_closed(build, first_port):
     with RestCluster(build, 1, first_port, "http.security.listener=TYPO") as brokers:
         with pytest.raises(ConnectionRefusedError):
