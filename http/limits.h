@@ -31,7 +31,7 @@
 #define LIMIT_REST_TIMEOUT_MS 15000
 /* The same where a response can leave out a partition: about one election. */
 #define LIMIT_REST_PARTIAL_MS 2000
-/* How long a request waits for this broker to learn of an unknown topic. */
+/* How long a request waits for a topic that is being created concurrently. */
 #define LIMIT_REST_STALE_MS 300
 /* Configuration keys of one request; a topic has about 40. */
 #define LIMIT_REST_CONFIGS 256

@@ -6,9 +6,12 @@
 #include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
+#include "http/call/controller.h"
 #include "http/limits.h"
 #include "net/route/session.h"
 #include "schema/find_coordinator.h"
+#include "schema/list_offsets.h"
+#include "schema/offset_commit.h"
 
 #define CLIENT_ID "flotilla-http"
 #define BACKOFF_FIRST_MS 10
@@ -24,6 +27,7 @@ struct kafka_request {
     struct arena copy; /* of the request, for retries */
     uint64_t begun_ms, deadline_ms;
     unsigned attempts;
+    bool may_sync, syncing; /* see sync_and_retry */
     struct env_timer timer;
     bool complete; /* the timer delivers `response` instead of retrying */
     const void *response;
@@ -163,11 +167,86 @@ static bool retry(struct kafka_request *r,
     return true;
 }
 
+/* ---- new topics ---------------------------------------------------------- */
+static void replace_unknown(const struct image *image, struct wire_str name,
+                            int32_t partition, int16_t *code, int16_t retriable)
+{
+    if (*code != KAFKA_UNKNOWN_TOPIC_OR_PARTITION || name.n <= 0) {
+        return;
+    }
+    const struct image_topic *topic =
+        image_topic(image, name.p, (size_t)name.n);
+    if (topic != NULL && partition >= 0 && partition < topic->n_partitions) {
+        *code = retriable;
+    }
+}
+
+/* A leader or coordinator may learn of a partition later than this broker. */
+static void replace_stale_errors(const struct image *image, int16_t api_key,
+                                 void *body)
+{
+    const struct list_offsets_response *listed = body;
+    const struct offset_commit_response *committed = body;
+    for (int32_t t = 0; api_key == API_LIST_OFFSETS && t < listed->n_topics;
+         t++) {
+        const struct list_offsets_response_topic *topic = &listed->topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            replace_unknown(
+                image, topic->name, topic->partitions[i].partition_index,
+                &topic->partitions[i].error_code, KAFKA_LEADER_NOT_AVAILABLE);
+        }
+    }
+    for (int32_t t = 0; api_key == API_OFFSET_COMMIT && t < committed->n_topics;
+         t++) {
+        const struct offset_commit_response_topic *topic =
+            &committed->topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            replace_unknown(image, topic->name,
+                            topic->partitions[i].partition_index,
+                            &topic->partitions[i].error_code,
+                            KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+        }
+    }
+}
+
+static void on_synced(struct rest_call *call)
+{
+    for (struct kafka_request *r = call_of(call)->requests; r != NULL;
+         r = r->next) {
+        if (r->syncing) {
+            r->syncing = false;
+            submit(r);
+        }
+    }
+}
+
+/* A topic is unknown only if it still is with current metadata. */
+static bool sync_and_retry(struct kafka_request *r,
+                           const struct route_response *response)
+{
+    struct errors e = {0};
+    if (response->body == NULL || !r->may_sync || r->call->synced) {
+        return false;
+    }
+    codec_errors(codec_api_find(r->options.api_key)->response, response->body,
+                 r->options.version, note_error, &e);
+    if (e.no_topic) {
+        r->syncing = true;
+        rest_metadata_sync(&r->call->pub, on_synced);
+    }
+    return e.no_topic;
+}
+
+/* ---- requests and responses ---------------------------------------------- */
 static void on_response(struct route_call *routed,
                         struct route_response *response)
 {
     struct kafka_request *r = routed->arg;
-    if (retry(r, response)) {
+    if (response->body != NULL) {
+        replace_stale_errors(r->call->pub.shard->image, r->options.api_key,
+                             response->body);
+    }
+    if (retry(r, response) || sync_and_retry(r, response)) {
         return;
     }
     r->complete = true;
@@ -232,10 +311,12 @@ void rest_kafka_with(struct rest_call *call, const struct rest_kafka_options *o)
     env_timer_init(call->shard->env, &r->timer, on_timer, r);
     DL_APPEND(c->requests, r);
     submit(r);
+    if (o->retry_ms == REST_NO_RETRY || !keep_request(r)) {
+        return;
+    }
+    r->may_sync = o->retry_ms == 0;
     /* In Metadata, a partition without a leader is a result, not a failure. */
-    bool retries =
-        o->retry_ms > 0 || (o->retry_ms == 0 && o->api_key != API_METADATA);
-    if (retries && keep_request(r)) {
+    if (o->retry_ms > 0 || o->api_key != API_METADATA) {
         r->deadline_ms =
             r->begun_ms +
             (uint64_t)(o->retry_ms > 0 ? o->retry_ms : LIMIT_REST_TIMEOUT_MS);

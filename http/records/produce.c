@@ -147,9 +147,11 @@ static bool lane_take_result(struct rest_call *call, struct lane *l)
     l->uncertain |=
         (rest_is_retriable(code) && code != KAFKA_NOT_ENOUGH_REPLICAS) ||
         code == KAFKA_UNKNOWN_SERVER_ERROR;
-    if (rest_topic_may_recover(call, &p->topic->topic_id, code) &&
-        ms_left(call) > 0) {
-        return true;
+    if (rest_topic_may_recover(call, &p->topic->topic_id, code)) {
+        if (ms_left(call) > 0) {
+            return true;
+        }
+        code = rest_as_retriable(code);
     }
     lane_fail(p, l, code,
               l->result != NULL ? l->result->error_message : WIRE_NULL_STR);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/shard/shard.h"
+#include "http/call/controller.h"
 #include "http/call/kafka.h"
 #include "http/limits.h"
 #include "http/records/cursor.h"
@@ -294,9 +295,10 @@ static bool take_result(struct rest_call *call,
         g->results[p - g->read->positions] = result;
         g->fetched_bytes +=
             result->records.n > 0 ? (size_t)result->records.n : 0;
-    } else if (code == KAFKA_OFFSET_OUT_OF_RANGE ||
-               rest_topic_may_recover(call, &g->read->topic_id, code)) {
+    } else if (code == KAFKA_OFFSET_OUT_OF_RANGE) {
         p->error = code;
+    } else if (rest_topic_may_recover(call, &g->read->topic_id, code)) {
+        p->error = rest_as_retriable(code);
     } else {
         return !reading_failed(call, code, p->partition);
     }
@@ -417,7 +419,9 @@ static void fetch(struct rest_call *call)
         !reading_add_partitions(call, topic->n_partitions, 0)) {
         return;
     }
-    if (is_short_of_memory(g->home)) {
+    if (topic == NULL && !call_of(call)->synced) {
+        rest_metadata_sync(call, fetch);
+    } else if (is_short_of_memory(g->home)) {
         rest_after(call, 0, skip_round);
     } else if (g->read->n_positions == 0) {
         rest_after(call, g->wait_ms, g->done);

@@ -2,6 +2,7 @@
 
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
+#include "http/call/controller.h"
 #include "http/call/kafka.h"
 #include "http/limits.h"
 
@@ -17,17 +18,22 @@ static void finding_free(void *arg)
     arena_free(&((struct finding *)arg)->response);
 }
 
+static bool is_unknown(const struct finding *f,
+                       const struct metadata_response_topic *t)
+{
+    int16_t code = t->error_code;
+    return code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+           code == KAFKA_UNKNOWN_TOPIC_ID ||
+           code == KAFKA_INCONSISTENT_TOPIC_ID ||
+           (code == KAFKA_NONE && f->lookup.partition >= t->n_partitions);
+}
+
 static uint64_t patience_ms(const struct finding *f,
                             const struct metadata_response_topic *t)
 {
-    int16_t code = t->error_code;
-    bool unknown =
-        code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
-        code == KAFKA_UNKNOWN_TOPIC_ID || code == KAFKA_INCONSISTENT_TOPIC_ID ||
-        (code == KAFKA_NONE && f->lookup.partition >= t->n_partitions);
-    return unknown                   ? LIMIT_REST_STALE_MS
-           : rest_is_retriable(code) ? LIMIT_REST_TIMEOUT_MS
-                                     : 0;
+    return is_unknown(f, t)                   ? LIMIT_REST_STALE_MS
+           : rest_is_retriable(t->error_code) ? LIMIT_REST_TIMEOUT_MS
+                                              : 0;
 }
 
 static void request_metadata(struct rest_call *call);
@@ -44,7 +50,9 @@ static void on_metadata(struct rest_call *call, const void *response)
         !uuid_equal(&f->lookup.id, &t->topic_id)) {
         t->error_code = KAFKA_INCONSISTENT_TOPIC_ID;
     }
-    if (env_now_ms(call->shard->env) - f->begun_ms < patience_ms(f, t)) {
+    if (is_unknown(f, t) && !call_of(call)->synced) {
+        rest_metadata_sync(call, request_metadata);
+    } else if (env_now_ms(call->shard->env) - f->begun_ms < patience_ms(f, t)) {
         rest_after(call, rest_backoff_ms(f->attempts++), request_metadata);
     } else {
         f->lookup.done(call, t);
@@ -81,6 +89,7 @@ void rest_topic_find(struct rest_call *call,
     c->finding->lookup = *lookup;
     c->finding->begun_ms = env_now_ms(call->shard->env);
     c->finding->attempts = 0;
+    c->synced = false; /* a stream looks its topic up again and again */
     request_metadata(call);
 }
 
@@ -91,6 +100,12 @@ bool rest_topic_may_recover(const struct rest_call *call, const struct uuid *id,
                    code == KAFKA_UNKNOWN_TOPIC_ID;
     return unknown ? image_topic_by_id(call->shard->image, id) != NULL
                    : rest_is_retriable(code);
+}
+
+int16_t rest_as_retriable(int16_t code)
+{
+    return (int16_t)(rest_is_retriable(code) ? code
+                                             : KAFKA_LEADER_NOT_AVAILABLE);
 }
 
 int rest_partition_order(const void *a, const void *b)

@@ -2,7 +2,7 @@
  * shard, one lookup per call at a time.
  *
  * A topic that was just created through another broker may not be known here
- * yet, so an unknown topic is looked up again for a moment. */
+ * yet, so an unknown topic is looked up again with current metadata. */
 #ifndef HTTP_RECORDS_TOPIC_H
 #define HTTP_RECORDS_TOPIC_H
 
@@ -25,6 +25,8 @@ void rest_topic_find(struct rest_call *call,
  * not know this existing topic yet. */
 bool rest_topic_may_recover(const struct rest_call *call, const struct uuid *id,
                             int16_t code);
+/* What to report for such an error, so that its status is not 404. */
+int16_t rest_as_retriable(int16_t code);
 /* For qsort and bsearch of structs that start with an int32_t partition. */
 int rest_partition_order(const void *a, const void *b);
 

@@ -60,7 +60,7 @@ def ok(response, status=200):
 
 
 def wait_for_topic(http, name, partitions):
-    """Brokers wait only briefly for a new topic, which a busy machine can exceed."""
+    """Waits until every broker knows of added partitions."""
     for port in http.ports:
         url = http.base_url.copy_with(port=port).join(f"topics/{name}")
         comes_to(
@@ -72,7 +72,6 @@ def create(http, name, partitions=1, **configs):
     """Creates a topic, and returns the path of its records."""
     body = {"name": name, "partition_count": partitions, "configs": configs}
     ok(http.post("/topics", json=body), 201)
-    wait_for_topic(http, name, partitions)
     return f"/topics/{name}/records"
 
 

@@ -141,6 +141,58 @@ START_TEST(test_rest__request_waits_for_the_news_of_a_topic)
 }
 END_TEST
 
+START_TEST(test_rest__lagging_broker_never_denies_a_new_topic)
+{
+    static const char *const requests[] = {
+        "GET /v1/topics/new", "GET /v1/topics/new/records",
+        "GET /v1/topics/new/configs", "GET /topics/new/partitions/0/offsets"};
+    struct client *waiting[4];
+    begin(_i, 2, "");
+    sim_net_cut_both(sim, brokers[0].node, brokers[1].node);
+    sim_net_cut_both(sim, brokers[0].node, brokers[2].node);
+    sim_run_for(sim, 10 * SIM_S);
+    unit_broker_create(sim, &brokers[1], "new", 1);
+    ck_assert_int_eq(
+        status_of(send_to(0, "DELETE /v1/topics/new HTTP/1.0\r\n\r\n")), 503);
+    for (int i = 0; i < 4; i++) {
+        ck_assert_int_eq(
+            status_of(send_to(0, "%s HTTP/1.0\r\n\r\n", requests[i])), 503);
+    }
+    for (int i = 0; i < 4; i++) {
+        waiting[i] = send_to(0, "%s HTTP/1.0\r\n\r\n", requests[i]);
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    sim_net_heal_all(sim);
+    for (int i = 0; i < 4; i++) {
+        ck_assert_int_eq(status_of(waiting[i]), 200);
+    }
+    ck_assert_int_eq(
+        status_of(send_to(0, "GET /v1/topics/absent HTTP/1.0\r\n\r\n")), 404);
+    end();
+}
+END_TEST
+
+START_TEST(test_rest__broker_stops_while_calls_wait_for_the_controller)
+{
+    begin(_i, 2, "");
+    sim_net_cut_both(sim, brokers[0].node, brokers[1].node);
+    sim_net_cut_both(sim, brokers[0].node, brokers[2].node);
+    for (int i = 0; i < 4; i++) {
+        send_to(0, "GET /v1/topics/absent/configs HTTP/1.0\r\n\r\n");
+        sim_run_for(sim, SIM_S);
+        if (i == 1) {
+            sim_net_reset(sim, host, brokers[0].node);
+        }
+    }
+    unit_broker_stop(&brokers[0]);
+    ck_assert(sim_run_while_not(sim, unit_broker_is_stopped, &brokers[0],
+                                15 * SIM_S));
+    unit_broker_free(&brokers[0]);
+    sim_node_crash(brokers[0].node, SIM_KILL);
+    end();
+}
+END_TEST
+
 START_TEST(test_rest__isolated_broker_ends_its_streams)
 {
     begin(_i, 1, "");
@@ -321,6 +373,9 @@ int main(void)
     tcase_add_test(limits, test_rest__memory_of_bodies_and_pages_is_bounded);
     tcase_add_test(limits, test_rest__stream_ends_with_its_session);
     tcase_add_test(limits, test_rest__memory_of_decompressed_pages_is_bounded);
+    tcase_add_test(faults, test_rest__lagging_broker_never_denies_a_new_topic);
+    tcase_add_test(faults,
+                   test_rest__broker_stops_while_calls_wait_for_the_controller);
     suite_add_tcase(s, faults);
     suite_add_tcase(s, limits);
     SRunner *runner = srunner_create(s);
