@@ -65,10 +65,26 @@ uint64_t memory_connection(const struct broker_config *c)
     return MEMORY_CONNECTION + (tls ? MEMORY_TLS : 0);
 }
 
+size_t memory_http_max(const struct broker_config *c)
+{
+    return share(c, 64, MEMORY_HTTP);
+}
+
+size_t memory_http_bodies_max(const struct broker_config *c)
+{
+    size_t largest = (size_t)bytes_of(c, "http.request.max.bytes");
+    return memory_http_max(c) > largest ? memory_http_max(c) : largest;
+}
+
+static bool serves_http(const struct broker_config *c)
+{
+    return broker_config_get(c, "http.listener")[0] != '\0';
+}
+
 static bool routes_requests(const struct broker_config *c)
 {
     return broker_config_get(c, "gateway.listeners")[0] != '\0' ||
-           broker_config_get(c, "http.listener")[0] != '\0';
+           serves_http(c);
 }
 
 uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
@@ -89,6 +105,9 @@ uint64_t memory_buffers(const struct broker_config *c, unsigned n_shards,
     if (n_peers > 0 && routes_requests(c)) {
         shard += bytes_of(c, "request.memory.bytes");
     }
+    if (serves_http(c)) {
+        shard += 3 * memory_http_bodies_max(c) + 2 * memory_http_max(c);
+    }
     return MEMORY_PROCESS + n_shards * shard + n_peers * peer;
 }
 
@@ -96,7 +115,10 @@ uint64_t memory_bound(const struct broker_config *c, unsigned n_shards,
                       unsigned n_peers, uint64_t n_connections,
                       uint64_t n_partitions)
 {
-    return memory_buffers(c, n_shards, n_peers) +
+    uint64_t http = serves_http(c)
+                        ? n_shards * MEMORY_HTTP_SHARD + MEMORY_HTTP_INSTANCES
+                        : 0;
+    return memory_buffers(c, n_shards, n_peers) + http +
            n_shards * bytes_of(c, "request.memory.bytes") +
            bytes_of(c, "response.memory.bytes") +
            n_connections * memory_connection(c) +

@@ -11,6 +11,8 @@
  *              response.memory.bytes for the whole broker
  *   routing    half of request.memory.bytes for forwarded requests, and half
  *              for their responses (net/route/README.md)
+ *   HTTP       request bodies in three forms (JSON, records, batches), and
+ *              responses in two; rarely MEMORY_HTTP_SHARD as well
  *   log        log.buffer.bytes: what is not settled, and the cache at the
  *              tail; chunks that fetched answers or peers hold count as long as
  *              they do. Answers hold at most as much as `memory_lent_max` says
@@ -37,6 +39,12 @@
 #define MEMORY_TLS ((uint64_t)176 << 10)
 #define MEMORY_PARTITION ((uint64_t)16 << 10)
 
+/* With http.listener: the most that memory_http_max returns; a shard's
+ * decompressed batch and idle producers; the broker's consumer instances. */
+#define MEMORY_HTTP ((size_t)64 << 20)
+#define MEMORY_HTTP_SHARD ((uint64_t)84 << 20)
+#define MEMORY_HTTP_INSTANCES ((uint64_t)32 << 20)
+
 /* What a shard is of use with. */
 #define MEMORY_SHARD_LEAST ((uint64_t)164 << 20)
 
@@ -44,6 +52,10 @@
  * a shard: as request.memory.bytes has it, and their limits at its default. */
 size_t memory_decoded_max(const struct broker_config *c);
 size_t memory_session_partitions(const struct broker_config *c);
+/* Of one shard: HTTP responses that wait to be formatted or sent, and HTTP
+ * request bodies. */
+size_t memory_http_max(const struct broker_config *c);
+size_t memory_http_bodies_max(const struct broker_config *c);
 /* Of a connection, with the listeners that there are. */
 uint64_t memory_connection(const struct broker_config *c);
 /* Other brokers that the configuration names. */

@@ -24,7 +24,8 @@
 /* More bytes than this are parsed or formatted on a worker thread. */
 #define LIMIT_REST_INLINE ((size_t)64 << 10)
 /* Of one shard: request bodies in memory, beyond which large requests get 503,
- * and separately records that wait to be sent, beyond which reads pause. */
+ * and separately records that wait to be sent, beyond which reads pause. A
+ * small request.memory.bytes lowers both (broker/memory.h). */
 #define LIMIT_REST_MEMORY ((size_t)64 << 20)
 /* How long Kafka requests are retried: several elections, and less than the
  * timeouts of common proxies. */

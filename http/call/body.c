@@ -20,8 +20,8 @@ static bool admit(struct call *c, uint64_t size)
             most, large ? ", or raise http.request.max.bytes" : "");
         return false;
     }
-    if (size > LIMIT_REST_INLINE &&
-        c->home->body_bytes - c->body_bytes + size > LIMIT_REST_MEMORY) {
+    if (size > LIMIT_REST_INLINE && c->home->body_bytes - c->body_bytes + size >
+                                        c->home->settings.bodies_max) {
         rest_fail(&c->pub, HTTP_UNAVAILABLE,
                   "The broker is busy with other large requests. Try again.");
         return false;
@@ -63,7 +63,7 @@ size_t rest_body_poll(struct rest_call *call)
     struct call *c = call_of(call);
     size_t before = call->body.size;
     if (before + LIMIT_REST_HEAD <= c->home->settings.body_max &&
-        c->home->body_bytes < LIMIT_REST_MEMORY / 2) {
+        c->home->body_bytes < c->home->settings.bodies_max / 2) {
         rest_body_more(call, NULL);
     }
     return call->body.size - before;

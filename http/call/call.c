@@ -2,7 +2,6 @@
 #include "base/mem.h"
 #include "broker/shard/shard.h"
 #include "http/call/call_impl.h"
-#include "http/limits.h"
 
 struct cleanup {
     void (*run)(void *arg);
@@ -12,7 +11,13 @@ struct cleanup {
 
 bool rest_shard_is_congested(const struct rest_shard *home)
 {
-    return http_server_unsent(home->server) > LIMIT_REST_MEMORY;
+    return http_server_unsent(home->server) > home->settings.responses_max;
+}
+
+bool rest_shard_is_short_of_memory(const struct rest_shard *home)
+{
+    return home->fetched_bytes + http_server_unsent(home->server) >
+           home->settings.responses_max;
 }
 
 void rest_shard_check_closed(struct rest_shard *home)
@@ -33,6 +38,7 @@ static void call_free(struct env_deferred *d)
         at->run(at->arg);
     }
     home->body_bytes -= c->body_bytes;
+    home->fetched_bytes -= c->fetched_bytes;
     home->n_calls--;
     buffer_free(&c->pub.body);
     buffer_free(&c->pub.out.text);

@@ -27,6 +27,8 @@ struct rest_shard {
 };
 /* Too many bytes of responses wait for their clients. */
 bool rest_shard_is_congested(const struct rest_shard *home);
+/* The same, counting the Kafka responses that wait to be formatted too. */
+bool rest_shard_is_short_of_memory(const struct rest_shard *home);
 /* Calls `closed` if the shard is closing and nothing is left. */
 void rest_shard_check_closed(struct rest_shard *home);
 
@@ -58,8 +60,8 @@ struct call {
     unsigned holds;
     struct env_deferred free_later;
     bool streaming, events, has_policy;
-    bool synced;       /* see rest_metadata_sync */
-    size_t body_bytes; /* its share of home->body_bytes */
+    bool synced;                      /* see rest_metadata_sync */
+    size_t body_bytes, fetched_bytes; /* its shares of the shard's */
 
     struct env_timer timer;
     rest_step after_timer, after_body, after_send;

@@ -31,7 +31,8 @@ struct kafka_request {
     struct env_timer timer;
     bool complete; /* the timer delivers `response` instead of retrying */
     const void *response;
-    const char *why; /* there is no response */
+    size_t held_bytes; /* its share of home->fetched_bytes */
+    const char *why;   /* there is no response */
 };
 
 uint64_t rest_backoff_ms(unsigned attempt)
@@ -42,6 +43,7 @@ uint64_t rest_backoff_ms(unsigned attempt)
 static void request_free(struct kafka_request *r)
 {
     DL_DELETE(r->call->requests, r);
+    r->call->home->fetched_bytes -= r->held_bytes;
     env_timer_stop(&r->timer);
     route_session_close(r->session);
     arena_free(&r->copy);
@@ -238,6 +240,36 @@ static bool sync_and_retry(struct kafka_request *r,
 }
 
 /* ---- requests and responses ---------------------------------------------- */
+static bool only_reads(int16_t key)
+{
+    const char *name = codec_api_find(key)->name;
+    return key == API_FETCH || key == API_METADATA || key == API_OFFSET_FETCH ||
+           key == API_EXPLAIN_GROUP || strstr(name, "describe") != NULL ||
+           strstr(name, "list_") == name;
+}
+
+/* Counts a large response while it waits for a quota or a worker thread. False:
+ * there is no memory for it. */
+static bool admit_response(struct kafka_request *r, size_t size)
+{
+    struct call *c = r->call;
+    if (size <= LIMIT_REST_INLINE || !only_reads(r->options.api_key) ||
+        c->producing != NULL) {
+        return true;
+    }
+    if (rest_shard_is_short_of_memory(c->home)) {
+        return false;
+    }
+    /* A read can last for days, and counts its pages itself. */
+    if (r->options.arena == &c->pub.arena && c->reading == NULL) {
+        c->fetched_bytes += size;
+    } else {
+        r->held_bytes = size;
+    }
+    c->home->fetched_bytes += size;
+    return true;
+}
+
 static void on_response(struct route_call *routed,
                         struct route_response *response)
 {
@@ -252,7 +284,10 @@ static void on_response(struct route_call *routed,
     r->complete = true;
     r->response = response->body;
     r->why = response->why;
-    if (response->body != NULL) {
+    if (response->body != NULL && !admit_response(r, response->arena->used)) {
+        r->response = NULL;
+        r->why = "the broker is busy with other large responses";
+    } else if (response->body != NULL) {
         arena_move(r->options.arena, response->arena);
     }
     /* HTTP clients do not throttle themselves, so the response is delayed. */

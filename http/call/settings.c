@@ -5,6 +5,16 @@
 #include <strings.h>
 
 #include "auth/settings/security.h"
+#include "broker/memory.h"
+#include "http/limits.h"
+#include "net/api/rest/instance_copies.h"
+#include "partition/limits.h"
+
+_Static_assert(LIMIT_REST_MEMORY + LIMIT_BATCH_PLAIN +
+                       (size_t)100 * LIMIT_REST_SEQUENCES +
+                       LIMIT_INSTANCE_BYTES <=
+                   MEMORY_HTTP + MEMORY_HTTP_SHARD + MEMORY_HTTP_INSTANCES,
+               "the broker's memory bound must cover the HTTP limits");
 
 static bool authenticates(const struct broker_config *c,
                           const struct config_listener *l)
@@ -49,6 +59,8 @@ bool rest_settings_read(const struct broker_config *c,
         .allowed_hosts = text_of(c, "http.allowed.hosts"),
         .allowed_origins = text_of(c, "http.allowed.origins"),
         .body_max = (size_t)broker_config_int(c, "http.request.max.bytes"),
+        .bodies_max = memory_http_bodies_max(c),
+        .responses_max = memory_http_max(c),
         .connections_max = (int)broker_config_int(c, "http.max.connections")};
     why[0] = '\0';
     if (out->address[0] == '\0' ||

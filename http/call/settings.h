@@ -18,6 +18,7 @@ struct rest_settings {
     bool authenticates;
     const char *allowed_hosts, *allowed_origins;
     size_t body_max;
+    size_t bodies_max, responses_max; /* of a shard; see LIMIT_REST_MEMORY */
     int connections_max;
 };
 

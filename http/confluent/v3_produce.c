@@ -112,7 +112,12 @@ static void parse_round(struct rest_call *call)
             s, scanner->stuck ? "expected {" : "the last object is incomplete");
     }
     if (scanner->complete > 0) {
-        buffer_consume(&call->body, scanner->complete);
+        /* An idle stream must not keep the buffer of its largest round. */
+        struct buffer rest = {0};
+        buffer_append(&rest, text + scanner->complete,
+                      call->body.size - scanner->complete);
+        buffer_free(&call->body);
+        call->body = rest;
     }
     scanner->at -= scanner->complete;
     scanner->complete = 0;
@@ -250,6 +255,7 @@ static void next_round(struct rest_call *call)
 {
     struct stream *s = call->state;
     size_t unscanned = call->body.size - s->scanner.at;
+    rest_produce_clear(call);
     arena_free(&s->arena);
     s->n_entries = 0;
     s->produce =

@@ -439,6 +439,15 @@ static void on_topic(struct rest_call *call,
     find_producer(call);
 }
 
+void rest_produce_clear(struct rest_call *call)
+{
+    struct producing *p = call_of(call)->producing;
+    if (p != NULL) {
+        producing_free(p);
+        *p = (struct producing){0};
+    }
+}
+
 void rest_produce(struct rest_call *call, struct rest_produce *job,
                   rest_step done)
 {

@@ -39,5 +39,7 @@ struct rest_produce {
 /* `produce` and its records must live until `done`. */
 void rest_produce(struct rest_call *call, struct rest_produce *produce,
                   rest_step done);
+/* After `done`: frees the batches and the error messages early. */
+void rest_produce_clear(struct rest_call *call);
 
 #endif

@@ -322,12 +322,6 @@ static size_t decoding_cost(const struct reading *g)
     return g->fetched_bytes;
 }
 
-static bool is_short_of_memory(const struct rest_shard *home)
-{
-    return home->fetched_bytes + http_server_unsent(home->server) >
-           LIMIT_REST_MEMORY;
-}
-
 static void skip_round(struct rest_call *call)
 {
     const struct rest_read *read = reading_of(call)->read;
@@ -343,7 +337,7 @@ static void on_fetched(struct rest_call *call, const void *response)
     struct reading *g = reading_of(call);
     bool alive = true;
     if (r == NULL || r->error_code != KAFKA_NONE ||
-        is_short_of_memory(g->home)) {
+        rest_shard_is_short_of_memory(g->home)) {
         skip_round(call);
         return;
     }
@@ -421,7 +415,7 @@ static void fetch(struct rest_call *call)
     }
     if (topic == NULL && !call_of(call)->synced) {
         rest_metadata_sync(call, fetch);
-    } else if (is_short_of_memory(g->home)) {
+    } else if (rest_shard_is_short_of_memory(g->home)) {
         rest_after(call, 0, skip_round);
     } else if (g->read->n_positions == 0) {
         rest_after(call, g->wait_ms, g->done);

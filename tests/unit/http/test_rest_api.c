@@ -1,4 +1,5 @@
 /* The REST API on simulated brokers: faults, timeouts and memory. */
+#include "broker/memory.h"
 #include "tests/unit/http/rest_world.h"
 
 /* ---- faults -------------------------------------------------------------- */
@@ -350,6 +351,45 @@ START_TEST(test_rest__stream_ends_with_its_session)
 }
 END_TEST
 
+START_TEST(test_rest__memory_limits_follow_the_configuration)
+{
+    begin(_i, 1, "request.memory.bytes=16777216\n");
+    for (int i = 0; i < 2; i++) { /* one byte is missing */
+        send_to(0, POST "Content-Length: %d\r\n\r\n%*s", 4 << 20, (4 << 20) - 1,
+                "");
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_int_eq(status_of(produce(0, 1, 100000)), 503);
+    end();
+
+    char why[256];
+    struct broker_config *c = broker_config_new();
+    uint64_t without = memory_bound(c, 2, 0, 0, 0);
+    ck_assert_int_eq(broker_config_set(c, "http.listener", "b:80", "test", NULL,
+                                       why, sizeof why),
+                     ERR_OK);
+    ck_assert_uint_eq((memory_bound(c, 2, 0, 0, 0) - without) >> 20,
+                      2 * 404 + 32); /* as docs/sizing.md says */
+    broker_config_free(c);
+}
+END_TEST
+
+START_TEST(test_rest__large_listing_is_rejected_while_memory_is_short)
+{
+    static const char list[] = "GET /v1/topics HTTP/1.0\r\n\r\n";
+    begin(_i, 1, "request.memory.bytes=16777216\n");
+    unit_broker_create(sim, &brokers[0], "wide", 600);
+    ck_assert_int_eq(status_of(produce(0, 0, 1000000)), 200);
+    ck_assert_int_eq(status_of(send_to(0, "%s", list)), 200);
+    for (int i = 0; i < 20; i++) {
+        send_to(0, FOLLOW "\r\n")->allowance = 0;
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    ck_assert_int_eq(status_of(send_to(0, "%s", list)), 503);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("rest");
@@ -376,6 +416,9 @@ int main(void)
     tcase_add_test(faults, test_rest__lagging_broker_never_denies_a_new_topic);
     tcase_add_test(faults,
                    test_rest__broker_stops_while_calls_wait_for_the_controller);
+    tcase_add_test(limits, test_rest__memory_limits_follow_the_configuration);
+    tcase_add_test(limits,
+                   test_rest__large_listing_is_rejected_while_memory_is_short);
     suite_add_tcase(s, faults);
     suite_add_tcase(s, limits);
     SRunner *runner = srunner_create(s);
