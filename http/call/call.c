@@ -105,6 +105,10 @@ static void on_readable(void *arg)
 
 static void on_stalled(void *arg)
 {
+    /* After rest_body_poll the route is busy, perhaps on a worker thread. */
+    if (call_of(arg)->after_body == NULL) {
+        return;
+    }
     rest_fail(arg, HTTP_REQUEST_TIMEOUT,
               "The request body did not arrive in time.");
 }

@@ -390,6 +390,37 @@ START_TEST(test_rest__large_listing_is_rejected_while_memory_is_short)
 }
 END_TEST
 
+static void send_empty_record(struct env *env, void *arg)
+{
+    static char chunk[] = "2\r\n{}\r\n";
+    struct client *c = arg;
+    (void)env;
+    env_stream_write(c->stream, &c->write,
+                     &(struct iovec){chunk, strlen(chunk)}, 1);
+}
+
+START_TEST(test_rest__stream_does_not_time_out_while_its_records_are_written)
+{
+    char cluster[UUID_TEXT_SIZE];
+    begin(_i, 1, "");
+    uuid_format(image_cluster_id(first_shard()->shard->image), cluster);
+    struct client *c =
+        send_to(0,
+                "POST /v3/clusters/%s/topics/t/records HTTP/1.1\r\nHost: "
+                "b0\r\nContent-Type: application/json\r\nTransfer-Encoding: "
+                "chunked\r\n\r\n",
+                cluster);
+    sim_run_for(sim, (LIMIT_HTTP_SLOW_MS - 500) * SIM_MS);
+    for (int i = 0; i < N_BROKERS; i++) {
+        sim_disk_stall(brokers[i].node, sim_now_ns(sim) + 2 * SIM_S);
+    }
+    sim_node_call(host, 0, send_empty_record, c);
+    ck_assert_int_eq(status_of(c), 200);
+    ck_assert_ptr_nonnull(strstr(c->in, "\"error_code\":200"));
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("rest");
@@ -419,6 +450,9 @@ int main(void)
     tcase_add_test(limits, test_rest__memory_limits_follow_the_configuration);
     tcase_add_test(limits,
                    test_rest__large_listing_is_rejected_while_memory_is_short);
+    tcase_add_test(
+        limits,
+        test_rest__stream_does_not_time_out_while_its_records_are_written);
     suite_add_tcase(s, faults);
     suite_add_tcase(s, limits);
     SRunner *runner = srunner_create(s);
