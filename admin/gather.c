@@ -6,6 +6,7 @@
 #include "admin/page.h"
 #include "base/mem.h"
 #include "broker/disk/data_dirs.h"
+#include "http/front.h"
 #include "net/front.h"
 
 #define ANSWER_MS 5000
@@ -234,6 +235,7 @@ static void add_shard(struct env_post *post)
     g->at = (struct shard_place){0};
     if (s->clients != NULL) {
         net_stats_sum(g->n->net, front_stats(s));
+        http_front_add_stats(s, &g->n->http);
     }
     if (s->host != NULL) {
         raft_host_stats(s->host, &g->n->raft);

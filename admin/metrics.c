@@ -108,6 +108,31 @@ static void throttled_seconds(struct page *p, const struct broker_stats *n)
     tell_number(p, SECONDS(n->net->throttled_ms));
 }
 
+static void http_responses(struct page *p, const struct broker_stats *n)
+{
+    for (int status = 0; status < HTTP_STATS_STATUSES; status++) {
+        if (n->http.responses[status] > 0) {
+            char label[12];
+            snprintf(label, sizeof label, "%d", status);
+            tell_count(p, n->http.responses[status], label);
+        }
+    }
+}
+
+static void http_seconds(struct page *p, const struct broker_stats *n)
+{
+    if (n->http.n_servers > 0) {
+        tell_histogram(p, &n->http.seconds[HTTP_STATS_GET], "GET");
+        tell_histogram(p, &n->http.seconds[HTTP_STATS_POST], "POST");
+        tell_histogram(p, &n->http.seconds[HTTP_STATS_OTHER], "other");
+    }
+}
+
+static void http_connections(struct page *p, const struct broker_stats *n)
+{
+    tell_count(p, n->http.connections);
+}
+
 static void certificates(struct page *p, const struct broker_stats *n)
 {
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
@@ -427,6 +452,13 @@ const struct metric metrics[] = {
     {"flotilla_connections_opened_total", COUNTER, {0}, EACH,
      "Connections opened", "Client connections accepted.",
      connections_opened},
+    {"flotilla_http_responses_total", COUNTER, {"status"}, "sum", NULL,
+     "Responses of the REST API and the console.", http_responses},
+    {"flotilla_http_request_seconds", HISTOGRAM, {"method"}, "sum", NULL,
+     "Time from an HTTP request's headers until its response begins, for GET, "
+     "POST and other methods. GET includes waiting for records.", http_seconds},
+    {"flotilla_http_connections", GAUGE, {0}, EACH, NULL,
+     "Open connections to http.listener.", http_connections},
     {"flotilla_certificate_expiry_timestamp_seconds", GAUGE, {"listener"}, EACH,
      NULL,
      "Expiry time of the listener's certificate, as Unix time.",

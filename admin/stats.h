@@ -8,6 +8,7 @@
 #include "broker/health.h"
 #include "config/listeners.h"
 #include "auth/certificates.h"
+#include "http/server/stats.h"
 #include "net/wire/stats.h"
 #include "partition/stats.h"
 #include "raft/host/stats.h"
@@ -20,6 +21,7 @@ struct broker_stats {
     bool is_controller;
     uint32_t brokers, brokers_up; /* that are registered */
     struct net_stats *net;
+    struct http_stats http;
     struct certificate_stats certificates[CONFIG_LISTENERS_MAX];
     struct raft_stats raft;
     struct partition_shard_stats partitions;

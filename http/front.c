@@ -242,6 +242,13 @@ bool http_front_url(const struct broker *b, char *url, size_t size)
     return true;
 }
 
+void http_front_add_stats(const struct broker_shard *s, struct http_stats *sum)
+{
+    if (s->clients->rest != NULL) {
+        http_server_add_stats(s->clients->rest->server, sum);
+    }
+}
+
 static void on_part_closed(void *arg)
 {
     struct rest_shard *home = arg;

@@ -76,6 +76,9 @@ static void begin_head(struct http_exchange *c, enum http_status status)
 {
     char line[64];
     ASSERT(c->state == EXCHANGE_HANDLING);
+    c->server->stats.responses[status]++;
+    histogram_add(&c->server->stats.seconds[c->rq.method],
+                  env_now_ns(c->server->env) - c->rq.begun_ns);
     snprintf(line, sizeof line, "HTTP/1.1 %d %s\r\n", (int)status,
              http_reason(status));
     put(&c->queued[0], line);

@@ -90,6 +90,10 @@ static void dispatch(struct http_exchange *c, const struct http_request *rq)
                                       .keep = rq->keep,
                                       .v1_0 = rq->v1_0,
                                       .owes_continue = rq->expects_continue};
+    c->rq.begun_ns = env_now_ns(c->server->env);
+    c->rq.method = http_text_is(rq->method, "GET")    ? HTTP_STATS_GET
+                   : http_text_is(rq->method, "POST") ? HTTP_STATS_POST
+                                                      : HTTP_STATS_OTHER;
     if (rq->status == HTTP_OK) {
         c->rq.body = http_body_of(rq);
         o->handle(o->arg, c, rq);
@@ -378,6 +382,18 @@ const char *http_server_address(const struct http_server *s)
 size_t http_server_unsent(const struct http_server *s)
 {
     return s->unsent;
+}
+
+void http_server_add_stats(const struct http_server *s, struct http_stats *sum)
+{
+    sum->n_servers++;
+    sum->connections += (uint64_t)s->n;
+    for (int i = 0; i < HTTP_STATS_STATUSES; i++) {
+        sum->responses[i] += s->stats.responses[i];
+    }
+    for (int i = 0; i < HTTP_STATS_METHODS; i++) {
+        histogram_sum(&sum->seconds[i], &s->stats.seconds[i]);
+    }
 }
 
 void http_server_close(struct http_server *s, uint32_t ms,

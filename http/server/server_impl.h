@@ -3,6 +3,7 @@
 #define HTTP_SERVER_SERVER_IMPL_H
 
 #include "http/server/server.h"
+#include "http/server/stats.h"
 
 enum exchange_state {
     EXCHANGE_READING,   /* a head; idle if none of it has arrived */
@@ -27,6 +28,8 @@ struct http_exchange {
     struct exchange_request {
         bool head, options, keep, v1_0;
         bool lingers, owes_continue, awaits_body, has_cache_control;
+        enum http_stats_method method;
+        uint64_t begun_ns;
         struct http_body body;
         size_t received; /* since `since_ms` */
         const struct http_events *events;
@@ -51,6 +54,7 @@ struct http_server {
     struct http_exchange *connections;
     int n;
     size_t unsent;
+    struct http_stats stats;
     struct env_timer tick, deadline;
     struct env_deferred finish;
     void (*closed)(void *arg); /* not NULL: it is closing */

@@ -4,13 +4,14 @@ the suite. Brokers of its own."""
 
 import contextlib
 import glob
+import http.client
 import os
 import resource
 import time
 
 import delayed_end
 import messages
-from harness import expect, run, until
+from harness import expect, free_ports, run, until
 from suite_monitoring import Monitoring
 from suite_wire import batch
 
@@ -35,6 +36,8 @@ class Metrics(Monitoring):
     def __init__(self, report, build, port):
         super().__init__(report, build, port)
         self.cluster.defines += ["shards=%d" % SHARDS, *("%s=%d" % b for b in BOUNDS.items())]
+        self.http_port = free_ports(self.cluster.port + 20, len(NODES))
+        self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
         self.compared = set(BY_MONITORING)
 
     def all(self):
@@ -53,6 +56,7 @@ class Metrics(Monitoring):
                 check("a topic's counters stay when a replica leaves", self.moved)
                 check("a group", self.members)
                 check("the age of an open transaction", self.transaction)
+                check("HTTP requests", self.rest)
                 check("no metric is left out", self.complete)
         finally:
             self.cluster.stop()
@@ -286,6 +290,23 @@ class Metrics(Monitoring):
             self.agree(1, lambda: {series: (1, time.monotonic() - before)})
             c.ask("end_txn", 3, {**me, "committed": True})
             self.agree(1, lambda: {series: 0})
+
+    def rest(self):
+        clients = [http.client.HTTPConnection("127.0.0.1", self.http_port) for _ in range(3)]
+        for client, method in zip(clients, ("GET", "GET", "POST"), strict=True):
+            client.request(method, "/v1/topics")
+            client.getresponse().read()
+        counted = {
+            ("flotilla_http_responses_total", "200"): 2,
+            ("flotilla_http_responses_total", "400"): 1,
+            ("flotilla_http_request_seconds_count", "GET"): 2,
+            ("flotilla_http_request_seconds_count", "POST"): 1,
+            "flotilla_http_connections": 3,
+        }
+        self.agree(1, lambda: counted)
+        for client in clients:
+            client.close()
+        self.agree(1, lambda: {"flotilla_http_connections": 0})
 
     def complete(self):
         lines = [line for n in NODES for line in self.get(n, "/metrics")[1].splitlines()]

@@ -73,6 +73,11 @@ static struct broker_stats *some_numbers(void)
     n->net->throttled = n->net->throttled_ms = n->net->faults = 13;
     n->certificates[0] = (struct certificate_stats){"SSL", 5000};
     n->partitions.read_bytes = n->partitions.read_bytes_max = 14;
+    n->http = (struct http_stats){
+        .n_servers = 1, .connections = 2, .responses[200] = 3};
+    for (int i = 0; i < HTTP_STATS_METHODS; i++) {
+        histogram_add(&n->http.seconds[i], 3000000);
+    }
     add_lag(&n->lags);
     struct topic_row *topic = mem_zalloc(sizeof *topic);
     *topic = (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, .hh = {0}};
