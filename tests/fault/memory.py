@@ -103,6 +103,7 @@ class Memory:
     def start(self, n, defines=()):
         self.cluster = Cluster(self.args.build, n, self.args.port,
                                defines=["num.partitions=1"] + list(defines))
+        self.cluster.defines.append("http.listener=")  # it would raise the bound
         self.cluster.start()
         self.address = ("127.0.0.1", self.cluster.port)
         self.pids = [self.cluster.pid(i + 1) for i in range(n)]

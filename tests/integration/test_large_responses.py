@@ -34,7 +34,7 @@ def client(start_cluster):
 
 
 def prepare(start_cluster, *settings):
-    cluster = start_cluster(1, *settings, "group.initial.rebalance.delay.ms=0",
+    cluster = start_cluster(1, *settings, "group.initial.rebalance.delay.ms=0", "http.listener=",
                             "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=1")
     cluster.call(f"topic create wide -p {PARTITIONS}")
     client = WireClient(cluster)

@@ -30,6 +30,8 @@ class RestCluster(Members):
         self.http_ports = [port + 10 + i for i in range(n)]
         own = ["shards=2", "admin.listener=", f"http.listener=127.0.0.1:{port + 10}"]
         own += ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"]
+        # A busy machine must not look like a dead broker. A kill closes connections at once.
+        own += ["peer.silence.ms=10000"]
         super().__init__(build, n, port, [*own, *settings])
 
     def __enter__(self):

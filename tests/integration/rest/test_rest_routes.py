@@ -33,7 +33,7 @@ LARGEST = 9223372036854775807
 @pytest.fixture(scope="module")
 def cluster(build, first_port):
     allowed = ["http.allowed.hosts=rest.example", "http.allowed.origins=https://app.example"]
-    with RestCluster(build, 3, first_port, "peer.silence.ms=10000", *allowed) as brokers:
+    with RestCluster(build, 3, first_port, *allowed) as brokers:
         yield brokers
 
 
@@ -119,7 +119,13 @@ def test_codecs(cluster, http, codec):
     path = create(http, codec)
     texts = [f"{n}" * 200 for n in range(20)]
     produce(http, path, [{"value": text} for text in texts], compression=codec)
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "compression.type": codec})
+    producer = Producer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "compression.type": codec,
+            "enable.idempotence": True,
+        }
+    )
     for message in kafka_read(cluster, codec, 20):
         producer.produce(codec, message.value())
     assert producer.flush(60) == 0

@@ -36,7 +36,6 @@ def two_listeners(build, n, first_port, protocol, *settings):
         f"listeners={listeners}",
         AUTHORIZER,
         "super.users=User:ANONYMOUS;User:root",
-        "peer.silence.ms=10000",
         *settings,
     )
 
@@ -387,7 +386,7 @@ def test_cookie_cannot_be_derived_from_the_password(build, first_port):
         proof = base64.b64decode(http.cookies["flotilla_session"][2:])
         cluster_id = WireClient(brokers).request("metadata", 9)["cluster_id"]
         guess = base64.urlsafe_b64decode(cluster_id + "==")
-        for data in (b"pw\0root\0", b"cookie", proof[:-32]):
+        for data in (hashlib.sha256(b"pw").digest() + b"root\0", b"cookie", proof[:-32]):
             guess = hmac.digest(guess, data, "sha256")
         assert guess != proof[-32:]
 
