@@ -682,9 +682,9 @@ static bool gives_default(const struct config_key *key)
 
 static void read_sources(void)
 {
-    static const char *const rooms[] = {"auth",        "broker",   "config",
-                                        "coordinator", "metadata", "net",
-                                        "partition",   "raft",     "tools"};
+    static const char *const rooms[] = {
+        "auth",     "broker", "config",    "coordinator", "http",
+        "metadata", "net",    "partition", "raft",        "tools"};
     for (size_t i = 0; i < sizeof rooms / sizeof rooms[0]; i++) {
         ck_assert_msg(nftw(rooms[i], add_source, 16, FTW_PHYS) == 0,
                       "%s: run this from the root of the sources", rooms[i]);
