@@ -170,6 +170,7 @@ static void look(struct https_get *g, bool ended)
         end(g, "the response is incomplete or is not HTTP");
         return;
     }
+    g->status = answer.status;
     if (answer.status / 100 == 3 && answer.location_size > 0) {
         redirect(g, &answer);
     } else if (answer.status != 200) {
@@ -251,17 +252,20 @@ static void send_request(struct https_get *g)
     const char *path, *host = g->url + scheme_size(g->url);
     bool read = https_url_read(g->url, address, sizeof address, &path);
     ASSERT(read);
-    size_t target = strcspn(path, "#"), room = strlen(g->url) + 200;
+    bool authorize = g->authorization != NULL && g->n_redirects == 0;
+    const char *secret = authorize ? g->authorization : "";
+    size_t target = strcspn(path, "#");
+    size_t room = strlen(g->url) + strlen(secret) + 200;
     uint64_t now = env_now_ms(g->env);
     g->over = false;
     g->size = 0;
     g->request = mem_alloc(room);
     snprintf(g->request, room,
-             "GET %s%.*s HTTP/1.1\r\nHost: %.*s\r\n"
+             "GET %s%.*s HTTP/1.1\r\nHost: %.*s%s%s\r\n"
              "Accept: application/json, application/jwk-set+json, */*;q=0.1\r\n"
              "User-Agent: flotilla\r\nConnection: close\r\n\r\n",
              path[0] == '/' ? "" : "/", (int)target, path, (int)(path - host),
-             host);
+             host, authorize ? "\r\nAuthorization: " : "", secret);
     env_timer_start(&g->deadline, g->ends_ms > now ? g->ends_ms - now : 0);
     g->stream = https_url_is_plain(g->url)
                     ? env_stream_connect(g->env, address, &ops, g)
@@ -273,6 +277,7 @@ void https_get_begin(struct https_get *g, struct env_tls *tls,
 {
     *g = (struct https_get){.cb = g->cb,
                             .arg = g->arg,
+                            .authorization = g->authorization,
                             .env = g->env,
                             .tls = tls,
                             .context = context,
@@ -281,4 +286,45 @@ void https_get_begin(struct https_get *g, struct env_tls *tls,
     g->limit = limit + PIECE; /* its head and chunks */
     env_timer_init(g->env, &g->deadline, on_deadline, g);
     send_request(g);
+}
+
+enum err https_trust_read(struct env *env, const struct https_trust *trust,
+                          struct tls_context **out, char *why, size_t why_size)
+{
+    static const char *const systems[] = {"/etc/ssl/certs/ca-certificates.crt",
+                                          "/etc/pki/tls/certs/ca-bundle.crt",
+                                          "/etc/ssl/cert.pem"};
+    const char *path = trust->path;
+    void *data = NULL;
+    size_t size = 0;
+    enum err e =
+        path[0] == '\0'
+            ? ERR_NOT_FOUND
+            : env_file_read_whole(env, path, LIMIT_TLS_STORE, &data, &size);
+    for (size_t i = 0;
+         path[0] == '\0' && e != ERR_OK && i < sizeof systems / sizeof *systems;
+         i++) {
+        e = env_file_read_whole(env, systems[i], LIMIT_TLS_STORE, &data, &size);
+    }
+    if (e != ERR_OK) {
+        snprintf(why, why_size,
+                 "Cannot verify the certificate of %s: the "
+                 "truststore %.300s cannot be read (%s). Set %s.",
+                 trust->server, path[0] == '\0' ? systems[0] : path,
+                 err_text(e), trust->setting);
+        return ERR_INVALID;
+    }
+    struct tls_options o = {
+        .trust = {.name = path[0] == '\0' ? systems[0] : path,
+                  .password =
+                      trust->password[0] == '\0' ? NULL : trust->password,
+                  .data = data,
+                  .size = size},
+        .client_auth = TLS_CLIENT_MUST,
+        .v1_2 = true,
+        .v1_3 = true,
+        .ciphers = ""};
+    e = tls_context_new(&o, out, why, why_size);
+    mem_free(data);
+    return e;
 }

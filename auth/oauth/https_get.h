@@ -11,6 +11,9 @@ struct https_get {
     void (*cb)(struct https_get *get, const void *data, size_t size,
                const char *why);
     void *arg;
+    /* The Authorization header, or NULL. It is not sent after a redirect. */
+    const char *authorization;
+    int status; /* of the last response; 0: there was none */
     /* private */
     struct env *env;
     struct env_stream *stream;
@@ -42,5 +45,17 @@ void https_get_begin(struct https_get *get, struct env_tls *tls,
                      size_t limit);
 /* Gives up; `cb` comes nevertheless, later. Twice is fine. */
 void https_get_stop(struct https_get *get);
+
+struct https_trust {
+    const char *path;     /* "": the system's certificates */
+    const char *password; /* "": none */
+    /* For the error message: the server, and the setting that names `path`. */
+    const char *server, *setting;
+};
+/* Creates a context for https_get_begin. Blocks on the file. */
+MUST_USE enum err https_trust_read(struct env *env,
+                                   const struct https_trust *trust,
+                                   struct tls_context **out, char *why,
+                                   size_t why_size);
 
 #endif

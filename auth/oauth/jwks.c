@@ -182,46 +182,17 @@ static void take_option(void *arg, const char *name, const char *value)
 static enum err trust_read(struct env *env, const char *jaas,
                            struct tls_context **out, char *why, size_t why_size)
 {
-    static const char *const systems[] = {"/etc/ssl/certs/ca-certificates.crt",
-                                          "/etc/pki/tls/certs/ca-bundle.crt",
-                                          "/etc/ssl/cert.pem"};
     struct truststore store = {0};
-    const char *path = store.path;
     char module[256];
-    void *data = NULL;
-    size_t size = 0;
     if (jaas != NULL) {
         (void)jaas_read(jaas, module, sizeof module, take_option, &store);
     }
-    enum err e =
-        path[0] == '\0'
-            ? ERR_NOT_FOUND
-            : env_file_read_whole(env, path, LIMIT_TLS_STORE, &data, &size);
-    for (size_t i = 0;
-         path[0] == '\0' && e != ERR_OK && i < sizeof systems / sizeof *systems;
-         i++) {
-        e = env_file_read_whole(env, systems[i], LIMIT_TLS_STORE, &data, &size);
-    }
-    if (e != ERR_OK) {
-        snprintf(why, why_size,
-                 "Cannot verify the certificate of the JWKS endpoint: the "
-                 "truststore %.300s cannot be read (%s). Set "
-                 "ssl.truststore.location in oauthbearer.sasl.jaas.config.",
-                 path[0] == '\0' ? systems[0] : path, err_text(e));
-        return ERR_INVALID;
-    }
-    struct tls_options o = {
-        .trust = {.name = path[0] == '\0' ? systems[0] : path,
-                  .password = store.password[0] == '\0' ? NULL : store.password,
-                  .data = data,
-                  .size = size},
-        .client_auth = TLS_CLIENT_MUST,
-        .v1_2 = true,
-        .v1_3 = true,
-        .ciphers = ""};
-    e = tls_context_new(&o, out, why, why_size);
-    mem_free(data);
-    return e;
+    const struct https_trust trust = {
+        .path = store.path,
+        .password = store.password,
+        .server = "the JWKS endpoint",
+        .setting = "ssl.truststore.location in oauthbearer.sasl.jaas.config"};
+    return https_trust_read(env, &trust, out, why, why_size);
 }
 
 enum err jwks_truststore_check(struct env *env, const char *jaas, char *why,
