@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""Describes the console's routes as OpenAPI, and prints the admin APIs as TypeScript types.
+
+Both come from net/schema and the table in http/console/admin_apis.c, so a renamed field
+fails the console's type check.
+"""
+
+import re
+import runpy
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+
+Json = dict[str, Any]
+
+
+def integer(low: int, high: int) -> Json:
+    return {"type": "integer", "minimum": low, "maximum": high}
+
+
+STRING: Json = {"type": "string"}
+SCALARS: dict[str, Json] = {
+    **{f"i{bits}": integer(-(2 ** (bits - 1)), 2 ** (bits - 1) - 1) for bits in (8, 16, 32)},
+    "u16": integer(0, 2**16 - 1),
+    "i64": {"type": ["integer", "string"], "format": "int64", "pattern": "^-?[0-9]+$"},
+    "f64": {"type": "number"},
+    "bool": {"type": "boolean"},
+    "uuid": {**STRING, "pattern": "^[A-Za-z0-9_-]{22}$"},
+    "string": STRING,
+    "bytes": {**STRING, "contentEncoding": "base64"},
+}
+
+
+def struct_schema(message: Any, struct: Any, version: int) -> Json:
+    def applies(versions: tuple[int, int] | None) -> bool:
+        return versions is not None and versions[0] <= version <= versions[1]
+
+    properties = {}
+    for field in (field for field in struct.fields if applies(field.present)):
+        schema = SCALARS.get(field.base) or struct_schema(
+            message, message.structs[field.base], version
+        )
+        if field.array:
+            schema = {"type": "array", "items": schema}
+        if applies(field.nullable):
+            schema = {"anyOf": [schema, {"type": "null"}]}
+        if field.default:
+            schema = {**schema, "description": f"The default is {field.default}."}
+        properties[field.name] = schema
+    if message.name.endswith("_request"):
+        return {"type": "object", "properties": properties, "additionalProperties": False}
+    return object_of(properties, {"error": STRING} if "error_code" in properties else {})
+
+
+def object_of(required: Json, optional: Json | None = None) -> Json:
+    return {"type": "object", "properties": required | (optional or {}), "required": [*required]}
+
+
+def admin_apis() -> Iterator[tuple[str, int, Json, Json]]:
+    """The name, version, request schema and response schema of each API."""
+    parse_file = runpy.run_path(str(ROOT / "net/schema/generate.py"))["parse_file"]
+    table = (ROOT / "http/console/admin_apis.c").read_text()
+    for constant, number in re.findall(r"\{API_(\w+), (\d+)\}", table):
+        name, version = constant.lower(), int(number)
+        messages = parse_file(str(ROOT / f"net/schema/{name}.schema")).messages
+        request, response = (struct_schema(m, m.body, version) for m in messages)
+        yield name, version, request, response
+
+
+def content(schema: Json) -> Json:
+    return {"content": {"application/json": {"schema": schema}}}
+
+
+def operation(name: str, summary: str, result: Json, where: str = "path", **values: Json) -> Json:
+    return {
+        "operationId": name,
+        "summary": summary,
+        "parameters": [
+            {"name": key, "in": where, "required": where == "path", "schema": schema}
+            for key, schema in values.items()
+        ],
+        "responses": {
+            "200": {"description": "The result.", **content(result)},
+            "default": {"$ref": "#/components/responses/Error"},
+        },
+    }
+
+
+def paths() -> Iterator[tuple[str, Json]]:
+    settings = object_of({"cluster_name": STRING, "schema_registry": SCALARS["bool"]})
+    yield "/v1/console", {"get": operation("settings", "Get the console's settings", settings)}
+
+    number, schema = integer(1, 2**31 - 1), object_of({"schema": STRING})
+    summary = "Get a schema from the configured registry"
+    yield "/v1/schemas/ids/{id}", {"get": operation("schema", summary, schema, id=number)}
+    get = operation("subject_version", summary, schema, subject=STRING, version=number)
+    yield "/v1/schemas/subjects/{subject}/versions/{version}", {"get": get}
+
+    query: Json = {"broker": integer(0, 2**31 - 1), "int64": {"enum": ["number", "string"]}}
+    for name, version, request, response in admin_apis():
+        summary = f"{name.title().replace('_', '')}, version {version}"
+        post = operation(name, summary, response, "query", **query)
+        post["requestBody"] = {"required": True, **content(request)}
+        yield f"/v1/admin/{name}", {"post": post}
+
+
+def openapi() -> Json:
+    schemes = {
+        "basic": {"type": "http", "scheme": "basic"},
+        "bearer": {"type": "http", "scheme": "bearer"},
+        "session": {"type": "apiKey", "in": "cookie", "name": "flotilla_session"},
+        "certificate": {"type": "mutualTLS"},
+    }
+    error = content(object_of({"error": STRING, "message": STRING}))
+    return {
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Flotilla console API",
+            "version": "1",
+            "description": "An admin route sends one Kafka request as the authenticated user, to "
+            "`broker` or else to the request's owners. Status 200 means that there is a response: "
+            "each of its parts may have an `error`. Fields default to zero, false or empty.",
+        },
+        "security": [{}, *({name: []} for name in schemes)],
+        "paths": dict(paths()),
+        "components": {
+            "securitySchemes": schemes,
+            "responses": {"Error": {"description": "The request failed.", **error}},
+        },
+    }
+
+
+def typescript(schema: Json) -> str:
+    if "anyOf" in schema:
+        return " | ".join(map(typescript, schema["anyOf"]))
+    if "items" in schema:
+        return f"{typescript(schema['items'])}[]"
+    if "properties" in schema:
+        members = (
+            f"{name}{'' if name in schema.get('required', ()) else '?'}: {typescript(member)}"
+            for name, member in schema["properties"].items()
+        )
+        return f"{{ {'; '.join(members)} }}"
+    if schema.get("format") == "int64":
+        return "string"
+    return "number" if schema["type"] == "integer" else str(schema["type"])
+
+
+def main() -> None:
+    print("// Generated by console/scripts/apis.py.\nexport interface Apis {")
+    for name, _, request, response in admin_apis():
+        print(f"  {name}: {typescript(object_of({'request': request, 'response': response}))};")
+    print("}")
+
+
+if __name__ == "__main__":
+    main()

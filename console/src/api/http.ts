@@ -1,0 +1,75 @@
+// Requests to the broker that served the page. Paths are relative, so a proxy may add a prefix.
+
+export class ApiError extends Error {
+  /** `code` is the name of a Kafka error or of an HTTP status, or NO_RESPONSE. */
+  constructor(
+    readonly code: string,
+    message: string,
+    readonly status = 0,
+  ) {
+    super(message);
+  }
+}
+
+export const hasCode = (error: unknown, code: string) =>
+  error instanceof ApiError && error.code === code;
+export const isDenied = (error: unknown) =>
+  error instanceof ApiError && error.code.endsWith("AUTHORIZATION_FAILED");
+export const isTemporary = (error: unknown) =>
+  error instanceof ApiError &&
+  (error.code === "NO_RESPONSE" || error.status === 429 || error.status >= 502);
+
+/** The window gets this event when the broker no longer accepts the login. */
+export const LOGGED_OUT = "flotilla:logged-out";
+
+const TIMEOUT_MS = 40_000;
+
+interface RequestOptions {
+  query?: Record<string, string | number | undefined>;
+  body?: unknown;
+  signal?: AbortSignal;
+  timeoutMs?: number;
+}
+
+async function errorOf(response: Response): Promise<ApiError> {
+  const { error = "HTTP_ERROR", message = `The server returned HTTP status ${response.status}.` } =
+    await response.json().catch(() => ({}));
+  return new ApiError(error, message, response.status);
+}
+
+export async function request<T>(
+  method: string,
+  path: readonly (string | number)[],
+  { query = {}, body, signal, timeoutMs = TIMEOUT_MS }: RequestOptions = {},
+): Promise<T> {
+  const url = new URL(
+    `v1/${path.map(encodeURIComponent).join("/")}`,
+    location.origin + location.pathname,
+  );
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined) url.searchParams.set(name, String(value));
+  }
+  const noResponse = () => {
+    throw new ApiError("NO_RESPONSE", `The broker at ${location.host} did not respond.`);
+  };
+  const response = await fetch(url, {
+    method,
+    headers: {
+      "X-Requested-With": "flotilla-console",
+      ...(body ? { "Content-Type": "application/json" } : {}),
+    },
+    body: JSON.stringify(body),
+    signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
+  }).catch(noResponse);
+  if (response.status === 401 && path[0] !== "session") dispatchEvent(new Event(LOGGED_OUT));
+  if (!response.ok) throw await errorOf(response);
+  return response.status === 204 ? (undefined as T) : response.json().catch(noResponse);
+}
+
+/** For details that a page can do without, such as those that need further permissions. */
+export function optional<T>(promise: Promise<T>): Promise<T | undefined> {
+  return promise.catch((error) => {
+    if (error instanceof ApiError) return undefined;
+    throw error;
+  });
+}

@@ -1,0 +1,70 @@
+// The REST API's records.
+
+import { type Bytes, fromBase64, fromText, toBase64 } from "../decode/bytes";
+import { request } from "./http";
+
+/** A key and a value. Each is text, unless its encoding says otherwise. */
+export interface Pair {
+  key: string | null;
+  key_encoding?: "base64";
+  value: string | null;
+  value_encoding?: "base64";
+}
+
+export type Side = "key" | "value";
+
+export interface KafkaRecord extends Pair {
+  partition: number;
+  offset: string;
+  timestamp: string;
+  headers: Pair[];
+}
+
+export interface RecordPage {
+  records: KafkaRecord[];
+  cursor: string;
+  at_end: boolean;
+  warnings: { partition: number; error: string; skipped?: string }[];
+}
+
+export type Position = {
+  cursor?: string;
+  from?: string;
+  last?: number;
+  timestamp?: string;
+  partitions?: string | number;
+  isolation?: string;
+};
+
+export function bytesOf(pair: Pair, side: Side): Bytes | null {
+  const text = pair[side];
+  if (text === null) return null;
+  return pair[`${side}_encoding`] === "base64" ? fromBase64(text) : fromText(text);
+}
+
+export function pairOf(key: Bytes | null, value: Bytes | null): Pair {
+  return {
+    ...(key ? { key: toBase64(key), key_encoding: "base64" } : { key }),
+    ...(value ? { value: toBase64(value), value_encoding: "base64" } : { value }),
+  };
+}
+
+export function readPage(
+  topic: string,
+  query: Position & { limit: number; wait_ms?: number },
+  signal?: AbortSignal,
+) {
+  return request<RecordPage>("GET", ["topics", topic, "records"], {
+    query: { ...query, int64: "string" },
+    signal,
+  });
+}
+
+export async function produce(topic: string, record: Pair & Partial<KafkaRecord>) {
+  const { results } = await request<{ results: [{ partition: number; offset: string }] }>(
+    "POST",
+    ["topics", topic, "records"],
+    { query: { int64: "string" }, body: { records: [record] } },
+  );
+  return results[0];
+}

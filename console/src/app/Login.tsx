@@ -1,0 +1,83 @@
+import { useLayoutEffect, useState } from "preact/hooks";
+import { logIn, type Session } from "../api/session";
+import { words } from "../lib/format";
+import { Button, Input, Segments } from "../ui/controls";
+import { useSubmit } from "../ui/Dialog";
+import { Notice } from "../ui/status";
+
+export function Login({
+  methods,
+  expired,
+}: {
+  methods: Session["login_methods"];
+  expired: boolean;
+}) {
+  const [method, setMethod] = useState(methods[0]);
+  const [username, setUsername] = useState("");
+  const [password, setPassword] = useState("");
+  const [token, setToken] = useState("");
+  const { busy, error, submit } = useSubmit(async () => {
+    await logIn(method === "token" ? { token: token.trim() } : { username, password });
+    location.reload();
+  });
+  useLayoutEffect(() => document.querySelector("input")?.focus(), []);
+  return (
+    <main class="login">
+      <form class="card" onSubmit={submit}>
+        <img src="assets/logo.svg" width={40} height={40} alt="" />
+        <div>
+          <h1>Log in to Flotilla</h1>
+          <p class="muted">Use the same credentials as a Kafka client.</p>
+        </div>
+        {expired && <Notice tone="info">Your session has ended. Log in again to continue.</Notice>}
+        {method && methods.length > 1 && (
+          <Segments
+            label="Method"
+            value={method}
+            onChange={setMethod}
+            options={methods.map((m) => [m, words(m)] as const)}
+          />
+        )}
+        {method === "password" && (
+          <>
+            <Input
+              label="User name"
+              autocomplete="username"
+              required
+              value={username}
+              onChange={setUsername}
+            />
+            <Input
+              label="Password"
+              type="password"
+              autocomplete="current-password"
+              required
+              value={password}
+              onChange={setPassword}
+            />
+          </>
+        )}
+        {method === "token" && (
+          <Input
+            label="OAuth access token"
+            type="password"
+            required
+            value={token}
+            onChange={setToken}
+          />
+        )}
+        {error && <Notice tone="bad">{error.message}</Notice>}
+        {method ? (
+          <Button kind="primary" disabled={busy}>
+            Log in
+          </Button>
+        ) : (
+          <Notice tone="warn">
+            This listener accepts neither passwords nor tokens. Connect with a client certificate,
+            or change http.security.listener.
+          </Notice>
+        )}
+      </form>
+    </main>
+  );
+}

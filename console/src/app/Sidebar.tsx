@@ -1,0 +1,69 @@
+import { Fragment } from "preact";
+import { loadSettings, logOut, type Session } from "../api/session";
+import { useQuery } from "../lib/query";
+import { link } from "../lib/router";
+import { useCluster } from "../model/cluster";
+import { useHistory } from "../model/traffic";
+import { Button } from "../ui/controls";
+import { openDialog, useSubmit } from "../ui/Dialog";
+import { Icon } from "../ui/Icon";
+import { Badge, Notice } from "../ui/status";
+import { Palette } from "./Palette";
+import { SECTIONS } from "./sections";
+import { toggleTheme } from "./theme";
+
+function Account({ session: { user, method } }: { session: Session }) {
+  const { error, submit } = useSubmit(() => logOut().then(() => location.reload()));
+  return (
+    <>
+      {error && (
+        <Notice tone="bad" title="You are still logged in.">
+          {error.message}
+        </Notice>
+      )}
+      <form class="account" onSubmit={submit}>
+        <div title={user ?? ""}>
+          {method === "none" ? "Anonymous" : user}
+          <small>{method === "none" ? "No authentication" : "Logged in"}</small>
+        </div>
+        <Button kind="quiet" icon="theme" label="Switch theme" onClick={toggleTheme} />
+        {(method === "password" || method === "token") && (
+          <Button kind="quiet" icon="logout" label="Log out" />
+        )}
+      </form>
+    </>
+  );
+}
+
+export function Sidebar({ session, current }: { session: Session; current?: string }) {
+  const settings = useQuery(["settings"], loadSettings, 0);
+  const down = useCluster().data?.brokers.filter((broker) => broker.is_fenced).length ?? 0;
+  useHistory(); // keeps the charts' history growing on every page
+  return (
+    <aside class="sidebar" aria-label="Sidebar">
+      <div class="brand">
+        <img src="assets/logo.svg" width={32} height={32} alt="" />
+        <strong>
+          {settings.data?.cluster_name || "Flotilla"}
+          <small>{location.host}</small>
+        </strong>
+      </div>
+      <Button icon="search" onClick={() => openDialog(<Palette />)}>
+        Jump to…<kbd>{navigator.userAgent.includes("Mac") ? "⌘ K" : "Ctrl K"}</kbd>
+      </Button>
+      <nav aria-label="Main">
+        {SECTIONS.map(({ path, title, icon, heading }) => (
+          <Fragment key={path}>
+            {heading && <small>{heading}</small>}
+            <a href={link([path])} aria-current={path === current ? "page" : undefined}>
+              <Icon name={icon} />
+              {title}
+              {path === "brokers" && down > 0 && <Badge tone="bad">{down} down</Badge>}
+            </a>
+          </Fragment>
+        ))}
+      </nav>
+      <Account session={session} />
+    </aside>
+  );
+}

@@ -1,0 +1,193 @@
+// Groups, and their progress in each partition.
+
+import { admin, adminUnchecked, amount, check, offset } from "../api/admin";
+import { optional } from "../api/http";
+import { knownSum, mapConcurrently, max } from "../lib/collections";
+import { duration } from "../lib/format";
+import { useQuery } from "../lib/query";
+import { explain, mostUrgent, STUCK_MS, type Verdict } from "./lag";
+import { type Listing, loadMembership, type Member, type Membership } from "./members";
+import { type PartitionId, partitionName } from "./topics";
+import { loadOpenTransactions } from "./transactions";
+
+export type Deliveries = Record<
+  "inFlight" | "waiting" | "redeliveries" | "deadLetters" | "discarded" | "expired",
+  number | undefined
+>;
+
+export interface Progress extends PartitionId {
+  /** For a share group, the start offset. */
+  committed?: bigint;
+  end?: bigint;
+  lag?: number;
+  lagMs?: number;
+  owner?: Member;
+  verdict: Verdict;
+  reason: string;
+  deliveries?: Deliveries;
+}
+
+export interface Group extends Listing, Membership {
+  progress: Progress[];
+}
+
+export function summarize(progress: Progress[] = []) {
+  return {
+    lag: knownSum(progress, (p) => p.lag),
+    lagMs: max(progress, (p) => p.lagMs),
+    worst: mostUrgent(progress),
+  };
+}
+
+export async function loadListing() {
+  const response = await adminUnchecked("list_groups", {});
+  if (response.groups.length === 0) check(response);
+  const groups = response.groups.map(
+    (g): Listing => ({ name: g.group_id, type: g.group_type.toLowerCase(), state: g.group_state }),
+  );
+  return { groups, incomplete: response.error };
+}
+
+function ownersOf(members: Member[]): Map<string, Member> {
+  return new Map(
+    members.flatMap((member) => member.assigned.map((p) => [partitionName(p), member])),
+  );
+}
+
+async function loadCommitProgress(name: string, members: Member[]): Promise<Progress[]> {
+  const explained = await admin("explain_group", { group_id: name });
+  const silences = new Map(explained.members.map((m) => [m.member_id, amount(m.silent_ms)]));
+  for (const member of members) member.silentMs = silences.get(member.id);
+  const owners = ownersOf(members);
+  const offsets = new Map(explained.offsets.map((o) => [partitionName(o), o]));
+  const behind = explained.offsets.filter(
+    (o) =>
+      o.offset !== o.end &&
+      owners.has(partitionName(o)) &&
+      (amount(o.unread_ms) ?? STUCK_MS) >= STUCK_MS,
+  );
+  const open = await optional(loadOpenTransactions(behind));
+  const uncommitted = members
+    .flatMap((member) => member.assigned)
+    .filter((p) => !offsets.has(partitionName(p)));
+  return [...explained.offsets, ...uncommitted].map(({ topic, partition }) => {
+    const key = partitionName({ topic, partition });
+    const [known, owner] = [offsets.get(key), owners.get(key)];
+    const [committed, end, unreadMs] = [
+      offset(known?.offset),
+      offset(known?.end),
+      amount(known?.unread_ms),
+    ];
+    const blocker = open?.find((t) => partitionName(t) === key && t.first <= (committed ?? -1n));
+    const [verdict, reason] = explain({
+      committed,
+      end,
+      owner,
+      blocker,
+      unreadMs,
+      committedMs: amount(known?.committed_ms),
+      movedMs: amount(known?.moved_ms),
+    });
+    const lag =
+      committed === undefined || end === undefined
+        ? undefined
+        : Math.max(Number(end - committed), 0);
+    return {
+      topic,
+      partition,
+      committed,
+      end,
+      owner,
+      lag,
+      lagMs: lag === 0 ? 0 : unreadMs,
+      verdict,
+      reason,
+    };
+  });
+}
+
+function explainBacklog(
+  lag: number | undefined,
+  lagMs: number | undefined,
+  assigned: boolean,
+): [Verdict, string] {
+  if (lag === undefined)
+    return ["Unknown", "No member has fetched from this partition yet, or it has no leader."];
+  if (lag === 0) return ["Caught up", ""];
+  if (!assigned) return ["No consumer", "Not assigned to a member."];
+  return (lagMs ?? 0) < STUCK_MS
+    ? ["Keeping up", ""]
+    : ["Slow", `The oldest unfinished record is ${duration(lagMs)} old.`];
+}
+
+async function loadShareProgress(name: string, members: Member[]): Promise<Progress[]> {
+  const { groups } = await adminUnchecked("describe_share_group_offsets", {
+    groups: [{ group_id: name, topics: null }],
+  });
+  const topics = check(groups[0]).topics.map((topic) => topic.topic_name);
+  const state = check(await adminUnchecked("describe_share_state", { group_id: name, topics }));
+  const owners = ownersOf(members);
+  return state.topics.flatMap((topic) =>
+    topic.partitions.map((reported) => {
+      const id = { topic: topic.name, partition: reported.partition_index };
+      const p: Partial<typeof reported> = reported.error ? {} : reported;
+      const [lag, oldest] = [amount(p.lag), amount(p.oldest_timestamp)];
+      const lagMs = lag === 0 ? 0 : oldest && Math.max(Date.now() - oldest, 0);
+      const [verdict, reason] = explainBacklog(lag, lagMs, owners.has(partitionName(id)));
+      const deliveries = {
+        inFlight: amount(p.in_flight),
+        waiting: amount(p.waiting),
+        redeliveries: amount(p.redeliveries),
+        deadLetters: amount(p.dead_letters),
+        discarded: amount(p.discarded),
+        expired: amount(p.expired),
+      };
+      return {
+        ...id,
+        committed: offset(p.start_offset),
+        end: offset(p.end_offset),
+        lag,
+        lagMs,
+        verdict,
+        reason,
+        deliveries,
+      };
+    }),
+  );
+}
+
+async function describe(listing: Listing): Promise<Group> {
+  const membership = await loadMembership(listing);
+  const loadProgress = listing.type === "share" ? loadShareProgress : loadCommitProgress;
+  return {
+    ...listing,
+    ...membership,
+    progress: await loadProgress(listing.name, membership.members),
+  };
+}
+
+/** For a group that is not listed, its coordinator's error says why. */
+export async function loadGroup(name: string): Promise<Group> {
+  const { groups } = await loadListing();
+  return describe(
+    groups.find((group) => group.name === name) ?? { name, type: "classic", state: "Unknown" },
+  );
+}
+
+/** Takes a few requests for each group, and leaves out those that cannot be described now. */
+async function loadGroups(): Promise<Group[]> {
+  const groups = await mapConcurrently((await loadListing()).groups, (listing) =>
+    optional(describe(listing)),
+  );
+  return groups.filter((group) => group !== undefined);
+}
+
+export const useListing = () => useQuery(["group listing"], loadListing);
+export const useGroups = () => useQuery(["groups"], loadGroups);
+
+/** The groups that read a topic, each with its progress in that topic only. */
+export function readersOf(topic: string, groups: Group[]): Group[] {
+  return groups
+    .map((group) => ({ ...group, progress: group.progress.filter((p) => p.topic === topic) }))
+    .filter((group) => group.progress.length > 0);
+}

@@ -1,0 +1,179 @@
+import { sum } from "../../lib/collections";
+import { byteRate, bytes, compact, count, plural } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { link } from "../../lib/router";
+import { type Broker, useBrokers, useCluster, useController } from "../../model/cluster";
+import { loadMinIsr } from "../../model/configs";
+import { useGroups, useListing } from "../../model/groups";
+import { findings } from "../../model/health";
+import { ITEMS_PER_REQUEST, type Topic, useTopics } from "../../model/topics";
+import { type Usage, useHistory, useTopicUsage } from "../../model/traffic";
+import { Button } from "../../ui/controls";
+import { openDialog } from "../../ui/Dialog";
+import { Card, Name, Page, Stat, Stats } from "../../ui/layout";
+import { Empty, Loaded, Notice } from "../../ui/status";
+import { type Column, numeric, Table } from "../../ui/Table";
+import { groupRow, LAG_COLUMNS, NAME_COLUMN, NoGroups } from "../groups/Groups";
+import { CreateTopic } from "../topics/dialogs";
+import { BrokerTable } from "./Brokers";
+import { LoadCharts } from "./LoadCharts";
+
+const TOP = 5;
+
+interface Props {
+  brokers: Broker[];
+  topics: Topic[];
+}
+
+function Health({ brokers, topics }: Props) {
+  const degraded = topics
+    .filter((topic) => topic.underReplicated > 0)
+    .slice(0, ITEMS_PER_REQUEST)
+    .map((topic) => topic.name);
+  const minIsr = useQuery(["min isr", degraded], () => loadMinIsr(degraded), 30_000);
+  const found = findings(brokers, useController().data, topics, minIsr.data ?? new Map());
+  return (
+    <section class="stack" aria-label="Health">
+      {found.length === 0 && (
+        <Notice tone="good" title="The cluster is healthy.">
+          Every partition has a leader, and all replicas are in sync.
+        </Notice>
+      )}
+      {found.map(({ tone, title, detail, path }) => (
+        <Notice
+          key={title + detail}
+          tone={tone}
+          title={title}
+          action={<a href={link(path, path[0] === "topics" ? { show: "unhealthy" } : {})}>View</a>}
+        >
+          {detail}
+        </Notice>
+      ))}
+    </section>
+  );
+}
+
+function Totals({ brokers, topics }: Props) {
+  const load = useHistory().data?.at(-1)?.cluster;
+  const usage = useTopicUsage().data;
+  const groups = useListing().data?.groups;
+  const own = topics.filter((topic) => !topic.internal);
+  const down = brokers.filter((broker) => broker.state !== "up").length;
+  return (
+    <Stats>
+      <Stat
+        label="Brokers"
+        value={`${brokers.length - down} of ${brokers.length}`}
+        note={down ? `${down} down` : "all up"}
+        tone={down ? "bad" : undefined}
+      />
+      <Stat
+        label="Topics"
+        value={count(own.length)}
+        note={plural(
+          sum(own, (topic) => topic.partitions.length),
+          "partition",
+        )}
+      />
+      <Stat
+        label="Groups"
+        value={count(groups?.length)}
+        note={groups && `${count(groups.filter((group) => group.state !== "Empty").length)} active`}
+      />
+      <Stat
+        label="Stored"
+        value={bytes(usage && sum([...usage.values()], (topic) => topic.stored))}
+        note="with replicas"
+      />
+      <Stat label="Produced" value={compact(load?.recordsIn)} note="records per second" />
+      <Stat label="Consumed" value={compact(load?.recordsOut)} note="records per second" />
+    </Stats>
+  );
+}
+
+const TOPIC_COLUMNS: Column<{ name: string } & Partial<Usage>>[] = [
+  { title: "Topic", cell: (row) => <Name kind="topics" name={row.name} /> },
+  numeric("Produced", (row) => row.bytesIn, byteRate),
+  numeric("Consumed", (row) => row.bytesOut, byteRate),
+  numeric("Size", (row) => row.size, bytes),
+];
+
+function BusiestTopics({ topics }: { topics: Topic[] }) {
+  const usage = useTopicUsage().data;
+  const rows = topics
+    .filter((topic) => !topic.internal)
+    .map(({ name, id }) => ({ name, ...usage?.get(id) }));
+  rows.sort((a, b) => (b.bytesIn ?? 0) - (a.bytesIn ?? 0) || (b.size ?? 0) - (a.size ?? 0));
+  return (
+    <Card
+      title="Busiest topics"
+      actions={<a href={link(["topics"], { sort: "-Produced" })}>All topics</a>}
+    >
+      <Table
+        rows={rows.slice(0, TOP)}
+        rowKey={(row) => row.name}
+        columns={TOPIC_COLUMNS}
+        empty={
+          <Empty
+            icon="topics"
+            title="No topics yet"
+            action={
+              <Button icon="plus" onClick={() => openDialog(<CreateTopic />)}>
+                Create topic
+              </Button>
+            }
+          />
+        }
+      />
+    </Card>
+  );
+}
+
+function LaggingGroups() {
+  return (
+    <Card
+      title="Groups with the most lag"
+      actions={<a href={link(["groups"], { sort: "-Lag" })}>All groups</a>}
+    >
+      <Loaded query={useGroups()}>
+        {(groups) => (
+          <Table
+            rows={groups
+              .map(groupRow)
+              .sort((a, b) => (b.lag ?? 0) - (a.lag ?? 0))
+              .slice(0, TOP)}
+            rowKey={(row) => row.name}
+            columns={[NAME_COLUMN, ...LAG_COLUMNS]}
+            empty={<NoGroups />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function Overview() {
+  const [cluster, brokers, topics] = [useCluster(), useBrokers(), useTopics()];
+  const data = brokers.data && topics.data && { brokers: brokers.data, topics: topics.data };
+  const error = brokers.error ?? topics.error;
+  return (
+    <Page title="Overview" about={`Cluster ${cluster.data?.cluster_id ?? ""}`}>
+      <Loaded query={{ data, error }}>
+        {(props) => (
+          <>
+            {!error && <Health {...props} />}
+            <Totals {...props} />
+            <LoadCharts />
+            <div class="columns">
+              <BusiestTopics topics={props.topics} />
+              <LaggingGroups />
+            </div>
+            <Card title="Brokers">
+              <BrokerTable brokers={props.brokers} />
+            </Card>
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

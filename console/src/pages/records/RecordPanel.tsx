@@ -1,0 +1,176 @@
+// One record, with its key and value as JSON, text or hex.
+
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { bytesOf, type Pair, type Side } from "../../api/records";
+import { type Bytes, hexDump, toEscaped, toPrintable } from "../../decode/bytes";
+import { isJson, prettyTokens } from "../../decode/json";
+import { download } from "../../lib/download";
+import { bytes, timestamp, words } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { loadRow, type Row } from "../../model/scan";
+import { Button, Segments } from "../../ui/controls";
+import { openDialog } from "../../ui/Dialog";
+import { Card } from "../../ui/layout";
+import { Badge, Empty, Loaded, Notice } from "../../ui/status";
+import { Produce } from "./Produce";
+
+type View = "JSON" | "Text" | "Hex";
+
+const SHOWN_BYTES_MAX = 256 << 10;
+const COLORED_TOKENS_MAX = 10_000;
+const SHOWN_HEADERS_MAX = 200;
+
+function format(view: View, data: Bytes, json = "") {
+  if (view !== "JSON")
+    return (view === "Hex" ? hexDump : toEscaped)(data.subarray(0, SHOWN_BYTES_MAX));
+  const tokens = prettyTokens(json);
+  if (tokens.length > COLORED_TOKENS_MAX) return tokens.map(({ text }) => text).join("");
+  return tokens.map(({ kind, text }, i) =>
+    kind === "plain" ? (
+      text
+    ) : (
+      <span key={i} class={`json-${kind}`}>
+        {text}
+      </span>
+    ),
+  );
+}
+
+function inspect(row: Row, side: Side) {
+  const data = bytesOf(row.record, side);
+  const text = row[side]?.json ?? (data ? toPrintable(data) : undefined);
+  const json = text && text.length <= SHOWN_BYTES_MAX && isJson(text) ? text : undefined;
+  const views: View[] = json ? ["JSON", "Text", "Hex"] : ["Text", "Hex"];
+  const best: View = json ? "JSON" : text ? "Text" : "Hex";
+  return { data, json, views, best };
+}
+
+function Data({ topic, row, side }: { topic: string; row: Row; side: Side }) {
+  const { data, json, views, best } = useMemo(() => inspect(row, side), [row, side]);
+  const [view, setView] = useState(best);
+  const content = useMemo(() => data && format(view, data, json), [view, data, json]);
+  const decoded = row[side];
+  return (
+    <section class="stack" aria-label={words(side)}>
+      <div class="row spread">
+        <div class="row">
+          <h3>{words(side)}</h3>
+          <span class="muted">{data ? bytes(data.length) : "null"}</span>
+          {decoded?.json && <Badge>Schema {decoded.schemaId}</Badge>}
+        </div>
+        {data && content && (
+          <div class="row">
+            <Segments
+              label="View"
+              value={view}
+              onChange={setView}
+              options={views.map((v) => [v, v] as const)}
+            />
+            <Button
+              kind="quiet"
+              icon="download"
+              label={`Download the ${side}`}
+              onClick={() =>
+                download(`${topic}-${row.record.partition}-${row.record.offset}.${side}`, [data])
+              }
+            />
+          </div>
+        )}
+      </div>
+      {decoded?.error && (
+        <Notice tone="warn" title={`Not decoded with schema ${decoded.schemaId}:`}>
+          {decoded.error}
+        </Notice>
+      )}
+      {content && <pre class={view.toLowerCase()}>{content}</pre>}
+      {data && data.length > SHOWN_BYTES_MAX && (
+        <small>
+          These are the first {bytes(SHOWN_BYTES_MAX)}. Download the {side} to see the rest.
+        </small>
+      )}
+    </section>
+  );
+}
+
+function Headers({ headers }: { headers: Pair[] }) {
+  const show = (data: Bytes | null) =>
+    data ? <code>{format("Text", data)}</code> : <i class="muted">null</i>;
+  return (
+    <section class="stack" aria-label="Headers">
+      <div class="row">
+        <h3>Headers</h3>
+        <span class="muted">{headers.length || "none"}</span>
+      </div>
+      {headers.length > 0 && (
+        <dl class="facts">
+          {headers.slice(0, SHOWN_HEADERS_MAX).map((header, i) => (
+            <div key={i}>
+              <dt>{show(bytesOf(header, "key"))}</dt>
+              <dd>{show(bytesOf(header, "value"))}</dd>
+            </div>
+          ))}
+        </dl>
+      )}
+      {headers.length > SHOWN_HEADERS_MAX && <small>Export the record to see the rest.</small>}
+    </section>
+  );
+}
+
+interface Props {
+  topic: string;
+  id: string;
+  /** The record, if it is in the table. Otherwise it is fetched, as for a shared link. */
+  loaded?: Row;
+  onClose: () => void;
+}
+
+export function RecordPanel({ topic, id, loaded, onClose }: Props) {
+  const query = useQuery(
+    ["record", topic, id],
+    async () => loaded ?? (await loadRow(topic, id)) ?? null,
+    0,
+  );
+  useLayoutEffect(() => {
+    const onKey = (event: KeyboardEvent) =>
+      event.key === "Escape" && !document.querySelector("dialog") && onClose();
+    addEventListener("keydown", onKey);
+    return () => removeEventListener("keydown", onKey);
+  }, [onClose]);
+  const [partition, offset] = id.split(":");
+  const record = query.data?.record;
+  const actions = (
+    <div class="row">
+      {record && (
+        <Button icon="send" onClick={() => openDialog(<Produce topic={topic} original={record} />)}>
+          Resend
+        </Button>
+      )}
+      <Button kind="quiet" icon="close" label="Close the record" onClick={onClose} />
+    </div>
+  );
+  return (
+    <div class="record-panel">
+      <Card
+        title={`Partition ${partition}, offset ${offset}`}
+        about={record && `${timestamp(record.timestamp)} · ${record.timestamp}`}
+        actions={actions}
+      >
+        <Loaded query={query}>
+          {(row) =>
+            row ? (
+              <>
+                <Data topic={topic} row={row} side="key" />
+                <Data topic={topic} row={row} side="value" />
+                <Headers headers={row.record.headers} />
+              </>
+            ) : (
+              <Empty icon="search" title="No record at this offset">
+                It was deleted or compacted, is a transaction marker, or is not written yet.
+              </Empty>
+            )
+          }
+        </Loaded>
+      </Card>
+    </div>
+  );
+}

@@ -1,0 +1,222 @@
+import { useState } from "preact/hooks";
+import { admin } from "../../api/admin";
+import { hasCode } from "../../api/http";
+import { plural } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import {
+  type Acl,
+  ALLOW,
+  CLUSTER,
+  CLUSTER_NAME,
+  DENY,
+  deleteAcl,
+  LITERAL,
+  loadAcls,
+  OPERATIONS,
+  type Operation,
+  operationName,
+  PREFIXED,
+  RESOURCES,
+  TOPIC,
+} from "../../model/acls";
+import { Button, Checkbox, Input, Select } from "../../ui/controls";
+import { FormDialog, openDialog } from "../../ui/Dialog";
+import { Card, Page } from "../../ui/layout";
+import { Badge, Empty, Loaded, Notice } from "../../ui/status";
+import { actions, type Column, FilteredTable } from "../../ui/Table";
+
+type Rule = Omit<Acl, "operation">;
+
+const permission = (rule: Rule) => (rule.permission_type === ALLOW ? "Allow" : "Deny");
+
+function resourcePhrase({ resource_type, resource_name, resource_pattern_type }: Rule): string {
+  const type = RESOURCES.get(resource_type)?.name.toLowerCase();
+  if (resource_type === CLUSTER) return "the cluster";
+  if (resource_pattern_type === PREFIXED)
+    return `every ${type} that starts with “${resource_name}”`;
+  return resource_name === "*" ? `every ${type}` : `the ${type} “${resource_name}”`;
+}
+
+function sentence(rule: Rule, operations: string[]): string {
+  return `${permission(rule)} ${operations.join(", ")} on ${resourcePhrase(rule)} for ${rule.principal}, from ${rule.host === "*" ? "any host" : rule.host}.`;
+}
+
+function CreateAcls() {
+  const [draft, setDraft] = useState<Rule>({
+    principal: "",
+    host: "",
+    permission_type: ALLOW,
+    resource_type: TOPIC,
+    resource_name: "",
+    resource_pattern_type: LITERAL,
+  });
+  const [checked, setChecked] = useState<Operation[]>([]);
+  const bind = <K extends keyof Rule>(key: K) => ({
+    value: draft[key],
+    onChange: (value: Rule[K]) => setDraft({ ...draft, [key]: value }),
+  });
+  const offered = RESOURCES.get(draft.resource_type)?.operations ?? [];
+  const operations = offered.filter((name) => checked.includes(name));
+  const rule = {
+    ...draft,
+    principal: draft.principal.includes(":") ? draft.principal : `User:${draft.principal}`,
+    host: draft.host || "*",
+    ...(draft.resource_type === CLUSTER && {
+      resource_name: CLUSTER_NAME,
+      resource_pattern_type: LITERAL,
+    }),
+  };
+  const complete = draft.principal && rule.resource_name && operations.length > 0;
+  const run = () =>
+    admin("create_acls", {
+      creations: operations.map((name) => ({ ...rule, operation: OPERATIONS[name] })),
+    }).then(() => `Created ${plural(operations.length, "ACL")}.`);
+  return (
+    <FormDialog title="Create ACLs" action="Create" wide disabled={!complete} run={run}>
+      <div class="fields">
+        <Input label="Principal" placeholder="User:name" {...bind("principal")} />
+        <Select
+          label="Permission"
+          options={[
+            [ALLOW, "Allow"],
+            [DENY, "Deny"],
+          ]}
+          {...bind("permission_type")}
+        />
+        <Input label="Host" placeholder="Any" {...bind("host")} />
+      </div>
+      <div class="fields">
+        <Select
+          label="Resource type"
+          options={Array.from(RESOURCES, ([type, { name }]) => [type, name] as const)}
+          {...bind("resource_type")}
+        />
+        {draft.resource_type !== CLUSTER && (
+          <>
+            <Select
+              label="Pattern"
+              options={[
+                [LITERAL, "Literal"],
+                [PREFIXED, "Prefixed"],
+              ]}
+              {...bind("resource_pattern_type")}
+            />
+            <Input
+              label="Resource name"
+              placeholder="A name, or * for all"
+              {...bind("resource_name")}
+            />
+          </>
+        )}
+      </div>
+      <fieldset class="choices">
+        <legend>Operations</legend>
+        {offered.map((name) => (
+          <Checkbox
+            key={name}
+            label={name}
+            value={checked.includes(name)}
+            onChange={(on) =>
+              setChecked(on ? [...checked, name] : checked.filter((other) => other !== name))
+            }
+          />
+        ))}
+      </fieldset>
+      {complete && (
+        <Notice tone={rule.permission_type === DENY ? "warn" : "info"}>
+          {sentence(rule, operations)}
+        </Notice>
+      )}
+    </FormDialog>
+  );
+}
+
+function DeleteAcl({ acl }: { acl: Acl }) {
+  return (
+    <FormDialog
+      title="Delete this ACL?"
+      action="Delete ACL"
+      destructive
+      run={() => deleteAcl(acl).then(() => "Deleted the ACL.")}
+    >
+      <Notice tone="info">{sentence(acl, [operationName(acl)])}</Notice>
+      <p>
+        {acl.permission_type === ALLOW
+          ? "Clients that depend on it lose this permission at once."
+          : "The principal gets this permission at once if another ACL allows it."}
+      </p>
+    </FormDialog>
+  );
+}
+
+const COLUMNS: Column<Acl>[] = [
+  {
+    title: "Principal",
+    value: (acl) => acl.principal,
+    cell: (acl) => <span class="name">{acl.principal}</span>,
+    kind: "wrap",
+  },
+  {
+    title: "Permission",
+    value: permission,
+    cell: (acl) => (
+      <Badge tone={acl.permission_type === ALLOW ? "good" : "bad"}>{permission(acl)}</Badge>
+    ),
+  },
+  { title: "Operation", value: operationName },
+  { title: "Resource type", value: (acl) => RESOURCES.get(acl.resource_type)?.name },
+  { title: "Resource name", value: (acl) => acl.resource_name, kind: "wrap" },
+  {
+    title: "Pattern",
+    value: (acl) => (acl.resource_pattern_type === PREFIXED ? "Prefixed" : "Literal"),
+  },
+  { title: "Host", value: (acl) => (acl.host === "*" ? "Any" : acl.host) },
+  actions((acl) => (
+    <Button kind="danger" onClick={() => openDialog(<DeleteAcl acl={acl} />)}>
+      Delete
+    </Button>
+  )),
+];
+
+export function Acls() {
+  const query = useQuery(["acls"], loadAcls);
+  return (
+    <Page
+      title="ACLs"
+      about="The same rules apply to Kafka clients, the REST API and this console. Deny overrides Allow."
+      actions={
+        query.data && (
+          <Button kind="primary" icon="plus" onClick={() => openDialog(<CreateAcls />)}>
+            Create ACLs
+          </Button>
+        )
+      }
+    >
+      <Card>
+        {hasCode(query.error, "SECURITY_DISABLED") ? (
+          <Empty icon="lock" title="Authorization is off">
+            Every client may do everything. To use ACLs, set <code>authorizer.class.name</code> and{" "}
+            <code>super.users</code> on all brokers.
+          </Empty>
+        ) : (
+          <Loaded query={query}>
+            {(acls) => (
+              <FilteredTable
+                noun="ACLs"
+                rows={acls}
+                rowKey={(acl) => JSON.stringify(acl)}
+                columns={COLUMNS}
+                sort="Principal"
+                empty={
+                  <Empty icon="lock" title="No ACLs">
+                    Create ACLs to give users access to topics and groups.
+                  </Empty>
+                }
+              />
+            )}
+          </Loaded>
+        )}
+      </Card>
+    </Page>
+  );
+}

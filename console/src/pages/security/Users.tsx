@@ -1,0 +1,176 @@
+import { useState } from "preact/hooks";
+import { admin, type ResponseOf } from "../../api/admin";
+import { fromText, toBase64 } from "../../decode/bytes";
+import { useQuery } from "../../lib/query";
+import { link } from "../../lib/router";
+import { Button, Input } from "../../ui/controls";
+import { FormDialog, openDialog } from "../../ui/Dialog";
+import { Card, Facts, Page } from "../../ui/layout";
+import { Empty, Loaded, Notice } from "../../ui/status";
+import { actions, type Column, FilteredTable } from "../../ui/Table";
+
+type User = ResponseOf<"describe_user_scram_credentials">["results"][number];
+
+const NEW_CREDENTIALS = [
+  { mechanism: 1, iterations: 4096 },
+  { mechanism: 2, iterations: 4096 },
+];
+
+const hashBits = (mechanism: number) => (mechanism === 1 ? 256 : 512);
+const mechanismsOf = (user: User) =>
+  user.credential_infos.map(({ mechanism }) => `SCRAM-SHA-${hashBits(mechanism)}`).join(", ");
+const useUsers = () =>
+  useQuery(
+    ["users"],
+    async () => (await admin("describe_user_scram_credentials", { users: null })).results,
+  );
+
+/** Sends only the salted hash, as Kafka's clients do. */
+async function setPassword(
+  name: string,
+  password: string,
+  credentials = NEW_CREDENTIALS,
+): Promise<void> {
+  const key = await crypto.subtle.importKey("raw", fromText(password), "PBKDF2", false, [
+    "deriveBits",
+  ]);
+  const upsertions = [];
+  for (const { mechanism, iterations } of credentials) {
+    const salt = crypto.getRandomValues(new Uint8Array(24));
+    const bits = hashBits(mechanism);
+    const salted = new Uint8Array(
+      await crypto.subtle.deriveBits(
+        { name: "PBKDF2", hash: `SHA-${bits}`, salt, iterations },
+        key,
+        bits,
+      ),
+    );
+    upsertions.push({
+      name,
+      mechanism,
+      iterations,
+      salt: toBase64(salt),
+      salted_password: toBase64(salted),
+    });
+  }
+  await admin("alter_user_scram_credentials", { upsertions });
+}
+
+function EditUser({ user }: { user?: User }) {
+  const [name, setName] = useState(user?.user ?? "");
+  const [password, setText] = useState("");
+  const taken = useUsers().data?.some((other) => !user && other.user === name);
+  const run = () =>
+    setPassword(name, password, user?.credential_infos).then(() =>
+      user ? `Changed the password of ${name}.` : `Created the user ${name}.`,
+    );
+  return (
+    <FormDialog
+      title={user ? `Change the password of ${name}` : "Create a user"}
+      action={user ? "Change password" : "Create"}
+      disabled={taken || !isSecureContext}
+      run={run}
+    >
+      {!isSecureContext && (
+        <Notice tone="warn">
+          Browsers hash passwords only over HTTPS or on localhost. Enable TLS, or use{" "}
+          <code>flotilla user</code>.
+        </Notice>
+      )}
+      {user ? (
+        <p>Clients with the old password can no longer log in.</p>
+      ) : (
+        <Input
+          label="Name"
+          required
+          hint={taken ? "This user already exists." : undefined}
+          value={name}
+          onChange={setName}
+        />
+      )}
+      <Input
+        label="Password"
+        type="password"
+        autocomplete="new-password"
+        required
+        value={password}
+        onChange={setText}
+      />
+    </FormDialog>
+  );
+}
+
+function DeleteUser({ user }: { user: User }) {
+  const run = async () => {
+    const deletions = user.credential_infos.map(({ mechanism }) => ({
+      name: user.user,
+      mechanism,
+    }));
+    await admin("alter_user_scram_credentials", { deletions });
+    return `Deleted the user ${user.user}.`;
+  };
+  return (
+    <FormDialog title={`Delete the user ${user.user}?`} action="Delete user" destructive run={run}>
+      <p>Clients can no longer log in with this user's password. Its ACLs and quotas stay.</p>
+      <Facts facts={{ "Credentials to delete": mechanismsOf(user) }} />
+    </FormDialog>
+  );
+}
+
+const COLUMNS: Column<User>[] = [
+  {
+    title: "User",
+    value: (u) => u.user,
+    cell: (u) => <span class="name">{u.user}</span>,
+    kind: "wrap",
+  },
+  { title: "Mechanisms", value: mechanismsOf },
+  {
+    title: "Permissions",
+    cell: (u) => <a href={link(["acls"], { q: `User:${u.user}` })}>View ACLs</a>,
+  },
+  actions((u) => (
+    <>
+      <Button onClick={() => openDialog(<EditUser user={u} />)}>Change password</Button>
+      <Button kind="danger" onClick={() => openDialog(<DeleteUser user={u} />)}>
+        Delete
+      </Button>
+    </>
+  )),
+];
+
+export function Users() {
+  const query = useUsers();
+  return (
+    <Page
+      title="Users"
+      about="Users whose passwords the cluster stores. OAuth, Kerberos and certificate users are not listed."
+      actions={
+        query.data && (
+          <Button kind="primary" icon="plus" onClick={() => openDialog(<EditUser />)}>
+            Create user
+          </Button>
+        )
+      }
+    >
+      <Card>
+        <Loaded query={query}>
+          {(users) => (
+            <FilteredTable
+              noun="users"
+              rows={users}
+              rowKey={(u) => u.user}
+              columns={COLUMNS}
+              sort="User"
+              empty={
+                <Empty icon="user" title="No users">
+                  Create a user for each application that connects to a SASL listener.
+                </Empty>
+              }
+            />
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}

@@ -1,0 +1,131 @@
+import { hasCode } from "../../api/http";
+import { sum } from "../../lib/collections";
+import { byteRate, bytes, compact, count, plural } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { TOPIC } from "../../model/configs";
+import { readersOf, useGroups } from "../../model/groups";
+import { totalRates } from "../../model/rates";
+import { loadTopics, recordCount, type Topic, useRanges } from "../../model/topics";
+import { usePartitionUsage } from "../../model/traffic";
+import { Button } from "../../ui/controls";
+import { openDialog } from "../../ui/Dialog";
+import { Card, Page, Stat, Stats, Tabs } from "../../ui/layout";
+import { Empty, Loaded } from "../../ui/status";
+import { FilteredTable } from "../../ui/Table";
+import { GROUP_COLUMNS, groupRow, NoGroups } from "../groups/Groups";
+import { Produce } from "../records/Produce";
+import { Records } from "../records/Records";
+import { Settings } from "../Settings";
+import { DeleteRecords, DeleteTopic } from "./dialogs";
+import { Partitions } from "./Partitions";
+import { TopicState } from "./Topics";
+
+const TABS = [
+  ["records", "Records"],
+  ["partitions", "Partitions"],
+  ["groups", "Groups"],
+  ["settings", "Settings"],
+] as const;
+
+function Totals({ topic }: { topic: Topic }) {
+  const ranges = useRanges(topic).data;
+  const usage = usePartitionUsage(topic.name).data;
+  const parts = usage?.size ? [...usage.values()] : undefined;
+  const rates = parts && totalRates(parts);
+  return (
+    <Stats>
+      <Stat
+        label="Records"
+        value={count(ranges && recordCount(ranges))}
+        note="counted by offsets"
+      />
+      <Stat
+        label="Size"
+        value={bytes(parts && sum(parts, (p) => p.size))}
+        note={parts && `${bytes(sum(parts, (p) => p.stored))} with replicas`}
+      />
+      <Stat
+        label="Partitions"
+        value={count(topic.partitions.length)}
+        note={`${plural(topic.replicas, "replica")} each`}
+      />
+      <Stat
+        label="Produced"
+        value={byteRate(rates?.bytesIn)}
+        note={rates && `${compact(rates.recordsIn)} records/s`}
+      />
+      <Stat
+        label="Consumed"
+        value={byteRate(rates?.bytesOut)}
+        note={rates && `${compact(rates.recordsOut)} records/s`}
+      />
+    </Stats>
+  );
+}
+
+function Readers({ topic }: { topic: string }) {
+  return (
+    <Card>
+      <Loaded query={useGroups()}>
+        {(groups) => (
+          <FilteredTable
+            noun="groups"
+            rows={readersOf(topic, groups).map(groupRow)}
+            rowKey={(g) => g.name}
+            columns={GROUP_COLUMNS}
+            sort="Group"
+            empty={<NoGroups />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function TopicPage({ name, tab = "records" }: { name: string; tab?: string }) {
+  const query = useQuery(["topic", name], async () => (await loadTopics([name]))[0], 3000);
+  if (hasCode(query.error, "UNKNOWN_TOPIC_OR_PARTITION")) {
+    return (
+      <Page title={name} parent="Topics">
+        <Empty icon="topics" title="This topic does not exist">
+          It may have been deleted.
+        </Empty>
+      </Page>
+    );
+  }
+  const topic = query.data;
+  const actions = topic && !topic.internal && (
+    <>
+      <Button onClick={() => openDialog(<DeleteRecords topic={topic} />)}>Delete records</Button>
+      <Button kind="danger" onClick={() => openDialog(<DeleteTopic topic={topic} />)}>
+        Delete topic
+      </Button>
+      <Button kind="primary" icon="send" onClick={() => openDialog(<Produce topic={name} />)}>
+        Produce record
+      </Button>
+    </>
+  );
+  return (
+    <Page
+      title={name}
+      parent="Topics"
+      badges={topic && <TopicState topic={topic} />}
+      actions={actions}
+    >
+      <Loaded query={query}>
+        {() =>
+          topic && (
+            <>
+              <Totals topic={topic} />
+              <Tabs base={["topics", name]} current={tab} tabs={TABS} />
+              {tab === "records" && <Records key={topic.id} topic={topic} />}
+              {tab === "partitions" && <Partitions topic={topic} />}
+              {tab === "groups" && <Readers topic={name} />}
+              {tab === "settings" && <Settings type={TOPIC} name={name} />}
+            </>
+          )
+        }
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,105 @@
+import { useMemo } from "preact/hooks";
+import { groupBy } from "../../lib/collections";
+import { byteRate, bytes, compact, count } from "../../lib/format";
+import { useParam } from "../../lib/router";
+import { type Group, summarize, useGroups } from "../../model/groups";
+import { type Topic, useTopics } from "../../model/topics";
+import { type Usage, useTopicUsage } from "../../model/traffic";
+import { Button, Segments } from "../../ui/controls";
+import { openDialog } from "../../ui/Dialog";
+import { Card, Name, Page } from "../../ui/layout";
+import { Badge, Empty, Loaded } from "../../ui/status";
+import { type Column, FilteredTable, numeric } from "../../ui/Table";
+import { CreateTopic } from "./dialogs";
+
+export function TopicState({ topic: { offline, underReplicated } }: { topic: Topic }) {
+  if (offline > 0) return <Badge tone="bad">{count(offline)} offline</Badge>;
+  if (underReplicated > 0)
+    return <Badge tone="warn">{count(underReplicated)} under-replicated</Badge>;
+  return <Badge tone="good">Healthy</Badge>;
+}
+
+const COLUMNS: Column<Topic & { usage?: Usage; lag?: number }>[] = [
+  { title: "Topic", value: (t) => t.name, cell: (t) => <Name kind="topics" name={t.name} /> },
+  {
+    title: "State",
+    value: (t) => (t.offline ? 0 : t.underReplicated ? 1 : 2),
+    cell: (t) => <TopicState topic={t} />,
+  },
+  numeric("Partitions", (t) => t.partitions.length),
+  numeric("Replicas", (t) => t.replicas),
+  numeric("Size", (t) => (t.offline ? undefined : t.usage?.size), bytes),
+  numeric("Records/s", (t) => t.usage?.recordsIn, compact),
+  numeric("Produced", (t) => t.usage?.bytesIn, byteRate),
+  numeric("Consumed", (t) => t.usage?.bytesOut, byteRate),
+  numeric("Highest lag", (t) => t.lag),
+];
+
+function highestLags(groups: Group[] = []): Map<string, number> {
+  const lags = new Map<string, number>();
+  for (const [topic, progress] of groups.flatMap((group) => [
+    ...groupBy(group.progress, (p) => p.topic),
+  ])) {
+    const { lag } = summarize(progress);
+    if (lag !== undefined) lags.set(topic, Math.max(lag, lags.get(topic) ?? 0));
+  }
+  return lags;
+}
+
+export function Topics() {
+  const [topics, usage, groups] = [useTopics(), useTopicUsage().data, useGroups().data];
+  const [show, setShow] = useParam("show");
+  const rows = useMemo(() => {
+    const lags = highestLags(groups);
+    return (topics.data ?? [])
+      .filter((t) =>
+        show === "unhealthy"
+          ? t.offline + t.underReplicated > 0
+          : t.internal === (show === "internal"),
+      )
+      .map((t) => ({ ...t, usage: usage?.get(t.id), lag: lags.get(t.name) }));
+  }, [topics.data, usage, groups, show]);
+  return (
+    <Page
+      title="Topics"
+      about="Sizes count one replica. Lag is in records, for the group that is furthest behind."
+      actions={
+        <Button kind="primary" icon="plus" onClick={() => openDialog(<CreateTopic />)}>
+          Create topic
+        </Button>
+      }
+    >
+      <Card>
+        <Loaded query={topics}>
+          {() => (
+            <FilteredTable
+              noun="topics"
+              rows={rows}
+              rowKey={(t) => t.name}
+              columns={COLUMNS}
+              sort="Topic"
+              tools={
+                <Segments
+                  label="Show"
+                  value={show}
+                  onChange={setShow}
+                  options={[
+                    ["", "Regular"],
+                    ["internal", "Internal"],
+                    ["unhealthy", "Unhealthy"],
+                  ]}
+                />
+              }
+              empty={
+                <Empty icon="topics" title={`No ${show} topics`}>
+                  {!show &&
+                    "Create a topic to start. Topics that your user may not describe are hidden."}
+                </Empty>
+              }
+            />
+          )}
+        </Loaded>
+      </Card>
+    </Page>
+  );
+}
