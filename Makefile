@@ -10,7 +10,7 @@ OPTIONS := ARGS B CASE CHAOS CUT DIR FROM FUZZ_SEED GROWTH_MB HALF HASH_SEEDS \
   ROUNDS_BENCH ROWS \
   SAN SANITIZED_SEEDS SCALE SEED SET SHARDS SHORT STOPS SYSTEMS TARGET TESTS \
   TIME TOGETHER V WORKLOAD WRITE
-OPTIONS += DISTROS KEEP LIBRAFT_ASSERTS WERROR
+OPTIONS += CONSOLE DISTROS KEEP LIBRAFT_ASSERTS WERROR
 $(foreach o,$(OPTIONS),$(if $(filter environment,$(origin $(o))),$(eval undefine $(o))))
 CC ?= gcc
 ifeq ($(origin CC),default)
@@ -27,7 +27,8 @@ WARN := -std=c11 -D_GNU_SOURCE -Wall -Wextra -Wpedantic -Wconversion \
   -Wformat=2 -Wswitch-enum
 # Warnings are errors for developers and in CI, but not for the goals of a user,
 # whose compiler may be newer than ours. WERROR=1 or WERROR=0 overrides this.
-USER_GOALS := all run install deps deb portable image image-archive clean
+USER_GOALS := all run install deps deb portable image image-archive clean \
+  console-deps
 WERROR ?= $(if $(filter-out $(USER_GOALS),$(MAKECMDGOALS)),1,0)
 ifeq ($(WERROR),1)
 WARN += -Werror

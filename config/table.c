@@ -418,6 +418,18 @@ const struct config_key config_broker_table[] = {
     STATIC("connections.max.reauth.ms", LONG, "0", 0, INT64_MAX, NULL,
         "Time within which SASL clients must reauthenticate. With 0, only "
         "clients with tokens must, when the token expires."),
+    STATIC("console.cluster.name", STRING, "", INT64_MIN, INT64_MAX, NULL,
+        "A name, such as Production, that the console shows on every page."),
+    STATIC("console.schema.registry.basic.auth.user.info", PASSWORD, NULL,
+        INT64_MIN, INT64_MAX, NULL, "USER:PASSWORD for the schema registry."),
+    STATIC("console.schema.registry.ssl.truststore.location", STRING, "",
+        INT64_MIN, INT64_MAX, NULL,
+        "PEM file that verifies the schema registry's certificate. Empty "
+        "uses the system's certificates."),
+    STATIC("console.schema.registry.url", STRING, "", INT64_MIN, INT64_MAX,
+        NULL,
+        "Schema registry with which the console decodes Avro. Every user of "
+        "http.listener can read its schemas."),
     NO_OP("controlled.shutdown.enable", BOOLEAN, "true", true, INT64_MIN,
         INT64_MAX, NULL,
         "No effect: a broker always hands over its leaderships when it is "

@@ -60,4 +60,14 @@
 /* Browsers drop cookies of more than 4096 bytes. */
 #define LIMIT_REST_COOKIE 4000
 
+/* Array elements of an admin request. The three bytes of "{}," can become a
+ * struct of a hundred, and the request is encoded on the event loop. */
+#define LIMIT_ADMIN_ELEMENTS 20000
+/* How long an admin request is retried: one election. After that, the console
+ * shows the parts that succeeded. */
+#define LIMIT_ADMIN_RETRY_MS 1500
+/* Schema registry lookups in flight on a shard, and the size of a response. */
+#define LIMIT_SCHEMA_LOOKUPS 16
+#define LIMIT_SCHEMA_BYTES ((size_t)1 << 20)
+
 #endif

@@ -4,14 +4,12 @@
 #include "http/auth/origin.h"
 #include "http/call/call_impl.h"
 #include "http/confluent/proxy.h"
+#include "http/console/console.h"
 #include "http/v1/v1.h"
 
 /* The first matching route wins. */
 static const struct rest_api *const apis[] = {
-    &v1_api,
-    &confluent_v2_api,
-    &confluent_v3_api,
-    NULL,
+    &v1_api, &confluent_v2_api, &confluent_v3_api, &console_api, NULL,
 };
 
 static bool serves_method(const struct rest_route *route,

@@ -14,13 +14,14 @@ PACKAGES := gcc make pkgconf ca-certificates xz-utils $(PACKAGES_LIBRARIES) \
 unless_installed = $(if $(shell command -v $(1)),,$(2))
 PACKAGES_FOREIGN = kcat curl openssl maven krb5-kdc krb5-admin-server krb5-user \
   libsasl2-modules-gssapi-mit python3-gssapi faketime strace \
-  g++ rapidjson-dev libcurl4-openssl-dev \
+  g++ rapidjson-dev libcurl4-openssl-dev $(call unless_installed,chromium,chromium) \
   $(call unless_installed,javac,default-jdk-headless) \
   $(call unless_installed,npm,nodejs npm) \
   $(call unless_installed,go,golang-go) $(call unless_installed,cargo,cargo)
 
-.PHONY: deps deps-foreign
-deps:
+.PHONY: deps deps-broker deps-foreign
+deps: deps-broker console-deps
+deps-broker:
 	@./make/deps.sh $(PACKAGES)
 deps-foreign: deps
 	@./make/deps.sh $(PACKAGES_FOREIGN)

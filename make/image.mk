@@ -29,7 +29,7 @@ image-archive: deps
 	@./make/deps.sh $(PACKAGES_IMAGE) $(if $(IMAGE_ROOT),gcc-aarch64-linux-gnu)
 	@$(if $(IMAGE_ROOT),./make/sysroot.sh $(ARCH) $(IMAGE_ROOT) $(PACKAGES_LIBRARIES) \
 	  $(filter-out binutils,$(PACKAGES_IMAGE)))
-	@$(MAKE) --no-print-directory $(IMAGE_MAKE) WERROR=$(WERROR) \
+	@$(MAKE) --no-print-directory $(IMAGE_MAKE) WERROR=$(WERROR) $(CONSOLE_REQUIRED) \
 	  $(IMAGE_B)/flotilla
 	@python3 deploy/image/build.py --binary $(IMAGE_B)/flotilla --output $(IMAGE) \
 	  $(IMAGE_FROM) --time $$(git log -1 --format=%ct 2>/dev/null || echo 0)

@@ -27,7 +27,7 @@ for_files = printf '%s\n' $(1) | xargs -r -P $$(nproc) -n 8
 # lint-tidy reports clang's warnings too, which saves lint-clang's time.
 lint-fast: lint-deps
 	@$(MAKE) --no-print-directory $(JOBS) lint-warnings lint-layers lint-headers \
-	  lint-symbols lint-selftest lint-format lint-python lint-tidy
+	  lint-symbols lint-selftest lint-format lint-python lint-console lint-tidy
 lint: lint-fast
 	@$(MAKE) --no-print-directory lint-cppcheck
 lint-quick:
@@ -35,6 +35,7 @@ lint-quick:
 	sources=$$(echo "$$changed" | grep '\.[ch]$$' | xargs) && \
 	$(MAKE) --no-print-directory $(JOBS) LINT_FILES="$$sources" lint-layers lint-ruff \
 	  $${sources:+lint-format lint-tidy} \
+	  $$(echo "$$changed" | grep -q '^console/' && echo lint-console) \
 	  $$(echo "$$changed" | grep -v -E '^(tests|jepsen)/' | grep -q '\.py$$' && echo lint-mypy)
 lint-deps: deps
 	@./make/deps.sh clang-tidy

@@ -17,7 +17,7 @@ LIBS_PORTABLE = $(LDFLAGS) $(RAFT_A) $(B)/static/libisal.a $(B)/static/libsmartc
 .PHONY: portable
 portable: deps
 	@./make/deps.sh $(PACKAGES_PORTABLE)
-	@$(MAKE) --no-print-directory $(JOBS) WERROR=$(WERROR) all $(PORTABLE)
+	@$(MAKE) --no-print-directory $(JOBS) WERROR=$(WERROR) $(CONSOLE_REQUIRED) all $(PORTABLE)
 $(B)/static/libisal.a:
 	@echo "  LIBS $(@D)"
 	$(Q)CC="$(CC)" ./make/static.sh $(@D)

@@ -31,7 +31,7 @@ UNIT_QUICK := $(filter-out $(UNIT_SLOW),$(UNIT_BIN))
 
 # Parts run side by side, so everything that they share is built before.
 check-programs: $(B)/venv/.requirements all $(B)/sim_main $(UNIT_QUICK)
-test-programs: check-programs $(UNIT_SLOW) $(JEPSEN_PROGRAMS)
+test-programs: check-programs $(UNIT_SLOW) $(JEPSEN_PROGRAMS) console-tools
 test-packages: deps-foreign
 	@./make/deps.sh $(PACKAGES_JEPSEN)
 $(B)/venv/.requirements: tests/requirements.txt

@@ -3,8 +3,8 @@
 
 # A local cluster of three brokers: make run ARGS='-n 1 --port 9192'
 ARGS ?=
-run: deps
-	@$(MAKE) --no-print-directory -j$$(nproc) all
+run: deps-broker
+	@$(MAKE) --no-print-directory -j$$(nproc) console-deps all
 	@exec ./$(B)/flotilla dev $(ARGS)
 
 # Foreign clients and their own suites against three brokers; SET=short takes

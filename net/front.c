@@ -267,8 +267,11 @@ static void front_shard_open(struct broker_shard *s)
     struct shared *shared = broker_front_shared(s->broker);
     s->clients->connections = connections_new(s, &shared->large_responses);
     s->clients->router = router_new(s);
-    if (certificates_number(front_certificates(s->broker), 0).listener !=
-        NULL) {
+    /* The console may reach its schema registry over TLS. */
+    const char *registry = broker_config_get(c, "console.schema.registry.url");
+    if ((registry != NULL && registry[0] != '\0') ||
+        certificates_number(front_certificates(s->broker), 0).listener !=
+            NULL) {
         s->clients->tls = env_tls_new(s->env);
     }
     s->clients->usage =

@@ -31,6 +31,7 @@ for library in libuv1-dev libisal-dev zlib1g-dev libsnappy-dev \
     cat "/usr/share/doc/$library/copyright"
 done >>copyright
 printf '\n\n==== libraft ====\n\n' | cat - "$build/libraft/copyright" >>copyright
+cat "$build/console/licenses.txt" >>copyright
 cat >changelog <<EOF
 flotilla ($version) unstable; urgency=medium
 

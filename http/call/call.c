@@ -53,6 +53,9 @@ void call_end(struct call *c)
     env_timer_stop(&c->timer);
     call_kafka_cancel(c);
     call_work_cancel(c);
+    if (c->cancel != NULL) {
+        c->cancel(&c->pub);
+    }
     env_defer(c->pub.shard->env, &c->free_later);
 }
 

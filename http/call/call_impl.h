@@ -18,6 +18,7 @@ struct rest_shard {
     /* Queues for worker threads. Only the first call of each is running, which
      * leaves the other threads to the disks. */
     struct call *work, *logins;
+    unsigned n_schema_lookups;
     struct rest_passwords *passwords;
     struct rest_producers *producers;
     bool closing;
@@ -58,6 +59,7 @@ struct call {
     struct rest_identity identity;
     struct cleanup *cleanups;
     unsigned holds;
+    rest_step cancel; /* stops an operation that holds the call; or NULL */
     struct env_deferred free_later;
     bool streaming, events, has_policy;
     bool synced;                      /* see rest_metadata_sync */

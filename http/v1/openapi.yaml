@@ -6,6 +6,7 @@ info:
     Any broker serves any request, with the ACLs and quotas of the authenticated user.
     64-bit integers are accepted as numbers or strings. They are returned as numbers, or as
     strings if the query has `int64=string`.
+    `/v1/console/openapi.json` describes the additional routes of the web console.
   license: {name: Apache-2.0, identifier: Apache-2.0}
 security: [{}, {basic: []}, {bearer: []}, {session: []}, {certificate: []}]
 

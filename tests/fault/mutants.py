@@ -35,7 +35,8 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPIES = os.path.join(ROOT, "build-mutants")
 FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata", "coordinator",
-           "broker", "net", "http", "admin", "tools", "tests", "make", "jepsen")
+           "broker", "net", "http", "admin", "tools", "tests", "make", "jepsen",
+           "console")
 LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
 PAGE_TABLE = "| defect | detected by | first failure |\n| --- | --- | --- |\n"
@@ -137,7 +138,7 @@ def copy_tree(to):
         for folder in FOLDERS + tuple(built):
             if os.path.isdir(os.path.join(ROOT, folder)):
                 shutil.copytree(os.path.join(ROOT, folder), os.path.join(to, folder),
-                                ignore=shutil.ignore_patterns("corpus"))
+                                ignore=shutil.ignore_patterns("corpus", "node_modules"))
     for folder in FOLDERS:
         copy_folder(os.path.join(ROOT, folder), os.path.join(to, folder))
     copy_file(os.path.join(ROOT, "Makefile"), os.path.join(to, "Makefile"))
@@ -151,7 +152,7 @@ def copy_folder(source, target):
         shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
     for name in names:
         path = os.path.join(source, name)
-        if name == "corpus":
+        if name in ("corpus", "node_modules"):
             continue
         if os.path.isdir(path):
             copy_folder(path, os.path.join(target, name))

@@ -13,10 +13,11 @@ fi
 
 cp -L /etc/resolv.conf "$root/etc/resolv.conf"
 printf '127.0.0.1 localhost %s\n' "$(uname -n)" >"$root/etc/hosts"
-# pip trusts the same certificate authorities as this machine.
+# pip and npm trust the same certificate authorities as this machine.
 if [ -e /etc/ssl/certs/ca-certificates.crt ]; then
     cp /etc/ssl/certs/ca-certificates.crt "$root/etc/host-ca.crt"
     printf '[global]\ncert = /etc/host-ca.crt\n' >"$root/etc/pip.conf"
+    echo 'export NODE_EXTRA_CA_CERTS=/etc/host-ca.crt' >"$root/etc/profile.d/host-ca.sh"
 fi
 
 mount --bind "$root" "$root"

@@ -1,0 +1,130 @@
+/* POST /v1/admin/{api}: one of Kafka's admin requests, as JSON. The browser
+ * combines the responses, so the broker has no second implementation of them.
+ */
+#include "http/call/kafka.h"
+#include "http/console/console_impl.h"
+#include "http/console/message_json.h"
+#include "http/limits.h"
+
+/* console/scripts/apis.py reads this table. A version fixes the fields of the
+ * JSON. APIs that carry records, join groups or issue tokens are left out. */
+static const struct admin_api {
+    int16_t key, version;
+} admin_apis[] = {
+    {API_ALTER_CLIENT_QUOTAS, 1},
+    {API_ALTER_PARTITION_REASSIGNMENTS, 1},
+    {API_ALTER_SHARE_GROUP_OFFSETS, 0},
+    {API_ALTER_USER_SCRAM_CREDENTIALS, 0},
+    {API_CONSUMER_GROUP_DESCRIBE, 1},
+    {API_CREATE_ACLS, 3},
+    {API_CREATE_PARTITIONS, 3},
+    {API_CREATE_TOPICS, 7},
+    {API_DELETE_ACLS, 3},
+    {API_DELETE_GROUPS, 2},
+    {API_DELETE_RECORDS, 2},
+    {API_DELETE_TOPICS, 6},
+    {API_DESCRIBE_ACLS, 3},
+    {API_DESCRIBE_AUDIT, 0},
+    {API_DESCRIBE_CLIENT_QUOTAS, 1},
+    {API_DESCRIBE_CLUSTER, 2},
+    {API_DESCRIBE_CONFIGS, 4},
+    {API_DESCRIBE_GROUPS, 6},
+    {API_DESCRIBE_LOG_DIRS, 5},
+    {API_DESCRIBE_PRODUCERS, 0},
+    {API_DESCRIBE_QUORUM, 2},
+    {API_DESCRIBE_SHARE_GROUP_OFFSETS, 1},
+    {API_DESCRIBE_SHARE_STATE, 0},
+    {API_DESCRIBE_STATISTICS, 0},
+    {API_DESCRIBE_TRANSACTIONS, 0},
+    {API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0},
+    {API_EXPLAIN_GROUP, 0},
+    {API_INCREMENTAL_ALTER_CONFIGS, 1},
+    {API_INIT_PRODUCER_ID, 4},
+    {API_LIST_GROUPS, 5},
+    {API_LIST_OFFSETS, 7},
+    {API_LIST_PARTITION_REASSIGNMENTS, 0},
+    {API_LIST_TRANSACTIONS, 2},
+    {API_METADATA, 12},
+    {API_OFFSET_COMMIT, 9},
+    {API_SHARE_GROUP_DESCRIBE, 1},
+    {API_STREAMS_GROUP_DESCRIBE, 0},
+};
+
+/* With its field names, JSON is about this much larger than the structs. */
+#define JSON_EXPANSION 4
+
+struct admin_call {
+    const struct codec_api *api;
+    int16_t version;
+    int64_t broker; /* -1: the request's owners */
+    const void *request, *response;
+};
+
+static void write_response(struct rest_call *call)
+{
+    const struct admin_call *a = call->state;
+    message_to_json(a->api->response, a->version, a->response, &call->out);
+}
+
+static void on_response(struct rest_call *call, const void *response)
+{
+    struct admin_call *a = call->state;
+    a->response = response;
+    rest_work(call, call->arena.used * JSON_EXPANSION, write_response,
+              rest_respond_ok);
+}
+
+static void send_request(struct rest_call *call)
+{
+    const struct admin_call *a = call->state;
+    bool retry = a->broker < 0 && a->api->key != API_METADATA;
+    const struct rest_kafka_options options = {
+        .api_key = a->api->key,
+        .version = a->version,
+        .request = a->request,
+        .done = on_response,
+        .retry_ms = retry ? LIMIT_ADMIN_RETRY_MS : REST_NO_RETRY,
+        .to_broker = a->broker >= 0,
+        .broker = (node_id)a->broker,
+    };
+    rest_kafka_with(call, &options);
+}
+
+static void read_request(struct rest_call *call)
+{
+    struct admin_call *a = call->state;
+    const char *why = NULL;
+    a->request = message_from_json(a->api->request, a->version, call->json,
+                                   &call->arena, &why);
+    if (a->request == NULL) {
+        rest_fail(call, HTTP_BAD_REQUEST, "Invalid %s request: %s.",
+                  a->api->name, why);
+    }
+}
+
+static const struct admin_api *find_api(struct wire_str name)
+{
+    for (size_t i = 0; i < sizeof admin_apis / sizeof *admin_apis; i++) {
+        if (wire_str_is(name, codec_api_find(admin_apis[i].key)->name)) {
+            return &admin_apis[i];
+        }
+    }
+    return NULL;
+}
+
+void console_post_admin(struct rest_call *call)
+{
+    const struct admin_api *row = find_api(rest_path(call, "api"));
+    if (row == NULL) {
+        rest_fail(call, HTTP_NOT_FOUND,
+                  "There is no such admin API. See /v1/console/openapi.json.");
+        return;
+    }
+    struct admin_call *a = REST_NEW(call, struct admin_call, 1);
+    *a = (struct admin_call){
+        .api = codec_api_find(row->key), .version = row->version, .broker = -1};
+    call->state = a;
+    if (rest_query_int(call, "broker", 0, INT32_MAX, &a->broker)) {
+        rest_work(call, call->body.size, read_request, send_request);
+    }
+}

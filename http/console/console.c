@@ -1,0 +1,33 @@
+#include "broker/shard/shard.h"
+#include "http/console/console_impl.h"
+
+const char *console_setting(const struct rest_call *call, const char *key)
+{
+    const char *value =
+        broker_config_get(broker_static_config(call->shard->broker), key);
+    return value != NULL ? value : "";
+}
+
+static void get_settings(struct rest_call *call)
+{
+    json_out_object(&call->out, NULL);
+    json_out_text(&call->out, "cluster_name",
+                  console_setting(call, "console.cluster.name"));
+    json_out_bool(&call->out, "schema_registry",
+                  console_setting(call, CONSOLE_REGISTRY_KEY)[0] != '\0');
+    rest_respond(call, HTTP_OK);
+}
+
+static const struct rest_route routes[] = {
+    {"GET", "/", console_get_index, REST_PUBLIC},
+    {"GET", "/assets/{name}", console_get_asset, REST_PUBLIC},
+    {"GET", "/v1/console", get_settings, 0},
+    {"GET", "/v1/console/openapi.json", console_get_openapi, REST_PUBLIC},
+    {"POST", "/v1/admin/{api}", console_post_admin, 0},
+    {"GET", "/v1/schemas/ids/{id}", console_get_schema, 0},
+    {"GET", "/v1/schemas/subjects/{subject}/versions/{version}",
+     console_get_subject_version, 0},
+    {0},
+};
+
+const struct rest_api console_api = {.routes = routes};

@@ -1,0 +1,23 @@
+/* The handlers of the console's routes. */
+#ifndef HTTP_CONSOLE_CONSOLE_IMPL_H
+#define HTTP_CONSOLE_CONSOLE_IMPL_H
+
+#include "http/console/console.h"
+
+/* console.c: a key of the broker's configuration; "" if it is not set. */
+const char *console_setting(const struct rest_call *call, const char *key);
+
+/* assets.c */
+void console_get_index(struct rest_call *call);
+void console_get_asset(struct rest_call *call);
+void console_get_openapi(struct rest_call *call);
+
+/* admin_apis.c */
+void console_post_admin(struct rest_call *call);
+
+/* registry.c */
+#define CONSOLE_REGISTRY_KEY "console.schema.registry.url"
+void console_get_schema(struct rest_call *call);
+void console_get_subject_version(struct rest_call *call);
+
+#endif
