@@ -325,3 +325,25 @@ def test_only_test_programs_link_the_library_with_asserts(tmp_path):
         (linked,) = [line for line in lines if f"-o {tmp_path}/{name} " in line]
         assert linked.count("libraft.a") == 1
         assert ("asserts/libraft.a" in linked) == asserts
+
+
+def test_the_console_is_optional_unless_it_is_required(tmp_path):
+    npm = tmp_path / "npm"
+    npm.write_text("#!/bin/sh\nexit 1\n")
+    npm.chmod(0o755)
+
+    def build(*options):
+        target = tmp_path / "build/console/assets.o"
+        return make(
+            tmp_path / "build", str(target), *options, PATH=f"{tmp_path}:{os.environ['PATH']}"
+        )
+
+    done = build()
+    assert done.returncode == 0
+    assert "Building without the web console" in done.stdout
+    assert "WEB" not in build().stdout
+    assert build("CONSOLE=1").returncode != 0
+    done = build("CONSOLE=0")
+    assert done.returncode == 0
+    assert "npm" not in done.stdout
+    assert '"resolved"' not in Path(ROOT, "console/package-lock.json").read_text()

@@ -42,6 +42,7 @@ COMPUTE, CLUSTER, ALONE, BENCHMARK = Kind
 
 SEEDS = "{python} tests/sim/seeds.py {build}/sim_main 1 "
 PYTEST = "{python} -m pytest -q --build {build} tests/integration"
+INTEGRATION = PYTEST + " --ignore tests/integration/console"
 SUITE = "{python} tests/harness/run.py --build {build} --port {port} --set "
 UPGRADE = "{python} tests/operations/upgrade_test.py --build {build} --port {port} --patience 3"
 CHAOS_SECONDS = os.environ.get("JEPSEN_TIME")
@@ -78,6 +79,7 @@ PARTS = [
     Part("unit", TEST, COMPUTE, "all unit tests", "{make} unit"),
     Part("lint", TEST, COMPUTE, "layers, headers, symbols, clang-format, clang-tidy, ruff, mypy",
          "{make} lint-fast"),
+    Part("console-unit", TEST, COMPUTE, "the unit tests of the web console", "{make} console-unit"),
     Part("sim-brief", TEST, COMPUTE, "one-minute seeds of whole brokers under constant faults",
          "{make} sim-brief N=100", "{make} sim-brief N=320"),
     Part("sim-gateway", TEST, COMPUTE, "one-minute seeds whose clients use gateway listeners",
@@ -99,7 +101,9 @@ PARTS = [
     upgrade(1, "35df6507d777"),
     upgrade(2, "5678aecd67c7"),
     Part("integration", TEST, CLUSTER, "the pytest tests of tests/integration",
-         PYTEST + " -m 'not slow'", PYTEST),
+         INTEGRATION + " -m 'not slow'", INTEGRATION),
+    Part("console", TEST, CLUSTER, "the web console in headless Chromium",
+         PYTEST + "/console -m 'not slow'", PYTEST + "/console"),
     suite("java", TEST, "Kafka's Java clients and tools"),
     suite("clients", TEST, "kcat, confluent-kafka, malformed frames, topic life cycles",
           sets="kcat,confluent,wire,rounds"),

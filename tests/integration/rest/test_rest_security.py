@@ -265,11 +265,34 @@ def allowed_over_kafka(cluster, authority, name):
     return allowed
 
 
+def allowed_over_admin(http, name):
+    """The routes that the console's pages use."""
+    requests = {key: (api, body) for key, (api, _, body) in kafka_requests(name).items()}
+    requests["offsets"] = "explain_group", {"group_id": name}
+    requests["delete"] = (
+        "delete_topics",
+        {"topics": [{"name": f"{name}-admin"}], "timeout_ms": 30000},
+    )
+    records = {
+        "produce": http.post(f"/topics/{name}/records", json={"records": [{"value": 1}]}),
+        "consume": http.get(f"/topics/{name}/records"),
+    }
+    allowed = {key for key, response in records.items() if response.is_success}
+    for key, (api, body) in requests.items():
+        if key not in records:
+            codes = re.findall(
+                r"'error_code': (-?\d+)", str(ok(http.post(f"/admin/{api}", json=body)))
+            )
+            if set(map(int, codes)) <= {0, UNKNOWN_GROUP}:
+                allowed.add(key)
+    return allowed
+
+
 @pytest.mark.parametrize("name", ACL_CASES)
 def test_same_verdicts(cluster, client, root, issuer, authority, set_password, name):
     acls, expected = ACL_CASES[name]
     produce(root, create(root, name), [{"value": 1}])
-    for way in ("basic", "bearer", "console", "kafka"):
+    for way in ("basic", "bearer", "console", "admin", "kafka"):
         create(root, f"{name}-{way}")  # to be deleted
     for acl in acls:
         verdict, operation, kind, *more = acl.split()
@@ -282,6 +305,7 @@ def test_same_verdicts(cluster, client, root, issuer, authority, set_password, n
         "console": allowed_over_http(
             logged_in(client, username=name, password="pw"), name, "console"
         ),
+        "admin": allowed_over_admin(logged_in(client, username=name, password="pw"), name),
         "kafka": allowed_over_kafka(cluster, authority, name),
     }
     assert verdicts == dict.fromkeys(verdicts, set(expected.split()))

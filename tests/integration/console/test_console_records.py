@@ -1,0 +1,172 @@
+"""The record browser."""
+
+import io
+import json
+from decimal import Decimal
+
+import fastavro
+from playwright.sync_api import expect
+
+MARKUP = "<script>throw 1</script><img src=x>"
+EXACT = f'{{"id":9223372036854775807,"price":1.10,"note":"{MARKUP}"}}'
+UNUSUAL = [
+    {"key": MARKUP, "value": EXACT, "headers": [(MARKUP, b"\xff"), ("a", None), ("a", b"")]},
+    {"key": b"\xc3\x28", "value": b"ok\xff\xfe\x00\xed\xa0\x80"},
+    {"key": "", "value": None},
+    {"key": None, "value": "\ufeffbyte order mark\r\nand CRLF"},
+]
+
+
+def contents(records):
+    return [(r.key(), r.value(), r.headers(), r.timestamp()) for r in records]
+
+
+def export(console):
+    console.click("Export")
+    return [json.loads(line) for line in console.downloaded(console.confirm).splitlines()]
+
+
+def test_unusual_records_survive_view_export_and_resend(console, cluster):
+    cluster.topic("unusual", UNUSUAL)
+    cluster.topic("resent")
+    cluster.topic("imported")
+    value = console.region("Value")
+    console.open("topics/unusual?record=0:0")
+    expect(value).to_contain_text(f'"id": 9223372036854775807, "price": 1.10, "note": "{MARKUP}"')
+    expect(console.region("Headers")).to_contain_text(MARKUP + r"\xff")
+    expect(console.main.locator("script, img")).to_have_count(0)
+    console.click("Open record 0:1")
+    expect(value).to_contain_text("6f 6b ff fe 00 ed a0 80")
+    console.click("Text", value)
+    expect(value).to_contain_text(r"ok\xff\xfe\x00\xed\xa0\x80")
+    assert console.downloaded(lambda: console.click("Download the value")) == UNUSUAL[1]["value"]
+
+    for offset in range(len(UNUSUAL)):
+        console.click(f"Open record 0:{offset}")
+        console.click("Resend")
+        console.fill({"Topic": "resent"})
+        console.field("Keep the original timestamp").check()
+        console.confirm()
+    assert cluster.http("/v1/topics/imported/records", {"records": export(console)}).status == 200
+    originals = contents(cluster.read("unusual", 4))
+    assert contents(cluster.read("resent", 4)) == originals
+    assert contents(cluster.read("imported", 4)) == originals
+
+
+def test_seek_search_and_export_beyond_one_page(console, cluster):
+    start = 1_700_000_000_000  # 03:43:20 on 2023-11-15 in the browser's time zone
+    cluster.call("topic create long --partitions 1 --config retention.ms=-1")
+    cluster.write(
+        "long",
+        (
+            {
+                "key": f"k{i}",
+                "value": f"v{i}",
+                "timestamp": start + 1000 * i,
+                "headers": {"padding": "." * 500, "lane": f"L{i % 10}"},
+            }
+            for i in range(5000)
+        ),
+    )
+    first = console.rows.first.locator("td").last
+    console.open("topics/long")
+    expect(first).to_have_text("v4999")
+    console.click("Next page")
+    expect(first).to_have_text("v4899")
+    console.click("Oldest")
+    expect(first).to_have_text("v0")
+    console.click("Next page")
+    expect(first).to_have_text("v100")
+    console.click("Previous page")
+    expect(first).to_have_text("v0")
+    for start, label, text, value in (
+        ("Offset", "From offset", "4321", "v4321"),
+        ("Time", "Since", "2023-11-15T03:44:21", "v61"),
+    ):
+        console.click(start)
+        console.main.get_by_label(label).fill(text)
+        console.click("Search")
+        expect(first).to_have_text(value)
+    console.page.reload()
+    expect(first).to_have_text("v61")
+
+    console.click("Oldest")
+    console.search("K4567")
+    console.shows("1 match among 5,000 records")
+    console.main.get_by_label("Search in").select_option("Values")
+    console.shows("No matching records")
+    console.main.get_by_label("Search in").select_option("Headers")
+    console.search("lane=L7")
+    expect(first).to_have_text("v7")
+    assert [r["value"] for r in export(console)] == [f"v{i}" for i in range(7, 5000, 10)]
+
+
+def test_live_tail_continues_when_the_leader_and_the_consoles_broker_die(console, cluster):
+    cluster.topic("tail", ["old"], partitions=3)
+    console.open("topics/tail?from=live")
+    console.shows("Following")
+    console.click("Produce record")
+    console.fill({"Key": "k", "Value": "typed"})
+    console.confirm()
+    expect(console.row("typed")).to_be_visible()
+    cluster.end(1)
+    try:
+        console.shows("Reconnecting")
+        cluster.write("tail", ({"value": f"v{i}", "partition": i % 3} for i in range(9)))
+    finally:
+        cluster.restart(1)
+        cluster.healthy()
+    console.shows("10 records since the tail started")
+    values = console.rows.locator("td:last-child").all_inner_texts()
+    assert sorted(values) == ["typed", *(f"v{i}" for i in range(9))]
+
+
+def test_avro_is_decoded_and_searched(console, cluster, registry):
+    place = {"type": "record", "name": "geo.Place", "fields": [{"name": "city", "type": "string"}]}
+    fields = {
+        "id": ("long", 2**63 - 1),
+        "low": ("long", -(2**63)),
+        "price": (
+            {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2},
+            Decimal("-0.05"),
+        ),
+        "ratio": ("float", Decimal("0.1")),
+        "place": (["null", "geo.Place"], {"city": "Zürich"}),
+        "size": ({"type": "enum", "name": "Size", "symbols": ["S", "XLARGE"]}, "XLARGE"),
+        "sizes": (
+            {"type": "map", "values": {"type": "array", "items": "Size"}},
+            {"a": ["S"], "b": []},
+        ),
+        "next": (["null", "Order"], None),
+        "paid": ("boolean", True),
+    }
+    schema = {
+        "type": "record",
+        "name": "shop.Order",
+        "fields": [{"name": name, "type": kind} for name, (kind, _) in fields.items()],
+    }
+    order = {name: value for name, (_, value) in fields.items()}
+    registry.documents |= {
+        "/schemas/ids/7": {
+            "schema": json.dumps(schema),
+            "references": [{"subject": "place", "version": 2}],
+        },
+        "/subjects/place/versions/2": {"schema": json.dumps(place)},
+    }
+    named, encoded = {}, io.BytesIO()
+    fastavro.parse_schema(place, named)
+    fastavro.schemaless_writer(encoded, fastavro.parse_schema(schema, named), order)
+    framed = b"\0\0\0\0\7" + encoded.getvalue()
+    cluster.topic("avro", [framed, framed[:-3], b"\0\0\0\0\x08?"])
+
+    console.open("topics/avro?record=0:0")
+    assert (
+        json.loads(console.region("Value").locator("pre").inner_text(), parse_float=Decimal)
+        == order
+    )
+    console.click("Open record 0:1")
+    console.shows("the record ends too early")
+    console.click("Open record 0:2")
+    console.shows("The schema registry does not have this schema")
+    console.search("xlarge")
+    console.shows("1 match among 3 records")
