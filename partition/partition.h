@@ -41,7 +41,8 @@ struct partition_config {
     double min_cleanable_dirty_ratio;
     int64_t delete_retention_ms;
     int64_t min_compaction_lag_ms, max_compaction_lag_ms;
-    bool throttled; /* its new replicas are: raft_host_throttle */
+    bool throttled;          /* its new replicas are: raft_host_throttle */
+    bool takes_dead_letters; /* of share groups */
 };
 
 /* What the partitions of one shard share: directory, bounded cache of open

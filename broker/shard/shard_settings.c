@@ -78,6 +78,8 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
 {
     const char *policy = effective(s, t, "cleanup.policy");
     const char *stamp = effective(s, t, "message.timestamp.type");
+    const char *letters =
+        effective(s, t, "errors.deadletterqueue.group.enable");
     struct partition_config c = {
         .cleanup_delete = policy != NULL && strstr(policy, "delete") != NULL,
         .cleanup_compact = policy != NULL && strstr(policy, "compact") != NULL,
@@ -107,6 +109,7 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
         .max_compaction_lag_ms = effective_int(s, t, "max.compaction.lag.ms"),
         .throttled = is_set(s, t, "leader.replication.throttled.replicas") ||
                      is_set(s, t, "follower.replication.throttled.replicas"),
+        .takes_dead_letters = letters != NULL && strcmp(letters, "true") == 0,
     };
     if ((strcmp(t->name, OFFSETS_TOPIC) == 0 ||
          strcmp(t->name, TRANSACTIONS_TOPIC) == 0) &&

@@ -9,7 +9,6 @@
 #include "config/iso_duration.h"
 #include "partition/limits.h"
 
-#define DLQ "errors.deadletterqueue."
 #define CREATE_MS 5000
 
 /* ---- settings ------------------------------------------------------------ */
@@ -83,10 +82,11 @@ static void read_policy(void *shard, struct wire_str group,
         .read_committed =
             is(s, group, "share.isolation.level", "read_committed"),
         .may_renew = is(s, group, "share.renew.acknowledge.enable", "true"),
-        .copies_records = is(s, group, DLQ "copy.record.enable", "true"),
+        .copies_records =
+            is(s, group, "errors.deadletterqueue.copy.record.enable", "true"),
     };
     snprintf(policy->dead_letter_topic, SHARE_NAME_SIZE, "%s",
-             setting(s, group, DLQ "topic.name"));
+             setting(s, group, "errors.deadletterqueue.topic.name"));
     snprintf(policy->time_header, SHARE_NAME_SIZE, "%s",
              setting(s, group, "share.delivery.time.header"));
 }
@@ -112,7 +112,8 @@ static void creation_start(struct shard_task *task)
         shard_task_end(task);
         return;
     }
-    c->config = (struct image_config){DLQ "group.enable", "true"};
+    c->config =
+        (struct image_config){"errors.deadletterqueue.group.enable", "true"};
     c->topic = (struct metadata_new_topic){.name = c->name,
                                            .n_partitions = -1,
                                            .replication_factor = -1,
@@ -151,24 +152,29 @@ static const char *check_target(struct broker_shard *s, const char *name,
                                 const struct image_topic *topic)
 {
     const struct broker_config *c = broker_static_config(s->broker);
-    const char *prefix = broker_config_get(c, DLQ "topic.name.prefix");
+    const char *prefix =
+        broker_config_get(c, "errors.deadletterqueue.topic.name.prefix");
     if (name[0] == '\0') {
-        return "the group no longer has one; set " DLQ "topic.name";
+        return "the group no longer has one; set "
+               "errors.deadletterqueue.topic.name";
     }
     if (strncmp(name, prefix, strlen(prefix)) != 0) {
-        return "its name must start with " DLQ "topic.name.prefix";
+        return "its name must start with "
+               "errors.deadletterqueue.topic.name.prefix";
     }
     if (topic == NULL &&
-        broker_config_bool(c, DLQ "auto.create.topics.enable")) {
+        broker_config_bool(
+            c, "errors.deadletterqueue.auto.create.topics.enable")) {
         create_topic(s, name);
         return "it could not be created yet";
     }
     if (topic == NULL) {
-        return "it does not exist; create it with " DLQ "group.enable=true";
+        return "it does not exist; create it with "
+               "errors.deadletterqueue.group.enable=true";
     }
-    const char *enabled = image_topic_config(topic, DLQ "group.enable");
-    if (topic->internal || enabled == NULL || strcmp(enabled, "true") != 0) {
-        return "it needs the setting " DLQ "group.enable=true";
+    struct partition_config config = shard_topic_settings(s, topic);
+    if (topic->internal || !config.takes_dead_letters) {
+        return "it needs the setting errors.deadletterqueue.group.enable=true";
     }
     return NULL;
 }

@@ -71,18 +71,24 @@ struct roster_settings roster_settings(const struct coordinator *c,
     struct roster_settings s =
         type == &share_group_type ? c->options.share : c->options.streams;
     const struct {
-        const char *suffix;
+        const char *share, *streams; /* NULL: no such key */
         int32_t *value;
     } overrides[] = {
-        {"session.timeout.ms", &s.session_ms},
-        {"heartbeat.interval.ms", &s.heartbeat_ms},
-        {"assignment.interval.ms", &s.assignment_interval_ms},
-        {"initial.rebalance.delay.ms", &s.initial_delay_ms},
-        {"num.standby.replicas", &s.standby_replicas},
+        {"share.session.timeout.ms", "streams.session.timeout.ms",
+         &s.session_ms},
+        {"share.heartbeat.interval.ms", "streams.heartbeat.interval.ms",
+         &s.heartbeat_ms},
+        {"share.assignment.interval.ms", "streams.assignment.interval.ms",
+         &s.assignment_interval_ms},
+        {NULL, "streams.initial.rebalance.delay.ms", &s.initial_delay_ms},
+        {NULL, "streams.num.standby.replicas", &s.standby_replicas},
     };
     for (size_t i = 0; i < sizeof overrides / sizeof *overrides; i++) {
-        char key[CONFIG_NAME_MAX];
-        snprintf(key, sizeof key, "%s.%s", type->name, overrides[i].suffix);
+        const char *key = type == &share_group_type ? overrides[i].share
+                                                    : overrides[i].streams;
+        if (key == NULL) {
+            continue;
+        }
         const char *value = image_resource_config(c->options.image,
                                                   CONFIG_GROUP, group_id, key);
         if (value != NULL) {

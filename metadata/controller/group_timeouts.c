@@ -7,30 +7,47 @@ struct timeout_keys {
     const char *of_group, *fallback, *min, *max;
 };
 
-#define KEYS(type, name)                                                   \
-    {                                                                      \
-        type "." name, "group." type "." name, "group." type ".min." name, \
-            "group." type ".max." name                                     \
-    }
-
 static const struct {
     struct timeout_keys session, heartbeat;
 } timeouts[] = {
-    {KEYS("consumer", "session.timeout.ms"),
-     KEYS("consumer", "heartbeat.interval.ms")},
-    {KEYS("share", "session.timeout.ms"),
-     KEYS("share", "heartbeat.interval.ms")},
-    {KEYS("streams", "session.timeout.ms"),
-     KEYS("streams", "heartbeat.interval.ms")},
+    {{"consumer.session.timeout.ms", "group.consumer.session.timeout.ms",
+      "group.consumer.min.session.timeout.ms",
+      "group.consumer.max.session.timeout.ms"},
+     {"consumer.heartbeat.interval.ms", "group.consumer.heartbeat.interval.ms",
+      "group.consumer.min.heartbeat.interval.ms",
+      "group.consumer.max.heartbeat.interval.ms"}},
+    {{"share.session.timeout.ms", "group.share.session.timeout.ms",
+      "group.share.min.session.timeout.ms",
+      "group.share.max.session.timeout.ms"},
+     {"share.heartbeat.interval.ms", "group.share.heartbeat.interval.ms",
+      "group.share.min.heartbeat.interval.ms",
+      "group.share.max.heartbeat.interval.ms"}},
+    {{"streams.session.timeout.ms", "group.streams.session.timeout.ms",
+      "group.streams.min.session.timeout.ms",
+      "group.streams.max.session.timeout.ms"},
+     {"streams.heartbeat.interval.ms", "group.streams.heartbeat.interval.ms",
+      "group.streams.min.heartbeat.interval.ms",
+      "group.streams.max.heartbeat.interval.ms"}},
 };
 
 /* Other group keys that broker keys bound. Without `min`, it is 0. */
 static const struct timeout_keys bounded[] = {
-    KEYS("share", "assignment.interval.ms"),
-    KEYS("share", "delivery.count.limit"),
-    KEYS("share", "partition.max.record.locks"),
-    KEYS("share", "record.lock.duration.ms"),
-    KEYS("streams", "assignment.interval.ms"),
+    {"share.assignment.interval.ms", "group.share.assignment.interval.ms",
+     "group.share.min.assignment.interval.ms",
+     "group.share.max.assignment.interval.ms"},
+    {"share.delivery.count.limit", "group.share.delivery.count.limit",
+     "group.share.min.delivery.count.limit",
+     "group.share.max.delivery.count.limit"},
+    {"share.partition.max.record.locks",
+     "group.share.partition.max.record.locks",
+     "group.share.min.partition.max.record.locks",
+     "group.share.max.partition.max.record.locks"},
+    {"share.record.lock.duration.ms", "group.share.record.lock.duration.ms",
+     "group.share.min.record.lock.duration.ms",
+     "group.share.max.record.lock.duration.ms"},
+    {"streams.assignment.interval.ms", "group.streams.assignment.interval.ms",
+     "group.streams.min.assignment.interval.ms",
+     "group.streams.max.assignment.interval.ms"},
     {"streams.num.standby.replicas", "group.streams.num.standby.replicas", NULL,
      "group.streams.max.standby.replicas"},
 };

@@ -148,6 +148,7 @@ static void begin(void)
     X(delete_retention_ms)       \
     X(min_compaction_lag_ms)     \
     X(max_compaction_lag_ms)     \
+    X(takes_dead_letters)        \
     X(throttled)
 
 /* As the topic's partitions have them now. */
