@@ -22,6 +22,7 @@
 #include "tools/commands/group/group_change.h"
 #include "tools/commands/group/group_explain.h"
 #include "tools/commands/group/group_verbs.h"
+#include "tools/commands/group/redrive.h"
 #include "tools/commands/debug/log.h"
 #include "tools/commands/node/node_replace.h"
 #include "tools/commands/node/node_command.h"
@@ -66,15 +67,17 @@ static const struct command commands[] = {
      produce_more, produce_options, produce_run},
     {"consume", "TOPIC...", CLI_SOME, "Print records.",
      consume_more, consume_options, consume_run},
-    {"group list", "", 0, "List the consumer groups.",
+    {"group list", "", 0, "List consumer, share and streams groups.",
      NULL, group_list_options, group_list_run},
     {"group describe", "GROUP", CLI_ANY, "Show members, offsets and lag.",
      NULL, group_describe_options, group_describe_run},
-    {"group explain", "GROUP", 1, "Explain why a consumer group is lagging.",
+    {"group explain", "GROUP", 1, "Explain why a group is lagging.",
      group_explain_more, group_explain_options, group_explain_run},
     {"group reset-offsets", "GROUP", 1, "Reset a group's committed offsets.",
      group_reset_offsets_more, group_reset_offsets_options,
      group_reset_offsets_run},
+    {"group redrive", "GROUP", 1, "Deliver a share group's dead letters again.",
+     redrive_more, redrive_options, redrive_run},
     {"group delete-offsets", "GROUP", 1, "Delete a group's committed offsets.",
      group_delete_offsets_more, group_delete_offsets_options,
      group_delete_offsets_run},

@@ -28,6 +28,7 @@ enum { OP_SET = 0, OP_DELETE = 1 };
 
 #define ENTITY_OPTIONS                                                \
     {"topic", 't', "TOPIC", "the configuration of a topic"},          \
+        {"group", 'g', "GROUP", "the configuration of a group"},      \
     {                                                                 \
         "node", 'n', "ID",                                            \
             "the configuration of one broker (default: cluster-wide)" \
@@ -68,15 +69,18 @@ const char config_get_more[] =
 const char config_set_more[] =
     "Examples:\n"
     "  flotilla config set --topic orders retention.ms=3600000\n"
+    "  flotilla config set --group workers share.retry.backoff.ms=1000\n"
     "  flotilla config set log.retention.ms=86400000\n"
     "  flotilla config set --topic orders --unset retention.ms\n";
 
 /* ---- the resource -------------------------------------------------------- */
-enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's */
+/* Kafka's */
+enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4, RESOURCE_GROUP = 32 };
 
 struct resource {
     int8_t type;
     char name[256];
+    const char *group;                 /* in place of the name; may be longer */
     char text[300];                    /* for people */
     char addresses[ADDRESS_TEXT_SIZE]; /* of the one broker that knows; "": any
                                           does */
@@ -94,8 +98,38 @@ static struct resource topic_resource(const char *name)
     return r;
 }
 
+static struct resource group_resource(const struct cli *cli)
+{
+    struct resource r = {.type = RESOURCE_GROUP,
+                         .group = cli_value(cli, "group", "")};
+    cli_once(cli, "group");
+    if (cli_has(cli, "topic") || cli_has(cli, "node")) {
+        cli_usage(cli, "--group cannot be used with --topic or --node.");
+    }
+    if (r.group[0] == '\0') {
+        cli_usage(cli, "--group: expected a group name.");
+    }
+    snprintf(r.text, sizeof r.text, "group %s", r.group);
+    return r;
+}
+
+static struct wire_str name_of(const struct resource *r)
+{
+    return wire_str_of(r->group != NULL ? r->group : r->name);
+}
+
+static enum config_scope scope_of(const struct resource *r)
+{
+    return r->type == RESOURCE_TOPIC   ? CONFIG_TOPIC
+           : r->type == RESOURCE_GROUP ? CONFIG_GROUP
+                                       : CONFIG_BROKER;
+}
+
 static struct resource given_resource(const struct cli *cli)
 {
+    if (cli_has(cli, "group")) {
+        return group_resource(cli);
+    }
     cli_once(cli, "topic");
     cli_once(cli, "node");
     const char *topic = cli_value(cli, "topic", NULL);
@@ -230,7 +264,7 @@ static bool ask(const struct cli *cli, const struct resource *r,
 {
     struct describe_configs_request_resource resource = {
         .resource_type = r->type,
-        .resource_name = wire_str_of(r->name),
+        .resource_name = name_of(r),
         .configuration_keys = keys,
         .n_configuration_keys = n_keys > 0 ? n_keys : -1};
     struct describe_configs_request request = {.resources = &resource,
@@ -352,7 +386,9 @@ static int no_key(const struct cli *cli, const struct resource *r,
                     "Unknown configuration key %s for %s. Run `flotilla config "
                     "get --%s --all` to see the keys.",
                     key, r->text,
-                    r->type == RESOURCE_TOPIC ? "topic NAME" : "node ID");
+                    r->type == RESOURCE_TOPIC   ? "topic NAME"
+                    : r->type == RESOURCE_GROUP ? "group NAME"
+                                                : "node ID");
 }
 
 int config_get_run(struct cli *cli)
@@ -442,7 +478,7 @@ static int send_changes(const struct cli *cli, const struct resource *r,
 {
     struct incremental_alter_configs_request_resource resource = {
         .resource_type = r->type,
-        .resource_name = wire_str_of(r->name),
+        .resource_name = name_of(r),
         .configs = c->list,
         .n_configs = c->n};
     struct incremental_alter_configs_request request = {
@@ -561,9 +597,8 @@ static int change_kept(const struct cli *cli, struct resource *r,
     }
     for (int i = 0; status == EXIT_DONE && i < c->n; i++) {
         if (c->list[i].config_operation == OP_SET) {
-            config_tell_idle(
-                cli, r->type == RESOURCE_TOPIC ? CONFIG_TOPIC : CONFIG_BROKER,
-                c->list[i].name.p, (size_t)c->list[i].name.n);
+            config_tell_idle(cli, scope_of(r), c->list[i].name.p,
+                             (size_t)c->list[i].name.n);
         }
     }
     r->changed = status == EXIT_DONE;

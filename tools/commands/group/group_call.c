@@ -1,6 +1,7 @@
 #include "tools/commands/group/group_call.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
@@ -123,8 +124,8 @@ static rd_kafka_resp_err_t error_of(rd_kafka_event_t *event, const char **text)
                                                : RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
-static int refused(const struct cli *cli, const struct group_call *wanted,
-                   rd_kafka_resp_err_t err, const char *text)
+int group_call_fail(const struct cli *cli, const struct group_call *wanted,
+                    rd_kafka_resp_err_t err, const char *text)
 {
     const char *done =
         wanted->op == RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS ||
@@ -172,7 +173,7 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
         }
         bool again = passes(err) && client_timeout_ms(cli) > AGAIN_MS;
         if (event != NULL && !again) {
-            *status = refused(cli, wanted, err, text);
+            *status = group_call_fail(cli, wanted, err, text);
         }
         client_call_end(call);
         if (!again) {
@@ -183,20 +184,24 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
 }
 
 /* States by the client library's names, as `group describe` has them. */
-static void add_group(json_t *rows, const struct list_groups_response_group *g)
+static void add_group(json_t *rows, const struct list_groups_response_group *g,
+                      const char *type)
 {
     char state[32] = "";
     if (g->group_state.n > 0) {
         snprintf(state, sizeof state, "%.*s", (int)g->group_state.n,
                  g->group_state.p);
     }
+    const char *shown = strcmp(type, "consumer") != 0
+                            ? state
+                            : rd_kafka_consumer_group_state_name(
+                                  rd_kafka_consumer_group_state_code(state));
     json_t *name = output_bytes(g->group_id.n > 0 ? g->group_id.p : "",
                                 (size_t)g->group_id.n);
-    json_object_setn_new(
-        rows, json_string_value(name), json_string_length(name),
-        json_pack("{s:o, s:s}", "group", name, "state",
-                  rd_kafka_consumer_group_state_name(
-                      rd_kafka_consumer_group_state_code(state))));
+    json_object_setn_new(rows, json_string_value(name),
+                         json_string_length(name),
+                         json_pack("{s:o, s:o, s:s}", "group", name, "state",
+                                   output_text(shown), "type", type));
 }
 
 static int16_t ask_list(const void *arg, struct wire_call call, int32_t node,
@@ -219,7 +224,11 @@ static int16_t ask_list(const void *arg, struct wire_call call, int32_t node,
         for (int i = 0; i < out.n_groups; i++) {
             struct wire_str type = out.groups[i].protocol_type;
             if (type.n <= 0 || wire_str_is(type, "consumer")) {
-                add_group(rows, &out.groups[i]);
+                add_group(rows, &out.groups[i], "consumer");
+            } else if (wire_str_is(type, "share")) {
+                add_group(rows, &out.groups[i], "share");
+            } else if (wire_str_is(type, "streams")) {
+                add_group(rows, &out.groups[i], "streams");
             }
         }
     }

@@ -18,11 +18,15 @@ struct group_call {
 bool group_call(const struct cli *cli, rd_kafka_t *rk,
                 const struct group_call *wanted, struct client_call *call,
                 int *status);
+/* Prints why the request failed, and returns the exit status. `text` is the
+ * broker's message, or NULL. */
+int group_call_fail(const struct cli *cli, const struct group_call *wanted,
+                    rd_kafka_resp_err_t err, const char *text);
 /* The partitions of the answer, each with an error of its own; for requests
  * about offsets. */
 const rd_kafka_topic_partition_list_t *group_call_partitions(
     const struct client_call *call);
-/* The consumer groups of all brokers, {group, state}, as `gather` gives them;
+/* The groups of all brokers, {group, state, type}, as `gather` gives them;
  * fills `g`. */
 json_t *group_call_list(const struct cli *cli, struct gather *g, int *status);
 /* What the group has committed, in order. NULL: *status, a sentence was

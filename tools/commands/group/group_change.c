@@ -10,6 +10,19 @@
 #include "tools/client/quorum_check.h"
 #include "tools/query/where.h"
 #include "tools/commands/group/group_dry_run.h"
+#include "tools/commands/group/membership.h"
+#include "tools/commands/group/share_offsets.h"
+
+/* The committed offsets, or a share group's start offsets, as group_committed.
+ */
+static rd_kafka_topic_partition_list_t *current_offsets(const struct cli *cli,
+                                                        rd_kafka_t *rk,
+                                                        bool share, int *status)
+{
+    const char *group = cli_argument(cli, 0);
+    return share ? share_offsets_list(cli, group, status)
+                 : group_committed(cli, rk, group, status);
+}
 
 /* ---- delete -------------------------------------------------------------- */
 const struct cli_option group_delete_options[] = {CLI_CLIENT_OPTIONS,
@@ -113,7 +126,9 @@ const struct cli_option group_delete_offsets_options[] = {
     {0}};
 const char group_delete_offsets_more[] =
     "No member may be subscribed to the topic. Consumers then start there\n"
-    "according to their auto.offset.reset.\n"
+    "according to their auto.offset.reset. A share group must have no "
+    "members,\n"
+    "and loses its delivery state in all partitions of the topic.\n"
     "Examples:\n"
     "  flotilla group delete-offsets billing --topic orders --dry-run\n"
     "  flotilla group delete-offsets billing --topic orders -p 3 --yes\n";
@@ -129,12 +144,12 @@ static bool is_wanted(const struct cli *cli,
  * was printed. */
 static rd_kafka_topic_partition_list_t *committed_there(const struct cli *cli,
                                                         rd_kafka_t *rk,
-                                                        int *status)
+                                                        bool share, int *status)
 {
     const char *group = cli_argument(cli, 0);
     const char *topic;
     rd_kafka_topic_partition_list_t *all =
-        group_committed(cli, rk, group, status);
+        current_offsets(cli, rk, share, status);
     rd_kafka_topic_partition_list_t *list =
         all != NULL ? rd_kafka_topic_partition_list_new(0) : NULL;
     for (int i = 0;
@@ -204,9 +219,20 @@ static int print_offsets_deleted(const struct cli *cli,
 
 static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
 {
-    int status;
+    bool share;
+    int status = membership_is_share(cli, cli_argument(cli, 0), &share);
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    if (share && cli_has(cli, "partition")) {
+        return cli_fail(cli, EXIT_USAGE,
+                        "--partition cannot be used with share group %s: its "
+                        "offsets are deleted by topic.",
+                        cli_argument(cli, 0));
+    }
     struct client_call call;
-    rd_kafka_topic_partition_list_t *list = committed_there(cli, rk, &status);
+    rd_kafka_topic_partition_list_t *list =
+        committed_there(cli, rk, share, &status);
     const struct group_call wanted = {
         .op = RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS,
         .group = cli_argument(cli, 0),
@@ -217,6 +243,8 @@ static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
     status = EXIT_DONE;
     if (cli_has(cli, "dry-run")) {
         status = group_dry_run_offsets(cli, wanted.group, false, list);
+    } else if (share) {
+        status = share_offsets_delete(cli, wanted.group, list);
     } else if (group_call(cli, rk, &wanted, &call, &status)) {
         const rd_kafka_topic_partition_list_t *done =
             group_call_partitions(&call);
@@ -267,12 +295,16 @@ const struct cli_option group_reset_offsets_options[] = {
      "only this topic (default: all with committed offsets)"},
     {"partition", 'p', "NUMBER",
      "only this partition of --topic (may be repeated)"},
+    {"share", 0, NULL,
+     "if the group does not exist, create it as a share group"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
 const char group_reset_offsets_more[] = WHERE_TIMES WHERE_OFFSETS
-    "The group must have no active members.\n"
+    "The group must have no active members. For a share group this sets the\n"
+    "start offsets, and discards acknowledgements, delivery counts and dead\n"
+    "letters that are not written yet.\n"
     "Examples:\n"
     "  flotilla group reset-offsets billing --to beginning --dry-run\n"
     "  flotilla group reset-offsets billing --topic orders --shift-by -100\n";
@@ -398,11 +430,24 @@ static int dry_reset(const struct cli *cli,
     return refused != EXIT_DONE ? refused : status;
 }
 
+static int alter_share_offsets(const struct cli *cli,
+                               const rd_kafka_topic_partition_list_t *before,
+                               rd_kafka_topic_partition_list_t *list)
+{
+    int status = share_offsets_alter(cli, cli_argument(cli, 0), list);
+    return status == EXIT_DONE ? print_reset(cli, before, list) : status;
+}
+
 static int reset(const struct cli *cli, rd_kafka_t *rk)
 {
-    int status;
+    bool share;
+    int status = membership_is_share(cli, cli_argument(cli, 0), &share);
+    if (status == EXIT_DONE && !share && cli_has(cli, "share")) {
+        share = true;
+        status = membership_check_new_share(cli, cli_argument(cli, 0));
+    }
     rd_kafka_topic_partition_list_t *before =
-        group_committed(cli, rk, cli_argument(cli, 0), &status);
+        status == EXIT_DONE ? current_offsets(cli, rk, share, &status) : NULL;
     if (before == NULL) {
         return status;
     }
@@ -421,9 +466,9 @@ static int reset(const struct cli *cli, rd_kafka_t *rk)
                 ? shift(cli, rk, before, list)
                 : where_resolve(cli, rk, where_option(cli, "to", ""), list);
         if (status == EXIT_DONE) {
-            status = cli_has(cli, "dry-run")
-                         ? dry_reset(cli, before, list)
-                         : alter_offsets(cli, rk, before, list);
+            status = cli_has(cli, "dry-run") ? dry_reset(cli, before, list)
+                     : share ? alter_share_offsets(cli, before, list)
+                             : alter_offsets(cli, rk, before, list);
         }
     }
     rd_kafka_topic_partition_list_destroy(before);

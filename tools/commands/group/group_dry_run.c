@@ -9,6 +9,7 @@
 #include "schema/describe_groups.h"
 #include "tools/client/client.h"
 #include "tools/client/coordinator_call.h"
+#include "tools/commands/group/membership.h"
 #include "tools/query/permissions.h"
 
 #define CLASSIC_VERSION 3 /* the first with rights */
@@ -135,6 +136,27 @@ static bool ask_classic(const struct cli *cli, const char *group,
     return true;
 }
 
+/* Overrides `s` for a share group or a streams group. Returns an exit status.
+ */
+static int check_other_types(const struct cli *cli, const char *group,
+                             struct standing *s)
+{
+    struct membership m;
+    int status = membership_describe(cli, group, &m);
+    if (m.group == NULL) {
+        return status;
+    }
+    const json_t *topics = json_object_get(m.group, "topics");
+    s->operations = m.operations;
+    s->members = json_array_size(json_object_get(m.group, "members")) > 0;
+    s->unknown = group_has_type(m.group, "share"); /* it must be empty */
+    for (size_t i = 0; s->members && i < json_array_size(topics); i++) {
+        mark_read(s, wire_str_of(json_string_value(json_array_get(topics, i))));
+    }
+    json_decref(m.group);
+    return EXIT_DONE;
+}
+
 /* Without a list in `s` any member is in the way. */
 static int dry_run_check(const struct cli *cli, const char *group,
                          enum acl_operation operation, const char *done,
@@ -145,6 +167,10 @@ static int dry_run_check(const struct cli *cli, const char *group,
         snprintf(what, sizeof what, "Group %.250s could not be described",
                  group);
         return client_no_answer(cli, what);
+    }
+    int status = s->members ? EXIT_DONE : check_other_types(cli, group, s);
+    if (status != EXIT_DONE) {
+        return status;
     }
     if (!permissions_allow(s->operations, operation)) {
         return permissions_lacking(cli, EXIT_FAILED, operation, ACL_GROUP,

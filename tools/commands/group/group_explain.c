@@ -7,6 +7,9 @@
 #include "schema/explain_group.h"
 #include "tools/client/coordinator_call.h"
 #include "tools/commands/group/group_verbs.h"
+#include "tools/commands/group/membership.h"
+#include "tools/commands/group/share_report.h"
+#include "tools/commands/group/streams_report.h"
 #include "tools/cli/output.h"
 #include "tools/commands/txn/txn_hanging.h"
 
@@ -29,7 +32,11 @@ const char group_explain_more[] =
     "  stuck    a member owns the partition, but its offset does not advance\n"
     "  waits    stuck, and an open transaction blocks read_committed "
     "consumers\n"
-    "  gone     no member owns the partition\n";
+    "  gone     no member owns the partition\n"
+    "In a share group, stuck means that old records are available and none is\n"
+    "in flight. It has two more states:\n"
+    "  delayed    no record is available, and some are in a backoff or delay\n"
+    "  archiving  dead letters are waiting to be written\n";
 
 /* ---- what its coordinator knows ------------------------------------------ */
 static int16_t explain_error(const void *response)
@@ -326,6 +333,7 @@ static void print(const struct cli *cli, json_t *group)
            json_array_size(json_object_get(group, "members")),
            json_array_size(json_object_get(group, "members")) == 1 ? "" : "s",
            (long long)json_integer_value(json_object_get(group, "lag")));
+    streams_report_print_problem(group);
     if (json_array_size(json_object_get(group, "offsets")) > 0) {
         printf("\n");
         output_table(cli, json_object_get(group, "offsets"), columns);
@@ -339,6 +347,12 @@ int group_explain_run(struct cli *cli)
     json_t *group = group_told(cli, &status);
     if (group == NULL) {
         return status;
+    }
+    if (group_has_type(group, "share")) {
+        share_report_explain(cli, group,
+                             cli_number(cli, "stuck", STUCK_S, 0, INT32_MAX));
+        json_decref(group);
+        return EXIT_DONE;
     }
     if (!explained(cli, group, true)) {
         json_decref(group);

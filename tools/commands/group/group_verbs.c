@@ -12,6 +12,9 @@
 #include "tools/client/coordinator_call.h"
 #include "tools/commands/group/group_call.h"
 #include "tools/commands/group/group_explain.h"
+#include "tools/commands/group/membership.h"
+#include "tools/commands/group/share_report.h"
+#include "tools/commands/group/streams_report.h"
 #include "tools/cli/output.h"
 #include "tools/client/quorum_check.h"
 #include "tools/query/where.h"
@@ -30,12 +33,23 @@ const struct cli_option group_describe_options[] = {
 
 /* ---- list ---------------------------------------------------------------- */
 
-int group_list_run(struct cli *cli)
+/* A list of consumer groups alone keeps the columns of earlier releases. */
+static void print_list(const struct cli *cli, json_t *rows)
 {
-    static const struct output_column columns[] = {
+    bool only_consumers = true;
+    for (size_t i = 0; only_consumers && i < json_array_size(rows); i++) {
+        only_consumers = group_has_type(json_array_get(rows, i), "consumer");
+    }
+    const struct output_column columns[] = {
         {"GROUP", "group", false, false},
         {"STATE", "state", false, false},
+        {"TYPE", "type", false, only_consumers},
         {0}};
+    output_table(cli, rows, columns);
+}
+
+int group_list_run(struct cli *cli)
+{
     struct gather g;
     int status = EXIT_FAILED;
     cli_output(cli);
@@ -47,7 +61,7 @@ int group_list_run(struct cli *cli)
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
     } else {
-        output_table(cli, rows, columns);
+        print_list(cli, rows);
     }
     json_decref(rows);
     if (!permissions_on_cluster(cli, ACL_DESCRIBE)) {
@@ -205,6 +219,10 @@ static void print_group(const struct cli *cli, json_t *group)
         output_json(group);
         return;
     }
+    if (group_has_type(group, "share")) {
+        share_report_print(cli, group);
+        return;
+    }
     char uncommitted[64] = "";
     int n = n_uncommitted(json_object_get(group, "offsets"));
     if (n > 0) {
@@ -220,7 +238,9 @@ static void print_group(const struct cli *cli, json_t *group)
               (long long)json_integer_value(json_object_get(group, "lag")),
               uncommitted);
     putchar('\n');
-    if (json_array_size(json_object_get(group, "members")) > 0) {
+    if (group_has_type(group, "streams")) {
+        streams_report_print(cli, group);
+    } else if (json_array_size(json_object_get(group, "members")) > 0) {
         printf("\n");
         output_table(cli, json_object_get(group, "members"), members);
     }
@@ -228,6 +248,44 @@ static void print_group(const struct cli *cli, json_t *group)
         printf("\n");
         output_table(cli, json_object_get(group, "offsets"), offsets);
     }
+}
+
+static bool add_streams_offsets(const struct cli *cli, rd_kafka_t *rk,
+                                json_t *group, int *status)
+{
+    rd_kafka_topic_partition_list_t *read =
+        group_committed(cli, rk, cli_argument(cli, 0), status);
+    if (read == NULL) {
+        return false;
+    }
+    if (!streams_report_add(cli, rk, group, read, status)) {
+        rd_kafka_topic_partition_list_destroy(read);
+        return false;
+    }
+    json_t *offsets = offset_rows(cli, rk, read);
+    json_object_set_new(group, "lag", json_integer(total_lag(offsets)));
+    json_object_set_new(group, "offsets", offsets);
+    return true;
+}
+
+/* False: it is neither a share group nor a streams group. Otherwise *group is
+ * NULL after an error, which sets *status and is printed. */
+static bool share_or_streams_group(const struct cli *cli, rd_kafka_t *rk,
+                                   json_t **group, int *status)
+{
+    struct membership m;
+    *status = membership_describe(cli, cli_argument(cli, 0), &m);
+    if (m.group == NULL) {
+        return *status != EXIT_DONE;
+    }
+    if (group_has_type(m.group, "share")
+            ? share_report_add(cli, m.group, status)
+            : add_streams_offsets(cli, rk, m.group, status)) {
+        *group = m.group;
+    } else {
+        json_decref(m.group);
+    }
+    return true;
 }
 
 /* NULL: *status, and a sentence was printed. */
@@ -238,13 +296,18 @@ static json_t *classic_group(const struct cli *cli, rd_kafka_t *rk,
     const rd_kafka_ConsumerGroupDescription_t *d =
         rd_kafka_DescribeConsumerGroups_result_groups(
             rd_kafka_event_DescribeConsumerGroups_result(event), &n)[0];
+    rd_kafka_consumer_group_state_t state =
+        rd_kafka_ConsumerGroupDescription_state(d);
+    json_t *other = NULL; /* DescribeGroups reports other types as dead */
+    if (state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD &&
+        share_or_streams_group(cli, rk, &other, status)) {
+        return other;
+    }
     rd_kafka_topic_partition_list_t *read =
         group_committed(cli, rk, cli_argument(cli, 0), status);
     if (read == NULL) {
         return NULL;
     }
-    rd_kafka_consumer_group_state_t state =
-        rd_kafka_ConsumerGroupDescription_state(d);
     if (state == RD_KAFKA_CONSUMER_GROUP_STATE_DEAD && read->cnt == 0) {
         rd_kafka_topic_partition_list_destroy(read);
         *status = client_no_group(cli, cli_argument(cli, 0));
@@ -363,10 +426,16 @@ static json_t *describe(const struct cli *cli, rd_kafka_t *rk, int *status)
         group = classic_group(cli, rk, call.event, status);
         client_call_end(&call);
     }
-    if (group != NULL) {
-        group_explained(cli, group);
-        *status = EXIT_DONE;
+    if (group == NULL) {
+        return NULL;
     }
+    if (json_object_get(group, "type") == NULL) {
+        json_object_set_new(group, "type", json_string("consumer"));
+    }
+    if (!group_has_type(group, "share")) {
+        group_explained(cli, group);
+    }
+    *status = EXIT_DONE;
     return group;
 }
 

@@ -12,6 +12,7 @@
 #include "base/mem.h"
 #include "tools/client/channel.h"
 #include "tools/client/client.h"
+#include "tools/commands/records/consume_share.h"
 #include "tools/commands/records/uncommitted_records.h"
 #include "tools/cli/interrupt.h"
 #include "tools/commands/records/last_records.h"
@@ -35,6 +36,9 @@ const struct cli_option consume_options[] = {
     {"idle", 0, "SECONDS",
      "exit with status 124 if no record arrives for this long"},
     {"group", 'g', "GROUP", "join this consumer group and commit offsets"},
+    {"share", 0, NULL, "--group is a share group: consume as from a queue"},
+    {"ack", 0, "accept|release|reject",
+     "with --share, how to acknowledge records (default accept)"},
     {"format", 'f', "FORMAT", "record format (default '%v\\n')"},
     {"json", 'j', NULL, "print one JSON object per line"},
     CLI_WAIT_OPTION,
@@ -54,11 +58,16 @@ const char consume_more[] =
     "With --group, --offset is beginning or end, and applies where the group\n"
     "has no committed offset. --wait is the timeout for fetching existing\n"
     "records. New records are awaited indefinitely, or for --idle.\n"
+    "With --share, each record is acknowledged after it is written. A new\n"
+    "group starts at its share.auto.offset.reset, by default the end. --exit\n"
+    "exits when no record is available, and --json adds the delivery count.\n"
+    "--ack release is not a way to peek: it uses up a delivery attempt.\n"
     "Examples:\n"
     "  flotilla consume orders -o -5 -e\n"
     "  flotilla consume orders --key alice --last 1\n"
     "  flotilla consume orders returns -f '%t %p %o %k %v\\n'\n"
     "  flotilla consume orders -o @-2h --until @-1h\n"
+    "  flotilla consume jobs -g workers --share -n 1\n"
     "  flotilla consume '^shop-(eu|us)$' -g billing\n";
 
 #define POLL_MS 100
@@ -1177,7 +1186,11 @@ int consume_run(struct cli *cli)
                                            NEWEST_RECORDS_MAX)},
         .left = cli_number(cli, "count", -1, 1, INT64_MAX),
         .idle_ms = cli_number(cli, "idle", 0, 1, 86400) * 1000};
+    consume_share_check(cli);
     check_options(&c);
+    if (cli_has(cli, "share")) {
+        return consume_share(cli, c.format, c.left, c.idle_ms);
+    }
     c.filter = key_filter_read(cli);
     c.topics = topic_match_new(cli);
     c.watch = topic_watch_new(cli, c.topics);

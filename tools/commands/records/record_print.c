@@ -6,18 +6,17 @@
 
 #include "tools/cli/output.h"
 
-static json_t *headers_json(const rd_kafka_message_t *m)
+static json_t *headers_json(const struct printed_record *m)
 {
-    rd_kafka_headers_t *headers;
     json_t *list = json_array();
-    if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    if (m->headers == NULL) {
         return list;
     }
     const char *name;
     const void *value;
     size_t size;
     for (size_t i = 0;
-         rd_kafka_header_get_all(headers, i, &name, &value, &size) ==
+         rd_kafka_header_get_all(m->headers, i, &name, &value, &size) ==
          RD_KAFKA_RESP_ERR_NO_ERROR;
          i++) {
         json_array_append_new(list, json_pack("[o, o]", output_text(name),
@@ -26,31 +25,32 @@ static json_t *headers_json(const rd_kafka_message_t *m)
     return list;
 }
 
-static void print_json(FILE *to, const rd_kafka_message_t *m)
+static void print_json(FILE *to, const struct printed_record *m)
 {
-    json_t *record =
-        json_pack("{s:s, s:i, s:I, s:I, s:o, s:o, s:o}", "topic",
-                  rd_kafka_topic_name(m->rkt), "partition", (int)m->partition,
-                  "offset", (json_int_t)m->offset, "timestamp",
-                  (json_int_t)rd_kafka_message_timestamp(m, NULL), "key",
-                  output_bytes(m->key, m->key_len), "value",
-                  output_bytes(m->payload, m->len), "headers", headers_json(m));
+    json_t *record = json_pack(
+        "{s:s, s:i, s:I, s:I, s:o, s:o, s:o}", "topic", m->topic, "partition",
+        (int)m->partition, "offset", (json_int_t)m->offset, "timestamp",
+        (json_int_t)m->timestamp, "key", output_bytes(m->key, m->key_len),
+        "value", output_bytes(m->payload, m->len), "headers", headers_json(m));
+    if (m->delivery_count > 0) {
+        json_object_set_new(record, "delivery_count",
+                            json_integer(m->delivery_count));
+    }
     json_dumpf(record, to, JSON_COMPACT);
     putc('\n', to);
     json_decref(record);
 }
 
-static void print_headers(FILE *to, const rd_kafka_message_t *m)
+static void print_headers(FILE *to, const struct printed_record *m)
 {
-    rd_kafka_headers_t *headers;
     const char *name;
     const void *value;
     size_t size;
-    if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR) {
+    if (m->headers == NULL) {
         return;
     }
     for (size_t i = 0;
-         rd_kafka_header_get_all(headers, i, &name, &value, &size) ==
+         rd_kafka_header_get_all(m->headers, i, &name, &value, &size) ==
          RD_KAFKA_RESP_ERR_NO_ERROR;
          i++) {
         fprintf(to, "%s%s=%.*s", i > 0 ? "," : "", name, (int)size,
@@ -65,7 +65,7 @@ static void print_bytes(FILE *to, const void *data, size_t size)
     }
 }
 
-static void print_verb(FILE *to, const rd_kafka_message_t *m, char verb)
+static void print_verb(FILE *to, const struct printed_record *m, char verb)
 {
     switch (verb) {
         case 'k':
@@ -76,7 +76,7 @@ static void print_verb(FILE *to, const rd_kafka_message_t *m, char verb)
             print_bytes(to, m->payload, m->len);
             return;
         case 't':
-            fputs(rd_kafka_topic_name(m->rkt), to);
+            fputs(m->topic, to);
             return;
         case 'p':
             fprintf(to, "%d", (int)m->partition);
@@ -85,7 +85,7 @@ static void print_verb(FILE *to, const rd_kafka_message_t *m, char verb)
             fprintf(to, "%" PRId64, m->offset);
             return;
         case 'T':
-            fprintf(to, "%" PRId64, rd_kafka_message_timestamp(m, NULL));
+            fprintf(to, "%" PRId64, m->timestamp);
             return;
         case 'h':
             print_headers(to, m);
@@ -103,7 +103,8 @@ static void print_verb(FILE *to, const rd_kafka_message_t *m, char verb)
     }
 }
 
-void record_print(FILE *to, const char *format, const rd_kafka_message_t *m)
+void record_print_fields(FILE *to, const char *format,
+                         const struct printed_record *m)
 {
     if (format == NULL) {
         print_json(to, m);
@@ -121,6 +122,22 @@ void record_print(FILE *to, const char *format, const rd_kafka_message_t *m)
             putc(*f, to);
         }
     }
+}
+
+void record_print(FILE *to, const char *format, const rd_kafka_message_t *m)
+{
+    struct printed_record r = {.topic = rd_kafka_topic_name(m->rkt),
+                               .partition = m->partition,
+                               .offset = m->offset,
+                               .timestamp = rd_kafka_message_timestamp(m, NULL),
+                               .key = m->key,
+                               .key_len = m->key_len,
+                               .payload = m->payload,
+                               .len = m->len};
+    if (format == NULL || strstr(format, "%h") != NULL) {
+        (void)rd_kafka_message_headers(m, &r.headers); /* parses them */
+    }
+    record_print_fields(to, format, &r);
 }
 
 void record_print_check(const struct cli *cli, const char *format)

@@ -1,0 +1,207 @@
+#include "tools/client/share/share_client.h"
+
+#include <sys/random.h>
+
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "tools/client/client.h"
+#include "tools/client/gateway/gateway.h"
+
+#define METADATA_VERSION 12
+#define UNASSIGNED_HEARTBEAT_MS 200
+#define EPOCH_LEAVE (-1)
+
+/* ---- membership ---------------------------------------------------------- */
+static int16_t heartbeat_error(const void *response)
+{
+    const struct share_group_heartbeat_response *r = response;
+    return r->error_code;
+}
+
+static bool choose_id(struct share_client *c)
+{
+    struct uuid id;
+    if (getrandom(&id, sizeof id, 0) != (ssize_t)sizeof id) {
+        return false;
+    }
+    uuid_format(&id, c->id);
+    return true;
+}
+
+static int16_t heartbeat(struct share_client *c)
+{
+    if (c->id[0] == '\0' && !choose_id(c)) {
+        return KAFKA_UNKNOWN_SERVER_ERROR;
+    }
+    const struct share_group_heartbeat_request in = {
+        .group_id = wire_str_of(c->group),
+        .member_id = wire_str_of(c->id),
+        .member_epoch = c->epoch,
+        .rack_id = WIRE_NULL_STR,
+        .subscribed_topic_names = c->topics,
+        .n_subscribed_topic_names = c->epoch == 0 ? c->n_topics : -1};
+    struct share_group_heartbeat_response out;
+    struct coordinator_call call = {.name = c->group,
+                                    .api = API_SHARE_GROUP_HEARTBEAT,
+                                    .version = 1,
+                                    .request = &in,
+                                    .response = &out,
+                                    .error_of = heartbeat_error};
+    client_restart_timeout();
+    if (!coordinator_try(c->cli, &call)) {
+        c->epoch = 0; /* joining again also recovers a lost assignment */
+        return call.error;
+    }
+    c->epoch = out.member_epoch;
+    if (out.assignment != NULL) {
+        coordinator_call_free(&c->assigned_by);
+        c->assigned_by = call;
+        c->assignment = out.assignment;
+        c->routed = false;
+    } else {
+        coordinator_call_free(&call);
+    }
+    bool assigned =
+        c->assignment != NULL && c->assignment->n_topic_partitions > 0;
+    c->heartbeat_ms = cli_now_ms() + (assigned ? out.heartbeat_interval_ms
+                                               : UNASSIGNED_HEARTBEAT_MS);
+    return KAFKA_NONE;
+}
+
+/* ---- links --------------------------------------------------------------- */
+static void close_links(struct share_client *c)
+{
+    while (c->n_links > 0) {
+        share_link_close(&c->links[--c->n_links]);
+    }
+    mem_free(c->metadata_frame);
+    arena_free(&c->metadata_arena);
+}
+
+static bool fetch_metadata(struct share_client *c)
+{
+    char why[512];
+    const struct wire_call call = {.cli = c->cli,
+                                   .addresses = client_addresses(c->cli),
+                                   .timeout_ms = client_patience_ms(c->cli),
+                                   .api = API_METADATA,
+                                   .version = METADATA_VERSION};
+    struct arena *a = &c->metadata_arena;
+    arena_init(a, WIRE_CALL_ANSWER_MAX);
+    struct metadata_request in = {
+        .topics = arena_array(a, (size_t)c->n_topics, sizeof *in.topics),
+        .n_topics = c->n_topics};
+    for (int i = 0; i < c->n_topics; i++) {
+        in.topics[i].name = c->topics[i];
+    }
+    return wire_call(&call, &in, a, &c->metadata, &c->metadata_frame, why,
+                     sizeof why);
+}
+
+static const struct metadata_response_topic *find_topic(
+    const struct metadata_response *m, const struct uuid *id)
+{
+    for (int i = 0; i < m->n_topics; i++) {
+        if (uuid_equal(&m->topics[i].topic_id, id)) {
+            return &m->topics[i];
+        }
+    }
+    return NULL;
+}
+
+static const struct metadata_response_broker *find_leader(
+    const struct metadata_response *m, const struct uuid *id, int32_t partition)
+{
+    const struct metadata_response_topic *t = find_topic(m, id);
+    int32_t leader = -1;
+    for (int i = 0; t != NULL && leader < 0 && i < t->n_partitions; i++) {
+        if (t->partitions[i].partition_index == partition) {
+            leader = t->partitions[i].leader_id;
+        }
+    }
+    for (int i = 0; i < m->n_brokers; i++) {
+        if (m->brokers[i].node_id == leader) {
+            return &m->brokers[i];
+        }
+    }
+    return NULL;
+}
+
+/* Brokers behind a gateway share its address, and so one link. */
+static struct share_link *link_to(struct share_client *c,
+                                  const struct metadata_response_broker *b)
+{
+    struct share_link link = {.cli = c->cli,
+                              .group = wire_str_of(c->group),
+                              .member = wire_str_of(c->id)};
+    struct address a = {0};
+    snprintf(a.host, sizeof a.host, "%.*s", (int)b->host.n, b->host.p);
+    (void)gateway_take_broker(&a);
+    address_write(a.host, b->port, link.address);
+    for (int i = 0; i < c->n_links; i++) {
+        if (strcmp(c->links[i].address, link.address) == 0) {
+            return &c->links[i];
+        }
+    }
+    c->links = mem_realloc(c->links, ((size_t)c->n_links + 1) * sizeof link);
+    c->links[c->n_links] = link;
+    return &c->links[c->n_links++];
+}
+
+/* False unless every assigned partition has a link. */
+static bool route(struct share_client *c)
+{
+    close_links(c);
+    if (!fetch_metadata(c)) {
+        return false;
+    }
+    bool complete = true;
+    for (int i = 0; i < c->assignment->n_topic_partitions; i++) {
+        const struct share_group_heartbeat_response_topic_partitions *t =
+            &c->assignment->topic_partitions[i];
+        for (int k = 0; k < t->n_partitions; k++) {
+            const struct metadata_response_broker *leader =
+                find_leader(&c->metadata, &t->topic_id, t->partitions[k]);
+            if (leader != NULL) {
+                share_link_add(link_to(c, leader), t->topic_id,
+                               t->partitions[k]);
+            }
+            complete = complete && leader != NULL;
+        }
+    }
+    return complete;
+}
+
+int16_t share_client_refresh(struct share_client *c)
+{
+    int16_t error = KAFKA_NONE;
+    if (cli_now_ms() >= c->heartbeat_ms) {
+        error = heartbeat(c);
+    }
+    if (c->assignment != NULL && !c->routed) {
+        c->routed = route(c);
+    }
+    if (error == KAFKA_NONE && (!c->routed || c->n_links == 0)) {
+        error = KAFKA_LEADER_NOT_AVAILABLE;
+    }
+    return error;
+}
+
+struct wire_str share_client_topic(const struct share_client *c,
+                                   const struct uuid *id)
+{
+    const struct metadata_response_topic *t = find_topic(&c->metadata, id);
+    return t != NULL && t->name.n > 0 ? t->name : WIRE_STR("");
+}
+
+void share_client_close(struct share_client *c)
+{
+    close_links(c);
+    mem_free(c->links);
+    if (c->assignment != NULL) {
+        c->epoch = EPOCH_LEAVE;
+        (void)heartbeat(c); /* otherwise the session times out */
+    }
+    coordinator_call_free(&c->assigned_by);
+}

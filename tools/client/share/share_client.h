@@ -1,0 +1,43 @@
+/* A member of a share group, over our own codec: the librdkafka of current
+ * distributions has none. It sends heartbeats, and keeps a link to each leader
+ * of its partitions, or one to a gateway.
+ *
+ * Blocking, and without a thread. A member that is not refreshed within the
+ * session timeout is removed from the group, and then joins again. */
+#ifndef TOOLS_CLIENT_SHARE_SHARE_CLIENT_H
+#define TOOLS_CLIENT_SHARE_SHARE_CLIENT_H
+
+#include "schema/metadata.h"
+#include "schema/share_group_heartbeat.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/client/share/share_link.h"
+
+struct share_client {
+    const struct cli *cli;
+    const char *group;
+    struct wire_str *topics;
+    int n_topics;
+    /* The rest is zero at first. */
+    struct share_link *links;
+    int n_links;
+    bool routed; /* the caller clears it after an error of a link */
+    /* Private. */
+    char id[UUID_TEXT_SIZE];
+    int32_t epoch;
+    int64_t heartbeat_ms; /* when the next is due */
+    const struct share_group_heartbeat_response_assignment *assignment;
+    struct coordinator_call assigned_by; /* owns the assignment */
+    struct metadata_response metadata;
+    struct arena metadata_arena;
+    void *metadata_frame;
+};
+/* Sends a heartbeat if one is due, and may replace the links, so no record may
+ * be unacknowledged. Returns a Kafka error; the links are usable even then. */
+int16_t share_client_refresh(struct share_client *c);
+/* The name of a topic of the links; empty for any other. */
+struct wire_str share_client_topic(const struct share_client *c,
+                                   const struct uuid *id);
+/* Leaves the group. */
+void share_client_close(struct share_client *c);
+
+#endif

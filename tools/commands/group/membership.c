@@ -1,0 +1,323 @@
+#include "tools/commands/group/membership.h"
+
+#include <string.h>
+
+#include "base/kafka_error.h"
+#include "schema/api_versions.h"
+#include "schema/apis.h"
+#include "schema/explain_group.h"
+#include "schema/share_group_describe.h"
+#include "schema/streams_group_describe.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/commands/group/group_call.h"
+
+typedef struct streams_group_describe_response_topology streams_topology;
+typedef struct streams_group_describe_response_subtopology subtopology;
+typedef struct streams_group_describe_response_task_ids task_ids;
+
+bool group_has_type(const json_t *group, const char *type)
+{
+    const char *own = json_string_value(json_object_get(group, "type"));
+    return own != NULL && strcmp(own, type) == 0;
+}
+
+static json_t *text(struct wire_str s)
+{
+    return s.n < 0 ? json_null()
+                   : output_bytes(s.n > 0 ? s.p : "", (size_t)s.n);
+}
+
+/* Appends "orders/3" for a partition, or "0_3" for a task. */
+static void add_numbered(json_t *list, struct wire_str name, char separator,
+                         const int32_t *numbers, int n)
+{
+    for (int i = 0; i < n; i++) {
+        json_array_append_new(
+            list, json_sprintf("%.*s%c%d", (int)name.n, name.p, separator,
+                               (int)numbers[i]));
+    }
+}
+
+static json_t *group_row(const struct coordinator_call *call, const char *type,
+                         struct wire_str state, struct wire_str assignor)
+{
+    return json_pack("{s:o, s:s, s:o, s:o, s:i, s:[]}", "group",
+                     output_text(call->name), "type", type, "state",
+                     text(state), "assignor", text(assignor), "coordinator",
+                     (int)call->node, "members");
+}
+
+/* ---- share groups -------------------------------------------------------- */
+static json_t *share_member(
+    const struct share_group_describe_response_member *m)
+{
+    json_t *partitions = json_array();
+    for (int i = 0; i < m->assignment.n_topic_partitions; i++) {
+        const struct share_group_describe_response_topic_partitions *t =
+            &m->assignment.topic_partitions[i];
+        add_numbered(partitions, t->topic_name, '/', t->partitions,
+                     t->n_partitions);
+    }
+    return json_pack("{s:o, s:n, s:o, s:o, s:o}", "member", text(m->member_id),
+                     "instance", "client", text(m->client_id), "host",
+                     text(m->client_host), "partitions", partitions);
+}
+
+static int16_t share_error(const void *response)
+{
+    const struct share_group_describe_response *r = response;
+    return r->n_groups == 1 ? r->groups->error_code
+                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+static int16_t describe_share(const struct cli *cli, const char *name,
+                              struct membership *out)
+{
+    struct wire_str id = wire_str_of(name);
+    const struct share_group_describe_request in = {
+        .group_ids = &id,
+        .n_group_ids = 1,
+        .include_authorized_operations = true};
+    struct share_group_describe_response r;
+    struct coordinator_call call = {.name = name,
+                                    .api = API_SHARE_GROUP_DESCRIBE,
+                                    .version = 1,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = share_error};
+    if (!coordinator_ask(cli, &call)) {
+        return call.error;
+    }
+    out->operations = r.groups->authorized_operations;
+    out->group = group_row(&call, "share", r.groups->group_state,
+                           r.groups->assignor_name);
+    for (int i = 0; i < r.groups->n_members; i++) {
+        json_array_append_new(json_object_get(out->group, "members"),
+                              share_member(&r.groups->members[i]));
+    }
+    coordinator_call_free(&call);
+    return KAFKA_NONE;
+}
+
+/* ---- streams groups ------------------------------------------------------ */
+static int count_inputs(const subtopology *s)
+{
+    return s->n_source_topics + s->n_repartition_source_topics;
+}
+
+static struct wire_str input_topic(const subtopology *s, int i)
+{
+    return i < s->n_source_topics
+               ? s->source_topics[i]
+               : s->repartition_source_topics[i - s->n_source_topics].name;
+}
+
+static json_t *input_topics(const streams_topology *t)
+{
+    json_t *list = json_array();
+    for (int i = 0; t != NULL && i < t->n_subtopologies; i++) {
+        for (int k = 0; k < count_inputs(&t->subtopologies[i]); k++) {
+            json_array_append_new(list,
+                                  text(input_topic(&t->subtopologies[i], k)));
+        }
+    }
+    return list;
+}
+
+static void add_task_inputs(json_t *list, const streams_topology *t,
+                            const task_ids *tasks)
+{
+    for (int i = 0; t != NULL && i < t->n_subtopologies; i++) {
+        const subtopology *s = &t->subtopologies[i];
+        bool own = wire_str_equal(s->subtopology_id, tasks->subtopology_id);
+        for (int k = 0; own && k < count_inputs(s); k++) {
+            add_numbered(list, input_topic(s, k), '/', tasks->partitions,
+                         tasks->n_partitions);
+        }
+    }
+}
+
+static json_t *task_names(const task_ids *tasks, int n)
+{
+    json_t *list = json_array();
+    for (int i = 0; i < n; i++) {
+        add_numbered(list, tasks[i].subtopology_id, '_', tasks[i].partitions,
+                     tasks[i].n_partitions);
+    }
+    return list;
+}
+
+static json_t *streams_member(
+    const struct streams_group_describe_response_member *m,
+    const streams_topology *t)
+{
+    const struct streams_group_describe_response_assignment *a = &m->assignment;
+    const struct streams_group_describe_response_endpoint *e = m->user_endpoint;
+    json_t *partitions = json_array();
+    for (int i = 0; i < a->n_active_tasks; i++) {
+        add_task_inputs(partitions, t, &a->active_tasks[i]);
+    }
+    json_t *endpoint = e == NULL ? NULL
+                                 : json_sprintf("%.*s:%d", (int)e->host.n,
+                                                e->host.p, (int)e->port);
+    return json_pack(
+        "{s:o, s:o, s:o, s:o, s:o, s:o?, s:o, s:o, s:o}", "member",
+        text(m->member_id), "instance", text(m->instance_id), "client",
+        text(m->client_id), "host", text(m->client_host), "process",
+        text(m->process_id), "endpoint", endpoint, "active_tasks",
+        task_names(a->active_tasks, a->n_active_tasks), "standby_tasks",
+        task_names(a->standby_tasks, a->n_standby_tasks), "partitions",
+        partitions);
+}
+
+static int16_t streams_error(const void *response)
+{
+    const struct streams_group_describe_response *r = response;
+    return r->n_groups == 1 ? r->groups->error_code
+                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+static int16_t describe_streams(const struct cli *cli, const char *name,
+                                struct membership *out)
+{
+    struct wire_str id = wire_str_of(name);
+    const struct streams_group_describe_request in = {
+        .group_ids = &id,
+        .n_group_ids = 1,
+        .include_authorized_operations = true};
+    struct streams_group_describe_response r;
+    struct coordinator_call call = {.name = name,
+                                    .api = API_STREAMS_GROUP_DESCRIBE,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = streams_error};
+    if (!coordinator_ask(cli, &call)) {
+        return call.error;
+    }
+    const struct streams_group_describe_response_group *g = r.groups;
+    out->operations = g->authorized_operations;
+    out->group =
+        group_row(&call, "streams", g->group_state, WIRE_STR("sticky"));
+    json_object_set_new(out->group, "topics", input_topics(g->topology));
+    for (int i = 0; i < g->n_members; i++) {
+        json_array_append_new(json_object_get(out->group, "members"),
+                              streams_member(&g->members[i], g->topology));
+    }
+    coordinator_call_free(&call);
+    return KAFKA_NONE;
+}
+
+/* ---- finding the type ---------------------------------------------------- */
+static int16_t versions_error(const void *response)
+{
+    return ((const struct api_versions_response *)response)->error_code;
+}
+
+/* UNSUPPORTED_VERSION unless the group's coordinator advertises the API. */
+static int16_t check_api(const struct cli *cli, const char *name, int16_t api)
+{
+    const struct api_versions_request in = {0};
+    struct api_versions_response r;
+    struct coordinator_call call = {.name = name,
+                                    .api = API_API_VERSIONS,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = versions_error};
+    if (!coordinator_ask(cli, &call)) {
+        return call.error;
+    }
+    bool found = false;
+    for (int i = 0; i < r.n_api_keys; i++) {
+        found = found || r.api_keys[i].api_key == api;
+    }
+    coordinator_call_free(&call);
+    return found ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
+}
+
+static int fail(const struct cli *cli, const char *name, int16_t error)
+{
+    const struct group_call wanted = {
+        .op = RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS, .group = name};
+    return group_call_fail(cli, &wanted, error, NULL);
+}
+
+/* Other errors apply to a group of any type; the next request reports them. */
+static bool is_undecided(int16_t error)
+{
+    return coordinator_error_passes(error) ||
+           error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+static int16_t find_share(const struct cli *cli, const char *name,
+                          struct membership *out)
+{
+    *out = (struct membership){0};
+    int16_t error = check_api(cli, name, API_SHARE_GROUP_DESCRIBE);
+    return error == KAFKA_NONE ? describe_share(cli, name, out) : error;
+}
+
+int membership_describe(const struct cli *cli, const char *name,
+                        struct membership *out)
+{
+    int16_t error = find_share(cli, name, out);
+    if (error != KAFKA_NONE && !is_undecided(error)) {
+        error = check_api(cli, name, API_STREAMS_GROUP_DESCRIBE);
+        if (error == KAFKA_NONE) {
+            error = describe_streams(cli, name, out);
+        }
+    }
+    return is_undecided(error) ? fail(cli, name, error) : EXIT_DONE;
+}
+
+int membership_is_share(const struct cli *cli, const char *name, bool *share)
+{
+    struct membership m;
+    int16_t error = find_share(cli, name, &m);
+    *share = error == KAFKA_NONE || error == KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    json_decref(m.group);
+    return coordinator_error_passes(error) ? fail(cli, name, error) : EXIT_DONE;
+}
+
+int membership_check_support(const struct cli *cli, const char *name)
+{
+    struct membership m;
+    int16_t error = find_share(cli, name, &m);
+    json_decref(m.group);
+    if (error == KAFKA_UNSUPPORTED_VERSION) {
+        return cli_fail(
+            cli, EXIT_FAILED,
+            "Cannot use share group %s: the cluster does not support share "
+            "groups (UNSUPPORTED_VERSION). Finish its upgrade, and check that "
+            "the feature share.version is 1.",
+            name);
+    }
+    return error == KAFKA_NONE || error == KAFKA_GROUP_ID_NOT_FOUND ||
+                   error == KAFKA_TOPIC_AUTHORIZATION_FAILED
+               ? EXIT_DONE
+               : fail(cli, name, error);
+}
+
+static int16_t explain_error(const void *response)
+{
+    return ((const struct explain_group_response *)response)->error_code;
+}
+
+int membership_check_new_share(const struct cli *cli, const char *name)
+{
+    const struct explain_group_request in = {.group_id = wire_str_of(name)};
+    struct explain_group_response r;
+    struct coordinator_call call = {.name = name,
+                                    .api = API_EXPLAIN_GROUP,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = explain_error};
+    int status = membership_check_support(cli, name);
+    if (status != EXIT_DONE || !coordinator_try(cli, &call)) {
+        return status;
+    }
+    coordinator_call_free(&call);
+    return cli_fail(cli, EXIT_FAILED,
+                    "Group %s exists, but is not a share group. Omit --share, "
+                    "or choose another name.",
+                    name);
+}

@@ -1,0 +1,27 @@
+/* Recognizes share groups and streams groups, which librdkafka does not know,
+ * and describes their members. A broker is sent only requests that it
+ * advertises. Blocking. Each int is an exit status, whose error was printed. */
+#ifndef TOOLS_COMMANDS_GROUP_MEMBERSHIP_H
+#define TOOLS_COMMANDS_GROUP_MEMBERSHIP_H
+
+#include "tools/cli/output.h"
+
+struct membership {
+    /* {group, type, state, assignor, coordinator, members}, and the input
+     * `topics` of a streams group. NULL for any other group, a missing one, and
+     * one that the user may not describe. The caller releases it. */
+    json_t *group;
+    int32_t operations; /* that the user is authorized for */
+};
+int membership_describe(const struct cli *cli, const char *name,
+                        struct membership *out);
+int membership_is_share(const struct cli *cli, const char *name, bool *share);
+/* Fails unless the cluster has share groups. */
+int membership_check_support(const struct cli *cli, const char *name);
+/* Also fails if a group has this name. */
+int membership_check_new_share(const struct cli *cli, const char *name);
+
+/* For a row of `group list` or the result of `group describe`. */
+bool group_has_type(const json_t *group, const char *type);
+
+#endif

@@ -1,0 +1,184 @@
+#include "tools/commands/group/redrive_batch.h"
+
+#include <stdlib.h>
+
+#include "base/kafka_error.h"
+#include "schema/apis.h"
+#include "schema/redrive_share_group.h"
+#include "tools/client/admin_call.h"
+#include "tools/client/coordinator_call.h"
+
+#define DIGITS_MAX 18 /* cannot overflow */
+/* A later retry would time out, and hide the reason for the failure. */
+#define LAST_RETRY_MS 1000
+
+/* ---- reading letters ----------------------------------------------------- */
+static struct wire_str header(const rd_kafka_message_t *m, const char *name)
+{
+    rd_kafka_headers_t *headers;
+    const void *value;
+    size_t size;
+    if (rd_kafka_message_headers(m, &headers) != RD_KAFKA_RESP_ERR_NO_ERROR ||
+        rd_kafka_header_get_last(headers, name, &value, &size) !=
+            RD_KAFKA_RESP_ERR_NO_ERROR ||
+        value == NULL) {
+        return WIRE_STR("");
+    }
+    return (struct wire_str){value, (int32_t)size};
+}
+
+/* -1 unless the text is a decimal number. */
+static int64_t decimal(struct wire_str text)
+{
+    int64_t n = text.n == 0 || text.n > DIGITS_MAX ? -1 : 0;
+    for (int i = 0; n >= 0 && i < text.n; i++) {
+        int digit = text.p[i] - '0';
+        n = digit < 0 || digit > 9 ? -1 : n * 10 + digit;
+    }
+    return n;
+}
+
+void redrive_batch_add(struct redrive_batch *b, const rd_kafka_message_t *m)
+{
+    static const char legal[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
+    struct wire_str group = header(m, "__dlq.errors.group");
+    struct wire_str topic = header(m, "__dlq.errors.topic");
+    struct redrive_record *r = &b->records[b->n];
+    if (group.n > 0 && !wire_str_is(group, cli_argument(b->cli, 0))) {
+        return;
+    }
+    snprintf(r->topic, sizeof r->topic, "%.*s", (int)topic.n, topic.p);
+    r->partition = decimal(header(m, "__dlq.errors.partition"));
+    r->offset = decimal(header(m, "__dlq.errors.offset"));
+    if (group.n > 0 && topic.n > 0 &&
+        strspn(r->topic, legal) == (size_t)topic.n && r->partition >= 0 &&
+        r->partition <= INT32_MAX && r->offset >= 0) {
+        b->n++;
+    } else {
+        b->n_malformed++;
+    }
+}
+
+/* ---- sending ------------------------------------------------------------- */
+static int compare_partitions(const struct redrive_record *x,
+                              const struct redrive_record *y)
+{
+    int order = strcmp(x->topic, y->topic);
+    return order != 0
+               ? order
+               : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static int compare_records(const void *a, const void *b)
+{
+    const struct redrive_record *x = a, *y = b;
+    int order = compare_partitions(x, y);
+    return order != 0 ? order
+                      : (x->offset > y->offset) - (x->offset < y->offset);
+}
+
+static void increase(json_t *row, const char *key, int64_t by)
+{
+    json_int_t before = json_integer_value(json_object_get(row, key));
+    json_object_set_new(row, key, json_integer(before + by));
+}
+
+/* The partition was deleted, or the group's offsets in it. */
+static bool has_no_state(int16_t error)
+{
+    return error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION ||
+           error == KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+static void count(struct redrive_batch *b, const struct redrive_record *records,
+                  int n, const struct redrive_share_group_response *out)
+{
+    char key[300]; /* sorts by topic, then by partition */
+    snprintf(key, sizeof key, "%s %010d", records->topic,
+             (int)records->partition);
+    json_t *row = json_object_get(b->rows, key);
+    if (row == NULL) {
+        row = json_pack("{s:s, s:i}", "topic", records->topic, "partition",
+                        (int)records->partition);
+        json_object_set_new(b->rows, key, row);
+    }
+    int gone = has_no_state(out->error_code) ? n : 0;
+    while (gone < n && records[gone].offset < out->log_start_offset) {
+        gone++;
+    }
+    increase(row, "letters", n);
+    increase(row, "redriven", out->redriven);
+    increase(row, "skipped", n - gone - out->redriven);
+    increase(row, "gone", gone);
+    b->n_gone += gone;
+}
+
+/* `out` keeps only its numbers. */
+static int request(const struct cli *cli,
+                   const struct redrive_share_group_request *in,
+                   struct redrive_share_group_response *out)
+{
+    char failed[320];
+    snprintf(failed, sizeof failed, "The redrive of %.*s/%d was not completed",
+             (int)in->topic.n, in->topic.p, (int)in->partition_index);
+    int status = EXIT_DONE;
+    client_restart_timeout();
+    for (bool done = false; !done && status == EXIT_DONE;) {
+        struct admin_answer answer;
+        if (admin_call(cli, API_REDRIVE_SHARE_GROUP, 0, failed, in, &answer,
+                       out, &status)) {
+            int16_t error = out->error_code;
+            bool retriable = error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
+                             error == KAFKA_THROTTLING_QUOTA_EXCEEDED;
+            done = error == KAFKA_NONE || has_no_state(error);
+            if (!done &&
+                !(retriable && client_timeout_ms(cli) > LAST_RETRY_MS &&
+                  coordinator_again(cli))) {
+                status = admin_refused(cli, failed, error, out->error_message);
+            }
+        }
+        admin_answer_free(&answer);
+    }
+    return status;
+}
+
+/* The records are sorted, and may repeat. */
+static int send_partition(struct redrive_batch *b,
+                          const struct redrive_record *records, int n)
+{
+    struct redrive_share_group_request_range ranges[REDRIVE_BATCH_MAX];
+    struct redrive_share_group_request in = {
+        .group_id = wire_str_of(cli_argument(b->cli, 0)),
+        .topic = wire_str_of(records->topic),
+        .partition_index = (int32_t)records->partition,
+        .dry_run = cli_has(b->cli, "dry-run"),
+        .ranges = ranges};
+    for (int i = 0; i < n; i++) {
+        if (i == 0 || records[i].offset > records[i - 1].offset + 1) {
+            ranges[in.n_ranges++].first_offset = records[i].offset;
+        }
+        ranges[in.n_ranges - 1].last_offset = records[i].offset;
+    }
+    struct redrive_share_group_response out = {0};
+    int status = request(b->cli, &in, &out);
+    if (status == EXIT_DONE) {
+        count(b, records, n, &out);
+    }
+    return status;
+}
+
+int redrive_batch_send(struct redrive_batch *b)
+{
+    int status = EXIT_DONE;
+    qsort(b->records, (size_t)b->n, sizeof *b->records, compare_records);
+    for (int first = 0, end = 1; status == EXIT_DONE && end <= b->n; end++) {
+        if (end == b->n ||
+            compare_partitions(&b->records[first], &b->records[end]) != 0) {
+            status = send_partition(b, &b->records[first], end - first);
+            first = end;
+        }
+    }
+    b->n = 0;
+    return status;
+}

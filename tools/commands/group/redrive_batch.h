@@ -1,0 +1,27 @@
+/* Collects the records that a group's dead letters name, and reopens them with
+ * RedriveShareGroup. The group is the first argument. Blocking. */
+#ifndef TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
+#define TOOLS_COMMANDS_GROUP_REDRIVE_BATCH_H
+
+#include "partition/limits.h"
+#include "tools/client/client.h"
+
+#define REDRIVE_BATCH_MAX LIMIT_SHARE_STEP_RANGES
+
+struct redrive_batch {
+    const struct cli *cli;
+    struct redrive_record {
+        char topic[256];
+        int64_t partition, offset;
+    } records[REDRIVE_BATCH_MAX];
+    int n;
+    /* Over all batches. */
+    json_t *rows; /* an object with a row for each source partition */
+    int64_t n_malformed, n_gone;
+};
+/* The batch must not be full. Letters of other groups are ignored. */
+void redrive_batch_add(struct redrive_batch *b, const rd_kafka_message_t *m);
+/* Empties the batch. Returns an exit status, whose error was printed. */
+int redrive_batch_send(struct redrive_batch *b);
+
+#endif

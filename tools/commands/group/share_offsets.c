@@ -1,0 +1,209 @@
+#include "tools/commands/group/share_offsets.h"
+
+#include <string.h>
+
+#include "base/kafka_error.h"
+#include "schema/alter_share_group_offsets.h"
+#include "schema/apis.h"
+#include "schema/delete_share_group_offsets.h"
+#include "schema/describe_share_group_offsets.h"
+#include "tools/client/coordinator_call.h"
+#include "tools/commands/group/group_call.h"
+
+bool share_offsets_starts_topic(const rd_kafka_topic_partition_list_t *list,
+                                int i)
+{
+    return i == 0 ||
+           strcmp(list->elems[i].topic, list->elems[i - 1].topic) != 0;
+}
+
+/* Errors read like those of `op` on a consumer group. */
+static int send_call(const struct cli *cli, struct coordinator_call *call,
+                     rd_kafka_admin_op_t op)
+{
+    const struct group_call wanted = {.op = op, .group = call->name};
+    return coordinator_ask(cli, call)
+               ? EXIT_DONE
+               : group_call_fail(cli, &wanted, call->error, NULL);
+}
+
+/* ---- reading ------------------------------------------------------------- */
+static int16_t group_error(const void *response)
+{
+    const struct describe_share_group_offsets_response *r = response;
+    return r->n_groups == 1 ? r->groups->error_code
+                            : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
+}
+
+static int16_t any_error(const void *response)
+{
+    const struct describe_share_group_offsets_response *r = response;
+    int16_t error = group_error(r);
+    for (int i = 0; error == KAFKA_NONE && i < r->groups->n_topics; i++) {
+        const struct describe_share_group_offsets_response_topic *t =
+            &r->groups->topics[i];
+        for (int k = 0; error == KAFKA_NONE && k < t->n_partitions; k++) {
+            error = t->partitions[k].error_code;
+        }
+    }
+    /* coordinator_ask then waits for the election. */
+    return error == KAFKA_NOT_LEADER_OR_FOLLOWER
+               ? (int16_t)KAFKA_COORDINATOR_NOT_AVAILABLE
+               : error;
+}
+
+static rd_kafka_topic_partition_list_t *list_offsets(
+    const struct cli *cli, const char *group, int16_t (*error_of)(const void *),
+    int *status)
+{
+    struct describe_share_group_offsets_request_group all = {
+        .group_id = wire_str_of(group), .n_topics = -1};
+    const struct describe_share_group_offsets_request in = {.groups = &all,
+                                                            .n_groups = 1};
+    struct describe_share_group_offsets_response r = {0};
+    struct coordinator_call call = {.name = group,
+                                    .api = API_DESCRIBE_SHARE_GROUP_OFFSETS,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = error_of};
+    *status = send_call(cli, &call, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS);
+    if (*status != EXIT_DONE) {
+        return NULL;
+    }
+    rd_kafka_topic_partition_list_t *list =
+        rd_kafka_topic_partition_list_new(1);
+    for (int i = 0; i < r.groups->n_topics; i++) {
+        const struct describe_share_group_offsets_response_topic *t =
+            &r.groups->topics[i];
+        char topic[256];
+        snprintf(topic, sizeof topic, "%.*s", (int)t->topic_name.n,
+                 t->topic_name.p);
+        for (int k = 0; k < t->n_partitions; k++) {
+            rd_kafka_topic_partition_t *p = rd_kafka_topic_partition_list_add(
+                list, topic, t->partitions[k].partition_index);
+            p->offset = t->partitions[k].start_offset;
+            p->err = t->partitions[k].error_code;
+        }
+    }
+    coordinator_call_free(&call);
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    return list;
+}
+
+rd_kafka_topic_partition_list_t *share_offsets_partial(const struct cli *cli,
+                                                       const char *group,
+                                                       int *status)
+{
+    return list_offsets(cli, group, group_error, status);
+}
+
+rd_kafka_topic_partition_list_t *share_offsets_list(const struct cli *cli,
+                                                    const char *group,
+                                                    int *status)
+{
+    return list_offsets(cli, group, any_error, status);
+}
+
+/* ---- changing ------------------------------------------------------------ */
+/* A partition of -1 stands for all of the topic. */
+static void set_error(rd_kafka_topic_partition_list_t *list,
+                      struct wire_str topic, int32_t partition, int16_t error)
+{
+    for (int i = 0; error != KAFKA_NONE && i < list->cnt; i++) {
+        rd_kafka_topic_partition_t *p = &list->elems[i];
+        if ((partition < 0 || p->partition == partition) &&
+            wire_str_is(topic, p->topic)) {
+            p->err = error;
+        }
+    }
+}
+
+static int16_t alter_error(const void *response)
+{
+    const struct alter_share_group_offsets_response *r = response;
+    return r->error_code;
+}
+
+int share_offsets_alter(const struct cli *cli, const char *group,
+                        rd_kafka_topic_partition_list_t *list)
+{
+    struct arena a = {0};
+    struct alter_share_group_offsets_request in = {
+        .group_id = wire_str_of(group),
+        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
+    struct alter_share_group_offsets_request_partition *starts =
+        arena_array(&a, (size_t)list->cnt, sizeof *starts);
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    for (int i = 0; i < list->cnt; i++) {
+        if (share_offsets_starts_topic(list, i)) {
+            in.topics[in.n_topics].topic_name =
+                wire_str_of(list->elems[i].topic);
+            in.topics[in.n_topics++].partitions = &starts[i];
+        }
+        in.topics[in.n_topics - 1].n_partitions++;
+        starts[i].partition_index = list->elems[i].partition;
+        starts[i].start_offset = list->elems[i].offset;
+    }
+    struct alter_share_group_offsets_response r = {0};
+    struct coordinator_call call = {.name = group,
+                                    .api = API_ALTER_SHARE_GROUP_OFFSETS,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = alter_error};
+    int status =
+        send_call(cli, &call, RD_KAFKA_ADMIN_OP_ALTERCONSUMERGROUPOFFSETS);
+    arena_free(&a);
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    for (int i = 0; i < r.n_responses; i++) {
+        const struct alter_share_group_offsets_response_response *t =
+            &r.responses[i];
+        for (int k = 0; k < t->n_partitions; k++) {
+            set_error(list, t->topic_name, t->partitions[k].partition_index,
+                      t->partitions[k].error_code);
+        }
+    }
+    coordinator_call_free(&call);
+    return EXIT_DONE;
+}
+
+static int16_t delete_error(const void *response)
+{
+    const struct delete_share_group_offsets_response *r = response;
+    return r->error_code;
+}
+
+int share_offsets_delete(const struct cli *cli, const char *group,
+                         rd_kafka_topic_partition_list_t *list)
+{
+    struct arena a = {0};
+    struct delete_share_group_offsets_request in = {
+        .group_id = wire_str_of(group),
+        .topics = arena_array(&a, (size_t)list->cnt, sizeof *in.topics)};
+    rd_kafka_topic_partition_list_sort(list, NULL, NULL);
+    for (int i = 0; i < list->cnt; i++) {
+        if (share_offsets_starts_topic(list, i)) {
+            in.topics[in.n_topics++].topic_name =
+                wire_str_of(list->elems[i].topic);
+        }
+    }
+    struct delete_share_group_offsets_response r = {0};
+    struct coordinator_call call = {.name = group,
+                                    .api = API_DELETE_SHARE_GROUP_OFFSETS,
+                                    .request = &in,
+                                    .response = &r,
+                                    .error_of = delete_error};
+    int status =
+        send_call(cli, &call, RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS);
+    arena_free(&a);
+    if (status != EXIT_DONE) {
+        return status;
+    }
+    for (int i = 0; i < r.n_responses; i++) {
+        set_error(list, r.responses[i].topic_name, -1,
+                  r.responses[i].error_code);
+    }
+    coordinator_call_free(&call);
+    return EXIT_DONE;
+}

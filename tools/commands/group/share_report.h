@@ -1,0 +1,17 @@
+/* `group describe` and `group explain` for the share group that is the first
+ * argument. `group` comes from membership_describe. Blocking. */
+#ifndef TOOLS_COMMANDS_GROUP_SHARE_REPORT_H
+#define TOOLS_COMMANDS_GROUP_SHARE_REPORT_H
+
+#include "tools/cli/output.h"
+
+/* Adds `lag` and `offsets`. False: *status is set, and the error was printed.
+ */
+bool share_report_add(const struct cli *cli, json_t *group, int *status);
+/* Prints tables. */
+void share_report_print(const struct cli *cli, json_t *group);
+/* Diagnoses each partition, and prints a table or JSON. */
+void share_report_explain(const struct cli *cli, json_t *group,
+                          int64_t stuck_s);
+
+#endif

@@ -1,0 +1,16 @@
+/* What `group describe` and `group explain` show of a streams group besides its
+ * committed offsets. `group` comes from membership_describe. Blocking. */
+#ifndef TOOLS_COMMANDS_GROUP_STREAMS_REPORT_H
+#define TOOLS_COMMANDS_GROUP_STREAMS_REPORT_H
+
+#include "tools/client/client.h"
+
+/* Adds `missing_topics` to the group, and the inputs of its active tasks to
+ * `read`. False: *status is set, and the error was printed. */
+bool streams_report_add(const struct cli *cli, rd_kafka_t *rk, json_t *group,
+                        rd_kafka_topic_partition_list_t *read, int *status);
+void streams_report_print(const struct cli *cli, json_t *group);
+/* Prints why a group is NotReady, and nothing for any other group. */
+void streams_report_print_problem(const json_t *group);
+
+#endif

@@ -1,0 +1,14 @@
+/* `flotilla consume --share`. A record is acknowledged only after it was
+ * written to standard output, and no more are acquired than --count needs. */
+#ifndef TOOLS_COMMANDS_RECORDS_CONSUME_SHARE_H
+#define TOOLS_COMMANDS_RECORDS_CONSUME_SHARE_H
+
+#include "tools/cli/cli.h"
+
+/* Ends the process with EXIT_USAGE if --share or --ack is misused. */
+void consume_share_check(const struct cli *cli);
+/* `format` NULL: JSON. `count` -1 and `idle_ms` 0: no limit. */
+int consume_share(const struct cli *cli, const char *format, int64_t count,
+                  int64_t idle_ms);
+
+#endif

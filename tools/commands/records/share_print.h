@@ -1,0 +1,20 @@
+/* Prints the acquired records of one partition in a ShareFetch response, and
+ * builds their acknowledgements. The batches may hold other records too. */
+#ifndef TOOLS_COMMANDS_RECORDS_SHARE_PRINT_H
+#define TOOLS_COMMANDS_RECORDS_SHARE_PRINT_H
+
+#include "schema/share_acknowledge.h"
+#include "schema/share_fetch.h"
+
+struct share_printer {
+    const char *format; /* NULL: JSON */
+    int8_t ack_type;    /* for printed records; other offsets are gaps */
+    int64_t n_printed;
+};
+/* False if the response is malformed; `acks` must not be sent then. */
+bool share_print(struct share_printer *printer, const char *topic,
+                 const struct share_fetch_response_partition *in,
+                 struct arena *arena,
+                 struct share_acknowledge_request_partition *acks);
+
+#endif

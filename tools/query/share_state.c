@@ -1,0 +1,86 @@
+#include "tools/query/share_state.h"
+
+#include <time.h>
+
+#include "base/kafka_error.h"
+#include "schema/apis.h"
+#include "schema/describe_share_state.h"
+#include "tools/client/admin_call.h"
+
+typedef struct describe_share_state_response_partition partition_state;
+
+static int64_t at_least_zero(int64_t n)
+{
+    return n > 0 ? n : 0;
+}
+
+/* -1 if it is unknown. */
+static int64_t age_seconds(const partition_state *p)
+{
+    if (p->oldest_timestamp < 0) {
+        return p->lag == 0 ? 0 : -1;
+    }
+    return at_least_zero((int64_t)time(NULL) - p->oldest_timestamp / 1000);
+}
+
+static json_t *number(int64_t n)
+{
+    return n < 0 ? json_null() : json_integer(n);
+}
+
+static json_t *partition_row(struct wire_str topic, const partition_state *p)
+{
+    const struct {
+        const char *key;
+        int64_t value;
+    } fields[] = {
+        {"lag", p->lag},
+        {"seconds", age_seconds(p)},
+        {"available",
+         at_least_zero(p->lag - p->in_flight - p->waiting - p->archiving)},
+        {"in_flight", p->in_flight},
+        {"waiting", p->waiting},
+        {"archiving", p->archiving},
+        {"accepted", p->accepted},
+        {"redeliveries", p->redeliveries},
+        {"dead_letters", p->dead_letters},
+        {"discarded", p->discarded},
+        {"expired", p->expired},
+    };
+    json_t *row = json_pack(
+        "{s:o, s:i, s:o, s:o}", "topic", output_bytes(topic.p, (size_t)topic.n),
+        "partition", (int)p->partition_index, "start", number(p->start_offset),
+        "end", number(p->end_offset));
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        json_object_set_new(row, fields[i].key,
+                            number(p->start_offset < 0 ? -1 : fields[i].value));
+    }
+    return row;
+}
+
+json_t *share_state_rows(const struct cli *cli, const char *group,
+                         struct wire_str *topics, int n_topics, int *status)
+{
+    const struct describe_share_state_request in = {
+        .group_id = wire_str_of(group), .topics = topics, .n_topics = n_topics};
+    struct describe_share_state_response out;
+    struct admin_answer answer;
+    char failed[320];
+    snprintf(failed, sizeof failed,
+             "The delivery state of group %.250s could not be read", group);
+    if (admin_call(cli, API_DESCRIBE_SHARE_STATE, 0, failed, &in, &answer, &out,
+                   status) &&
+        out.error_code != KAFKA_NONE) {
+        *status = admin_refused(cli, failed, out.error_code, WIRE_NULL_STR);
+    }
+    json_t *rows = *status == EXIT_DONE ? json_array() : NULL;
+    for (int i = 0; rows != NULL && i < out.n_topics; i++) {
+        const struct describe_share_state_response_topic *t = &out.topics[i];
+        for (int k = 0; k < t->n_partitions; k++) {
+            json_array_append_new(rows,
+                                  partition_row(t->name, &t->partitions[k]));
+        }
+    }
+    admin_answer_free(&answer);
+    return rows;
+}

@@ -1,0 +1,15 @@
+/* The delivery statistics of a share group, from DescribeShareState. Blocking.
+ */
+#ifndef TOOLS_QUERY_SHARE_STATE_H
+#define TOOLS_QUERY_SHARE_STATE_H
+
+#include "base/codec/wire.h"
+#include "tools/cli/output.h"
+
+/* A row for each partition of those topics that exist. Unknown numbers are
+ * null: all if the leader does not respond, and all but `end` until the start
+ * offset is set. NULL: *status is set, and the error was printed. */
+json_t *share_state_rows(const struct cli *cli, const char *group,
+                         struct wire_str *topics, int n_topics, int *status);
+
+#endif
