@@ -76,6 +76,24 @@ const struct alert alerts[] = {
      "{{ $labels.topic }}",
      "Its consumers are too slow or stuck. `flotilla group explain` shows "
      "which partitions, and why."},
+    {"FlotillaShareGroupLags",
+     "max by (group, topic) (flotilla_share_backlog_seconds) > 600 and "
+     "max by (group, topic) (flotilla_share_records{state=\"available\"}) > 0 "
+     "and on (group) max by (group) (flotilla_group_members) > 0",
+     "10m", "warning",
+     "Share group {{ $labels.group }} is {{ $value | humanizeDuration }} "
+     "behind in {{ $labels.topic }}",
+     "Its consumers are too few, too slow or stuck. `flotilla group explain` "
+     "shows which partitions, and why."},
+    {"FlotillaDeadLettersBlocked",
+     "max by (group, topic) (flotilla_share_records{state=\"archiving\"}) > 0 "
+     "unless max by (group, topic) "
+     "(rate(flotilla_share_finished_total{outcome=\"dead_letter\"}[5m])) > 0",
+     "5m", "warning",
+     "Share group {{ $labels.group }} cannot write the dead letters of "
+     "{{ $labels.topic }}",
+     "The dead-letter topic is missing, not enabled or not writable. The log "
+     "of the source partition's leader has the cause."},
 };
 /* clang-format on */
 const int n_alerts = (int)(sizeof alerts / sizeof alerts[0]);

@@ -11,6 +11,7 @@
 
 #define ANSWER_MS 5000
 #define ENDS_MS 1000
+#define QUEUES_MS 1000
 #define DISK_MS 100
 
 /* How much room there is on the disk: a disk that hangs holds nobody up. */
@@ -168,12 +169,19 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
 
 static void add_shard(struct env_post *post);
 
+static void queues_done(void *arg)
+{
+    struct gathering *g = arg;
+    post_to(g, g->admin->env, shards_done);
+}
+
 /* Where the partitions end that groups have read from: all leaders are asked at
  * once. */
 static void ends_told(struct end_offsets_query *asked)
 {
     struct gathering *g = asked->arg;
-    post_to(g, g->admin->env, shards_done);
+    queues_query(&g->n->lags.queues, broker_shard(g->admin->options.broker, 0),
+                 QUEUES_MS, queues_done, g);
 }
 
 static void ask_ends(struct env_post *post)

@@ -87,10 +87,22 @@ static void add_offset(void *arg, struct wire_str group, struct wire_str topic,
     shard_leader_of(a->shard, t, partition, &end->leader, &epoch);
 }
 
+static void add_share_topic(void *arg, struct wire_str group,
+                            const struct uuid *topic_id)
+{
+    struct adding *a = arg;
+    const struct image_topic *t = image_topic_by_id(a->shard->image, topic_id);
+    if (t != NULL) {
+        queues_add(&a->lags->queues, group, t);
+    }
+}
+
 bool lags_add(struct lags *l, struct broker_shard *s)
 {
-    static const struct group_stats_visitor watcher = {.group = add_group,
-                                                       .offset = add_offset};
+    static const struct group_stats_visitor watcher = {
+        .group = add_group,
+        .offset = add_offset,
+        .share_topic = add_share_topic};
     const struct image_topic *t =
         image_topic(s->image, OFFSETS_TOPIC, strlen(OFFSETS_TOPIC));
     struct adding a = {.lags = l, .shard = s};
@@ -136,6 +148,7 @@ void lags_free(struct lags *l)
     for (size_t i = 0; i < l->n_groups; i++) {
         mem_free(l->groups[i].name);
     }
+    queues_free(&l->queues);
     group_stats_cursor_free(&l->place);
     mem_free(l->groups);
     mem_free(l->ends);

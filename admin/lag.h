@@ -4,6 +4,7 @@
 #ifndef ADMIN_LAG_H
 #define ADMIN_LAG_H
 
+#include "admin/queues.h"
 #include "base/hash.h"
 #include "broker/peers/end_offsets.h"
 #include "broker/shard/shard.h"
@@ -29,6 +30,7 @@ struct lags {
     size_t n;
     uint64_t left_out; /* beyond the limits */
     int64_t now_ms;    /* wall clock when the leaders had answered */
+    struct queues queues;
     /* where lags_add goes on */
     int32_t index; /* partition of __consumer_offsets */
     struct group_stats_cursor place;

@@ -13,6 +13,9 @@
  */
 #define LIMIT_LAG_OFFSETS 100000
 #define LIMIT_LAG_ROWS 10000
+/* Share-partitions have the same two limits. A scrape queries so many of them
+ * at once, which leaves half of LIMIT_SHARE_CALLS to clients. */
+#define LIMIT_QUEUE_CALLS 64
 /* Topics that have metrics of their own; others are told together. */
 #define LIMIT_TOPIC_ROWS 1000
 /* Partitions led here that are told one by one to who asks for that: 20 MB of

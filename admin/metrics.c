@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "admin/page.h"
+#include "admin/queue_metrics.h"
 #include "base/kafka_error.h"
 
 #define SECONDS(ms) ((double)(ms) / 1e3)
@@ -479,12 +480,40 @@ const struct metric metrics[] = {
      "Age of the oldest record that a consumer group has not read, or 0 if "
      "it has no lag.", group_lag_seconds},
     {"flotilla_group_members", GAUGE, {"group"}, "max", "Members of groups",
-     "Members of a consumer group, as reported by its coordinator.",
+     "Members of a group of any type, as reported by its coordinator.",
      group_members},
     {"flotilla_group_offsets_left_out", GAUGE, {0}, EACH, NULL,
      "Committed offsets omitted from the lag metrics because there are too "
      "many.",
      lag_left_out},
+
+    {"flotilla_share_backlog", GAUGE, {"group", "topic"}, "max",
+     "Backlog of share groups",
+     "Records that a share group has not finished, as reported by its "
+     "coordinator. Partitions whose leader does not respond are omitted.",
+     queue_metric_backlog},
+    {"flotilla_share_backlog_seconds", GAUGE, {"group", "topic"}, "max",
+     "Age of a share group's oldest unfinished record",
+     "Age of the oldest record in a share group's backlog, or 0 if it has "
+     "none.", queue_metric_age},
+    {"flotilla_share_records", GAUGE, {"group", "topic", "state"}, "max",
+     "Backlog of share groups by state",
+     "The backlog by state: available, in_flight, waiting (in a backoff or a "
+     "delay), or archiving (a dead letter that is not written yet).",
+     queue_metric_states},
+    {"flotilla_share_finished_total", COUNTER, {"group", "topic", "outcome"},
+     "max", "Records that share groups finish",
+     "Finished records by outcome: accepted, dead_letter, discarded (failed "
+     "without a dead-letter topic), or expired (deleted by retention). "
+     "Restarts when the group's offsets are reset.", queue_metric_outcomes},
+    {"flotilla_share_redeliveries_total", COUNTER, {"group", "topic"}, "max",
+     "Redeliveries of share groups",
+     "Records that were returned for another delivery attempt.",
+     queue_metric_redeliveries},
+    {"flotilla_share_partitions_left_out", GAUGE, {0}, EACH, NULL,
+     "Partitions omitted from the share group metrics because there are too "
+     "many, or their leader did not respond. Their topic's totals are omitted "
+     "too.", queue_metric_left_out},
 
     {"flotilla_wal_flush_seconds", HISTOGRAM, {0}, EACH,
      "WAL fsync latency",

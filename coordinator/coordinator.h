@@ -331,6 +331,10 @@ struct group_stats_visitor {
     void (*group)(void *arg, struct wire_str id, uint32_t n_members);
     void (*offset)(void *arg, struct wire_str group, struct wire_str topic,
                    int32_t partition, kafka_offset offset);
+    /* A share group has topics in place of offsets. All of one group's come in
+     * the same call, even if they exceed `*left`. */
+    void (*share_topic)(void *arg, struct wire_str group,
+                        const struct uuid *topic_id);
 };
 /* Where it goes on, by keys; zeroed, at the beginning. */
 struct group_stats_cursor {

@@ -52,6 +52,23 @@ static uint32_t count_members(const struct classic_group *g)
                                : HASH_COUNT(g->members);
 }
 
+/* Returns their number. */
+static int visit_share_topics(const struct classic_group *g,
+                              const struct group_stats_visitor *visitor,
+                              void *arg)
+{
+    if (!roster_is_share_group(g)) {
+        return 0;
+    }
+    const struct share_group_state_partition_metadata_value *v =
+        g->roster->records[ROSTER_TOPICS].value;
+    for (int i = 0; i < v->n_initialized_topics; i++) {
+        visitor->share_topic(arg, bytes_text(&g->id),
+                             &v->initialized_topics[i].topic_id);
+    }
+    return v->n_initialized_topics;
+}
+
 bool coordinator_group_stats(struct coordinator *c, int32_t index,
                              struct group_stats_cursor *at, int *left,
                              const struct group_stats_visitor *visitor,
@@ -66,6 +83,7 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
     for (; g != NULL && *left > 0; --*left) {
         if (o == NULL) {
             visitor->group(arg, bytes_text(&g->id), count_members(g));
+            *left -= visit_share_topics(g, visitor, arg);
             o = g->offsets;
         } else {
             visitor->offset(arg, bytes_text(&g->id), bytes_text(&o->topic),

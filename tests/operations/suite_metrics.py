@@ -55,6 +55,7 @@ class Metrics(Monitoring):
                 check("it is back, with a certificate", self.back)
                 check("a topic's counters stay when a replica leaves", self.moved)
                 check("a group", self.members)
+                check("a share group", self.queue)
                 check("the age of an open transaction", self.transaction)
                 check("HTTP requests", self.rest)
                 check("no metric is left out", self.complete)
@@ -275,6 +276,38 @@ class Metrics(Monitoring):
         })  # fmt: skip
         self.agree(node, lambda: {("flotilla_group_members", "readers"): 1})
         c.close()
+
+    def queue(self):
+        def consume(count, ack):
+            self.tool("consume", "jobs", "-g", "workers", "--share", "-n", str(count), "--ack", ack)
+
+        def series(name, *detail):
+            return ("flotilla_share_" + name, "workers", "jobs", *detail)
+
+        dlq = "errors.deadletterqueue."
+        self.tool("topic", "create", "jobs", "-p", "3")
+        self.tool("config", "set", "-g", "workers", "share.auto.offset.reset=earliest",
+                  "share.retry.backoff.ms=900000", dlq + "topic.name=dlq.jobs")  # fmt: skip
+        self.tool("group", "reset-offsets", "workers", "--share", "-t", "jobs", "--to", "0", "-y")
+        before = time.monotonic()
+        for partition in "012":
+            self.tool("produce", "jobs", "-p", partition, stdin=b"x\n" * 10)
+        consume(11, "accept")
+        consume(2, "release")
+        consume(3, "reject")
+        node = self.client.ask("find_coordinator", 3, {"key": "workers"})["node_id"]
+        self.agree(node, lambda: {
+            series("backlog"): 19,
+            series("backlog_seconds"): (1, time.monotonic() - before),
+            series("records", "available"): 14,
+            series("records", "waiting"): 2,
+            series("records", "archiving"): 3,
+            series("finished_total", "accepted"): 11,
+            series("redeliveries_total"): 2,
+            "flotilla_share_partitions_left_out": 0,
+        })  # fmt: skip
+        self.tool("topic", "create", "dlq.jobs", "--config", dlq + "group.enable=true")
+        self.agree(node, lambda: {series("finished_total", "dead_letter"): 3})
 
     def transaction(self):
         name = delayed_end.NAME

@@ -45,6 +45,26 @@ static void add_lag(struct lags *l)
     l->left_out = 1;
 }
 
+static void add_queue(struct queues *q)
+{
+    q->rows = arena_alloc(&q->arena, sizeof *q->rows);
+    *q->rows = (struct queue_row){.group = "q",
+                                  .topic = "t",
+                                  .n_partitions = 1,
+                                  .n_reported = 1,
+                                  .sum = {.lag = 10,
+                                          .oldest_timestamp = 1000,
+                                          .in_flight = 1,
+                                          .waiting = 2,
+                                          .archiving = 3,
+                                          .accepted = 4,
+                                          .redeliveries = 5,
+                                          .dead_letters = 6,
+                                          .discarded = 7,
+                                          .expired = 8}};
+    q->left_out = 1;
+}
+
 /* Every number is something, so that nothing is told as 0 by mistake. */
 static struct broker_stats *some_numbers(void)
 {
@@ -79,6 +99,7 @@ static struct broker_stats *some_numbers(void)
         histogram_add(&n->http.seconds[i], 3000000);
     }
     add_lag(&n->lags);
+    add_queue(&n->lags.queues);
     struct topic_row *topic = mem_zalloc(sizeof *topic);
     *topic = (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, .hh = {0}};
     HASH_ADD_KEYPTR(hh, n->topics.rows, topic->name, 1, topic);

@@ -1,0 +1,34 @@
+/* Delivery statistics of the share groups that this broker coordinates, summed
+ * by group and topic. The rows are added on each shard in turn; then one shard
+ * queries the partitions' leaders. One thread at a time owns the structure. */
+#ifndef ADMIN_QUEUES_H
+#define ADMIN_QUEUES_H
+
+#include "base/arena.h"
+#include "broker/shard/shard.h"
+#include "partition/share/share_call.h"
+
+struct queue_row {
+    struct queue_row *next;
+    const char *group, *topic; /* label values */
+    struct wire_str group_id;
+    struct uuid topic_id;
+    int32_t n_partitions, n_reported;
+    struct share_stats sum; /* without offsets and epoch */
+};
+
+/* All zero is empty. */
+struct queues {
+    struct arena arena;
+    struct queue_row *rows;
+    uint32_t n_rows, n_partitions;
+    uint64_t left_out; /* partitions beyond the limits, or not reported */
+};
+void queues_add(struct queues *q, struct wire_str group,
+                const struct image_topic *topic);
+/* Fills in the rows, and calls `done` within `timeout_ms`, perhaps at once. */
+void queues_query(struct queues *q, struct broker_shard *s, uint32_t timeout_ms,
+                  void (*done)(void *arg), void *arg);
+void queues_free(struct queues *q);
+
+#endif
