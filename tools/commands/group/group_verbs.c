@@ -391,7 +391,14 @@ static bool newer_group(const struct cli *cli, rd_kafka_t *rk, json_t **group,
                                     .request = &in,
                                     .response = &out,
                                     .error_of = newer_error};
-    if (!coordinator_ask(cli, &call)) {
+    /* A broker without this API closes the connection, as a stopping one does.
+     */
+    bool found = coordinator_try(cli, &call);
+    if (!found && coordinator_error_passes(call.error) &&
+        membership_has_api(cli, call.name, call.api)) {
+        found = coordinator_ask(cli, &call);
+    }
+    if (!found) {
         return false;
     }
     const struct consumer_group_describe_response_group *g = &out.groups[0];

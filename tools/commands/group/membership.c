@@ -234,6 +234,11 @@ static int16_t check_api(const struct cli *cli, const char *name, int16_t api)
     return found ? KAFKA_NONE : KAFKA_UNSUPPORTED_VERSION;
 }
 
+bool membership_has_api(const struct cli *cli, const char *name, int16_t api)
+{
+    return check_api(cli, name, api) == KAFKA_NONE;
+}
+
 static int fail(const struct cli *cli, const char *name, int16_t error)
 {
     const struct group_call wanted = {

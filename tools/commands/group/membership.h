@@ -20,6 +20,8 @@ int membership_is_share(const struct cli *cli, const char *name, bool *share);
 int membership_check_support(const struct cli *cli, const char *name);
 /* Also fails if a group has this name. */
 int membership_check_new_share(const struct cli *cli, const char *name);
+/* Whether the group's coordinator advertises the API; prints nothing. */
+bool membership_has_api(const struct cli *cli, const char *name, int16_t api);
 
 /* For a row of `group list` or the result of `group describe`. */
 bool group_has_type(const json_t *group, const char *type);
