@@ -5,17 +5,22 @@
 #include "base/assert.h"
 #include "coordinator/impl.h"
 
+/* Threads that are offered a standby before the search goes by process. */
+#define STANDBY_OFFERS 32
+
 struct thread {
     struct wire_str process_id;
     int index, process;
     int load;
+    struct thread *sibling; /* a cycle through the threads of its process */
     int rank,
         siblings; /* its place among the threads of its process; their number */
 };
 
 struct assignor {
     struct thread *threads;
-    struct thread **ring; /* the order in which they are offered tasks */
+    struct thread **ring;    /* the order in which they are offered tasks */
+    struct thread **next_of; /* by process: the thread whose turn it is */
     int n_threads, n_processes, cursor;
     struct sticky_task *tasks;
     /* A member that sheds tasks in this order keeps some of each subtopology.
@@ -68,8 +73,9 @@ static void arrange_ring(struct assignor *a)
             ring[i]->process = a->n_processes;
             ring[i]->rank = i - begin;
             ring[i]->siblings = end - begin;
+            ring[i]->sibling = ring[i == begin ? end - 1 : i - 1];
         }
-        a->n_processes++;
+        a->next_of[a->n_processes++] = ring[end - 1];
     }
     qsort(ring, (size_t)a->n_threads, sizeof *ring, compare_turns);
 }
@@ -138,17 +144,29 @@ static bool give_to_previous(struct assignor *a, struct sticky_task *task)
     return true;
 }
 
-/* A standby exceeds the quota if all threads below it are in processes that
- * hold the task. */
-static void give_to_next(struct assignor *a, struct sticky_task *task)
+static bool give_to_next(struct assignor *a, struct sticky_task *task,
+                         int offers)
 {
-    struct thread *best = previous_holder(a, task);
-    for (int tried = 0; tried < a->n_threads; tried++) {
+    for (int i = 0; i < offers; i++) {
         struct thread *t = a->ring[a->cursor];
         a->cursor = a->cursor + 1 == a->n_threads ? 0 : a->cursor + 1;
         if (fits(a, t, task)) {
-            best = t;
-            break;
+            give(a, t, task);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* This may exceed the quota, because all threads below it can be in processes
+ * that hold the task. */
+static void give_to_other_process(struct assignor *a, struct sticky_task *task)
+{
+    struct thread *best = previous_holder(a, task);
+    for (int i = 0; i < a->n_processes; i++) {
+        struct thread *t = a->next_of[i];
+        if (t->sibling->load <= t->load) {
+            t = a->next_of[i] = t->sibling;
         }
         if ((best == NULL || t->load < best->load) &&
             !process_holds(a, t, task)) {
@@ -177,7 +195,8 @@ static void assign_active(struct assignor *a)
     arrange_ring(a);
     for (int i = 0; i < a->n_tasks; i++) {
         if (a->tasks[i].after.active < 0) {
-            give_to_next(a, &a->tasks[i]);
+            bool placed = give_to_next(a, &a->tasks[i], a->n_threads);
+            ASSERT(placed); /* the quotas add up to the number of tasks */
         }
     }
 }
@@ -199,7 +218,9 @@ static void assign_standbys(struct assignor *a, int replicas)
     for (int i = 0; i < a->n_tasks; i++) {
         while (a->tasks[i].stateful &&
                a->tasks[i].after.n_standbys < replicas) {
-            give_to_next(a, &a->tasks[i]);
+            if (!give_to_next(a, &a->tasks[i], STANDBY_OFFERS)) {
+                give_to_other_process(a, &a->tasks[i]);
+            }
         }
     }
 }
@@ -212,6 +233,7 @@ void sticky_assign(struct arena *arena, const struct wire_str *processes,
     struct assignor a = {
         .threads = arena_array(arena, (size_t)n_members, sizeof *a.threads),
         .ring = arena_array(arena, (size_t)n_members, sizeof *a.ring),
+        .next_of = arena_array(arena, (size_t)n_members, sizeof *a.next_of),
         .n_threads = n_members,
         .tasks = tasks,
         .by_partition =

@@ -165,6 +165,21 @@ START_TEST(test_sticky__places_every_standby_in_another_process_kafka_20899)
 }
 END_TEST
 
+START_TEST(test_sticky__balances_standbys_beyond_the_quota)
+{
+    struct sticky_task tasks[MOST];
+    int load[MOST] = {0};
+    new_tasks(tasks);
+    assign("aaabbbbbbbbbbbbbbbbbbbbb", tasks, MOST, 1);
+    for (int i = 0; i < MOST; i++) {
+        load[tasks[i].after.standbys[0]] += tasks[i].after.n_standbys;
+    }
+    for (int i = 0; i < 3; i++) {
+        ck_assert(load[i] == 3 || load[i] == 4);
+    }
+}
+END_TEST
+
 START_TEST(test_sticky__promotes_a_standby)
 {
     struct sticky_task tasks[MOST];
@@ -201,6 +216,7 @@ int main(void)
     tcase_add_test(tc, test_simple__is_balanced_and_sticky);
     tcase_add_test(
         tc, test_sticky__places_every_standby_in_another_process_kafka_20899);
+    tcase_add_test(tc, test_sticky__balances_standbys_beyond_the_quota);
     tcase_add_test(tc, test_sticky__promotes_a_standby);
     tcase_add_test(tc,
                    test_sticky__spreads_tasks_over_processes_and_subtopologies);
