@@ -83,6 +83,18 @@ def fetch(topics, **more):
     return dict(more, max_wait_ms=0, min_bytes=0, max_bytes=1000, topics=topics)
 
 
+def in_session(epoch, **part):
+    topics = by_id("partitions", **ONE, **part)
+    return {"group_id": "acc-jobs", "member_id": "m", "topics": topics,
+            "share_session_epoch": epoch}
+
+
+# The group starts past the end of the log, so that the records of other cases do not matter.
+SHARE_START = ("alter_share_group_offsets", 0, share_reset("acc-jobs", *THERE, offset=10**6))
+ACQUIRES = {"max_wait_ms": 5, "max_records": 1}
+SHARE_OPEN = ("share_fetch", 2, in_session(0) | ACQUIRES)
+ACCEPTS = in_session(1, acknowledgement_batches=[
+    {"first_offset": 10**6, "last_offset": 10**6, "acknowledge_types": [1]}])
 RECORD = {"index": 0, "records": batch(b"x")}
 OF_TRANSACTION = {"index": 0, "records": batch(b"x", attributes=0x10, producer=(4000, 0, 0))}
 FETCHED = {"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}
@@ -471,6 +483,10 @@ CASES = [
         },
         ("streams_group_heartbeat", 0, streams_join("acc-app", subtopology("other-a"))),
     ),
+    ("share_fetch", 2, "without a session", in_session(1), SHARE_START),
+    ("share_fetch", 2, "topics", in_session(0) | ACQUIRES, SHARE_OPEN),
+    ("share_fetch", 2, "accepts", ACCEPTS | ACQUIRES, SHARE_OPEN),
+    ("share_acknowledge", 2, "accepts", ACCEPTS, SHARE_OPEN),
     ("api_versions", 3, "all", {"client_software_name": "a", "client_software_version": "1"}),
     ("sasl_handshake", 1, "once more", {"mechanism": "PLAIN"}),
     ("sasl_authenticate", 2, "once more", {"auth_bytes": b"x"}),
@@ -486,6 +502,8 @@ OWN_CASES = [
             {"group_id": "acc-g", "topics": named("name", "partitions", THERE, **COMMITTED)},
         ),
     ),
+    ("describe_share_state", 0, "topics", {"group_id": "acc-jobs", "topics": list(TOPICS)}),
+    ("redrive_share_group", 0, "acc-a", {"group_id": "acc-jobs", "topic": "acc-a"}, SHARE_START),
     ("describe_audit", 0, "all", {"since_ms": 0}),
     ("rest_instance", 0, "acc-g", {"group_id": "acc-g", "name": "one"}),
     ("describe_statistics", 0, "clients", {"include_clients": True}),

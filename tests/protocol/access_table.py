@@ -129,6 +129,8 @@ def told(value):
     label = "/".join(str(value[k]) for k in LABELS if value.get(k) not in (None, ""))
     text = label + "=" if label else ""
     text += str(value.get("error_code", ""))
+    if value.get("acknowledge_error_code"):
+        text += " acknowledged %d" % value["acknowledge_error_code"]
     for name, part in value.items():
         if name.endswith("authorized_operations") and part != -(2**31):
             text += " may %d" % part
@@ -175,7 +177,7 @@ class Table:
         """Asks until it is done, or was done before."""
 
         def is_done():
-            answer = self.ask(name, version, values)
+            answer = self.ask(name, version, self.filled(values))
             if name == "create_topics" and version >= 7:
                 made = (t for t in answer["topics"] if t["error_code"] == 0)
                 self.ids.update((t["name"], t["topic_id"]) for t in made)

@@ -52,6 +52,10 @@ def owns(name, partition):
 SHARE_MEMBER = (*SHARE, joining(SHARE, "bad-share"))
 STREAMS_MEMBER = (*STREAMS, joining(STREAMS, "bad-streams"))
 IDLE_GROUP = ("alter_share_group_offsets", 0, share_reset("bad-idle", "bad-a"))
+# share_cases.py has the cases that need a session.
+SESSIONS = [(f"epoch {epoch} without a session",
+             {"group_id": "bad-session", "member_id": f"m{epoch}", "share_session_epoch": epoch})
+            for epoch in (-2, -1, 0, 1)]
 
 
 def heartbeats(api):
@@ -162,5 +166,7 @@ ROSTERS = {
         topology("a copartition index out of range",
                  READS | {"copartition_groups": [{"source_topics": [0, 1]}]}),
     ],
+    "share_fetch": SESSIONS,
+    "share_acknowledge": SESSIONS,
     "streams_group_describe": DESCRIPTIONS,
 }

@@ -169,6 +169,11 @@ static void read_demand(struct share_request *r,
             env_now_ms(rq->env) + (uint64_t)share_max(in->max_wait_ms, 0),
         .waits = in->max_wait_ms > 0,
     };
+    if ((uint8_t)in->share_acquire_mode > MODE_RECORD_LIMIT) {
+        share_request_fail(r, KAFKA_INVALID_REQUEST,
+                           "share_acquire_mode must be 0 (batch_optimized) or "
+                           "1 (record_limit).");
+    }
     if (in->is_renew_ack && (in->max_wait_ms != 0 || in->min_bytes != 0 ||
                              in->max_bytes != 0 || in->max_records != 0)) {
         share_request_fail(
@@ -198,7 +203,9 @@ void api_share_fetch(struct request *rq)
         read_topic(r, &in.topics[i]);
     }
     r->is_fetch = true;
-    read_forgotten(r, &in);
+    if (in.share_session_epoch != SHARE_EPOCH_OPEN) {
+        read_forgotten(r, &in);
+    }
     read_demand(r, &in);
     rq->release = free_records;
     share_request_run(r);
