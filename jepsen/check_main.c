@@ -1,10 +1,12 @@
 /* jepsen-check [--jepsen] [--holes] [--partial] HISTORY.edn
+ * jepsen-check --queue DELIVERY_COUNT_LIMIT <HISTORY
  *
  * Judges a history and shows the lines that prove what is wrong.
  *   --jepsen   Jepsen's own rules: offsets may have holes, and a known offset
  *              of an :info send is no acknowledgement (transactions)
  *   --holes    offsets may have holes: markers and aborted records
  *   --partial  not everything was read at last, so nothing can be unseen
+ *   --queue    the history of a share group (checker_queue.h)
  * Ends with 0 when all is well, 1 with anomalies, 2 when it cannot read. */
 #include <errno.h>
 #include <stdio.h>
@@ -14,6 +16,7 @@
 
 #include "base/mem.h"
 #include "jepsen/checker.h"
+#include "jepsen/checker_queue.h"
 #include "jepsen/edn.h"
 
 struct lines { /* where the line with an index begins in the file */
@@ -171,11 +174,43 @@ static int check(const char *path, const struct check_config *config)
     return status;
 }
 
+static int check_queue(int count_limit)
+{
+    struct queue_checker *c = queue_checker_new(count_limit);
+    struct queue_event event;
+    char line[256];
+
+    while (fgets(line, sizeof line, stdin) != NULL) {
+        if (!queue_event_parse(line, &event)) {
+            fprintf(stderr, "invalid history line: %s\n", line);
+            queue_checker_free(c);
+            return 2;
+        }
+        queue_checker_add(c, &event);
+    }
+    struct queue_verdict v = queue_checker_judge(c);
+    queue_checker_free(c);
+    printf("%llu records, %llu deliveries, %llu confirmed, %llu dead letters\n",
+           (unsigned long long)v.records, (unsigned long long)v.deliveries,
+           (unsigned long long)v.confirmed, (unsigned long long)v.dead_letters);
+    for (enum queue_anomaly a = 0; a < QUEUE_ANOMALIES; a++) {
+        const struct queue_finding *f = &v.findings[a];
+        if (f->count > 0)
+            printf("  %s: %llu, first in partition %lld at offset %lld\n",
+                   queue_anomaly_text(a), (unsigned long long)f->count,
+                   (long long)f->partition, (long long)f->offset);
+    }
+    printf("%s\n", v.valid ? "valid" : "INVALID");
+    return v.valid ? 0 : 1;
+}
+
 int main(int argc, char **argv)
 {
     struct check_config config = {true, true, true};
     int i = 1;
 
+    if (argc == 3 && strcmp(argv[1], "--queue") == 0)
+        return check_queue((int)strtol(argv[2], NULL, 10));
     for (; i < argc && argv[i][0] == '-'; i++) {
         if (strcmp(argv[i], "--jepsen") == 0)
             config.offsets_are_acks = config.gapless = false;
@@ -189,7 +224,8 @@ int main(int argc, char **argv)
     if (i + 1 != argc) {
         fprintf(stderr,
                 "usage: jepsen-check [--jepsen] [--holes] [--partial] "
-                "HISTORY.edn\n");
+                "HISTORY.edn\n"
+                "       jepsen-check --queue DELIVERY_COUNT_LIMIT <HISTORY\n");
         return 2;
     }
     return check(argv[i], &config);
