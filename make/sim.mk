@@ -25,6 +25,12 @@ sim-brief: $(B)/sim_main
 .PHONY: sim-gateway
 sim-gateway: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief gateway faults=$$(($(N) * 20))
+# Brief seeds with a share group: N directly, and a third as many through gateways.
+.PHONY: sim-queues
+sim-queues: $(B)/sim_main
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief queues \
+	  deliveries=$$(($(N) * 500)) dead=$$(($(N) * 20))
+	@tests/sim/seeds.py $(B)/sim_main $$(($(SEED) + $(N))) $$(($(N) / 3)) brief gateway queues
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \
 	  days=$$(($(SIM_SEEDS) * 94))e-4 \

@@ -3,7 +3,7 @@
  *   sim_main SEED [COUNT] [CUT...]
  *       of whole brokers (tests/sim/whole), cut down in what they do:
  *       chaos=SECONDS clients=NUMBER groups=0 admins=0 moves=0 keys=0
- *       transactions=0 without=FAULT,... brief gateway
+ *       transactions=0 without=FAULT,... brief gateway queues
  *   sim_main raft SEED [COUNT [WITHOUT]]
  *       of Raft groups alone, which is faster; without one of the guards of
  *       raft/core/guard.h when it is named by its number
@@ -139,6 +139,8 @@ static void add(struct whole_result *sum, const struct whole_result *r)
     sum->moves += r->moves;
     sum->drained += r->drained;
     sum->transactions += r->transactions;
+    sum->deliveries += r->deliveries;
+    sum->dead_letters += r->dead_letters;
     sum->wiped += r->wiped;
     sum->joined += r->joined;
     sum->removed += r->removed;
@@ -165,7 +167,7 @@ static void print_whole(const struct whole_result *r)
         "%llu everywhere, "
         "%llu judged, %llu compacted, %llu passes, "
         "%llu joined, %llu removed, %llu forced, %llu restored, %llu cloned, "
-        "%llu KiB at most in a broker\n",
+        "%llu deliveries, %llu dead letters, %llu KiB at most in a broker\n",
         (unsigned long long)r->events, (double)r->sim_ns / 3.6e12,
         (unsigned long long)r->acknowledged, (unsigned long long)r->read,
         (unsigned long long)r->faults, (unsigned long long)r->restarts,
@@ -178,7 +180,8 @@ static void print_whole(const struct whole_result *r)
         (unsigned long long)r->compacted, (unsigned long long)r->passes,
         (unsigned long long)r->joined, (unsigned long long)r->removed,
         (unsigned long long)r->forced, (unsigned long long)r->restored,
-        (unsigned long long)r->cloned,
+        (unsigned long long)r->cloned, (unsigned long long)r->deliveries,
+        (unsigned long long)r->dead_letters,
         (unsigned long long)r->broker_bytes_max / 1024);
 }
 
@@ -214,6 +217,8 @@ static void cut_down(struct whole_options *o, int argc, char **argv)
             o->brief = true;
         else if (strcmp(argv[i], "gateway") == 0)
             o->gateway = true;
+        else if (strcmp(argv[i], "queues") == 0)
+            o->queues = true;
         else if (strcmp(argv[i], "groups=0") == 0)
             o->no_groups = true;
         else if (strcmp(argv[i], "admins=0") == 0)

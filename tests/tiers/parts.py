@@ -84,6 +84,8 @@ PARTS = [
          "{make} sim-brief N=100", "{make} sim-brief N=320"),
     Part("sim-gateway", TEST, COMPUTE, "one-minute seeds whose clients use gateway listeners",
          "{make} sim-gateway N=16", "{make} sim-gateway N=200"),
+    Part("sim-queues", TEST, COMPUTE, "one-minute seeds with a share group",
+         "{make} sim-queues N=12", "{make} sim-queues N=150"),
     Part("sim-long", TEST, COMPUTE, "long seeds of whole brokers",
          SEEDS + "6 no-regressions", "{make} sim-ci"),
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",

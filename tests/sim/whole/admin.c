@@ -23,6 +23,7 @@
 #include "schema/metadata.h"
 #include "schema/produce.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/queue/queue.h"
 
 #define SLOTS 3
 #define RECORDS_MAX 400 /* written to one topic */
@@ -905,7 +906,10 @@ static void groups_done(void *arg, const struct answer *answer)
     const struct list_groups_response *in = answer->response;
     for (int i = 0; answer->fate == FATE_ANSWERED && i < in->n_groups; i++) {
         struct wire_str id = in->groups[i].group_id;
-        if (!is_one_of(id, "group-", a->client.world->plan.n_groups) &&
+        bool is_queue = a->client.world->queue != NULL &&
+                        wire_str_equal(id, WIRE_STR(QUEUE_GROUP));
+        if (!is_queue &&
+            !is_one_of(id, "group-", a->client.world->plan.n_groups) &&
             !is_one_of(id, "of-x", a->client.world->plan.n_transactors)) {
             sim_fail(a->client.world->sim, "%s: there is a group %.*s",
                      a->client.name, (int)id.n, id.p);

@@ -611,6 +611,7 @@ struct world {
     struct transactor *transactors[TRANSACTORS_MAX];
     int n_transactors;
     struct txn_reader *txn_reader; /* NULL: none */
+    struct queue *queue;           /* NULL: no share group */
     struct keys *keys;
     struct key_reader *key_readers[KEY_READERS_MAX];
     int n_key_readers;

@@ -14,6 +14,7 @@ struct whole_options {
     bool verbose;
     bool brief;   /* one minute of faults and changes, without calm */
     bool gateway; /* most clients use a gateway listener */
+    bool queues;  /* a share group consumes the topics too */
     /* Shrinking: what a seed decided is cut down further. -1 / 0: as decided */
     int clients_max; /* of each kind */
     bool no_groups, no_admins, no_keys;
@@ -37,6 +38,7 @@ struct whole_result {
     uint64_t restored; /* rollbacks that were detected */
     uint64_t cloned;   /* clones that ended as duplicates */
     uint64_t transactions;
+    uint64_t deliveries, dead_letters; /* of the share group */
     uint64_t everywhere; /* creations after which all brokers were looked at */
     uint64_t rot;        /* bytes that came back wrong from a disk */
     uint64_t checked;    /* operations in the histories */

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "schema/create_topics.h"
 #include "tests/sim/whole/impl.h"
+#include "tests/sim/whole/queue/queue.h"
 
 #define FORM_NS (60 * SIM_S)
 #define CREATE_NS (60 * SIM_S)
@@ -17,11 +18,16 @@ int actors(const struct world *w)
 {
     return w->n_producers + w->n_consumers + w->n_members + w->n_admins +
            w->n_key_readers + w->n_transactors + (w->txn_reader != NULL) +
-           (w->mover != NULL) + (w->drainer != NULL) + (w->wiper != NULL);
+           (w->mover != NULL) + (w->drainer != NULL) + (w->wiper != NULL) +
+           queue_actors(w);
 }
 
 struct sim_node *actor_node(const struct world *w, int n)
 {
+    if (n < queue_actors(w)) {
+        return queue_node(w, n);
+    }
+    n -= queue_actors(w);
     if (n < w->n_producers) {
         return producer_node(w->producers[n]);
     }
@@ -216,7 +222,7 @@ static bool all_done(void *arg)
             return false;
         }
     }
-    return transactions_done(w) &&
+    return transactions_done(w) && queue_done(w) &&
            (w->drainer == NULL || drainer_done(w->drainer)) &&
            (w->wiper == NULL || wiper_done(w->wiper)) &&
            (w->mover == NULL || mover_done(w->mover, why, sizeof why)) &&
@@ -266,6 +272,7 @@ static void explain(struct world *w)
     if (w->txn_reader != NULL) {
         txn_reader_print(w->txn_reader);
     }
+    queue_print(w);
     if (w->drainer != NULL && !drainer_done(w->drainer)) {
         fprintf(stderr, "a broker is still drained\n");
     }
@@ -305,6 +312,15 @@ static void begin_keyed(struct world *w)
     }
 }
 
+static void begin_queue(struct world *w)
+{
+    queue_prepare(w);
+    if (!run_until(w, queue_ready, CREATE_NS)) {
+        sim_fail(w->sim, "the share group was not configured");
+    }
+    queue_add_workers(w);
+}
+
 static bool founders_ready(void *arg)
 {
     const struct world *w = arg;
@@ -335,6 +351,7 @@ static void begin(struct world *w)
     if (!run_until(w, topics_made, CREATE_NS)) {
         sim_fail(w->sim, "topics were not made");
     }
+    begin_queue(w);
     for (int i = 0; i < w->plan.n_idempotent + w->plan.n_plain; i++) {
         producer_add(
             w, i,
@@ -390,6 +407,7 @@ static void finish(struct world *w)
     oracle_finish(w);
     keys_finish(w);
     transactions_finish(w);
+    queue_finish(w);
     history_check(w);
 }
 
@@ -429,6 +447,7 @@ static void world_free(struct world *w)
     if (w->wiper != NULL) {
         wiper_free(w->wiper);
     }
+    queue_free(w);
     keys_free(w);
     groups_free(w);
     history_free(w);
@@ -450,6 +469,7 @@ struct whole_result whole_run(const struct whole_options *options)
     struct whole_result result;
     w->options = *options;
     plan_make(&w->plan, options);
+    queue_plan(w);
     if (options->print_plan) {
         plan_print(&w->plan);
     }
