@@ -50,7 +50,7 @@ unit unit-quick:
 	@$(if $(CASE),CK_RUN_CASE=$(CASE)) ./tests/unit/run.sh $^
 
 integration: deps
-	+@$(SUBMAKE) $(B)/venv/.requirements all
+	+@$(SUBMAKE) $(B)/venv/.requirements all $(B)/jepsen-check
 	@$(TEST_PYTHON) -m pytest --build=$(B) $(if $(ONLY),-k "$(ONLY)",tests/integration) $(ARGS)
 
 # Over a hundred test programs are linked, and mold does that five times as fast.

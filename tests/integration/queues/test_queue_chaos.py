@@ -1,0 +1,133 @@
+"""Java share consumers release, reject and stall at random, while they and brokers are killed."""
+
+import random
+import subprocess
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+from harness import comes_to, die_with_parent, run
+from kafka_path import JAVA, jars
+from wire_client import WireClient
+
+PARTITIONS, COUNT_LIMIT, LOCK_MS = 4, 5, 2000
+GROUP_RESOURCE = 32
+DLQ = "errors.deadletterqueue."
+GROUP = {"share.auto.offset.reset": "earliest", DLQ + "topic.name": "dlq.workers",
+         DLQ + "copy.record.enable": "true", "share.delivery.count.limit": str(COUNT_LIMIT)}
+TIMES = {"record.lock.duration": LOCK_MS, "heartbeat.interval": 500, "session.timeout": 4000}
+BROKER = [f"group.share.{bound}{name}.ms={ms}"
+          for name, ms in TIMES.items() for bound in ("", "min.")]
+
+
+class Workers:
+    """One JVM and one history file for each consumer."""
+
+    def __init__(self, folder):
+        self.folder = folder
+        self.class_path = f"{folder}:{jars()}/*"
+        self.running = []
+        self.started = 0
+        run(["javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", self.class_path,
+             "-d", folder, *Path(__file__).with_name("java").glob("*.java")], timeout=300)
+
+    def start(self, cluster):
+        self.started += 1
+        with open(self.folder / f"{self.started}.history", "w") as history:
+            self.running.append(subprocess.Popen(
+                [*JAVA.split(), self.class_path, "QueueWorker", cluster.bootstrap,
+                 str(self.started), str(LOCK_MS)], stdout=history, preexec_fn=die_with_parent))
+
+    def kill_oldest(self):
+        worker = self.running.pop(0)
+        worker.kill()
+        worker.wait()
+
+    def close(self):
+        while self.running:
+            self.kill_oldest()
+
+    def history(self):
+        """Without the lines that a kill cut short."""
+        texts = (path.read_text() for path in self.folder.glob("*.history"))
+        return "".join(text[:text.rfind("\n") + 1] for text in texts)
+
+
+@pytest.fixture
+def workers(tmp_path):
+    started = Workers(tmp_path)
+    yield started
+    started.close()
+
+
+def create_queue(cluster):
+    cluster.call(f"topic create jobs -p {PARTITIONS}")
+    cluster.call(f"topic create dlq.workers -p 1 --config {DLQ}group.enable=true")
+    response = WireClient(cluster).request("incremental_alter_configs", 1, resources=[{
+        "resource_type": GROUP_RESOURCE, "resource_name": "workers",
+        "configs": [{"name": key, "value": value} for key, value in GROUP.items()]}])
+    assert response["responses"][0]["error_code"] == 0
+
+
+def await_finished(client, workers, records):
+    """Returns the brokers' totals, once they have finished at least this many records."""
+    def totals():
+        assert all(worker.poll() is None for worker in workers.running), "a consumer failed"
+        state = client.request("describe_share_state", 0, group_id="workers", topics=["jobs"])
+        return sum(map(Counter, state["topics"][0]["partitions"]), Counter())
+    return comes_to(totals, lambda t: t["accepted"] + t["dead_letters"] >= records, seconds=600)
+
+
+def dead_letters(cluster):
+    reader = Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "reader",
+                       "enable.partition.eof": True})
+    reader.assign([TopicPartition("dlq.workers", 0, 0)])
+    letters = {}
+    while not (record := reader.poll(120)).error():
+        partition, offset, count = (int(dict(record.headers())["__dlq.errors." + name])
+                                    for name in ("partition", "offset", "delivery.count"))
+        assert record.value().decode().strip() == f"{partition}:{offset}"
+        letters[partition, offset] = count
+    reader.close()
+    return letters
+
+
+@pytest.mark.parametrize(("consumers", "records", "rounds"), [
+    pytest.param(2, 10_000, 1, id="small"),
+    pytest.param(8, 500_000, 10, id="full", marks=pytest.mark.slow)])
+def test_every_record_is_accepted_or_dead_lettered(start_cluster, workers, consumers, records,
+                                                   rounds):
+    cluster = start_cluster(3, *BROKER)
+    create_queue(cluster)
+    producer = Producer({"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True,
+                         "batch.num.messages": 50})
+    for _ in range(consumers):
+        workers.start(cluster)
+    step = records // rounds
+    for first in range(0, records, step):
+        leader = random.choice(cluster.partitions("jobs"))["leader"]
+        survivor = WireClient(cluster, leader % 3 + 1)
+        for i in range(first, first + step):
+            offset, partition = divmod(i, PARTITIONS)
+            producer.produce("jobs", f"{partition}:{offset}".ljust(100), partition=partition)
+        await_finished(survivor, workers, first + step // 5)
+        cluster.end(leader)
+        await_finished(survivor, workers, first + step // 2)
+        workers.kill_oldest()
+        workers.start(cluster)
+        cluster.restart(leader)
+        assert producer.flush(300) == 0
+        cluster.healthy()
+    totals = await_finished(survivor, workers, records)
+    workers.close()
+
+    letters = dead_letters(cluster)
+    lines = [f"produced {p} 0 {records // PARTITIONS - 1}\n" for p in range(PARTITIONS)]
+    lines += [f"dead-letter {p} {o} {o} 0 {count}\n" for (p, o), count in letters.items()]
+    history = workers.history() + "".join(lines)
+    subprocess.run([Path(cluster.binary).with_name("jepsen-check"), "--queue", str(COUNT_LIMIT)],
+                   input=history, text=True, check=True)
+    assert (totals["accepted"], totals["dead_letters"]) == (records - len(letters), len(letters))
+    assert history.count("confirmed") > records / 2
+    assert min(letters.values()) < max(letters.values()) == COUNT_LIMIT
