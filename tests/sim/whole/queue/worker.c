@@ -58,7 +58,7 @@ static void expect_error(const struct client *c, bool expected, int error)
 {
     if (!expected) {
         sim_fail(c->world->sim, "%s: unexpected %s", c->name,
-                 kafka_error_name((enum kafka_error)error));
+                 kafka_error_name((int16_t)error));
     }
 }
 
