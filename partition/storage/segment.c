@@ -752,6 +752,9 @@ void side_cursor_free(struct side_cursor *c)
 
 /* Batches that one read checks; more are read by the next fetch. */
 #define READ_BATCHES 4096
+/* Other entries that it passes over in search of more batches. A share group
+ * that drains a backlog can append millions in a row. */
+#define READ_OTHER_ENTRIES 4096
 
 struct read_plan {
     uint32_t n;
@@ -778,12 +781,14 @@ static enum err plan_make(struct segment_view *v, uint64_t slot,
     struct side_cursor c = {.next = slot};
     struct side_entry e;
     enum err status = ERR_OK;
-    while (plan->n < READ_BATCHES) {
+    uint32_t n_others = 0;
+    while (plan->n < READ_BATCHES && n_others < READ_OTHER_ENTRIES) {
         status = side_cursor_next(v, &c, &e);
         if (status != ERR_OK) {
             break;
         }
         if (e.type != ENTRY_DATA) {
+            n_others += plan->n > 0;
             continue;
         }
         if (plan->n == 0) {
