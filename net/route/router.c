@@ -28,6 +28,7 @@ struct router *router_new(struct broker_shard *shard)
 void router_free(struct router *router)
 {
     ASSERT(router->relayed == 0 && router->n_blocked == 0);
+    ASSERT(router->reserved == 0);
     forwarded_free(router->forwarded);
     mem_free(router);
 }
@@ -36,6 +37,32 @@ bool router_is_short(const struct router *router)
 {
     /* The other half is for the fetches that are in flight. */
     return router->relayed >= router->relayed_max / 2;
+}
+
+bool router_reserve(struct router *router, size_t bytes)
+{
+    if (router->relayed + router->reserved >= router->relayed_max / 2) {
+        return false;
+    }
+    router->reserved += bytes;
+    return true;
+}
+
+void router_unreserve(struct router *router, size_t bytes)
+{
+    ASSERT(router->reserved >= bytes);
+    router->reserved -= bytes;
+}
+
+void router_charge(struct router *router, size_t bytes)
+{
+    router->relayed += bytes;
+}
+
+void router_uncharge(struct router *router, size_t bytes)
+{
+    ASSERT(router->relayed >= bytes);
+    router->relayed -= bytes;
 }
 
 /* ---- connections --------------------------------------------------------- */

@@ -17,6 +17,13 @@ struct router *router_new(struct broker_shard *shard);
 void router_free(struct router *router);
 /* Whether fetches wait for the memory that other brokers' responses hold. */
 bool router_is_short(const struct router *router);
+/* That memory, for handlers that get records from other brokers themselves.
+ * They reserve an estimate while they ask, and must not ask if that fails. */
+MUST_USE bool router_reserve(struct router *router, size_t bytes);
+void router_unreserve(struct router *router, size_t bytes);
+/* They charge what arrived, until the client has read it. */
+void router_charge(struct router *router, size_t bytes);
+void router_uncharge(struct router *router, size_t bytes);
 
 /* Routes the request if its client is `routed`, else as request_dispatch. */
 void router_dispatch(struct request *rq);

@@ -13,6 +13,7 @@ struct router {
     struct forwarded *forwarded;
     /* Bytes of brokers' responses that clients have not read yet. */
     size_t relayed, relayed_max;
+    size_t reserved;  /* by router_reserve */
     size_t n_blocked; /* partitions, of all its clients (produce_order.h) */
 };
 

@@ -4,12 +4,17 @@
  * asked. After a round without records the fetch waits for their watches. */
 #include "broker/share/share_route.h"
 #include "net/api/share/share_request.h"
+#include "net/front.h"
+#include "net/route/router.h"
 
-/* For what no watch reports: min_bytes, and a new leader behind a gateway. */
+/* For what no watch reports: min_bytes, free memory or disk space, and a new
+ * leader behind a gateway. */
 #define POLL_MS 50
 /* Records wait for at most this many further partitions. */
 #define EXTRA_PARTITIONS 16
 #define VISITS_PER_TURN 500
+/* An acquisition returns no more, unless a single batch is larger. */
+#define REMOTE_BYTES (1 << 20)
 
 static struct share_watch_key key_of(const struct share_request *r,
                                      const struct share_part *part)
@@ -41,6 +46,36 @@ static void count_grant(struct share_demand *demand,
     demand->max_bytes -= g->bytes;
 }
 
+static struct router *router_of(const struct share_request *r)
+{
+    return r->rq->shard->clients->router;
+}
+
+/* Records from another broker are locked when they arrive, so dropping them
+ * would cost an attempt. Their memory is therefore reserved first. */
+static bool reserve_memory(struct share_request *r,
+                           const struct share_part *part)
+{
+    const struct broker_shard *s = r->rq->shard;
+    bool remote = r->rq->client->routed &&
+                  share_leader_node(s, &part->id) != broker_node(s->broker);
+    if (remote && !router_reserve(router_of(r), REMOTE_BYTES)) {
+        return false;
+    }
+    r->acquire.reserved = remote ? REMOTE_BYTES : 0;
+    return true;
+}
+
+static void charge_memory(struct share_request *r,
+                          const struct share_records *records)
+{
+    router_unreserve(router_of(r), r->acquire.reserved);
+    if (records != NULL && records->copy != NULL) {
+        r->acquire.charged += (size_t)records->grant.bytes;
+        router_charge(router_of(r), (size_t)records->grant.bytes);
+    }
+}
+
 static void acquired(struct share_op *op)
 {
     struct share_request *r = op->arg;
@@ -50,6 +85,7 @@ static void acquired(struct share_op *op)
     a->asking = NULL;
     a->declined_bytes += op->declined_bytes;
     part->records = op->records;
+    charge_memory(r, op->records);
     if (op->records != NULL) {
         count_grant(&a->demand, &op->records->grant);
     }
@@ -77,6 +113,10 @@ static void visit(struct share_request *r, struct share_part *part)
     part->fetch_error = share_part_authorize(r, part);
     a->failed |= part->fetch_error != KAFKA_NONE;
     if (part->fetch_error != KAFKA_NONE || (a->waits && join_watch(r, part))) {
+        return;
+    }
+    if (!reserve_memory(r, part)) {
+        a->polls = true;
         return;
     }
     bool takes_any = a->last_round || a->failed || a->demand.has_records;
@@ -165,4 +205,13 @@ bool share_acquire_continue(struct share_request *r)
     }
     a->done = true;
     return true;
+}
+
+void share_acquire_release(struct request *rq)
+{
+    const struct share_request *r = rq->handler_data;
+    for (uint32_t i = 0; i < r->n_parts; i++) {
+        share_records_free(r->parts[i].records);
+    }
+    router_uncharge(router_of(r), r->acquire.charged);
 }

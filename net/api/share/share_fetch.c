@@ -10,14 +10,6 @@
 
 #define MODE_RECORD_LIMIT 1
 
-static void free_records(struct request *rq)
-{
-    const struct share_request *r = rq->handler_data;
-    for (uint32_t i = 0; i < r->n_parts; i++) {
-        share_records_free(r->parts[i].records);
-    }
-}
-
 static void add_records(struct request *rq, const struct share_grant *g,
                         struct share_fetch_response_partition *entry)
 {
@@ -207,6 +199,6 @@ void api_share_fetch(struct request *rq)
         read_forgotten(r, &in);
     }
     read_demand(r, &in);
-    rq->release = free_records;
+    rq->release = share_acquire_release;
     share_request_run(r);
 }

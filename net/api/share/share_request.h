@@ -40,6 +40,7 @@ struct share_acquire {
     bool last_round, failed, done;
     struct share_part *asking; /* has `op` in flight, or is NULL */
     struct share_op op;
+    size_t reserved, charged; /* of the router's memory */
 };
 
 struct share_request {
@@ -89,5 +90,7 @@ struct wire_str share_ack_message(enum kafka_error error);
 
 /* share_acquire.c: continues step 3, and returns true when it has ended. */
 bool share_acquire_continue(struct share_request *r);
+/* A request's `release`: frees the records once the response is written. */
+void share_acquire_release(struct request *rq);
 
 #endif
