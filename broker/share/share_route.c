@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "broker/shard/shard_disks.h"
 #include "broker/share/share_wire.h"
 #include "raft/peer/transport.h"
 
@@ -33,16 +34,31 @@ static void transit_end(struct env_deferred *deferred)
     op->cb(op);
 }
 
+/* Control entries are accepted even then, because some of them free space.
+ * Acknowledgements must not use up what is left for those. */
+static bool disk_is_full(const struct broker_shard *s,
+                         const struct partition_id *id)
+{
+    struct data_dirs *dirs = broker_data_dirs(s->broker);
+    int own = data_dirs_count(dirs) > 1 ? shard_replica_dir(s, id) : 0;
+    return disk_space_level(data_dir(dirs, 0)->space) == DISK_FULL ||
+           (own > 0 &&
+            disk_space_level(data_dir(dirs, own)->space) == DISK_FULL);
+}
+
 /* May call back at once. */
 static void submit(struct broker_shard *s, struct share_op *op)
 {
     struct partition *p = shard_find_partition(s, &op->partition);
     /* Before the metadata has caught up, group settings may be missing. */
-    if (p != NULL && s->caught_up && partition_role(p).is_leader) {
-        partition_share(p, op);
-    } else {
+    if (p == NULL || !s->caught_up || !partition_role(p).is_leader) {
         op->error = KAFKA_NOT_LEADER_OR_FOLLOWER;
         op->cb(op);
+    } else if (op->kind == SHARE_OP_ACQUIRE &&
+               disk_is_full(s, &op->partition)) {
+        op->cb(op); /* an error would end the wait, and clients would spin */
+    } else {
+        partition_share(p, op);
     }
 }
 
