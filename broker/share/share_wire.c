@@ -8,7 +8,7 @@
 
 #define FORMAT 1
 #define SPAN_BYTES 16
-#define N_RESULTS 14
+#define N_RESULTS 15
 
 static void put_span(struct buffer *b, int64_t first, int64_t last)
 {
@@ -178,7 +178,7 @@ static int64_t *result_field(struct share_call *call, int i)
         &s->end_offset,    &s->in_flight,    &s->waiting,
         &s->archiving,     &s->accepted,     &s->redeliveries,
         &s->dead_letters,  &s->discarded,    &s->expired,
-        &call->n_redriven, &call->log_start,
+        &call->n_redriven, &call->log_start, &call->stored_epoch,
     };
     return fields[i];
 }

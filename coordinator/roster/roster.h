@@ -68,6 +68,7 @@ struct roster {
     uint64_t checked; /* image version that is known to change nothing */
     uint64_t first_join_ms, assigned_ms;
     uint64_t failed_ms;       /* share: when initializing partitions failed */
+    int64_t epoch_base;       /* share: see share_jobs.h */
     struct bytes shutdown_by; /* streams: the member that requested it */
 };
 

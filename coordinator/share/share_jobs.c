@@ -10,6 +10,7 @@
 #include "coordinator/share/share_topics.h"
 
 #define RETRY_MS 1000
+#define EPOCH_BASE_MAX (INT64_MAX / 2)
 
 enum job_kind {
     JOB_INITIALIZE,
@@ -224,7 +225,8 @@ static enum kafka_error intent_decide(struct replicated_write *w,
     roster_draft_begin(&d, &share_group_type, w, gp, bytes_text(&job->group));
     enum kafka_error e = check_group(job, &d);
     if (e == KAFKA_NONE) {
-        job->state_epoch = replicated_end_offset(gp->log).v;
+        job->state_epoch = replicated_end_offset(gp->log).v +
+                           (d.roster != NULL ? d.roster->epoch_base : 0);
         plan(job, &d);
     }
     roster_draft_end(&d);
@@ -243,6 +245,20 @@ static void collect_errors(struct share_job *job)
         job->failure = call->error;
         if (call->kind == SHARE_CALL_DELETE) {
             call[-call->partition.partition].error = call->error;
+        }
+    }
+}
+
+static void raise_epoch_base(const struct share_job *job)
+{
+    struct roster *r =
+        roster_find(job->gp, bytes_text(&job->group), &share_group_type);
+    for (int i = 0; r != NULL && i < job->fanout.n_calls; i++) {
+        const struct share_call *call = &job->fanout.calls[i];
+        if (call->error == KAFKA_FENCED_STATE_EPOCH &&
+            call->stored_epoch > r->epoch_base &&
+            call->stored_epoch <= EPOCH_BASE_MAX) {
+            r->epoch_base = call->stored_epoch;
         }
     }
 }
@@ -389,6 +405,7 @@ static void calls_done(void *arg)
         job_finish(job, KAFKA_NOT_COORDINATOR);
         return;
     }
+    raise_epoch_base(job);
     collect_errors(job);
     job->phase = JOB_WRITING;
     job->write = (struct replicated_write){

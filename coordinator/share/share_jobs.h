@@ -4,7 +4,11 @@
  * intent's log offset is the calls' state epoch, which therefore rises across
  * failovers and deletions of the group, and fences delayed calls. The affected
  * partitions are not assigned between the two commits. A group runs one job at
- * a time. Runs on the group's shard. */
+ * a time. Runs on the group's shard.
+ *
+ * Offsets go back if __consumer_offsets is deleted or loses records. A job is
+ * then fenced, and the group's later jobs add the epoch that fenced it to their
+ * offset. That does not help a deposed coordinator, which commits no intent. */
 #ifndef COORDINATOR_SHARE_SHARE_JOBS_H
 #define COORDINATOR_SHARE_SHARE_JOBS_H
 

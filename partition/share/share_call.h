@@ -74,6 +74,7 @@ struct share_call {
     struct share_stats stats; /* DESCRIBE */
     int64_t n_redriven;       /* REDRIVE: records that were reopened */
     int64_t log_start;        /* REDRIVE: records below it no longer exist */
+    int64_t stored_epoch;     /* after FENCED_STATE_EPOCH */
 };
 
 #endif

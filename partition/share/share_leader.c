@@ -117,6 +117,11 @@ static void propose_epoch(struct partition *p, struct share_op *op)
         entry.start_offset = share_max(
             p->log_start.v, share_min(call->start_offset, SHARE_OFFSET_MAX));
     }
+    if (call->kind != SHARE_CALL_DELETE &&
+        !share_table_admits(&p->shares.table, op->group)) {
+        share_complete(p, NULL, op, KAFKA_GROUP_MAX_SIZE_REACHED);
+        return;
+    }
     /* The caller has seen the feature level, so this broker soon will. */
     if (group_level(p->group) < LEVEL_QUEUES ||
         !share_propose(p, &entry, &op->index)) {
@@ -134,6 +139,7 @@ static enum kafka_error epoch_outcome(const struct share_table *table,
     if (s == NULL || s->epoch < op->call->state_epoch) {
         return deletes ? KAFKA_NONE : KAFKA_GROUP_MAX_SIZE_REACHED;
     }
+    op->call->stored_epoch = s->epoch;
     return s->epoch == op->call->state_epoch && s->deleted == deletes
                ? KAFKA_NONE
                : KAFKA_FENCED_STATE_EPOCH;

@@ -72,6 +72,12 @@ static struct share_state *oldest_if_full(const struct share_table *table,
     return n >= LIMIT_SHARE_GROUPS ? oldest : NULL;
 }
 
+bool share_table_admits(const struct share_table *table, struct wire_str group)
+{
+    const struct share_state *s = share_table_find(table, group);
+    return (s != NULL && !s->deleted) || oldest_if_full(table, false) == NULL;
+}
+
 /* ---- applying ------------------------------------------------------------ */
 static void set_start(struct share_state *s, int64_t offset)
 {
@@ -94,7 +100,7 @@ static void apply_epoch(struct share_table *table, struct share_state *old,
         old->epoch = e->epoch;
         return;
     }
-    if (!exists && !deletes && oldest_if_full(table, false) != NULL) {
+    if (!deletes && !share_table_admits(table, e->group)) {
         return;
     }
     if (old != NULL) {

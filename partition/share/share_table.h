@@ -64,6 +64,8 @@ bool share_id_is_valid(struct wire_str group);
 /* Also finds deleted states. NULL if there is none. */
 struct share_state *share_table_find(const struct share_table *table,
                                      struct wire_str group);
+/* The group has state, or there is space for it. */
+bool share_table_admits(const struct share_table *table, struct wire_str group);
 uint64_t share_table_range_count(const struct share_table *table);
 void share_table_clear(struct share_table *table);
 

@@ -3,6 +3,9 @@
  * only for the share group. */
 #include "partition/partition_impl.h"
 #include "schema/alter_partition_reassignments.h"
+#include "schema/alter_share_group_offsets.h"
+#include "schema/delete_topics.h"
+#include "schema/find_coordinator.h"
 #include "tests/unit/support/share/share_world.h"
 
 /* Of offsets 0-9: five accepted, one rejected, two released, two acquired. */
@@ -231,6 +234,49 @@ START_TEST(test_survival__repair)
 }
 END_TEST
 
+/* The index of the group's coordinator; negative while there is none. */
+static int find_coordinator(void)
+{
+    struct find_coordinator_request q = {.key = WIRE_STR("g")};
+    struct find_coordinator_response a;
+    world_ask(0, API_FIND_COORDINATOR, 1, &q, &a);
+    return a.error_code == KAFKA_NONE ? a.node_id - 1 : -1;
+}
+
+static bool resets_to(int64_t offset)
+{
+    struct alter_share_group_offsets_request_partition p = {0, offset};
+    struct alter_share_group_offsets_request_topic t = {WIRE_STR("t"), &p, 1};
+    struct alter_share_group_offsets_request q = {WIRE_STR("g"), &t, 1};
+    struct alter_share_group_offsets_response a;
+    WORLD_AWAIT(find_coordinator() >= 0);
+    world_run_ms(1000);
+    world_ask(find_coordinator(), API_ALTER_SHARE_GROUP_OFFSETS, 0, &q, &a);
+    ck_assert_int_eq(a.error_code, KAFKA_NONE);
+    return a.responses[0].partitions[0].error_code == KAFKA_NONE;
+}
+
+/* State epochs are offsets of that topic, which start again at zero. With each
+ * leader, so that the calls are local once and remote otherwise. */
+START_TEST(test_survival__deletion_of_the_offsets_topic)
+{
+    struct wire_str name = WIRE_STR("__consumer_offsets");
+    struct delete_topics_request q = {
+        .topic_names = &name, .n_topic_names = 1, .timeout_ms = 10000};
+    struct delete_topics_response a;
+    move_to(_i);
+    for (int i = 0; i < 5; i++) {
+        resets_to(1);
+    }
+    world_ask(0, API_DELETE_TOPICS, 4, &q, &a);
+    ck_assert_int_eq(a.responses[0].error_code, KAFKA_NONE);
+    ck_assert_int_eq(world_stats().start_offset, 1);
+    ck_assert(!resets_to(2));
+    ck_assert(resets_to(3));
+    ck_assert_int_eq(world_stats().start_offset, 3);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("share_survival");
@@ -246,6 +292,8 @@ int main(void)
     tcase_add_loop_test(c, test_survival__replica_move, 0, 2);
     tcase_add_test(c, test_survival__replica_move_without_segments);
     tcase_add_loop_test(c, test_survival__repair, 0, 2);
+    tcase_add_loop_test(c, test_survival__deletion_of_the_offsets_topic, 0,
+                        WORLD_BROKERS);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
