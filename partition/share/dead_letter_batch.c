@@ -11,8 +11,9 @@
 #define HEADER_OVERHEAD 3
 #define N_HEADERS 6
 #define NUMBER_SIZE 24
-/* A batch ends at this size, even if its topic allows more. */
-#define BATCH_BYTES_WANTED (1 << 20)
+/* A batch ends at this size, even if its topic allows more. With the smallest
+ * wal.file.bytes, a broker rejects batches above 512 KiB. */
+#define BATCH_BYTES_WANTED (256 << 10)
 
 /* Finds the original records, by ascending offset. */
 struct cursor {

@@ -1,4 +1,5 @@
 /* Dead letters and redrive on simulated brokers. */
+#include "partition/share/dead_letter_batch.h"
 #include "schema/delete_topics.h"
 #include "schema/fetch.h"
 #include "schema/redrive_share_group.h"
@@ -199,6 +200,21 @@ START_TEST(test_dead_letters__are_interrupted_cleanly)
 }
 END_TEST
 
+/* An entry takes at most half of a WAL file, whatever its topic allows. */
+START_TEST(test_dead_letters__a_batch_fits_the_smallest_wal)
+{
+    struct share_range rejected = {.last = 9999, .state = DELIVERY_REJECTED};
+    struct dead_letter_batch b = {.topic = "t",
+                                  .group = WIRE_STR("g"),
+                                  .failed = {&rejected, 1, 1},
+                                  .max_bytes = 1 << 20};
+    dead_letter_batch_build(&b);
+    ck_assert_int_le(b.bytes.n,
+                     config_key_find(CONFIG_BROKER, "wal.file.bytes")->min / 2);
+    batch_builder_free(&b.builder);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("dead_letters");
@@ -211,6 +227,7 @@ int main(void)
     tcase_add_test(c, test_dead_letters__are_split_to_fit_their_topic);
     tcase_add_test(c, test_redrive__reaches_one_group_and_survives_a_failover);
     tcase_add_loop_test(c, test_dead_letters__are_interrupted_cleanly, 0, 2);
+    tcase_add_test(c, test_dead_letters__a_batch_fits_the_smallest_wal);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
