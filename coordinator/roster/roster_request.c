@@ -31,8 +31,8 @@ enum kafka_error roster_not_found(struct roster_request *req,
                            "Group %.*s not found.", (int)id.n, id.p);
     }
     return roster_fail(req, KAFKA_GROUP_ID_NOT_FOUND,
-                       "Group %.*s is not a %s group.", (int)id.n, id.p,
-                       type->name);
+                       "Group %.*s is not a %s group. Use another group id.",
+                       (int)id.n, id.p, type->name);
 }
 
 static void respond(struct answer *a)
@@ -113,9 +113,10 @@ enum kafka_error roster_admit(const struct roster_draft *d,
     int n = (int)HASH_COUNT(d->roster->members);
     if (n >= d->settings.size_max || n >= LIMIT_ROSTER_MEMBERS) {
         return roster_fail(req, KAFKA_GROUP_MAX_SIZE_REACHED,
-                           "The group is full: it has %d members (see the "
-                           "broker's group.%s.max.size).",
-                           n, d->type->name);
+                           "Group %.*s is full: it has %d members. Use fewer "
+                           "members, or check the broker's group.%s.max.size.",
+                           (int)req->group_id.n, req->group_id.p, n,
+                           d->type->name);
     }
     return KAFKA_NONE;
 }

@@ -134,10 +134,11 @@ static enum kafka_error check_owned(struct streams_decision *d)
                     0 &&
                 task_set_find(&d->current.assigned[role], t) == NULL &&
                 task_set_find(&d->current.revoking[role], t) == NULL) {
-                return roster_fail(&d->beat->request, KAFKA_INVALID_REQUEST,
-                                   "Task %.*s_%d is not in the topology.",
-                                   (int)t->subtopology.n, t->subtopology.p,
-                                   (int)t->partition);
+                return roster_fail(
+                    &d->beat->request, KAFKA_INVALID_REQUEST,
+                    "Task %.*s_%d is not in the group's topology. Check that "
+                    "all instances run the same topology.",
+                    (int)t->subtopology.n, t->subtopology.p, (int)t->partition);
             }
         }
     }

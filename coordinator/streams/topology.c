@@ -127,13 +127,15 @@ static const char *subtopology_defect(const streams_subtopology *s)
     }
     for (int i = 0; i < s->n_state_changelog_topics; i++) {
         if (s->state_changelog_topics[i].partitions != 0) {
-            return "a changelog topic has a partition count";
+            return "a changelog topic's partition count must be 0, because the "
+                   "broker derives it";
         }
     }
     for (int i = 0; i < s->n_repartition_source_topics; i++) {
         int32_t n = s->repartition_source_topics[i].partitions;
         if (n < 0 || n > LIMIT_STREAMS_TASKS) {
-            return "the partition count of a repartition topic is out of range";
+            return "a repartition topic's partition count must be between 0 "
+                   "and the task limit of a streams group";
         }
     }
     for (int i = 0; i < s->n_copartition_groups; i++) {

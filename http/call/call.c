@@ -113,7 +113,8 @@ static void on_stalled(void *arg)
         return;
     }
     rest_fail(arg, HTTP_REQUEST_TIMEOUT,
-              "The request body did not arrive in time.");
+              "The request body did not arrive in time. Check Content-Length, "
+              "and send the body without long pauses.");
 }
 
 static void on_drained(void *arg)

@@ -286,7 +286,7 @@ static void on_response(struct route_call *routed,
     r->why = response->why;
     if (response->body != NULL && !admit_response(r, response->arena->used)) {
         r->response = NULL;
-        r->why = "the broker is busy with other large responses";
+        r->why = "the broker is busy with other large responses; try again";
     } else if (response->body != NULL) {
         arena_move(r->options.arena, response->arena);
     }

@@ -31,7 +31,8 @@ static const struct meaning {
     {KAFKA_TOPIC_DELETION_DISABLED, HTTP_FORBIDDEN, false,
      "delete.topic.enable is false."},
     {KAFKA_INVALID_TOPIC_EXCEPTION, HTTP_BAD_REQUEST, false,
-     "The topic is internal, or its name is not valid."},
+     "The topic is internal, or its name is not valid. A name has 1 to 249 "
+     "ASCII letters, digits, dots, underscores or hyphens."},
     {KAFKA_UNKNOWN_TOPIC_OR_PARTITION, HTTP_NOT_FOUND, false,
      "The topic or partition does not exist."},
     {KAFKA_UNKNOWN_TOPIC_ID, HTTP_NOT_FOUND, false, "The topic was deleted."},

@@ -339,7 +339,8 @@ static size_t place_records(struct producing *p, struct rest_record **sorted)
             sorted[n++] = r;
         } else {
             set_error(r, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
-                      "The partition does not exist.");
+                      "The partition does not exist. Omit it, or use a number "
+                      "below the topic's partition count.");
         }
     }
     qsort(sorted, n, sizeof(struct rest_record *), record_order);

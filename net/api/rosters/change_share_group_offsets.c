@@ -42,7 +42,8 @@ static struct wire_str item_message(enum kafka_error error)
         case KAFKA_GROUP_MAX_SIZE_REACHED:
             return WIRE_STR(
                 "The group has too many partitions, or the "
-                "partition has too many share groups.");
+                "partition has too many share groups. Delete the offsets of "
+                "unused topics or share groups.");
         case KAFKA_INVALID_REQUEST:
             return WIRE_STR("The start offset must be at least -1.");
         default:
