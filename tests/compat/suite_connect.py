@@ -285,7 +285,7 @@ class Frameworks:
         workers = [self.instance(p, main) for p in props]
         begun = time.monotonic()
         driver_log = os.path.join(self.folder, name + ".log")
-        drives = ((main, props[0], "run") if protocol == "classic" else
+        drives = ((main, props[0], "run") if guarantee == "at_least_once" else
                   (SMOKE_DRIVER, self.cluster.bootstrap))
         with open(driver_log, "wb") as log:
             driver = subprocess.Popen(java(self.jars, *drives),
