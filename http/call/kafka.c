@@ -116,7 +116,8 @@ static bool is_repeatable(int16_t key)
     return key == API_DESCRIBE_CONFIGS || key == API_LIST_OFFSETS ||
            key == API_OFFSET_FETCH || key == API_OFFSET_COMMIT ||
            key == API_LIST_GROUPS || key == API_DESCRIBE_GROUPS ||
-           key == API_CONSUMER_GROUP_DESCRIBE;
+           key == API_CONSUMER_GROUP_DESCRIBE ||
+           key == API_SHARE_GROUP_DESCRIBE || key == API_STREAMS_GROUP_DESCRIBE;
 }
 
 static void on_found(struct route_call *find, struct route_response *response)

@@ -6,6 +6,8 @@
 #include "schema/delete_groups.h"
 #include "schema/describe_groups.h"
 #include "schema/list_groups.h"
+#include "schema/share_group_describe.h"
+#include "schema/streams_group_describe.h"
 
 /* Leaves the object open. */
 static void write_group(struct json_out *o,
@@ -107,17 +109,25 @@ static void write_classic(struct rest_call *call)
     }
 }
 
+/* For the types of group that the broker assigns. Leaves the members open. */
+static void begin_members(struct json_out *o, struct wire_str name,
+                          struct wire_str type, struct wire_str state,
+                          struct wire_str assignor)
+{
+    write_group(o, &(struct list_groups_response_group){.group_id = name,
+                                                        .protocol_type = type,
+                                                        .group_state = state,
+                                                        .group_type = type});
+    json_out_str(o, "assignor", assignor);
+    json_out_array(o, "members");
+}
+
 static void write_consumer(struct rest_call *call)
 {
     const struct consumer_group_describe_response_group *g = call->state;
     struct json_out *o = &call->out;
-    write_group(o, &(struct list_groups_response_group){
-                       .group_id = g->group_id,
-                       .protocol_type = WIRE_STR("consumer"),
-                       .group_state = g->group_state,
-                       .group_type = WIRE_STR("consumer")});
-    json_out_str(o, "assignor", g->assignor_name);
-    json_out_array(o, "members");
+    begin_members(o, g->group_id, WIRE_STR("consumer"), g->group_state,
+                  g->assignor_name);
     for (int32_t i = 0; i < g->n_members; i++) {
         const struct consumer_group_describe_response_member *m =
             &g->members[i];
@@ -130,6 +140,58 @@ static void write_consumer(struct rest_call *call)
             const struct consumer_group_describe_response_topic_partitions *t =
                 &m->assignment.topic_partitions[j];
             write_assigned(o, t->topic_name, t->partitions, t->n_partitions);
+        }
+        json_out_end(o);
+        json_out_end(o);
+    }
+}
+
+static void write_share(struct rest_call *call)
+{
+    const struct share_group_describe_response_group *g = call->state;
+    struct json_out *o = &call->out;
+    begin_members(o, g->group_id, WIRE_STR("share"), g->group_state,
+                  g->assignor_name);
+    for (int32_t i = 0; i < g->n_members; i++) {
+        const struct share_group_describe_response_member *m = &g->members[i];
+        write_member(o, &(struct describe_groups_response_member){
+                            .member_id = m->member_id,
+                            .group_instance_id = WIRE_NULL_STR,
+                            .client_id = m->client_id,
+                            .client_host = m->client_host});
+        for (int32_t j = 0; j < m->assignment.n_topic_partitions; j++) {
+            const struct share_group_describe_response_topic_partitions *t =
+                &m->assignment.topic_partitions[j];
+            write_assigned(o, t->topic_name, t->partitions, t->n_partitions);
+        }
+        json_out_end(o);
+        json_out_end(o);
+    }
+}
+
+/* Members have tasks instead of partitions, so `assignment` stays empty. */
+static void write_streams(struct rest_call *call)
+{
+    const struct streams_group_describe_response_group *g = call->state;
+    struct json_out *o = &call->out;
+    begin_members(o, g->group_id, WIRE_STR("streams"), g->group_state,
+                  WIRE_STR("sticky"));
+    for (int32_t i = 0; i < g->n_members; i++) {
+        const struct streams_group_describe_response_member *m = &g->members[i];
+        write_member(o, &(struct describe_groups_response_member){
+                            .member_id = m->member_id,
+                            .group_instance_id = m->instance_id,
+                            .client_id = m->client_id,
+                            .client_host = m->client_host});
+        json_out_end(o);
+        json_out_array(o, "active_tasks");
+        for (int32_t j = 0; j < m->assignment.n_active_tasks; j++) {
+            const struct streams_group_describe_response_task_ids *t =
+                &m->assignment.active_tasks[j];
+            json_out_object(o, NULL);
+            json_out_str(o, "subtopology", t->subtopology_id);
+            json_out_ints(o, "partitions", t->partitions, t->n_partitions);
+            json_out_end(o);
         }
         json_out_end(o);
         json_out_end(o);
@@ -154,20 +216,57 @@ static void on_classic(struct rest_call *call, const void *response)
     }
 }
 
-static void on_consumer(struct rest_call *call, const void *response)
+/* Responds with the group or its error. False: the group has another type, and
+ * each type has its own API. */
+static bool respond_if_found(struct rest_call *call, void *group, int16_t code,
+                             struct wire_str detail,
+                             void (*write)(struct rest_call *call))
 {
-    const struct consumer_group_describe_response *r = response;
-    if (!rest_has_one(call, r->n_groups)) {
-        return;
-    }
-    int16_t code = r->groups->error_code;
     if (code == KAFKA_GROUP_ID_NOT_FOUND || code == KAFKA_UNSUPPORTED_VERSION) {
+        return false;
+    }
+    if (!failed(call, code, detail, "describe")) {
+        call->state = group;
+        rest_work(call, call->arena.used, write, rest_respond_ok);
+    }
+    return true;
+}
+
+static void on_streams(struct rest_call *call, const void *response)
+{
+    const struct streams_group_describe_response *r = response;
+    if (rest_has_one(call, r->n_groups) &&
+        !respond_if_found(call, r->groups, r->groups->error_code,
+                          r->groups->error_message, write_streams)) {
         struct wire_str name = rest_path(call, "group");
         struct describe_groups_request in = {.groups = &name, .n_groups = 1};
         rest_kafka(call, API_DESCRIBE_GROUPS, 6, &in, on_classic);
-    } else if (!failed(call, code, r->groups->error_message, "describe")) {
-        call->state = r->groups;
-        rest_work(call, call->arena.used, write_consumer, rest_respond_ok);
+    }
+}
+
+static void on_share(struct rest_call *call, const void *response)
+{
+    const struct share_group_describe_response *r = response;
+    if (rest_has_one(call, r->n_groups) &&
+        !respond_if_found(call, r->groups, r->groups->error_code,
+                          r->groups->error_message, write_share)) {
+        struct wire_str name = rest_path(call, "group");
+        struct streams_group_describe_request in = {.group_ids = &name,
+                                                    .n_group_ids = 1};
+        rest_kafka(call, API_STREAMS_GROUP_DESCRIBE, 0, &in, on_streams);
+    }
+}
+
+static void on_consumer(struct rest_call *call, const void *response)
+{
+    const struct consumer_group_describe_response *r = response;
+    if (rest_has_one(call, r->n_groups) &&
+        !respond_if_found(call, r->groups, r->groups->error_code,
+                          r->groups->error_message, write_consumer)) {
+        struct wire_str name = rest_path(call, "group");
+        struct share_group_describe_request in = {.group_ids = &name,
+                                                  .n_group_ids = 1};
+        rest_kafka(call, API_SHARE_GROUP_DESCRIBE, 1, &in, on_share);
     }
 }
 

@@ -275,7 +275,7 @@ paths:
       parameters: [{$ref: "#/components/parameters/int64"}]
       responses:
         "200":
-          description: The offsets. An unknown group has none.
+          description: The offsets. An unknown group has none. For a share group, use DescribeShareGroupOffsets.
           content:
             application/json:
               schema:
@@ -527,6 +527,15 @@ components:
             required: [topic, partitions]
             properties:
               topic: {type: string}
+              partitions: {type: array, items: {type: integer}}
+        active_tasks:
+          description: Only in a streams group, whose members have an empty assignment.
+          type: array
+          items:
+            type: object
+            required: [subtopology, partitions]
+            properties:
+              subtopology: {type: string}
               partitions: {type: array, items: {type: integer}}
     Offset:
       type: object

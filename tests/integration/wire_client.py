@@ -49,3 +49,11 @@ class WireClient:
 
     def describe(self, group: str) -> Message:
         return self.request("consumer_group_describe", 0, group_ids=[group])["groups"][0]
+
+
+def heartbeat(cluster, kind, request):
+    """Sends the heartbeat of a share or streams group to its coordinator."""
+    wire = WireClient(cluster)
+    found = wire.retrying(lambda: wire.request("find_coordinator", 3, key=request["group_id"]))
+    return wire.retrying(lambda: WireClient(cluster, found["node_id"]).request(
+        f"{kind}_group_heartbeat", int(kind == "share"), **request))

@@ -14,7 +14,7 @@ from gateway_cluster import GatewayCluster
 from harness import comes_to, die_with_parent
 from rosters import share_join, streams_join, subtopology
 from suite_monitoring import Prometheus
-from wire_client import WireClient
+from wire_client import WireClient, heartbeat
 
 DLQ = "errors.deadletterqueue."
 ROUTES = ["bootstrap", "gateway"]
@@ -33,13 +33,6 @@ class Cluster(GatewayCluster):
 
     def command(self, verb):
         return [self.binary, *verb.split(), "-b", getattr(self, self.route)]
-
-
-def heartbeat(cluster, kind, request):
-    wire = WireClient(cluster)
-    found = wire.retrying(lambda: wire.request("find_coordinator", 3, key=request["group_id"]))
-    return wire.retrying(lambda: WireClient(cluster, found["node_id"]).request(
-        f"{kind}_group_heartbeat", int(kind == "share"), **request))
 
 
 class Queue:

@@ -26,6 +26,8 @@ from rest_cluster import (
     values,
     wait_for_topic,
 )
+from rosters import share_join, streams_join, subtopology
+from wire_client import heartbeat
 
 LARGEST = 9223372036854775807
 
@@ -423,3 +425,20 @@ def test_schemathesis(cluster, http, tmp_path):
         check=False,
     )
     assert done.returncode == 0
+
+
+@pytest.mark.parametrize("kind, join, field, assigned", [
+    ("share", share_join("share", "share"), "assignment", {"topic": "share"}),
+    ("streams", streams_join("streams", subtopology("streams")), "active_tasks",
+     {"subtopology": "0"}),
+])
+def test_share_and_streams_groups_are_described(cluster, http, kind, join, field, assigned):
+    create(http, kind)
+
+    def describe():
+        heartbeat(cluster, kind, join)
+        return ok(http.get(f"/groups/{kind}"))
+
+    group = comes_to(describe, lambda group: group["members"][0][field])
+    assert group["type"] == kind
+    assert group["members"][0][field] == [{**assigned, "partitions": [0]}]
