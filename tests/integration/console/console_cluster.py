@@ -18,6 +18,10 @@ SETTINGS = (
     "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
     "peer.silence.ms=10000",
     "group.streams.initial.rebalance.delay.ms=0",
+    # Members and locks outlast a test, however slow the browser is.
+    "group.streams.session.timeout.ms=900000",
+    "group.streams.max.session.timeout.ms=900000",
+    "group.share.max.record.lock.duration.ms=900000",
     "group.initial.rebalance.delay.ms=0",
     "offsets.topic.num.partitions=3",
     "transaction.state.log.num.partitions=3",
@@ -111,7 +115,7 @@ class ConsoleCluster(Members):
         self.call(f"topic create dlq.{group} --config errors.deadletterqueue.group.enable=true")
         settings = {
             "share.auto.offset.reset": "earliest",
-            "share.record.lock.duration.ms": "60000",
+            "share.record.lock.duration.ms": "900000",
             "errors.deadletterqueue.topic.name": f"dlq.{group}",
         }
         configs = [{"name": name, "value": value} for name, value in settings.items()]
