@@ -29,7 +29,7 @@ $(CONSOLE_DIR)/assets.c: $(CONSOLE_SRC) $(SCHEMA) http/console/admin_apis.c \
 $(CONSOLE_DIR)/assets.o: $(CONSOLE_DIR)/assets.c
 	@echo "  CC   $<"
 	$(Q)$(COMPILE)
-$(B)/libflotilla.a: $(CONSOLE_DIR)/assets.o
+$(B)/libflotilla.a lint-symbols: $(CONSOLE_DIR)/assets.o
 
 # These are in console/, where editors look for them.
 console-tools: console/node_modules/.installed console/generated/apis.ts
