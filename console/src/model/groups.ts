@@ -3,7 +3,7 @@
 import { admin, adminUnchecked, amount, check, offset } from "../api/admin";
 import { optional } from "../api/http";
 import { knownSum, mapConcurrently, max } from "../lib/collections";
-import { duration } from "../lib/format";
+import { duration, examples } from "../lib/format";
 import { useQuery } from "../lib/query";
 import { explain, mostUrgent, STUCK_MS, type Verdict } from "./lag";
 import { type Listing, loadMembership, type Member, type Membership } from "./members";
@@ -34,6 +34,8 @@ export interface Group extends Listing, Membership {
 export function summarize(progress: Progress[] = []) {
   return {
     lag: knownSum(progress, (p) => p.lag),
+    /** `lag` is only a lower bound, because it leaves out partitions. */
+    partial: progress.some((p) => p.lag === undefined) && progress.some((p) => p.lag !== undefined),
     lagMs: max(progress, (p) => p.lagMs),
     worst: mostUrgent(progress),
   };
@@ -175,15 +177,26 @@ export async function loadGroup(name: string): Promise<Group> {
 }
 
 /** Takes a few requests for each group, and leaves out those that cannot be described now. */
-async function loadGroups(): Promise<Group[]> {
-  const groups = await mapConcurrently((await loadListing()).groups, (listing) =>
-    optional(describe(listing)),
+async function loadGroups(): Promise<{ groups: Group[]; complete: boolean }> {
+  const listed = await loadListing();
+  const described = await mapConcurrently(listed.groups, (listing) => optional(describe(listing)));
+  const groups = described.filter((group) => group !== undefined);
+  return { groups, complete: !listed.incomplete && groups.length === listed.groups.length };
+}
+
+/** The names of a topic's readers. It says "none" only if every group could be checked. */
+export async function describeReaders(topic: string): Promise<string> {
+  const { groups, complete } = await loadGroups();
+  const names = examples(
+    readersOf(topic, groups).map((group) => group.name),
+    10,
   );
-  return groups.filter((group) => group !== undefined);
+  if (complete) return names || "none";
+  return `${names || "unknown"} (some groups could not be checked)`;
 }
 
 export const useListing = () => useQuery(["group listing"], loadListing);
-export const useGroups = () => useQuery(["groups"], loadGroups);
+export const useGroups = () => useQuery(["groups"], async () => (await loadGroups()).groups);
 
 /** The groups that read a topic, each with its progress in that topic only. */
 export function readersOf(topic: string, groups: Group[]): Group[] {

@@ -27,6 +27,10 @@ export interface Filter {
 }
 
 const PAGE_RECORDS = 10_000;
+/** A few bytes of Avro can decode to megabytes, so the broker's page limit is not enough. */
+const PAGE_DECODED_BYTES_MAX = 64 << 20;
+/** The memory of a record or header without its contents. */
+const PAIR_OVERHEAD = 64;
 
 export const rowId = ({ record }: Row) => `${record.partition}:${record.offset}`;
 
@@ -34,7 +38,7 @@ export const rowId = ({ record }: Row) => `${record.partition}:${record.offset}`
 export function rowSize({ record, key, value }: Row): number {
   const pairs = sum(
     [record, ...record.headers],
-    (pair) => (pair.key?.length ?? 0) + (pair.value?.length ?? 0),
+    (pair) => PAIR_OVERHEAD + (pair.key?.length ?? 0) + (pair.value?.length ?? 0),
   );
   return pairs + (key?.json?.length ?? 0) + (value?.json?.length ?? 0);
 }
@@ -81,9 +85,13 @@ export class Scan {
     const page = await readPage(this.topic, { ...this.position, limit, wait_ms: waitMs }, signal);
     const rows: Row[] = page.records.map((record) => ({ record }));
     if (this.schemas) {
-      for (const row of rows) {
+      let size = 0;
+      for (const [i, row] of rows.entries()) {
+        // A cursor cannot point into a page, so a shorter page is read instead.
+        if (size >= PAGE_DECODED_BYTES_MAX) return this.next(signal, { limit: i });
         row.key = await this.schemas.decode(row.record, "key");
         row.value = await this.schemas.decode(row.record, "value");
+        size += rowSize(row);
       }
     }
     signal?.throwIfAborted();

@@ -98,6 +98,14 @@ export async function loadTopics(names?: string[]): Promise<Topic[]> {
   });
 }
 
+/** For requests that identify a topic only by its name. */
+export async function checkNotRecreated({ name, id }: Topic): Promise<void> {
+  if ((await loadTopics([name]))[0]?.id === id) return;
+  throw new Error(
+    `Nothing was changed, because ${name} was deleted and created again. Reopen this dialog to review the new topic.`,
+  );
+}
+
 export const useTopics = () => useQuery(["topics"], () => loadTopics());
 
 /**

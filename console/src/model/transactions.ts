@@ -11,6 +11,7 @@ export interface Transaction {
   producerId: string;
   epoch: number;
   timeoutMs: number;
+  startedMs?: number;
   openMs?: number;
   partitions: PartitionId[];
 }
@@ -37,6 +38,7 @@ export async function loadTransactions() {
         producerId: t.producer_id,
         epoch: t.producer_epoch,
         timeoutMs: t.transaction_timeout_ms,
+        startedMs: started,
         openMs: started && Math.max(Date.now() - started, 0),
         partitions: t.topics.flatMap(({ topic, partitions }) =>
           partitions.map((partition) => ({ topic, partition })),
@@ -47,8 +49,15 @@ export async function loadTransactions() {
   return { transactions, incomplete };
 }
 
-/** Fences the producer, which aborts its open transaction. */
-export async function abortTransaction({ id, timeoutMs }: Transaction): Promise<void> {
+/** Fences the producer, which aborts its open transaction, unless that is a later one by now. */
+export async function abortTransaction({ id, timeoutMs, startedMs }: Transaction): Promise<void> {
+  const described = await admin("describe_transactions", { transactional_ids: [id] });
+  const now = check(described.transaction_states[0]);
+  if (now.transaction_state !== "Ongoing" || amount(now.transaction_start_time_ms) !== startedMs) {
+    throw new Error(
+      `This transaction of ${id} has already ended, and may have committed. The producer was not fenced.`,
+    );
+  }
   await admin("init_producer_id", {
     transactional_id: id,
     transaction_timeout_ms: timeoutMs,

@@ -15,13 +15,14 @@ import { VERDICT_TONES } from "./Groups";
 import { Members, ProgressTable, Topology } from "./tables";
 
 function Totals({ group: { type, progress, members, assignor } }: { group: Group }) {
-  const { lag, lagMs } = summarize(progress);
+  const { lag, lagMs, partial } = summarize(progress);
+  const caveat = partial ? "; some partitions are unknown" : "";
   const total = (name: keyof Deliveries) => count(knownSum(progress, (p) => p.deliveries?.[name]));
   return (
     <Stats>
       {type === "share" ? (
         <>
-          <Stat label="Backlog" value={count(lag)} note="unfinished records" />
+          <Stat label="Backlog" value={count(lag)} note={`unfinished records${caveat}`} />
           <Stat label="In flight" value={total("inFlight")} note={`${total("waiting")} delayed`} />
           <Stat
             label="Oldest record"
@@ -37,7 +38,7 @@ function Totals({ group: { type, progress, members, assignor } }: { group: Group
         </>
       ) : (
         <>
-          <Stat label="Lag" value={count(lag)} note="unread records" />
+          <Stat label="Lag" value={count(lag)} note={`unread records${caveat}`} />
           <Stat label="Behind by" value={duration(lagMs)} note="age of the oldest unread record" />
           <Stat
             label="Partitions"

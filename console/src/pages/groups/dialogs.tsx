@@ -149,6 +149,7 @@ export function ResetOffsets({ group }: { group: Group }) {
 }
 
 export function DeleteGroup({ group }: { group: Group }) {
+  const { lag, partial } = summarize(group.progress);
   const run = async () => {
     await admin("delete_groups", { groups_names: [group.name] });
     navigate(link(["groups"]));
@@ -171,7 +172,7 @@ export function DeleteGroup({ group }: { group: Group }) {
         facts={{
           Topics: examples(topicsOf(group), 10) || "none",
           Partitions: count(group.progress.length),
-          "Unread records": count(summarize(group.progress).lag),
+          "Unread records": `${partial ? "at least " : ""}${count(lag)}`,
         }}
       />
     </FormDialog>

@@ -31,10 +31,12 @@ export function Export({ topic, selection }: { topic: Topic; selection: Selectio
     const scan = planOf(topic, { ...selection, from }).newScan();
     let file = new Blob();
     let records = 0;
+    let undecoded = 0;
     while (!scan.atEnd && !scan.stalled && file.size < FILE_BYTES_MAX) {
       const rows = await scan.next(abort.signal);
       file = new Blob([file, rows.map((row) => line(row, decode)).join("")]);
       records += rows.length;
+      if (decode) undecoded += rows.filter((row) => row.key?.error || row.value?.error).length;
       setProgress(
         `${count(records)} of ${plural(scan.records, "record")} read, ${bytes(file.size)}`,
       );
@@ -46,6 +48,10 @@ export function Export({ topic, selection }: { topic: Topic; selection: Selectio
         : `A file holds at most ${bytes(FILE_BYTES_MAX)}. Use flotilla consume for more.`);
     download(`${topic.name}${problem ? ".partial" : ""}.jsonl`, [file]);
     if (problem) throw new Error(`The export is incomplete. ${problem}`);
+    if (undecoded > 0)
+      throw new Error(
+        `The file has the original bytes of ${plural(undecoded, "record")} that could not be decoded. Open such a record to see why.`,
+      );
     return `Exported ${plural(records, "record")}.`;
   };
 

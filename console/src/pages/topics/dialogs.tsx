@@ -2,11 +2,18 @@
 
 import { useState } from "preact/hooks";
 import { admin, CHANGE_TIMEOUT_MS as timeout_ms } from "../../api/admin";
-import { count, examples, plural } from "../../lib/format";
+import { count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { link, navigate } from "../../lib/router";
-import { readersOf, useGroups } from "../../model/groups";
-import { byTopic, type Range, recordCount, type Topic, withRanges } from "../../model/topics";
+import { describeReaders } from "../../model/groups";
+import {
+  byTopic,
+  checkNotRecreated,
+  type Range,
+  recordCount,
+  type Topic,
+  withRanges,
+} from "../../model/topics";
 import { Input, Select } from "../../ui/controls";
 import { FormDialog } from "../../ui/Dialog";
 import { Facts } from "../../ui/layout";
@@ -126,21 +133,14 @@ const useSnapshot = (topic: Topic) =>
   useQuery(["snapshot", topic.id], () => withRanges(topic.partitions), 0);
 
 function Loss({ topic, ranges }: { topic: Topic; ranges: Range[] }) {
-  const groups = useGroups();
+  const readers = useQuery(["readers", topic.id], () => describeReaders(topic.name), 0);
   const records = recordCount(ranges);
-  const readers =
-    groups.data &&
-    (examples(
-      readersOf(topic.name, groups.data).map((group) => group.name),
-      10,
-    ) ||
-      "none");
   return (
     <Facts
       facts={{
         Records: records === undefined ? "unknown: a partition is offline" : count(records),
         Partitions: count(ranges.length),
-        "Groups that read it": readers ?? (groups.error ? "unknown" : "checking…"),
+        "Groups that read it": readers.data ?? (readers.error ? "unknown" : "checking…"),
       }}
     />
   );
@@ -177,6 +177,7 @@ export function DeleteRecords({ topic }: { topic: Topic }) {
       partition_index: p.partition,
       offset: String(p.end),
     }));
+    await checkNotRecreated(topic);
     await admin("delete_records", { topics, timeout_ms }).finally(recordsChanged);
     return `Deleted ${plural(records ?? 0, "record")}.`;
   };

@@ -1,0 +1,77 @@
+// Models against scripted responses, for states that are hard to time in a real cluster.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { describeReaders } from "../src/model/groups";
+import { Scan } from "../src/model/scan";
+import { checkNotRecreated, type Topic } from "../src/model/topics";
+import { abortTransaction, type Transaction } from "../src/model/transactions";
+
+/** Responds by the last segment of the path, and returns the list of those requested. */
+function serve(routes: Record<string, (query: URLSearchParams) => unknown>): string[] {
+  const requested: string[] = [];
+  Object.assign(globalThis, {
+    location: new URL("http://localhost/"),
+    fetch: async (url: URL) => {
+      const name = url.pathname.split("/").at(-1) ?? "";
+      requested.push(name);
+      const body = routes[name]?.(url.searchParams);
+      return Response.json(body ?? {}, { status: body ? 200 : 503 });
+    },
+  });
+  return requested;
+}
+
+test("only the previewed transaction is aborted", async () => {
+  for (const [transaction_state, transaction_start_time_ms, fenced] of [
+    ["Ongoing", "5", true],
+    ["Ongoing", "6", false],
+    ["CompleteCommit", "5", false],
+  ]) {
+    const requested = serve({
+      describe_transactions: () => ({
+        transaction_states: [{ transaction_state, transaction_start_time_ms }],
+      }),
+      init_producer_id: () => ({}),
+    });
+    const abort = abortTransaction({ id: "writer", startedMs: 5 } as Transaction);
+    await (fenced ? abort : assert.rejects(abort, /already ended/));
+    assert.equal(requested.includes("init_producer_id"), fenced);
+  }
+});
+
+test("a recreated topic is not the previewed one", async () => {
+  const partitions = [{ isr_nodes: [1], replica_nodes: [1] }];
+  serve({ metadata: () => ({ topics: [{ name: "t", topic_id: "new", partitions }] }) });
+  await checkNotRecreated({ name: "t", id: "new" } as Topic);
+  await assert.rejects(checkNotRecreated({ name: "t", id: "old" } as Topic), /created again/);
+});
+
+test("a group that cannot be described may read the topic", async () => {
+  serve({ list_groups: () => ({ groups: [] }) });
+  assert.equal(await describeReaders("t"), "none");
+  serve({ list_groups: () => ({ groups: [{ group_id: "g", group_type: "classic" }] }) });
+  assert.match(await describeReaders("t"), /^unknown/);
+});
+
+test("a page that decodes to too much is split without a gap", async () => {
+  const all = Array.from({ length: 70 }, (_, i) => ({
+    offset: String(i),
+    key: null,
+    value: "\0\0\0\0\x01\0",
+    headers: [],
+  }));
+  serve({
+    console: () => ({ schema_registry: true }),
+    1: () => ({ schema: JSON.stringify({ type: "enum", symbols: ["x".repeat(1 << 20)] }) }),
+    records: (query) => {
+      const start = Number(query.get("cursor"));
+      const end = start + Number(query.get("limit"));
+      return { records: all.slice(start, end), cursor: String(end), warnings: [] };
+    },
+  });
+  const scan = new Scan("t", {});
+  assert.equal((await scan.next()).length, 64);
+  assert.equal((await scan.next())[0]?.record.offset, "64");
+  assert.equal(scan.records, all.length);
+});
