@@ -76,7 +76,8 @@ static bool check_url(struct rest_call *call)
     if (!http_text_decode(r->path, false, scratch) ||
         !http_text_decode(r->query, true, scratch)) {
         rest_fail(call, HTTP_BAD_REQUEST,
-                  "The URL has a malformed percent escape, or %%00.");
+                  "The URL has a malformed percent escape, or %%00. Write a "
+                  "percent sign as %%25.");
         return false;
     }
     bool valid = rest_query_choice(call, "int64", "number|string", &quoted);

@@ -166,7 +166,8 @@ static const char *check_target(struct broker_shard *s, const char *name,
         broker_config_bool(
             c, "errors.deadletterqueue.auto.create.topics.enable")) {
         create_topic(s, name);
-        return "it could not be created yet";
+        return "it could not be created yet; if this lasts, create it with "
+               "errors.deadletterqueue.group.enable=true";
     }
     if (topic == NULL) {
         return "it does not exist; create it with "

@@ -421,7 +421,8 @@ static enum kafka_error check_request(struct share_group_heartbeat *beat)
     if (in->n_subscribed_topic_names > LIMIT_ROSTER_TOPICS ||
         share_group_heartbeat_request_size(in, 1) > LIMIT_SHARE_HEARTBEAT) {
         return roster_fail(req, KAFKA_INVALID_REQUEST,
-                           "The subscription exceeds %d topics or %d bytes.",
+                           "The subscription exceeds %d topics or %d bytes. "
+                           "Subscribe to fewer topics.",
                            LIMIT_ROSTER_TOPICS, LIMIT_SHARE_HEARTBEAT);
     }
     return roster_check_ids(req, in->rack_id);

@@ -85,7 +85,8 @@ enum kafka_error streams_check_request(struct streams_group_heartbeat *beat)
         return roster_fail(
             req, KAFKA_INVALID_REQUEST,
             "The heartbeat exceeds %d bytes, %d tasks, or %d bytes "
-            "of process id, endpoint and client tags.",
+            "of process id, endpoint and client tags. Reduce them, or use "
+            "group.protocol=classic.",
             LIMIT_STREAMS_HEARTBEAT, LIMIT_STREAMS_TASKS, LIMIT_STREAMS_LABELS);
     }
     return roster_check_ids(req, beat->in.rack_id);

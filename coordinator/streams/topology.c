@@ -155,8 +155,11 @@ static const char *subtopology_defect(const streams_subtopology *s)
 const char *topology_defect(struct arena *a, const streams_topology *t)
 {
     if (t->n_subtopologies > LIMIT_SUBTOPOLOGIES) {
-        return arena_printf(a, "The topology has more than %d subtopologies.",
-                            LIMIT_SUBTOPOLOGIES);
+        return arena_printf(
+            a,
+            "The topology has more than %d subtopologies. Split the "
+            "application, or use group.protocol=classic.",
+            LIMIT_SUBTOPOLOGIES);
     }
     for (int i = 0; i < t->n_subtopologies; i++) {
         const streams_subtopology *s = &t->subtopologies[i];

@@ -177,7 +177,8 @@ static bool size_repartition_topics(struct topology_layout *l, struct arena *a,
                 l->defect = arena_printf(
                     a,
                     "The partition count of repartition topic %.*s cannot be "
-                    "derived: no source topic leads to it.",
+                    "derived: no source topic leads to it. Set the count in "
+                    "the topology.",
                     (int)t->name.n, t->name.p);
                 return false;
             }
@@ -216,7 +217,7 @@ static bool copartition(
             l->detail = arena_printf(
                 a,
                 "Topics %.*s and %.*s must be copartitioned, but have %d and "
-                "%d partitions.",
+                "%d partitions. Repartition one of them.",
                 (int)fixed->name.n, fixed->name.p, (int)t->name.n, t->name.p,
                 (int)fixed->partitions, (int)t->partitions);
             return false;

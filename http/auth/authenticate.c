@@ -152,7 +152,9 @@ void rest_authenticate_password(struct rest_call *call, struct wire_str user,
     struct login_attempt *a = attempt_new(call, next);
     const char *name = arena_printf(&call->arena, "%.*s", user.n, user.p);
     if (!rest_takes_passwords(call)) {
-        deny(call, "This listener does not accept passwords.");
+        deny(call,
+             "This listener does not accept passwords. Use another method, or "
+             "check http.security.listener.");
         return;
     }
     /* Key and credentials are read in one step, so they belong together. */
@@ -197,7 +199,9 @@ void rest_authenticate_token(struct rest_call *call, struct wire_str token,
                                      WIRE_STR("\001\001")};
     if (rules_of(call) == NULL ||
         !sasl_choose(&a->sasl, TOKENS, strlen(TOKENS))) {
-        deny(call, "This listener does not accept bearer tokens.");
+        deny(call,
+             "This listener does not accept bearer tokens. Use another method, "
+             "or check http.security.listener.");
     } else if (sasl_lacks_keys(&a->sasl)) {
         rest_fail(call, HTTP_UNAVAILABLE,
                   "The broker has not loaded its OAuth keys yet. Try again.");

@@ -40,7 +40,8 @@ void call_body_take(struct call *c)
     if (state == HTTP_BODY_MALFORMED) {
         rest_fail(call, HTTP_BAD_REQUEST,
                   "The request body is incomplete, or its chunked encoding is "
-                  "malformed.");
+                  "malformed. Check Content-Length or the chunk sizes, and "
+                  "send it again.");
     } else if ((call->body_ended || call->body.size > before) &&
                admit(c, call->body.size) &&
                (!c->streaming || call_check_identity(c)) &&

@@ -372,7 +372,9 @@ bool rest_has_one(struct rest_call *call, int32_t n_results)
 {
     if (n_results != 1) {
         rest_fail(call, HTTP_BAD_GATEWAY,
-                  "A broker returned %d results instead of one.", n_results);
+                  "A broker returned %d results instead of one. Check the "
+                  "brokers' logs.",
+                  n_results);
     }
     return n_results == 1;
 }

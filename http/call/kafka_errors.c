@@ -12,7 +12,7 @@ static const char has_members[] =
     "The group has active members. Stop them first.";
 static const char too_large[] =
     "A record is larger than the topic allows. Raise its max.message.bytes.";
-static const char no_resource[] = "It does not exist.";
+static const char no_resource[] = "It does not exist. Check the name.";
 static const char lost_producer[] =
     "The partition rejected the broker's producer id. Try again.";
 
@@ -29,13 +29,17 @@ static const struct meaning {
     {KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, HTTP_FORBIDDEN, false,
      denied},
     {KAFKA_TOPIC_DELETION_DISABLED, HTTP_FORBIDDEN, false,
-     "delete.topic.enable is false."},
+     "Topic deletion is disabled. Set delete.topic.enable=true on the "
+     "brokers."},
     {KAFKA_INVALID_TOPIC_EXCEPTION, HTTP_BAD_REQUEST, false,
      "The topic is internal, or its name is not valid. A name has 1 to 249 "
      "ASCII letters, digits, dots, underscores or hyphens."},
     {KAFKA_UNKNOWN_TOPIC_OR_PARTITION, HTTP_NOT_FOUND, false,
-     "The topic or partition does not exist."},
-    {KAFKA_UNKNOWN_TOPIC_ID, HTTP_NOT_FOUND, false, "The topic was deleted."},
+     "The topic or partition does not exist. Check the name and the partition "
+     "count, or create the topic."},
+    {KAFKA_UNKNOWN_TOPIC_ID, HTTP_NOT_FOUND, false,
+     "The topic was deleted. If it was created again, start over without a "
+     "cursor."},
     {KAFKA_GROUP_ID_NOT_FOUND, HTTP_NOT_FOUND, false, no_resource},
     {KAFKA_RESOURCE_NOT_FOUND, HTTP_NOT_FOUND, false, no_resource},
     {KAFKA_TRANSACTIONAL_ID_NOT_FOUND, HTTP_NOT_FOUND, false, no_resource},
@@ -43,8 +47,9 @@ static const struct meaning {
      "The cursor belongs to another topic, or to a deleted topic of this name. "
      "Start without it."},
     {KAFKA_OFFSET_OUT_OF_RANGE, HTTP_CONFLICT, false,
-     "The offset is beyond the end of the partition."},
-    {KAFKA_TOPIC_ALREADY_EXISTS, HTTP_CONFLICT, false, "It already exists."},
+     "The offset is beyond the end of the partition. Use a lower offset."},
+    {KAFKA_TOPIC_ALREADY_EXISTS, HTTP_CONFLICT, false,
+     "It already exists. Choose another name."},
     {KAFKA_REASSIGNMENT_IN_PROGRESS, HTTP_CONFLICT, false,
      "Replicas are being moved. Try again afterwards."},
     {KAFKA_NON_EMPTY_GROUP, HTTP_CONFLICT, false, has_members},
@@ -56,13 +61,14 @@ static const struct meaning {
     {KAFKA_MESSAGE_TOO_LARGE, HTTP_CONTENT_TOO_LARGE, false, too_large},
     {KAFKA_RECORD_LIST_TOO_LARGE, HTTP_CONTENT_TOO_LARGE, false, too_large},
     {KAFKA_OFFSET_METADATA_TOO_LARGE, HTTP_CONTENT_TOO_LARGE, false,
-     "The metadata exceeds offset.metadata.max.bytes."},
+     "The metadata exceeds offset.metadata.max.bytes. Shorten it."},
     {KAFKA_THROTTLING_QUOTA_EXCEEDED, HTTP_TOO_MANY_REQUESTS, false,
      "The user is over a quota. Try again later."},
     {KAFKA_UNKNOWN_SERVER_ERROR, HTTP_INTERNAL_ERROR, false,
      "The broker failed unexpectedly. See its log."},
     {KAFKA_OPERATION_NOT_ATTEMPTED, HTTP_UNAVAILABLE, false,
-     "It was not attempted, because an earlier part failed."},
+     "It was not attempted, because an earlier part failed. Send it again "
+     "after that part."},
     {KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER, HTTP_UNAVAILABLE, false,
      lost_producer},
     {KAFKA_INVALID_PRODUCER_EPOCH, HTTP_UNAVAILABLE, false, lost_producer},
@@ -85,11 +91,13 @@ static const struct meaning {
     {KAFKA_BROKER_NOT_AVAILABLE, HTTP_UNAVAILABLE, true,
      "A broker is not available. Try again."},
     {KAFKA_NETWORK_EXCEPTION, HTTP_UNAVAILABLE, true,
-     "A broker did not respond, so the outcome is unknown."},
+     "A broker did not respond, so the outcome is unknown. Check it before you "
+     "repeat a change."},
     {KAFKA_KAFKA_STORAGE_ERROR, HTTP_UNAVAILABLE, true,
      "A disk is full or has failed. Run `flotilla cluster health`."},
     {KAFKA_REQUEST_TIMED_OUT, HTTP_UNAVAILABLE, true,
-     "The request timed out, so its outcome is unknown."},
+     "The request timed out, so its outcome is unknown. Check it before you "
+     "repeat a change."},
 };
 
 static struct meaning meaning_of(int16_t code)

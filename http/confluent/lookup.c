@@ -71,7 +71,9 @@ static void on_topic(struct rest_call *call,
         }
     }
     if (partition.n >= 0 && found->partition == NULL) {
-        proxy_fail(call, PROXY_NO_PARTITION, "Topic %s has no partition %s.",
+        proxy_fail(call, PROXY_NO_PARTITION,
+                   "Topic %s has no partition %s. Use a number below its "
+                   "partition count.",
                    name.p, partition.p);
     } else if ((found->wanted & PROXY_CONFIGS) != 0) {
         request_configs(call, name);

@@ -255,7 +255,9 @@ void v2_poll(struct rest_call *call)
         rest_fail(call, HTTP_METHOD_NOT_ALLOWED,
                   "HEAD would discard records. Use GET.");
     } else if (is_embedded_elsewhere(&call->request)) {
-        rest_fail(call, HTTP_FORBIDDEN, "A page of another site may not poll.");
+        rest_fail(call, HTTP_FORBIDDEN,
+                  "A page of another site may not poll. Use a CORS request "
+                  "from an origin in http.allowed.origins.");
     } else if (rest_query_int(call, "timeout", -1, INT64_MAX,
                               &poll->timeout_ms) &&
                rest_query_int(call, "max_bytes", -1, INT64_MAX,

@@ -85,8 +85,9 @@ static bool set_topic_id(struct rest_call *call,
         }
         if (p->partition >= topic->n_partitions) {
             proxy_fail(call, PROXY_NO_PARTITION,
-                       "Topic %s has no partition %d.", p->topic.p,
-                       p->partition);
+                       "Topic %s has no partition %d. Use a number below its "
+                       "partition count.",
+                       p->topic.p, p->partition);
             return false;
         }
         p->topic_id = topic->topic_id;
@@ -162,13 +163,15 @@ static void move_positions(struct rest_call *call)
             instance_find(&c->instance, to->topic, to->partition);
         if (p == NULL) {
             proxy_fail(call, PROXY_ILLEGAL_STATE,
-                       "Cannot seek: %s/%d is not assigned to instance %s.",
+                       "Cannot seek: %s/%d is not assigned to instance %s. "
+                       "Assign it, or poll until the group does.",
                        to->topic.p, to->partition, c->name.p);
             return;
         }
         if (to->offset < 0 && seek->end == GIVEN_OFFSETS) {
             rest_fail(call, HTTP_UNPROCESSABLE,
-                      "Cannot seek to a negative offset.");
+                      "Cannot seek to a negative offset. Use "
+                      "positions/beginning or positions/end.");
             return;
         }
         p->offset = to->offset;

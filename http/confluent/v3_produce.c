@@ -209,7 +209,9 @@ static void on_parsed(struct rest_call *call)
     if (s->produce.n_records > 0) {
         rest_produce(call, &s->produce, on_produced);
     } else if (s->n_entries == 0 && !call->request.chunked) {
-        rest_fail(call, HTTP_BAD_REQUEST, "The request body has no record.");
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "The request body has no record. Send one JSON object for "
+                  "each record.");
     } else {
         on_produced(call);
     }

@@ -34,7 +34,7 @@ static void serve(struct rest_call *call, struct wire_str name)
     if (asset == NULL) {
         rest_fail(call, HTTP_NOT_FOUND, "%s",
                   find(INDEX) != NULL
-                      ? "The console has no such file."
+                      ? "The console has no such file. Reload the page."
                       : "This binary was built without the web console. "
                         "Install npm and build it with `make CONSOLE=1`.");
         return;

@@ -60,7 +60,8 @@ static void on_fetched(struct https_get *get, const void *data, size_t size,
         rest_work(call, size, check_schema, respond);
     } else if (get->status == HTTP_NOT_FOUND) {
         rest_fail(call, HTTP_NOT_FOUND,
-                  "The schema registry does not have this schema.");
+                  "The schema registry does not have this schema. Check that "
+                  "the producer uses the same registry.");
     } else {
         rest_fail(call, HTTP_BAD_GATEWAY,
                   "Cannot read from the schema registry: %s. Check the "

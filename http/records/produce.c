@@ -254,7 +254,8 @@ static void lane_build(struct producing *p, struct lane *l)
             .p = arena_copy(&p->arena, batch, size), .n = (int32_t)size};
     } else {
         lane_fail(p, l, KAFKA_UNKNOWN_SERVER_ERROR,
-                  WIRE_STR("The batch could not be compressed."));
+                  WIRE_STR("The batch could not be compressed. Send the "
+                           "records without compression."));
     }
     batch_builder_free(&b);
 }

@@ -149,7 +149,9 @@ static bool read_headers(struct rest_call *call, struct json_in list,
                       "`key` and `value`.");
     }
     if (n > LIMIT_REST_RECORD_HEADERS) {
-        return reject(call, "A record has too many headers.");
+        return reject(call,
+                      "A record has too many headers. Send fewer, or use a "
+                      "Kafka client.");
     }
     out->headers = REST_NEW(call, struct record_header, n);
     for (struct json_in item = {0}; json_in_next(list, NULL, &item);) {

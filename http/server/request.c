@@ -219,7 +219,9 @@ static void read_first_line(struct parse *p, struct http_text line)
                !http_text_is(out->method, "GET")) {
         reject(p, HTTP_METHOD_NOT_ALLOWED, "Unsupported method.");
     } else if (http_text_is(out->method, "CONNECT")) {
-        reject(p, HTTP_BAD_REQUEST, "This server is not a proxy.");
+        reject(
+            p, HTTP_BAD_REQUEST,
+            "This server is not a proxy. Check the client's proxy settings.");
     }
 }
 
@@ -291,7 +293,8 @@ static void check_counts(struct parse *p)
 {
     const struct http_request *out = p->out;
     if (p->n_fields > LIMIT_HTTP_FIELDS) {
-        reject(p, HTTP_HEAD_TOO_LARGE, "The request has too many headers.");
+        reject(p, HTTP_HEAD_TOO_LARGE,
+               "The request has too many headers. Send fewer.");
     } else if (p->n_lengths > 1) {
         reject(p, HTTP_BAD_REQUEST,
                "A request may have only one Content-Length or "
@@ -318,7 +321,9 @@ size_t http_request_read(const char *bytes, size_t size,
     if (p.strict && blank < size &&
         !http_text_is_token((struct http_text){bytes + blank, 1})) {
         /* such as TLS or the Kafka protocol, which never send an empty line */
-        reject(&p, HTTP_BAD_REQUEST, "This is not an HTTP request.");
+        reject(&p, HTTP_BAD_REQUEST,
+               "This is not an HTTP request. Check the port, and whether it "
+               "uses TLS.");
         return blank + 1;
     }
     size_t n = head_size(bytes + blank, size - blank);

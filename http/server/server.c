@@ -120,7 +120,8 @@ static void read_head(struct http_exchange *c)
         dispatch(c, &rq);
     } else if (size == o->head_max) {
         reject(c, HTTP_HEAD_TOO_LARGE,
-               "The request line and headers are too large.");
+               "The request line and headers are too large. Shorten the URL, "
+               "or send fewer headers and cookies.");
     }
 }
 
@@ -264,7 +265,8 @@ static void check_progress(struct http_exchange *c, uint64_t now)
         exchange_close(c);
     } else if (c->state == EXCHANGE_READING) {
         reject(c, HTTP_REQUEST_TIMEOUT,
-               "The request's headers did not arrive in time.");
+               "The request's headers did not arrive in time. Send them "
+               "without pauses, and end them with an empty line.");
     }
 }
 

@@ -101,7 +101,8 @@ void relay_produce_release(struct relay *relay)
     }
     if (!count_blocked(relay->client)) {
         relay->rq->closes =
-            "too many of the client's partitions have failed batches";
+            "too many of the client's partitions have failed batches; check "
+            "the producer's log and `flotilla cluster health`";
     }
 }
 

@@ -90,7 +90,8 @@ static const char *why_close(const struct relay *relay, const struct leg *leg)
         return NULL;
     }
     if (relay->silent) {
-        return "a produce request with acks=0 failed";
+        return "a produce request with acks=0 failed; use acks=all to see the "
+               "error";
     }
     if (leg->status == ERR_TOO_LARGE) {
         return "the request or its response is too large to forward between "
@@ -101,7 +102,8 @@ static const char *why_close(const struct relay *relay, const struct leg *leg)
                "that broker's log";
     }
     return relay->client->selected >= 0
-               ? "the broker that the client selected did not respond"
+               ? "the broker that the client selected did not respond; check "
+                 "`flotilla cluster health`"
                : NULL;
 }
 

@@ -61,7 +61,8 @@ static void on_response(void *arg, const struct wire_writer *frame,
         return;
     }
     if (frame->size == 0) {
-        complete(s, p, ERR_UNREACHABLE, "the broker did not respond");
+        complete(s, p, ERR_UNREACHABLE,
+                 "the broker did not respond; check `flotilla cluster health`");
         return;
     }
     uint8_t *bytes = arena_alloc(&p->arena, frame->size);
@@ -71,7 +72,7 @@ static void on_response(void *arg, const struct wire_writer *frame,
                                p->call->version, bytes, frame->size, &p->arena);
     bool ok = p->response.body != NULL;
     complete(s, p, ok ? ERR_OK : ERR_CLOSED,
-             ok ? NULL : "the response is malformed");
+             ok ? NULL : "the response is malformed; check the brokers' logs");
 }
 
 static void on_ended(void *arg, const char *why)
@@ -80,9 +81,10 @@ static void on_ended(void *arg, const char *why)
     s->connection = NULL;
     for (struct route_pending *p = s->pending; p != NULL; p = p->next) {
         if (!p->complete) {
-            complete(
-                s, p, ERR_CLOSED,
-                why != NULL ? why : "the broker is stopping or overloaded");
+            complete(s, p, ERR_CLOSED,
+                     why != NULL ? why
+                                 : "the broker is stopping or overloaded; use "
+                                   "another broker");
         }
     }
 }
@@ -168,7 +170,8 @@ static void send_request(struct route_session *s, struct route_pending *p,
     codec_encode(api->request, &w, request, p->call->version);
     if ((int64_t)w.size > limit) {
         complete(s, p, ERR_TOO_LARGE,
-                 "the request is larger than socket.request.max.bytes");
+                 "the request is larger than socket.request.max.bytes; send "
+                 "less at a time");
     } else {
         uint8_t *frame = mem_alloc(w.size);
         wire_writer_copy(&w, frame);
@@ -196,9 +199,11 @@ void route_submit_to(struct route_session *session, node_id broker,
     }
     if (session->connection == NULL) {
         complete(session, p, ERR_CLOSED,
-                 "the broker is starting, stopping or overloaded");
+                 "the broker is starting, stopping or overloaded; try again, "
+                 "or use another broker");
     } else if (session->n_pending > LIMIT_REQUESTS_IN_FLIGHT) {
-        complete(session, p, ERR_BUSY, "too many requests are in flight");
+        complete(session, p, ERR_BUSY,
+                 "too many requests are in flight; try again");
     } else {
         send_request(session, p, broker, request);
     }

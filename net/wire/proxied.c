@@ -45,7 +45,8 @@ static void reject(struct proxied *p)
 {
     connections_complain(p->all->connections, env_stream_peer(p->stream),
                          "the address is in gateway.proxy.sources, but sent no "
-                         "valid PROXY protocol header");
+                         "valid PROXY protocol header; enable the protocol on "
+                         "the load balancer, or remove the address");
     drop(p);
 }
 
@@ -112,9 +113,10 @@ void proxied_accept(struct proxied_streams *all, struct env_stream *stream)
     static const struct env_stream_ops ops = {
         .alloc = on_alloc, .read = on_read, .closed = on_closed};
     if (all->n >= LIMIT_WAITING) {
-        connections_complain(all->connections, env_stream_peer(stream),
-                             "too many connections have not sent their PROXY "
-                             "protocol header yet");
+        connections_complain(
+            all->connections, env_stream_peer(stream),
+            "too many connections have not sent their PROXY protocol header "
+            "yet; check the load balancers in gateway.proxy.sources");
         env_stream_close(stream);
         return;
     }

@@ -111,7 +111,9 @@ static void write_when_read(struct share_queue *q, struct dead_letter_job *job)
         return;
     }
     if (job->window != NULL && job->window->extent.n_batches == 0) {
-        retry_later(q, "the original records cannot be read");
+        retry_later(
+            q,
+            "the original records cannot be read; check this broker's disks");
         return;
     }
     job->phase = JOB_WRITING;

@@ -76,8 +76,10 @@ static void file_remove(struct env *env, const char *path,
         env_file_close(file);
         enum err e = env_file_unlink(env, path);
         if (e != ERR_OK) {
-            log_warn("wal", "cannot delete the unused WAL file %s: %s", path,
-                     err_text(e));
+            log_warn("wal",
+                     "cannot delete the unused WAL file %s: %s; check the disk "
+                     "and the directory's permissions",
+                     path, err_text(e));
         }
     }
 }

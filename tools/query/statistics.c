@@ -94,7 +94,9 @@ int statistics_take(const struct cli *cli,
     }
     nodes_free(&nodes);
     if (status == EXIT_DONE && out->n == 0) {
-        return cli_fail(cli, EXIT_FAILED, FAILED " from any broker.");
+        return cli_fail(cli, EXIT_FAILED,
+                        FAILED
+                        " from any broker. Run `flotilla cluster health`.");
     }
     return status;
 }

@@ -13,7 +13,8 @@ static bool reserve_items(struct request *rq, struct share_group_change *change,
     if (n > LIMIT_SHARE_GROUP_PARTITIONS) {
         change->request.error = KAFKA_INVALID_REQUEST;
         change->request.message =
-            "The request names more partitions than a share group can have.";
+            "The request names more partitions than a share group can have. "
+            "Name only those that it consumes.";
         return false;
     }
     change->items = api_alloc(rq, n, sizeof *change->items);

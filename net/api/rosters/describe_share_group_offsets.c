@@ -160,7 +160,8 @@ static void back(struct group_step *step)
          in->n_topics > LIMIT_SHARE_GROUP_PARTITIONS)) {
         req->error = KAFKA_INVALID_REQUEST;
         req->message =
-            "The request names more partitions than a share group can have.";
+            "The request names more partitions than a share group can have. "
+            "Name only those that it consumes.";
     }
     out->group_id = req->group_id;
     out->error_code = (int16_t)req->error;

@@ -49,12 +49,14 @@ struct wire_str roster_api_message(const struct roster_request *req)
                 "share.version and streams.version.");
         case KAFKA_TOPIC_AUTHORIZATION_FAILED:
             return WIRE_STR(
-                "The client is not authorized to describe one of "
-                "the group's topics.");
+                "The client is not authorized to describe one of the group's "
+                "topics. It needs a Describe ACL for each of them.");
         case KAFKA_NON_EMPTY_GROUP:
             return WIRE_STR("The group has members. Stop them first.");
         case KAFKA_GROUP_ID_NOT_FOUND:
-            return WIRE_STR("The group does not exist, or has another type.");
+            return WIRE_STR(
+                "The group does not exist, or has another type. Check with "
+                "flotilla group list -o wide.");
         default:
             return WIRE_NULL_STR;
     }

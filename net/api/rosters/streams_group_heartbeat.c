@@ -113,7 +113,9 @@ static void check_topic(struct heartbeat_call *call, struct wire_str name)
     }
     if (++call->n_topics > LIMIT_ROSTER_TOPICS) {
         req->message =
-            arena_printf(&rq->arena, "The topology names more than %d topics.",
+            arena_printf(&rq->arena,
+                         "The topology names more than %d topics. Split the "
+                         "application, or use group.protocol=classic.",
                          LIMIT_ROSTER_TOPICS);
     } else if (!api_topic_name_valid(name) ||
                wire_str_is(name, OFFSETS_TOPIC) ||
@@ -122,7 +124,7 @@ static void check_topic(struct heartbeat_call *call, struct wire_str name)
         req->message = arena_printf(
             &rq->arena,
             "The topology uses topic \"%.*s\", whose name is invalid or "
-            "reserved.",
+            "reserved. Use another name.",
             name.n < QUOTED_MAX ? (int)name.n : QUOTED_MAX, name.p);
     }
     req->error = req->message != NULL

@@ -14,7 +14,8 @@ static const char *explain(enum kafka_error error)
         return "A redrive takes at most 1000 ascending, disjoint ranges.";
     }
     if (error == KAFKA_GROUP_ID_NOT_FOUND) {
-        return "The group has not consumed from this partition.";
+        return "The group has not consumed from this partition. Check the "
+               "group and topic names.";
     }
     if (error == KAFKA_THROTTLING_QUOTA_EXCEEDED) {
         return "The group has too many unfinished records in this partition, "

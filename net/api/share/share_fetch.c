@@ -128,7 +128,8 @@ static void read_forgotten(struct share_request *r,
     }
     if (n > LIMIT_SHARE_SESSION_PARTITIONS) {
         share_request_fail(r, KAFKA_INVALID_REQUEST,
-                           "The request forgets too many partitions.");
+                           "The request forgets more partitions than a share "
+                           "session can have. Open a new session.");
         return;
     }
     list->ids = api_alloc(r->rq, n, sizeof *list->ids);

@@ -34,7 +34,8 @@ struct share_request *share_request_new(struct request *rq, int64_t n_parts)
     rq->handler_data = r;
     if (n_parts > LIMIT_SHARE_SESSION_PARTITIONS) {
         share_request_fail(r, KAFKA_INVALID_REQUEST,
-                           "The request names too many partitions.");
+                           "The request names more partitions than a share "
+                           "session can have. Subscribe to fewer topics.");
     } else {
         r->parts = api_alloc(rq, (size_t)n_parts, sizeof *r->parts);
     }
@@ -293,7 +294,7 @@ static void validate(struct share_request *r)
         if (r->parts[i].has_acks) {
             share_request_fail(r, KAFKA_INVALID_REQUEST,
                                "A request that opens a share session cannot "
-                               "acknowledge records.");
+                               "acknowledge records. Open the session first.");
         }
     }
 }

@@ -227,7 +227,7 @@ static int delete_offsets(const struct cli *cli, rd_kafka_t *rk)
     if (share && cli_has(cli, "partition")) {
         return cli_fail(cli, EXIT_USAGE,
                         "--partition cannot be used with share group %s: its "
-                        "offsets are deleted by topic.",
+                        "offsets are deleted by topic. Omit --partition.",
                         cli_argument(cli, 0));
     }
     struct client_call call;

@@ -295,7 +295,8 @@ static int report(const struct redrive *r, int status)
     if (r->batch.n_malformed > 0) {
         cli_fail(
             r->cli, EXIT_DONE,
-            "Ignored %lld record(s) in %s without valid dead-letter headers.",
+            "Ignored %lld record(s) in %s without valid dead-letter headers. "
+            "Check whether another producer writes to that topic.",
             (long long)r->batch.n_malformed, r->topic);
     }
     if (status != EXIT_DONE) {
@@ -307,7 +308,8 @@ static int report(const struct redrive *r, int status)
         status = cli_fail(r->cli, EXIT_PARTLY,
                           "%lld dead letter(s) cannot be redriven: the "
                           "original records, or the group's offsets in their "
-                          "topic, were deleted. The letters remain in %s.",
+                          "topic, were deleted. The letters remain in %s. Read "
+                          "them with `flotilla consume`.",
                           (long long)r->batch.n_gone, r->topic);
     }
     return status;

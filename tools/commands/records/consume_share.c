@@ -156,7 +156,8 @@ static struct share_acknowledge_request_topic print_topic(
             c->status =
                 cli_fail(c->cli, EXIT_FAILED,
                          "Cannot decode the records from offset %lld of %s/%d "
-                         "(CORRUPT_MESSAGE). They were not acknowledged.",
+                         "(CORRUPT_MESSAGE). They were not acknowledged. Try "
+                         "reading them without --share.",
                          (long long)p->acquired_records->first_offset, topic,
                          (int)p->partition_index);
         }
