@@ -41,3 +41,9 @@ scale: all
 .PHONY: bench-gateway
 bench-gateway: all
 	@python3 tests/bench/gateway_bench.py --build $(B) $(ARGS)
+
+# Share groups beside Kafka: rate, CPU, latency, failover and memory.
+.PHONY: bench-queues
+bench-queues: deps-foreign
+	@$(MAKE) --no-print-directory all
+	@python3 tests/bench/queue_bench.py --build $(B) --scale $(SCALE) $(ARGS)
