@@ -33,6 +33,7 @@ void delivery_start(struct delivery *d, const struct share_ranges *replicated)
         share_ranges_push(&d->map, replicated->at[i]);
     }
     d->held_offset = -1;
+    d->advanced_wall_ms = SHARE_NEVER;
     summarize(d);
 }
 
@@ -191,6 +192,26 @@ static void expire_locks(struct delivery *d)
     delivery_change(d, &changes);
 }
 
+/* The clock that started a wait may have been ahead of the current one. No
+ * backoff or group delay has more than its full length left. */
+static void cap_waits(struct delivery *d)
+{
+    const struct share_policy *p = &d->policy;
+    struct share_ranges changes = {0};
+    for (uint32_t i = 0; i < d->map.n; i++) {
+        struct share_range r = d->map.at[i];
+        bool is_absolute = r.count == 0 && p->time_header[0] != '\0';
+        int64_t length = r.count > 0 ? backoff_ms(p, r.count) : p->delay_ms;
+        if (r.state == DELIVERY_WAITING && !is_absolute &&
+            r.until_ms > d->wall_ms + length) {
+            r.until_ms = d->wall_ms + length;
+            share_ranges_push(&changes, r);
+        }
+    }
+    change_in_memory(d, &changes);
+    d->held_offset = -1;
+}
+
 static void end_waits(struct delivery *d)
 {
     struct share_ranges changes = {0};
@@ -222,6 +243,10 @@ static void drop_deleted(struct delivery *d, int64_t log_start)
 
 void delivery_advance(struct delivery *d, int64_t log_start)
 {
+    if (d->wall_ms < d->advanced_wall_ms) {
+        cap_waits(d);
+    }
+    d->advanced_wall_ms = d->wall_ms;
     if (d->summary.lock_expiry_ms <= d->now_ms) {
         expire_locks(d);
     }

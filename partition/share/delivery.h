@@ -53,6 +53,7 @@ struct delivery {
     struct share_ranges map, journal;
     /* The group's delay holds the tail back, if that begins at this offset. */
     int64_t held_offset, held_timestamp;
+    int64_t advanced_wall_ms; /* SHARE_NEVER before the first advance */
     struct delivery_summary { /* of the map */
         int64_t acquired, waiting, archiving;
         int64_t lock_expiry_ms, wait_end_ms; /* the earliest, or SHARE_NEVER */

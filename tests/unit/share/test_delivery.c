@@ -217,6 +217,31 @@ START_TEST(test_delay__of_a_record_survives_a_failover)
 }
 END_TEST
 
+/* On the same leader, and on a new one. */
+START_TEST(test_waits__do_not_grow_when_the_clock_goes_back)
+{
+    d.policy.backoff_ms = 100;
+    pass(3600000);
+    acquire(1, 10);
+    ack(0, 9, SHARE_ACK_RELEASE);
+    d.policy.delay_ms = 500;
+    batches[1].timestamp = d.wall_ms;
+    ck_assert_str_eq(acquire(1, 10), "");
+    d.wall_ms -= 1800000;
+    if (_i == 1) {
+        d.advanced_wall_ms = d.wall_ms;
+        fail_over();
+    }
+    pass(0);
+    pass(99);
+    ck_assert_str_eq(acquire(1, 10), "20-29:1");
+    pass(1);
+    ck_assert_str_eq(acquire(1, 10), "0-9:2");
+    pass(499);
+    ck_assert_str_eq(acquire(1, 10), "10-19:1");
+}
+END_TEST
+
 static int64_t start_after(enum share_entry_kind kind, int64_t epoch,
                            int64_t start)
 {
@@ -308,6 +333,8 @@ int main(void)
     tcase_add_test(c, test_delay__of_the_group_needs_no_ranges);
     tcase_add_test(c, test_delay__a_future_timestamp_blocks_nothing);
     tcase_add_test(c, test_delay__of_a_record_survives_a_failover);
+    tcase_add_loop_test(c, test_waits__do_not_grow_when_the_clock_goes_back, 0,
+                        2);
     tcase_add_test(c, test_table__epochs_fence_late_entries);
     tcase_add_test(c, test_table__bounds_live_and_deleted_groups);
     tcase_add_test(c, test_snapshot__detects_every_flip_and_truncation);
