@@ -16,7 +16,9 @@ def test_login_keeps_the_link_and_ends_with_the_user(visitor, cluster):
     log_in("wrong")
     expect(visitor.main.get_by_role("alert")).to_be_visible()
     log_in(PASSWORD)
-    for path in "audit", "users", "acls", "quotas", "moves", "clients", "topics/x", "groups/x":
+    visitor.shows("Permission denied")  # navigating before the reload would cancel it
+    visitor.shows("Audit log")
+    for path in "users", "acls", "quotas", "moves", "clients", "topics/x", "groups/x":
         visitor.open(path)
         visitor.shows("Permission denied")
     visitor.open("")
