@@ -13,12 +13,14 @@ The last line is "N passed, M failed"."""
 import argparse
 import contextlib
 import glob
+import gzip
 import json
 import os
 import re
 import subprocess
 import sys
 import tempfile
+import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "harness"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "operations"))
@@ -30,6 +32,7 @@ from kafka_path import jars
 from kill_test import CLIENT, KillTest, now
 
 COMPOSE = os.path.join(ROOT, "deploy", "compose.yaml")
+CONSOLE = os.path.join(ROOT, "deploy", "console.yaml")
 PROJECT = "flotilla-test"
 NETWORK = PROJECT + "_default"
 # Brokers go in quick succession here.
@@ -337,6 +340,18 @@ class ContainerTest(KillTest):
         self.wait_in_sync()
         return "in sync after %.1f s" % (now() - killed)
 
+    def console(self):
+        self.cluster.compose("-f", CONSOLE, "up", "-d")
+        self.cluster.wait_all(60)
+        self.wait_in_sync()
+        for port in (8082, 8083, 8084):
+            for path, text in (("v1/topics", b'"partitions"'), ("", b"<script")):
+                with urllib.request.urlopen(f"http://localhost:{port}/{path}", timeout=60) as page:
+                    body = page.read()
+                    if page.headers["Content-Encoding"] == "gzip":
+                        body = gzip.decompress(body)
+                expect(text in body, f"port {port}, /{path}: {body[:200]!r}")
+
     def rounds(self):
         check = self.report.check
         check("a client in another container", self.from_a_container)
@@ -346,6 +361,7 @@ class ContainerTest(KillTest):
             if not check(name, lambda n=node: self.again(n)):
                 return
         check("all of them at once", self.all_at_once)
+        check("the overlay adds the console and the REST API", self.console)
 
     def same_bytes(self):
         """The volumes are the engine's: nothing to compare from here."""
