@@ -32,8 +32,8 @@ enum level {
     LEVEL_APART,       /* large entries are written to their segments alone */
     LEVEL_HISTORY,     /* all shards of a broker report one incarnation; brokers
                         * record how far each other's directories have got */
-    LEVEL_ROLES, /* dedicated controllers register; listeners' stores are set
-                  * while brokers run */
+    LEVEL_ROLES,   /* dedicated controllers register; listeners' stores are set
+                    * while brokers run */
     LEVEL_ROUTING, /* brokers forward clients' requests to each other */
     LEVEL_QUEUES,  /* share groups and streams groups */
     LEVEL_END
