@@ -345,7 +345,7 @@ class ContainerTest(KillTest):
         self.cluster.wait_all(60)
         self.wait_in_sync()
         for port in (8082, 8083, 8084):
-            for path, text in (("v1/topics", b'"partitions"'), ("", b"<script")):
+            for path, text in (("v1/topics", b'"from-container"'), ("", b"<script")):
                 with urllib.request.urlopen(f"http://localhost:{port}/{path}", timeout=60) as page:
                     body = page.read()
                     if page.headers["Content-Encoding"] == "gzip":
