@@ -36,6 +36,8 @@ struct left_group {
 enum step { STEP_OPENING, STEP_DIRS, STEP_GROUPS };
 
 struct orphans {
+    char **dirs; /* copies, because the worker may outlive the broker */
+    int n_dirs;
     const char *dir; /* being listed */
     struct env *env;
     struct broker_shard *first;
@@ -64,6 +66,10 @@ static void orphans_free(struct orphans *all)
     while (all->list != NULL) {
         drop(&all->list);
     }
+    for (int i = 0; i < all->n_dirs; i++) {
+        mem_free(all->dirs[i]);
+    }
+    mem_free(all->dirs);
     mem_free(all->groups);
     mem_free(all);
 }
@@ -87,12 +93,9 @@ static void note_name(void *arg, const char *name)
 static void list_run(struct env_work *work)
 {
     struct orphans *all = work->arg;
-    struct data_dirs *dirs = all->first->broker->dirs;
-    for (int i = 0; i < data_dirs_count(dirs); i++) {
-        if (!atomic_load(&data_dir(dirs, i)->failed)) {
-            all->dir = data_dir(dirs, i)->partitions;
-            (void)!env_dir_list(all->env, all->dir, note_name, all);
-        }
+    for (int i = 0; i < all->n_dirs; i++) {
+        all->dir = all->dirs[i];
+        (void)!env_dir_list(all->env, all->dir, note_name, all);
     }
 }
 
@@ -512,6 +515,14 @@ static void list_done(struct env_work *work)
 void orphans_sweep(struct broker_shard *first)
 {
     struct orphans *all = mem_zalloc(sizeof *all);
+    struct data_dirs *dirs = first->broker->dirs;
+    all->dirs = mem_alloc((size_t)data_dirs_count(dirs) * sizeof *all->dirs);
+    for (int i = 0; i < data_dirs_count(dirs); i++) {
+        if (!atomic_load(&data_dir(dirs, i)->failed)) {
+            all->dirs[all->n_dirs++] =
+                mem_strdup(data_dir(dirs, i)->partitions);
+        }
+    }
     all->env = first->env;
     all->first = first;
     all->post = (struct env_post){.cb = shard_asked, .arg = all};
