@@ -36,6 +36,7 @@ enum level {
                     * while brokers run */
     LEVEL_ROUTING, /* brokers forward clients' requests to each other */
     LEVEL_QUEUES,  /* share groups and streams groups */
+    LEVEL_LINKS,   /* cluster links, restores from backups, undelete */
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE
