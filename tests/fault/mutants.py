@@ -35,7 +35,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPIES = os.path.join(ROOT, "build-mutants")
 FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata", "coordinator",
-           "broker", "net", "http", "admin", "tools", "tests", "make", "jepsen",
+           "broker", "link", "net", "http", "admin", "tools", "tests", "make", "jepsen",
            "console")
 LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")

@@ -16,7 +16,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 COPY = os.path.join(ROOT, "build-mutants", "planted")
 FOLDERS = ("base", "config", "auth", "raft", "partition", "metadata",
-           "coordinator", "broker", "net", "http", "admin", "console",
+           "coordinator", "broker", "link", "net", "http", "admin", "console",
            "tests", "make", "jepsen", "tools", "Makefile")
 SEED_SECONDS = 120
 

@@ -1,0 +1,82 @@
+/* A Kafka-protocol client for one source cluster (Kafka 2.1 or later).
+ *
+ * It connects on demand, negotiates versions, logs in and re-authenticates.
+ * Each source broker has one connection, on which calls run one at a time, in
+ * order. A call is attempted once. After a failure, the next call waits for
+ * the connection's backoff, so a caller may retry at once.
+ *
+ * A response is well-formed and bounded in size, but its values are the
+ * source's: check indexes, counts and names before using them.
+ *
+ * Everything runs on the thread of one shard. */
+#ifndef LINK_CLIENT_CLIENT_H
+#define LINK_CLIENT_CLIENT_H
+
+#include "base/codec/codec.h"
+#include "link/client/settings.h"
+#include "link/limits.h"
+
+/* What the clients of one shard share. */
+struct source_pool;
+struct source_pool *source_pool_new(struct env *env);
+/* Calls back, later, when every client has been freed and its sockets are
+ * closed. The pool is freed by then. */
+void source_pool_close(struct source_pool *pool, void (*closed)(void *arg),
+                       void *arg);
+/* For a pool that never had a client. */
+void source_pool_free(struct source_pool *pool);
+
+struct source_client;
+/* Takes ownership of `settings`. */
+struct source_client *source_client_new(struct source_pool *pool,
+                                        struct source_settings *settings);
+/* Pending calls are dropped without their callbacks, and may be released at
+ * once. May be called from a callback. */
+void source_client_free(struct source_client *client);
+const struct source_settings *source_client_settings(
+    const struct source_client *client);
+/* Records a broker's address, as from FindCoordinator. Those in Metadata
+ * responses are recorded automatically. An invalid address is ignored. */
+void source_client_set_broker(struct source_client *client, node_id node,
+                              struct wire_str host, int32_t port);
+
+/* As a call's node: a connection of its own to any broker. It tries the
+ * bootstrap servers and the known brokers in turn before the call fails. */
+#define SOURCE_ANY_BROKER (-1)
+
+/* Starts zeroed. Owned by the caller, and lives until its callback. */
+struct source_call {
+    int16_t api; /* API_METADATA, ... */
+    /* The highest version in this range that both sides support is used.
+     * max_version 0 means the highest that Flotilla knows. */
+    int8_t min_version, max_version;
+    node_id node;
+    /* The API's request struct, valid for every version in the range. It is
+     * encoded later, so it must not point into the metadata image. */
+    const void *request;
+    uint32_t wait_ms; /* added to request.timeout.ms */
+    /* Called once, never inside source_call_send. */
+    void (*cb)(struct source_call *call);
+    void *arg;
+    /* For the request's memory, if the caller likes. The response is added. */
+    struct arena arena;
+
+    /* ERR_OK; ERR_UNREACHABLE, ERR_TIMEOUT, ERR_CLOSED; ERR_REFUSED (TLS or
+     * SASL failed); ERR_UNSUPPORTED (no common version); ERR_NOT_FOUND (unknown
+     * node); ERR_INVALID or ERR_TOO_LARGE (the response). */
+    enum err status;
+    char why[LIMIT_LINK_REASON]; /* after a failure: a printable sentence */
+    int version;
+    const void *response; /* the API's response struct, or NULL */
+    size_t response_size; /* on the wire */
+
+    /* private */
+    struct source_call *next;
+    uint8_t *frame;
+};
+
+void source_call_send(struct source_client *client, struct source_call *call);
+/* Frees the arena and the response. The call may then be sent again. */
+void source_call_release(struct source_call *call);
+
+#endif

@@ -1,0 +1,60 @@
+/* How to reach and log in to a source cluster, parsed from Kafka's client
+ * properties. Certificates and keys are PEM text: a link never names a file
+ * on a broker. No message from here contains a secret. Settings do not
+ * change after parsing, so workers may read them. */
+#ifndef LINK_CLIENT_SETTINGS_H
+#define LINK_CLIENT_SETTINGS_H
+
+#include "base/arena.h"
+#include "base/tls/tls.h"
+
+struct env;
+
+enum source_mechanism {
+    SOURCE_NO_SASL,
+    SOURCE_PLAIN,
+    SOURCE_SCRAM_SHA_256,
+    SOURCE_SCRAM_SHA_512,
+};
+
+struct source_settings {
+    const char **bootstrap; /* "host:port" */
+    int n_bootstrap;
+    const char *client_id;
+    uint32_t request_timeout_ms, connect_timeout_ms;
+    uint32_t backoff_ms, backoff_max_ms;
+    uint32_t fetch_wait_ms, fetch_bytes, fetch_partition_bytes;
+    bool uses_tls;
+    struct tls_options tls; /* without trust.data: the system's CAs */
+    enum source_mechanism mechanism;
+    const char *user, *password;
+    bool by_token; /* a delegation token's id and HMAC */
+    /* private */
+    struct arena arena;
+    const char **values; /* by key */
+};
+
+/* The value of a property, or NULL if it is not set. */
+typedef const char *(*source_property_fn)(const void *arg, const char *key);
+
+/* NULL: a property is invalid, and `why` says which. */
+struct source_settings *source_settings_new(source_property_fn get,
+                                            const void *arg, char *why,
+                                            size_t why_size);
+void source_settings_free(struct source_settings *settings); /* or NULL */
+/* Whether these properties would give the same settings. */
+bool source_settings_match(const struct source_settings *settings,
+                           source_property_fn get, const void *arg);
+
+/* Whether the client reads this property. */
+bool source_property_is_known(const char *key);
+/* Whether its value must not be shown. */
+bool source_property_is_secret(const char *key);
+const char *source_mechanism_name(enum source_mechanism mechanism);
+
+/* Parses the certificates and the key. Blocks: call it on a worker. */
+MUST_USE enum err source_settings_load_tls(
+    const struct source_settings *settings, struct env *env,
+    struct tls_context **out, char *why, size_t why_size);
+
+#endif
