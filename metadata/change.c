@@ -7,6 +7,10 @@
 #include "metadata/limits.h"
 #include "metadata/placement/force_recover.h"
 
+/* Flags of a new topic. Older releases read them as a boolean. */
+#define CREATE_INTERNAL 1
+#define CREATE_MIRROR 2
+
 /* ---- writing ------------------------------------------------------------- */
 static void put_assignments(struct buffer *b, int n,
                             const struct metadata_assignment *assignments)
@@ -36,7 +40,12 @@ static void put_create(struct buffer *b, const struct metadata_new_topic *t)
     codec_put_text(b, t->name);
     codec_put_i32(b, t->n_partitions);
     codec_put_i32(b, t->replication_factor);
-    codec_put_bool(b, t->internal);
+    bool mirror = t->mirror.state != MIRROR_NONE;
+    codec_put_u8(
+        b, (t->internal ? CREATE_INTERNAL : 0) | (mirror ? CREATE_MIRROR : 0));
+    if (mirror) {
+        image_mirror_put(b, &t->mirror);
+    }
     put_assignments(b, t->n_assignments, t->assignments);
     put_configs(b, t->n_configs, t->configs);
 }
@@ -132,6 +141,7 @@ static void put_items(struct buffer *b, const struct change *c)
             case CHANGE_SYNC:
             case CHANGE_UNREGISTER:
             case CHANGE_JOIN:
+            case CHANGE_LINK:
                 UNREACHABLE("these kinds of change have no items");
         }
     }
@@ -139,7 +149,8 @@ static void put_items(struct buffer *b, const struct change *c)
 
 unsigned change_level(enum change_kind kind)
 {
-    return kind >= CHANGE_TOKENS     ? LEVEL_AUDIT
+    return kind >= CHANGE_LINK       ? LEVEL_LINKS
+           : kind >= CHANGE_TOKENS   ? LEVEL_AUDIT
            : kind >= CHANGE_ACLS     ? LEVEL_ACLS
            : kind >= CHANGE_MOVE     ? LEVEL_MEMBERS
            : kind >= CHANGE_FEATURES ? LEVEL_FEATURES
@@ -173,6 +184,9 @@ void change_encode(struct buffer *b, const struct change *c)
     }
     if (c->kind == CHANGE_UNREGISTER) {
         codec_put_i32(b, c->u.unregister);
+    }
+    if (c->kind == CHANGE_LINK) {
+        link_change_put(b, &c->u.link);
     }
     if (c->by.user != NULL) {
         codec_put_text(b, c->by.user);
@@ -279,7 +293,12 @@ static void get_create(struct reader *r, struct metadata_new_topic *t)
         r->bad = true;
     }
     t->replication_factor = (int16_t)factor;
-    t->internal = codec_get_bool(r);
+    uint8_t flags = codec_get_u8(r);
+    r->bad = r->bad || flags > (CREATE_INTERNAL | CREATE_MIRROR);
+    t->internal = (flags & CREATE_INTERNAL) != 0;
+    if ((flags & CREATE_MIRROR) != 0) {
+        t->mirror = image_mirror_get(r);
+    }
     t->assignments = get_assignments(r, &t->n_assignments);
     t->configs = get_configs(r, &t->n_configs);
 }
@@ -311,6 +330,7 @@ static size_t item_bytes_min(enum change_kind kind)
         case CHANGE_SYNC:
         case CHANGE_UNREGISTER:
         case CHANGE_JOIN:
+        case CHANGE_LINK:
             break;
     }
     return 0;
@@ -428,6 +448,7 @@ static void get_items(struct reader *r, struct change *c)
         case CHANGE_SYNC:
         case CHANGE_UNREGISTER:
         case CHANGE_JOIN:
+        case CHANGE_LINK:
             break;
     }
 }
@@ -458,6 +479,8 @@ static void get_tail(struct reader *r, struct change *c)
         get_broker(r, &c->u.broker);
     } else if (c->kind == CHANGE_UNREGISTER) {
         c->u.unregister = codec_get_i32(r);
+    } else if (c->kind == CHANGE_LINK) {
+        link_change_get(r, &c->u.link);
     }
 }
 
@@ -471,7 +494,7 @@ enum err change_decode(const uint8_t *body, size_t size, struct change *out)
     out->timeout_ms = codec_get_u32(&r);
     out->validate_only = codec_get_bool(&r);
     if (!codec_ok(&r) || format != CHANGE_FORMAT ||
-        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_AUDIT_EVENTS) {
+        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_LINK) {
         return ERR_INVALID;
     }
     out->kind = (enum change_kind)kind;
@@ -572,6 +595,7 @@ void change_free(struct change *c)
             case CHANGE_SYNC:
             case CHANGE_UNREGISTER:
             case CHANGE_JOIN:
+            case CHANGE_LINK:
                 break;
         }
     }
@@ -583,6 +607,8 @@ void change_free(struct change *c)
         mem_free(c->u.broker.rack);
         mem_free(c->u.broker.listeners);
         mem_free(c->u.broker.dirs);
+    } else if (c->kind == CHANGE_LINK) {
+        link_change_clear(&c->u.link);
     }
     drop(c->by.user);
     drop(c->by.address);

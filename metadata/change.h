@@ -6,6 +6,7 @@
 
 #include "base/buffer.h"
 #include "base/codec/fields.h"
+#include "metadata/links/link_change.h"
 #include "metadata/metadata.h"
 
 #define CHANGE_FORMAT 2
@@ -17,14 +18,15 @@ enum change_kind {
     CHANGE_ALTER_CONFIGS,
     CHANGE_PRODUCER_IDS, /* also an item each: none */
     CHANGE_REGISTER,
-    CHANGE_SYNC,        /* changes nothing: how far must one have applied */
-    CHANGE_UNREGISTER,  /* a broker that is gone for good */
-    CHANGE_FEATURES,    /* LEVEL_FEATURES: older brokers refuse it */
-    CHANGE_MOVE,        /* LEVEL_MEMBERS, as is all below */
-    CHANGE_JOIN,        /* a broker that the cluster does not know */
-    CHANGE_ACLS,        /* LEVEL_ACLS */
-    CHANGE_TOKENS,      /* LEVEL_AUDIT */
-    CHANGE_AUDIT_EVENTS /* the same; changes nothing but what is remembered */
+    CHANGE_SYNC,         /* changes nothing: how far must one have applied */
+    CHANGE_UNREGISTER,   /* a broker that is gone for good */
+    CHANGE_FEATURES,     /* LEVEL_FEATURES: older brokers refuse it */
+    CHANGE_MOVE,         /* LEVEL_MEMBERS, as is all below */
+    CHANGE_JOIN,         /* a broker that the cluster does not know */
+    CHANGE_ACLS,         /* LEVEL_ACLS */
+    CHANGE_TOKENS,       /* LEVEL_AUDIT */
+    CHANGE_AUDIT_EVENTS, /* the same; changes nothing but what is remembered */
+    CHANGE_LINK          /* LEVEL_LINKS */
 };
 
 /* One change; texts and arrays are owned when decoded (change_free), the
@@ -49,6 +51,7 @@ struct change {
         int64_t producer_ids;       /* how many */
         struct image_broker broker; /* live, epoch: not sent */
         node_id unregister;
+        struct link_change link;
     } u;
 };
 

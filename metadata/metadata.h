@@ -130,6 +130,7 @@ struct metadata_new_topic {
     int n_configs;
     const struct image_config *configs;
     bool internal;
+    struct image_mirror mirror; /* only from LEVEL_LINKS on */
 };
 struct metadata_topic_result {
     enum kafka_error error;

@@ -152,6 +152,7 @@ static bool is_done(struct work *w, log_index all)
         case CHANGE_MOVE:
         case CHANGE_ACLS:
         case CHANGE_TOKENS:
+        case CHANGE_LINK:
             w->need = w->index;
             break;
     }

@@ -184,6 +184,9 @@ void decide_change(struct decide *d, const struct change *change)
         case CHANGE_AUDIT_EVENTS:
             decide_audit_events(d, change);
             break;
+        case CHANGE_LINK:
+            decide_link(d, change);
+            break;
         case CHANGE_SYNC:
             UNREACHABLE("a sync needs no decision");
     }

@@ -118,6 +118,16 @@ void decide_audit_events(struct decide *d, const struct change *change);
 void decide_tokens(struct decide *d, const struct change *change);
 /* Those that expired long ago go. */
 void decide_old_tokens(struct decide *d);
+/* link_decide.c */
+void decide_link(struct decide *d, const struct change *change);
+/* Whether a topic may be created in this state. ERR_INVALID: see `result`. */
+MUST_USE enum err decide_check_new_mirror(const struct decide *d,
+                                          const struct image_mirror *mirror,
+                                          bool internal,
+                                          struct metadata_topic_result *result);
+/* The state to create it in: a link that is being promoted promotes it too. */
+struct image_mirror decide_new_mirror(const struct decide *d,
+                                      struct image_mirror mirror);
 /* features.c */
 void decide_features(struct decide *d, const struct change *change);
 /* broker.c */

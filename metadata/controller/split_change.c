@@ -211,6 +211,7 @@ static void part_send(struct split_change *p)
         case CHANGE_SYNC:
         case CHANGE_UNREGISTER:
         case CHANGE_JOIN:
+        case CHANGE_LINK:
         case CHANGE_FEATURES:
         case CHANGE_TOKENS:
         case CHANGE_AUDIT_EVENTS:

@@ -384,7 +384,8 @@ static void put_topic(struct decide *d, const struct metadata_new_topic *t,
         .n_partitions = n_partitions,
         .partitions = partitions,
         .n_configs = n,
-        .configs = configs};
+        .configs = configs,
+        .mirror = decide_new_mirror(d, t->mirror)};
     record_put_topic(decide_records(d), &topic);
     mem_free(topic.name);
     mem_free(configs);
@@ -397,6 +398,9 @@ static void create_one(struct decide *d, const struct metadata_new_topic *t,
     int32_t n_partitions;
     int n_replicas;
     if (check_name(d, t->name, alike, result) != ERR_OK ||
+        decide_check_new_mirror(d, &t->mirror,
+                                t->internal || is_of_coordinators(t->name),
+                                result) != ERR_OK ||
         decide_check_topic_configs(d, t->configs, t->n_configs, result) !=
             ERR_OK ||
         check_counts(d, t, &n_partitions, &n_replicas, result) != ERR_OK) {
@@ -624,6 +628,13 @@ void decide_create_partitions(struct decide *d, const struct change *change)
         } else if (topic == NULL) {
             decide_refuse(result, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
                           "This server does not host this topic-partition.");
+        } else if (mirror_is_read_only(topic->mirror.state) &&
+                   change->by.user != NULL) {
+            decide_refuse(
+                result, KAFKA_POLICY_VIOLATION,
+                "Topic '%.100s' is a read-only copy, and has the partitions of "
+                "its source. Add them there, or once it is writable.",
+                topic->name);
         } else {
             add_partitions(d, topic, m, change->validate_only, result);
         }

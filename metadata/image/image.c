@@ -106,6 +106,7 @@ void image_clear_lists(struct image *image)
     acls_clear(&image->acls);
     audit_clear(&image->audit);
     tokens_clear(&image->tokens);
+    link_set_clear(&image->links);
     features_clear(image);
     joined_clear(image);
     requests_clear(image);

@@ -9,6 +9,7 @@
 #include "base/kafka_error.h"
 #include "base/feature_level.h"
 #include "config/keys.h"
+#include "metadata/links/links.h"
 #include "metadata/security/acl.h"
 #include "metadata/security/audit.h"
 #include "metadata/security/token.h"
@@ -95,6 +96,7 @@ struct image_topic {
     struct image_partition *partitions;
     int n_configs;
     struct image_config *configs; /* overrides only, sorted by name */
+    struct image_mirror mirror;   /* a change is an IMAGE_TOPIC_CONFIG */
 };
 
 /* A feature of the cluster at a version other than the one that its level

@@ -623,6 +623,17 @@ static void apply_feature(const struct applying *a, const struct record *r)
     changed(a, IMAGE_FEATURE, NULL, NULL, -1);
 }
 
+static void apply_mirror(const struct applying *a, const struct record *r)
+{
+    struct topic_node *node =
+        image_find_topic_by_id(a->image, &r->u.mirror.topic);
+    if (node != NULL) {
+        node->topic.mirror = r->u.mirror.mirror;
+        a->image->links.version++;
+        changed(a, IMAGE_TOPIC_CONFIG, NULL, &node->topic, -1);
+    }
+}
+
 static void request_drop_oldest(struct image *image)
 {
     struct image_answer *oldest = image->requests;
@@ -806,6 +817,18 @@ static void apply_record(const struct applying *a, struct record *r)
             break;
         case RECORD_REPLACED:
             apply_replaced(a, r);
+            break;
+        case RECORD_LINK:
+            link_set_put(&image->links, &r->u.link);
+            break;
+        case RECORD_LINK_GONE:
+            link_set_remove(&image->links, &r->u.link.id);
+            break;
+        case RECORD_MIRROR:
+            apply_mirror(a, r);
+            break;
+        case RECORD_PRODUCER_RANGES:
+            image->links.producers = r->u.producers;
             break;
         case RECORD_DUMP_BEGIN:
             apply_dump_begin(image);

@@ -82,6 +82,18 @@ static void dump_tokens(const struct image *image, struct dumping *d)
     }
 }
 
+static void dump_links(const struct image *image, struct dumping *d)
+{
+    if (image->links.producers.high_start != 0) {
+        record_put_producer_ranges(dump_next(d), image->links.producers);
+        dump_emit(d);
+    }
+    for (int i = 0; i < image->links.n; i++) {
+        record_put_link(dump_next(d), &image->links.list[i]);
+        dump_emit(d);
+    }
+}
+
 static void dump_moves(const struct image *image, struct dumping *d)
 {
     for (int i = 0; i < image->moves.n; i++) {
@@ -143,6 +155,7 @@ void image_dump(const struct image *image,
     dump_acls(image, &d);
     dump_audit(image, &d);
     dump_tokens(image, &d);
+    dump_links(image, &d);
     for (int i = 0; i < image->n_topics; i++) {
         record_put_topic(dump_next(&d), image->topics[i]);
         dump_emit(&d);

@@ -54,6 +54,7 @@ struct image {
     struct acls acls;
     struct audit audit;
     struct tokens tokens;
+    struct link_set links;
     struct reassignments moves;
     bool loading;                /* between the ends of a dump */
     struct image_joined *joined; /* by replica */

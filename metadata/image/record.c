@@ -183,6 +183,9 @@ void record_put_topic(struct buffer *b, const struct image_topic *topic)
                    topic->configs[i].value);
     }
     record_end(b, body);
+    if (topic->mirror.state != MIRROR_NONE) {
+        record_put_mirror(b, &topic->id, &topic->mirror);
+    }
 }
 
 void record_put_topic_deleted(struct buffer *b, const struct uuid *id)
@@ -381,6 +384,37 @@ void record_put_request(struct buffer *b, const struct uuid *id, uint64_t index,
     record_end(b, body);
 }
 
+void record_put_link(struct buffer *b, const struct image_link *link)
+{
+    size_t body = record_begin(b, RECORD_LINK);
+    image_link_put(b, link);
+    record_end(b, body);
+}
+
+void record_put_link_gone(struct buffer *b, const struct uuid *id)
+{
+    size_t body = record_begin(b, RECORD_LINK_GONE);
+    codec_put_uuid(b, id);
+    record_end(b, body);
+}
+
+void record_put_mirror(struct buffer *b, const struct uuid *topic,
+                       const struct image_mirror *mirror)
+{
+    size_t body = record_begin(b, RECORD_MIRROR);
+    codec_put_uuid(b, topic);
+    image_mirror_put(b, mirror);
+    record_end(b, body);
+}
+
+void record_put_producer_ranges(struct buffer *b, struct producer_ranges ranges)
+{
+    size_t body = record_begin(b, RECORD_PRODUCER_RANGES);
+    codec_put_u64(b, (uint64_t)ranges.low_end);
+    codec_put_u64(b, (uint64_t)ranges.high_start);
+    record_end(b, body);
+}
+
 void record_put_dump_begin(struct buffer *b)
 {
     record_end(b, record_begin(b, RECORD_DUMP_BEGIN));
@@ -572,6 +606,21 @@ static void get_audit(struct reader *r, struct record *out)
     out->u.audit.detail = codec_get_text(r);
 }
 
+static void get_link_record(struct reader *r, struct record *out)
+{
+    if (out->type == RECORD_LINK) {
+        image_link_get(r, &out->u.link);
+    } else if (out->type == RECORD_LINK_GONE) {
+        out->u.link.id = codec_get_uuid(r);
+    } else if (out->type == RECORD_MIRROR) {
+        out->u.mirror.topic = codec_get_uuid(r);
+        out->u.mirror.mirror = image_mirror_get(r);
+    } else {
+        out->u.producers.low_end = (int64_t)codec_get_u64(r);
+        out->u.producers.high_start = (int64_t)codec_get_u64(r);
+    }
+}
+
 static void get_body(struct reader *r, struct record *out)
 {
     switch (out->type) {
@@ -679,6 +728,12 @@ static void get_body(struct reader *r, struct record *out)
             r->bad =
                 r->bad || out->u.joined.node < 0 || out->u.joined.replica == 0;
             break;
+        case RECORD_LINK:
+        case RECORD_LINK_GONE:
+        case RECORD_MIRROR:
+        case RECORD_PRODUCER_RANGES:
+            get_link_record(r, out);
+            break;
         case RECORD_DUMP_BEGIN:
         case RECORD_DUMP_END:
             break;
@@ -690,14 +745,15 @@ static void get_body(struct reader *r, struct record *out)
 
 unsigned record_level(enum record_type type)
 {
-    return type >= RECORD_BROKER_DIRS  ? LEVEL_DIRECTORIES
-           : type >= RECORD_AUDIT      ? LEVEL_AUDIT
-           : type >= RECORD_ACL        ? LEVEL_ACLS
-           : type >= RECORD_REPLACED   ? LEVEL_DISKS
-           : type >= RECORD_CREDENTIAL ? LEVEL_SECURITY
-           : type >= RECORD_MOVE       ? LEVEL_MEMBERS
-           : type >= RECORD_FEATURE    ? LEVEL_FEATURES
-                                       : LEVEL_NONE;
+    return type >= RECORD_LINK          ? LEVEL_LINKS
+           : type >= RECORD_BROKER_DIRS ? LEVEL_DIRECTORIES
+           : type >= RECORD_AUDIT       ? LEVEL_AUDIT
+           : type >= RECORD_ACL         ? LEVEL_ACLS
+           : type >= RECORD_REPLACED    ? LEVEL_DISKS
+           : type >= RECORD_CREDENTIAL  ? LEVEL_SECURITY
+           : type >= RECORD_MOVE        ? LEVEL_MEMBERS
+           : type >= RECORD_FEATURE     ? LEVEL_FEATURES
+                                        : LEVEL_NONE;
 }
 
 enum err record_next(struct reader *r, struct record *out)
@@ -709,7 +765,7 @@ enum err record_next(struct reader *r, struct record *out)
     if (body == NULL) {
         return ERR_CORRUPT;
     }
-    if (type > RECORD_BROKER_DIRS) {
+    if (type > RECORD_PRODUCER_RANGES) {
         r->bad = true;
         return ERR_UNSUPPORTED;
     }
@@ -735,5 +791,7 @@ void record_free(struct record *record)
     } else if (record->type == RECORD_TOKEN ||
                record->type == RECORD_TOKEN_GONE) {
         token_clear(&record->u.token);
+    } else if (record->type == RECORD_LINK) {
+        image_link_clear(&record->u.link);
     }
 }

@@ -54,6 +54,11 @@
  * 28 TOKEN_GONE    text id; level 9
  * 29 BROKER_DIRS   i32 node, text its data directories where it has several,
  *                  with commas; behind its BROKER; level 10
+ * 30 LINK          uuid id, text name, text source cluster, bool paused, u8
+ *                  phase, u32 version, configs; LEVEL_LINKS, as all below
+ * 31 LINK_GONE     uuid id
+ * 32 MIRROR        uuid topic, u8 state, u8 fault, uuid link, uuid source topic
+ * 33 PRODUCER_RANGES u64 end of the low range, u64 start of the high range
  *
  * replicas: u8 count, each u64 id and i32 node. partitions: u32 count; each:
  * replicas, i32 leader, i32 epoch. configs: u32 count; each text name, text
@@ -102,7 +107,11 @@ enum record_type {
     RECORD_AUDIT = 26,
     RECORD_TOKEN = 27,
     RECORD_TOKEN_GONE = 28,
-    RECORD_BROKER_DIRS = 29
+    RECORD_BROKER_DIRS = 29,
+    RECORD_LINK = 30,
+    RECORD_LINK_GONE = 31,
+    RECORD_MIRROR = 32,
+    RECORD_PRODUCER_RANGES = 33
 };
 
 struct record_config {
@@ -190,6 +199,11 @@ struct record_members {
     struct group_replica replicas[GROUP_REPLICAS_MAX];
 };
 
+struct record_mirror {
+    struct uuid topic;
+    struct image_mirror mirror;
+};
+
 struct record_counters {
     uint64_t next_replica;
     uint64_t next_producer;
@@ -220,6 +234,9 @@ struct record {
         struct image_move move; /* MOVE and ALONE */
         struct record_joined joined;
         struct record_members members;
+        struct image_link link; /* owned; GONE: only its id */
+        struct record_mirror mirror;
+        struct producer_ranges producers;
         struct record_counters counters;
         struct record_request request;
     } u;
@@ -239,7 +256,7 @@ void record_put_broker_listeners(struct buffer *b,
 void record_put_broker_dirs(struct buffer *b,
                             const struct image_broker *broker);
 void record_put_broker_gone(struct buffer *b, node_id node, uint64_t epoch);
-/* As the oldest type that can say it. */
+/* As the oldest type that can say it, and its MIRROR if it has one. */
 void record_put_topic(struct buffer *b, const struct image_topic *topic);
 void record_put_topic_deleted(struct buffer *b, const struct uuid *id);
 void record_put_partitions(struct buffer *b, const struct uuid *id,
@@ -272,6 +289,12 @@ void record_put_counters(struct buffer *b, uint64_t next_replica,
                          uint64_t next_producer);
 void record_put_request(struct buffer *b, const struct uuid *id, uint64_t index,
                         const void *answer, uint32_t size);
+void record_put_link(struct buffer *b, const struct image_link *link);
+void record_put_link_gone(struct buffer *b, const struct uuid *id);
+void record_put_mirror(struct buffer *b, const struct uuid *topic,
+                       const struct image_mirror *mirror);
+void record_put_producer_ranges(struct buffer *b,
+                                struct producer_ranges ranges);
 void record_put_dump_begin(struct buffer *b);
 void record_put_dump_end(struct buffer *b);
 

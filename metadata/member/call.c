@@ -369,6 +369,9 @@ static bool assignments_fit(const struct metadata_assignment *a, int n)
 /* What a client sent may be longer than any of our bounds. */
 static bool change_fits(const struct change *c)
 {
+    if (c->kind == CHANGE_LINK) {
+        return link_change_fits(&c->u.link);
+    }
     if (c->n > LIMIT_METADATA_ITEMS) {
         return false;
     }
@@ -417,6 +420,7 @@ static bool change_fits(const struct change *c)
             case CHANGE_SYNC:
             case CHANGE_UNREGISTER:
             case CHANGE_JOIN:
+            case CHANGE_LINK:
                 break;
         }
         if (!fits) {
@@ -508,6 +512,15 @@ void metadata_create_partitions(struct metadata *m,
                             .n = n,
                             .u.more = topics};
     start(m, &change, timeout_ms, call);
+}
+
+void metadata_change_link(struct metadata *m, const struct link_change *change,
+                          bool validate_only, uint32_t timeout_ms,
+                          struct metadata_call *call)
+{
+    struct change whole = {
+        .kind = CHANGE_LINK, .validate_only = validate_only, .u.link = *change};
+    start(m, &whole, timeout_ms, call);
 }
 
 void metadata_alter_configs(struct metadata *m,

@@ -269,6 +269,10 @@ static void tell(struct telling *t, const struct record *r)
                 put(t);
             }
             break;
+        case RECORD_LINK: /* decide_link writes its own event */
+        case RECORD_LINK_GONE:
+        case RECORD_MIRROR:
+        case RECORD_PRODUCER_RANGES:
         case RECORD_CLUSTER:
         case RECORD_BROKER_LIVE:
         case RECORD_BROKER_LISTENERS:

@@ -109,6 +109,11 @@ void api_producer_id(struct request *rq,
                                   int64_t id))
 {
     struct broker_shard *s = rq->shard;
+    /* A block from before the first link may have the ids of its source. */
+    if (s->clients->producer_id_next <
+        image_producer_ranges(s->image).high_start) {
+        s->clients->producer_id_next = s->clients->producer_id_end;
+    }
     if (s->clients->producer_id_waits == NULL &&
         s->clients->producer_id_next < s->clients->producer_id_end) {
         then(rq, KAFKA_NONE, s->clients->producer_id_next++);

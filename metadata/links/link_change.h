@@ -1,0 +1,62 @@
+/* A change of a cluster link or of mirror states (CHANGE_LINK), and its
+ * encoding. link_decide.c decides it, as one log entry.
+ *
+ * Thread: shard 0's. */
+#ifndef METADATA_LINKS_LINK_CHANGE_H
+#define METADATA_LINKS_LINK_CHANGE_H
+
+#include "metadata/metadata.h"
+
+/* Sent to peers: only append. */
+enum link_action {
+    /* Users' actions, with the numbers of alter_link.schema. */
+    LINK_CREATE,
+    LINK_UPDATE,
+    LINK_DELETE,
+    LINK_PAUSE,
+    LINK_RESUME,
+    LINK_PROMOTE,
+    LINK_FAILOVER,
+    LINK_REBUILD,
+    /* Brokers' actions. */
+    LINK_PIN,       /* records `source_cluster`, unless the link has one */
+    LINK_ADVANCE,   /* takes `steps`; needs no link */
+    LINK_SET_ASIDE, /* as LINK_REBUILD, for the topics of `steps` */
+    LINK_CLOSE,     /* ends LINK_PHASE_DRAINING if no mirror is left */
+    LINK_ACTION_COUNT
+};
+
+/* Skipped if the topic is gone or no longer in the state `from`. */
+struct mirror_step {
+    struct uuid topic;
+    enum mirror_state from;
+    struct image_mirror to;
+};
+
+struct link_change {
+    enum link_action action;
+    char *name;     /* of the link, in a user's action */
+    struct uuid id; /* of the link, in a broker's action */
+    char *source_cluster;
+    int n_configs;
+    struct image_config *configs; /* a NULL value removes the setting */
+    int n_topics;                 /* 0: the whole link */
+    char **topics;
+    int n_steps;
+    struct mirror_step *steps;
+};
+
+/* Copies the change. The outcome is in call->error and call->sentence, and the
+ * number of topics that changed in call->first_id. */
+void metadata_change_link(struct metadata *m, const struct link_change *change,
+                          bool validate_only, uint32_t timeout_ms,
+                          struct metadata_call *call);
+
+/* Whether it can be encoded. */
+bool link_change_fits(const struct link_change *change);
+void link_change_put(struct buffer *b, const struct link_change *change);
+/* The caller must clear `out`, also after an error. */
+void link_change_get(struct reader *r, struct link_change *out);
+void link_change_clear(struct link_change *change);
+
+#endif

@@ -1,0 +1,447 @@
+/* The controller's decisions on cluster links and mirror states. Pure, as all
+ * of decide.h. A user's change applies completely or not at all, and has one
+ * audit event, however many topics it changes. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "metadata/controller/decide.h"
+#include "metadata/image/record.h"
+#include "metadata/limits.h"
+#include "metadata/links/link_settings.h"
+
+/* Every cluster counts producer ids from 0. The counter moves to one of 2^20
+ * ranges of 2^32 ids, which keeps ids exact in JSON. */
+#define PRODUCER_RANGE_BITS 32
+#define PRODUCER_RANGES (1u << 20)
+
+#define NOT_FINALIZED                                                         \
+    "Cluster links and restores are not available until the cluster upgrade " \
+    "is finalized (flotilla cluster finalize)."
+
+__attribute__((format(printf, 3, 4))) static void reject(struct decide *d,
+                                                         enum kafka_error error,
+                                                         const char *format,
+                                                         ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(d->answer.sentence, sizeof d->answer.sentence, format, args);
+    va_end(args);
+    d->answer.error = error;
+}
+
+static void move_producer_ids(struct decide *d)
+{
+    if (image_producer_ranges(d->image).high_start != 0) {
+        return;
+    }
+    int64_t next = image_next_producer_id(d->image);
+    int64_t range = (next >> PRODUCER_RANGE_BITS) + 1 +
+                    (int64_t)(prng_next(d->random) % PRODUCER_RANGES);
+    const struct producer_ranges ranges = {next, range << PRODUCER_RANGE_BITS};
+    record_put_producer_ranges(decide_records(d), ranges);
+    record_put_counters(decide_records(d), 0, (uint64_t)ranges.high_start);
+}
+
+static bool takes_topics(const struct image_link *link)
+{
+    return link != NULL && link->phase != LINK_PHASE_CLOSED && !link->paused;
+}
+
+enum err decide_check_new_mirror(const struct decide *d,
+                                 const struct image_mirror *mirror,
+                                 bool internal,
+                                 struct metadata_topic_result *result)
+{
+    if (mirror->state == MIRROR_NONE) {
+        return ERR_OK;
+    }
+    if (image_level(d->image) < LEVEL_LINKS) {
+        decide_refuse(result, KAFKA_UNSUPPORTED_VERSION, NOT_FINALIZED);
+        return ERR_INVALID;
+    }
+    if (internal) {
+        decide_refuse(result, KAFKA_INVALID_TOPIC_EXCEPTION,
+                      "An internal topic cannot be mirrored or restored.");
+        return ERR_INVALID;
+    }
+    if (mirror->state != MIRROR_RESTORING &&
+        !takes_topics(image_link_by_id(d->image, &mirror->link))) {
+        decide_refuse(result, KAFKA_INVALID_REQUEST,
+                      "The link was paused, stopped or deleted.");
+        return ERR_INVALID;
+    }
+    return ERR_OK;
+}
+
+struct image_mirror decide_new_mirror(const struct decide *d,
+                                      struct image_mirror mirror)
+{
+    const struct image_link *link = image_link_by_id(d->image, &mirror.link);
+    if (mirror.state == MIRROR_ACTIVE && link != NULL &&
+        link->phase == LINK_PHASE_DRAINING) {
+        mirror.state = MIRROR_DRAINING;
+    }
+    return mirror;
+}
+
+/* ---- the link and its settings ------------------------------------------- */
+static int find_config(const struct image_config *configs, int n,
+                       const char *name)
+{
+    int at = 0;
+    while (at < n && strcmp(configs[at].name, name) != 0) {
+        at++;
+    }
+    return at;
+}
+
+static void put_with_settings(struct decide *d, struct image_link link,
+                              const struct link_change *c)
+{
+    struct image_config merged[2 * LIMIT_LINK_SETTINGS];
+    int n = 0;
+    for (; n < link.n_configs; n++) {
+        merged[n] = link.configs[n];
+    }
+    for (int i = 0; i < c->n_configs; i++) {
+        int at = find_config(merged, n, c->configs[i].name);
+        if (c->configs[i].value != NULL) {
+            merged[at] = c->configs[i];
+            n += at == n;
+        } else if (at < n) {
+            merged[at] = merged[--n];
+        }
+    }
+    link.configs = merged;
+    link.n_configs = n;
+    link.version++;
+    if (!link_settings_check(&link, d->answer.sentence,
+                             sizeof d->answer.sentence)) {
+        d->answer.error = KAFKA_INVALID_CONFIG;
+        return;
+    }
+    record_put_link(decide_records(d), &link);
+}
+
+static void create_link(struct decide *d, const struct link_change *c)
+{
+    const struct image_link *all;
+    size_t size = strlen(c->name);
+    if (size > LIMIT_LINK_NAME || !topic_name_is_valid(c->name, size)) {
+        reject(d, KAFKA_INVALID_REQUEST,
+               "Link name '%.100s' is illegal: it must have 1 to %d characters "
+               "from a-z, A-Z, 0-9, '.', '_' and '-'.",
+               c->name, LIMIT_LINK_NAME);
+    } else if (image_link(d->image, c->name) != NULL) {
+        reject(d, KAFKA_DUPLICATE_RESOURCE, "Link '%s' already exists.",
+               c->name);
+    } else if (image_links(d->image, &all) == LIMIT_LINKS) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "The cluster has reached its limit of %d links. Delete one.",
+               LIMIT_LINKS);
+    } else {
+        char unknown[] = "";
+        struct image_link link = {.name = c->name, .source_cluster = unknown};
+        put_u64(&link.id.b[0], prng_next(d->random) | 1);
+        put_u64(&link.id.b[8], prng_next(d->random));
+        put_with_settings(d, link, c);
+        move_producer_ids(d);
+    }
+}
+
+/* A setting of the change that decides who gets to see a password, or NULL. */
+static const char *changed_recipient(const struct image_link *link,
+                                     const struct link_change *c)
+{
+    static const char *const keys[] = {
+        "bootstrap.servers", "security.protocol", "sasl.mechanism",
+        "ssl.truststore.certificates", "ssl.endpoint.identification.algorithm"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        int at = find_config(c->configs, c->n_configs, keys[i]);
+        if (at < c->n_configs &&
+            (c->configs[at].value == NULL ||
+             strcmp(c->configs[at].value, link_setting(link, keys[i])) != 0)) {
+            return keys[i];
+        }
+    }
+    return NULL;
+}
+
+/* A user must not learn a stored password by having it sent elsewhere. */
+static void update_link(struct decide *d, const struct image_link *link,
+                        const struct link_change *c)
+{
+    static const char *const passwords[] = {"sasl.password",
+                                            "sasl.jaas.config"};
+    const char *recipient = changed_recipient(link, c);
+    for (size_t i = 0; i < sizeof passwords / sizeof *passwords; i++) {
+        if (recipient != NULL && link_property(link, passwords[i]) != NULL &&
+            find_config(c->configs, c->n_configs, passwords[i]) ==
+                c->n_configs) {
+            reject(d, KAFKA_INVALID_CONFIG,
+                   "Changing %s could reveal the stored password of link '%s'. "
+                   "Set %s again in the same change.",
+                   recipient, link->name, passwords[i]);
+            return;
+        }
+    }
+    put_with_settings(d, *link, c);
+}
+
+static bool belongs_to(const struct image_topic *topic,
+                       const struct image_link *link)
+{
+    return uuid_equal(&topic->mirror.link, &link->id);
+}
+
+/* A topic of the link that is not writable yet, or NULL. */
+static const struct image_topic *find_mirror(const struct image *image,
+                                             const struct image_link *link)
+{
+    const struct image_topic *const *topics;
+    int n = image_topics(image, &topics);
+    for (int i = 0; i < n; i++) {
+        enum mirror_state state = topics[i]->mirror.state;
+        if (belongs_to(topics[i], link) &&
+            (mirror_follows_link(state) || mirror_is_ending(state))) {
+            return topics[i];
+        }
+    }
+    return NULL;
+}
+
+static void delete_link(struct decide *d, const struct image_link *link)
+{
+    const struct image_topic *mirror = find_mirror(d->image, link);
+    if (mirror != NULL) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "Link '%s' still has mirrors, such as '%.60s'. Promote them, "
+               "fail them over, or pause the link and delete them.",
+               link->name, mirror->name);
+        return;
+    }
+    record_put_link_gone(decide_records(d), &link->id);
+}
+
+/* ---- pause, resume, promote and failover --------------------------------- */
+static void put_mirror(struct decide *d, const struct image_topic *topic,
+                       struct image_mirror mirror)
+{
+    record_put_mirror(decide_records(d), &topic->id, &mirror);
+    d->answer.first_id++;
+}
+
+static enum mirror_state state_after(enum link_action action,
+                                     enum mirror_state state)
+{
+    if (!mirror_follows_link(state)) {
+        return state;
+    }
+    if (action == LINK_FAILOVER) {
+        return MIRROR_FAILING_OVER;
+    }
+    if (state == MIRROR_FAULTED) {
+        return state;
+    }
+    return action == LINK_PROMOTE ? MIRROR_DRAINING
+           : action == LINK_PAUSE ? MIRROR_PAUSED
+                                  : MIRROR_ACTIVE;
+}
+
+static void steer_topic(struct decide *d, const struct image_topic *topic,
+                        enum link_action action)
+{
+    struct image_mirror mirror = topic->mirror;
+    if (action == LINK_PROMOTE && mirror.state == MIRROR_FAULTED) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "Topic '%.100s' cannot be promoted, because its source topic "
+               "was deleted. Fail it over, rebuild it or delete it first.",
+               topic->name);
+        return;
+    }
+    mirror.state = state_after(action, mirror.state);
+    if (mirror.state != topic->mirror.state) {
+        put_mirror(d, topic, mirror);
+    }
+}
+
+static void steer_link(struct decide *d, const struct image_link *link,
+                       enum link_action action)
+{
+    struct image_link next = *link;
+    next.paused = action == LINK_PAUSE;
+    if (action == LINK_FAILOVER) {
+        next.phase = LINK_PHASE_CLOSED;
+    } else if (action != LINK_PAUSE && link->phase != LINK_PHASE_CLOSED) {
+        next.phase =
+            action == LINK_PROMOTE ? LINK_PHASE_DRAINING : LINK_PHASE_OPEN;
+    }
+    if (next.paused != link->paused || next.phase != link->phase) {
+        record_put_link(decide_records(d), &next);
+    }
+    const struct image_topic *const *topics;
+    int n = action == LINK_PAUSE ? 0 : image_topics(d->image, &topics);
+    for (int i = 0; i < n; i++) {
+        if (belongs_to(topics[i], link)) {
+            steer_topic(d, topics[i], action);
+        }
+    }
+}
+
+static void steer(struct decide *d, const struct image_link *link,
+                  const struct link_change *c)
+{
+    bool whole = c->n_topics == 0;
+    bool releases = c->action == LINK_PROMOTE || c->action == LINK_FAILOVER;
+    if (link->paused &&
+        (c->action == LINK_PROMOTE || (c->action == LINK_RESUME && !whole))) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "Link '%s' is paused. Resume it first.", link->name);
+    } else if (link->phase == LINK_PHASE_CLOSED && !releases) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "Link '%s' has stopped, because it was promoted or failed over. "
+               "Create a new link to mirror more topics.",
+               link->name);
+    } else if (whole) {
+        steer_link(d, link, c->action);
+    }
+    for (int i = 0; i < c->n_topics && d->answer.error == KAFKA_NONE; i++) {
+        const struct image_topic *topic =
+            image_topic(d->image, c->topics[i], strlen(c->topics[i]));
+        if (topic == NULL || !belongs_to(topic, link)) {
+            reject(d, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+                   "Topic '%.100s' is not a mirror of link '%s'.", c->topics[i],
+                   link->name);
+        } else if (!releases && !mirror_follows_link(topic->mirror.state)) {
+            reject(d, KAFKA_POLICY_VIOLATION,
+                   "Topic '%.100s' is no longer a mirror: it was promoted or "
+                   "failed over.",
+                   topic->name);
+        } else {
+            steer_topic(d, topic, c->action);
+        }
+    }
+}
+
+/* ---- brokers' actions ---------------------------------------------------- */
+static void advance(struct decide *d, const struct mirror_step *step)
+{
+    const struct image_topic *topic = image_topic_by_id(d->image, &step->topic);
+    if (topic == NULL || topic->mirror.state != step->from) {
+        return;
+    }
+    if (step->to.state != MIRROR_ACTIVE) {
+        put_mirror(d, topic, step->to);
+    } else if (takes_topics(image_link_by_id(d->image, &step->to.link))) {
+        put_mirror(d, topic, decide_new_mirror(d, step->to));
+    }
+}
+
+static void pin_source(struct decide *d, struct image_link link,
+                       const struct link_change *c)
+{
+    if (link.source_cluster[0] == '\0') {
+        link.source_cluster = c->source_cluster;
+        record_put_link(decide_records(d), &link);
+    }
+}
+
+static void close_link(struct decide *d, struct image_link link)
+{
+    if (link.phase == LINK_PHASE_DRAINING &&
+        find_mirror(d->image, &link) == NULL) {
+        link.phase = LINK_PHASE_CLOSED;
+        record_put_link(decide_records(d), &link);
+    }
+}
+
+/* ---- the audit event ----------------------------------------------------- */
+static const char *audited_value(const struct image_config *config)
+{
+    const struct link_key *key = link_key_find(config->name);
+    if (config->value == NULL) {
+        return "[unset]";
+    }
+    return key == NULL || key->kind == LINK_KEY_SECRET ||
+                   key->kind == LINK_KEY_PEM
+               ? "[hidden]"
+               : config->value;
+}
+
+static void audit(struct decide *d, const struct change *change)
+{
+    static const char *const actions[] = {"create",   "set",    "delete",
+                                          "pause",    "resume", "promote",
+                                          "failover", "rebuild"};
+    const struct link_change *c = &change->u.link;
+    char resource[LIMIT_AUDIT_TEXT + 1], detail[LIMIT_AUDIT_TEXT + 1] = "";
+    size_t n = 0;
+    snprintf(resource, sizeof resource, "link:%s", c->name);
+    for (int i = 0; i < c->n_configs && n < sizeof detail; i++) {
+        n += (size_t)snprintf(detail + n, sizeof detail - n, "%s%s=%s",
+                              i == 0 ? "" : " ", c->configs[i].name,
+                              audited_value(&c->configs[i]));
+    }
+    for (int i = 0; i < c->n_topics && n < sizeof detail; i++) {
+        n += (size_t)snprintf(detail + n, sizeof detail - n, "%s%s",
+                              i == 0 ? "topics=" : ",", c->topics[i]);
+    }
+    audit_end_whole(detail);
+    const struct audit_texts texts = {.user = change->by.user,
+                                      .address = change->by.address,
+                                      .action = actions[c->action],
+                                      .resource = resource,
+                                      .detail = detail};
+    record_put_audit(decide_records(d), 0, d->wall_ms, &texts);
+}
+
+/* ---- dispatch ------------------------------------------------------------ */
+static void change_link(struct decide *d, const struct link_change *c)
+{
+    const struct image_link *link = c->action < LINK_PIN
+                                        ? image_link(d->image, c->name)
+                                        : image_link_by_id(d->image, &c->id);
+    if (link == NULL) {
+        reject(d, KAFKA_RESOURCE_NOT_FOUND, "Link '%.100s' does not exist.",
+               c->name);
+    } else if (c->action == LINK_UPDATE) {
+        update_link(d, link, c);
+    } else if (c->action == LINK_DELETE) {
+        delete_link(d, link);
+    } else if (c->action == LINK_PIN) {
+        pin_source(d, *link, c);
+    } else if (c->action == LINK_CLOSE) {
+        close_link(d, *link);
+    } else if (c->action <= LINK_FAILOVER) {
+        steer(d, link, c);
+    } else {
+        reject(d, KAFKA_INVALID_REQUEST, "Unsupported action.");
+    }
+}
+
+void decide_link(struct decide *d, const struct change *change)
+{
+    const struct link_change *c = &change->u.link;
+    if (image_level(d->image) < LEVEL_LINKS) {
+        reject(d, KAFKA_UNSUPPORTED_VERSION, NOT_FINALIZED);
+    } else if (c->action == LINK_CREATE) {
+        create_link(d, c);
+    } else if (c->action == LINK_ADVANCE) {
+        for (int i = 0; i < c->n_steps; i++) {
+            advance(d, &c->steps[i]);
+        }
+    } else {
+        change_link(d, c);
+    }
+    if (d->records.size > LIMIT_METADATA_ENTRY / 2) {
+        reject(d, KAFKA_INVALID_REQUEST,
+               "The change has too many topics. Name at most %d at a time.",
+               LIMIT_METADATA_ITEMS);
+    }
+    if (d->answer.error != KAFKA_NONE || change->validate_only) {
+        buffer_clear(&d->records);
+    } else if (d->records.size > 0 && c->action < LINK_PIN) {
+        audit(d, change);
+    }
+}

@@ -1,0 +1,45 @@
+/* The settings of a cluster link: their names, defaults and validation.
+ *
+ * No message of this module quotes a value, since it may be a misplaced secret.
+ *
+ * Thread: pure. */
+#ifndef METADATA_LINKS_LINK_SETTINGS_H
+#define METADATA_LINKS_LINK_SETTINGS_H
+
+#include "metadata/image/image.h"
+
+enum link_key_kind {
+    LINK_KEY_TEXT,
+    LINK_KEY_SECRET,  /* never described, logged or audited */
+    LINK_KEY_PEM,     /* public, but too long for the audit log */
+    LINK_KEY_PATTERN, /* a regular expression; the API's handler checks it */
+    LINK_KEY_CHOICE,
+    LINK_KEY_NUMBER,
+    LINK_KEY_ADDRESSES
+};
+
+struct link_key {
+    const char *name;
+    const char *default_value;
+    enum link_key_kind kind;
+    const char *choices; /* separated by ", " */
+    int64_t min, max;
+};
+
+const struct link_key *link_key_find(const char *name);
+/* Also true of keys that this release does not know. */
+bool link_key_is_secret(const char *name);
+
+/* The value that is set for the link `arg`, or NULL. */
+const char *link_property(const void *arg, const char *name);
+/* The value or the default, which may be "" but not NULL. The key must exist.
+ */
+const char *link_setting(const struct image_link *link, const char *name);
+bool link_setting_bool(const struct image_link *link, const char *name);
+int64_t link_setting_int(const struct image_link *link, const char *name);
+
+/* False, with a sentence, if the settings are invalid or incomplete. */
+bool link_settings_check(const struct image_link *link, char *why,
+                         size_t why_size);
+
+#endif
