@@ -15,5 +15,14 @@
 #define LIMIT_SOURCE_DECODED ((size_t)32 << 20)
 /* Bytes of a response during version negotiation and login. */
 #define LIMIT_SOURCE_LOGIN_RESPONSE ((size_t)64 << 10)
+/* Bytes of responses that one shard holds, for all links. Beyond it, larger
+ * responses than those of a login wait in their sockets. */
+#define LIMIT_SOURCE_MEMORY ((size_t)64 << 20)
+/* Unfinished writes of a connection. More than one occur only if the source
+ * responds to requests that it has not read. */
+#define LIMIT_SOURCE_WRITES 8
+/* SCRAM iterations that a source may demand of a worker. Kafka allows
+ * 16,384. */
+#define LIMIT_SOURCE_SCRAM_ITERATIONS 131072
 
 #endif

@@ -9,6 +9,7 @@
 #include "config/listeners.h"
 #include "auth/principal/principal.h"
 #include "auth/settings/security.h"
+#include "link/link.h"
 #include "net/limits.h"
 #include "net/wire/admission.h"
 #include "net/api/authorizer.h"
@@ -281,11 +282,13 @@ static void front_shard_open(struct broker_shard *s)
     s->clients->fetch_sessions =
         fetch_sessions_new(s->env, (slots + n_shards - 1) / n_shards,
                            memory_session_partitions(c));
+    link_shard_open(s);
 }
 
 static void front_shard_free(struct broker_shard *s)
 {
     ASSERT(s->clients->producer_id_waits == NULL && s->clients->logins == NULL);
+    link_shard_free(s);
     router_free(s->clients->router);
     connections_free(s->clients->connections);
     if (s->clients->tls != NULL) {
@@ -321,6 +324,8 @@ static void front_shard_close(struct broker_shard *s, uint32_t ms,
 {
     struct closing *closing = mem_alloc(sizeof *closing);
     *closing = (struct closing){1, closed, arg};
+    closing->n_left++;
+    link_shard_close(s, one_closed, closing);
     if (s->clients->tls != NULL) {
         closing->n_left++;
         env_tls_close(s->clients->tls, one_closed, closing);

@@ -288,24 +288,30 @@ void https_get_begin(struct https_get *g, struct env_tls *tls,
     send_request(g);
 }
 
+static const char *const systems[] = {"/etc/ssl/certs/ca-certificates.crt",
+                                      "/etc/pki/tls/certs/ca-bundle.crt",
+                                      "/etc/ssl/cert.pem"};
+
+enum err https_system_trust_read(struct env *env, void **data, size_t *size)
+{
+    enum err e = ERR_NOT_FOUND;
+    for (size_t i = 0; e != ERR_OK && i < sizeof systems / sizeof *systems;
+         i++) {
+        e = env_file_read_whole(env, systems[i], LIMIT_TLS_STORE, data, size);
+    }
+    return e;
+}
+
 enum err https_trust_read(struct env *env, const struct https_trust *trust,
                           struct tls_context **out, char *why, size_t why_size)
 {
-    static const char *const systems[] = {"/etc/ssl/certs/ca-certificates.crt",
-                                          "/etc/pki/tls/certs/ca-bundle.crt",
-                                          "/etc/ssl/cert.pem"};
     const char *path = trust->path;
     void *data = NULL;
     size_t size = 0;
     enum err e =
         path[0] == '\0'
-            ? ERR_NOT_FOUND
+            ? https_system_trust_read(env, &data, &size)
             : env_file_read_whole(env, path, LIMIT_TLS_STORE, &data, &size);
-    for (size_t i = 0;
-         path[0] == '\0' && e != ERR_OK && i < sizeof systems / sizeof *systems;
-         i++) {
-        e = env_file_read_whole(env, systems[i], LIMIT_TLS_STORE, &data, &size);
-    }
     if (e != ERR_OK) {
         snprintf(why, why_size,
                  "Cannot verify the certificate of %s: the "

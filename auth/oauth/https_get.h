@@ -58,4 +58,8 @@ MUST_USE enum err https_trust_read(struct env *env,
                                    struct tls_context **out, char *why,
                                    size_t why_size);
 
+/* Reads the machine's CA certificates, as env_file_read_whole does. */
+MUST_USE enum err https_system_trust_read(struct env *env, void **data,
+                                          size_t *size);
+
 #endif

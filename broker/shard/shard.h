@@ -71,6 +71,7 @@ struct broker_shard {
     struct env_timer members_timer; /* while replicas change */
     struct orphans *orphans;        /* that could not be removed yet */
     struct shard_clients *clients;  /* the front's */
+    struct link_shard *links;       /* link/link.h; the front opens it */
     bool up, stopped;
 };
 

@@ -19,11 +19,11 @@
 /* What the clients of one shard share. */
 struct source_pool;
 struct source_pool *source_pool_new(struct env *env);
-/* Calls back, later, when every client has been freed and its sockets are
- * closed. The pool is freed by then. */
+/* Calls back, perhaps at once, when every client has been freed and its sockets
+ * are closed. */
 void source_pool_close(struct source_pool *pool, void (*closed)(void *arg),
                        void *arg);
-/* For a pool that never had a client. */
+/* After that, or if it never had a client. All calls must be released. */
 void source_pool_free(struct source_pool *pool);
 
 struct source_client;
@@ -73,6 +73,7 @@ struct source_call {
     /* private */
     struct source_call *next;
     uint8_t *frame;
+    struct source_pool *pool;
 };
 
 void source_call_send(struct source_client *client, struct source_call *call);

@@ -51,6 +51,8 @@ bool source_property_is_known(const char *key);
 /* Whether its value must not be shown. */
 bool source_property_is_secret(const char *key);
 const char *source_mechanism_name(enum source_mechanism mechanism);
+/* HOST:PORT or [IPv6]:PORT, in characters that are safe to log. */
+bool source_address_is_valid(const char *address);
 
 /* Parses the certificates and the key. Blocks: call it on a worker. */
 MUST_USE enum err source_settings_load_tls(

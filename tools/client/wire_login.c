@@ -11,7 +11,7 @@
 #include "schema/sasl_authenticate.h"
 #include "schema/sasl_handshake.h"
 #include "tools/client/bearer.h"
-#include "tools/client/scram_client.h"
+#include "auth/scram_client.h"
 #include "tools/client/wire_call.h"
 
 #define ARENA_MAX ((size_t)1 << 20)

@@ -25,7 +25,7 @@
 #include "tests/unit/support/leaks.h"
 #include "tests/unit/support/tls_client.h"
 #include "tests/unit/support/unit_broker.h"
-#include "tools/client/scram_client.h"
+#include "auth/scram_client.h"
 
 #define PROPERTIES                                                   \
     "node.id=1\nlisteners=SASL_SSL://b:9094\npeer.listener=b:9093\n" \

@@ -1,7 +1,7 @@
-/* The client's side of SCRAM (auth/scram.h), for requests that the client
- * library does not speak. */
-#ifndef TOOLS_CLIENT_SCRAM_CLIENT_H
-#define TOOLS_CLIENT_SCRAM_CLIENT_H
+/* The client's side of SCRAM (auth/scram.h), for cluster links and for
+ * requests that the client library does not speak. */
+#ifndef AUTH_SCRAM_CLIENT_H
+#define AUTH_SCRAM_CLIENT_H
 
 #include "auth/scram.h"
 
@@ -9,6 +9,7 @@ struct scram_client {
     enum scram_mechanism mechanism;
     const char *user, *password;
     bool by_token; /* these are a delegation token's id and secret (base64) */
+    int iterations_max; /* that the server may demand; 0: ten million */
     /* private */
     char nonce[32];
     struct buffer signed_text;

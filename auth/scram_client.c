@@ -1,4 +1,4 @@
-#include "tools/client/scram_client.h"
+#include "auth/scram_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,7 +44,8 @@ static bool answer_read(const struct scram_client *c, char *text,
     *salt = '\0'; /* what is left is the nonce */
     from->iterations = (int)strtol(iterations + 3, NULL, 10);
     return from->iterations >= SCRAM_ITERATIONS_MIN &&
-           from->iterations <= 10000000;
+           from->iterations <=
+               (c->iterations_max > 0 ? c->iterations_max : 10000000);
 }
 
 bool scram_client_final(struct scram_client *c, const char *answer, size_t size,

@@ -1,0 +1,114 @@
+/* Private to link/client.
+ *
+ *   pool --< client --< broker (queue of calls, backoff) -- connection
+ *
+ * A connection is one socket. It outlives its broker until the socket is closed
+ * and no worker uses it, and keeps its client's memory alive for as long. */
+#ifndef LINK_CLIENT_CLIENT_IMPL_H
+#define LINK_CLIENT_CLIENT_IMPL_H
+
+#include "auth/scram_client.h"
+#include "base/hash.h"
+#include "base/tls/env_tls.h"
+#include "link/client/client.h"
+
+struct source_pool {
+    struct env *env;
+    struct env_tls *tls; /* NULL until a client needs it */
+    unsigned n_clients;
+    size_t frame_bytes; /* at most LIMIT_SOURCE_MEMORY, plus small frames */
+    struct source_connection *starved; /* waiting for that memory, in order */
+    void (*closed)(void *arg);
+    void *closed_arg;
+};
+
+struct source_broker {
+    node_id node; /* key */
+    struct source_client *client;
+    char address[LIMIT_ADDRESS];
+    struct source_connection *connection;
+    struct source_call *calls; /* the first may be in flight */
+    struct env_timer timer;    /* the next attempt */
+    uint64_t retry_ms;
+    unsigned n_failures; /* since the last response */
+    bool listed;         /* in the latest Metadata response */
+    UT_hash_handle hh;
+};
+
+struct source_client {
+    struct source_pool *pool;
+    struct source_settings *settings;
+    unsigned references;
+    bool freed;                    /* by its owner */
+    struct source_broker *brokers; /* uthash */
+    struct source_broker any;      /* SOURCE_ANY_BROKER */
+    struct source_broker unknown;  /* fails calls to nodes without an address */
+    unsigned any_position, any_attempts;
+    struct {
+        struct env_work work;
+        bool loading; /* the worker owns the fields below */
+        struct tls_context *context;
+        char why[LIMIT_LINK_REASON];
+    } tls;
+};
+
+struct source_login {
+    struct source_call call;
+    struct scram_client scram;
+    struct buffer message; /* the next one to send */
+    struct env_work work;
+    bool challenge_valid;
+    uint64_t sent_ms;
+    uint64_t renew_ms; /* 0: the session does not expire */
+    bool fresh;        /* no call has used the session yet */
+};
+
+struct source_connection {
+    struct source_client *client;
+    struct source_broker *broker; /* NULL: closing */
+    unsigned references;
+    char address[LIMIT_ADDRESS];
+    struct env_stream *stream;
+    struct env_timer deadline;
+    bool ready;                   /* versions are known, and it is logged in */
+    struct codec_range *versions; /* the source's, parallel to codec_apis */
+    struct source_login login;
+
+    struct source_call *call; /* in flight */
+    int32_t correlation;
+    unsigned n_writes;
+    uint8_t prefix[4];
+    uint8_t *frame;
+    size_t frame_size;                     /* 0: the prefix is being read */
+    size_t received;                       /* of the prefix or the frame */
+    struct source_connection *prev, *next; /* in pool->starved */
+};
+
+/* client.c */
+void source_client_unref(struct source_client *client);
+void source_broker_ready(struct source_broker *broker);
+/* The first call has its response. */
+void source_broker_responded(struct source_broker *broker);
+void source_broker_failed(struct source_broker *broker, enum err status,
+                          const char *why);
+
+/* connection.c */
+struct source_connection *source_connection_open(struct source_broker *broker);
+void source_connection_close(struct source_connection *c);
+void source_connection_unref(struct source_connection *c);
+/* Reports to the broker, which closes it. The text continues "Source broker
+ * HOST:PORT ". */
+void source_connection_fail(struct source_connection *c, enum err status,
+                            const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* False: there is no common version. */
+MUST_USE bool source_connection_send(struct source_connection *c,
+                                     struct source_call *call);
+
+/* login.c: both end in source_broker_ready or source_connection_fail. */
+void source_login_begin(struct source_connection *c);
+void source_login_renew(struct source_connection *c);
+bool source_login_is_due(const struct source_connection *c);
+void source_login_free(struct source_login *login);
+
+#endif
