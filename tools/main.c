@@ -24,6 +24,7 @@
 #include "tools/commands/group/group_verbs.h"
 #include "tools/commands/group/redrive.h"
 #include "tools/commands/debug/log.h"
+#include "tools/commands/link/link_command.h"
 #include "tools/commands/node/node_replace.h"
 #include "tools/commands/node/node_command.h"
 #include "tools/commands/partition/partition_describe.h"
@@ -145,6 +146,28 @@ static const struct command commands[] = {
     {"node replace-disk", "ID", 1,
      "Let a broker rejoin with an empty disk.",
      node_replace_more, node_replace_options, node_replace_run},
+    {"link create", "NAME", 1, "Mirror topics from another cluster.",
+     link_create_more, link_create_options, link_create_run},
+    {"link update", "LINK", 1, "Change a link's settings or credentials.",
+     link_update_more, link_update_options, link_update_run},
+    {"link list", "", 0, "List the cluster links and their lag.",
+     NULL, link_list_options, link_list_run},
+    {"link status", "LINK", 1, "Show a link's mirrors, lag and problems.",
+     link_status_more, link_status_options, link_status_run},
+    {"link pause", "LINK", 1, "Pause mirroring.",
+     link_pause_more, link_pause_options, link_pause_run},
+    {"link resume", "LINK", 1, "Resume mirroring, or cancel a promotion.",
+     NULL, link_pause_options, link_resume_run},
+    {"link verify", "LINK", 1, "Compare mirrors with their source.",
+     link_verify_more, link_verify_options, link_verify_run},
+    {"link promote", "LINK", 1, "Make mirrors writable once caught up.",
+     link_promote_more, link_cutover_options, link_promote_run},
+    {"link failover", "LINK", 1, "Make mirrors writable without the source.",
+     link_failover_more, link_cutover_options, link_failover_run},
+    {"link rebuild", "LINK", 1, "Set topics aside and mirror them again.",
+     link_rebuild_more, link_rebuild_options, link_rebuild_run},
+    {"link delete", "LINK", 1, "Delete a link and its credentials.",
+     link_delete_more, link_delete_options, link_delete_run},
     {"config get", "[KEY...]", CLI_ANY, "Show configuration.",
      config_get_more, config_get_options, config_get_run},
     {"config set", "[KEY=VALUE...]", CLI_ANY, "Change configuration.",

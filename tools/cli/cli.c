@@ -65,6 +65,26 @@ struct cli *cli_with_argument(const struct cli *cli, char **argument)
     return copy;
 }
 
+struct cli *cli_with_only(const struct cli *cli, const char *option)
+{
+    const char *value;
+    struct cli *copy = mem_alloc(sizeof *copy);
+    *copy = *cli;
+    copy->n_given = 0;
+    for (int i = 0; (value = cli_value_at(cli, option, i)) != NULL; i++) {
+        cli_insert(copy, i, option, value);
+    }
+    return copy;
+}
+
+void cli_free(struct cli *cli)
+{
+    for (int i = 0; i < cli->n_given; i++) {
+        mem_free(cli->given[i].copy);
+    }
+    mem_free(cli);
+}
+
 void cli_one_argument_or(const struct cli *cli, const char *option)
 {
     if (cli->n_arguments != (cli_has(cli, option) ? 0 : 1)) {
@@ -637,10 +657,7 @@ static int run(const struct command *all, const struct command *command,
         read_command_config(cli);
     }
     int status = command->run(cli);
-    for (int i = 0; i < cli->n_given; i++) {
-        mem_free(cli->given[i].copy);
-    }
-    mem_free(cli);
+    cli_free(cli);
     return output_status(status);
 }
 

@@ -90,6 +90,9 @@ int cli_n_arguments(const struct cli *cli);
 const char *cli_argument(const struct cli *cli, int i);
 /* A copy with `*argument` as its only argument; mem_free is the caller's. */
 struct cli *cli_with_argument(const struct cli *cli, char **argument);
+/* A copy without any other option, to be freed with cli_free. */
+struct cli *cli_with_only(const struct cli *cli, const char *option);
+void cli_free(struct cli *cli);
 /* For a CLI_ANY command that takes one argument, or the option in its place;
  * ends the process with EXIT_USAGE otherwise. */
 void cli_one_argument_or(const struct cli *cli, const char *option);

@@ -96,9 +96,9 @@ static void check_type(const struct reading *r, const char *key,
     if (strcasecmp(value, "PEM") != 0 && strcasecmp(value, "PKCS12") != 0 &&
         strcasecmp(value, "JKS") != 0) {
         cli_usage(r->cli,
-                  "--command-config: %s=%s is not supported. Convert the store "
+                  "--%s: %s=%s is not supported. Convert the store "
                   "to PEM, PKCS12 or JKS.",
-                  key, value);
+                  command_config_option(r->cli), key, value);
     }
 }
 
@@ -182,9 +182,9 @@ static bool take_java(struct reading *r, const char *key, const char *value)
     if (strcmp(key, "sasl.jaas.config") == 0) {
         if (!jaas_read(value, module, sizeof module, take_login, r)) {
             cli_usage(r->cli,
-                      "--command-config: cannot parse %s. Expected: "
+                      "--%s: cannot parse %s. Expected: "
                       "LoginModule required name=\"value\" ...;",
-                      key);
+                      command_config_option(r->cli), key);
         }
     } else if (strcmp(key, "ssl.truststore.location") == 0) {
         take(r, "ssl.ca.location", value);
@@ -258,15 +258,16 @@ static bool take_line(void *arg, const struct properties_line *line)
     struct reading *r = arg;
     char why[512];
     if (line->problem != NULL) {
-        cli_usage(r->cli, "--command-config: %s: %s", line->where,
-                  line->problem);
+        cli_usage(r->cli, "--%s: %s: %s", command_config_option(r->cli),
+                  line->where, line->problem);
     }
     if (is_overridden(r->cli, line->key)) {
         return true;
     }
     char *value = providers_fill(r->providers, line->value, why, sizeof why);
     if (value == NULL && has_effect(r, line->key)) {
-        cli_usage(r->cli, "--command-config: %s: %s", line->where, why);
+        cli_usage(r->cli, "--%s: %s: %s", command_config_option(r->cli),
+                  line->where, why);
     }
     if (value == NULL) {
         return true;
@@ -282,8 +283,8 @@ static bool take_line(void *arg, const struct properties_line *line)
         command_config_warn_ignored(r->cli, line);
     } else if (line->doubt != NULL &&
                strcmp(line->key, "sasl.jaas.config") != 0) {
-        cli_fail(r->cli, EXIT_DONE, "Warning: --command-config: %s: %s",
-                 line->where, line->doubt);
+        cli_fail(r->cli, EXIT_DONE, "Warning: --%s: %s: %s",
+                 command_config_option(r->cli), line->where, line->doubt);
     }
     mem_free(value);
     return true;
@@ -296,21 +297,21 @@ static void read_file(const struct cli *cli, const char *path,
     size_t n;
     FILE *f = fopen(path, "r");
     if (f == NULL) {
-        cli_usage(cli, "--command-config: cannot read %s: %s.", path,
-                  strerror(errno));
+        cli_usage(cli, "--%s: cannot read %s: %s.", command_config_option(cli),
+                  path, strerror(errno));
     }
     while ((n = fread(piece, 1, sizeof piece, f)) > 0 && out->size < FILE_MAX) {
         buffer_append(out, piece, n);
     }
     if (ferror(f)) {
-        cli_usage(cli, "--command-config: cannot read %s: %s.", path,
-                  strerror(errno));
+        cli_usage(cli, "--%s: cannot read %s: %s.", command_config_option(cli),
+                  path, strerror(errno));
     }
     if (n > 0) {
         cli_usage(cli,
-                  "--command-config: cannot read %s: the file is larger than "
+                  "--%s: cannot read %s: the file is larger than "
                   "%zu bytes.",
-                  path, (size_t)FILE_MAX);
+                  command_config_option(cli), path, (size_t)FILE_MAX);
     }
     fclose(f);
 }
@@ -376,12 +377,16 @@ static void convert_truststores(struct reading *r)
     mem_free(r->provider_password);
 }
 
+const char *command_config_option(const struct cli *cli)
+{
+    return cli_has(cli, "command-config") ? "command-config" : "source-config";
+}
+
 void command_config_read(struct cli *cli)
 {
     struct reading r = {.cli = cli, .known = rd_kafka_conf_new()};
-    const char *path;
-    for (int i = 0; (path = cli_value_at(cli, "command-config", i)) != NULL;
-         i++) {
+    const char *option = command_config_option(cli), *path;
+    for (int i = 0; (path = cli_value_at(cli, option, i)) != NULL; i++) {
         struct buffer text = {0};
         read_file(cli, path, &text);
         r.keystore = NULL;

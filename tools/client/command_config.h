@@ -8,6 +8,9 @@
 /* What the files say counts as if it were given by -X before all others. Ends
  * the process with EXIT_USAGE for one that cannot be read or used. */
 void command_config_read(struct cli *cli);
+/* The option that names the files. It is --source-config in the options for a
+ * link's source cluster, which have no --command-config. */
+const char *command_config_option(const struct cli *cli);
 /* How many of the first -X they came to. */
 int command_config_properties(void);
 /* For a child, whose command line everybody can read: a descriptor that it

@@ -7,6 +7,7 @@
 
 #include "config/edit_distance.h"
 #include "config/keys.h"
+#include "tools/client/command_config.h"
 
 #define TYPOS_MAX 2
 /* Shorter keys, such as acks, are within two edits of unrelated words. */
@@ -94,8 +95,8 @@ void command_config_warn_ignored(const struct cli *cli,
     consider_all(&s);
     if (s.nearest[0] != '\0' && strcmp(s.nearest, line->key) != 0) {
         cli_fail(cli, EXIT_DONE,
-                 "Warning: --command-config: %s: the unknown key %s is "
+                 "Warning: --%s: %s: the unknown key %s is "
                  "ignored. Did you mean %s?",
-                 line->where, line->key, s.nearest);
+                 command_config_option(cli), line->where, line->key, s.nearest);
     }
 }

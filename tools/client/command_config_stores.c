@@ -9,6 +9,7 @@
 #include "base/digest.h"
 #include "base/mem.h"
 #include "base/tls/tls_export.h"
+#include "tools/client/command_config.h"
 
 static size_t read_store(const char *path, uint8_t *bytes)
 {
@@ -28,9 +29,9 @@ static const char *memory_file(const struct cli *cli, const char *certificates,
     int fd = memfd_create("store", MFD_CLOEXEC);
     if (fd < 0 || dprintf(fd, "%s%s", certificates, key) < 0) {
         cli_usage(cli,
-                  "--command-config: cannot convert the keystore or truststore "
+                  "--%s: cannot convert the keystore or truststore "
                   "to PEM: %s.",
-                  strerror(errno));
+                  command_config_option(cli), strerror(errno));
     }
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
     return path;
@@ -49,7 +50,7 @@ const char *command_config_store_as_pem(const struct cli *cli,
         char why[768];
         if (tls_store_export(&store, &certificates, &key, why, sizeof why) !=
             ERR_OK) {
-            cli_usage(cli, "--command-config: %s", why);
+            cli_usage(cli, "--%s: %s", command_config_option(cli), why);
         }
         path = memory_file(cli, (const char *)certificates.data,
                            key.size > 0 ? (const char *)key.data : "");

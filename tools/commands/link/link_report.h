@@ -1,0 +1,18 @@
+/* Prints parts of a link (tools/query/links.h) as text and tables. Messages may
+ * come from the source cluster, so their control characters are escaped. */
+#ifndef TOOLS_COMMANDS_LINK_LINK_REPORT_H
+#define TOOLS_COMMANDS_LINK_LINK_REPORT_H
+
+#include "tools/cli/output.h"
+
+/* output_table, with the fields named "*_ms" shown as durations. */
+void link_report_table(const struct cli *cli, json_t *rows,
+                       const struct output_column *columns);
+/* The link's state, its source and its last sync. */
+void link_report_heading(const json_t *link);
+/* A row for each partition of the link. */
+void link_report_partitions(const struct cli *cli, const json_t *link);
+/* Faults, and what is not synced. Prints nothing if there are none. */
+void link_report_notices(const json_t *link);
+
+#endif
