@@ -193,6 +193,20 @@ static bool enough_replicas(struct partition *p)
     return all || in_sync >= p->config.min_insync_replicas;
 }
 
+static bool is_writable(struct partition *p, struct partition_produce *req)
+{
+    enum kafka_error error = mirror_check_write(p);
+    if (error == KAFKA_POLICY_VIOLATION) {
+        produce_fail(req, error,
+                     "The topic is read-only, because it is a mirror or is "
+                     "being restored from a backup. Promote the mirror "
+                     "(flotilla link promote), or finish the restore");
+    } else if (error != KAFKA_NONE) {
+        produce_turn_away(req, error, NULL);
+    }
+    return error == KAFKA_NONE;
+}
+
 bool produce_may_append(struct partition *p, struct partition_produce *req)
 {
     const struct partition_shard_options *o = &p->shard->options;
@@ -200,6 +214,9 @@ bool produce_may_append(struct partition *p, struct partition_produce *req)
     const char *why = NULL;
     if (!role.is_leader || !role.ready) {
         produce_turn_away(req, KAFKA_NOT_LEADER_OR_FOLLOWER, NULL);
+        return false;
+    }
+    if (!is_writable(p, req)) {
         return false;
     }
     if (req->acks == -1 && !enough_replicas(p)) {

@@ -92,7 +92,7 @@ static void on_appended(void *sm, const struct group_entry *entry)
         .bytes = p->end_bytes,
     };
     p->last = entry->index;
-    epochs_append(&p->epochs, (int32_t)entry->term.v, entry->index, p->end);
+    mirror_appended(p, entry); /* and the leader epochs */
     if (entry->type == ENTRY_DATA) {
         append_batch(p, entry, e);
         if (p->group == NULL || group_entry_is_stored(p->group, entry->index)) {
@@ -133,6 +133,7 @@ static void on_truncated(void *sm, log_index first)
     ASSERT(p->last.v == first.v - 1);
     bypass_truncated(p, first);
     epochs_truncate(&p->epochs, first);
+    mirror_truncated(p);
     producers_rebuild(p);
     produce_truncated(p, first);
 }
@@ -166,6 +167,7 @@ static void on_applied(void *sm, const struct group_entry *entry)
     struct partition *p = sm;
     ASSERT(entry->index.v == p->applied.v + 1);
     p->applied = entry->index;
+    mirror_applied(p, entry);
     switch (entry->type) {
         case ENTRY_DATA:
             apply_batch(p, entry);

@@ -63,6 +63,18 @@ void epochs_truncate(struct epochs *es, log_index first)
     }
 }
 
+void epochs_drop_empty_tail(struct epochs *es, kafka_offset end)
+{
+    while (es->count > 0 && es->starts[es->count - 1].offset.v == end.v) {
+        es->count--;
+    }
+}
+
+int32_t epochs_newest(const struct epochs *es)
+{
+    return es->count > 0 ? es->starts[es->count - 1].epoch : -1;
+}
+
 void epochs_trim(struct epochs *es, kafka_offset offset)
 {
     uint32_t n = 0;

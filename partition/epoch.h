@@ -32,6 +32,10 @@ void epochs_append_all(struct epochs *es, const struct epochs *from);
 void epochs_check_invariants(const struct epochs *es, log_index last,
                              kafka_offset end);
 void epochs_truncate(struct epochs *es, log_index first);
+/* Forgets the epochs that begin at the log's end, so lower ones may follow. */
+void epochs_drop_empty_tail(struct epochs *es, kafka_offset end);
+/* -1 if there is none. */
+int32_t epochs_newest(const struct epochs *es);
 /* The log starts at `offset` now: epochs that ended before it are forgotten. */
 void epochs_trim(struct epochs *es, kafka_offset offset);
 /* The largest epoch <= `epoch` and where it ends: the next one's start, or

@@ -647,7 +647,7 @@ static void fetch_nothing_left(struct partition *p, struct partition_fetch *req,
     pins->memory = mem_alloc(BATCH_HEADER_SIZE);
     pins->budget = BATCH_HEADER_SIZE;
     p->shard->fetch.read_bytes += pins->budget;
-    batch_write_empty(last, epochs_at(&p->epochs, last), pins->memory);
+    batch_write_empty(last, 0, epochs_at(&p->epochs, last), pins->memory);
     pins->iov[0] = (struct iovec){pins->memory, BATCH_HEADER_SIZE};
     req->pins = pins;
     req->iov = pins->iov;
@@ -831,8 +831,7 @@ static bool check_divergence(const struct partition *p,
     if (req->last_fetched_epoch < 0) {
         return true;
     }
-    if (!epochs_end(&p->epochs, req->last_fetched_epoch, p->log_start, p->end,
-                    &epoch, &end)) {
+    if (!partition_epoch_end(p, req->last_fetched_epoch, &epoch, &end)) {
         return false;
     }
     if (epoch < req->last_fetched_epoch || end.v < req->offset.v) {

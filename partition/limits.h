@@ -72,6 +72,17 @@
 /* Aborted transactions that a compaction knows, 24 bytes each. */
 #define LIMIT_COMPACTION_ABORTED (1u << 20)
 
+/* Copies queued for one mirror. Their callers own and bound the memory. */
+#define LIMIT_MIRROR_COPIES 64
+/* Bytes that a shard's mirrors check and append in one event loop iteration:
+ * about 2 ms of work. */
+#define LIMIT_MIRROR_TURN_BYTES ((size_t)4 << 20)
+/* Offsets that one filler batch spans; clients compute with them in 32 bits. */
+#define LIMIT_FILLER_OFFSETS ((int64_t)1 << 30)
+/* Offsets in one gap of a source: 32,768 fillers, or ten years of 100,000
+ * records a second. */
+#define LIMIT_MIRROR_GAP ((int64_t)1 << 45)
+
 /* Share groups with state in one partition. As many deleted groups are
  * remembered, to fence late initializations. */
 #define LIMIT_SHARE_GROUPS 256

@@ -365,8 +365,11 @@ static void after_barrier(struct group_read *read, enum err status)
         answer(req, KAFKA_NOT_LEADER_OR_FOLLOWER);
     } else if (req->timestamp == TIMESTAMP_LATEST) {
         answer_offset(req, partition_limit(p, req->isolation));
-        /* Consumers compare it with the epoch they know. */
-        req->leader_epoch = p->leader_epoch;
+        /* Consumers compare it with the epoch they know. A mirror's next
+         * records have the source's epoch. */
+        if (!mirror_is_copying(&p->mirror)) {
+            req->leader_epoch = p->leader_epoch;
+        }
     } else if (req->timestamp == TIMESTAMP_MAX) {
         search(req, newest_timestamp(p, req->isolation), true);
     } else {

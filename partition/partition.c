@@ -181,6 +181,7 @@ static void partition_free(struct partition *p)
     epochs_free(&p->epochs);
     producers_free(p->producers);
     share_free(p);
+    mirror_leader_free(p);
     aborted_free(&p->aborted);
     segments_free(p);
     ring_free(&p->ring);
@@ -234,6 +235,9 @@ void partition_configure(struct partition *p,
                          const struct partition_config *config)
 {
     p->config = *config;
+    if (config->mirror.goal != MIRROR_GOAL_NONE && p->life == PARTITION_OPEN) {
+        partition_turn_later(p);
+    }
 }
 
 void partition_delete(struct partition *p)
@@ -349,6 +353,7 @@ static void partition_turn(struct env_deferred *d)
     list_offset_turn(p);
     waiters_turn(p);
     share_turn(p);
+    mirror_turn(p);
     partition_check(p);
     partition_unref(p);
 }
@@ -461,6 +466,6 @@ enum kafka_error partition_offset_for_epoch(const struct partition *p,
     if (!partition_role(p).is_leader) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
-    (void)epochs_end(&p->epochs, epoch, p->log_start, p->end, found_epoch, end);
+    (void)partition_epoch_end(p, epoch, found_epoch, end);
     return KAFKA_NONE;
 }

@@ -20,6 +20,14 @@ struct partition_link {
 
 enum partition_timestamp_type { TIMESTAMP_CREATE = 0, TIMESTAMP_APPEND = 1 };
 
+/* What the metadata asks of a mirror (mirror/mirror.h). */
+enum mirror_goal { MIRROR_GOAL_NONE, MIRROR_GOAL_COPY, MIRROR_GOAL_END };
+struct mirror_config {
+    enum mirror_goal goal;
+    uint64_t version;           /* of the metadata */
+    struct producer_ids forget; /* when the mirror ends */
+};
+
 /* Effective topic configuration as the partition needs it. */
 struct partition_config {
     bool cleanup_delete, cleanup_compact;
@@ -40,9 +48,11 @@ struct partition_config {
     bool compaction_off; /* this broker does not compact */
     double min_cleanable_dirty_ratio;
     int64_t delete_retention_ms;
+    bool keeps_markers; /* of transactions, as long as tombstones */
     int64_t min_compaction_lag_ms, max_compaction_lag_ms;
     bool throttled;          /* its new replicas are: raft_host_throttle */
     bool takes_dead_letters; /* of share groups */
+    struct mirror_config mirror;
 };
 
 /* What the partitions of one shard share: directory, bounded cache of open

@@ -15,6 +15,8 @@
 #include "partition/list.h"
 #include "partition/list_offset.h"
 #include "partition/log_ring.h"
+#include "partition/mirror/mirror_leader.h"
+#include "partition/mirror/mirror_replica.h"
 #include "partition/offset_timestamp.h"
 #include "partition/partition.h"
 #include "partition/repair/catchup.h"
@@ -55,6 +57,7 @@ struct partition_shard {
     struct shard_refetch refetch;
     struct shard_fetch fetch;
     struct shard_validation validation;
+    struct shard_mirrors mirrors;
 };
 
 /* ---- partition ----------------------------------------------------------- */
@@ -99,6 +102,7 @@ struct partition {
     kafka_offset end, high_watermark, log_start;
     uint64_t end_bytes, applied_bytes; /* of all batches ever, up to there */
     struct epochs epochs;
+    struct mirror_replica mirror;
     struct producers *producers;
     struct partition_shares shares;
     struct aborted_list aborted; /* applied, with markers in the ring */
@@ -129,6 +133,7 @@ struct partition {
     struct read_ahead read_ahead;
     struct list_offsets list_offsets;
     struct timestamp_cache timestamp_cache;
+    struct mirror_leader *mirror_leader;
 };
 
 static inline bool partition_is_closed(const struct partition *p)

@@ -427,6 +427,10 @@ void raft_host_each_lagging(struct raft_host *host,
  * it knows, or is not open, or its checkpoint does not name LEVEL_MEMBERS yet:
  * ask again. */
 MUST_USE enum err group_force_recover(struct group *group, raft_term_t term);
+/* The leader steps down and campaigns at once for a term above `term`, which
+ * is above the current one. Not from a callback of the group. ERR_NOT_LEADER;
+ * ERR_NOT_READY until its whole log is durable and committed. */
+MUST_USE enum err group_raise_term(struct group *group, raft_term_t term);
 /* Hands leadership to a replica on `target` (-1: the best one). Asynchronous;
  * role_changed tells. ERR_NOT_LEADER, ERR_BUSY (one is under way). */
 MUST_USE enum err group_transfer(struct group *group, node_id target);

@@ -343,7 +343,10 @@ struct marking {
 static void marked(struct partition_end *end)
 {
     struct marking *m = end->arg;
-    respond(m->request, end->error);
+    /* The source decides the transactions of a mirror. The coordinator would
+     * retry this marker forever. */
+    respond(m->request,
+            end->error == KAFKA_POLICY_VIOLATION ? KAFKA_NONE : end->error);
     mem_free(m);
 }
 

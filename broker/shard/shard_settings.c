@@ -73,6 +73,30 @@ static void set_codec(struct broker_shard *s, const struct image_topic *t,
     }
 }
 
+/* More producer ids than a cluster issues before idle ones expire. */
+#define FUTURE_PRODUCER_IDS ((int64_t)1 << 32)
+
+/* After a promotion nothing is missing, so a producer that moves here keeps its
+ * sequence, unless this cluster can issue the same id. */
+static struct mirror_config mirror_config_of(const struct image *image,
+                                             enum mirror_state state)
+{
+    struct mirror_config c = {.version = image_version(image).v,
+                              .forget = PRODUCER_IDS_ALL};
+    if (mirror_is_read_only(state)) {
+        c.goal = MIRROR_GOAL_COPY;
+    } else if (mirror_is_released(state)) {
+        c.goal = MIRROR_GOAL_END;
+    }
+    if (state == MIRROR_PROMOTING || state == MIRROR_PROMOTED) {
+        struct producer_ranges own = image_producer_ranges(image);
+        c.forget = (struct producer_ids){
+            own.low_end, own.high_start,
+            image_next_producer_id(image) + FUTURE_PRODUCER_IDS};
+    }
+    return c;
+}
+
 struct partition_config shard_topic_settings(struct broker_shard *s,
                                              const struct image_topic *t)
 {
@@ -105,11 +129,13 @@ struct partition_config shard_topic_settings(struct broker_shard *s,
         .min_cleanable_dirty_ratio =
             effective_double(s, t, "min.cleanable.dirty.ratio"),
         .delete_retention_ms = effective_int(s, t, "delete.retention.ms"),
+        .keeps_markers = !t->internal,
         .min_compaction_lag_ms = effective_int(s, t, "min.compaction.lag.ms"),
         .max_compaction_lag_ms = effective_int(s, t, "max.compaction.lag.ms"),
         .throttled = is_set(s, t, "leader.replication.throttled.replicas") ||
                      is_set(s, t, "follower.replication.throttled.replicas"),
         .takes_dead_letters = letters != NULL && strcmp(letters, "true") == 0,
+        .mirror = mirror_config_of(s->image, t->mirror.state),
     };
     if ((strcmp(t->name, OFFSETS_TOPIC) == 0 ||
          strcmp(t->name, TRANSACTIONS_TOPIC) == 0) &&

@@ -480,6 +480,43 @@ static enum err copy_nothing(struct compact *c, struct side_entry *e,
     return status;
 }
 
+/* Writes a delete horizon into a marker, unless it cannot hold that time. */
+static void set_marker_horizon(struct compact *c, struct side_entry *e,
+                               const uint8_t **batch)
+{
+    struct batch_rewriter *w = &c->out->rewriter;
+    struct batch_records r;
+    struct batch_record record;
+    int64_t horizon;
+    size_t size;
+    if (batch_records_open(&r, *batch, e->size, e->size) == ERR_OK &&
+        batch_records_next(&r, &record) &&
+        !__builtin_add_overflow(c->now_ms, c->delete_retention_ms, &horizon)) {
+        batch_rewrite_begin(w, &r.header, horizon);
+        batch_rewrite_keep_transaction(w, &r.header);
+        if (batch_rewrite_keep(w, &record) &&
+            batch_rewrite_finish(w, batch, &size) == ERR_OK) {
+            c->out->changed = true;
+            describe(e, *batch, size);
+        }
+    }
+    batch_records_close(&r);
+}
+
+static enum err copy_marker(struct compact *c, struct side_entry *e,
+                            const uint8_t *batch)
+{
+    struct batch_header h;
+    ASSERT(batch_header_read(batch, e->size, &h) == ERR_OK);
+    if (!has_horizon(&h)) {
+        set_marker_horizon(c, e, &batch);
+    } else if (c->now_ms >= h.base_timestamp) {
+        return copy_nothing(c, e, batch);
+    }
+    note_horizon(c->out, batch, e->size);
+    return output_batch(c->out, e, batch);
+}
+
 static enum err copy_batch(struct compact *c, struct side_entry *e,
                            const uint8_t *batch)
 {
@@ -495,6 +532,9 @@ static enum err copy_batch(struct compact *c, struct side_entry *e,
     if (standing == STAYS_APART || ((e->attributes & BATCH_CONTROL) != 0 &&
                                     side_last_offset(e).v + 1 == c->end.v)) {
         return output_batch(o, e, batch);
+    }
+    if ((e->attributes & BATCH_CONTROL) != 0 && c->keeps_markers) {
+        return copy_marker(c, e, batch);
     }
     if (standing == GOES) {
         return copy_nothing(c, e, batch);

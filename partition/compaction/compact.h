@@ -19,6 +19,8 @@
  * What was aborted goes; what was committed becomes as if it had been written
  * without a transaction, and markers, which then say nothing more, go as well;
  * one that ends the run stays until the next, for readers to commit behind it.
+ * With `keeps_markers` a marker first gets a time, as a tombstone does: a
+ * mirror that has copied the transaction's records still needs it.
  * Where there is no room to know which were aborted (`decided`) all that
  * belongs to transactions stays as it is, and takes nothing out.
  *
@@ -49,6 +51,7 @@ struct compact {
     struct partition_id group;
     uint64_t id; /* of this run, for side_head; not 0 */
     int64_t now_ms, delete_retention_ms;
+    bool keeps_markers;
     kafka_offset from; /* compacted up to here before */
     kafka_offset to;   /* the map's end: moved back when it is full */
     kafka_offset end;  /* of the run's last segment */

@@ -214,6 +214,7 @@ static void compaction_begin(struct partition *p)
     uint64_t secret[2] = {env_random(p->env), env_random(p->env)};
     size_t memory = p->shard->options.compaction_bytes;
     c->delete_retention_ms = p->config.delete_retention_ms;
+    c->keeps_markers = p->config.keeps_markers;
     c->from = segments_compacted(&p->segments).v > p->log_start.v
                   ? segments_compacted(&p->segments)
                   : p->log_start;

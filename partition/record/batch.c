@@ -69,11 +69,12 @@ bool batch_is_whole(const uint8_t *batch, size_t size)
            batch_crc(batch, size) == h.crc;
 }
 
-void batch_write_empty(kafka_offset offset, int32_t leader_epoch,
-                       uint8_t out[BATCH_HEADER_SIZE])
+void batch_write_empty(kafka_offset offset, int32_t last_offset_delta,
+                       int32_t leader_epoch, uint8_t out[BATCH_HEADER_SIZE])
 {
     const struct batch_header h = {
         .base_offset = offset,
+        .last_offset_delta = last_offset_delta,
         .length = BATCH_HEADER_SIZE - BATCH_LOG_OVERHEAD,
         .leader_epoch = leader_epoch,
         .magic = BATCH_MAGIC,
@@ -225,6 +226,12 @@ bool batch_records_next(struct batch_records *r, struct batch_record *out)
         return false;
     }
     r->left--;
+    if (out->offset_delta < r->next_delta ||
+        out->offset_delta > r->header.last_offset_delta) {
+        r->status = ERR_INVALID;
+        return false;
+    }
+    r->next_delta = (int64_t)out->offset_delta + 1;
     if ((r->header.attributes & BATCH_APPEND_TIME) != 0) {
         out->timestamp = r->header.max_timestamp;
     } else if (__builtin_add_overflow(out->timestamp, r->header.base_timestamp,
@@ -749,6 +756,14 @@ void batch_rewrite_begin(struct batch_rewriter *w,
     if (horizon >= 0) {
         w->header.attributes |= BATCH_DELETE_HORIZON;
         w->header.base_timestamp = horizon;
+    }
+}
+
+void batch_rewrite_keep_transaction(struct batch_rewriter *w,
+                                    const struct batch_header *original)
+{
+    if ((original->attributes & BATCH_TRANSACTIONAL) != 0) {
+        w->header.attributes |= BATCH_TRANSACTIONAL;
     }
 }
 

@@ -92,9 +92,9 @@ uint32_t batch_crc(const uint8_t *batch, size_t size);
  * come from a file or a peer. */
 bool batch_is_whole(const uint8_t *batch, size_t size);
 
-/* A batch of no records and no producer that takes up this offset. */
-void batch_write_empty(kafka_offset offset, int32_t leader_epoch,
-                       uint8_t out[BATCH_HEADER_SIZE]);
+/* A batch of no records and no producer that takes up these offsets. */
+void batch_write_empty(kafka_offset offset, int32_t last_offset_delta,
+                       int32_t leader_epoch, uint8_t out[BATCH_HEADER_SIZE]);
 
 /* ---- validation at produce ----------------------------------------------- */
 struct batch_limits {
@@ -168,6 +168,7 @@ struct batch_records {
     /* private */
     const uint8_t *at, *end;
     int32_t left;
+    int64_t next_delta; /* offsets must increase, within the batch's range */
     struct buffer plain;
 };
 
@@ -240,6 +241,9 @@ struct batch_rewriter {
  * this time, and the records' count from it); -1: as the original has it. */
 void batch_rewrite_begin(struct batch_rewriter *w,
                          const struct batch_header *original, int64_t horizon);
+/* The new batch is transactional if the original is. */
+void batch_rewrite_keep_transaction(struct batch_rewriter *w,
+                                    const struct batch_header *original);
 /* Keeps this record of the original. False: its timestamp cannot be told from
  * the new base; the batch must stay as it is. */
 MUST_USE bool batch_rewrite_keep(struct batch_rewriter *w,

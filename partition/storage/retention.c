@@ -7,6 +7,7 @@
  *   kind 1, log start:       i64 offset
  *   kind 2, forget producers: u32 count, each i64 producer id, i64 last offset
  *   kind 3, share groups:    an entry of share/share_table.h
+ *   kind 4, mirror:          an entry of mirror/mirror_log.h
  * Big-endian. An entry that is not understood ends the process. A new kind
  * comes with a level (base/feature_level.h): no broker gets one that it does
  * not know.
@@ -26,6 +27,7 @@
 #define CONTROL_LOG_START 1
 #define CONTROL_FORGET 2
 #define CONTROL_SHARE 3
+#define CONTROL_MIRROR 4
 #define CONTROL_HEAD 4
 /* Producers forgotten by one entry; the next round goes on. */
 #define FORGET_MAX 256
@@ -67,6 +69,28 @@ static bool apply_forget(struct partition *p, const uint8_t *at, size_t size)
     return true;
 }
 
+bool control_read_mirror(const uint8_t *payload, uint32_t size,
+                         struct mirror_entry *out)
+{
+    return size >= CONTROL_HEAD && get_u16(payload) == CONTROL_VERSION &&
+           get_u16(payload + 2) == CONTROL_MIRROR &&
+           mirror_entry_read(payload + CONTROL_HEAD, size - CONTROL_HEAD, out);
+}
+
+/* Only the effect on producers, which a restart replays. The mirror's own
+ * state is in the checkpoint. */
+static bool apply_mirror(struct partition *p, const uint8_t *at, size_t size)
+{
+    struct mirror_entry entry;
+    if (!mirror_entry_read(at, size, &entry)) {
+        return false;
+    }
+    if (entry.kind == MIRROR_ENTRY_SKIP || entry.kind == MIRROR_ENTRY_END) {
+        producers_forget(p->producers, entry.forget);
+    }
+    return true;
+}
+
 void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
 {
     bool good = false;
@@ -85,6 +109,9 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size)
                 break;
             case CONTROL_SHARE:
                 good = share_table_apply(&p->shares.table, body, rest);
+                break;
+            case CONTROL_MIRROR:
+                good = apply_mirror(p, body, rest);
                 break;
             default:
                 break;
@@ -125,6 +152,24 @@ static enum err propose_log_start(struct partition *p, kafka_offset offset,
     return propose_control(p, CONTROL_LOG_START, body, sizeof body, index);
 }
 
+enum err control_propose_log_start(struct partition *p, kafka_offset offset)
+{
+    log_index index;
+    return propose_log_start(p, offset, &index);
+}
+
+enum err control_propose_mirror(struct partition *p,
+                                const struct mirror_entry *entry)
+{
+    uint8_t body[MIRROR_ENTRY_BYTES];
+    log_index index;
+    if (group_level(p->group) < LEVEL_LINKS) {
+        return ERR_NOT_READY;
+    }
+    mirror_entry_write(entry, body);
+    return propose_control(p, CONTROL_MIRROR, body, sizeof body, &index);
+}
+
 void retention_touch(struct partition *p)
 {
     log_index index;
@@ -149,6 +194,9 @@ static enum kafka_error delete_records(struct partition *p,
     struct group_role role = partition_role(p);
     if (!role.is_leader || !role.ready) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (mirror_check_write(p) != KAFKA_NONE) {
+        return mirror_check_write(p);
     }
     if (p->config.cleanup_compact && !p->config.cleanup_delete) {
         return KAFKA_POLICY_VIOLATION;
@@ -302,7 +350,8 @@ static kafka_offset retention_start(struct partition *p)
 static void retain(struct partition *p)
 {
     log_index index;
-    if (!p->config.cleanup_delete) {
+    /* A mirror follows the log start of its source. */
+    if (!p->config.cleanup_delete || mirror_check_write(p) != KAFKA_NONE) {
         return;
     }
     kafka_offset start = retention_start(p);
@@ -315,10 +364,25 @@ static void retain(struct partition *p)
     }
 }
 
-static void forget_producers(struct partition *p)
+enum err control_propose_forget(struct partition *p, uint64_t before_ms)
 {
     struct producer_expiry expired[FORGET_MAX];
     uint8_t body[4 + FORGET_MAX * FORGET_SIZE];
+    size_t n = producers_expired(p->producers, before_ms, expired, FORGET_MAX);
+    ASSERT(n <= FORGET_MAX);
+    put_u32(body, (uint32_t)n);
+    for (size_t i = 0; i < n; i++) {
+        put_i64(body + 4 + i * FORGET_SIZE, expired[i].producer_id);
+        put_i64(body + 4 + i * FORGET_SIZE + 8, expired[i].last_offset.v);
+    }
+    log_index index;
+    return n == 0 ? ERR_NOT_FOUND
+                  : propose_control(p, CONTROL_FORGET, body,
+                                    4 + n * FORGET_SIZE, &index);
+}
+
+static void forget_producers(struct partition *p)
+{
     uint64_t now = env_now_ms(p->env);
     uint64_t age = (uint64_t)p->config.producer_id_expiration_ms;
     if (producers_count(p->producers) > LIMIT_PRODUCERS) {
@@ -327,19 +391,8 @@ static void forget_producers(struct partition *p)
     if (producers_count(p->producers) == 0 || now < age) {
         return;
     }
-    size_t n = producers_expired(p->producers, now - age, expired, FORGET_MAX);
-    ASSERT(n <= FORGET_MAX);
-    put_u32(body, (uint32_t)n);
-    for (size_t i = 0; i < n; i++) {
-        put_i64(body + 4 + i * FORGET_SIZE, expired[i].producer_id);
-        put_i64(body + 4 + i * FORGET_SIZE + 8, expired[i].last_offset.v);
-    }
-    log_index index;
-    if (n > 0) {
-        /* If it is refused, the next round tries again. */
-        (void)!propose_control(p, CONTROL_FORGET, body, 4 + n * FORGET_SIZE,
-                               &index);
-    }
+    /* If it is refused, the next round tries again. */
+    (void)!control_propose_forget(p, now - age);
 }
 
 /* The one behind it in the shard's list; NULL: none. */

@@ -7,6 +7,7 @@
 #ifndef PARTITION_STORAGE_RETENTION_H
 #define PARTITION_STORAGE_RETENTION_H
 
+#include "partition/mirror/mirror_log.h"
 #include "partition/partition.h"
 
 /* The DeleteRecords requests of one partition. */
@@ -32,6 +33,17 @@ void control_apply(struct partition *p, const uint8_t *payload, uint32_t size);
 /* Proposes an encoded share_entry; fails as group_propose does. */
 MUST_USE enum err control_propose_share(struct partition *p, const void *body,
                                         size_t size, log_index *index);
+/* These fail in the same way. */
+MUST_USE enum err control_propose_mirror(struct partition *p,
+                                         const struct mirror_entry *entry);
+MUST_USE enum err control_propose_log_start(struct partition *p,
+                                            kafka_offset offset);
+/* Expires some producers last seen before then. ERR_NOT_FOUND: none can. */
+MUST_USE enum err control_propose_forget(struct partition *p,
+                                         uint64_t before_ms);
+/* False if the control entry is of another kind. */
+bool control_read_mirror(const uint8_t *payload, uint32_t size,
+                         struct mirror_entry *out);
 /* On a leader, proposes a control entry that changes nothing. */
 void retention_touch(struct partition *p);
 /* Removes the closed segments below the flushed log start. */

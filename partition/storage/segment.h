@@ -18,6 +18,7 @@
 #define PARTITION_STORAGE_SEGMENT_H
 
 #include "base/buffer.h"
+#include "partition/mirror/mirror_log.h"
 #include "partition/storage/file_cache.h"
 #include "partition/storage/side.h"
 
@@ -44,6 +45,7 @@ struct log_state {
      * of the active segment; index 0: no file, there was no producer then */
     log_index snapshot_index;
     uint64_t snapshot_slot, snapshot_bytes;
+    struct mirror_log mirror;
 };
 
 /* A segment that is no longer written. */

@@ -9,7 +9,9 @@
  *   56 u64 its side slots   64 i64 its running maximum timestamp
  *   72 i64 its first timestamp
  *   80 u64 snapshot index   88 u64 snapshot slot    96 u64 its bytes
- *  104 per epoch: i32 epoch, u64 first index, i64 first offset */
+ *  104 per epoch: i32 epoch, u64 first index, i64 first offset
+ * Version 2 is for a partition that is or was a mirror: the state of
+ * mirror/mirror_log.h follows. */
 #include "partition/storage/settling.h"
 
 #include <inttypes.h>
@@ -27,9 +29,11 @@
 #include "partition/storage/tail.h"
 
 #define BLOB_VERSION 1
+#define BLOB_VERSION_MIRROR 2
 #define BLOB_HEAD 104
 #define BLOB_EPOCH 20
-_Static_assert(BLOB_HEAD + LIMIT_EPOCHS * BLOB_EPOCH <= SETTLE_BLOB_MAX,
+_Static_assert(BLOB_HEAD + LIMIT_EPOCHS * BLOB_EPOCH + MIRROR_LOG_BYTES <=
+                   SETTLE_BLOB_MAX,
                "epochs fit the checkpoint");
 
 /* ---- the blob ------------------------------------------------------------ */
@@ -52,6 +56,11 @@ uint32_t settled_encode(const struct log_state *s, kafka_offset log_start,
         n++;
     }
     put_u16(blob, BLOB_VERSION);
+    if (s->mirror.phase != MIRROR_PHASE_NONE) {
+        put_u16(blob, BLOB_VERSION_MIRROR);
+        mirror_log_write(&s->mirror, to);
+        to += MIRROR_LOG_BYTES;
+    }
     put_u16(blob + 2, n);
     put_u32(blob + 4, s->tail_area ? 1 : 0);
     put_i64(blob + 8, log_start.v);
@@ -93,7 +102,12 @@ enum err settled_decode(const uint8_t *blob, uint32_t size, raft_term_t term,
     if (size < BLOB_HEAD) {
         return ERR_CORRUPT;
     }
-    if (get_u16(blob) != BLOB_VERSION) {
+    if (get_u16(blob) == BLOB_VERSION_MIRROR) {
+        size -= MIRROR_LOG_BYTES;
+        if (!mirror_log_read(blob + size, &s->mirror)) {
+            return ERR_CORRUPT;
+        }
+    } else if (get_u16(blob) != BLOB_VERSION) {
         return ERR_UNSUPPORTED;
     }
     uint16_t n = get_u16(blob + 2);
@@ -339,6 +353,7 @@ static enum err restore(struct partition *p, log_index settled,
     }
     p->flush.log_start = p->log_start;
     p->last = p->applied = settled;
+    mirror_restore(p, &p->flush.state.mirror);
     p->end = p->high_watermark = p->flush.state.next;
     p->end_bytes = p->applied_bytes = p->flush.state.bytes;
     if (status == ERR_OK) {
@@ -610,6 +625,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     s->make_dir = !p->flush.dir_made;
     s->now_ms = env_wall_ms(p->env);
     s->from = p->flush.state;
+    s->from.mirror = mirror_committed(&p->mirror); /* carried over to s->to */
     if (s->from.first_timestamp < 0) { /* an older release settled it */
         s->from.first_timestamp = s->now_ms;
     }

@@ -322,12 +322,10 @@ size_t producers_expired(const struct producers *ps, uint64_t before_ms,
     return n;
 }
 
-void producers_expire(struct producers *ps, const struct producer_expiry *e)
+static void producer_forget(struct producers *ps, struct producer *p)
 {
-    struct producer *p = producer_find(ps, e->producer_id);
-    if (p == NULL || !p->known || p->applied.transaction.v >= 0 ||
-        p->applied.last_offset.v != e->last_offset.v) {
-        return;
+    if (p->applied.transaction.v >= 0) {
+        DL_DELETE2(ps->open, p, prev_open, next_open);
     }
     if (p->pending > 0) {
         /* What is appended behind keeps its own view; applying it later makes
@@ -337,6 +335,27 @@ void producers_expire(struct producers *ps, const struct producer_expiry *e)
         return;
     }
     producer_drop(ps, p);
+}
+
+void producers_expire(struct producers *ps, const struct producer_expiry *e)
+{
+    struct producer *p = producer_find(ps, e->producer_id);
+    if (p == NULL || !p->known || p->applied.transaction.v >= 0 ||
+        p->applied.last_offset.v != e->last_offset.v) {
+        return;
+    }
+    producer_forget(ps, p);
+}
+
+void producers_forget(struct producers *ps, struct producer_ids ids)
+{
+    struct producer *p, *next;
+    HASH_ITER(hh, ps->by_id, p, next)
+    {
+        if (p->id < ids.below || (p->id >= ids.from && p->id <= ids.to)) {
+            producer_forget(ps, p);
+        }
+    }
 }
 
 /* ---- snapshots ----------------------------------------------------------- */
@@ -381,12 +400,14 @@ static void save_producer(const struct producer *p, bool transactions,
     buffer_added(out, (size_t)(to - begin));
 }
 
-/* Has any producer been in a transaction? */
+/* Has any producer been in a transaction? Version 1 also cannot store a
+ * producer without sequences, which a mirror's source may have. */
 static bool has_transactions(const struct producers *ps)
 {
     const struct producer *p = ps->by_id;
     while (p != NULL && p->applied.coordinator_epoch < 0 &&
-           p->applied.transaction.v < 0) {
+           p->applied.transaction.v < 0 &&
+           (!p->known || p->applied.count > 0)) {
         p = p->hh.next;
     }
     return p != NULL;
@@ -511,22 +532,47 @@ enum err producers_load(struct producers *ps, const uint8_t *data, size_t size,
     return ERR_OK;
 }
 
+static struct producer_view view_of(const struct producer *p)
+{
+    const struct state *s = &p->applied;
+    return (struct producer_view){
+        .id = p->id,
+        .epoch = s->epoch,
+        .last = s->count == 0 ? NULL : &s->batches[s->count - 1],
+        .last_offset = s->last_offset,
+        .coordinator_epoch = s->coordinator_epoch,
+        .transaction = s->transaction,
+    };
+}
+
 void producers_each(const struct producers *ps,
                     void (*each)(void *arg, const struct producer_view *view),
                     void *arg)
 {
     for (const struct producer *p = ps->by_id; p != NULL; p = p->hh.next) {
-        const struct state *s = &p->applied;
         if (p->known) {
-            struct producer_view view = {
-                .id = p->id,
-                .epoch = s->epoch,
-                .last = s->count == 0 ? NULL : &s->batches[s->count - 1],
-                .last_offset = s->last_offset,
-                .coordinator_epoch = s->coordinator_epoch,
-                .transaction = s->transaction,
-            };
+            struct producer_view view = view_of(p);
             each(arg, &view);
         }
     }
+}
+
+uint32_t producers_open_count(const struct producers *ps)
+{
+    uint32_t n = 0;
+    for (const struct producer *p = ps->open; p != NULL; p = p->next_open) {
+        n++;
+    }
+    return n;
+}
+
+size_t producers_list_open(const struct producers *ps,
+                           struct producer_view *out, size_t max)
+{
+    size_t n = 0;
+    for (const struct producer *p = ps->open; p != NULL && n < max;
+         p = p->next_open) {
+        out[n++] = view_of(p);
+    }
+    return n;
 }

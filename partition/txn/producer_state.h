@@ -109,6 +109,14 @@ size_t producers_expired(const struct producers *ps, uint64_t before_ms,
                          struct producer_expiry *out, size_t max);
 void producers_expire(struct producers *ps, const struct producer_expiry *e);
 
+/* The ids less than `below`, and those in [from, to]. */
+struct producer_ids {
+    int64_t below, from, to;
+};
+#define PRODUCER_IDS_ALL ((struct producer_ids){0, 0, INT64_MAX})
+/* Removes them from the applied layer, even if they are in a transaction. */
+void producers_forget(struct producers *ps, struct producer_ids ids);
+
 /* ---- snapshots of the applied layer -------------------------------------- */
 /* Appends the bytes: version, count, producers, CRC; big-endian. Version 1 as
  * long as there was no transaction. */
@@ -131,5 +139,9 @@ struct producer_view {
 void producers_each(const struct producers *ps,
                     void (*each)(void *arg, const struct producer_view *view),
                     void *arg);
+/* The open transactions of the applied layer, oldest first. */
+uint32_t producers_open_count(const struct producers *ps);
+size_t producers_list_open(const struct producers *ps,
+                           struct producer_view *out, size_t max);
 
 #endif

@@ -121,6 +121,32 @@ void group_campaign_in(struct group *g, uint64_t ms)
         group_tick(g);
 }
 
+/* To Raft this is a leader that has heard of a later term. Its followers grant
+ * the pre-vote, because their own leader asks (G9). */
+enum err group_raise_term(struct group *g, raft_term_t term)
+{
+    struct raft *r = &g->raft;
+
+    ASSERT(g->in_core == 0);
+    if (g->life != GROUP_OPEN || r->state != RAFT_LEADER)
+        return ERR_NOT_LEADER;
+    if (io_appends_in_flight(&g->io) || r->commit_index < group_last(g) ||
+        group_is_handing_over(g))
+        return ERR_NOT_READY;
+    rest_wake(g);
+    g->in_core++;
+    convertToFollower(r);
+    g->in_core--;
+    io_log_term(g, term.v);
+    r->current_term = term.v;
+    r->voted_for = 0;
+    elect_soon(g);
+    g->election.timeout_ms = 0;
+    group_run(g);
+    group_tick(g);
+    return ERR_OK;
+}
+
 /* It waits for a leader to be heard after a start; but there is none. */
 static void group_wait_no_more(struct group *g)
 {

@@ -549,6 +549,13 @@ void raft_host_on_room(struct raft_host *h, struct group_room_wait *wait)
     h->room = wait;
 }
 
+enum err group_raise_term(struct group *g, raft_term_t term)
+{
+    g->role.term = term;
+    fake_lead(g->host, true);
+    return ERR_OK;
+}
+
 enum err group_propose(struct group *g, enum entry_type type,
                        const struct iovec *payload, int n, log_index *out)
 {

@@ -1,0 +1,56 @@
+/* Appends the records of one partition_copy to a mirror.
+ *
+ * Invariants:
+ * - The log has no holes: a gap in the source becomes a filler, an empty batch
+ *   that spans it. A filler has no leader epoch, because the source's epoch in
+ *   a gap is unknown.
+ * - Only checked batches are proposed, and no control batch but a transaction
+ *   marker. A replica cannot continue after an entry that it cannot parse.
+ *
+ * Thread: the leader's shard. A worker rewrites the batches that need it. */
+#ifndef PARTITION_MIRROR_MIRROR_COPY_H
+#define PARTITION_MIRROR_MIRROR_COPY_H
+
+#include "partition/mirror/mirror.h"
+
+enum copy_stage {
+    COPY_STAGE_START,
+    COPY_STAGE_SKIP,
+    COPY_STAGE_RECORDS,
+    COPY_STAGE_TAIL,
+    COPY_STAGE_COMMIT,
+    COPY_STAGE_DONE
+};
+
+/* All zero before the first run. */
+struct copy_job {
+    struct partition *partition;
+    struct partition_copy *copy;
+    enum copy_stage stage;
+    size_t used; /* bytes of the copy's records */
+    /* The next batch, once it is checked; otherwise NULL. */
+    const uint8_t *batch;
+    struct batch_header header;
+    kafka_offset previous_end; /* of the batch before it */
+    /* Batches from the worker, which come before the remaining records. */
+    struct buffer rewritten;
+    size_t rewritten_used;
+    kafka_offset rewrite_from;
+    enum err rewrite_status;
+    struct env_work work;
+    bool on_worker;
+};
+
+/* Continues on a ready leader. True: the copy has its result. Otherwise
+ * mirror_turn is called when the job can continue. */
+bool copy_job_run(struct copy_job *job, struct partition *p,
+                  struct partition_copy *copy);
+void copy_job_reset(struct copy_job *job);
+
+/* Meanwhile the job must not be run or reset. */
+static inline bool copy_job_is_on_worker(const struct copy_job *job)
+{
+    return job->on_worker;
+}
+
+#endif

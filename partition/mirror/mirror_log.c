@@ -1,0 +1,96 @@
+#include "partition/mirror/mirror_log.h"
+
+#include "base/codec/be.h"
+
+/* A new mirror that starts at the source's log start has missed nothing. */
+static void count_skipped(struct mirror_log *log, kafka_offset end,
+                          kafka_offset to)
+{
+    int64_t from = end.v > log->skipped_to.v ? end.v : log->skipped_to.v;
+    if (to.v > from) {
+        log->skipped += from > 0 ? to.v - from : 0;
+        log->skipped_to = to;
+    }
+    log->last_epoch = -1;
+}
+
+void mirror_log_step(struct mirror_log *log, const struct mirror_entry *entry,
+                     kafka_offset end)
+{
+    switch (entry->kind) {
+        case MIRROR_ENTRY_BEGIN:
+            *log = (struct mirror_log){.phase = MIRROR_PHASE_COPYING,
+                                       .last_epoch = entry->epoch,
+                                       .version = entry->version};
+            break;
+        case MIRROR_ENTRY_SKIP:
+            count_skipped(log, end, entry->offset);
+            break;
+        case MIRROR_ENTRY_FORK:
+            log->phase = MIRROR_PHASE_ENDING;
+            log->last_epoch = entry->epoch;
+            log->version = entry->version;
+            log->fork = end;
+            break;
+        case MIRROR_ENTRY_END:
+            log->phase = MIRROR_PHASE_ENDED;
+            break;
+    }
+}
+
+void mirror_entry_write(const struct mirror_entry *entry,
+                        uint8_t out[MIRROR_ENTRY_BYTES])
+{
+    out[0] = (uint8_t)entry->kind;
+    put_u64(out + 1, entry->version);
+    put_i32(out + 9, entry->epoch);
+    put_i64(out + 13, entry->offset.v);
+    put_i64(out + 21, entry->forget.below);
+    put_i64(out + 29, entry->forget.from);
+    put_i64(out + 37, entry->forget.to);
+}
+
+bool mirror_entry_read(const uint8_t *data, size_t size,
+                       struct mirror_entry *out)
+{
+    if (size != MIRROR_ENTRY_BYTES || data[0] < MIRROR_ENTRY_BEGIN ||
+        data[0] > MIRROR_ENTRY_END) {
+        return false;
+    }
+    *out = (struct mirror_entry){
+        .kind = (enum mirror_entry_kind)data[0],
+        .version = get_u64(data + 1),
+        .epoch = get_i32(data + 9),
+        .offset = {get_i64(data + 13)},
+        .forget = {get_i64(data + 21), get_i64(data + 29), get_i64(data + 37)},
+    };
+    return true;
+}
+
+void mirror_log_write(const struct mirror_log *log,
+                      uint8_t out[MIRROR_LOG_BYTES])
+{
+    out[0] = (uint8_t)log->phase;
+    put_u64(out + 1, log->version);
+    put_i32(out + 9, log->last_epoch);
+    put_i64(out + 13, log->fork.v);
+    put_i64(out + 21, log->skipped);
+    put_i64(out + 29, log->skipped_to.v);
+}
+
+bool mirror_log_read(const uint8_t data[MIRROR_LOG_BYTES],
+                     struct mirror_log *out)
+{
+    if (data[0] == MIRROR_PHASE_NONE || data[0] > MIRROR_PHASE_ENDED) {
+        return false;
+    }
+    *out = (struct mirror_log){
+        .phase = (enum mirror_phase)data[0],
+        .version = get_u64(data + 1),
+        .last_epoch = get_i32(data + 9),
+        .fork = {get_i64(data + 13)},
+        .skipped = get_i64(data + 21),
+        .skipped_to = {get_i64(data + 29)},
+    };
+    return true;
+}

@@ -1,0 +1,58 @@
+/* The mirror state of a partition as a function of its log, and the formats
+ * of that state and of the control entries that change it. Both need
+ * LEVEL_LINKS. Pure.
+ *
+ *   entry: u8 kind, u64 version, i32 epoch, i64 offset,
+ *          i64 below, i64 from, i64 to (producer ids)
+ *   state: u8 phase, u64 version, i32 last epoch, i64 fork, i64 skipped,
+ *          i64 skipped to */
+#ifndef PARTITION_MIRROR_MIRROR_LOG_H
+#define PARTITION_MIRROR_MIRROR_LOG_H
+
+#include "partition/mirror/mirror.h"
+
+#define MIRROR_ENTRY_BYTES 45
+#define MIRROR_LOG_BYTES 37
+
+/* Stored: only append. */
+enum mirror_entry_kind {
+    MIRROR_ENTRY_BEGIN = 1,
+    /* The source's log starts beyond the end of this one. Markers may have been
+     * missed, so all producers are forgotten, with their transactions. */
+    MIRROR_ENTRY_SKIP,
+    MIRROR_ENTRY_FORK,
+    MIRROR_ENTRY_END
+};
+
+struct mirror_entry {
+    enum mirror_entry_kind kind;
+    uint64_t version;           /* BEGIN, FORK: of the metadata */
+    int32_t epoch;              /* BEGIN, FORK: of the last batch */
+    kafka_offset offset;        /* SKIP: the source's log start */
+    struct producer_ids forget; /* SKIP, END */
+};
+
+/* All zero if the partition has never been a mirror. */
+struct mirror_log {
+    enum mirror_phase phase;
+    int32_t last_epoch;
+    uint64_t version; /* older metadata cannot change the phase */
+    kafka_offset fork;
+    int64_t skipped;
+    kafka_offset skipped_to; /* no offset is counted twice */
+};
+
+/* Advances the state over an entry before which the log ends at `end`. */
+void mirror_log_step(struct mirror_log *log, const struct mirror_entry *entry,
+                     kafka_offset end);
+
+void mirror_entry_write(const struct mirror_entry *entry,
+                        uint8_t out[MIRROR_ENTRY_BYTES]);
+MUST_USE bool mirror_entry_read(const uint8_t *data, size_t size,
+                                struct mirror_entry *out);
+void mirror_log_write(const struct mirror_log *log,
+                      uint8_t out[MIRROR_LOG_BYTES]);
+MUST_USE bool mirror_log_read(const uint8_t data[MIRROR_LOG_BYTES],
+                              struct mirror_log *out);
+
+#endif

@@ -1,0 +1,114 @@
+#include "partition/mirror/mirror_replica.h"
+
+#include "partition/partition_impl.h"
+
+static void step(struct mirror_log *log, const struct group_entry *entry,
+                 kafka_offset end)
+{
+    struct mirror_entry change;
+    struct batch_header h;
+    if (entry->type == ENTRY_CONTROL &&
+        control_read_mirror(entry->payload, entry->size, &change)) {
+        mirror_log_step(log, &change, end);
+    } else if (entry->type == ENTRY_DATA &&
+               log->phase == MIRROR_PHASE_COPYING &&
+               batch_header_read(entry->payload, entry->size, &h) == ERR_OK) {
+        log->last_epoch = h.leader_epoch;
+    }
+}
+
+void mirror_restore(struct partition *p, const struct mirror_log *flushed)
+{
+    p->mirror.appended = p->mirror.applied = *flushed;
+}
+
+void mirror_appended(struct partition *p, const struct group_entry *entry)
+{
+    struct mirror_log *log = &p->mirror.appended;
+    bool was_copying = mirror_is_copying(&p->mirror);
+    step(log, entry, p->end);
+    if (!mirror_is_copying(&p->mirror)) {
+        epochs_append(&p->epochs, (int32_t)entry->term.v, entry->index, p->end);
+    } else if (!was_copying) {
+        epochs_drop_empty_tail(&p->epochs, p->end);
+    } else if (entry->type == ENTRY_DATA &&
+               log->last_epoch > epochs_newest(&p->epochs)) {
+        epochs_append(&p->epochs, log->last_epoch, entry->index, p->end);
+    }
+}
+
+void mirror_applied(struct partition *p, const struct group_entry *entry)
+{
+    step(&p->mirror.applied, entry, p->high_watermark);
+}
+
+void mirror_truncated(struct partition *p)
+{
+    if (p->mirror.appended.phase == MIRROR_PHASE_NONE) {
+        return;
+    }
+    p->mirror.appended = p->mirror.applied;
+    for (uint32_t i = ring_find(&p->ring, (log_index){p->applied.v + 1});
+         i < ring_count(&p->ring); i++) {
+        struct group_entry entry = ring_view(p, i);
+        step(&p->mirror.appended, &entry, ring_at(&p->ring, i)->base_offset);
+    }
+}
+
+enum mirror_goal mirror_goal(const struct partition *p)
+{
+    const struct mirror_log *log = &p->mirror.appended;
+    const struct mirror_config *config = &p->config.mirror;
+    if (log->phase == MIRROR_PHASE_NONE ||
+        (config->goal != MIRROR_GOAL_NONE && config->version >= log->version)) {
+        return config->goal;
+    }
+    return log->phase == MIRROR_PHASE_COPYING ? MIRROR_GOAL_COPY
+                                              : MIRROR_GOAL_END;
+}
+
+enum kafka_error mirror_check_write(const struct partition *p)
+{
+    enum mirror_goal goal = mirror_goal(p);
+    bool ended = p->mirror.applied.phase == MIRROR_PHASE_ENDED &&
+                 p->mirror.appended.phase == MIRROR_PHASE_ENDED;
+    if (goal == MIRROR_GOAL_COPY) {
+        return KAFKA_POLICY_VIOLATION;
+    }
+    return goal == MIRROR_GOAL_END && !ended ? KAFKA_NOT_LEADER_OR_FOLLOWER
+                                             : KAFKA_NONE;
+}
+
+bool partition_epoch_end(const struct partition *p, int32_t epoch,
+                         int32_t *found, kafka_offset *end)
+{
+    int32_t newest = epochs_newest(&p->epochs);
+    if (mirror_is_copying(&p->mirror) && epoch > newest &&
+        epoch <= p->leader_epoch) {
+        *found = newest >= 0 ? newest : epoch;
+        *end = p->end;
+        return true;
+    }
+    return epochs_end(&p->epochs, epoch, p->log_start, p->end, found, end);
+}
+
+int32_t partition_epoch_at(const struct partition *p, kafka_offset offset)
+{
+    return epochs_at(&p->epochs, offset);
+}
+
+struct mirror_position partition_mirror_position(const struct partition *p)
+{
+    const struct mirror_replica *m = &p->mirror;
+    return (struct mirror_position){
+        .phase = m->applied.phase,
+        .end = p->end,
+        .last_epoch = m->appended.phase == MIRROR_PHASE_NONE
+                          ? -1
+                          : m->appended.last_epoch,
+        .fork = {m->applied.phase >= MIRROR_PHASE_ENDING ? m->applied.fork.v
+                                                         : -1},
+        .skipped = m->applied.skipped,
+        .open_transactions = producers_open_count(p->producers),
+    };
+}
