@@ -110,6 +110,7 @@ static void image_news_arrived(struct env_post *post)
                   "applied on shard %u",
                   s->index);
     }
+    s->broker->options.front->shard_changed(s);
     mem_free(news);
 }
 
@@ -124,6 +125,7 @@ void broker_image_apply(void *arg, log_index index, const uint8_t *record,
         env_fatal(b->env,
                   "a committed metadata record cannot be applied on shard 0");
     }
+    b->options.front->shard_changed(first);
     for (unsigned i = 1; i < b->options.n_shards; i++) {
         struct image_news *news = mem_alloc(sizeof *news + size);
         news->post = (struct env_post){.cb = image_news_arrived, .arg = news};

@@ -47,6 +47,8 @@ struct broker_front {
     /* A shard's own part, on its thread: s->clients. */
     void (*shard_open)(struct broker_shard *s);
     void (*shard_free)(struct broker_shard *s);
+    /* The shard's image, or the role of one of its partitions, has changed. */
+    void (*shard_changed)(struct broker_shard *s);
     /* Takes no more requests, answers those under way (at most `ms`), then
      * calls back: later, once. */
     void (*shard_close)(struct broker_shard *s, uint32_t ms,

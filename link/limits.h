@@ -15,8 +15,8 @@
 #define LIMIT_SOURCE_DECODED ((size_t)32 << 20)
 /* Bytes of a response during version negotiation and login. */
 #define LIMIT_SOURCE_LOGIN_RESPONSE ((size_t)64 << 10)
-/* Bytes of responses that one shard holds, for all links. Beyond it, larger
- * responses than those of a login wait in their sockets. */
+/* Bytes of responses that one shard holds, for all links. Beyond it, Fetch
+ * responses, and others larger than those of a login, wait in their sockets. */
 #define LIMIT_SOURCE_MEMORY ((size_t)64 << 20)
 /* Unfinished writes of a connection. More than one occur only if the source
  * responds to requests that it has not read. */
@@ -24,5 +24,12 @@
 /* SCRAM iterations that a source may demand of a worker. Kafka allows
  * 16,384. */
 #define LIMIT_SOURCE_SCRAM_ITERATIONS 131072
+/* Partitions in one request for leaders, epochs or offsets: about a
+ * millisecond of work. */
+#define LIMIT_LOOKUP_PARTITIONS 2048
+/* Responses that one partition holds: one is appended while the next waits. */
+#define LIMIT_PARTITION_COPIES 2
+/* Warnings about partitions, per minute, link and shard. The status has all. */
+#define LIMIT_LINK_LOG_LINES 20
 
 #endif

@@ -7,10 +7,12 @@
 
 struct link_shard {
     struct source_pool *pool;
-    struct fetcher *fetcher;
+    struct fetcher *fetcher; /* NULL once the shard is closing */
 };
 
 void link_shard_open(struct broker_shard *s);
+/* The shard's image, or the role of one of its partitions, has changed. */
+void link_shard_changed(struct broker_shard *s);
 /* Stops all links, and calls back, perhaps at once, when their connections are
  * closed. No client may be created afterwards. */
 void link_shard_close(struct broker_shard *s, void (*closed)(void *arg),

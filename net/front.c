@@ -352,6 +352,7 @@ const struct broker_front net_front = {
     .reconfigured = front_reconfigured,
     .shard_open = front_shard_open,
     .shard_free = front_shard_free,
+    .shard_changed = link_shard_changed,
     .shard_close = front_shard_close,
     .listen = listener_open,
     .unlisten = listener_close,

@@ -20,6 +20,7 @@ static void partition_role_told(void *arg, struct partition *p,
     if (sp->log != NULL) {
         replicated_role_changed(sp->log, p, sp->id.partition, role);
     }
+    sp->shard->broker->options.front->shard_changed(sp->shard);
     if (role->is_leader && !role->ready) {
         return; /* not usable yet; told again when it is */
     }

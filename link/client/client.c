@@ -140,6 +140,14 @@ static void any_choose_address(struct source_client *client)
     snprintf(client->any.address, sizeof client->any.address, "%s", address);
 }
 
+void source_client_rotate(struct source_client *client)
+{
+    if (client->any.calls == NULL && client->any.connection != NULL) {
+        disconnect(&client->any);
+        client->any_position++;
+    }
+}
+
 static void broker_connect(struct source_broker *broker)
 {
     struct source_client *client = broker->client;

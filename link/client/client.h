@@ -43,6 +43,8 @@ void source_client_set_broker(struct source_client *client, node_id node,
 /* As a call's node: a connection of its own to any broker. It tries the
  * bootstrap servers and the known brokers in turn before the call fails. */
 #define SOURCE_ANY_BROKER (-1)
+/* Moves that connection to the next broker, unless it is in use. */
+void source_client_rotate(struct source_client *client);
 
 /* Starts zeroed. Owned by the caller, and lives until its callback. */
 struct source_call {

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "link/client/client_impl.h"
+#include "schema/apis.h"
 #include "schema/header.h"
 
 /* ---- memory -------------------------------------------------------------- */
@@ -204,7 +205,7 @@ static void prefix_complete(struct source_connection *c)
     }
     c->frame_size = size;
     c->received = 0;
-    if (size <= LIMIT_SOURCE_LOGIN_RESPONSE ||
+    if ((size <= LIMIT_SOURCE_LOGIN_RESPONSE && c->call->api != API_FETCH) ||
         (pool->starved == NULL && frame_fits(c))) {
         frame_allocate(c);
     } else {

@@ -1,0 +1,208 @@
+/* Private to link/fetch.
+ *
+ *   fetcher --< upstream (a link) --< feed (a source broker) --< cursor
+ *
+ * Every local replica of a mirror has a cursor. On the leader, a Metadata
+ * response attaches the cursor to the feed of the source's leader. Any error or
+ * change detaches it, and the next attachment starts from the log's end again.
+ *
+ * Invariants:
+ * - A response applies only to cursors that are still `requested`. Detaching
+ *   clears that flag, so a late response changes nothing.
+ * - A cursor is attached only when it has no operations in progress.
+ * - A cursor holds no pointer to its partition, which may close at any time. */
+#ifndef LINK_FETCH_FETCHER_IMPL_H
+#define LINK_FETCH_FETCHER_IMPL_H
+
+#include "link/fetch/fetcher.h"
+#include "partition/mirror/mirror.h"
+
+/* The request that an attached cursor needs next, most urgent first. */
+enum cursor_step {
+    STEP_VALIDATE,   /* does the source's log still contain ours? */
+    STEP_FIND_START, /* after OFFSET_OUT_OF_RANGE: was it trimmed? */
+    STEP_FIND_END,   /* if not: was it truncated? */
+    STEP_FETCH
+};
+
+/* What identifies a batch. */
+struct anchor {
+    bool exists;
+    bool dense; /* no record was compacted away */
+    int64_t first, last, max_timestamp;
+};
+
+/* Zero while the cursor is detached. */
+struct attachment {
+    struct feed *feed;
+    enum cursor_step step;
+    raft_term_t term;     /* of the local partition */
+    int32_t leader_epoch; /* the source's */
+    int64_t offset;       /* to fetch next; ahead of the log during copies */
+    int32_t last_epoch;   /* of the batch before it, or -1 */
+    int64_t log_start;    /* the highest that the source has reported */
+    bool requested;       /* in the feed's request in flight */
+    bool responded;       /* some Fetch response has described it */
+    bool offset_unknown;  /* until its operations are done */
+    struct anchor anchor; /* to be compared before anything is copied */
+    bool in_session;
+    int64_t session_offset;
+    uint64_t progress_ms;
+    struct cursor *prev, *next; /* in feed->cursors */
+};
+
+/* The source's offsets as last seen, and what the lag is derived from. */
+struct sighting {
+    int64_t start, end, last_stable; /* -1: never seen */
+    uint64_t seen_ms;
+    /* The mirror has everything that the source had at complete_ms. That time
+     * advances to goal_ms when the mirror reaches `goal`. */
+    uint64_t complete_ms, goal_ms;
+    int64_t goal; /* -1: none */
+};
+
+struct cursor {
+    struct partition_id id;        /* key in the fetcher */
+    struct partition_id source_id; /* key in the feed */
+    char *topic;
+    struct upstream
+        *upstream; /* NULL: removed, and freed after its operations */
+    bool wanted;   /* the metadata says to fetch */
+    bool leading;
+    struct attachment at;
+    struct sighting source;
+    unsigned
+        n_operations; /* copies and reads that the partition has not finished */
+    uint64_t bytes;
+
+    uint64_t lookup_ms; /* when to request its Metadata next */
+    bool in_lookup;
+    uint64_t regressed_ms; /* since when the source's epoch is too low, or 0 */
+    bool isolated; /* fetched alone, to find the cause of an oversized response
+                    */
+    bool accepts_gaps; /* resumed after a fault, and not caught up since */
+    uint64_t
+        empty_ms; /* when the mirror last had none of the source's records */
+    unsigned n_failures; /* in a row */
+    bool faulted;
+    char *problem;      /* of the last failure or the fault, or NULL */
+    const char *notice; /* static, or NULL */
+
+    struct cursor *prev, *next; /* in upstream->cursors */
+    UT_hash_handle hh, feed_hh;
+};
+
+/* A request of a feed. Copies refer to the records in its response. */
+struct exchange {
+    struct source_call call;
+    unsigned references;
+    enum cursor_step step;
+    int32_t n_cursors;
+    uint64_t sent_ms;
+};
+
+struct feed {
+    struct upstream *upstream;
+    node_id node;
+    struct cursor *cursors;            /* least recently served first */
+    struct cursor *by_source_id;       /* uthash, of the same cursors */
+    struct exchange *exchange;         /* in flight, or NULL */
+    struct env_timer timer;            /* the next request */
+    int32_t session_id, session_epoch; /* KIP-227; epoch 0: a full request */
+    bool session_stale;                /* cursors have come or gone */
+    struct feed *next;
+};
+
+struct upstream {
+    struct broker_shard *shard;
+    struct uuid link;
+    struct source_client *client; /* NULL while nothing is to be fetched */
+    struct cursor *cursors;
+    struct feed *feeds;
+    struct source_call lookup;
+    bool looking_up;
+    uint64_t rotated_ms; /* when lookups last changed to another broker */
+    uint64_t log_window_ms;
+    unsigned n_logged; /* in that window */
+    bool logged_outage;
+    struct fetcher *fetcher;
+    struct upstream *next;
+};
+
+struct fetcher {
+    struct broker_shard *shard;
+    struct source_pool *pool;
+    struct cursor *cursors; /* uthash */
+    struct upstream *upstreams;
+    struct env_timer timer;
+    bool hurried; /* the timer has its short delay */
+    uint64_t reconcile_ms;
+    uint64_t links_version;
+};
+
+static inline uint64_t upstream_now(const struct upstream *u)
+{
+    return env_now_ms(u->shard->env);
+}
+
+/* fetcher.c */
+void fetcher_hurry(struct fetcher *f);
+struct cursor *fetcher_find(const struct fetcher *f,
+                            const struct partition_id *id);
+/* By the names in a response; NULL if the link has no such cursor. */
+struct cursor *upstream_find(const struct upstream *u, struct wire_str topic,
+                             int32_t partition);
+
+/* cursor.c */
+/* NULL unless it is led here and is to be fetched at this moment. */
+struct partition *cursor_partition(const struct cursor *c);
+void cursor_attach(struct cursor *c, struct partition *p, node_id leader,
+                   int32_t leader_epoch);
+void cursor_detach(struct cursor *c);
+/* Detaches it, and tries again after a backoff. */
+void cursor_retry(struct cursor *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void cursor_retry_error(struct cursor *c, int16_t error);
+/* Detaches it until the topic or link is paused and resumed. */
+void cursor_fault(struct cursor *c, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void cursor_fault_diverged(struct cursor *c, int64_t source_end);
+void cursor_clear_problem(struct cursor *c);
+void cursor_warn(struct cursor *c, const char *event, const char *reason);
+void cursor_free_if_unused(struct cursor *c);
+
+/* lookup.c: true if a cursor waits to be attached. */
+bool lookup_run(struct upstream *u);
+
+/* feed.c */
+struct feed *feed_of(struct upstream *u, node_id node);
+/* It must have no cursors, and no request pending in the client. */
+void feed_free(struct feed *feed);
+void feed_wake(struct feed *feed);
+/* `c` if the feed's response applies to it, once; otherwise NULL. */
+struct cursor *feed_claim(const struct feed *feed, struct cursor *c);
+void exchange_unref(struct exchange *x);
+
+/* position.c: the requests of the steps before STEP_FETCH. */
+void position_build(struct feed *feed, struct exchange *x);
+void position_apply(struct feed *feed, const struct exchange *x);
+
+/* session.c: Fetch requests. session_apply returns the delay before the next.
+ */
+void session_build(struct feed *feed, struct exchange *x);
+uint64_t session_apply(struct feed *feed, struct exchange *x);
+
+/* records.c: one partition of a Fetch response; true if it advanced. */
+struct fetch_response_partition;
+bool records_apply(struct cursor *c, struct exchange *x,
+                   const struct fetch_response_partition *r);
+
+/* anchor.c */
+void anchor_read(struct cursor *c, struct partition *p);
+void anchor_compare(struct cursor *c, const struct fetch_response_partition *r);
+
+/* status.c: the source's offsets are current, and the mirror has reached `end`.
+ */
+void sighting_confirm(struct sighting *s, int64_t end, uint64_t now_ms);
+
+#endif

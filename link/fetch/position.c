@@ -1,0 +1,198 @@
+/* Checks a cursor's offset against the source's log: with OffsetForLeaderEpoch
+ * under each new leader (KIP-320), and with ListOffsets when it is out of
+ * range. All requests carry the leader epoch, so they see the same log. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "link/fetch/fetcher_impl.h"
+#include "schema/apis.h"
+#include "schema/list_offsets.h"
+#include "schema/offset_for_leader_epoch.h"
+
+#define AS_CONSUMER (-1)
+#define LATEST (-1)
+#define EARLIEST (-2)
+
+/* ---- requests ------------------------------------------------------------ */
+static int compare_cursors(const void *a, const void *b)
+{
+    const struct cursor *x = *(struct cursor *const *)a;
+    const struct cursor *y = *(struct cursor *const *)b;
+    int order = strcmp(x->topic, y->topic);
+    return order != 0 ? order : x->id.partition - y->id.partition;
+}
+
+static bool starts_topic(struct cursor *const *sorted, size_t i)
+{
+    return i == 0 || strcmp(sorted[i]->topic, sorted[i - 1]->topic) != 0;
+}
+
+static void build_epochs(struct source_call *call, struct cursor *const *sorted,
+                         size_t n)
+{
+    struct arena *a = &call->arena;
+    struct offset_for_leader_epoch_request *r = arena_zalloc(a, sizeof *r);
+    struct offset_for_leader_epoch_request_partition *partitions =
+        arena_array(a, n, sizeof *partitions);
+    r->replica_id = AS_CONSUMER;
+    r->topics = arena_array(a, n, sizeof *r->topics);
+    for (size_t i = 0; i < n; i++) {
+        const struct cursor *c = sorted[i];
+        if (starts_topic(sorted, i)) {
+            r->topics[r->n_topics].topic =
+                wire_str_of(arena_strdup(a, c->topic));
+            r->topics[r->n_topics++].partitions = &partitions[i];
+        }
+        r->topics[r->n_topics - 1].n_partitions++;
+        partitions[i].partition = c->id.partition;
+        partitions[i].current_leader_epoch = c->at.leader_epoch;
+        partitions[i].leader_epoch = c->at.last_epoch;
+    }
+    call->api = API_OFFSET_FOR_LEADER_EPOCH;
+    call->request = r;
+}
+
+static void build_offsets(struct source_call *call,
+                          struct cursor *const *sorted, size_t n)
+{
+    struct arena *a = &call->arena;
+    struct list_offsets_request *r = arena_zalloc(a, sizeof *r);
+    struct list_offsets_request_partition *partitions =
+        arena_array(a, n, sizeof *partitions);
+    r->replica_id = AS_CONSUMER;
+    r->topics = arena_array(a, n, sizeof *r->topics);
+    for (size_t i = 0; i < n; i++) {
+        const struct cursor *c = sorted[i];
+        if (starts_topic(sorted, i)) {
+            r->topics[r->n_topics].name =
+                wire_str_of(arena_strdup(a, c->topic));
+            r->topics[r->n_topics++].partitions = &partitions[i];
+        }
+        r->topics[r->n_topics - 1].n_partitions++;
+        partitions[i].partition_index = c->id.partition;
+        partitions[i].current_leader_epoch = c->at.leader_epoch;
+        partitions[i].timestamp =
+            c->at.step == STEP_FIND_START ? EARLIEST : LATEST;
+    }
+    call->api = API_LIST_OFFSETS;
+    call->max_version = 7; /* later ones only concern tiered storage */
+    call->request = r;
+}
+
+void position_build(struct feed *feed, struct exchange *x)
+{
+    struct cursor *sorted[LIMIT_LOOKUP_PARTITIONS];
+    size_t n = 0;
+    for (struct cursor *c = feed->cursors;
+         c != NULL && n < LIMIT_LOOKUP_PARTITIONS; c = c->at.next) {
+        if (c->at.step == x->step) {
+            c->at.requested = true;
+            sorted[n++] = c;
+        }
+    }
+    qsort(sorted, n, sizeof(struct cursor *), compare_cursors);
+    x->n_cursors = (int32_t)n;
+    if (x->step == STEP_VALIDATE) {
+        build_epochs(&x->call, sorted, n);
+    } else {
+        build_offsets(&x->call, sorted, n);
+    }
+}
+
+/* ---- responses ----------------------------------------------------------- */
+static void apply_epoch(
+    struct cursor *c,
+    const struct offset_for_leader_epoch_response_partition *r)
+{
+    if (r->error_code == KAFKA_CLUSTER_AUTHORIZATION_FAILED) {
+        cursor_retry(c,
+                     "The source denied OffsetForLeaderEpoch "
+                     "(CLUSTER_AUTHORIZATION_FAILED). Before Kafka 2.3, the "
+                     "link's user needs ClusterAction on the cluster.");
+    } else if (r->error_code != KAFKA_NONE) {
+        cursor_retry_error(c, r->error_code);
+    } else if (r->end_offset < 0 || r->leader_epoch < 0) {
+        c->notice =
+            "The source has no history of leader epochs, so a truncation of "
+            "its log may go unnoticed.";
+        c->at.last_epoch = -1;
+        c->at.step = STEP_FETCH;
+    } else if (r->end_offset < c->at.offset ||
+               r->leader_epoch < c->at.last_epoch) {
+        cursor_fault_diverged(c, r->end_offset);
+    } else {
+        c->at.step = STEP_FETCH;
+    }
+}
+
+static void skip_to(struct cursor *c, int64_t start)
+{
+    if (c->at.offset > 0) {
+        char reason[LIMIT_LINK_REASON];
+        snprintf(reason, sizeof reason,
+                 "The source deleted offsets %" PRId64 " to %" PRId64
+                 " before they were copied.",
+                 c->at.offset, start - 1);
+        cursor_warn(c, "a mirror skips records", reason);
+    }
+    c->at.offset = c->at.log_start = start;
+    c->at.last_epoch = -1;
+    c->at.responded = false;
+    c->at.step = STEP_FETCH;
+}
+
+static void apply_offset(struct cursor *c,
+                         const struct list_offsets_response_partition *r)
+{
+    if (r->error_code != KAFKA_NONE) {
+        cursor_retry_error(c, r->error_code);
+    } else if (c->at.step == STEP_FIND_START && r->offset > c->at.offset) {
+        skip_to(c, r->offset);
+    } else if (c->at.step == STEP_FIND_START) {
+        c->at.step = STEP_FIND_END;
+    } else if (r->offset >= 0 && r->offset < c->at.offset) {
+        cursor_fault_diverged(c, r->offset);
+    } else {
+        cursor_retry_error(c, KAFKA_OFFSET_OUT_OF_RANGE);
+    }
+}
+
+static void apply_epochs(struct feed *feed,
+                         const struct offset_for_leader_epoch_response_topic *t)
+{
+    for (int32_t i = 0; i < t->n_partitions; i++) {
+        struct cursor *c =
+            upstream_find(feed->upstream, t->topic, t->partitions[i].partition);
+        if (feed_claim(feed, c) != NULL) {
+            apply_epoch(c, &t->partitions[i]);
+        }
+    }
+}
+
+static void apply_offsets(struct feed *feed,
+                          const struct list_offsets_response_topic *t)
+{
+    for (int32_t i = 0; i < t->n_partitions; i++) {
+        struct cursor *c = upstream_find(feed->upstream, t->name,
+                                         t->partitions[i].partition_index);
+        if (feed_claim(feed, c) != NULL) {
+            apply_offset(c, &t->partitions[i]);
+        }
+    }
+}
+
+void position_apply(struct feed *feed, const struct exchange *x)
+{
+    if (x->step == STEP_VALIDATE) {
+        const struct offset_for_leader_epoch_response *r = x->call.response;
+        for (int32_t i = 0; i < r->n_topics; i++) {
+            apply_epochs(feed, &r->topics[i]);
+        }
+    } else {
+        const struct list_offsets_response *r = x->call.response;
+        for (int32_t i = 0; i < r->n_topics; i++) {
+            apply_offsets(feed, &r->topics[i]);
+        }
+    }
+}

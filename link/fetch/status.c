@@ -1,0 +1,137 @@
+#include "link/fetch/status.h"
+
+#include "link/fetch/fetcher_impl.h"
+#include "link/link.h"
+
+/* A source counts as responding for this long after a Fetch was due. */
+#define RESPONSE_GRACE_MS 2000
+#define SILENCE_MS 10000
+#define STALL_MS 30000
+
+void sighting_confirm(struct sighting *s, int64_t end, uint64_t now_ms)
+{
+    s->seen_ms = now_ms;
+    if (end >= s->end) {
+        s->complete_ms = now_ms;
+        s->goal = -1;
+    } else if (end >= s->goal) {
+        s->complete_ms = s->goal >= 0 ? s->goal_ms : s->complete_ms;
+        s->goal = s->end;
+        s->goal_ms = now_ms;
+    }
+}
+
+static bool source_is_responding(const struct cursor *c, uint64_t now)
+{
+    return c->at.responded &&
+           now - c->source.seen_ms <=
+               source_client_settings(c->upstream->client)->fetch_wait_ms +
+                   RESPONSE_GRACE_MS;
+}
+
+static void describe_cursor(const struct cursor *c, struct fetcher_status *out)
+{
+    const struct sighting *s = &c->source;
+    uint64_t now = upstream_now(c->upstream);
+    bool responding = source_is_responding(c, now);
+    if (s->end >= 0) {
+        out->state = FETCHER_MIRRORING;
+        out->source_start = s->start;
+        out->source_end = s->end;
+        out->source_last_stable = s->last_stable;
+        out->source_age_ms = (int64_t)(now - s->seen_ms);
+        out->lag_records =
+            s->end > out->mirror_end ? s->end - out->mirror_end : 0;
+    }
+    out->lag_ms = responding && out->lag_records == 0
+                      ? 0
+                      : (int64_t)(now - s->complete_ms);
+    out->bytes = c->bytes;
+    /* One failure is normal when the source changes its leader. */
+    if (c->faulted || c->n_failures > 1 ||
+        (c->n_failures == 1 && out->source_age_ms > SILENCE_MS)) {
+        out->state = c->faulted ? FETCHER_FAULTED : FETCHER_UNAVAILABLE;
+        out->reason = c->problem;
+    } else if (c->wanted && !responding && c->at.responded &&
+               out->source_age_ms > SILENCE_MS) {
+        out->state = FETCHER_UNAVAILABLE;
+        out->reason =
+            "The source's leader has stopped responding, or throttles the "
+            "link.";
+    } else if (responding && s->end > c->at.offset && c->n_operations == 0 &&
+               now - c->at.progress_ms > STALL_MS) {
+        out->reason =
+            "The source reports more records, but does not return them.";
+    } else if (c->notice != NULL) {
+        out->reason = c->notice;
+    }
+}
+
+static void describe_topic(const struct image *image,
+                           const struct image_mirror *mirror,
+                           enum mirror_phase phase, struct fetcher_status *out)
+{
+    if (mirror_is_released(mirror->state)) {
+        bool ending =
+            phase == MIRROR_PHASE_COPYING || phase == MIRROR_PHASE_ENDING;
+        out->state = ending ? FETCHER_ENDING : FETCHER_WRITABLE;
+        out->reason = "";
+    } else if (mirror->state == MIRROR_FAULTED) {
+        out->state = FETCHER_FAULTED;
+        out->reason = mirror->fault == SOURCE_FAULT_DELETED
+                          ? "The topic was deleted on the source."
+                          : "The topic was recreated on the source.";
+    } else if (mirror_fetches_from(image, mirror) == NULL &&
+               out->state != FETCHER_FAULTED) {
+        out->state = FETCHER_PAUSED;
+    }
+}
+
+bool fetcher_status(const struct broker_shard *shard,
+                    const struct partition_id *id, struct fetcher_status *out)
+{
+    const struct fetcher *f = shard->links->fetcher;
+    const struct image_topic *topic =
+        image_topic_by_id(shard->image, &id->topic);
+    const struct partition *p =
+        f == NULL ? NULL : shard_find_partition(f->shard, id);
+    if (topic == NULL || topic->mirror.state == MIRROR_NONE || p == NULL ||
+        !partition_role(p).ready) {
+        return false;
+    }
+    struct mirror_position position = partition_mirror_position(p);
+    *out = (struct fetcher_status){
+        .state = FETCHER_STARTING,
+        .reason = position.skipped > 0
+                      ? "The source deleted records before they were copied."
+                      : "",
+        .source_start = -1,
+        .source_end = -1,
+        .source_last_stable = -1,
+        .source_age_ms = -1,
+        .mirror_end = partition_high_watermark(p).v,
+        .lag_records = -1,
+        .skipped_offsets = position.skipped,
+    };
+    const struct cursor *c = fetcher_find(f, id);
+    if (c != NULL) {
+        describe_cursor(c, out);
+    }
+    describe_topic(shard->image, &topic->mirror, position.phase, out);
+    return true;
+}
+
+void fetcher_each_status(const struct broker_shard *shard,
+                         void (*each)(void *arg, const struct partition_id *id,
+                                      const struct fetcher_status *status),
+                         void *arg)
+{
+    const struct fetcher *f = shard->links->fetcher;
+    for (const struct cursor *c = f == NULL ? NULL : f->cursors; c != NULL;
+         c = c->hh.next) {
+        struct fetcher_status status;
+        if (fetcher_status(shard, &c->id, &status)) {
+            each(arg, &c->id, &status);
+        }
+    }
+}
