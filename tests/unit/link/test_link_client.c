@@ -1,0 +1,357 @@
+/* The client for source clusters, against a scripted source. TLS is tested
+ * with real brokers, in tests/integration/links. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "link/client/client.h"
+#include "schema/metadata.h"
+#include "schema/sasl_authenticate.h"
+#include "tests/unit/support/link/scripted_source.h"
+
+#define PROPERTIES(...) \
+    ((const char *const[]){__VA_ARGS__, "bootstrap.servers=source:9001", NULL})
+#define SASL "security.protocol=SASL_PLAINTEXT", "sasl.username=link"
+
+static const char *const mechanisms[] = {"sasl.mechanism=PLAIN",
+                                         "sasl.mechanism=SCRAM-SHA-256",
+                                         "sasl.mechanism=SCRAM-SHA-512"};
+static const char *const password = "sasl.password=" SCRIPT_PASSWORD;
+
+static struct sim *sim;
+static struct sim_node *node;
+static struct scripted_source source;
+static struct source_pool *pool;
+static struct source_client *client;
+static struct source_call calls[3];
+static bool done;
+
+static const char *property(const void *arg, const char *key)
+{
+    size_t n = strlen(key);
+    for (const char *const *at = arg; *at != NULL; at++) {
+        if (strncmp(*at, key, n) == 0 && (*at)[n] == '=') {
+            return *at + n + 1;
+        }
+    }
+    return NULL;
+}
+
+static bool is_done(void *arg)
+{
+    (void)arg;
+    return done;
+}
+
+static void set_done(void *arg)
+{
+    (void)arg;
+    done = true;
+}
+
+static void on_response(struct source_call *call)
+{
+    set_done(call);
+}
+
+static void call_open(struct env *env, void *settings)
+{
+    pool = source_pool_new(env);
+    client = source_client_new(pool, settings);
+}
+
+static void open_client(const char *const *properties)
+{
+    char why[LIMIT_LINK_REASON];
+    struct source_settings *settings =
+        source_settings_new(property, properties, why, sizeof why);
+    ck_assert_msg(settings != NULL, "%s", why);
+    sim_node_call(node, 0, call_open, settings);
+}
+
+static void call_release(struct env *env, void *call)
+{
+    (void)env;
+    source_call_release(call);
+}
+
+static void call_send(struct env *env, void *call)
+{
+    call_release(env, call);
+    source_call_send(client, call);
+}
+
+static void send_metadata(struct source_call *call, node_id to)
+{
+    static const struct metadata_request request;
+    call->api = API_METADATA;
+    call->node = to;
+    call->request = &request;
+    call->cb = on_response;
+    done = false;
+    sim_node_call(node, 0, call_send, call);
+}
+
+static void expect_call(node_id to, enum err status, const char *why)
+{
+    send_metadata(calls, to);
+    ck_assert(sim_run_while_not(sim, is_done, NULL, 60 * SIM_S));
+    ck_assert_msg(calls->status == status && strstr(calls->why, why) != NULL,
+                  "%s: %s", err_text(calls->status), calls->why);
+}
+
+static void setup(void)
+{
+    sim = sim_new(1);
+    scripted_source_start(&source, sim);
+    source.lists_topics = true;
+    node = sim_node_add(sim, "client", 1);
+    sim_node_start(node, NULL, NULL);
+    sim_run_for(sim, SIM_MS);
+    memset(calls, 0, sizeof calls);
+    client = NULL;
+}
+
+static void call_close(struct env *env, void *arg)
+{
+    source_client_free(client);
+    for (int i = 0; i < 3; i++) {
+        call_release(env, &calls[i]);
+    }
+    source_pool_close(pool, set_done, arg);
+}
+
+static void close_client(void)
+{
+    done = false;
+    sim_node_call(node, 0, call_close, NULL);
+    ck_assert(done || sim_run_while_not(sim, is_done, NULL, SIM_S));
+    source_pool_free(pool);
+    client = NULL;
+}
+
+static void teardown(void)
+{
+    if (client != NULL) {
+        close_client();
+    }
+    sim_free(sim);
+}
+
+START_TEST(test_invalid_settings_are_named_but_not_quoted)
+{
+    static const char *const invalid[] = {
+        "bootstrap.servers=secret",
+        "bootstrap.servers=secret:70000",
+        "bootstrap.servers=",
+        "security.protocol=secret",
+        "sasl.mechanism=secret",
+        "sasl.jaas.config=M required password=\"secret",
+        "sasl.password=",
+        "ssl.keystore.key=secret",
+        "ssl.enabled.protocols=secret",
+        "ssl.endpoint.identification.algorithm=secret",
+        "request.timeout.ms=0",
+        "fetch.max.bytes=1secret"};
+    for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++) {
+        char why[LIMIT_LINK_REASON], key[64];
+        snprintf(key, sizeof key, "%.*s", (int)strcspn(invalid[i], "="),
+                 invalid[i]);
+        ck_assert_ptr_null(source_settings_new(
+            property,
+            PROPERTIES(invalid[i], "security.protocol=SASL_SSL", SASL,
+                       mechanisms[0], password),
+            why, sizeof why));
+        ck_assert_msg(strstr(why, key) != NULL && strstr(why, "secret") == NULL,
+                      "%s", why);
+    }
+}
+END_TEST
+
+START_TEST(test_negotiates_versions_and_learns_brokers)
+{
+    source.old = _i;
+    open_client(
+        PROPERTIES("bootstrap.servers=source:1, PLAINTEXT://source:9001"));
+    expect_call(2, ERR_NOT_FOUND, "no valid address");
+    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+    ck_assert_int_eq(calls->version, _i ? 7 : 13);
+    calls->min_version = 8;
+    expect_call(2, _i ? ERR_UNSUPPORTED : ERR_OK, "");
+}
+END_TEST
+
+static void advertise_bad_host(int16_t api, void *response)
+{
+    if (api == API_METADATA) {
+        ((struct metadata_response *)response)->brokers[1].host =
+            WIRE_STR("source\nERROR");
+    }
+}
+
+START_TEST(test_ignores_an_invalid_broker_address)
+{
+    source.edit = advertise_bad_host;
+    open_client(PROPERTIES(""));
+    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+    expect_call(2, ERR_NOT_FOUND, "no valid address");
+}
+END_TEST
+
+START_TEST(test_backs_off_and_recovers)
+{
+    open_client(PROPERTIES(""));
+    sim_node_crash(source.node, SIM_KILL);
+    uint64_t begun = sim_now_ns(sim);
+    for (int i = 0; i < 16; i++) {
+        expect_call(SOURCE_ANY_BROKER, ERR_UNREACHABLE,
+                    "source:9001 cannot be reached");
+    }
+    ck_assert_uint_gt(sim_now_ns(sim) - begun, 11 * SIM_S);
+    ck_assert_uint_lt(sim_now_ns(sim) - begun, 15 * SIM_S);
+    sim_node_restart(source.node);
+    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+}
+END_TEST
+
+START_TEST(test_reauthenticates_on_the_same_connection)
+{
+    source.needs_login = true;
+    source.login_lifetime_ms = 5000;
+    open_client(PROPERTIES(
+        "security.protocol=SASL_PLAINTEXT", mechanisms[_i],
+        "sasl.jaas.config=M required username=link password='correct-horse';"));
+    for (int i = 0; i < 10; i++) {
+        expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+        sim_run_for(sim, 1100 * SIM_MS);
+    }
+    ck_assert_uint_eq(source.n_connections, 1);
+    ck_assert_uint_eq(source.n_logins, 3);
+}
+END_TEST
+
+START_TEST(test_wrong_password_is_not_repeated)
+{
+    open_client(PROPERTIES(SASL, mechanisms[_i], "sasl.password=secret"));
+    expect_call(SOURCE_ANY_BROKER, ERR_REFUSED, "SASL_AUTHENTICATION_FAILED");
+    ck_assert_ptr_null(strstr(calls->why, "secret"));
+}
+END_TEST
+
+static void accept_any_proof(int16_t api, void *response)
+{
+    if (api == API_SASL_AUTHENTICATE) {
+        ((struct sasl_authenticate_response *)response)->error_code = 0;
+    }
+}
+
+START_TEST(test_scram_checks_the_source)
+{
+    source.edit = accept_any_proof;
+    open_client(PROPERTIES(SASL, mechanisms[1], "sasl.password=unknown"));
+    expect_call(SOURCE_ANY_BROKER, ERR_REFUSED, "wrong SCRAM signature");
+    source.scram_iterations = LIMIT_SOURCE_SCRAM_ITERATIONS + 1;
+    expect_call(SOURCE_ANY_BROKER, ERR_REFUSED, "invalid SCRAM challenge");
+}
+END_TEST
+
+static const struct damage {
+    int16_t api;
+    uint8_t at, value;
+    enum err status;
+    const char *why;
+} damages[] = {
+    {API_API_VERSIONS, 0, 0x15, ERR_INVALID, "security.protocol"},
+    {API_METADATA, 0, 0xff, ERR_TOO_LARGE, "the limit"},
+    {API_METADATA, 1, 1, ERR_TIMEOUT, "request.timeout.ms"},
+    {API_METADATA, 3, 20, ERR_INVALID, "unusable"},   /* cut short */
+    {API_METADATA, 7, 99, ERR_INVALID, "unusable"},   /* correlation id */
+    {API_METADATA, 13, 127, ERR_INVALID, "unusable"}, /* number of brokers */
+};
+static const struct damage *damage;
+
+static void apply_damage(int16_t api, struct buffer *frame)
+{
+    if (api == damage->api) {
+        frame->data[damage->at] = damage->value;
+    }
+}
+
+START_TEST(test_bad_frame_fails_one_call)
+{
+    damage = &damages[_i];
+    source.tamper = apply_damage;
+    open_client(PROPERTIES(""));
+    expect_call(SOURCE_ANY_BROKER, damage->status, damage->why);
+    source.tamper = NULL;
+    expect_call(SOURCE_ANY_BROKER, ERR_OK, "");
+}
+END_TEST
+
+static void pad_to_24_mib(int16_t api, struct buffer *frame)
+{
+    size_t more = (24 << 20) + 4 - frame->size;
+    if (api == API_METADATA) {
+        memset(buffer_reserve(frame, more), 0, more);
+        buffer_added(frame, more);
+        memcpy(frame->data, (uint8_t[]){1, 0x80, 0, 0}, 4);
+    }
+}
+
+START_TEST(test_responses_wait_for_memory)
+{
+    source.tamper = pad_to_24_mib;
+    open_client(PROPERTIES(""));
+    for (int i = 0; i < 3; i++) {
+        send_metadata(&calls[i], SOURCE_ANY_BROKER);
+        ck_assert(sim_run_while_not(sim, is_done, NULL, 20 * SIM_S) == (i < 2));
+    }
+    ck_assert_uint_lt(sim_node_bytes(node), LIMIT_SOURCE_MEMORY);
+    sim_node_call(node, 0, call_release, &calls[0]);
+    ck_assert(sim_run_while_not(sim, is_done, NULL, 20 * SIM_S));
+    ck_assert_int_eq(calls[2].status, ERR_OK);
+}
+END_TEST
+
+START_TEST(test_can_be_freed_at_every_step_of_a_login)
+{
+    bool completed = false;
+    size_t bytes = 0;
+    for (int n = 0; !completed; n++) {
+        open_client(PROPERTIES(SASL, mechanisms[1], password));
+        send_metadata(calls, SOURCE_ANY_BROKER);
+        for (int i = 0; i < n && !done; i++) {
+            sim_step(sim);
+        }
+        completed = done;
+        close_client();
+        sim_run_for(sim, SIM_S);
+        bytes = n == 0 ? sim_node_bytes(node) : bytes;
+        ck_assert_uint_eq(sim_node_bytes(node), bytes);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("link_client");
+    TCase *tc = tcase_create("all");
+    tcase_set_timeout(tc, 120);
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_test(tc, test_invalid_settings_are_named_but_not_quoted);
+    tcase_add_loop_test(tc, test_negotiates_versions_and_learns_brokers, 0, 2);
+    tcase_add_test(tc, test_ignores_an_invalid_broker_address);
+    tcase_add_test(tc, test_backs_off_and_recovers);
+    tcase_add_loop_test(tc, test_reauthenticates_on_the_same_connection, 0, 3);
+    tcase_add_loop_test(tc, test_wrong_password_is_not_repeated, 0, 3);
+    tcase_add_test(tc, test_scram_checks_the_source);
+    tcase_add_loop_test(tc, test_bad_frame_fails_one_call, 0, 6);
+    tcase_add_test(tc, test_responses_wait_for_memory);
+    tcase_add_test(tc, test_can_be_freed_at_every_step_of_a_login);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -1,0 +1,575 @@
+/* A broker mirrors a scripted source that changes leaders, trims, truncates and
+ * misbehaves. Loop tests run against a current source (0) and Kafka 2.1 (1). */
+#include <check.h>
+#include <stdlib.h>
+
+#include "jepsen/support/random.h"
+#include "tests/unit/support/link/linked_broker.h"
+
+static struct linked_broker w;
+static struct script_log *const log0 = &w.source.logs[0];
+static struct script_log *const log1 = &w.source.logs[1];
+
+static void setup(void)
+{
+    linked_start(&w, 1);
+}
+
+static void teardown(void)
+{
+    linked_finish(&w);
+}
+
+static void append(struct script_log *log, int n)
+{
+    while (n-- > 0) {
+        script_append(log, 1);
+    }
+}
+
+/* ---- expectations -------------------------------------------------------- */
+static bool is_caught_up(void *arg)
+{
+    const struct script_log *log = arg;
+    int32_t partition = (int32_t)(log - log0);
+    struct fetcher_status s = linked_status(&w, partition);
+    return s.state == FETCHER_MIRRORING && s.mirror_end == log->end &&
+           s.lag_ms == 0 &&
+           partition_log_start(linked_partition(&w, partition)).v == log->start;
+}
+
+struct comparison {
+    struct partition *partition;
+    const struct script_batch *batch;
+    struct partition_fetch fetch;
+    bool done;
+};
+
+static void compare(struct partition_fetch *fetch)
+{
+    struct comparison *c = fetch->arg;
+    struct buffer expected = {0}, stored = {0};
+    script_batch_write(c->batch, &expected);
+    for (int i = 0; i < fetch->n_iov; i++) {
+        buffer_append(&stored, fetch->iov[i].iov_base, fetch->iov[i].iov_len);
+    }
+    ck_assert_uint_eq(stored.size, expected.size);
+    ck_assert_mem_eq(stored.data, expected.data, expected.size);
+    buffer_free(&expected);
+    buffer_free(&stored);
+    partition_fetch_release(fetch);
+    c->done = true;
+}
+
+static void call_compare(struct env *env, void *arg)
+{
+    struct comparison *c = arg;
+    (void)env;
+    c->fetch = (struct partition_fetch){.offset = {c->batch->end - 1},
+                                        .max_bytes = 1,
+                                        .at_least_one = true,
+                                        .current_leader_epoch = -1,
+                                        .last_fetched_epoch = -1,
+                                        .from_follower_ok = true,
+                                        .cb = compare,
+                                        .arg = c};
+    if (partition_fetch(c->partition, &c->fetch)) {
+        compare(&c->fetch);
+    }
+}
+
+/* The same start, end and bytes. */
+static void expect_mirrored(struct script_log *log)
+{
+    int32_t partition = (int32_t)(log - log0);
+    bool caught_up = sim_run_while_not(w.sim, is_caught_up, log, 60 * SIM_S);
+    struct fetcher_status s = linked_status(&w, partition);
+    ck_assert_msg(caught_up, "state %d at offset %ld: %s", s.state,
+                  (long)s.mirror_end, s.reason);
+    for (int i = 0; i < log->n_batches; i++) {
+        struct comparison c = {linked_partition(&w, partition),
+                               .batch = &log->batches[i]};
+        if (c.batch->end > log->start) {
+            sim_node_call(w.node, 0, call_compare, &c);
+            while (!c.done && sim_step(w.sim)) {
+            }
+        }
+    }
+}
+
+static bool has_status(void *arg)
+{
+    const struct fetcher_status *expected = arg;
+    struct fetcher_status s = linked_status(&w, 0);
+    return s.state == expected->state &&
+           strstr(s.reason, expected->reason) != NULL;
+}
+
+/* Of partition 0. */
+static struct fetcher_status expect_status(enum fetcher_state state,
+                                           const char *reason)
+{
+    struct fetcher_status s = {.state = state, .reason = reason};
+    bool reached = sim_run_while_not(w.sim, has_status, &s, 120 * SIM_S);
+    s = linked_status(&w, 0);
+    ck_assert_msg(reached, "expected \"%s\"; state %d: %s", reason, s.state,
+                  s.reason);
+    return s;
+}
+
+/* Both partitions have offsets 0 to 9. */
+static void mirror_ten(bool old, const char *link_settings)
+{
+    w.source.old = old;
+    append(log0, 10);
+    append(log1, 10);
+    linked_mirror(&w, link_settings, "");
+    expect_mirrored(log0);
+    expect_mirrored(log1);
+    sim_run_for(w.sim, 2 * SIM_S);
+}
+
+static void pause_link(void)
+{
+    linked_change(&w, LINK_PAUSE, "");
+    sim_run_for(w.sim, SIM_S);
+}
+
+/* ---- copying ------------------------------------------------------------- */
+START_TEST(test_sparse_batches_and_gaps_keep_their_offsets)
+{
+    mirror_ten(_i, "max.partition.fetch.bytes=240");
+    ck_assert_int_eq(w.source.fetch_version, _i ? 10 : 16);
+    for (int i = 1; i < 50; i++) {
+        log0->end += i % 3 == 0 ? INT64_C(3) << 30 : i % 3 - 1;
+        script_append(log0, i);
+    }
+    expect_mirrored(log0);
+}
+END_TEST
+
+START_TEST(test_follows_source_leaders)
+{
+    mirror_ten(_i, "");
+    log0->leader = -1;
+    expect_status(FETCHER_UNAVAILABLE, "no leader");
+    for (int i = 0; i < 4; i++) {
+        log0->leader = 2 - i % 2;
+        log0->epoch += 700;
+        append(log0, 3);
+        expect_mirrored(log0);
+    }
+}
+END_TEST
+
+START_TEST(test_continues_after_power_loss)
+{
+    mirror_ten(_i, "max.partition.fetch.bytes=100");
+    for (uint64_t i = 0; i < 5; i++) {
+        append(log0, 40);
+        sim_run_for(w.sim, (10 + 3 * i) * SIM_MS);
+        linked_restart(&w, SIM_RANDOM);
+        expect_mirrored(log0);
+    }
+}
+END_TEST
+
+START_TEST(test_fetches_ahead_of_a_stalled_disk_within_a_bound)
+{
+    mirror_ten(false, "max.partition.fetch.bytes=1");
+    size_t before = sim_node_bytes(w.node);
+    unsigned n_full = w.source.n_full_fetches;
+    sim_disk_stall(w.node, sim_now_ns(w.sim) + 2 * SIM_S);
+    for (int i = 0; i < 100; i++) {
+        script_append(log0, 1)->value_size = 400000;
+    }
+    sim_run_for(w.sim, 1900 * SIM_MS);
+    ck_assert_uint_lt(sim_node_bytes(w.node), before + (24 << 20));
+    struct fetcher_status s = linked_status(&w, 0);
+    ck_assert_int_eq(s.lag_records, 100);
+    ck_assert_int_ge(s.lag_ms, 1800);
+    expect_mirrored(log0);
+    ck_assert_uint_eq(w.source.n_full_fetches, n_full);
+}
+END_TEST
+
+START_TEST(test_sessions_are_used_lost_and_denied)
+{
+    mirror_ten(_i, "");
+    w.source.n_fetches = w.source.n_full_fetches = 0;
+    sim_run_for(w.sim, 30 * SIM_S);
+    ck_assert_uint_eq(w.source.n_full_fetches, 0);
+    ck_assert_uint_le(w.source.n_fetches, 61);
+    ck_assert_int_le(linked_status(&w, 0).source_age_ms, 600);
+    sim_net_delay(w.sim, NULL, NULL, 50 * SIM_MS, 51 * SIM_MS);
+    for (int i = 0; i < 4; i++) {
+        append(log0, 1);
+        expect_mirrored(log0);
+        w.source.session_id++; /* while the next request is on its way */
+        w.source.no_sessions = i > 1;
+    }
+    ck_assert_uint_ge(w.source.n_full_fetches, 3);
+}
+END_TEST
+
+START_TEST(test_honors_throttling)
+{
+    mirror_ten(false, "");
+    w.source.n_fetches = 0;
+    w.source.throttle_ms = 2000;
+    append(log0, 1);
+    sim_run_for(w.sim, 10 * SIM_S);
+    ck_assert_uint_le(w.source.n_fetches, 5);
+    ck_assert_int_ge(linked_status(&w, 0).lag_ms, 10000);
+    w.source.throttle_ms = 0;
+    expect_mirrored(log0);
+}
+END_TEST
+
+/* ---- trims --------------------------------------------------------------- */
+START_TEST(test_starts_inside_the_first_batch)
+{
+    w.source.old = _i;
+    log0->end = 5000;
+    log0->start = 5003;
+    script_append(log0, 10);
+    log1->start = log1->end = 77;
+    linked_mirror(&w, "", "");
+    expect_mirrored(log0);
+    expect_mirrored(log1);
+    ck_assert_int_eq(linked_status(&w, 0).skipped_offsets, 0);
+}
+END_TEST
+
+START_TEST(test_trim_of_an_idle_source_is_followed)
+{
+    mirror_ten(_i, "");
+    log0->start = 4;
+    expect_mirrored(log0);
+    log0->start = 10;
+    expect_mirrored(log0);
+}
+END_TEST
+
+START_TEST(test_trim_after_leader_changes_is_exact)
+{
+    mirror_ten(_i, "");
+    log0->leader = 2;
+    log0->epoch++;
+    log0->start = 6;
+    linked_restart(&w, SIM_KILL);
+    sim_run_for(w.sim, 20 * SIM_S);
+    expect_mirrored(log0);
+}
+END_TEST
+
+START_TEST(test_trim_past_the_mirror_is_reported)
+{
+    mirror_ten(_i, "");
+    pause_link();
+    append(log0, 15);
+    log0->start = 25;
+    linked_change(&w, LINK_RESUME, "");
+    expect_mirrored(log0);
+    ck_assert_int_eq(
+        expect_status(FETCHER_MIRRORING, "deleted records").skipped_offsets,
+        15);
+    append(log0, 1);
+    expect_mirrored(log0);
+}
+END_TEST
+
+START_TEST(test_possibly_missed_tombstones_fault_the_partition)
+{
+    append(log0, 10);
+    append(log1, 10);
+    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
+    sim_run_for(w.sim, 80 * SIM_S);
+    script_append(log0, 5);
+    expect_mirrored(log0);
+    pause_link();
+    sim_run_for(w.sim, 80 * SIM_S);
+    script_append(log0, 5);
+    append(log1, 5);
+    linked_change(&w, LINK_RESUME, "");
+    expect_status(FETCHER_FAULTED, "missed tombstones");
+    expect_mirrored(log1);
+    pause_link();
+    linked_change(&w, LINK_RESUME, "");
+    expect_mirrored(log0);
+}
+END_TEST
+
+/* ---- another log --------------------------------------------------------- */
+START_TEST(test_unclean_election_faults_the_partition)
+{
+    mirror_ten(_i, "");
+    script_truncate(log0, 7);
+    log0->epoch++;
+    append(log0, 20);
+    expect_status(FETCHER_FAULTED, "truncated to offset 7");
+    linked_restart(&w, SIM_KILL);
+    ck_assert_int_eq(
+        expect_status(FETCHER_FAULTED, "truncated to offset 7").mirror_end, 10);
+    append(log1, 1);
+    expect_mirrored(log1);
+}
+END_TEST
+
+START_TEST(test_truncation_within_an_epoch_faults_the_partition)
+{
+    mirror_ten(_i, "");
+    script_truncate(log0, 3);
+    expect_status(FETCHER_FAULTED, "truncated to offset 3");
+    append(log0, 20);
+    sim_run_for(w.sim, 30 * SIM_S);
+    ck_assert_int_eq(linked_status(&w, 0).mirror_end, 10);
+}
+END_TEST
+
+START_TEST(test_recreated_topic_is_not_copied)
+{
+    mirror_ten(_i, "");
+    w.source.topic_id.b[0]++;
+    script_truncate(log0, 0);
+    log0->epoch = _i ? 0 : log0->epoch;
+    append(log0, 20);
+    ck_assert_int_eq(
+        expect_status(_i ? FETCHER_FAULTED : FETCHER_UNAVAILABLE, "recreated")
+            .mirror_end,
+        10);
+}
+END_TEST
+
+START_TEST(test_recreation_without_topic_ids_is_found_by_content)
+{
+    mirror_ten(true, "");
+    pause_link();
+    script_truncate(log0, 0);
+    for (int i = 0; i < 20; i++) {
+        script_append(log0, 1)->timestamp = 12345;
+    }
+    linked_restart(&w, SIM_KILL);
+    linked_change(&w, LINK_RESUME, "");
+    ck_assert_int_eq(
+        expect_status(FETCHER_FAULTED, "other records at offset 9").mirror_end,
+        10);
+    expect_mirrored(log1);
+}
+END_TEST
+
+START_TEST(test_another_cluster_is_not_copied)
+{
+    mirror_ten(_i, "");
+    sim_node_crash(w.source.node, SIM_KILL);
+    expect_status(FETCHER_UNAVAILABLE, "cannot be reached");
+    w.source.cluster_id = "other";
+    append(log0, 1);
+    sim_node_restart(w.source.node);
+    ck_assert_int_eq(
+        expect_status(FETCHER_UNAVAILABLE, "another cluster").mirror_end, 10);
+}
+END_TEST
+
+/* ---- pause and failover -------------------------------------------------- */
+START_TEST(test_response_after_a_pause_is_dropped)
+{
+    mirror_ten(_i, "");
+    w.source.holds_fetches = true;
+    append(log0, 5);
+    log0->start = 2;
+    linked_change(&w, LINK_PAUSE, "");
+    w.source.holds_fetches = false;
+    sim_run_for(w.sim, 5 * SIM_S);
+    struct fetcher_status s = expect_status(FETCHER_PAUSED, "");
+    ck_assert(s.mirror_end == 10 && s.source_end == 10 && s.source_start == 0);
+    ck_assert_int_ge(s.lag_ms, 5000);
+    ck_assert_uint_eq(sim_net_connections(w.sim, w.node, w.source.node), 0);
+    linked_change(&w, LINK_RESUME, "");
+    expect_mirrored(log0);
+}
+END_TEST
+
+START_TEST(test_response_from_before_a_resume_is_dropped)
+{
+    mirror_ten(_i, "");
+    sim_net_cut(w.sim, w.source.node, w.node);
+    append(log0, 5);
+    pause_link();
+    script_truncate(log0, 10);
+    linked_change(&w, LINK_RESUME, "");
+    sim_run_for(w.sim, SIM_S);
+    sim_net_heal_all(w.sim);
+    sim_run_for(w.sim, 10 * SIM_S);
+    expect_mirrored(log0);
+}
+END_TEST
+
+START_TEST(test_failover_does_not_wait_for_a_silent_source)
+{
+    mirror_ten(false, "");
+    w.source.holds_fetches = true;
+    append(log0, 5);
+    sim_run_for(w.sim, 10 * SIM_S);
+    struct fetcher_status s = linked_status(&w, 0);
+    ck_assert(s.source_end == 10 && s.source_age_ms >= 10000 &&
+              s.lag_ms >= 10000);
+    uint64_t begun = sim_now_ns(w.sim);
+    linked_change(&w, LINK_FAILOVER, "");
+    expect_status(FETCHER_WRITABLE, "");
+    ck_assert_uint_lt(sim_now_ns(w.sim) - begun, SIM_S);
+    w.source.holds_fetches = false;
+    sim_run_for(w.sim, 5 * SIM_S);
+    ck_assert_int_eq(linked_status(&w, 0).mirror_end, 10);
+}
+END_TEST
+
+/* ---- misbehavior --------------------------------------------------------- */
+static int misbehavior;
+static const char *const symptoms[] = {"CRC",
+                                       "omitted",
+                                       "impossible offsets",
+                                       "TOPIC_AUTHORIZATION_FAILED",
+                                       "OFFSET_OUT_OF_RANGE",
+                                       "UNKNOWN_SERVER_ERROR",
+                                       "does not return them"};
+
+static void misbehave(int16_t api, void *response)
+{
+    struct fetch_response *r = response;
+    if (api != API_FETCH || r->n_responses == 0 ||
+        r->responses->partitions->records.n <= 0) {
+        return;
+    }
+    struct fetch_response_partition *p = r->responses->partitions;
+    if (misbehavior == 0) {
+        ((uint8_t *)(uintptr_t)p->records.p)[70] ^= 1;
+    } else if (misbehavior == 1) {
+        p->partition_index = -5;
+        r->session_id = 0;
+    } else if (misbehavior == 2) {
+        p->log_start_offset = INT64_MAX;
+    } else if (misbehavior == 3) {
+        p->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    } else if (misbehavior == 4) {
+        p->error_code = KAFKA_OFFSET_OUT_OF_RANGE;
+    } else if (misbehavior == 5) {
+        r->error_code = KAFKA_UNKNOWN_SERVER_ERROR;
+    } else {
+        p->records.n = 65;
+    }
+}
+
+START_TEST(test_bad_responses_are_reported_and_retried_slowly)
+{
+    mirror_ten(false, "max.partition.fetch.bytes=100");
+    misbehavior = _i;
+    w.source.edit = misbehave;
+    append(log0, 5);
+    expect_status(_i == 6 ? FETCHER_MIRRORING : FETCHER_UNAVAILABLE,
+                  symptoms[_i]);
+    w.source.n_fetches = 0;
+    sim_run_for(w.sim, 10 * SIM_S);
+    ck_assert_uint_lt(w.source.n_fetches, _i == 6 ? 1100 : 100);
+    ck_assert_int_eq(linked_status(&w, 0).mirror_end, 10);
+    w.source.edit = NULL;
+    expect_mirrored(log0);
+}
+END_TEST
+
+static void inflate_large_frames(int16_t api, struct buffer *frame)
+{
+    if (api == API_FETCH && frame->size > 50000) {
+        frame->data[0] = 0x10;
+    }
+}
+
+START_TEST(test_oversized_batch_faults_only_its_partition)
+{
+    mirror_ten(_i, "");
+    w.source.tamper = inflate_large_frames;
+    script_append(log0, 1)->value_size = 50000;
+    append(log1, 5);
+    expect_status(FETCHER_FAULTED, "offset 10 exceeds");
+    expect_mirrored(log1);
+}
+END_TEST
+
+static void damage_randomly(int16_t api, struct buffer *frame)
+{
+    struct prng *prng = sim_prng(w.sim);
+    (void)api;
+    if (prng_below(prng, 4) == 0) {
+        frame->data[prng_below(prng, frame->size)] =
+            (uint8_t)prng_below(prng, 256);
+    }
+}
+
+/* The teardown checks that the broker still stops, and holds no responses. */
+START_TEST(test_survives_random_bytes)
+{
+    mirror_ten(_i % 2, "request.timeout.ms=200");
+    prng_seed(sim_prng(w.sim), (uint64_t)_i);
+    w.source.tamper = damage_randomly;
+    for (int i = 0; i < 200; i++) {
+        append(i % 2 ? log0 : log1, 1);
+        sim_run_for(w.sim, 100 * SIM_MS);
+    }
+}
+END_TEST
+
+START_TEST(test_new_password_takes_effect)
+{
+    w.source.needs_login = true;
+    append(log0, 1);
+    linked_mirror(&w,
+                  "security.protocol=SASL_PLAINTEXT sasl.mechanism=PLAIN "
+                  "sasl.username=link sasl.password=wrong",
+                  "");
+    expect_status(FETCHER_UNAVAILABLE, "SASL_AUTHENTICATION_FAILED");
+    linked_change(&w, LINK_UPDATE, "sasl.password=" SCRIPT_PASSWORD);
+    expect_mirrored(log0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("link_fetcher");
+    TCase *tc = tcase_create("all");
+    tcase_set_timeout(tc, 120);
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_add_loop_test(tc, test_sparse_batches_and_gaps_keep_their_offsets, 0,
+                        2);
+    tcase_add_loop_test(tc, test_follows_source_leaders, 0, 2);
+    tcase_add_loop_test(tc, test_continues_after_power_loss, 0, 2);
+    tcase_add_test(tc, test_fetches_ahead_of_a_stalled_disk_within_a_bound);
+    tcase_add_loop_test(tc, test_sessions_are_used_lost_and_denied, 0, 2);
+    tcase_add_test(tc, test_honors_throttling);
+    tcase_add_loop_test(tc, test_starts_inside_the_first_batch, 0, 2);
+    tcase_add_loop_test(tc, test_trim_of_an_idle_source_is_followed, 0, 2);
+    tcase_add_loop_test(tc, test_trim_after_leader_changes_is_exact, 0, 2);
+    tcase_add_loop_test(tc, test_trim_past_the_mirror_is_reported, 0, 2);
+    tcase_add_test(tc, test_possibly_missed_tombstones_fault_the_partition);
+    tcase_add_loop_test(tc, test_unclean_election_faults_the_partition, 0, 2);
+    tcase_add_loop_test(
+        tc, test_truncation_within_an_epoch_faults_the_partition, 0, 2);
+    tcase_add_loop_test(tc, test_recreated_topic_is_not_copied, 0, 2);
+    tcase_add_loop_test(tc, test_another_cluster_is_not_copied, 0, 2);
+    tcase_add_loop_test(tc, test_response_after_a_pause_is_dropped, 0, 2);
+    tcase_add_loop_test(tc, test_response_from_before_a_resume_is_dropped, 0,
+                        2);
+    tcase_add_test(tc, test_failover_does_not_wait_for_a_silent_source);
+    tcase_add_loop_test(tc, test_bad_responses_are_reported_and_retried_slowly,
+                        0, 7);
+    tcase_add_loop_test(tc, test_oversized_batch_faults_only_its_partition, 0,
+                        2);
+    tcase_add_loop_test(tc, test_survives_random_bytes, 0, 10);
+    tcase_add_test(tc, test_new_password_takes_effect);
+    tcase_add_test(tc, test_recreation_without_topic_ids_is_found_by_content);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
