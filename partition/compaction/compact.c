@@ -76,6 +76,9 @@ static void source_close(struct source *s)
 /* ---- the map ------------------------------------------------------------- */
 static bool is_aborted(const struct compact *c, const struct side_entry *e)
 {
+    if (aborted_is_empty(&c->aborted)) {
+        return false;
+    }
     const struct aborted_transaction *list = c->aborted.items + c->aborted.from;
     size_t low = 0, high = c->aborted.count;
     while (low < high) { /* the last one that began before, of that producer */
@@ -487,12 +490,11 @@ static void set_marker_horizon(struct compact *c, struct side_entry *e,
     struct batch_rewriter *w = &c->out->rewriter;
     struct batch_records r;
     struct batch_record record;
-    int64_t horizon;
     size_t size;
     if (batch_records_open(&r, *batch, e->size, e->size) == ERR_OK &&
         batch_records_next(&r, &record) &&
-        !__builtin_add_overflow(c->now_ms, c->delete_retention_ms, &horizon)) {
-        batch_rewrite_begin(w, &r.header, horizon);
+        c->delete_retention_ms <= INT64_MAX - c->now_ms) {
+        batch_rewrite_begin(w, &r.header, c->now_ms + c->delete_retention_ms);
         batch_rewrite_keep_transaction(w, &r.header);
         if (batch_rewrite_keep(w, &record) &&
             batch_rewrite_finish(w, batch, &size) == ERR_OK) {

@@ -265,7 +265,10 @@ static bool skip(struct copy_job *job)
     struct mirror_entry entry = {.kind = MIRROR_ENTRY_SKIP,
                                  .offset = job->copy->log_start,
                                  .forget = PRODUCER_IDS_ALL};
-    if (entry.offset.v <= p->end.v) {
+    /* An empty source's start is recorded too, so that a later one counts. */
+    bool is_first = p->end.v == 0 && job->copy->size == 0 &&
+                    entry.offset.v > mirror_committed(&p->mirror).skipped_to.v;
+    if (entry.offset.v <= p->end.v && !is_first) {
         job->stage = COPY_STAGE_RECORDS;
         return true;
     }

@@ -7,8 +7,9 @@ static void count_skipped(struct mirror_log *log, kafka_offset end,
                           kafka_offset to)
 {
     int64_t from = end.v > log->skipped_to.v ? end.v : log->skipped_to.v;
-    if (to.v > from) {
-        log->skipped += from > 0 ? to.v - from : 0;
+    bool is_new = end.v == 0 && log->skipped_to.v < 0;
+    if (to.v >= from) {
+        log->skipped += is_new ? 0 : to.v - from;
         log->skipped_to = to;
     }
     log->last_epoch = -1;
@@ -21,7 +22,8 @@ void mirror_log_step(struct mirror_log *log, const struct mirror_entry *entry,
         case MIRROR_ENTRY_BEGIN:
             *log = (struct mirror_log){.phase = MIRROR_PHASE_COPYING,
                                        .last_epoch = entry->epoch,
-                                       .version = entry->version};
+                                       .version = entry->version,
+                                       .skipped_to = {-1}};
             break;
         case MIRROR_ENTRY_SKIP:
             count_skipped(log, end, entry->offset);

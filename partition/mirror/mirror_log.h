@@ -39,7 +39,7 @@ struct mirror_log {
     uint64_t version; /* older metadata cannot change the phase */
     kafka_offset fork;
     int64_t skipped;
-    kafka_offset skipped_to; /* no offset is counted twice */
+    kafka_offset skipped_to; /* of the last SKIP; -1 before the first */
 };
 
 /* Advances the state over an entry before which the log ends at `end`. */

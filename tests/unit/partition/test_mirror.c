@@ -52,13 +52,22 @@ static void end_mirror(void)
     sim_run_for(sim, SIM_S);
 }
 
+static bool has_leader(void *arg)
+{
+    (void)arg;
+    return leader() != NULL;
+}
+
 static void setup(void)
 {
     world_begin(1);
     small_buffer = true;
     config.mirror.forget = PRODUCER_IDS_ALL;
     world_start();
+    const struct node *before = leader();
     set_goal(MIRROR_GOAL_COPY);
+    ck_assert(sim_run_while_not(sim, has_leader, NULL, 40 * SIM_MS));
+    ck_assert(leader() == before); /* it has raised its term */
 }
 
 static void teardown(void)
@@ -250,6 +259,7 @@ START_TEST(test_mirror__replaces_control_batches_that_are_no_markers)
     ADD(.offset = 3, .span = 1, .producer = 9, .attributes = control);
     ck_assert_int_eq(copy_next(), COPY_DIVERGED);
     ck_assert_int_eq(position().end.v, 3);
+    sim_run_for(sim, SIM_S);
     ck_assert_int_eq(stored_at(0).header.attributes, 0);
     ck_assert_int_eq(stored_at(1).header.record_count, 0);
 }
@@ -288,6 +298,14 @@ START_TEST(test_mirror__follows_the_log_start_and_not_retention)
     ck_assert_int_eq(position().skipped, 95);
     ck_assert_int_eq(partition_last_stable(leader()->p).v, 203);
     ck_assert_int_eq(stored_at(200).header.record_count, 3);
+}
+END_TEST
+
+START_TEST(test_mirror__counts_what_an_empty_mirror_missed)
+{
+    ck_assert_int_eq(copy_next(), COPY_OK);
+    ck_assert_int_eq(COPY(.log_start = {30}), COPY_OK);
+    ck_assert_int_eq(position().skipped, 30);
 }
 END_TEST
 
@@ -371,16 +389,9 @@ static void call_delete_and_mark(struct env *env, void *arg)
     partition_end_transaction(leader()->p, &marker);
 }
 
-static bool has_leader(void *arg)
-{
-    (void)arg;
-    return leader() != NULL;
-}
-
 START_TEST(test_mirror__rejects_clients_also_before_it_begins)
 {
     int rejected = 0;
-    ck_assert(sim_run_while_not(sim, has_leader, NULL, SIM_S));
     ck_assert_int_eq(position().phase, MIRROR_PHASE_NONE);
     ck_assert_int_eq(produce_first(), -KAFKA_POLICY_VIOLATION);
     sim_run_for(sim, SIM_S);
@@ -466,6 +477,7 @@ static void check_all_copying(int64_t end, int32_t epoch)
 START_TEST(test_mirror__truncation_undoes_the_fork)
 {
     ck_assert_int_eq(copy_next(), COPY_OK);
+    sim_run_for(sim, 10 * SIM_S);
     ck_assert(leader() == &nodes[0]);
     crash(&nodes[1], SIM_DROP_ALL);
     crash(&nodes[2], SIM_DROP_ALL);
@@ -547,6 +559,7 @@ int main(void)
     tcase_add_test(tc, test_mirror__state_transfer_carries_it);
     tcase_add_test(tc,
                    test_mirror__compaction_keeps_markers_for_delete_retention);
+    tcase_add_test(tc, test_mirror__counts_what_an_empty_mirror_missed);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
