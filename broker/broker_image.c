@@ -62,6 +62,9 @@ static void image_changed(void *arg, const struct image_change *change)
         case IMAGE_TOPIC_DELETED:
             shard_partitions_delete(s, change->topic);
             break;
+        case IMAGE_TOPIC_RENAMED:
+            shard_partitions_renamed(s, change->topic);
+            break;
         case IMAGE_TOPIC_CONFIG:
             shard_partitions_configure(s, change->topic);
             break;

@@ -111,6 +111,8 @@ void shard_partition_open(struct broker_shard *s,
 /* The topic is deleted, and its replicas with it, a few at a time. */
 void shard_partitions_delete(struct broker_shard *s,
                              const struct image_topic *topic);
+void shard_partitions_renamed(struct broker_shard *s,
+                              const struct image_topic *topic);
 /* The image of every shard is as new as the cluster's was at this start. */
 void shard_partitions_caught_up(struct broker *b);
 /* A replica that is closed, and wanted no more: it is opened, so that whoever

@@ -13,6 +13,7 @@
 #include "broker/disk/relocations.h"
 #include "broker/peers/peer_status.h"
 #include "broker/peers/transaction_calls.h"
+#include "metadata/image/topic_history.h"
 
 #define STOP_TRANSFER_MS 5000
 #define STOP_POLL_MS 10
@@ -178,7 +179,7 @@ static bool delete_one(struct shard_partition *sp, int *begun)
 {
     struct broker_shard *s = sp->shard;
     if (!group_role(partition_group(sp->partition)).is_leader ||
-        image_topic_by_id(s->image, &sp->id.topic) != NULL) {
+        image_stored_topic(s->image, &sp->id.topic) != NULL) {
         return false;
     }
     if (*begun < STOP_TRANSFERS_AT_ONCE) {

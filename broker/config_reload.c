@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "metadata/image/config_effective.h"
+#include "metadata/image/topic_history.h"
 
 struct visit {
     struct env_post post;
@@ -37,7 +38,7 @@ const char *broker_setting(const struct broker *b, const char *key)
 void shard_topics_configure(struct broker_shard *s)
 {
     const struct image_topic *const *topics = NULL;
-    int n = image_topics(s->image, &topics);
+    int n = image_stored_topics(s->image, &topics);
     for (int i = 0; i < n; i++) {
         shard_partitions_configure(s, topics[i]);
     }

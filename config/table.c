@@ -1321,6 +1321,9 @@ const struct config_key config_broker_table[] = {
     NO_OP("telemetry.max.bytes", INT, "1048576", true, INT64_MIN, INT32_MAX,
         NULL,
         "No effect: client telemetry (KIP-714) is not supported."),
+    DYNAMIC("topic.delete.grace.ms", LONG, "0", 0, 31536000000, NULL,
+        "How long the data of a deleted topic is kept for `flotilla topic "
+        "undelete`. It goes earlier if a disk runs low."),
     NO_OP("transaction.abort.timed.out.transaction.cleanup.interval.ms", INT,
         "10000", true, INT64_MIN, INT32_MAX, NULL,
         "No effect: a transaction is always aborted within a second of its "

@@ -259,6 +259,7 @@ static void live(void *state)
             classic_group_free(g); /* nothing is left of it */
         }
     }
+    offset_moves_schedule(gp);
     if (gp->groups != NULL) {
         log_info("coordinator",
                  "loaded the consumer groups of " OFFSETS_TOPIC
@@ -273,6 +274,7 @@ static void *begin(void *arg, struct replicated *log)
     gp->c = arg;
     gp->log = log;
     gp->index = replicated_index(log);
+    offset_moves_init(gp);
     return gp;
 }
 
@@ -280,6 +282,7 @@ static void end(void *state)
 {
     struct group_partition *gp = state;
     share_jobs_abandon(gp);
+    offset_moves_free(gp);
     while (gp->groups != NULL) {
         classic_group_free(gp->groups);
     }

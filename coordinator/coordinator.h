@@ -369,5 +369,9 @@ enum kafka_error coordinator_explain(
     const struct coordinator_explainer *explainer, void *arg);
 /* A topic was deleted: its offsets are dropped (tombstones by the leader). */
 void coordinator_topic_deleted(struct coordinator *c, const char *topic);
+/* A topic was renamed, deleted with a grace period or undeleted; such a topic
+ * was removed (offset_moves.h). */
+void coordinator_topic_renamed(struct coordinator *c);
+void coordinator_topic_purged(struct coordinator *c, const struct uuid *topic);
 
 #endif

@@ -86,8 +86,10 @@ bool coordinator_group_stats(struct coordinator *c, int32_t index,
             *left -= visit_share_topics(g, visitor, arg);
             o = g->offsets;
         } else {
-            visitor->offset(arg, bytes_text(&g->id), bytes_text(&o->topic),
-                            o->partition, o->value.offset);
+            if (!offset_is_parked(bytes_text(&o->topic))) {
+                visitor->offset(arg, bytes_text(&g->id), bytes_text(&o->topic),
+                                o->partition, o->value.offset);
+            }
             o = o->hh.next;
         }
         g = o == NULL ? g->hh.next : g;
@@ -140,7 +142,9 @@ enum kafka_error coordinator_explain(
         };
         e.committed_ms = e.committed_ms < 0 ? 0 : e.committed_ms;
         e.moved_ms = e.moved_ms < 0 ? 0 : e.moved_ms;
-        explainer->offset(arg, &e);
+        if (!offset_is_parked(e.topic)) {
+            explainer->offset(arg, &e);
+        }
     }
     return KAFKA_NONE;
 }

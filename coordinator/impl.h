@@ -8,6 +8,7 @@
 #include "base/arena.h"
 #include "base/env/env.h"
 #include "coordinator/coordinator.h"
+#include "coordinator/offset_moves.h"
 #include "coordinator/records.h"
 
 /* Owned bytes. */
@@ -77,6 +78,7 @@ struct offset_value {
     int32_t leader_epoch;
     struct bytes metadata;
     int64_t commit_timestamp_ms, expire_timestamp_ms; /* 0: none of its own */
+    struct uuid topic_id;                             /* zero: not recorded */
 };
 
 struct committed_offset {
@@ -129,6 +131,7 @@ struct group_partition {
     struct classic_group *groups; /* uthash */
     struct share_job *share_jobs; /* oldest first */
     int n_share_jobs;
+    struct offset_moves moves;
 };
 
 /* group_invariants.c: what is always true of its groups, when it is live; the

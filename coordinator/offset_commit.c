@@ -45,6 +45,7 @@ static void commit_add(const struct coordinator *c, struct replicated_write *w,
     struct offset_record r = {
         .group_id = req->group_id,
         .topic = o->topic,
+        .topic_id = offset_topic_id(c, o->topic),
         .partition = o->partition,
         .offset = o->offset,
         .leader_epoch = o->leader_epoch,
@@ -147,6 +148,10 @@ static void commit_heard(struct coordinator *c,
 
 void coordinator_commit(struct coordinator *c, struct coordinator_commit *req)
 {
+    struct group_partition *gp = NULL;
+    if (partition_live(c, req->index, &gp) == KAFKA_NONE) {
+        offset_moves_start(gp);
+    }
     commit_heard(c, req);
     req->error = KAFKA_NONE;
     req->write = (struct replicated_write){.decide = commit_decide,

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "coordinator/offsets.h"
 #include "coordinator/roster/roster.h"
+#include "metadata/image/topic_history.h"
 
 /* Of all groups of a partition; tried again at the next sweep when it is not
  * committed. */
@@ -82,7 +83,7 @@ static bool may_expire(const struct classic_group *g,
                        const struct committed_offset *o, int64_t before,
                        int64_t now)
 {
-    return offset_expired(o, before, now) &&
+    return offset_expired(o, before, now) && !offset_is_kept(g->owner->c, o) &&
            !offset_is_unstable(g->owner, bytes_text(&g->id),
                                bytes_text(&o->topic), o->partition);
 }
@@ -166,6 +167,25 @@ void offsets_expire(struct group_partition *gp)
     forgetting_begin(gp, NULL, expire_decide);
 }
 
+static bool is_of_deleted(const struct coordinator *c,
+                          const struct deleted_topics *topics,
+                          const struct committed_offset *o)
+{
+    const struct uuid *id = &o->value.topic_id;
+    struct deleted_topic *t = NULL;
+    if (!uuid_is_zero(id)) {
+        if (image_stored_topic(c->options.image, id) != NULL) {
+            return false; /* the deleted topic only had the same name */
+        }
+        const struct parked_name parked = offset_parked_name(id);
+        HASH_FIND(hh, topics->names, parked.text, strlen(parked.text), t);
+    }
+    if (t == NULL) {
+        HASH_FIND(hh, topics->names, o->topic.p, (size_t)o->topic.n, t);
+    }
+    return t != NULL;
+}
+
 static enum kafka_error topic_deleted_decide(struct replicated_write *w,
                                              const void *state)
 {
@@ -175,9 +195,7 @@ static enum kafka_error topic_deleted_decide(struct replicated_write *w,
     for (struct classic_group *g = gp->groups; g != NULL; g = g->hh.next) {
         for (struct committed_offset *o = g->offsets; o != NULL;
              o = o->hh.next) {
-            struct deleted_topic *t = NULL;
-            HASH_FIND(hh, f->topics->names, o->topic.p, (size_t)o->topic.n, t);
-            if (t != NULL) {
+            if (is_of_deleted(gp->c, f->topics, o)) {
                 offset_put_tombstone(w, g, o, now);
             }
         }
@@ -188,6 +206,7 @@ static enum kafka_error topic_deleted_decide(struct replicated_write *w,
 static void forget_topics(void *arg, void *state)
 {
     forgetting_begin(state, arg, topic_deleted_decide);
+    offset_moves_schedule(state); /* keys may have become free */
 }
 
 void offsets_forget_deleted(struct env_timer *timer)
@@ -222,4 +241,10 @@ void coordinator_topic_deleted(struct coordinator *c, const char *topic)
         memcpy(t->name, topic, size);
         HASH_ADD_KEYPTR(hh, c->deleted->names, t->name, size, t);
     }
+}
+
+void coordinator_topic_purged(struct coordinator *c, const struct uuid *topic)
+{
+    const struct parked_name parked = offset_parked_name(topic);
+    coordinator_topic_deleted(c, parked.text);
 }

@@ -71,7 +71,7 @@ struct fetch_all {
 static void fetch_add(struct fetch_all *f, struct wire_str topic,
                       int32_t partition, const struct offset_value *v)
 {
-    if (v == NULL) {
+    if (v == NULL || offset_is_parked(topic)) {
         return;
     }
     if (f->n == f->room) {
@@ -170,7 +170,9 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
     }
     for (int i = 0; i < req->n_offsets; i++) {
         struct coordinator_fetched_offset *o = &req->offsets[i];
-        fill(o, committed(state, req->group_id, o->topic, o->partition));
+        fill(o, offset_is_parked(o->topic)
+                    ? NULL
+                    : committed(state, req->group_id, o->topic, o->partition));
     }
     refuse_unstable(state, req);
     req->cb(req);
@@ -178,6 +180,11 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
 
 void coordinator_fetch(struct coordinator *c, struct coordinator_fetch *req)
 {
+    struct group_partition *gp = NULL;
+    if (partition_live(c, req->index, &gp) == KAFKA_NONE &&
+        offset_moves_delay_fetch(gp, req)) {
+        return;
+    }
     req->read = (struct replicated_read){.cb = fetch_confirmed, .arg = req};
     replicated_read(c->log, req->index, &req->read);
 }

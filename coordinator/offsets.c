@@ -99,6 +99,8 @@ void offset_replay(struct group_partition *gp, const struct offset_record *r,
               r->metadata.n < 0 ? 0 : r->metadata.n);
     o->value.commit_timestamp_ms = r->commit_timestamp_ms;
     o->value.expire_timestamp_ms = r->expire_timestamp_ms;
+    o->value.topic_id = r->topic_id;
+    offset_moves_replayed(gp, o);
 }
 
 bool offset_is_unstable(const struct group_partition *gp, struct wire_str group,

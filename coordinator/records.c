@@ -6,6 +6,7 @@
 #include "schema/consumer_offsets.h"
 
 #define OFFSET_VALUE_VERSION 3
+#define OFFSET_VALUE_VERSION_TOPIC_ID 4
 /* The only one with a time of its own; it has no leader epoch. */
 #define OFFSET_VALUE_VERSION_EXPIRES 1
 #define GROUP_VALUE_VERSION 3
@@ -79,8 +80,10 @@ void records_add_offset(struct batch_builder *b, int64_t now_ms,
     v.metadata = wire(o->metadata);
     v.commit_timestamp = o->commit_timestamp_ms;
     v.expire_timestamp = o->expire_timestamp_ms;
-    int version = o->expire_timestamp_ms > 0 ? OFFSET_VALUE_VERSION_EXPIRES
-                                             : OFFSET_VALUE_VERSION;
+    v.topic_id = o->topic_id;
+    int version = o->expire_timestamp_ms > 0   ? OFFSET_VALUE_VERSION_EXPIRES
+                  : uuid_is_zero(&o->topic_id) ? OFFSET_VALUE_VERSION
+                                               : OFFSET_VALUE_VERSION_TOPIC_ID;
     wire_writer_init(&value, 0);
     wire_write_i16(&value, (int16_t)version);
     offset_commit_value_encode(&value, &v, version);
@@ -167,6 +170,7 @@ static enum err read_offset(struct wire_reader *key,
         return ERR_CORRUPT;
     }
     o.offset.v = v.offset;
+    o.topic_id = v.topic_id;
     o.leader_epoch = v.leader_epoch;
     o.metadata = text(v.metadata);
     o.commit_timestamp_ms = v.commit_timestamp;

@@ -29,6 +29,7 @@ struct offset_record {
     int64_t commit_timestamp_ms;
     int64_t expire_timestamp_ms; /* as its client wanted; 0: as the broker's
                                   * configuration has it */
+    struct uuid topic_id; /* zero: none. Not stored with an expiry time */
 };
 
 /* Adds a record and frees both writers; `value` NULL is null. */

@@ -21,6 +21,7 @@ x-settings: &settings
   # The address that `docker compose exec flotilla-0 flotilla ...` connects to.
   FLOTILLA_BOOTSTRAP_SERVER: localhost:19092
   FLOTILLA_DEFAULT_REPLICATION_FACTOR: 3
+  FLOTILLA_TOPIC_DELETE_GRACE_MS: 3600000
   FLOTILLA_MIN_INSYNC_REPLICAS: 2
   # Any key of server.properties can be set here, with _ in place of dots:
   # FLOTILLA_NUM_PARTITIONS: 12

@@ -99,6 +99,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: FLOTILLA_ADVERTISED_PEER_LISTENER, value: "$(POD_NAME).flotilla:9093"}
             - {name: FLOTILLA_DEFAULT_REPLICATION_FACTOR, value: "3"}
+            - {name: FLOTILLA_TOPIC_DELETE_GRACE_MS, value: "3600000"}
             - {name: FLOTILLA_MIN_INSYNC_REPLICAS, value: "2"}
             - {name: FLOTILLA_ADMIN_LISTENER, value: "0.0.0.0:9644"}
           ports:

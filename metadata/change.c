@@ -100,6 +100,8 @@ static void put_items(struct buffer *b, const struct change *c)
             case CHANGE_CREATE_TOPICS:
                 put_create(b, &c->u.create[i]);
                 break;
+            case CHANGE_UNDELETE:
+            case CHANGE_PURGE:
             case CHANGE_DELETE_TOPICS:
                 codec_put_text(b, c->u.delete[i].name);
                 codec_put_uuid(b, &c->u.delete[i].id);
@@ -309,6 +311,8 @@ static size_t item_bytes_min(enum change_kind kind)
     switch (kind) {
         case CHANGE_CREATE_TOPICS:
             return 19;
+        case CHANGE_UNDELETE:
+        case CHANGE_PURGE:
         case CHANGE_DELETE_TOPICS:
             return 18;
         case CHANGE_CREATE_PARTITIONS:
@@ -368,6 +372,8 @@ static void get_items(struct reader *r, struct change *c)
             c->u.create = items;
             break;
         }
+        case CHANGE_UNDELETE:
+        case CHANGE_PURGE:
         case CHANGE_DELETE_TOPICS: {
             struct metadata_topic_ref *items = mem_zalloc(n * sizeof *items);
             for (size_t i = 0; i < n; i++) {
@@ -494,7 +500,7 @@ enum err change_decode(const uint8_t *body, size_t size, struct change *out)
     out->timeout_ms = codec_get_u32(&r);
     out->validate_only = codec_get_bool(&r);
     if (!codec_ok(&r) || format != CHANGE_FORMAT ||
-        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_LINK) {
+        kind < CHANGE_CREATE_TOPICS || kind > CHANGE_PURGE) {
         return ERR_INVALID;
     }
     out->kind = (enum change_kind)kind;
@@ -552,6 +558,8 @@ void change_free(struct change *c)
                                  c->u.create[i].assignments);
                 drop_configs(c->u.create[i].n_configs, c->u.create[i].configs);
                 break;
+            case CHANGE_UNDELETE:
+            case CHANGE_PURGE:
             case CHANGE_DELETE_TOPICS:
                 drop(c->u.delete[i].name);
                 break;

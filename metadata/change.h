@@ -26,7 +26,9 @@ enum change_kind {
     CHANGE_ACLS,         /* LEVEL_ACLS */
     CHANGE_TOKENS,       /* LEVEL_AUDIT */
     CHANGE_AUDIT_EVENTS, /* the same; changes nothing but what is remembered */
-    CHANGE_LINK          /* LEVEL_LINKS */
+    CHANGE_LINK,         /* LEVEL_LINKS, as is all below */
+    CHANGE_UNDELETE,     /* one item, in u.delete */
+    CHANGE_PURGE         /* the same */
 };
 
 /* One change; texts and arrays are owned when decoded (change_free), the

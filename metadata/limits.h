@@ -10,6 +10,9 @@
 /* Partitions of one topic: its record stays far below what the log takes in
  * one entry (Kafka's own advice ends at about 4000 a broker). */
 #define LIMIT_TOPIC_PARTITIONS 10000
+/* Partitions of deleted topics that are kept. Each costs as much as an idle
+ * partition, and the largest topic must fit. */
+#define LIMIT_DELETED_PARTITIONS LIMIT_TOPIC_PARTITIONS
 /* Configuration overrides of one topic: there are fewer keys than that. */
 #define LIMIT_TOPIC_CONFIGS 256
 /* Groups and clients that something is set for: each broker holds a few

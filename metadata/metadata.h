@@ -204,6 +204,17 @@ struct metadata_topic_ref {
 void metadata_delete_topics(struct metadata *m,
                             const struct metadata_topic_ref *topics, int n,
                             uint32_t timeout_ms, struct metadata_call *call);
+/* Gives the deleted topic of this id the name. */
+void metadata_undelete_topic(struct metadata *m,
+                             const struct metadata_topic_ref *topic,
+                             bool validate_only, uint32_t timeout_ms,
+                             struct metadata_call *call);
+/* Removes the topic of this id without a grace period, if it has the name or,
+ * where that is NULL, is deleted. */
+void metadata_purge_topic(struct metadata *m,
+                          const struct metadata_topic_ref *topic,
+                          bool validate_only, uint32_t timeout_ms,
+                          struct metadata_call *call);
 struct metadata_more_partitions {
     const char *name;
     int32_t count; /* new total */

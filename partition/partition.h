@@ -314,6 +314,8 @@ struct partition_waiter {
 };
 void partition_wait(struct partition *p, struct partition_waiter *waiter);
 void partition_unwait(struct partition_waiter *waiter); /* twice is fine */
+/* Wakes all waiters at the end of this event loop iteration. */
+void partition_wake_waiters(struct partition *p);
 
 /* ---- offsets --------------------------------------------------------------*/
 /* ListOffsets for one partition; timestamps -1 latest (linearizable: a read

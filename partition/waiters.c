@@ -23,6 +23,14 @@ void partition_unwait(struct partition_waiter *waiter)
     link_remove(&waiter->link);
 }
 
+void partition_wake_waiters(struct partition *p)
+{
+    if (!list_empty(&p->waiters.list)) {
+        p->waiters.wake = true;
+        partition_turn_later(p);
+    }
+}
+
 static void wake_waiters(struct partition *p)
 {
     struct partition_link woken;

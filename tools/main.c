@@ -38,6 +38,7 @@
 #include "tools/commands/top/top.h"
 #include "tools/commands/topic/topic.h"
 #include "tools/commands/topic/topic_change.h"
+#include "tools/commands/topic/topic_deleted.h"
 #include "tools/commands/txn/txn_command.h"
 #include "tools/commands/security/user_command.h"
 
@@ -62,7 +63,10 @@ static const struct command commands[] = {
      topic_trim_more, topic_trim_options, topic_trim_run},
     {"topic delete", "TOPIC...", CLI_SOME,
      "Delete topics with all their records.",
-     NULL, topic_delete_options, topic_delete_run},
+     topic_delete_more, topic_delete_options, topic_delete_run},
+    {"topic undelete", "TOPIC", 1,
+     "Bring back a recently deleted topic.",
+     topic_undelete_more, topic_undelete_options, topic_undelete_run},
     {"produce", "TOPIC [FILE...]", CLI_SOME,
      "Write lines or files as records.",
      produce_more, produce_options, produce_run},

@@ -270,6 +270,12 @@ enum disk_level disk_space_level(const struct disk_space *space)
     return left <= 0 || low ? DISK_LOW : DISK_ROOM;
 }
 
+bool disk_space_runs_low(const struct disk_space *space)
+{
+    return space != NULL && (disk_space_level(space) != DISK_ROOM ||
+                             left_now(space) < 2 * atomic_load(&space->margin));
+}
+
 bool disk_space_is_ample(const struct disk_space *space)
 {
     if (space == NULL) {

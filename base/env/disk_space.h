@@ -27,6 +27,8 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
 void disk_space_free(struct disk_space *space);
 
 enum disk_level disk_space_level(const struct disk_space *space);
+/* Clients are refused, or soon will be. */
+bool disk_space_runs_low(const struct disk_space *space);
 /* Will much of it be free even when all is settled that was taken? Who writes
  * ahead of need asks: what makes room on a full disk needs some. */
 bool disk_space_is_ample(const struct disk_space *space);

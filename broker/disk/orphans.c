@@ -10,6 +10,7 @@
 #include "broker/broker_impl.h"
 #include "metadata/member/quorum_recovery.h"
 #include "partition/partition.h"
+#include "metadata/image/topic_history.h"
 
 #define REMOVE_AGAIN_MS 1000
 /* Of what is looked at, and of groups that are deleted, in one turn of a loop:
@@ -228,7 +229,7 @@ static void moves_mark(struct numbers *all, const struct image *image)
 static void numbers_look_up(struct numbers *all, const struct image *image)
 {
     const struct image_topic *const *topics = NULL;
-    int n_topics = image_topics(image, &topics);
+    int n_topics = image_stored_topics(image, &topics);
     size_t n = 0;
     if (all->n > 0) {
         qsort(all->list, all->n, sizeof *all->list, by_number);
@@ -267,7 +268,7 @@ static bool was_deleted(const struct numbers *all, replica_id id)
 static bool topic_has(const struct broker_shard *s, const struct uuid *topic,
                       replica_id replica)
 {
-    const struct image_topic *t = image_topic_by_id(s->image, topic);
+    const struct image_topic *t = image_stored_topic(s->image, topic);
     struct partition_id id = {.topic = *topic};
     node_id node = -1;
     for (; t != NULL && id.partition < t->n_partitions; id.partition++) {
@@ -291,7 +292,7 @@ static bool look_at_dirs(struct orphans *all, struct broker_shard *s)
             topic_has(s, &topic, replica)) {
             drop(all->look); /* in use, or its owner removes it */
         } else {
-            o->moved = image_topic_by_id(s->image, &topic) != NULL;
+            o->moved = image_stored_topic(s->image, &topic) != NULL;
             all->look = &o->next;
         }
     }
@@ -448,7 +449,7 @@ static bool groups_delete(struct orphans *all, struct broker_shard *s)
         log_info(
             "broker",
             "deleting the leftover state of %s from the write-ahead log: %s-%d",
-            whose(image_topic_by_id(s->image, &left->id.topic) != NULL), topic,
+            whose(image_stored_topic(s->image, &left->id.topic) != NULL), topic,
             (int)left->id.partition);
         (void)!raft_host_delete(s->host, g); /* stopping: at the next start */
         shard_offline_forget(s, &left->id);

@@ -11,6 +11,7 @@
 #include "broker/broker_impl.h"
 #include "metadata/image/config_effective.h"
 #include "partition/storage/relocate.h"
+#include "metadata/image/topic_history.h"
 
 /* Copied in one piece of a worker's time. */
 #define STEP_BYTES ((uint64_t)8 << 20)
@@ -283,7 +284,8 @@ static void open_again(struct relocating *m)
                  m->files->to);
     }
     m->stage = CLEANING;
-    const struct image_topic *topic = image_topic_by_id(s->image, &m->id.topic);
+    const struct image_topic *topic =
+        image_stored_topic(s->image, &m->id.topic);
     if (topic != NULL && m->id.partition < topic->n_partitions) {
         const struct image_partition *ip = &topic->partitions[m->id.partition];
         if (shard_own_replica(s, &m->id, ip) == 0) { /* others have it now */

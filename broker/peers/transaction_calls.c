@@ -7,6 +7,7 @@
 #include "base/codec/le.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "broker/peers/marker_targets.h"
 
 #define FORMAT 1
 enum call_kind { CALL_MARKER = 1, CALL_ASK = 2 };
@@ -32,6 +33,7 @@ struct call {
     struct transaction_calls *owner;
     struct transaction_marker *marker; /* or */
     struct transaction_ask *ask;
+    struct uuid topic; /* that it was sent to */
     enum kafka_error error;
     uint64_t deadline_ms;
     bool over, sent;
@@ -97,6 +99,18 @@ static void call_answered(struct call *c, enum kafka_error error)
     env_timer_start(&c->timer, c->over ? 0 : AGAIN_MS);
 }
 
+/* Notes the response to a marker. True: another topic needs it too. */
+static bool marker_continues(struct call *c)
+{
+    if (c->error != KAFKA_NONE && c->error != KAFKA_INVALID_PRODUCER_EPOCH &&
+        c->error != KAFKA_UNKNOWN_TOPIC_OR_PARTITION &&
+        c->error != KAFKA_TRANSACTION_COORDINATOR_FENCED) {
+        return false;
+    }
+    c->marker->last_marked = c->topic;
+    return marker_next_target(c->owner->shard, c->marker) != NULL;
+}
+
 static void told(struct rpc_call *rpc, enum err status, const uint8_t *body,
                  size_t size)
 {
@@ -110,7 +124,9 @@ static void told(struct rpc_call *rpc, enum err status, const uint8_t *body,
         return;
     }
     c->error = (enum kafka_error)(int16_t)error;
-    if (c->marker != NULL || !may_come_true(c->error)) {
+    if (c->marker != NULL && marker_continues(c)) {
+        env_timer_start(&c->timer, 0);
+    } else if (c->marker != NULL || !may_come_true(c->error)) {
         call_end(c);
     } else {
         call_answered(c, c->error);
@@ -148,6 +164,12 @@ static enum kafka_error whom(const struct call *c, struct partition_id *id,
     int32_t epoch;
     if (c->owner->stopped) {
         return KAFKA_NOT_COORDINATOR;
+    }
+    /* If the named partition is unknown, the image must catch up first. */
+    if (c->marker != NULL &&
+        (c->looked ||
+         (topic != NULL && c->marker->partition < topic->n_partitions))) {
+        topic = marker_next_target(s, c->marker);
     }
     if (topic == NULL && c->marker != NULL) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
@@ -237,6 +259,7 @@ static void call_send(struct call *c)
         put_ask(&b, c->ask);
     }
     c->sent = true;
+    c->topic = id.topic;
     c->rpc = (struct rpc_call){.cb = told, .arg = c};
     transport_call(c->owner->shard->transport, leader, RPC_COORDINATOR, b.data,
                    b.size, CALL_MS, &c->rpc);

@@ -5,6 +5,7 @@
 #include "broker/shard/shard_disks.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/replace_disk.h"
+#include "metadata/image/topic_history.h"
 
 struct partition *shard_find_partition(struct broker_shard *s,
                                        const struct partition_id *id)
@@ -57,7 +58,7 @@ const char *shard_refuses_records(void *shard, const struct partition_id *id)
     if (!peer_status_any_full(s->peer_status)) {
         return NULL;
     }
-    const struct image_topic *topic = image_topic_by_id(s->image, &id->topic);
+    const struct image_topic *topic = image_stored_topic(s->image, &id->topic);
     if (topic == NULL || id->partition >= topic->n_partitions) {
         return NULL;
     }

@@ -58,6 +58,7 @@ struct broker_shard {
     struct peer_status_view *peer_status; /* NULL: nothing is known yet */
     struct peer_status_source *teller;
     struct shard_copy_rate *copy_rate;
+    struct early_purge *early_purge; /* NULL until a deleted topic is kept */
     /* partitions to be opened or deleted, oldest first */
     struct shard_opening *opening;
     struct env_timer opening_timer;

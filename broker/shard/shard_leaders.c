@@ -7,6 +7,7 @@
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/force_recover.h"
 #include "metadata/placement/replace_disk.h"
+#include "metadata/image/topic_history.h"
 
 struct shard_leader *shard_leader_find(const struct broker_shard *s,
                                        const struct partition_id *id)
@@ -171,7 +172,7 @@ static void leader_news_arrived(struct env_post *post)
     struct leader_news *news = post->arg;
     const struct image *image = news->shard->image;
     bool deleted = image_version(image).v > news->version.v &&
-                   image_topic_by_id(image, &news->id.topic) == NULL;
+                   image_stored_topic(image, &news->id.topic) == NULL;
     if (!deleted) { /* else nobody would forget it any more */
         leader_learn(news->shard, &news->id, news->leader, news->epoch);
     }

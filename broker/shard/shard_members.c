@@ -14,6 +14,7 @@
 #include "metadata/placement/replace_disk.h"
 #include "metadata/placement/replica_policy.h"
 #include "raft/membership/force_recover.h"
+#include "metadata/image/topic_history.h"
 
 /* Groups that change are looked at so often. */
 #define LOOK_MS 200
@@ -75,7 +76,7 @@ bool shard_has_replica(const struct broker_shard *s,
                        const struct partition_id *id, replica_id replica,
                        node_id *node)
 {
-    const struct image_topic *topic = image_topic_by_id(s->image, &id->topic);
+    const struct image_topic *topic = image_stored_topic(s->image, &id->topic);
     const struct image_move *move = image_move(s->image, id);
     if (topic == NULL || id->partition >= topic->n_partitions) {
         return false;
@@ -148,7 +149,7 @@ void shard_partition_want(struct broker_shard *s, struct partition *p,
 void shard_members_wish(struct shard_partition *sp)
 {
     const struct image_topic *topic =
-        image_topic_by_id(sp->shard->image, &sp->id.topic);
+        image_stored_topic(sp->shard->image, &sp->id.topic);
     const struct group *g = partition_group(sp->partition);
     if (g != NULL && !group_has_wish(g) && topic != NULL &&
         sp->id.partition < topic->n_partitions) {
@@ -195,7 +196,7 @@ void shard_members_caught_up(struct broker_shard *s)
     HASH_ITER(hh, s->partitions, sp, next)
     {
         const struct image_topic *topic =
-            image_topic_by_id(s->image, &sp->id.topic);
+            image_stored_topic(s->image, &sp->id.topic);
         if (topic != NULL && sp->id.partition < topic->n_partitions) {
             shard_partition_members(s, topic, sp->id.partition);
         }
@@ -280,7 +281,7 @@ static bool is_to_tell(const struct broker_shard *s, const struct group *group,
                        const struct replica_report *report)
 {
     const struct image_partition *p =
-        &image_topic_by_id(s->image, &report->id.topic)
+        &image_stored_topic(s->image, &report->id.topic)
              ->partitions[report->id.partition];
     if (move == NULL) {
         return is_unheard(s, &report->id, p);
@@ -357,7 +358,7 @@ static bool tell_unled(const struct broker_shard *s, struct shard_partition *sp)
     }
     sp->unled_ms = sp->unled_ms == 0 ? now_ms : sp->unled_ms;
     if (s->caught_up && now_ms - sp->unled_ms >= LISTEN_MS &&
-        image_topic_by_id(s->image, &sp->id.topic) != NULL &&
+        image_stored_topic(s->image, &sp->id.topic) != NULL &&
         read_members(sp, &now)) {
         sp->unled_ms = now_ms;
         now.term = (int32_t)group_seats_term(partition_group(sp->partition)).v;
@@ -382,7 +383,7 @@ static bool tell_all_unled(struct broker_shard *s)
 void shard_members_tell(struct shard_partition *sp)
 {
     struct broker_shard *s = sp->shard;
-    if (image_topic_by_id(s->image, &sp->id.topic) != NULL &&
+    if (image_stored_topic(s->image, &sp->id.topic) != NULL &&
         image_move(s->image, &sp->id) == NULL) {
         report(s, sp, NULL);
     }

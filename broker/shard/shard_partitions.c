@@ -12,6 +12,8 @@
 #include "broker/limits.h"
 #include "broker/shard/traffic.h"
 #include "broker/peers/transaction_calls.h"
+#include "metadata/image/topic_history.h"
+#include "broker/disk/early_purge.h"
 
 static void partition_role_told(void *arg, struct partition *p,
                                 const struct group_role *role)
@@ -24,7 +26,7 @@ static void partition_role_told(void *arg, struct partition *p,
     if (role->is_leader && !role->ready) {
         return; /* not usable yet; told again when it is */
     }
-    if (image_topic_by_id(sp->shard->image, &sp->id.topic) == NULL) {
+    if (image_stored_topic(sp->shard->image, &sp->id.topic) == NULL) {
         return; /* about to be deleted */
     }
     shard_leader_tell(sp->shard, &sp->id, role->leader, (int32_t)role->term.v);
@@ -186,7 +188,8 @@ static enum err open_partition(struct broker_shard *s,
     sp->shard = s;
     sp->log = log_of(s, topic);
     char name[TOPIC_NAME_MAX + 16];
-    snprintf(name, sizeof name, "%s-%d", topic->name, (int)index);
+    snprintf(name, sizeof name, "%s-%d", topic_directory_name(topic),
+             (int)index);
     HASH_ADD(hh, s->partitions, id, sizeof sp->id, sp);
     enum err e =
         partition_open(s->partitions_of, &place, &creation, name, config,
@@ -275,7 +278,7 @@ static uint64_t opening_step(struct broker_shard *s, struct shard_opening *o)
 {
     const struct image_topic *topic =
         o->deleted != NULL ? o->deleted
-                           : image_topic_by_id(s->image, &o->topic);
+                           : image_stored_topic(s->image, &o->topic);
     if (topic == NULL) { /* deleted since; that comes behind it */
         opening_end(s, o);
         return PAUSE_MS;
@@ -364,6 +367,7 @@ void shard_partitions_stop(struct broker_shard *s)
     shard_members_stop(s);
     shard_disks_stop(s);
     relocations_stop(s);
+    early_purge_stop(s);
     while (s->opening != NULL) {
         opening_end(s, s->opening);
     }
@@ -390,7 +394,7 @@ static void caught_up(struct env_post *post)
     struct caught_up_news *news = post->arg;
     struct broker_shard *s = news->shard;
     const struct image_topic *const *topics = NULL;
-    int n = s->postponed ? image_topics(s->image, &topics) : 0;
+    int n = s->postponed ? image_stored_topics(s->image, &topics) : 0;
     mem_free(news);
     s->caught_up = true;
     s->postponed = false;
@@ -434,7 +438,7 @@ static struct image_topic *topic_copy(const struct image_topic *topic)
     struct image_topic *copy = mem_zalloc(sizeof *copy);
     size_t size = (size_t)topic->n_partitions * sizeof *copy->partitions;
     copy->id = topic->id;
-    copy->name = mem_strdup(topic->name);
+    copy->name = mem_strdup(topic_directory_name(topic));
     copy->internal = topic->internal;
     copy->n_partitions = topic->n_partitions;
     copy->partitions = mem_alloc(size);
@@ -456,11 +460,33 @@ void shard_partition_abandon(struct broker_shard *s,
 void shard_partitions_delete(struct broker_shard *s,
                              const struct image_topic *topic)
 {
-    coordinator_topic_deleted(s->coordinator, topic->name);
+    if (!topic_is_deleted(topic)) { /* else another topic may have the name */
+        coordinator_topic_deleted(s->coordinator, topic->name);
+    }
+    if (topic->history != NULL) {
+        coordinator_topic_purged(s->coordinator, &topic->id);
+    }
     if (!s->closing) { /* else at the next start, as what a crash left */
         opening_begin(s, topic, 0, topic->n_partitions, topic_copy(topic), 0);
     }
     past_traffic_forget(s, &topic->id);
+}
+
+void shard_partitions_renamed(struct broker_shard *s,
+                              const struct image_topic *topic)
+{
+    coordinator_topic_renamed(s->coordinator);
+    if (!topic_is_deleted(topic)) {
+        return;
+    }
+    struct partition_id id = {.topic = topic->id};
+    for (; id.partition < topic->n_partitions; id.partition++) {
+        struct partition *p = shard_find_partition(s, &id);
+        if (p != NULL) {
+            partition_wake_waiters(p);
+        }
+    }
+    early_purge_watch(s);
 }
 
 void shard_partitions_configure(struct broker_shard *s,

@@ -432,6 +432,8 @@ static void end_begin(struct transaction *t)
             .coordinator_epoch = replicated_epoch(t->owner->log),
             .commits = t->state.phase == TRANSACTION_PREPARE_COMMIT,
             .bumps = t->state.bumps,
+            .started_ms = t->state.started_ms,
+            .ended_ms = t->state.updated_ms,
             .ending = e,
         };
     }

@@ -30,7 +30,9 @@ struct transaction_marker {
     struct producer_identity producer;
     int32_t coordinator_epoch;
     bool commits, bumps;
-    void *owner; /* the owner's */
+    int64_t started_ms, ended_ms; /* of the transaction; wall clock */
+    void *owner;                  /* the owner's */
+    struct uuid last_marked;      /* the owner's too; zero at first */
     /* private */
     struct transaction_ending *ending;
     uint64_t again_ms;

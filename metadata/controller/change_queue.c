@@ -145,6 +145,8 @@ static bool is_done(struct work *w, log_index all)
                 w->need = m->applied; /* the records of all these leaders */
             }
             break;
+        case CHANGE_UNDELETE:
+        case CHANGE_PURGE:
         case CHANGE_DELETE_TOPICS:
         case CHANGE_ALTER_CONFIGS:
         case CHANGE_UNREGISTER:

@@ -16,6 +16,7 @@
 #include "metadata/image/record.h"
 #include "metadata/placement/replace_disk.h"
 #include "metadata/controller/voters.h"
+#include "metadata/controller/undelete.h"
 
 /* Listener names are free text, so the keys with them need a bound. */
 #define STORE_SETTINGS_MAX 256
@@ -413,7 +414,8 @@ static enum err check_all(const struct decide *d,
             return ERR_INVALID;
         }
         if (scope == CONFIG_BROKER && config->value != NULL && c->node != -1 &&
-            strcmp(config->name, BALANCE_KEY) == 0) {
+            (strcmp(config->name, BALANCE_KEY) == 0 ||
+             strcmp(config->name, DELETE_GRACE_KEY) == 0)) {
             decide_refuse(result, KAFKA_INVALID_REQUEST,
                           "Cannot update %s for one broker: it is a "
                           "cluster-wide config. Set it without a broker id "

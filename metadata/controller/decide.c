@@ -8,6 +8,8 @@
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
+#include "metadata/controller/undelete.h"
+#include "metadata/image/topic_history.h"
 
 void decide_init(struct decide *d, const struct image *image,
                  struct prng *random)
@@ -104,6 +106,15 @@ void decide_load_brokers(struct decide *d)
     }
 }
 
+void decide_count_deleted(struct decide *d)
+{
+    const struct image_topic *const *topics;
+    int n = image_deleted_topics(d->image, &topics);
+    for (int i = 0; i < n; i++) {
+        count_replicas(d, topics[i]);
+    }
+}
+
 void decide_doubt_reach(struct decide *d)
 {
     int n_usable = 0, n_open = 0;
@@ -150,6 +161,10 @@ void decide_change(struct decide *d, const struct change *change)
             break;
         case CHANGE_DELETE_TOPICS:
             decide_delete_topics(d, change);
+            break;
+        case CHANGE_UNDELETE:
+        case CHANGE_PURGE:
+            decide_undelete_or_purge(d, change);
             break;
         case CHANGE_CREATE_PARTITIONS:
             decide_create_partitions(d, change);

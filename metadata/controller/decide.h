@@ -69,6 +69,8 @@ bool decide_is_dead(const struct decide *d, const struct image_broker *broker);
 /* Fills d->brokers from the image, unless a change before needed them: who is
  * registered, and what each holds, or will hold when all moves are over. */
 void decide_load_brokers(struct decide *d);
+/* Adds the replicas of deleted topics, which only a drain considers. */
+void decide_count_deleted(struct decide *d);
 /* For new partitions: where only cordoned brokers are reached, and no majority,
  * who decides may be cut off itself, and takes all for usable. */
 void decide_doubt_reach(struct decide *d);
@@ -81,6 +83,11 @@ bool decide_refuse_cordoned(const struct decide *d, node_id node,
 void decide_create_topics(struct decide *d, const struct change *change);
 void decide_delete_topics(struct decide *d, const struct change *change);
 void decide_create_partitions(struct decide *d, const struct change *change);
+/* Whether an existing topic may take the name. ERR_INVALID: see `result`. */
+MUST_USE enum err decide_check_new_name(const struct decide *d,
+                                        const struct image_topic *topic,
+                                        const char *name,
+                                        struct metadata_topic_result *result);
 /* reassign.c */
 void decide_moves(struct decide *d, const struct change *change);
 /* One of them, of a partition that is there. */

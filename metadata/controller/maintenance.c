@@ -7,6 +7,7 @@
 #include "metadata/placement/drain.h"
 #include "metadata/placement/replace_disk.h"
 #include "metadata/placement/replica_policy.h"
+#include "metadata/controller/undelete.h"
 
 /* The time between two rounds. */
 #define ROUND_MS 250
@@ -72,7 +73,10 @@ static void relocate(struct metadata *m)
     d.usable_arg = m;
     d.wall_ms = env_wall_ms(m->env);
     apply_replica_policy(m, &d);
-    decide_drains(&d);
+    decide_due_purges(&d);
+    if (d.records.size == 0) {
+        decide_drains(&d);
+    }
     if (d.records.size == 0) {
         decide_restore(&d);
     }

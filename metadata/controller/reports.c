@@ -4,6 +4,7 @@
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/metadata_impl.h"
+#include "metadata/image/topic_history.h"
 
 struct buffer *reports_batch(struct reports *r)
 {
@@ -69,7 +70,7 @@ static bool is_of_before(const struct metadata *m,
                          const struct replica_report *report)
 {
     const struct image_partition *p =
-        &image_topic_by_id(m->image, &report->id.topic)
+        &image_stored_topic(m->image, &report->id.topic)
              ->partitions[report->id.partition];
     replica_id next = image_next_replica(m->image);
     int n = 0; /* those that one has, and the other has not */

@@ -188,6 +188,8 @@ static void part_send(struct split_change *p)
             metadata_create_topics(p->m, c->u.create + p->sent, n,
                                    c->validate_only, ms, &p->call);
             break;
+        case CHANGE_UNDELETE:
+        case CHANGE_PURGE:
         case CHANGE_DELETE_TOPICS:
             metadata_delete_topics(p->m, c->u.delete + p->sent, n, ms,
                                    &p->call);

@@ -10,6 +10,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
+#include "metadata/controller/undelete.h"
 
 /* ---- names of one request ------------------------------------------------ */
 struct seen_name {
@@ -270,6 +271,24 @@ static enum err check_name(const struct decide *d, const char *name,
     return ERR_OK;
 }
 
+enum err decide_check_new_name(const struct decide *d,
+                               const struct image_topic *topic,
+                               const char *name,
+                               struct metadata_topic_result *result)
+{
+    if (topic->internal || is_of_coordinators(name)) {
+        decide_refuse(result, KAFKA_INVALID_TOPIC_EXCEPTION,
+                      "An internal topic cannot be renamed or replaced.");
+        return ERR_INVALID;
+    }
+    const struct metadata_new_topic named = {.name = name};
+    const struct change change = {.n = 1, .u.create = &named};
+    struct alike *alike = alikes_load(d->image, &change);
+    enum err e = check_name(d, name, alike, result);
+    alikes_free(alike);
+    return e;
+}
+
 /* How many partitions and replicas: checked, with defaults put in. */
 static enum err check_counts(const struct decide *d,
                              const struct metadata_new_topic *t,
@@ -351,7 +370,7 @@ static struct uuid random_id(struct decide *d)
         memcpy(&id.b[8], &low, 8);
         /* Clients' tools take an id that begins with '-' for an option; the
          * first 16 numbers are reserved. */
-    } while (id.b[0] >> 2 == 62 || image_topic_by_id(d->image, &id) != NULL ||
+    } while (id.b[0] >> 2 == 62 || image_stored_topic(d->image, &id) != NULL ||
              id.b[0] == 0);
     return id;
 }
@@ -519,7 +538,7 @@ void decide_delete_topics(struct decide *d, const struct change *change)
                                   : "This server does not host this topic ID.");
         } else {
             result->id = found[i]->id;
-            record_put_topic_deleted(decide_records(d), &found[i]->id);
+            decide_delete_topic(d, found[i]);
         }
     }
     seen_free(seen);

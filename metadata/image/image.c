@@ -32,6 +32,7 @@ void image_topic_free(struct topic_node *node)
     image_configs_free(node->topic.configs, node->topic.n_configs);
     mem_free(node->topic.partitions);
     mem_free(node->topic.name);
+    mem_free(node->topic.history);
     mem_free(node);
 }
 
@@ -118,10 +119,10 @@ void image_free(struct image *image)
         return;
     }
     struct topic_node *topic, *topic_next;
-    HASH_CLEAR(by_id, image->by_id);
-    HASH_ITER(by_name, image->by_name, topic, topic_next)
+    HASH_CLEAR(by_name, image->by_name);
+    HASH_ITER(by_id, image->by_id, topic, topic_next)
     {
-        HASH_DELETE(by_name, image->by_name, topic);
+        HASH_DELETE(by_id, image->by_id, topic);
         image_topic_free(topic);
     }
     struct broker_node *broker, *broker_next;
@@ -134,6 +135,7 @@ void image_free(struct image *image)
     image_clear_lists(image);
     reassignments_free(&image->moves);
     mem_free(image->topics);
+    mem_free(image->holders);
     mem_free(image->brokers);
     mem_free(image);
 }
@@ -213,8 +215,8 @@ const struct image_topic *image_topic(const struct image *image,
 const struct image_topic *image_topic_by_id(const struct image *image,
                                             const struct uuid *id)
 {
-    struct topic_node *found = image_find_topic_by_id(image, id);
-    return found == NULL ? NULL : &found->topic;
+    const struct image_topic *found = image_stored_topic(image, id);
+    return found == NULL || topic_is_deleted(found) ? NULL : found;
 }
 
 int image_moves(const struct image *image, const struct image_move *const **out)

@@ -95,8 +95,9 @@ struct image_topic {
     int32_t n_partitions;
     struct image_partition *partitions;
     int n_configs;
-    struct image_config *configs; /* overrides only, sorted by name */
-    struct image_mirror mirror;   /* a change is an IMAGE_TOPIC_CONFIG */
+    struct image_config *configs;  /* overrides only, sorted by name */
+    struct image_mirror mirror;    /* a change is an IMAGE_TOPIC_CONFIG */
+    struct topic_history *history; /* NULL: never renamed or deleted */
 };
 
 /* A feature of the cluster at a version other than the one that its level
@@ -118,7 +119,8 @@ enum image_change_kind {
     IMAGE_CLUSTER,
     IMAGE_BROKER,
     IMAGE_TOPIC_CREATED,
-    IMAGE_TOPIC_DELETED,
+    IMAGE_TOPIC_DELETED, /* its data goes */
+    IMAGE_TOPIC_RENAMED, /* also deleted with a grace period, or undeleted */
     IMAGE_PARTITIONS_ADDED,
     IMAGE_TOPIC_CONFIG,
     IMAGE_BROKER_CONFIG,

@@ -187,26 +187,6 @@ static void topic_fill(struct image_topic *topic, struct record *r)
     }
 }
 
-static void topic_insert(struct image *image, struct topic_node *node)
-{
-    HASH_ADD_KEYPTR(by_name, image->by_name, node->topic.name,
-                    strlen(node->topic.name), node);
-    HASH_ADD(by_id, image->by_id, topic.id, sizeof node->topic.id, node);
-    if (image->n_topics == image->topics_capacity) {
-        image->topics_capacity = 2 * image->topics_capacity + 16;
-        image->topics =
-            mem_realloc(image->topics,
-                        (size_t)image->topics_capacity * sizeof *image->topics);
-    }
-    int at = image_topics_place(image, node->topic.name);
-    ASSERT(at == image->n_topics ||
-           strcmp(node->topic.name, image->topics[at]->name) < 0);
-    memmove(&image->topics[at + 1], &image->topics[at],
-            (size_t)(image->n_topics - at) * sizeof *image->topics);
-    image->topics[at] = &node->topic;
-    image->n_topics++;
-}
-
 static void moves_end(struct image *image, const struct image_topic *topic)
 {
     struct partition_id id = {.topic = topic->id};
@@ -222,13 +202,7 @@ static void moves_end(struct image *image, const struct image_topic *topic)
 static void topic_remove(const struct applying *a, struct topic_node *node)
 {
     struct image *image = a->image;
-    int at = image_topics_place(image, node->topic.name);
-    ASSERT(at < image->n_topics && image->topics[at] == &node->topic);
-    image->n_topics--;
-    memmove(&image->topics[at], &image->topics[at + 1],
-            (size_t)(image->n_topics - at) * sizeof *image->topics);
-    HASH_DELETE(by_name, image->by_name, node);
-    HASH_DELETE(by_id, image->by_id, node);
+    image_unindex_topic(image, node);
     changed(a, IMAGE_TOPIC_DELETED, NULL, &node->topic, -1);
     moves_end(image, &node->topic);
     image_topic_free(node);
@@ -261,31 +235,68 @@ static void topic_replace(const struct applying *a, struct topic_node *node,
     mem_free(before);
 }
 
+/* False: another topic has the name, which the controller never proposes. */
+static bool claim_name(const struct applying *a, const struct record_topic *t,
+                       const struct topic_node *self)
+{
+    struct topic_node *other =
+        image_find_topic(a->image, t->name.s, t->name.size);
+    if (other == NULL || other == self ||
+        (t->history != NULL && t->history->purge_ms != 0)) {
+        return true;
+    }
+    if (!other->stale) {
+        return false;
+    }
+    if (t->history == NULL) {
+        topic_remove(a, other); /* a dump has renamed topics before this one */
+    } else {                    /* the dump may still give it another name */
+        const struct topic_history hidden = topic_history_next(
+            &other->topic, t->history->changed_ms, INT64_MAX);
+        image_rename_topic(a->image, other, t->name, &hidden);
+    }
+    return true;
+}
+
+static void apply_topic_history(const struct applying *a,
+                                const struct record_topic *t)
+{
+    struct topic_node *node = image_find_topic_by_id(a->image, &t->id);
+    if (node != NULL && claim_name(a, t, node)) {
+        image_rename_topic(a->image, node, t->name, t->history);
+        a->image->links.version += node->topic.mirror.state != MIRROR_NONE;
+        changed(a, IMAGE_TOPIC_RENAMED, NULL, &node->topic, -1);
+    }
+}
+
 static void apply_topic(const struct applying *a, struct record *r)
 {
     struct image *image = a->image;
     note_replicas(image, r->u.topic.partitions, r->u.topic.n_partitions);
     struct topic_node *same = image_find_topic_by_id(image, &r->u.topic.id);
     if (same != NULL) {
+        if (same->stale && r->u.topic.history != NULL) {
+            apply_topic_history(a, &r->u.topic);
+        }
         if (same->stale && text_is(r->u.topic.name, same->topic.name)) {
             topic_replace(a, same, r);
         }
         return;
     }
-    struct topic_node *namesake =
-        image_find_topic(image, r->u.topic.name.s, r->u.topic.name.size);
-    if (namesake != NULL) {
-        if (!namesake->stale) {
-            return; /* the name is taken; the leader never proposes this */
-        }
-        topic_remove(a, namesake);
+    if (!claim_name(a, &r->u.topic, NULL)) {
+        return;
     }
     struct topic_node *node = mem_zalloc(sizeof *node);
     node->topic.id = r->u.topic.id;
     node->topic.name = text_copy(r->u.topic.name);
+    node->topic.history = r->u.topic.history;
+    r->u.topic.history = NULL;
     topic_fill(&node->topic, r);
-    topic_insert(image, node);
+    image_index_topic(image, node);
     changed(a, IMAGE_TOPIC_CREATED, NULL, &node->topic, -1);
+    if (node->topic.history != NULL) {
+        changed(a, IMAGE_TOPIC_RENAMED, NULL, &node->topic, -1);
+    }
 }
 
 static void apply_partitions(const struct applying *a, const struct record *r)
@@ -673,7 +684,7 @@ static void apply_request(const struct applying *a, const struct record *r)
 static void apply_dump_begin(struct image *image)
 {
     image->loading = true;
-    for (int i = 0; i < image->n_topics; i++) {
+    for (int i = 0; i < image->n_topics + image->n_deleted; i++) {
         image_find_topic_by_id(image, &image->topics[i]->id)->stale = true;
     }
     for (int i = 0; i < image->n_brokers; i++) {
@@ -688,7 +699,7 @@ static void apply_dump_begin(struct image *image)
 
 static void tell_members(const struct applying *a)
 {
-    for (int i = 0; i < a->image->n_topics; i++) {
+    for (int i = 0; i < a->image->n_topics + a->image->n_deleted; i++) {
         const struct image_topic *topic = a->image->topics[i];
         struct partition_id id = {.topic = topic->id};
         for (; id.partition < topic->n_partitions; id.partition++) {
@@ -704,7 +715,7 @@ static void tell_members(const struct applying *a)
 static void apply_dump_end(const struct applying *a)
 {
     struct image *image = a->image;
-    for (int i = image->n_topics; i-- > 0;) {
+    for (int i = image->n_topics + image->n_deleted; i-- > 0;) {
         struct topic_node *node =
             image_find_topic_by_id(image, &image->topics[i]->id);
         if (node->stale) {
@@ -753,7 +764,11 @@ static void apply_record(const struct applying *a, struct record *r)
             break;
         case RECORD_TOPIC:
         case RECORD_TOPIC_MEMBERS:
+        case RECORD_TOPIC_WITH_HISTORY:
             apply_topic(a, r);
+            break;
+        case RECORD_TOPIC_HISTORY:
+            apply_topic_history(a, &r->u.topic);
             break;
         case RECORD_TOPIC_DELETED: {
             struct topic_node *node =

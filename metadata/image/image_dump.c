@@ -94,6 +94,19 @@ static void dump_links(const struct image *image, struct dumping *d)
     }
 }
 
+/* Topics with a history come first: they may free the names of the others. */
+static void dump_topics(const struct image *image, struct dumping *d)
+{
+    for (int pass = 0; pass < 2; pass++) {
+        for (int i = 0; i < image->n_topics + image->n_deleted; i++) {
+            if ((image->topics[i]->history != NULL) == (pass == 0)) {
+                record_put_topic(dump_next(d), image->topics[i]);
+                dump_emit(d);
+            }
+        }
+    }
+}
+
 static void dump_moves(const struct image *image, struct dumping *d)
 {
     for (int i = 0; i < image->moves.n; i++) {
@@ -156,10 +169,7 @@ void image_dump(const struct image *image,
     dump_audit(image, &d);
     dump_tokens(image, &d);
     dump_links(image, &d);
-    for (int i = 0; i < image->n_topics; i++) {
-        record_put_topic(dump_next(&d), image->topics[i]);
-        dump_emit(&d);
-    }
+    dump_topics(image, &d);
     dump_moves(image, &d);
     dump_joined(image, &d);
     dump_requests(image, &d);

@@ -42,8 +42,10 @@ struct image {
     struct uuid cluster;
     struct topic_node *by_name;
     struct topic_node *by_id;
-    const struct image_topic **topics; /* sorted by name */
-    int n_topics, topics_capacity;
+    const struct image_topic **topics; /* as image_stored_topics */
+    int n_topics, n_deleted, topics_capacity;
+    struct former_holder *holders; /* sorted by former name and topic id */
+    int n_holders;
     struct broker_node *brokers_by_node;
     const struct image_broker **brokers; /* sorted by node */
     int n_brokers, brokers_capacity;
@@ -84,6 +86,12 @@ int image_resource_place(const struct image *image, enum config_scope scope,
                          struct text name, bool *found);
 int image_feature_place(const struct image *image, struct text name,
                         bool *found);
+
+/* topic_index.c. Unless the topic is deleted, its name must be free. */
+void image_index_topic(struct image *image, struct topic_node *node);
+void image_unindex_topic(struct image *image, struct topic_node *node);
+void image_rename_topic(struct image *image, struct topic_node *node,
+                        struct text name, const struct topic_history *history);
 
 /* Forgets what a dump names as a whole: all but topics, brokers and moves. */
 void image_clear_lists(struct image *image);

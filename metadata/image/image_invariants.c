@@ -35,12 +35,16 @@ static void check_partition(const struct image *image,
 
 static void check_topics(const struct image *image)
 {
-    for (int i = 0; i < image->n_topics; i++) {
+    for (int i = 0; i < image->n_topics + image->n_deleted; i++) {
         const struct image_topic *t = image->topics[i];
         const struct topic_node *node = image_find_topic_by_id(image, &t->id);
         ASSERT(node != NULL && &node->topic == t);
-        ASSERT(image_find_topic(image, t->name, strlen(t->name)) == node);
-        ASSERT(i == 0 || strcmp(image->topics[i - 1]->name, t->name) < 0);
+        bool live = i < image->n_topics;
+        ASSERT(live != topic_is_deleted(t));
+        ASSERT(live ==
+               (image_find_topic(image, t->name, strlen(t->name)) == node));
+        ASSERT(i == 0 || !live ||
+               strcmp(image->topics[i - 1]->name, t->name) < 0);
         ASSERT(!node->stale || image->loading);
         ASSERT(t->n_partitions > 0 &&
                t->n_partitions <= LIMIT_TOPIC_PARTITIONS);
@@ -76,7 +80,7 @@ static void check_moves(const struct image *image)
         const struct reassignment_node *node =
             reassignments_find(&image->moves, &move->id);
         const struct image_topic *topic =
-            image_topic_by_id(image, &move->id.topic);
+            image_stored_topic(image, &move->id.topic);
         ASSERT(node != NULL && &node->move == move && node->at == i);
         ASSERT(!node->stale || image->loading);
         ASSERT(topic != NULL && move->id.partition < topic->n_partitions);
@@ -154,11 +158,12 @@ static void check_audit(const struct audit *audit)
 void image_check(const struct image *image)
 {
     ASSERT(HASH_CNT(by_name, image->by_name) == (unsigned)image->n_topics);
-    ASSERT(HASH_CNT(by_id, image->by_id) == (unsigned)image->n_topics);
+    ASSERT(HASH_CNT(by_id, image->by_id) ==
+           (unsigned)(image->n_topics + image->n_deleted));
     ASSERT(HASH_COUNT(image->brokers_by_node) == (unsigned)image->n_brokers);
     ASSERT(HASH_COUNT(image->requests) <= LIMIT_METADATA_REQUESTS);
     ASSERT(image->request_bytes <= LIMIT_METADATA_ANSWERS);
-    ASSERT(image->n_topics <= image->topics_capacity);
+    ASSERT(image->n_topics + image->n_deleted <= image->topics_capacity);
     ASSERT(image->n_brokers <= image->brokers_capacity);
     ASSERT(image->moves.n <= image->moves.capacity);
     ASSERT(image->n_features <= LIMIT_FEATURES);

@@ -170,9 +170,11 @@ void record_put_topic(struct buffer *b, const struct image_topic *topic)
     ASSERT(topic_name_is_valid(topic->name, strlen(topic->name)));
     ASSERT(!uuid_is_zero(&topic->id));
     ASSERT(topic->n_configs <= LIMIT_TOPIC_CONFIGS);
-    bool members = any_moved(topic);
+    bool members = topic->history != NULL || any_moved(topic);
     size_t body =
-        record_begin(b, members ? RECORD_TOPIC_MEMBERS : RECORD_TOPIC);
+        record_begin(b, topic->history != NULL ? RECORD_TOPIC_WITH_HISTORY
+                        : members              ? RECORD_TOPIC_MEMBERS
+                                               : RECORD_TOPIC);
     codec_put_uuid(b, &topic->id);
     codec_put_text(b, topic->name);
     codec_put_bool(b, topic->internal);
@@ -181,6 +183,9 @@ void record_put_topic(struct buffer *b, const struct image_topic *topic)
     for (int i = 0; i < topic->n_configs; i++) {
         put_config(b, CONFIG_TOPIC, topic->configs[i].name,
                    topic->configs[i].value);
+    }
+    if (topic->history != NULL) {
+        topic_history_put(b, topic->history);
     }
     record_end(b, body);
     if (topic->mirror.state != MIRROR_NONE) {
@@ -193,6 +198,25 @@ void record_put_topic_deleted(struct buffer *b, const struct uuid *id)
     size_t body = record_begin(b, RECORD_TOPIC_DELETED);
     codec_put_uuid(b, id);
     record_end(b, body);
+}
+
+void record_put_topic_history(struct buffer *b, const struct uuid *id,
+                              const char *name,
+                              const struct topic_history *history)
+{
+    ASSERT(topic_name_is_valid(name, strlen(name)));
+    size_t body = record_begin(b, RECORD_TOPIC_HISTORY);
+    codec_put_uuid(b, id);
+    codec_put_text(b, name);
+    topic_history_put(b, history);
+    record_end(b, body);
+}
+
+void record_put_topic_renamed(struct buffer *b, const struct image_topic *topic,
+                              const char *name, int64_t now_ms)
+{
+    const struct topic_history history = topic_history_next(topic, now_ms, 0);
+    record_put_topic_history(b, &topic->id, name, &history);
 }
 
 void record_put_partitions(struct buffer *b, const struct uuid *id,
@@ -504,7 +528,8 @@ static void get_partitions(struct reader *r, struct record *out)
     out->u.topic.n_partitions = (int32_t)n;
     for (uint32_t i = 0; i < n && !r->bad; i++) {
         get_partition(r, &out->u.topic.partitions[i],
-                      out->type == RECORD_TOPIC_MEMBERS);
+                      out->type == RECORD_TOPIC_MEMBERS ||
+                          out->type == RECORD_TOPIC_WITH_HISTORY);
     }
 }
 
@@ -534,6 +559,19 @@ static void get_topic(struct reader *r, struct record *out)
     }
     get_partitions(r, out);
     get_configs(r, out);
+}
+
+static void get_topic_history(struct reader *r, struct record *out)
+{
+    struct record_topic *t = &out->u.topic;
+    if (out->type == RECORD_TOPIC_WITH_HISTORY) {
+        get_topic(r, out);
+    } else {
+        t->id = codec_get_uuid(r);
+        t->name = codec_get_text(r);
+        r->bad = r->bad || !topic_name_is_valid(t->name.s, t->name.size);
+    }
+    t->history = topic_history_get(r);
 }
 
 static void get_leader(struct reader *r, struct record *out)
@@ -647,6 +685,10 @@ static void get_body(struct reader *r, struct record *out)
         case RECORD_TOPIC:
         case RECORD_TOPIC_MEMBERS:
             get_topic(r, out);
+            break;
+        case RECORD_TOPIC_HISTORY:
+        case RECORD_TOPIC_WITH_HISTORY:
+            get_topic_history(r, out);
             break;
         case RECORD_TOPIC_DELETED:
             out->u.topic.id = codec_get_uuid(r);
@@ -765,7 +807,7 @@ enum err record_next(struct reader *r, struct record *out)
     if (body == NULL) {
         return ERR_CORRUPT;
     }
-    if (type > RECORD_PRODUCER_RANGES) {
+    if (type > RECORD_TOPIC_WITH_HISTORY) {
         r->bad = true;
         return ERR_UNSUPPORTED;
     }
@@ -783,7 +825,11 @@ enum err record_next(struct reader *r, struct record *out)
 void record_free(struct record *record)
 {
     if (record->type == RECORD_TOPIC || record->type == RECORD_TOPIC_MEMBERS ||
-        record->type == RECORD_PARTITIONS) {
+        record->type == RECORD_PARTITIONS ||
+        record->type == RECORD_TOPIC_HISTORY ||
+        record->type == RECORD_TOPIC_WITH_HISTORY) {
+        mem_free(record->u.topic.history);
+        record->u.topic.history = NULL;
         mem_free(record->u.topic.partitions);
         mem_free(record->u.topic.configs);
         record->u.topic.partitions = NULL;

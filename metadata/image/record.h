@@ -59,6 +59,10 @@
  * 31 LINK_GONE     uuid id
  * 32 MIRROR        uuid topic, u8 state, u8 fault, uuid link, uuid source topic
  * 33 PRODUCER_RANGES u64 end of the low range, u64 start of the high range
+ * 34 TOPIC_HISTORY uuid id, text name, history: text first name, i64 changed,
+ *                  i64 purge time (0: not deleted), u32 count, each text former
+ *                  name, i64 until
+ * 35 TOPIC_WITH_HISTORY as TOPIC_MEMBERS, then history; only in dumps
  *
  * replicas: u8 count, each u64 id and i32 node. partitions: u32 count; each:
  * replicas, i32 leader, i32 epoch. configs: u32 count; each text name, text
@@ -75,6 +79,7 @@
 #include "base/codec/fields.h"
 #include "base/feature_level.h"
 #include "metadata/image/image.h"
+#include "metadata/image/topic_history.h"
 
 #define RECORD_FORMAT 1
 
@@ -111,7 +116,9 @@ enum record_type {
     RECORD_LINK = 30,
     RECORD_LINK_GONE = 31,
     RECORD_MIRROR = 32,
-    RECORD_PRODUCER_RANGES = 33
+    RECORD_PRODUCER_RANGES = 33,
+    RECORD_TOPIC_HISTORY = 34,
+    RECORD_TOPIC_WITH_HISTORY = 35
 };
 
 struct record_config {
@@ -147,6 +154,7 @@ struct record_topic {
     struct image_partition *partitions; /* owned */
     int n_configs;
     struct record_config *configs; /* owned */
+    struct topic_history *history; /* owned; of the two HISTORY types */
 };
 
 /* TOPIC_CONFIG, BROKER_CONFIG, CONFIG and CREDENTIAL. */
@@ -259,6 +267,12 @@ void record_put_broker_gone(struct buffer *b, node_id node, uint64_t epoch);
 /* As the oldest type that can say it, and its MIRROR if it has one. */
 void record_put_topic(struct buffer *b, const struct image_topic *topic);
 void record_put_topic_deleted(struct buffer *b, const struct uuid *id);
+void record_put_topic_history(struct buffer *b, const struct uuid *id,
+                              const char *name,
+                              const struct topic_history *history);
+/* The name must be free (decide_rename_topic). Undeletes a deleted topic. */
+void record_put_topic_renamed(struct buffer *b, const struct image_topic *topic,
+                              const char *name, int64_t now_ms);
 void record_put_partitions(struct buffer *b, const struct uuid *id,
                            int32_t first, int32_t n,
                            const struct image_partition *partitions);

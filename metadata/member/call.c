@@ -386,6 +386,8 @@ static bool change_fits(const struct change *c)
                        configs_fit(c->u.create[i].configs,
                                    c->u.create[i].n_configs);
                 break;
+            case CHANGE_UNDELETE:
+            case CHANGE_PURGE:
             case CHANGE_DELETE_TOPICS:
                 fits = text_fits(c->u.delete[i].name);
                 break;
@@ -499,6 +501,30 @@ void metadata_delete_topics(struct metadata *m,
 {
     struct change change = {
         .kind = CHANGE_DELETE_TOPICS, .n = n, .u.delete = topics};
+    start(m, &change, timeout_ms, call);
+}
+
+void metadata_undelete_topic(struct metadata *m,
+                             const struct metadata_topic_ref *topic,
+                             bool validate_only, uint32_t timeout_ms,
+                             struct metadata_call *call)
+{
+    struct change change = {.kind = CHANGE_UNDELETE,
+                            .validate_only = validate_only,
+                            .n = 1,
+                            .u.delete = topic};
+    start(m, &change, timeout_ms, call);
+}
+
+void metadata_purge_topic(struct metadata *m,
+                          const struct metadata_topic_ref *topic,
+                          bool validate_only, uint32_t timeout_ms,
+                          struct metadata_call *call)
+{
+    struct change change = {.kind = CHANGE_PURGE,
+                            .validate_only = validate_only,
+                            .n = 1,
+                            .u.delete = topic};
     start(m, &change, timeout_ms, call);
 }
 

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "metadata/limits.h"
+#include "metadata/image/topic_history.h"
 
 /* A report sent is repeated after this long; it may have been lost with the
  * metadata leader it went to. */
@@ -47,7 +48,7 @@ void leadership_free(struct leadership *l)
 static bool is_news(const struct image *image, const struct partition_id *group,
                     node_id leader, int32_t epoch)
 {
-    const struct image_topic *topic = image_topic_by_id(image, &group->topic);
+    const struct image_topic *topic = image_stored_topic(image, &group->topic);
     if (leader < 0 || topic == NULL || group->partition < 0 ||
         group->partition >= topic->n_partitions) {
         return false;

@@ -5,6 +5,7 @@
 #include "metadata/image/pending_reassignments.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
+#include "metadata/image/topic_history.h"
 
 /* A report sent is repeated after this long; it may have been lost with the
  * metadata leader it went to. */
@@ -61,7 +62,7 @@ static bool is_news(const struct image *image,
                     const struct replica_report *report)
 {
     const struct image_topic *topic =
-        image_topic_by_id(image, &report->id.topic);
+        image_stored_topic(image, &report->id.topic);
     if (topic == NULL || report->id.partition >= topic->n_partitions) {
         return false; /* deleted */
     }

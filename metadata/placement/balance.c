@@ -8,6 +8,7 @@
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
+#include "metadata/image/topic_history.h"
 
 const char BALANCE_KEY[] = "cluster.balance";
 
@@ -24,7 +25,7 @@ static int under_way(const struct decide *d)
     int n = image_moves(d->image, &moves), count = 0;
     for (int i = 0; i < n; i++) {
         const struct image_topic *topic =
-            image_topic_by_id(d->image, &moves[i]->id.topic);
+            image_stored_topic(d->image, &moves[i]->id.topic);
         ASSERT(topic != NULL); /* a move ends with its topic */
         count += decide_can_move(d, &topic->partitions[moves[i]->id.partition]);
     }

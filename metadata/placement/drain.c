@@ -10,6 +10,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
+#include "metadata/image/topic_history.h"
 
 const char DRAIN_KEY[] = "broker.drain";
 const char DRAIN_UNTIL_KEY[] = "broker.drain.until.ms";
@@ -99,7 +100,7 @@ static const struct image_partition *partition_of(const struct decide *d,
                                                   const struct image_move *move)
 {
     const struct image_topic *topic =
-        image_topic_by_id(d->image, &move->id.topic);
+        image_stored_topic(d->image, &move->id.topic);
     ASSERT(topic != NULL && move->id.partition < topic->n_partitions);
     return &topic->partitions[move->id.partition];
 }
@@ -201,7 +202,7 @@ static void drain_topic(struct decide *d, const struct image_topic *topic,
 static void drain_topics(struct decide *d, struct drain_bounds bounds)
 {
     const struct image_topic *const *topics;
-    int n = image_topics(d->image, &topics);
+    int n = image_stored_topics(d->image, &topics);
     for (int pass = 0; pass < 2; pass++) {
         for (int i = 0; i < n && bounds.changes > 0; i++) {
             if (topics[i]->internal == (pass == 0) &&
@@ -274,6 +275,7 @@ void decide_drains(struct decide *d)
         return;
     }
     decide_load_brokers(d);
+    decide_count_deleted(d);
     forget_brokers(d);
     if (image_level(d->image) >= LEVEL_MEMBERS && !d->paused) {
         drain_topics(d, (struct drain_bounds){LIMIT_DRAIN_MOVES - under_way(d),

@@ -11,6 +11,7 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/placement/replace_disk.h"
+#include "metadata/image/topic_history.h"
 
 /* Beyond any term that the group can have had while nobody told of it. */
 #define TERMS_LATER 1000
@@ -34,7 +35,7 @@ static void add_survivors(const struct image *image,
 int image_survivors(const struct image *image, const struct partition_id *id,
                     struct group_replica out[SURVIVORS_MAX])
 {
-    const struct image_topic *topic = image_topic_by_id(image, &id->topic);
+    const struct image_topic *topic = image_stored_topic(image, &id->topic);
     const struct image_move *now = image_move(image, id);
     ASSERT(topic != NULL && id->partition < topic->n_partitions);
     const struct image_partition *p = &topic->partitions[id->partition];
@@ -60,7 +61,7 @@ static int count_lost(const struct image *image,
 bool image_has_any_lost(const struct image *image,
                         const struct partition_id *id)
 {
-    const struct image_topic *topic = image_topic_by_id(image, &id->topic);
+    const struct image_topic *topic = image_stored_topic(image, &id->topic);
     const struct image_move *now = image_move(image, id);
     ASSERT(topic != NULL && id->partition < topic->n_partitions);
     const struct image_partition *p = &topic->partitions[id->partition];

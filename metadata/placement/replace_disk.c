@@ -11,6 +11,7 @@
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
+#include "metadata/image/topic_history.h"
 
 const char REPLACE_KEY[] = "broker.disk.replace";
 
@@ -25,9 +26,10 @@ bool image_has_lost(const struct image *image, const struct partition_id *id,
                     node_id node)
 {
     const struct image_joined *joined = image_joined(image, node);
-    const struct image_topic *topic = joined != NULL && joined->replaced
-                                          ? image_topic_by_id(image, &id->topic)
-                                          : NULL;
+    const struct image_topic *topic =
+        joined != NULL && joined->replaced
+            ? image_stored_topic(image, &id->topic)
+            : NULL;
     if (topic == NULL || id->partition >= topic->n_partitions) {
         return false;
     }
@@ -59,7 +61,8 @@ bool image_has_replica_on(const struct image *image, node_id node)
 {
     const struct image_topic *const *topics;
     const struct image_move *const *moves;
-    int n = image_topics(image, &topics), n_moves = image_moves(image, &moves);
+    int n = image_stored_topics(image, &topics),
+        n_moves = image_moves(image, &moves);
     for (int t = 0; t < n; t++) {
         for (int32_t i = 0; i < topics[t]->n_partitions; i++) {
             if (has_replica(&topics[t]->partitions[i], node)) {
@@ -253,7 +256,7 @@ static int under_way(const struct decide *d)
     int n = image_moves(d->image, &moves), count = 0;
     for (int i = 0; i < n; i++) {
         const struct image_topic *topic =
-            image_topic_by_id(d->image, &moves[i]->id.topic);
+            image_stored_topic(d->image, &moves[i]->id.topic);
         ASSERT(topic != NULL); /* a move ends with its topic */
         count += decide_can_move(d, &topic->partitions[moves[i]->id.partition]);
     }
@@ -295,7 +298,7 @@ static bool any_replaced(const struct image *image)
 void decide_restore(struct decide *d)
 {
     const struct image_topic *const *topics;
-    int n = image_topics(d->image, &topics);
+    int n = image_stored_topics(d->image, &topics);
     if (image_level(d->image) < LEVEL_DISKS || d->paused ||
         !any_replaced(d->image)) {
         return;

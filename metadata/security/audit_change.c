@@ -126,7 +126,7 @@ static void tell_resource(struct telling *t, const struct record *r)
 /* ---- topics -------------------------------------------------------------- */
 static bool name_topic(struct telling *t, const struct uuid *id)
 {
-    const struct image_topic *topic = image_topic_by_id(t->d->image, id);
+    const struct image_topic *topic = image_stored_topic(t->d->image, id);
     RESOURCE(t, "topic:%s", topic == NULL ? "" : topic->name);
     return topic != NULL;
 }
@@ -143,6 +143,26 @@ static void tell_topic(struct telling *t, const struct record *r)
         more(t, c->name.s, c->name.size);
         more(t, "=", 1);
         more(t, c->value.s, c->value.size);
+    }
+    put(t);
+}
+
+static void tell_removal(struct telling *t, const struct uuid *id)
+{
+    const struct image_topic *topic = image_stored_topic(t->d->image, id);
+    t->action = topic != NULL && topic_is_deleted(topic) ? "purge" : "delete";
+    (void)name_topic(t, id);
+    put(t);
+}
+
+static void tell_history(struct telling *t, const struct record_topic *r)
+{
+    bool was_live = image_topic_by_id(t->d->image, &r->id) != NULL;
+    (void)name_topic(t, &r->id);
+    t->action = "delete";
+    if (r->history->purge_ms == 0) {
+        t->action = was_live ? "rename" : "undelete";
+        DETAIL(t, "name=%.*s", TEXT(r->name));
     }
     put(t);
 }
@@ -208,9 +228,10 @@ static void tell(struct telling *t, const struct record *r)
             tell_topic(t, r);
             break;
         case RECORD_TOPIC_DELETED:
-            t->action = "delete";
-            (void)name_topic(t, &r->u.topic.id);
-            put(t);
+            tell_removal(t, &r->u.topic.id);
+            break;
+        case RECORD_TOPIC_HISTORY:
+            tell_history(t, &r->u.topic);
             break;
         case RECORD_PARTITIONS:
             t->action = "add-partitions";
@@ -282,6 +303,7 @@ static void tell(struct telling *t, const struct record *r)
         case RECORD_MEMBERS:
         case RECORD_REQUEST:
         case RECORD_AUDIT:
+        case RECORD_TOPIC_WITH_HISTORY:
         case RECORD_DUMP_BEGIN:
         case RECORD_DUMP_END:
             break; /* nobody's wish */

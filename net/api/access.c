@@ -9,6 +9,7 @@
 #include "net/api/authorizer.h"
 #include "net/wire/connection.h"
 #include "net/front.h"
+#include "metadata/image/topic_history.h"
 
 /* Operations that make sense for a kind of resource, a bit each. */
 #define TOPIC_OPERATIONS 3576
@@ -119,10 +120,10 @@ bool access_deletes_any_topic(const struct request *rq)
                       WIRE_STR(ACL_CLUSTER_NAME));
 }
 
-int access_topics(struct request *rq, enum access op,
-                  const struct image_topic *const **topics)
+static int keep_allowed(struct request *rq, enum access op,
+                        const struct image_topic *const **topics, int n)
 {
-    int n = image_topics(rq->shard->image, topics), n_allowed = 0;
+    int n_allowed = 0;
     if (op == ACCESS_GRANTED || front_authorizer(rq->shard->broker) == NULL) {
         return n;
     }
@@ -136,6 +137,31 @@ int access_topics(struct request *rq, enum access op,
     }
     *topics = allowed;
     return n_allowed;
+}
+
+int access_topics(struct request *rq, enum access op,
+                  const struct image_topic *const **topics)
+{
+    return keep_allowed(rq, op, topics, image_topics(rq->shard->image, topics));
+}
+
+int access_deleted_topics(struct request *rq,
+                          const struct image_topic *const **topics)
+{
+    return keep_allowed(rq, ACCESS_DESCRIBE, topics,
+                        image_deleted_topics(rq->shard->image, topics));
+}
+
+enum kafka_error access_stored_topic(const struct request *rq, enum access op,
+                                     const struct uuid *id,
+                                     const struct image_topic **topic)
+{
+    const struct image_topic *found = image_stored_topic(rq->shard->image, id);
+    enum kafka_error e =
+        found == NULL ? KAFKA_UNKNOWN_TOPIC_ID
+                      : access_topic_name(rq, op, wire_str_of(found->name));
+    *topic = e == KAFKA_NONE ? found : NULL;
+    return e;
 }
 
 bool access_sees_topic(const void *authorizer, const struct image *image,

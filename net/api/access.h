@@ -53,6 +53,13 @@ bool access_deletes_any_topic(const struct request *rq);
  * lives as long as the request, its topics for this turn. */
 int access_topics(struct request *rq, enum access op,
                   const struct image_topic *const **topics);
+/* As access_topic by id, but also finds a deleted topic that is kept. */
+enum kafka_error access_stored_topic(const struct request *rq, enum access op,
+                                     const struct uuid *id,
+                                     const struct image_topic **topic);
+/* The deleted topics that the client may describe, oldest deletion first. */
+int access_deleted_topics(struct request *rq,
+                          const struct image_topic *const **topics);
 
 /* The same of any user and image, on any thread: for whoever decides for
  * clients that do not ask at the moment. `authorizer`: front_authorizer's, not

@@ -17,7 +17,7 @@ past() {
     printf '%s\n' "$found" | sed "s|\$|    <- $3|"
     bad=1
 }
-past '\bimage_(topic|topics|topic_by_id|resource|resources|resource_config|broker_config|broker_configs) *\(' \
+past '\bimage_(topic|topics|topic_by_id|stored_topics?|deleted_topics|resource|resources|resource_config|broker_config|broker_configs) *\(' \
     net/api/access.c "by net/api/access.h, with request and operation"
 past '(->|\.)coordinator\b' net/route/group_api.c \
     "by group_api_locate, with request and operation"

@@ -12,7 +12,8 @@
 static bool is_change(int16_t api)
 {
     return api == API_CREATE_ACLS || api == API_DELETE_ACLS ||
-           api == API_ALTER_CLIENT_QUOTAS || api == API_ALTER_LINK ||
+           api == API_ALTER_CLIENT_QUOTAS || api == API_UNDELETE_TOPIC ||
+           api == API_PURGE_TOPIC || api == API_ALTER_LINK ||
            api == API_ALTER_USER_SCRAM_CREDENTIALS;
 }
 

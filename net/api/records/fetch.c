@@ -404,6 +404,9 @@ static void check_rights(struct fetch_call *call)
         }
         if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
             part->preset = error;
+        } else if (error !=
+                   part->preset) { /* deleted, but perhaps still open */
+            part->preset = KAFKA_NOT_LEADER_OR_FOLLOWER;
         }
     }
 }

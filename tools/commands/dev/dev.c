@@ -147,6 +147,7 @@ static void put_properties(FILE *f, const struct dev *dev,
     fputs("auto.create.topics.enable=true\nshards=1\n", f);
     /* who tries something out does not wait for members that may still come */
     put_number(f, "group.initial.rebalance.delay.ms", 0);
+    put_number(f, "topic.delete.grace.ms", 3600000);
     put_number(f, "default.replication.factor", replicas);
     put_number(f, "offsets.topic.replication.factor", replicas);
     fputs(HTTP_KEY ".required=false\n", f);

@@ -16,6 +16,7 @@
 #include "tools/query/where.h"
 #include "tools/query/permissions.h"
 #include "tools/query/nodes.h"
+#include "tools/commands/topic/topic_deleted.h"
 
 /* ---- create -------------------------------------------------------------- */
 
@@ -135,6 +136,7 @@ int topic_create_run(struct cli *cli)
 const struct cli_option topic_list_options[] = {
     CLI_CLIENT_OPTIONS,
     {"all", 'a', NULL, "include internal topics"},
+    {"deleted", 0, NULL, "list the deleted topics that can be undeleted"},
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
     {0}};
@@ -175,6 +177,9 @@ int topic_list_run(struct cli *cli)
         {0}};
     int status = EXIT_FAILED;
     enum cli_output form = cli_output(cli);
+    if (cli_has(cli, "deleted")) {
+        return topic_list_deleted(cli);
+    }
     rd_kafka_t *rk = client_admin(cli);
     const struct rd_kafka_metadata *m =
         rk != NULL ? client_metadata(cli, rk, &status) : NULL;
@@ -441,6 +446,8 @@ int topic_describe_run(struct cli *cli)
 const struct cli_option topic_delete_options[] = {
     CLI_CLIENT_OPTIONS,
     {"internal", 0, NULL, "allow deleting internal topics"},
+    {"now", 0, NULL, "purge the data at once, without a grace period"},
+    {"id", 0, "ID", "with --now: only the deleted topic with this id"},
     CLI_CONFIRM_OPTIONS,
     CLI_OUTPUT_OPTION,
     CLI_WAIT_OPTION,
@@ -569,10 +576,16 @@ int topic_delete_run(struct cli *cli)
 {
     cli_output(cli);
     cli_distinct(cli);
+    cli_once(cli, "id");
+    if (cli_has(cli, "id") && !cli_has(cli, "now")) {
+        cli_usage(cli, "--id requires --now.");
+    }
     if (!internal_is_meant(cli) ||
         !cli_confirmed(cli, "Delete %d topic(s) and all their records?",
                        cli_n_arguments(cli))) {
         return EXIT_REFUSED;
     }
-    return client_delete(cli, "topic", dry_delete, delete_topics);
+    return cli_has(cli, "now")
+               ? topic_purge(cli)
+               : client_delete(cli, "topic", dry_delete, delete_topics);
 }

@@ -1,0 +1,49 @@
+#include "broker/peers/marker_targets.h"
+
+#include "metadata/image/topic_history.h"
+
+/* Covers the difference between the clocks of coordinator and controller, and
+ * brokers that learn of a deletion late. */
+#define MARGIN_MS 60000
+
+/* A deleted partition without a leader must not block its producer. */
+static bool is_abandoned(const struct broker_shard *s,
+                         const struct transaction_marker *marker,
+                         const struct image_topic *topic)
+{
+    int64_t before = env_wall_ms(s->env) - MARGIN_MS;
+    node_id leader;
+    int32_t epoch;
+    shard_leader_of(s, topic, marker->partition, &leader, &epoch);
+    return topic_is_deleted(topic) && leader < 0 &&
+           topic->history->changed_ms < before && marker->ended_ms < before;
+}
+
+static bool is_pending(const struct transaction_marker *marker,
+                       const struct image_topic *topic)
+{
+    return topic != NULL && marker->partition >= 0 &&
+           marker->partition < topic->n_partitions &&
+           memcmp(&topic->id, &marker->last_marked, sizeof topic->id) > 0;
+}
+
+const struct image_topic *marker_next_target(
+    const struct broker_shard *s, const struct transaction_marker *marker)
+{
+    const struct image_topic *next =
+        image_topic(s->image, marker->topic, strlen(marker->topic));
+    const struct former_holder *holders;
+    int n = image_former_holders(s->image, marker->topic, &holders);
+    next = is_pending(marker, next) ? next : NULL;
+    for (int i = 0; i < n; i++) {
+        const struct image_topic *t = holders[i].topic;
+        if (is_pending(marker, t) &&
+            holders[i].held->until_ms + MARGIN_MS >= marker->started_ms &&
+            !mirror_is_read_only(t->mirror.state) &&
+            !is_abandoned(s, marker, t) &&
+            (next == NULL || memcmp(&t->id, &next->id, sizeof t->id) < 0)) {
+            next = t;
+        }
+    }
+    return next;
+}

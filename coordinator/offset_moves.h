@@ -1,0 +1,57 @@
+/* Committed offsets follow their topic when it is deleted with a grace period,
+ * undeleted or renamed.
+ *
+ * An offset's key has the topic's name, and from LEVEL_LINKS on its value has
+ * the topic's id. An offset whose topic has lost that name is *parked*: moved
+ * to a key that is made of the id, and that clients cannot name. A parked
+ * offset whose topic has a name moves to that name.
+ *
+ * Moves are derived from the offsets and the image, not from events, so a new
+ * leader of the partition continues them. An offset of an unknown topic stays,
+ * because this broker's image may be behind. Runs on the group's shard. */
+#ifndef COORDINATOR_OFFSET_MOVES_H
+#define COORDINATOR_OFFSET_MOVES_H
+
+#include "coordinator/coordinator.h"
+
+struct group_partition;
+struct committed_offset;
+
+struct offset_moves {
+    bool due;               /* some offset may be under the wrong key */
+    struct move_step *step; /* in flight, or NULL */
+    struct env_timer timer;
+    struct waiting_fetch *waiting; /* bounded by the requests in flight */
+};
+
+#define PARKED_PREFIX '#'
+struct parked_name {
+    char text[1 + UUID_TEXT_SIZE];
+};
+struct parked_name offset_parked_name(const struct uuid *topic);
+static inline bool offset_is_parked(struct wire_str topic)
+{
+    return topic.n > 0 && topic.p[0] == PARKED_PREFIX;
+}
+
+/* The id to store with a new offset; zero if there is none. */
+struct uuid offset_topic_id(const struct coordinator *c, struct wire_str topic);
+/* It waits for an undelete, and must not expire. */
+bool offset_is_kept(const struct coordinator *c,
+                    const struct committed_offset *o);
+
+void offset_moves_init(struct group_partition *gp);
+void offset_moves_free(struct group_partition *gp);
+/* Checks all offsets of a live partition soon. */
+void offset_moves_schedule(struct group_partition *gp);
+/* A transaction may commit an offset after its topic has lost its name. */
+void offset_moves_replayed(struct group_partition *gp,
+                           const struct committed_offset *o);
+/* Starts the moves that are due, ahead of a write that could replace them. */
+void offset_moves_start(struct group_partition *gp);
+/* True: offsets are moving, and coordinator_fetch is called again afterwards.
+ * A consumer that found no offset would reset its position. */
+bool offset_moves_delay_fetch(struct group_partition *gp,
+                              struct coordinator_fetch *req);
+
+#endif
