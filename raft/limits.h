@@ -79,6 +79,11 @@
 /* Payload of one group that its leader has not committed: a follower must be
  * able to take it whatever else it follows. */
 #define LIMIT_RAFT_UNCOMMITTED_BYTES ((uint64_t)1 << 20)
+/* On a long link, this bound and a follower's window grow with the round trip:
+ * enough for 250 MiB/s up to 64 ms. A quarter of the default peer.queue.bytes.
+ */
+#define LIMIT_LONG_LINK_BYTES_PER_MS ((uint64_t)256 << 10)
+#define LIMIT_LONG_LINK_BYTES ((uint64_t)16 << 20)
 /* Messages of a group held back by a guard, and their bytes: enough for every
  * peer to have a window on the way; beyond it they are dropped. */
 #define LIMIT_RAFT_HELD 256

@@ -10,6 +10,7 @@
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
 #include "raft/recovery/rollback.h"
+#include "raft/group/long_link.h"
 
 /* The build of libraft this layer was written for: its fields are poked. */
 _Static_assert(sizeof(struct raft) == 656, "libraft 0.15.0");
@@ -357,10 +358,12 @@ static bool window_full(const struct group *g,
                         const struct raft_progress *progress, uint64_t next)
 {
     uint64_t match = progress->match_index;
+    uint64_t bytes;
 
-    return next > match + LIMIT_RAFT_WINDOW_ENTRIES ||
-           entry_table_bytes(&g->table, match, next - 1) >=
-               LIMIT_RAFT_WINDOW_BYTES;
+    if (next > match + LIMIT_RAFT_WINDOW_ENTRIES)
+        return true;
+    bytes = entry_table_bytes(&g->table, match, next - 1);
+    return bytes >= LIMIT_RAFT_WINDOW_BYTES && bytes >= long_link_bytes(g);
 }
 
 static bool clip_send(struct group *g, struct message *m)

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "raft/group/group_impl.h"
+#include "raft/group/long_link.h"
 
 /* After a start: until the leaders of other brokers were heard; and until the
  * first replica asks for votes where nobody is waited for. */
@@ -22,12 +23,18 @@ static unsigned own_rank(const struct group *g)
                           : members_rank(g, g->creation.self));
 }
 
+/* What distance adds to an election: a pre-vote and a vote. */
+static unsigned travel_ms(const struct group *g)
+{
+    return 2 * long_link_farthest_ms(g);
+}
+
 /* Until the next election when all who can vote are thought to be there. */
 static unsigned soon_ms(const struct group *g)
 {
     unsigned rank = own_rank(g);
 
-    return 50 + 80 * (rank < 3 ? rank : 3) +
+    return 50 + (80 + travel_ms(g)) * (rank < 3 ? rank : 3) +
            (unsigned)(env_random(g->host->env) % 40);
 }
 
@@ -43,7 +50,8 @@ static unsigned random_timeout_ms(struct group *g)
     int step = (max - min) / n;
 
     if (g->election.urgent_until_ms > group_now(g))
-        return (unsigned)(150 + 100 * rank + (int)(random % 100));
+        return (unsigned)(150 + 100 * rank + (int)(random % 100)) +
+               travel_ms(g) * (unsigned)(rank + 1);
     if (rank >= n || step <= 0)
         return (unsigned)(min + (int)(random % (uint64_t)(max - min + 1)));
     return (unsigned)(min + step * rank + (int)(random % (uint64_t)step));

@@ -6,6 +6,7 @@
 #include "raft/host/host_store.h"
 #include "raft/group/rest.h"
 #include "raft/limits.h"
+#include "raft/group/long_link.h"
 
 static void apply_done(struct raft_apply *req, int status, void *result)
 {
@@ -37,14 +38,17 @@ static bool is_records(const struct group *g, enum entry_type type)
 
 /* Records that do not commit are bounded, for each group and for all of them: a
  * leader must leave room in its log for what it follows, or brokers that lead
- * different groups could wait for each other. One entry is always allowed. */
+ * different groups could wait for each other. One entry is always allowed.
+ * Groups with a long link may exceed their own bound, but only within half of
+ * the bound for all, so that they do not starve the others. */
 static bool uncommitted_allowed(struct group *g, uint64_t size)
 {
     uint64_t all = host_store_uncommitted_max(g->host);
 
     if (g->uncommitted > 0 &&
         g->uncommitted + size > LIMIT_RAFT_UNCOMMITTED_BYTES)
-        return false;
+        return g->uncommitted + size <= long_link_bytes(g) &&
+               g->host->uncommitted + size <= all / 2;
     return g->host->uncommitted == 0 || g->host->uncommitted + size <= all;
 }
 

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "raft/group/group_impl.h"
 #include "raft/limits.h"
+#include "raft/group/long_link.h"
 
 /* The preferred replica is fit for this long before it gets the leadership. */
 #define PREFERRED_MS 3000
@@ -88,9 +89,13 @@ static void transfer_tick(struct group *g)
 
 static bool may_take_over(const struct group *g, const struct group_peer *to)
 {
+    /* Under load, a whole window is always on its way over a long link. */
+    uint64_t lag = long_link_ms(g, to->node) > 0 ? 2 * LIMIT_RAFT_WINDOW_ENTRIES
+                                                 : LIMIT_RAFT_APPEND_ENTRIES;
+
     return group_is_voter(&g->raft.configuration, to->id) &&
            to->heard_ms != 0 && group_now(g) - to->heard_ms < GROUP_ALIVE_MS &&
-           to->match + LIMIT_RAFT_APPEND_ENTRIES >= group_last(g) &&
+           to->match + lag >= group_last(g) &&
            !raft_host_is_down(g->host, to->node);
 }
 

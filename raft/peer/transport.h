@@ -138,6 +138,9 @@ void transport_check_seen(const struct transport *transport, node_id by,
                           uint64_t incarnation, uint64_t progress);
 /* True for ourselves. */
 bool transport_peer_is_up(const struct transport *transport, node_id node);
+/* The round trip to a distant peer; 0 for a local or unknown one. */
+uint32_t transport_long_link_ms(const struct transport *transport,
+                                node_id node);
 /* A peer whose node id is not known yet (a seed): connected by address; the
  * hello's answer tells who it is, and from then on it is that peer. Adding a
  * seed twice does nothing. A seed may be this broker itself. */

@@ -301,6 +301,7 @@ static void link_ponged(struct link *link, uint64_t sent_ns)
     if (sent_ns > now)
         return;
     link->peer->stats.rtt_us = (uint32_t)((now - sent_ns) / 1000);
+    round_trip_add(&link->peer->round_trip, link->peer->stats.rtt_us);
     link->alive_ns = sent_ns;
     if (link->contested_ns != 0 && sent_ns >= link->contested_ns) {
         link->contested_ns = 0;

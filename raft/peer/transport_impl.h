@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "raft/peer/round_trip.h"
 #include <utlist.h>
 #include <stdatomic.h>
 
@@ -91,6 +92,7 @@ struct peer {
     bool refused;       /* `why` is its own: it answered no */
     char why[PEER_WHY_SIZE + LIMIT_ADDRESS];
     uint64_t logged_ms; /* when `why` was last logged; 0: never */
+    struct round_trip round_trip;
     struct transport_peer_stats stats;
 };
 

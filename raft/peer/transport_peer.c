@@ -62,11 +62,23 @@ static uint64_t silence_of(const struct peer *peer)
     return env_now_ms(peer->t->env) - from;
 }
 
+static uint64_t silence_limit(const struct peer *peer)
+{
+    return (uint64_t)peer->t->options.silence_ms +
+           round_trip_extra_silence_ms(&peer->round_trip);
+}
+
+uint32_t transport_long_link_ms(const struct transport *transport, node_id node)
+{
+    const struct peer *peer = peer_find(transport, node);
+    return peer == NULL ? 0 : round_trip_long_ms(&peer->round_trip);
+}
+
 void peer_check_up(struct peer *peer)
 {
     if (peer->up || peer->node < 0 ||
         (incoming_expected(peer) && peer->n_incoming == 0) ||
-        silence_of(peer) >= peer->t->options.silence_ms)
+        silence_of(peer) >= silence_limit(peer))
         return;
     for (int i = 0; i < LANE_COUNT; i++)
         if (peer->links[i].state != LINK_UP)
@@ -244,7 +256,7 @@ void transport_judge_anew(struct transport *transport)
 static void peer_tick(struct peer *peer, uint64_t now)
 {
     struct transport *t = peer->t;
-    uint64_t limit = t->options.silence_ms;
+    uint64_t limit = silence_limit(peer);
     char why[PEER_WHY_SIZE];
     if (!levels_include(peer->levels, t->level)) {
         level_refusal(t, peer->node, peer->levels, why, sizeof why);

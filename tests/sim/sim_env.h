@@ -130,6 +130,8 @@ void sim_net_delay(struct sim *sim, struct sim_node *from, struct sim_node *to,
                    uint64_t min_ns, uint64_t mean_ns);
 /* Bytes per second of one connection; 0: no bound. */
 void sim_net_bandwidth(struct sim *sim, uint64_t bytes_per_s);
+/* Unread bytes of one connection before its writer waits; 0: 256 KiB. */
+void sim_net_window(struct sim *sim, uint64_t bytes);
 /* Nothing passes from -> to any more: bytes are held back; they arrive after
  * heal, unless the sender gave up before (SIM_TCP_TIMEOUT_NS), which the other
  * side learns when it writes. */

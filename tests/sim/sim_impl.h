@@ -119,7 +119,7 @@ struct sim {
     bool verbose;
     /* network */
     struct sim_link links[SIM_NODES_MAX][SIM_NODES_MAX];
-    uint64_t bandwidth;
+    uint64_t bandwidth, window;
     struct sim_conn *conns; /* oldest first */
     uint64_t n_conns;       /* ever */
     struct sim_listener *listeners;

@@ -293,13 +293,18 @@ static void pipe_put(struct sim_conn *conn, int from, uint8_t *data,
     conn_event(conn, 1 - from, at, SIM_EVENT_DELIVER, fire_deliver);
 }
 
+static uint64_t window_of(const struct sim_conn *conn)
+{
+    return conn->sim->window > 0 ? conn->sim->window : PIPE_WINDOW;
+}
+
 /* Writers whose bytes have room go on, in order. */
 static void blocked_flush(struct sim_conn *conn, int from)
 {
     struct pipe *pipe = &conn->ends[from].out;
     struct sim_stream *writer = conn->ends[from].stream;
     while (writer != NULL && writer->connected && writer->blocked != NULL &&
-           pipe->unread <= PIPE_WINDOW) {
+           pipe->unread <= window_of(conn)) {
         struct env_write *req = writer->blocked;
         writer->blocked = *write_next(req);
         if (writer->blocked == NULL) {
@@ -753,7 +758,8 @@ static void sim_stream_write(struct env_stream *base, struct env_write *req,
         }
         pipe_put(s->conn, s->side, data, size, false);
     }
-    if (pipe->unread <= PIPE_WINDOW && s->blocked == NULL && s->connected) {
+    if (pipe->unread <= window_of(s->conn) && s->blocked == NULL &&
+        s->connected) {
         write_ended(s, req, ERR_OK);
     } else {
         *write_next(req) = NULL;
@@ -995,6 +1001,11 @@ void sim_net_delay(struct sim *sim, struct sim_node *from, struct sim_node *to,
                    uint64_t min_ns, uint64_t mean_ns)
 {
     links_each(sim, from, to, link_set_delay, min_ns, mean_ns);
+}
+
+void sim_net_window(struct sim *sim, uint64_t bytes)
+{
+    sim->window = bytes;
 }
 
 void sim_net_bandwidth(struct sim *sim, uint64_t bytes_per_s)
