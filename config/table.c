@@ -102,6 +102,9 @@ const struct config_key config_topic_table[] = {
     TOPIC("index.interval.bytes", INT, "4096", "log.index.interval.bytes",
         true, 0, INT32_MAX, NULL,
         "No effect: the segment index has an entry for every batch."),
+    TOPIC("leader.racks", LIST, "", NULL, false, INT64_MIN, INT64_MAX, NULL,
+        "Racks (broker.rack) that lead the topic's partitions, in order of "
+        "preference. Empty spreads the leaders over all brokers."),
     TOPIC("leader.replication.throttled.replicas", LIST, "", NULL, false,
         INT64_MIN, INT64_MAX, NULL,
         "If not empty, the brokers' throttled rates apply to all new "
@@ -1027,7 +1030,8 @@ const struct config_key config_broker_table[] = {
         "Maximum bytes queued for one peer. Messages beyond that are resent "
         "later."),
     STATIC("peer.silence.ms", INT, "600", 50, 600000, NULL,
-        "Timeout after which a silent broker is considered down."),
+        "Timeout after which a silent broker is considered down. A broker in "
+        "another region gets up to 1400 ms more."),
     STATIC("peer.tls", STRING, "off", INT64_MIN, INT64_MAX,
         "off|accept|required",
         "Mutual TLS between brokers, configured by listener.name.peer.ssl.*. "

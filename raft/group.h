@@ -434,6 +434,9 @@ MUST_USE enum err group_raise_term(struct group *group, raft_term_t term);
 /* Hands leadership to a replica on `target` (-1: the best one). Asynchronous;
  * role_changed tells. ERR_NOT_LEADER, ERR_BUSY (one is under way). */
 MUST_USE enum err group_transfer(struct group *group, node_id target);
+/* While the preferred replica cannot lead, the next one that can takes over.
+ * Otherwise the winner of the election stays. */
+void group_lead_in_order(struct group *group, bool in_order);
 /* Whether a transfer is under way. */
 bool group_is_handing_over(const struct group *group);
 

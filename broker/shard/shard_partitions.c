@@ -14,6 +14,7 @@
 #include "broker/peers/transaction_calls.h"
 #include "metadata/image/topic_history.h"
 #include "broker/disk/early_purge.h"
+#include "metadata/placement/leader_racks.h"
 
 static void partition_role_told(void *arg, struct partition *p,
                                 const struct group_role *role)
@@ -134,6 +135,13 @@ static struct replicated_topic *log_of(const struct broker_shard *s,
                : NULL;
 }
 
+static void pin_leader(struct partition *p, const struct image_topic *topic)
+{
+    if (partition_group(p) != NULL) {
+        group_lead_in_order(partition_group(p), leader_racks_of(topic) != NULL);
+    }
+}
+
 /* ERR_OK too when there is nothing to open here, or nothing that can be. A
  * shortage: it may be opened a little later. */
 static enum err open_partition(struct broker_shard *s,
@@ -204,6 +212,7 @@ static enum err open_partition(struct broker_shard *s,
         mem_free(sp);
         return err_is_shortage(e) ? e : ERR_OK;
     }
+    pin_leader(sp->partition, topic);
     /* what it knew at once, before `partition` was set */
     struct group_role role = partition_role(sp->partition);
     partition_role_told(sp, sp->partition, &role);
@@ -498,6 +507,7 @@ void shard_partitions_configure(struct broker_shard *s,
         struct partition *p = shard_find_partition(s, &id);
         if (p != NULL) {
             partition_configure(p, &config);
+            pin_leader(p, topic);
         }
     }
 }

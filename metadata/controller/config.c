@@ -17,6 +17,7 @@
 #include "metadata/placement/replace_disk.h"
 #include "metadata/controller/voters.h"
 #include "metadata/controller/undelete.h"
+#include "metadata/placement/leader_racks.h"
 
 /* Listener names are free text, so the keys with them need a bound. */
 #define STORE_SETTINGS_MAX 256
@@ -162,7 +163,9 @@ enum err decide_check_topic_configs(const struct decide *d,
             return ERR_INVALID;
         }
     }
-    return check_lags(&all, result);
+    return leader_racks_check(d->image, configs, n, result) == ERR_OK
+               ? check_lags(&all, result)
+               : ERR_INVALID;
 }
 
 static enum config_scope scope_of(const struct metadata_config_change *c)
@@ -429,6 +432,10 @@ static enum err check_all(const struct decide *d,
              check_cordon(d, c->node, config, result) != ERR_OK)) {
             return ERR_INVALID;
         }
+    }
+    if (leader_racks_check(d->image, c->configs, c->n_configs, result) !=
+        ERR_OK) {
+        return ERR_INVALID;
     }
     if (scope == CONFIG_GROUP) {
         return share_settings_check(d, c, result) == ERR_OK

@@ -8,11 +8,14 @@
 #include "metadata/placement/replace_disk.h"
 #include "metadata/placement/replica_policy.h"
 #include "metadata/controller/undelete.h"
+#include "metadata/placement/leader_racks.h"
 
 /* The time between two rounds. */
 #define ROUND_MS 250
 /* The time until the balance is checked again after it was found even. */
 #define BALANCE_MS 30000
+/* The same for pinned leaders, if the metadata has changed since. */
+#define PIN_MS 1000
 
 /* A new leader waits as long again: it does not know since when. */
 static bool broker_dead(void *arg, const struct image_broker *broker)
@@ -54,6 +57,21 @@ static void apply_replica_policy(struct metadata *m, struct decide *d)
     d->paused = policy.paused;
 }
 
+static void pin_leaders(struct metadata *m, struct decide *d)
+{
+    struct maintenance *t = &m->controller.maintenance;
+    uint64_t now = env_now_ms(m->env);
+    bool changed = image_version(m->image).v != t->pinned_version.v;
+    if (now - t->pinned_ms < (changed ? PIN_MS : BALANCE_MS)) {
+        return;
+    }
+    decide_leader_racks(d);
+    if (d->records.size == 0) {
+        t->pinned_ms = now;
+        t->pinned_version = image_version(m->image);
+    }
+}
+
 /* What is done about brokers that are to be empty, and about evenness, without
  * being asked each time. */
 static void relocate(struct metadata *m)
@@ -82,6 +100,9 @@ static void relocate(struct metadata *m)
     }
     if (d.records.size == 0) {
         decide_old_tokens(&d);
+    }
+    if (d.records.size == 0) {
+        pin_leaders(m, &d);
     }
     if (d.records.size == 0) {
         decide_balance(&d);

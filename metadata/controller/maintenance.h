@@ -13,10 +13,12 @@ struct metadata;
 
 struct maintenance {
     bool due;
-    uint64_t round_ms;      /* when a round last became due */
-    log_index proposed;     /* the entry of the last round */
-    uint64_t dead_after_ms; /* from replica_policy.h */
-    uint64_t balance_ms;    /* the balance is not checked before this time */
+    uint64_t round_ms;        /* when a round last became due */
+    log_index proposed;       /* the entry of the last round */
+    uint64_t dead_after_ms;   /* from replica_policy.h */
+    uint64_t balance_ms;      /* the balance is not checked before this time */
+    uint64_t pinned_ms;       /* when pinned leaders last needed no move, */
+    log_index pinned_version; /* and in which image */
 };
 
 /* True if this tick makes a round due. */

@@ -11,6 +11,7 @@
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/controller/undelete.h"
+#include "metadata/placement/leader_racks.h"
 
 /* ---- names of one request ------------------------------------------------ */
 struct seen_name {
@@ -328,10 +329,11 @@ static enum err check_counts(const struct decide *d,
 
 /* Automatic placement of `n` partitions behind those of `held` (or NULL). */
 static enum err place(struct decide *d, const struct image_topic *held,
-                      int n_replicas, int32_t n, struct image_partition *out,
+                      const char *racks, int n_replicas, int32_t n,
+                      struct image_partition *out,
                       struct metadata_topic_result *result)
 {
-    decide_load_brokers(d);
+    decide_rank_brokers(d, racks);
     int candidates = placement_candidates(d->brokers, d->n_brokers);
     if (n_replicas > candidates || n_replicas > GROUP_REPLICAS_MAX) {
         decide_refuse(
@@ -430,7 +432,8 @@ static void create_one(struct decide *d, const struct metadata_new_topic *t,
     enum err e =
         t->n_assignments > 0
             ? manual_partitions(d, t, partitions, result)
-            : place(d, NULL, n_replicas, n_partitions, partitions, result);
+            : place(d, NULL, leader_racks_among(t->configs, t->n_configs),
+                    n_replicas, n_partitions, partitions, result);
     if (e == ERR_OK) {
         result->n_partitions = n_partitions;
         result->replication_factor = (int16_t)n_replicas;
@@ -614,7 +617,8 @@ static void add_partitions(struct decide *d, const struct image_topic *topic,
         }
     }
     if (m->n_assignments == 0) {
-        e = place(d, topic, n_replicas, more, partitions, result);
+        e = place(d, topic, leader_racks_of(topic), n_replicas, more,
+                  partitions, result);
     }
     if (e == ERR_OK) {
         result->id = topic->id;

@@ -9,6 +9,7 @@
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
 #include "metadata/image/topic_history.h"
+#include "metadata/placement/leader_racks.h"
 
 const char BALANCE_KEY[] = "cluster.balance";
 
@@ -38,6 +39,7 @@ static int balance_topic(struct decide *d, const struct image_topic *topic,
 {
     struct image_partition *wanted = decide_wanted(d, topic);
     int n = 0;
+    decide_rank_brokers(d, leader_racks_of(topic));
     placement_topic(d->brokers, d->n_brokers, wanted, topic->n_partitions);
     for (int32_t i = 0; i < topic->n_partitions && n < room; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};

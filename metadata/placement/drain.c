@@ -11,6 +11,7 @@
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/image/topic_history.h"
+#include "metadata/placement/leader_racks.h"
 
 const char DRAIN_KEY[] = "broker.drain";
 const char DRAIN_UNTIL_KEY[] = "broker.drain.until.ms";
@@ -176,6 +177,7 @@ static void drain_topic(struct decide *d, const struct image_topic *topic,
                         struct drain_bounds *bounds)
 {
     struct image_partition *wanted = decide_wanted(d, topic);
+    decide_rank_brokers(d, leader_racks_of(topic));
     placement_topic(d->brokers, d->n_brokers, wanted, topic->n_partitions);
     for (int32_t i = 0; i < topic->n_partitions && bounds->changes > 0; i++) {
         const struct partition_id id = {.topic = topic->id, .partition = i};

@@ -84,7 +84,7 @@ static int choose_leader(const struct placement_broker *brokers, int n_brokers)
     int64_t best_keys[N_KEYS] = {0};
     for (int i = 0; i < n_brokers; i++) {
         const int64_t keys[N_KEYS] = {
-            brokers[i].topic_leaders, brokers[i].leaders,
+            brokers[i].rank, brokers[i].topic_leaders, brokers[i].leaders,
             brokers[i].topic_replicas, brokers[i].replicas};
         if (brokers[i].usable && !brokers[i].cordoned &&
             (best < 0 || before(keys, best_keys))) {
@@ -118,10 +118,12 @@ static int choose_follower(const struct placement_broker *brokers,
         if (brokers[i].cordoned || holds(p, brokers[i].node)) {
             continue;
         }
-        const int64_t keys[N_KEYS] = {
-            rack_load(brokers, n_brokers, p, i), brokers[i].usable ? 0 : 1,
-            brokers[i].topic_replicas, brokers[i].replicas,
-            ring_place(n_brokers, leader, turn, i)};
+        const int64_t keys[N_KEYS] = {rack_load(brokers, n_brokers, p, i),
+                                      brokers[i].usable ? 0 : 1,
+                                      brokers[i].rank,
+                                      brokers[i].topic_replicas,
+                                      brokers[i].replicas,
+                                      ring_place(n_brokers, leader, turn, i)};
         if (best < 0 || before(keys, best_keys)) {
             best = i;
             memcpy(best_keys, keys, sizeof keys);
@@ -193,9 +195,9 @@ static int choose_heir(const struct placement_broker *brokers, int n_brokers,
     int best = -1;
     int64_t best_keys[N_KEYS] = {0};
     for (int i = 0; i < n_brokers; i++) {
-        const int64_t keys[N_KEYS] = {rack_load(brokers, n_brokers, p, i),
-                                      brokers[i].topic_replicas,
-                                      brokers[i].replicas};
+        const int64_t keys[N_KEYS] = {
+            rack_load(brokers, n_brokers, p, i), brokers[i].rank,
+            brokers[i].topic_replicas, brokers[i].replicas};
         bool can = brokers[i].usable && !brokers[i].cordoned &&
                    !holds(p, brokers[i].node);
         if (can && (best < 0 || before(keys, best_keys))) {
@@ -223,6 +225,7 @@ static void choose_first(struct placement_broker *brokers, int n_brokers,
     for (int k = 0; k < p->n_replicas; k++) {
         int at = broker_at(brokers, n_brokers, p->replicas[k].node);
         const int64_t keys[N_KEYS] = {at < 0 || brokers[at].leaves,
+                                      at < 0 ? 0 : brokers[at].rank,
                                       at < 0 ? 0 : brokers[at].topic_leaders,
                                       at < 0 ? 0 : brokers[at].leaders};
         if (k == 0 || before(keys, best_keys)) {
@@ -386,7 +389,8 @@ static struct better better_broker(const struct placement_broker *brokers,
                      others_in_rack(brokers, n_brokers, p, k, from),
                  b->topic_replicas - a->topic_replicas + 1,
                  b->replicas - a->replicas + 1}};
-            if (is_better(change, best.change)) {
+            bool unpins = b->rank > a->rank && change.by[0] >= 0;
+            if (!unpins && is_better(change, best.change)) {
                 best = (struct better){k, from, to, change};
             }
         }
@@ -404,7 +408,8 @@ static struct better better_first(const struct placement_broker *brokers,
     for (int k = 1; k < p->n_replicas && from >= 0; k++) {
         int to = broker_at(brokers, n_brokers, p->replicas[k].node);
         if (to < 0 || !takes_part(&brokers[from]) ||
-            !takes_part(&brokers[to])) {
+            !takes_part(&brokers[to]) ||
+            brokers[to].rank > brokers[from].rank) {
             continue;
         }
         const struct change_of change = {
@@ -442,4 +447,69 @@ bool placement_improve(struct placement_broker *brokers, int n_brokers,
         return true;
     }
     return false;
+}
+
+/* ---- pinned leaders ------------------------------------------------------ */
+static int32_t rank_of(const struct placement_broker *brokers, int n_brokers,
+                       node_id node)
+{
+    int at = broker_at(brokers, n_brokers, node);
+    return at < 0 ? INT32_MAX : brokers[at].rank;
+}
+
+static void count_partition(struct placement_broker *brokers, int n_brokers,
+                            const struct image_partition *p, int by)
+{
+    for (int k = 0; k < p->n_replicas; k++) {
+        int at = broker_at(brokers, n_brokers, p->replicas[k].node);
+        if (at >= 0) {
+            count_replica(&brokers[at], by);
+            count_leader(&brokers[at], k == 0 ? by : 0);
+        }
+    }
+}
+
+bool placement_sort(struct placement_broker *brokers, int n_brokers,
+                    struct image_partition *p)
+{
+    bool changed = false;
+    count_partition(brokers, n_brokers, p, -1);
+    for (int i = 1; i < p->n_replicas; i++) {
+        struct group_replica replica = p->replicas[i];
+        int32_t rank = rank_of(brokers, n_brokers, replica.node);
+        int k = i;
+        for (; k > 0 &&
+               rank_of(brokers, n_brokers, p->replicas[k - 1].node) > rank;
+             k--) {
+            p->replicas[k] = p->replicas[k - 1];
+            changed = true;
+        }
+        p->replicas[k] = replica;
+    }
+    count_partition(brokers, n_brokers, p, 1);
+    return changed;
+}
+
+bool placement_reach_best_rack(struct placement_broker *brokers, int n_brokers,
+                               struct image_partition *p)
+{
+    int to = choose_leader(brokers, n_brokers), spare = 0;
+    int64_t spare_keys[N_KEYS] = {0};
+    for (int k = 0; k < p->n_replicas; k++) {
+        int at = broker_at(brokers, n_brokers, p->replicas[k].node);
+        if (to < 0 || at < 0 || brokers[at].rank <= brokers[to].rank) {
+            return false;
+        }
+        const int64_t keys[N_KEYS] = {-rack_load(brokers, n_brokers, p, at),
+                                      -brokers[at].rank,
+                                      -brokers[at].topic_replicas};
+        if (k == 0 || before(keys, spare_keys)) {
+            spare = k;
+            memcpy(spare_keys, keys, sizeof keys);
+        }
+    }
+    count_partition(brokers, n_brokers, p, -1);
+    p->replicas[spare].node = brokers[to].node;
+    count_partition(brokers, n_brokers, p, 1);
+    return true;
 }

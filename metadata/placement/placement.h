@@ -18,6 +18,7 @@ struct placement_broker {
     bool usable;
     bool cordoned; /* gets no more replicas */
     bool leaves;   /* and is to lose those it has; cordoned, too */
+    int32_t rank; /* for the topic at hand: the lowest leads (leader_racks.h) */
     /* What it holds already; kept up by placement_make and placement_count. */
     int64_t leaders, replicas;
     /* private */
@@ -59,5 +60,13 @@ bool placement_resize(struct placement_broker *brokers, int n_brokers,
  * cordoned neither give nor get. False: it is as good as it can be. */
 bool placement_improve(struct placement_broker *brokers, int n_brokers,
                        struct image_partition *partition);
+
+/* Orders the replicas by rank. False: they were in order. */
+bool placement_sort(struct placement_broker *brokers, int n_brokers,
+                    struct image_partition *p);
+/* Moves one replica to a usable broker that ranks before all of them. False:
+ * there is no such broker. */
+bool placement_reach_best_rack(struct placement_broker *brokers, int n_brokers,
+                               struct image_partition *p);
 
 #endif

@@ -104,18 +104,26 @@ static bool may_take_over(const struct group *g, const struct group_peer *to)
 static struct group_peer *better_leader(struct group *g)
 {
     struct group_peer *first = group_peer(g, group_preferred(g)->id);
+    bool relieved = raft_host_is_relieved(g->host, g->host->options.node);
 
     if (first == NULL || may_take_over(g, first) ||
-        !raft_host_is_relieved(g->host, g->host->options.node))
+        !(relieved || g->leader_transfer.in_order))
         return first;
     for (int i = 0; i < g->members.n; i++) {
         struct group_peer *peer = group_peer(g, g->members.list[i].id);
 
+        if (g->members.list[i].id == g->creation.self && !relieved)
+            break;
         if (peer != NULL && !raft_host_is_relieved(g->host, peer->node) &&
             may_take_over(g, peer))
             return peer;
     }
     return first;
+}
+
+void group_lead_in_order(struct group *g, bool in_order)
+{
+    g->leader_transfer.in_order = in_order;
 }
 
 /* The first replica leads when it can. */

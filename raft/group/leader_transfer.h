@@ -14,6 +14,7 @@ struct leader_transfer {
     uint64_t until_ms, sent_ms;
     uint64_t
         preferred_since_ms; /* a preferred replica is fit to lead; 0: not */
+    bool in_order;          /* group_lead_in_order */
 };
 
 struct host_leader_transfers {
