@@ -283,6 +283,8 @@ class Cluster:
                 str(self.port), "--data", self.data, *self.more,
                 # as brokers have it that were not started by `flotilla dev`
                 "-D", "group.initial.rebalance.delay.ms=3000"]
+        if "release-" not in self.binary:  # earlier releases do not have the key
+            args += ["-D", "topic.delete.grace.ms=0"]
         for d in self.defines:
             args += ["-D", d]
         begun = time.monotonic()
