@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "partition/limits.h"
+#include "partition/mirror/mirror.h"
 #include "partition/partition_impl.h"
 
 #define TIMESTAMP_LATEST (-1)
@@ -334,6 +335,11 @@ static int64_t newest_timestamp(const struct partition *p, int8_t isolation)
         }
     }
     return newest;
+}
+
+int64_t partition_newest_timestamp(const struct partition *p)
+{
+    return newest_timestamp(p, 0);
 }
 
 static void search(struct partition_list_offset *req, int64_t timestamp,

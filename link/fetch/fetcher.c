@@ -152,6 +152,8 @@ static void cursor_update(struct cursor *c, bool wanted, struct group_role role)
         /* A follower cannot know the lag, except that a pause adds to it. */
         c->source.complete_ms = upstream_now(c->upstream);
         c->source.goal = -1;
+        c->source.measured = false;
+        c->empty_ms = 0;
     }
     c->wanted = wanted;
     c->leading = role.ready;

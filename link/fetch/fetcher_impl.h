@@ -58,7 +58,8 @@ struct sighting {
     /* The mirror has everything that the source had at complete_ms. That time
      * advances to goal_ms when the mirror reaches `goal`. */
     uint64_t complete_ms, goal_ms;
-    int64_t goal; /* -1: none */
+    int64_t goal;  /* -1: none */
+    bool measured; /* otherwise complete_ms is when this broker took over */
 };
 
 struct cursor {
@@ -204,5 +205,8 @@ void anchor_compare(struct cursor *c, const struct fetch_response_partition *r);
 /* status.c: the source's offsets are current, and the mirror has reached `end`.
  */
 void sighting_confirm(struct sighting *s, int64_t end, uint64_t now_ms);
+/* A new leader does not know for how long its predecessor was behind. Until it
+ * has measured the lag, this is the age of the newest record; afterwards 0. */
+int64_t cursor_inherited_lag_ms(const struct cursor *c);
 
 #endif

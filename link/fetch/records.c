@@ -50,6 +50,10 @@ static struct preview preview_records(const struct attachment *at,
 }
 
 /* ---- compaction ---------------------------------------------------------- */
+static const char tombstone_notice[] =
+    "The mirror was behind by more than delete.retention.ms, and may have "
+    "missed tombstones or transaction markers.";
+
 static const char *topic_setting(const struct cursor *c, const char *key)
 {
     const struct broker_shard *s = c->upstream->shard;
@@ -69,15 +73,20 @@ static bool check_gaps(struct cursor *c)
                             ? c->empty_ms
                             : c->source.complete_ms;
     int64_t behind_ms = (int64_t)(upstream_now(c->upstream) - since_ms);
+    int64_t retention_ms =
+        strtoll(topic_setting(c, "delete.retention.ms"), NULL, 10);
     if (strstr(topic_setting(c, "cleanup.policy"), "compact") == NULL ||
-        behind_ms <=
-            strtoll(topic_setting(c, "delete.retention.ms"), NULL, 10)) {
+        (behind_ms <= retention_ms &&
+         cursor_inherited_lag_ms(c) <= retention_ms)) {
         return true;
     }
-    c->notice =
-        "The mirror was behind for longer than delete.retention.ms, and may "
-        "have missed tombstones or transaction markers.";
-    if (c->accepts_gaps || behind_ms < TOMBSTONE_FAULT_MIN_MS) {
+    if (c->notice != tombstone_notice) {
+        c->notice = tombstone_notice;
+        cursor_warn(c, "a compacted mirror is far behind", c->notice);
+    }
+    /* An inherited lag is only an estimate, which does not justify a fault. */
+    if (c->accepts_gaps || behind_ms <= retention_ms ||
+        behind_ms < TOMBSTONE_FAULT_MIN_MS) {
         return true;
     }
     cursor_fault(

@@ -11,6 +11,7 @@
 void sighting_confirm(struct sighting *s, int64_t end, uint64_t now_ms)
 {
     s->seen_ms = now_ms;
+    s->measured |= end >= s->end || (s->goal >= 0 && end >= s->goal);
     if (end >= s->end) {
         s->complete_ms = now_ms;
         s->goal = -1;
@@ -19,6 +20,17 @@ void sighting_confirm(struct sighting *s, int64_t end, uint64_t now_ms)
         s->goal = s->end;
         s->goal_ms = now_ms;
     }
+}
+
+int64_t cursor_inherited_lag_ms(const struct cursor *c)
+{
+    struct broker_shard *shard = c->upstream->shard;
+    if (c->source.measured || c->empty_ms != 0) {
+        return 0;
+    }
+    int64_t newest =
+        partition_newest_timestamp(shard_find_partition(shard, &c->id));
+    return newest < 0 ? 0 : env_wall_ms(shard->env) - newest;
 }
 
 static bool source_is_responding(const struct cursor *c, uint64_t now)
@@ -111,6 +123,7 @@ bool fetcher_status(const struct broker_shard *shard,
         .source_age_ms = -1,
         .mirror_end = partition_high_watermark(p).v,
         .lag_records = -1,
+        .lag_ms = -1,
         .skipped_offsets = position.skipped,
     };
     const struct cursor *c = fetcher_find(f, id);
@@ -118,6 +131,12 @@ bool fetcher_status(const struct broker_shard *shard,
         describe_cursor(c, out);
     }
     describe_topic(shard->image, &topic->mirror, position.phase, out);
+    if (c != NULL &&
+        (out->state == FETCHER_PAUSED || out->state == FETCHER_UNAVAILABLE ||
+         out->state == FETCHER_FAULTED)) {
+        int64_t inherited_ms = cursor_inherited_lag_ms(c);
+        out->lag_ms = inherited_ms > out->lag_ms ? inherited_ms : out->lag_ms;
+    }
     return true;
 }
 

@@ -28,7 +28,8 @@ struct fetcher_status {
     int64_t mirror_end;  /* the local high watermark */
     int64_t lag_records; /* source_end - mirror_end; -1: unknown */
     /* 0 if the mirror is caught up with a source that responds. Otherwise the
-     * time since it last had everything that the source had. */
+     * time since it last had everything that the source had. A new leader
+     * that cannot fetch gives the age of the newest record. -1: unknown. */
     int64_t lag_ms;
     int64_t skipped_offsets; /* deleted on the source before they were copied */
     uint64_t bytes;          /* copied by this leader */

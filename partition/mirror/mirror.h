@@ -40,6 +40,8 @@ struct mirror_position {
 struct mirror_position partition_mirror_position(const struct partition *p);
 /* The leader epoch of the record at `offset`; -1 if unknown. */
 int32_t partition_epoch_at(const struct partition *p, kafka_offset offset);
+/* Of the committed records; -1 if there is none. Reads no file. */
+int64_t partition_newest_timestamp(const struct partition *p);
 
 enum copy_result {
     COPY_OK,

@@ -300,6 +300,23 @@ START_TEST(test_possibly_missed_tombstones_fault_the_partition)
 }
 END_TEST
 
+START_TEST(test_lag_is_estimated_after_a_restart)
+{
+    script_append(log0, 1)->timestamp = env_wall_ms(sim_env(w.node, 0));
+    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
+    expect_mirrored(log0);
+    sim_node_crash(w.source.node, SIM_KILL);
+    sim_run_for(w.sim, 80 * SIM_S);
+    linked_restart(&w, SIM_KILL);
+    int64_t lag_ms =
+        expect_status(FETCHER_UNAVAILABLE, "cannot be reached").lag_ms;
+    ck_assert(lag_ms >= 80000 && lag_ms < 90000);
+    script_append(log0, 5);
+    sim_node_restart(w.source.node);
+    expect_status(FETCHER_MIRRORING, "missed tombstones");
+}
+END_TEST
+
 /* ---- another log --------------------------------------------------------- */
 START_TEST(test_unclean_election_faults_the_partition)
 {
@@ -566,6 +583,7 @@ int main(void)
     tcase_add_loop_test(tc, test_survives_random_bytes, 0, 10);
     tcase_add_test(tc, test_new_password_takes_effect);
     tcase_add_test(tc, test_recreation_without_topic_ids_is_found_by_content);
+    tcase_add_test(tc, test_lag_is_estimated_after_a_restart);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
