@@ -77,6 +77,18 @@ static bool offset_expired(const struct committed_offset *o, int64_t before,
                                       : v->commit_timestamp_ms <= before;
 }
 
+/* A mirror's offsets must outlast an outage of its source. */
+static bool is_of_mirror(const struct classic_group *g,
+                         const struct committed_offset *o)
+{
+    const struct image *image = g->owner->c->options.image;
+    struct wire_str name = bytes_text(&o->topic);
+    const struct image_topic *topic =
+        image != NULL && name.n > 0 ? image_topic(image, name.p, (size_t)name.n)
+                                    : NULL;
+    return topic != NULL && mirror_is_read_only(topic->mirror.state);
+}
+
 /* As in Kafka not while a transaction may replace it: as the newer record, that
  * it is gone would outlive what the transaction commits. */
 static bool may_expire(const struct classic_group *g,
@@ -84,6 +96,7 @@ static bool may_expire(const struct classic_group *g,
                        int64_t now)
 {
     return offset_expired(o, before, now) && !offset_is_kept(g->owner->c, o) &&
+           !is_of_mirror(g, o) &&
            !offset_is_unstable(g->owner, bytes_text(&g->id),
                                bytes_text(&o->topic), o->partition);
 }

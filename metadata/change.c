@@ -45,6 +45,7 @@ static void put_create(struct buffer *b, const struct metadata_new_topic *t)
         b, (t->internal ? CREATE_INTERNAL : 0) | (mirror ? CREATE_MIRROR : 0));
     if (mirror) {
         image_mirror_put(b, &t->mirror);
+        codec_put_uuid(b, &t->replaces);
     }
     put_assignments(b, t->n_assignments, t->assignments);
     put_configs(b, t->n_configs, t->configs);
@@ -300,6 +301,7 @@ static void get_create(struct reader *r, struct metadata_new_topic *t)
     t->internal = (flags & CREATE_INTERNAL) != 0;
     if ((flags & CREATE_MIRROR) != 0) {
         t->mirror = image_mirror_get(r);
+        t->replaces = codec_get_uuid(r);
     }
     t->assignments = get_assignments(r, &t->n_assignments);
     t->configs = get_configs(r, &t->n_configs);

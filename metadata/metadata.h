@@ -131,6 +131,8 @@ struct metadata_new_topic {
     const struct image_config *configs;
     bool internal;
     struct image_mirror mirror; /* only from LEVEL_LINKS on */
+    /* A mirror takes the name of the topic with this id, which is renamed. */
+    struct uuid replaces;
 };
 struct metadata_topic_result {
     enum kafka_error error;

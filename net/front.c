@@ -10,6 +10,7 @@
 #include "auth/principal/principal.h"
 #include "auth/settings/security.h"
 #include "link/link.h"
+#include "net/links/sync.h"
 #include "net/limits.h"
 #include "net/wire/admission.h"
 #include "net/api/authorizer.h"
@@ -283,11 +284,17 @@ static void front_shard_open(struct broker_shard *s)
         fetch_sessions_new(s->env, (slots + n_shards - 1) / n_shards,
                            memory_session_partitions(c));
     link_shard_open(s);
+    if (s->index == 0) {
+        s->clients->link_sync = link_sync_new(s);
+    }
 }
 
 static void front_shard_free(struct broker_shard *s)
 {
     ASSERT(s->clients->producer_id_waits == NULL && s->clients->logins == NULL);
+    if (s->index == 0) {
+        link_sync_free(s->clients->link_sync);
+    }
     link_shard_free(s);
     router_free(s->clients->router);
     connections_free(s->clients->connections);
@@ -325,6 +332,9 @@ static void front_shard_close(struct broker_shard *s, uint32_t ms,
     struct closing *closing = mem_alloc(sizeof *closing);
     *closing = (struct closing){1, closed, arg};
     closing->n_left++;
+    if (s->index == 0) {
+        link_sync_close(s->clients->link_sync);
+    }
     link_shard_close(s, one_closed, closing);
     if (s->clients->tls != NULL) {
         closing->n_left++;

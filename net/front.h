@@ -13,7 +13,8 @@ extern const struct broker_front net_front;
 struct shard_clients {
     struct connections *connections;
     struct router *router;
-    struct env_tls *tls; /* NULL: no listener speaks it */
+    struct link_sync *link_sync; /* NULL except on shard 0 */
+    struct env_tls *tls;         /* NULL: no listener speaks it */
     struct fetch_sessions *fetch_sessions;
     struct share_sessions *share_sessions;
     struct usage *usage;     /* net/usage/usage.h */

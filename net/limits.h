@@ -92,5 +92,13 @@
 /* Partitions of one connection whose failed batch has not been retried yet;
  * beyond it the connection is closed. */
 #define LIMIT_ROUTE_BLOCKED 50000
+/* The sync of a cluster link (net/links): calls in flight; notices and clamped
+ * offsets in its status; bytes of groups and offsets, about 400,000 offsets. */
+#define LIMIT_LINK_CALLS 32
+#define LIMIT_LINK_NOTICES 200
+#define LIMIT_LINK_CLAMPED 10000
+#define LIMIT_LINK_GROUP_BYTES ((size_t)32 << 20)
+/* DescribeLinks requests that a broker works on at a time. */
+#define LIMIT_LINK_DESCRIPTIONS 16
 
 #endif

@@ -281,7 +281,10 @@ static int choose_version(const struct source_connection *c,
     if (c->versions == NULL) {
         return 0; /* of ApiVersions, which every broker accepts */
     }
-    int version = api->offer_max >= 0 ? api->offer_max : api->serve_max;
+    if (api->offer_max < 0) {
+        return (uint8_t)call->min_version; /* our own APIs are not advertised */
+    }
+    int version = api->offer_max;
     if (call->max_version > 0 && call->max_version < version) {
         version = (uint8_t)call->max_version;
     }

@@ -135,6 +135,9 @@ MUST_USE enum err decide_check_new_mirror(const struct decide *d,
 /* The state to create it in: a link that is being promoted promotes it too. */
 struct image_mirror decide_new_mirror(const struct decide *d,
                                       struct image_mirror mirror);
+/* Renames a topic to NAME.diverged-N. False: `result` says why not. */
+bool decide_set_aside(struct decide *d, const struct image_topic *topic,
+                      struct metadata_topic_result *result);
 /* features.c */
 void decide_features(struct decide *d, const struct change *change);
 /* broker.c */

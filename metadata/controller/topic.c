@@ -418,7 +418,10 @@ static void create_one(struct decide *d, const struct metadata_new_topic *t,
 {
     int32_t n_partitions;
     int n_replicas;
-    if (check_name(d, t->name, alike, result) != ERR_OK ||
+    const struct image_topic *old = image_topic_by_id(d->image, &t->replaces);
+    bool replaces = old != NULL && strcmp(old->name, t->name) == 0 &&
+                    !mirror_is_read_only(old->mirror.state);
+    if ((!replaces && check_name(d, t->name, alike, result) != ERR_OK) ||
         decide_check_new_mirror(d, &t->mirror,
                                 t->internal || is_of_coordinators(t->name),
                                 result) != ERR_OK ||
@@ -440,7 +443,8 @@ static void create_one(struct decide *d, const struct metadata_new_topic *t,
     }
     ASSERT(IMPLIES(e == ERR_OK,
                    n_replicas > 0 && n_replicas <= GROUP_REPLICAS_MAX));
-    if (e == ERR_OK && !validate_only) {
+    if (e == ERR_OK && !validate_only &&
+        (!replaces || decide_set_aside(d, old, result))) {
         result->id = random_id(d);
         give_replica_ids(d, partitions, n_partitions);
         put_topic(d, t, &result->id, n_partitions, partitions);

@@ -19,10 +19,9 @@ enum link_action {
     LINK_FAILOVER,
     LINK_REBUILD,
     /* Brokers' actions. */
-    LINK_PIN,       /* records `source_cluster`, unless the link has one */
-    LINK_ADVANCE,   /* takes `steps`; needs no link */
-    LINK_SET_ASIDE, /* as LINK_REBUILD, for the topics of `steps` */
-    LINK_CLOSE,     /* ends LINK_PHASE_DRAINING if no mirror is left */
+    LINK_PIN,     /* records `source_cluster`, unless the link has one */
+    LINK_ADVANCE, /* takes `steps`; needs no link */
+    LINK_CLOSE,   /* ends LINK_PHASE_DRAINING if no mirror is left */
     LINK_ACTION_COUNT
 };
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "metadata/controller/decide.h"
+#include "metadata/controller/undelete.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/links/link_settings.h"
@@ -195,16 +196,18 @@ static bool belongs_to(const struct image_topic *topic,
     return uuid_equal(&topic->mirror.link, &link->id);
 }
 
-/* A topic of the link that is not writable yet, or NULL. */
+/* A topic of the link that is read-only or, if asked for, ending. */
 static const struct image_topic *find_mirror(const struct image *image,
-                                             const struct image_link *link)
+                                             const struct image_link *link,
+                                             bool or_ending)
 {
     const struct image_topic *const *topics;
     int n = image_topics(image, &topics);
     for (int i = 0; i < n; i++) {
         enum mirror_state state = topics[i]->mirror.state;
         if (belongs_to(topics[i], link) &&
-            (mirror_follows_link(state) || mirror_is_ending(state))) {
+            (mirror_follows_link(state) ||
+             (or_ending && mirror_is_ending(state)))) {
             return topics[i];
         }
     }
@@ -213,7 +216,7 @@ static const struct image_topic *find_mirror(const struct image *image,
 
 static void delete_link(struct decide *d, const struct image_link *link)
 {
-    const struct image_topic *mirror = find_mirror(d->image, link);
+    const struct image_topic *mirror = find_mirror(d->image, link, true);
     if (mirror != NULL) {
         reject(d, KAFKA_POLICY_VIOLATION,
                "Link '%s' still has mirrors, such as '%.60s'. Promote them, "
@@ -318,8 +321,93 @@ static void steer(struct decide *d, const struct image_link *link,
                    "Topic '%.100s' is no longer a mirror: it was promoted or "
                    "failed over.",
                    topic->name);
+        } else if (c->action == LINK_RESUME &&
+                   topic->mirror.state == MIRROR_FAULTED) {
+            /* Without topic ids, only the user knows that it is the same. */
+            put_mirror(
+                d, topic,
+                (struct image_mirror){MIRROR_ACTIVE, SOURCE_FAULT_NONE,
+                                      link->id, topic->mirror.source_topic});
         } else {
             steer_topic(d, topic, c->action);
+        }
+    }
+}
+
+/* ---- rebuild ------------------------------------------------------------- */
+bool decide_set_aside(struct decide *d, const struct image_topic *topic,
+                      struct metadata_topic_result *result)
+{
+    char name[TOPIC_NAME_MAX + 1];
+    const int room = (int)(sizeof name - sizeof ".diverged-4294967295");
+    /* Names that are cut short must still differ within one entry. */
+    uint32_t number =
+        strlen(topic->name) > (size_t)room ? get_u32(topic->id.b) : 1;
+    do {
+        snprintf(name, sizeof name, "%.*s.diverged-%u", room, topic->name,
+                 number++);
+    } while (image_topic(d->image, name, strlen(name)) != NULL);
+    if (!decide_rename_topic(d, topic, name, result)) {
+        return false;
+    }
+    /* It may hold the only copy of some records. */
+    record_put_topic_config(decide_records(d), &topic->id, "retention.ms",
+                            "-1");
+    record_put_topic_config(decide_records(d), &topic->id, "retention.bytes",
+                            "-1");
+    if (topic->mirror.state != MIRROR_NONE) {
+        const struct image_mirror detached = {.state = MIRROR_FAILED_OVER};
+        record_put_mirror(decide_records(d), &topic->id, &detached);
+    }
+    return true;
+}
+
+static bool is_repeated(const struct link_change *c, int at)
+{
+    for (int i = 0; i < at; i++) {
+        if (strcmp(c->topics[i], c->topics[at]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void rebuild_topic(struct decide *d, const struct image_link *link,
+                          const char *name)
+{
+    struct metadata_topic_result result = {0};
+    const struct image_topic *topic = image_topic(d->image, name, strlen(name));
+    if (topic == NULL) {
+        reject(d, KAFKA_UNKNOWN_TOPIC_OR_PARTITION,
+               "Topic '%.100s' does not exist.", name);
+    } else if (topic->internal || (mirror_is_read_only(topic->mirror.state) &&
+                                   !belongs_to(topic, link))) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "Topic '%.100s' cannot be rebuilt: it is internal, or belongs "
+               "to another link or a restore.",
+               name);
+    } else if (!decide_set_aside(d, topic, &result)) {
+        reject(d, result.error, "%s", result.message);
+    } else {
+        d->answer.first_id++;
+    }
+}
+
+static void rebuild(struct decide *d, const struct image_link *link,
+                    const struct link_change *c)
+{
+    if (c->n_topics < 1 || c->n_topics > LIMIT_METADATA_PART) {
+        reject(d, KAFKA_INVALID_REQUEST, "Name 1 to %d topics to rebuild.",
+               LIMIT_METADATA_PART);
+    } else if (!takes_topics(link)) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "Link '%s' is paused or stopped, and would not mirror the "
+               "topics again.",
+               link->name);
+    }
+    for (int i = 0; i < c->n_topics && d->answer.error == KAFKA_NONE; i++) {
+        if (!is_repeated(c, i)) {
+            rebuild_topic(d, link, c->topics[i]);
         }
     }
 }
@@ -350,7 +438,7 @@ static void pin_source(struct decide *d, struct image_link link,
 static void close_link(struct decide *d, struct image_link link)
 {
     if (link.phase == LINK_PHASE_DRAINING &&
-        find_mirror(d->image, &link) == NULL) {
+        find_mirror(d->image, &link, false) == NULL) {
         link.phase = LINK_PHASE_CLOSED;
         record_put_link(decide_records(d), &link);
     }
@@ -416,7 +504,7 @@ static void change_link(struct decide *d, const struct link_change *c)
     } else if (c->action <= LINK_FAILOVER) {
         steer(d, link, c);
     } else {
-        reject(d, KAFKA_INVALID_REQUEST, "Unsupported action.");
+        rebuild(d, link, c);
     }
 }
 

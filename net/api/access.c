@@ -28,7 +28,7 @@ static bool is_allowed(const struct request *rq, enum access op,
                              .operation = (enum acl_operation)op,
                              .resource = type,
                              .name = name};
-    return authorizer == NULL || op == ACCESS_GRANTED ||
+    return authorizer == NULL || op == ACCESS_GRANTED || rq->client->internal ||
            authorizer_allows(authorizer, acls, &q);
 }
 

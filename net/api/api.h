@@ -50,6 +50,9 @@ void api_delete_share_group_offsets(struct request *rq);
 void api_streams_group_heartbeat(struct request *rq);
 void api_streams_group_describe(struct request *rq);
 void api_explain_group(struct request *rq);
+void api_alter_link(struct request *rq);
+void api_describe_links(struct request *rq);
+void api_describe_mirrors(struct request *rq);
 
 void api_delete_records(struct request *rq);
 void api_describe_producers(struct request *rq);

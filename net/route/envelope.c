@@ -2,6 +2,9 @@
 
 #include "schema/header.h"
 
+/* In place of the view: an internal client, whose view is direct. */
+#define VIEW_INTERNAL 127
+
 void envelope_write(struct wire_writer *w, const struct envelope *e)
 {
     wire_write_i8(w, (int8_t)e->kind);
@@ -15,7 +18,8 @@ void envelope_write(struct wire_writer *w, const struct envelope *e)
                                    e->client.principal.n};
     wire_write_i64(w, (int64_t)e->sequence);
     wire_write_bool(w, e->hurried);
-    wire_write_i8(w, (int8_t)e->client.view);
+    wire_write_i8(
+        w, (int8_t)(e->client.internal ? VIEW_INTERNAL : e->client.view));
     wire_write_bytes(w, principal, false, false);
     wire_write_string(w, wire_str_of(e->client.host), false, false);
     wire_write_string(w, wire_str_of(e->client.listener), false, false);
@@ -42,6 +46,18 @@ static int read_enum(struct wire_reader *r, int count)
     return value;
 }
 
+static void read_view(struct wire_reader *r, struct request_client *client)
+{
+    uint8_t view = (uint8_t)wire_read_i8(r);
+    if (view < VIEW_COUNT) {
+        client->view = (enum client_view)view;
+    } else if (view == VIEW_INTERNAL) {
+        client->internal = true;
+    } else {
+        wire_fail(r, ERR_INVALID);
+    }
+}
+
 bool envelope_read(struct wire_reader *r, struct envelope *e)
 {
     memset(e, 0, sizeof *e);
@@ -52,7 +68,7 @@ bool envelope_read(struct wire_reader *r, struct envelope *e)
     if (e->kind == ENVELOPE_REQUEST) {
         e->sequence = (uint64_t)wire_read_i64(r);
         e->hurried = wire_read_bool(r);
-        e->client.view = (enum client_view)read_enum(r, VIEW_COUNT);
+        read_view(r, &e->client);
         struct wire_bytes user = wire_read_bytes(r, false, false);
         e->client.principal = (struct wire_str){(const char *)user.p, user.n};
         read_text(r, e->client.host, sizeof e->client.host);

@@ -123,8 +123,10 @@ struct route_session *route_session_open(struct broker_shard *shard,
 {
     struct route_session *s = mem_zalloc(sizeof *s);
     s->shard = shard;
-    s->client = (struct request_client){
-        .principal = CLIENT_ANONYMOUS, .listener = s->listener, .routed = true};
+    s->client = (struct request_client){.principal = CLIENT_ANONYMOUS,
+                                        .listener = s->listener,
+                                        .routed = true,
+                                        .internal = identity->internal};
     if (identity->principal != NULL) {
         s->principal = mem_strdup(identity->principal);
         s->client.principal = wire_str_of(s->principal);

@@ -32,6 +32,8 @@ struct route_identity {
      * `listeners`: each broker's first listener. */
     const char *listener;
     const char *client_id; /* may be NULL */
+    /* The broker acts for itself, and needs no ACLs. From LEVEL_LINKS on. */
+    bool internal;
 };
 
 /* Never NULL: if the broker is stopping or full, every call fails. */

@@ -35,7 +35,8 @@ struct request_client {
     /* Its requests come from a router, which counts their quotas and metrics.
      */
     bool forwarded;
-    node_id entry;              /* the broker of that router */
+    bool internal; /* a broker's own session, which needs no ACLs */
+    node_id entry; /* the broker of that router */
     struct route_client *route; /* the router's state, or NULL */
 };
 /* Who has not proved to be anybody. */

@@ -1,0 +1,158 @@
+#include "net/links/plan.h"
+
+const partition_report unknown_partition = {
+    .detail = {NULL, -1},
+    .leader_id = -1,
+    .log_start_offset = -1,
+    .last_stable_offset = -1,
+    .end_offset = -1,
+    .end_epoch = -1,
+    .source_end_offset = -1,
+    .source_age_ms = -1,
+    .lag_ms = -1,
+    .fork_offset = -1,
+};
+
+static enum source_fault find_fault(const struct image_mirror *mirror,
+                                    const struct uuid *source_id)
+{
+    if (source_id == NULL) {
+        return SOURCE_FAULT_DELETED;
+    }
+    bool has_ids =
+        !uuid_is_zero(source_id) && !uuid_is_zero(&mirror->source_topic);
+    bool same = has_ids ? uuid_equal(source_id, &mirror->source_topic)
+                        : mirror->state != MIRROR_FAULTED;
+    return same ? SOURCE_FAULT_NONE : SOURCE_FAULT_RECREATED;
+}
+
+/* A fault ends if the topic returns with its id: the source's metadata was
+ * stale, or a permission was missing for a while. */
+struct image_mirror plan_mirror(struct image_mirror mirror,
+                                const struct uuid *source_id)
+{
+    if (!mirror_follows_link(mirror.state) || mirror.state == MIRROR_PAUSED) {
+        return mirror;
+    }
+    mirror.fault = find_fault(&mirror, source_id);
+    if (mirror.fault != SOURCE_FAULT_NONE) {
+        mirror.state = MIRROR_FAULTED;
+    } else if (mirror.state == MIRROR_FAULTED) {
+        mirror.state = MIRROR_ACTIVE;
+    }
+    return mirror;
+}
+
+static bool has_prefix(const char *name, const char *const *prefixes)
+{
+    for (; *prefixes != NULL; prefixes++) {
+        if (strncmp(name, *prefixes, strlen(*prefixes)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool plan_config_is_local(const char *name)
+{
+    static const char *const local[] = {"min.insync.replicas",
+                                        "leader.",
+                                        "follower.",
+                                        "unclean.leader.",
+                                        "remote.",
+                                        "local.retention.",
+                                        NULL};
+    return has_prefix(name, local);
+}
+
+const char *plan_config(const char *name, const char *source_value,
+                        bool source_overrides, const char *local_default)
+{
+    /* These decide which records a topic accepts and keeps, so the defaults of
+     * the source's brokers are copied too. */
+    static const char *const essential[] = {
+        "cleanup.policy",         "retention.",
+        "delete.retention.ms",    "min.compaction.lag.ms",
+        "max.compaction.lag.ms",  "max.message.bytes",
+        "message.timestamp.type", NULL};
+    bool differs =
+        local_default == NULL || strcmp(source_value, local_default) != 0;
+    return source_overrides || (differs && has_prefix(name, essential))
+               ? source_value
+               : NULL;
+}
+
+/* A consumer asks where its committed epoch ends, and takes an end below its
+ * offset for a truncation. It also ignores leaders with a lower epoch. */
+struct group_position plan_clamp(struct group_position source,
+                                 const partition_report *mirror)
+{
+    if (source.offset > mirror->end_offset) {
+        return (struct group_position){mirror->end_offset, mirror->end_epoch};
+    }
+    if (source.offset < mirror->log_start_offset) {
+        return (struct group_position){mirror->log_start_offset, -1};
+    }
+    if (source.epoch > mirror->end_epoch) {
+        source.epoch = mirror->end_epoch;
+    }
+    return source;
+}
+
+/* A group that has moved to the mirror must not be rewound while its consumers
+ * restart. A reset on the source is followed if the local offset is ours. */
+enum offset_plan plan_offset(int64_t wanted, int64_t local, int64_t synced)
+{
+    if (local == wanted) {
+        return OFFSET_IN_SYNC;
+    }
+    return local < wanted || local == synced ? OFFSET_COMMIT
+                                             : OFFSET_KEEP_LOCAL;
+}
+
+const char *plan_promotion(const partition_report *mirror, int64_t source_end)
+{
+    if (mirror == NULL) {
+        return "has no leader in this cluster";
+    }
+    if (mirror->faulted) {
+        return "is faulted. Rebuild the topic, or fail it over";
+    }
+    if (source_end < 0) {
+        return "has no leader on the source that responds";
+    }
+    if (!mirror->fetching) {
+        return "cannot fetch from the source yet";
+    }
+    if (mirror->end_offset < source_end) {
+        return "is behind the source. Stop the producers on the source";
+    }
+    if (mirror->end_offset > source_end) {
+        return "has records that the source has lost. Rebuild the topic, or "
+               "fail it over";
+    }
+    if (mirror->last_stable_offset < mirror->end_offset) {
+        return "has an open transaction, which must end on the source";
+    }
+    return NULL;
+}
+
+enum failback_plan plan_failback(const partition_report *local,
+                                 const partition_report *source)
+{
+    if (local == NULL || source == NULL) {
+        return FAILBACK_WAIT;
+    }
+    if (!uuid_equal(&source->source_topic_id, &local->topic_id)) {
+        return FAILBACK_UNRELATED;
+    }
+    if (!source->writable) {
+        return FAILBACK_WAIT;
+    }
+    int64_t fork = source->fork_offset < 0 ? 0 : source->fork_offset;
+    /* The local coordinator could still commit an open transaction, which the
+     * source has aborted. */
+    return local->end_offset == fork && local->last_stable_offset == fork
+               ? FAILBACK_IN_PLACE
+               : FAILBACK_REPLACE;
+}

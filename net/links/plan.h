@@ -1,0 +1,53 @@
+/* The decisions of a link's sync: what to do about a topic, a setting, a group
+ * offset, a promotion and a failback, given what both clusters have reported.
+ *
+ * Thread: pure. */
+#ifndef NET_LINKS_PLAN_H
+#define NET_LINKS_PLAN_H
+
+#include "metadata/image/image.h"
+#include "schema/describe_mirrors.h"
+
+/* A partition as its leader reports it. */
+typedef struct describe_mirrors_response_partition partition_report;
+extern const partition_report unknown_partition;
+
+/* The next state of a mirror. `source_id` is NULL if the source has no topic of
+ * its name, and zero if the source has no topic ids. */
+struct image_mirror plan_mirror(struct image_mirror mirror,
+                                const struct uuid *source_id);
+
+/* Replication, placement and tiering belong to each cluster. */
+bool plan_config_is_local(const char *name);
+/* The mirror's override of a key, or NULL for none. */
+const char *plan_config(const char *name, const char *source_value,
+                        bool source_overrides, const char *local_default);
+
+struct group_position {
+    int64_t offset;
+    int32_t epoch;
+};
+/* A source's committed offset, moved into the mirror's log. */
+struct group_position plan_clamp(struct group_position source,
+                                 const partition_report *mirror);
+
+enum offset_plan { OFFSET_IN_SYNC, OFFSET_COMMIT, OFFSET_KEEP_LOCAL };
+/* `synced` is the offset that the link last found or left here. It and `local`
+ * are -1 if there is none. */
+enum offset_plan plan_offset(int64_t wanted, int64_t local, int64_t synced);
+
+/* Why a partition cannot be promoted yet, or NULL. `mirror` is NULL and
+ * `source_end` is -1 if that leader did not respond. */
+const char *plan_promotion(const partition_report *mirror, int64_t source_end);
+
+/* Ordered: the plan of a topic is the greatest of its partitions' plans. */
+enum failback_plan {
+    FAILBACK_IN_PLACE, /* the local log ends where the source's copy forked */
+    FAILBACK_REPLACE,  /* it does not: keep it under another name */
+    FAILBACK_WAIT,     /* a leader did not respond, or the source is a mirror */
+    FAILBACK_UNRELATED /* the source's topic is no copy of the local one */
+};
+enum failback_plan plan_failback(const partition_report *local,
+                                 const partition_report *source);
+
+#endif

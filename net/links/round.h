@@ -1,0 +1,93 @@
+/* Runs one round of work for a cluster link: a list of stages that call the
+ * source, this cluster's brokers and the controller.
+ *
+ * Invariants:
+ * - A stage begins when all calls of the previous one have completed.
+ * - The event loop runs between steps, so a pointer into the image is valid
+ *   for one step only.
+ * - Nothing is retried. After a call to a source broker fails, the round's
+ *   other calls to that broker fail without being sent.
+ *
+ * Thread: shard 0's. */
+#ifndef NET_LINKS_ROUND_H
+#define NET_LINKS_ROUND_H
+
+#include "broker/shard/shard.h"
+#include "link/client/client.h"
+#include "net/route/session.h"
+
+#define ROUND_CHANGE_TIMEOUT_MS 30000
+
+struct round;
+/* Does the next step of a stage. False: there was none left. */
+typedef bool (*round_stage)(struct round *round);
+
+struct round_call {
+    struct round *round;
+    /* Called once, unless the round ends first. The call is then freed. */
+    void (*done)(struct round_call *call);
+    void *item; /* the caller's, as is the count */
+    int n_items;
+    struct arena arena; /* for the request; a local response is added */
+    bool keep;          /* the response stays valid until the round ends */
+
+    const void *response; /* NULL after a failure, and for a change */
+    const char *why;      /* NULL, or why it failed */
+    struct source_call source;
+    struct metadata_call change;
+
+    /* private */
+    enum { CALL_QUEUED, CALL_SOURCE, CALL_LOCAL, CALL_CHANGE } state;
+    struct route_call local;
+    struct round_call **list, *prev, *next;
+};
+
+/* Starts zeroed; the owner sets the first group of fields. */
+struct round {
+    struct broker_shard *shard;
+    const round_stage *stages; /* ends with NULL */
+    void (*done)(struct round *round);
+    /* Freed and set to NULL if the round ends with a call in flight. NULL if
+     * no stage uses the source. */
+    struct source_client **source;
+    /* Takes the changes in flight at the end, which cannot be cancelled. */
+    struct round_call **orphans;
+
+    struct arena arena; /* the owner frees it */
+    int cursor;         /* the stage's own; 0 at its beginning */
+    int work;           /* a long step adds 1 for every few microseconds */
+    bool finished;      /* set to skip the remaining stages */
+
+    /* private */
+    bool stage_done;
+    struct round_call *calls, *kept;
+    int n_calls;
+    struct failed_broker *failed;
+    struct route_session *session;
+    struct env_timer timer;
+};
+
+/* `done` is called later, and may free the round. */
+void round_begin(struct round *round);
+/* Ends it without `done`. Not from one of its own steps or callbacks. */
+void round_cancel(struct round *round);
+void round_free_orphans(struct round_call **orphans);
+
+/* Must be followed by one of the three functions below. */
+struct round_call *round_call_new(struct round *round,
+                                  void (*done)(struct round_call *call),
+                                  void *item);
+/* The request must live as long as the call. */
+void round_ask_source(struct round_call *call, node_id node, int16_t api,
+                      int8_t min_version, int8_t max_version,
+                      const void *request);
+/* With all permissions. Node -1: the owners of what the request names. */
+void round_ask_local(struct round_call *call, node_id node, int16_t api,
+                     int16_t version, const void *request);
+/* To be passed to a function of metadata.h, with at most LIMIT_METADATA_PART
+ * items. The stage waits for it before its next step. */
+struct metadata_call *round_change(struct round_call *call);
+/* In `done`: why an item of the change failed, or NULL. */
+const char *round_change_error(const struct round_call *call, int item);
+
+#endif

@@ -1,0 +1,311 @@
+#include "net/links/sync_impl.h"
+
+#include <stdio.h>
+#include <utlist.h>
+
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "link/link.h"
+#include "net/api/api.h"
+#include "net/front.h"
+
+#define TICK_MS 50
+#define IDLE_TICK_MS 500 /* without links */
+#define RETRY_MS 1000
+#define PROMOTION_POLL_MS 500
+#define FINISH_POLL_MS 200
+#define ROUNDS_PER_BROKER 12
+
+static const round_stage sync_stages[] = {
+    stage_catch_up,
+    /* topics */
+    stage_read_metadata,
+    stage_pin_source,
+    stage_select_topics,
+    stage_find_deleted,
+    stage_read_failback_source,
+    stage_read_failback_local,
+    stage_plan_failback,
+    stage_record_states,
+    stage_read_configs,
+    stage_create_topics,
+    stage_add_partitions,
+    stage_write_configs,
+    /* ACLs */
+    stage_read_acls,
+    stage_add_acls,
+    stage_remove_acls,
+    stage_count_local_acls,
+    /* group offsets */
+    stage_list_groups,
+    stage_read_offsets,
+    stage_find_coordinator,
+    stage_catch_up, /* a failover may have happened meanwhile */
+    stage_read_mirrors,
+    stage_write_offsets,
+    /* promotion */
+    stage_read_source_ends,
+    stage_check_promotion,
+    stage_promote,
+    stage_record_states,
+    stage_close_link,
+    NULL,
+};
+
+/* A round of its own, so that a failover never waits for the source. */
+static const round_stage finish_stages[] = {
+    stage_select_ending,
+    stage_read_mirrors,
+    stage_check_ended,
+    stage_record_states,
+    NULL,
+};
+
+static bool is_syncing(const struct image_link *link)
+{
+    return link != NULL && !link->paused && link->phase != LINK_PHASE_CLOSED;
+}
+
+/* ---- the outcome of a round ---------------------------------------------- */
+static bool has_notice(const struct survey *s, const struct sync_notice *notice)
+{
+    for (int i = 0; s != NULL && i < s->n_notices; i++) {
+        if (strcmp(s->notices[i].resource, notice->resource) == 0 &&
+            strcmp(s->notices[i].message, notice->message) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void log_new_notices(const struct survey *s, const char *link)
+{
+    for (int i = 0; i < s->n_notices; i++) {
+        if (!has_notice(s->task->report, &s->notices[i])) {
+            log_warn("link",
+                     "not everything is synced link=%s resource=%s reason=%s",
+                     link, LOG_VALUE(s->notices[i].resource),
+                     LOG_VALUE(s->notices[i].message));
+        }
+    }
+}
+
+/* Logs only the beginning and the end of an outage. */
+static void set_error(struct link_task *task, const char *link,
+                      const char *error)
+{
+    if (error != NULL && task->error[0] == '\0') {
+        log_warn("link", "cannot sync with the source link=%s reason=%s", link,
+                 LOG_VALUE(error));
+    } else if (error == NULL && task->error[0] != '\0') {
+        log_info("link", "syncing with the source again link=%s", link);
+    }
+    snprintf(task->error, sizeof task->error, "%s", error != NULL ? error : "");
+}
+
+static uint64_t pause_after(const struct survey *s,
+                            const struct image_link *link)
+{
+    uint64_t interval = (uint64_t)link_setting_int(link, "sync.interval.ms");
+    uint64_t sooner = s->promotes                         ? PROMOTION_POLL_MS
+                      : s->error != NULL || s->incomplete ? RETRY_MS
+                                                          : interval;
+    return sooner < interval ? sooner : interval;
+}
+
+static void on_synced(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    struct link_task *task = s->task;
+    const struct image_link *link = survey_link(s);
+    task->syncing.running = NULL;
+    if (link != NULL) {
+        task->syncing.due_ms = survey_now(s) + pause_after(s, link);
+        set_error(task, link->name, s->error);
+    }
+    if (link == NULL || s->error != NULL) {
+        survey_free(s);
+        return;
+    }
+    if (!s->incomplete) {
+        task->synced_ms = survey_now(s);
+        task->has_synced = true;
+    }
+    task->n_rounds++;
+    log_new_notices(s, link->name);
+    survey_free(task->report);
+    task->report = s;
+}
+
+static void on_finished(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    s->task->finishing.running = NULL;
+    s->task->finishing.due_ms =
+        s->n_topics > 0 ? survey_now(s) + FINISH_POLL_MS : UINT64_MAX;
+    survey_free(s);
+}
+
+/* ---- tasks --------------------------------------------------------------- */
+static void begin_sync(struct link_sync *sync, struct link_task *task,
+                       const struct image_link *link)
+{
+    if (task->client == NULL) {
+        char why[LIMIT_LINK_REASON];
+        struct source_settings *settings =
+            source_settings_new(link_property, link, why, sizeof why);
+        if (settings == NULL) {
+            set_error(task, link->name, why);
+            task->syncing.due_ms = UINT64_MAX;
+            return;
+        }
+        task->client = source_client_new(sync->shard->links->pool, settings);
+    }
+    /* A source broker that is cut off from its controller has stale metadata.
+     */
+    if (task->n_rounds > 0 &&
+        (task->report->promotes || task->error[0] != '\0' ||
+         task->n_rounds % ROUNDS_PER_BROKER == 0)) {
+        source_client_rotate(task->client);
+    }
+    struct survey *s = survey_begin(sync, task, sync_stages, on_synced);
+    name_filter_init(&s->topic_filter, link_setting(link, "topics"),
+                     link_setting(link, "topics.exclude"));
+    name_filter_init(&s->group_filter, link_setting(link, "groups"),
+                     link_setting(link, "groups.exclude"));
+    name_filter_init(&s->config_filter, ".*",
+                     link_setting(link, "configs.exclude"));
+    s->promotes = s->promotes_link = link->phase == LINK_PHASE_DRAINING;
+    task->syncing.running = s;
+}
+
+static void disconnect(struct link_task *task)
+{
+    survey_free(task->syncing.running);
+    task->syncing = (struct schedule){0};
+    task->standstill.holds = false;
+    if (task->client != NULL) {
+        source_client_free(task->client);
+        task->client = NULL;
+    }
+}
+
+/* Any change of a link or mirror makes a round due. */
+static bool take_turn(const struct link_sync *sync, struct schedule *schedule)
+{
+    uint64_t version = image_links_version(sync->shard->image);
+    if (schedule->running != NULL ||
+        (schedule->links_version == version &&
+         env_now_ms(sync->shard->env) < schedule->due_ms)) {
+        return false;
+    }
+    schedule->links_version = version;
+    return true;
+}
+
+static void run_task(struct link_sync *sync, const struct image_link *link)
+{
+    struct link_task *task = link_task_find(sync, &link->id);
+    if (task == NULL) {
+        task = mem_zalloc(sizeof *task);
+        task->id = link->id;
+        task->synced_ms = env_now_ms(sync->shard->env);
+        LL_APPEND(sync->tasks, task);
+    }
+    if (task->version != link->version || !is_syncing(link)) {
+        disconnect(task);
+        task->version = link->version;
+        task->n_rounds = 0;
+        task->error[0] = '\0';
+    }
+    if (is_syncing(link) && take_turn(sync, &task->syncing)) {
+        begin_sync(sync, task, link);
+    }
+    if (take_turn(sync, &task->finishing)) {
+        task->finishing.running =
+            survey_begin(sync, task, finish_stages, on_finished);
+    }
+}
+
+/* Those of deleted links, or all. */
+static void end_tasks(struct link_sync *sync, bool all)
+{
+    struct link_task *task, *next;
+    LL_FOREACH_SAFE(sync->tasks, task, next)
+    {
+        if (all || image_link_by_id(sync->shard->image, &task->id) == NULL) {
+            LL_DELETE(sync->tasks, task);
+            disconnect(task);
+            survey_free(task->finishing.running);
+            survey_free(task->report);
+            synced_offsets_clear(task);
+            acls_clear(&task->copied_acls);
+            mem_free(task);
+        }
+    }
+}
+
+static void tick(struct env_timer *timer)
+{
+    struct link_sync *sync = timer->arg;
+    const struct broker_shard *shard = sync->shard;
+    const struct image_link *links = NULL;
+    int n = shard->caught_up ? image_links(shard->image, &links) : 0;
+    bool is_owner =
+        n > 0 && api_controller_id(shard) == broker_node(shard->broker);
+    end_tasks(sync, !is_owner);
+    for (int i = 0; is_owner && i < n; i++) {
+        run_task(sync, &links[i]);
+    }
+    env_timer_start(timer, n > 0 ? TICK_MS : IDLE_TICK_MS);
+}
+
+/* ---- the interface ------------------------------------------------------- */
+struct link_task *link_task_find(const struct link_sync *sync,
+                                 const struct uuid *link)
+{
+    struct link_task *task = sync->tasks;
+    while (task != NULL && !uuid_equal(&task->id, link)) {
+        task = task->next;
+    }
+    return task;
+}
+
+bool link_sync_age(const struct broker_shard *first, const struct uuid *link,
+                   int64_t *ms)
+{
+    const struct link_task *task =
+        first->caught_up ? link_task_find(first->clients->link_sync, link)
+                         : NULL;
+    if (task == NULL || !is_syncing(image_link_by_id(first->image, link))) {
+        return false;
+    }
+    *ms = (int64_t)(env_now_ms(first->env) - task->synced_ms);
+    return true;
+}
+
+struct link_sync *link_sync_new(struct broker_shard *first)
+{
+    struct link_sync *sync = mem_zalloc(sizeof *sync);
+    sync->shard = first;
+    env_timer_init(first->env, &sync->timer, tick, sync);
+    env_timer_start(&sync->timer, IDLE_TICK_MS);
+    return sync;
+}
+
+void link_sync_close(struct link_sync *sync)
+{
+    env_timer_stop(&sync->timer);
+    end_tasks(sync, true);
+    sync->closed = true;
+    descriptions_abort(sync);
+}
+
+void link_sync_free(struct link_sync *sync)
+{
+    if (!sync->closed) { /* the broker failed to start */
+        link_sync_close(sync);
+    }
+    round_free_orphans(&sync->orphans);
+    mem_free(sync);
+}

@@ -1,0 +1,39 @@
+/* Keeps topics, settings, group offsets and ACLs in step with the sources of
+ * cluster links, and completes promotions and failovers.
+ *
+ * One broker does this: the controller, or the broker that stands in for a
+ * dedicated one. Every round starts from the image and the source, so another
+ * broker can take over at any time.
+ *
+ * Thread: shard 0's. */
+#ifndef NET_LINKS_SYNC_H
+#define NET_LINKS_SYNC_H
+
+#include "broker/shard/shard.h"
+#include "schema/describe_links.h"
+
+struct link_sync *link_sync_new(struct broker_shard *first);
+/* Ends all work. */
+void link_sync_close(struct link_sync *sync);
+void link_sync_free(struct link_sync *sync);
+
+/* The time since the last complete sync, or since this broker began to try.
+ * False: it does not sync this link, which may also be paused or stopped. */
+bool link_sync_age(const struct broker_shard *first, const struct uuid *link,
+                   int64_t *ms);
+
+/* Owned by the caller until `done`, which may be called at once. */
+struct link_description {
+    const struct describe_links_request *request;
+    bool forwarded; /* by a broker that expects this one to sync the links */
+    void (*done)(struct link_description *description);
+    void *arg;
+    struct describe_links_response response;
+    struct arena arena; /* of the response; the caller frees it */
+};
+void link_sync_describe(struct link_sync *sync,
+                        struct link_description *description);
+/* Why a whole topic is faulted, or NULL. Any thread. */
+const char *link_fault_text(const struct image_mirror *mirror);
+
+#endif

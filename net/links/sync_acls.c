@@ -1,0 +1,233 @@
+/* Copies the ACLs of mirrored topics, synced groups and transactional ids.
+ * Permissions on the cluster itself are never copied.
+ *
+ * An ACL is removed only if this broker has seen it on the source before, so
+ * local ACLs stay. So does one that was revoked while another broker took over
+ * the sync: a notice counts the ACLs that the source does not have. */
+#include "net/front.h"
+#include "net/links/sync_impl.h"
+#include "schema/describe_acls.h"
+
+struct acl_sync {
+    const struct describe_acls_response *response;
+    int next;           /* within the resource at the stage's cursor */
+    struct acls source; /* all of the response */
+    int n_local_only;
+};
+
+void acl_sync_free(struct acl_sync *acls)
+{
+    if (acls != NULL) {
+        acls_clear(&acls->source);
+    }
+}
+
+static void on_acls(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    const struct describe_acls_response *r = call->response;
+    int64_t n = 0;
+    for (int i = 0; r != NULL && i < r->n_resources; i++) {
+        n += r->resources[i].n_acls;
+    }
+    if (r != NULL && r->error_code == KAFKA_SECURITY_DISABLED) {
+        survey_notice(s, false, "acls", WIRE_NULL_STR,
+                      "The source has no authorizer, and so no ACLs to copy.");
+    } else if (r == NULL || r->error_code != KAFKA_NONE) {
+        survey_notice(s, true, "acls", WIRE_NULL_STR,
+                      "Cannot read the source's ACLs, which needs Describe on "
+                      "its cluster: %s",
+                      r == NULL ? call->why : kafka_error_name(r->error_code));
+    } else if (n > LIMIT_ACLS) {
+        survey_notice(s, true, "acls", WIRE_NULL_STR,
+                      "Not copied: the source has more than %d ACLs.",
+                      LIMIT_ACLS);
+    } else if (front_authorizer(s->round.shard->broker) == NULL) {
+        survey_notice(s, true, "acls", WIRE_NULL_STR,
+                      "Not copied: this cluster has no authorizer. Set "
+                      "authorizer.class.name, or turn off sync.acls.");
+    } else {
+        s->acls = arena_zalloc(&s->round.arena, sizeof *s->acls);
+        s->acls->response = r;
+    }
+}
+
+bool stage_read_acls(struct round *round)
+{
+    static const struct describe_acls_request all = {
+        .resource_type_filter = ACL_RESOURCE_ANY,
+        .resource_name_filter = {NULL, -1},
+        .pattern_type_filter = ACL_PATTERN_ANY,
+        .principal_filter = {NULL, -1},
+        .host_filter = {NULL, -1},
+        .operation = ACL_OPERATION_ANY,
+        .permission_type = ACL_PERMISSION_ANY};
+    const struct image_link *link = survey_link(survey_of(round));
+    if (link != NULL && link_setting_bool(link, "sync.acls")) {
+        struct round_call *call = round_call_new(round, on_acls, NULL);
+        call->keep = true;
+        round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_ACLS, 1, 3,
+                         &all);
+    }
+    return false;
+}
+
+static bool has_mirror_with_prefix(struct survey *s, const char *prefix)
+{
+    const struct image_topic *const *topics;
+    int n = image_topics(survey_image(s), &topics);
+    for (int i = image_topics_place(survey_image(s), prefix);
+         i < n && strncmp(topics[i]->name, prefix, strlen(prefix)) == 0; i++) {
+        s->round.work += i % 64 == 0;
+        if (uuid_equal(&topics[i]->mirror.link, &s->task->id) &&
+            mirror_follows_link(topics[i]->mirror.state)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_in_scope(struct survey *s, const struct acl *acl)
+{
+    bool prefixed = acl->pattern == ACL_PREFIXED;
+    bool exact = !prefixed && strcmp(acl->name, "*") != 0;
+    if (acl->resource == ACL_TOPIC && exact) {
+        const struct sync_topic *t = survey_find(s, wire_str_of(acl->name));
+        return t != NULL && uuid_equal(&t->mirror.link, &s->task->id);
+    }
+    if (acl->resource == ACL_TOPIC) {
+        return has_mirror_with_prefix(s, prefixed ? acl->name : "");
+    }
+    if (acl->resource == ACL_GROUP) {
+        return exact
+                   ? survey_selects(s, &s->group_filter, wire_str_of(acl->name))
+                   : s->group_filter.include != NULL;
+    }
+    return acl->resource == ACL_TRANSACTIONAL_ID;
+}
+
+static void on_changed(struct round_call *call)
+{
+    for (int i = 0; i < call->n_items; i++) {
+        const char *why = round_change_error(call, i);
+        if (why != NULL) {
+            survey_notice(survey_of(call->round), true, "acls", WIRE_NULL_STR,
+                          "Cannot change an ACL: %s", why);
+            return;
+        }
+    }
+}
+
+static void change_acls(struct survey *s,
+                        const struct metadata_acl_change *changes, int n)
+{
+    s->round.work += LIMIT_METADATA_PART;
+    if (n > 0) {
+        struct round_call *call = round_call_new(&s->round, on_changed, NULL);
+        call->n_items = n;
+        metadata_alter_acls(survey_metadata(s), changes, n,
+                            ROUND_CHANGE_TIMEOUT_MS, round_change(call));
+    }
+}
+
+/* Advances in the response. False: there is no usable ACL at this place. */
+static bool read_next(struct survey *s, struct arena *arena, struct acl *out)
+{
+    const struct describe_acls_response_resource *resource =
+        &s->acls->response->resources[s->round.cursor];
+    if (s->acls->next >= resource->n_acls) {
+        s->acls->next = 0;
+        s->round.cursor++;
+        return false;
+    }
+    const struct describe_acls_response_acl *acl =
+        &resource->acls[s->acls->next++];
+    *out = (struct acl){
+        .resource = (uint8_t)resource->resource_type,
+        .pattern = (uint8_t)resource->pattern_type,
+        .operation = (uint8_t)acl->operation,
+        .permission = (uint8_t)acl->permission_type,
+        .name = checked_cstr(arena, resource->resource_name, ACL_TEXT_MAX),
+        .principal = checked_cstr(arena, acl->principal, ACL_TEXT_MAX),
+        .host = checked_cstr(arena, acl->host, ACL_TEXT_MAX)};
+    if (!acl_is_whole(out) || out->name == NULL || out->principal == NULL ||
+        out->host == NULL) {
+        survey_notice(s, false, "acls", resource->resource_name,
+                      "An ACL of this resource is not copied: it is too long, "
+                      "or of an unknown kind.");
+        return false;
+    }
+    return true;
+}
+
+bool stage_add_acls(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    struct metadata_acl_change changes[LIMIT_METADATA_PART];
+    struct arena texts = {0};
+    int n = 0, end = s->acls != NULL ? s->acls->response->n_resources : 0;
+    for (int i = 0; i < LIMIT_METADATA_PART && round->cursor < end; i++) {
+        struct acl acl;
+        if (!read_next(s, &texts, &acl) || !acls_add(&s->acls->source, &acl) ||
+            !is_in_scope(s, &acl)) {
+            continue;
+        }
+        (void)acls_add(&s->task->copied_acls, &acl);
+        if (!acls_have(image_acls(survey_image(s)), &acl)) {
+            changes[n++] = (struct metadata_acl_change){true, acl};
+        }
+    }
+    change_acls(s, changes, n);
+    arena_free(&texts);
+    return round->cursor < end;
+}
+
+/* An ACL is forgotten only once it is gone here, so a failure is retried. */
+bool stage_remove_acls(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    struct acls *copied = &s->task->copied_acls;
+    struct metadata_acl_change changes[LIMIT_METADATA_PART];
+    int n = 0;
+    if (s->acls == NULL) {
+        return false;
+    }
+    for (int i = 0; i < LIMIT_METADATA_PART && round->cursor < copied->n; i++) {
+        const struct acl acl = copied->list[round->cursor];
+        if (acls_have(&s->acls->source, &acl)) {
+            round->cursor++;
+        } else if (acls_have(image_acls(survey_image(s)), &acl) &&
+                   is_in_scope(s, &acl)) {
+            changes[n++] = (struct metadata_acl_change){false, acl};
+            round->cursor++;
+        } else {
+            (void)acls_remove(copied, &acl);
+        }
+    }
+    change_acls(s, changes, n);
+    return round->cursor < copied->n;
+}
+
+bool stage_count_local_acls(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    const struct acls *local = image_acls(survey_image(s));
+    if (s->acls == NULL) {
+        return false;
+    }
+    if (round->cursor < local->n) {
+        const struct acl *acl = &local->list[round->cursor++];
+        s->acls->n_local_only +=
+            !acls_have(&s->acls->source, acl) && is_in_scope(s, acl);
+        return true;
+    }
+    if (s->acls->n_local_only > 0) {
+        survey_notice(
+            s, false, "acls", WIRE_NULL_STR,
+            "%d ACL(s) on synced resources exist only in this cluster. "
+            "Delete any that were revoked on the source.",
+            s->acls->n_local_only);
+    }
+    acls_clear(&s->acls->source);
+    return false;
+}

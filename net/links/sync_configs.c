@@ -1,0 +1,212 @@
+/* Copies the settings of topics. New and existing mirrors take the same path,
+ * so the same filters apply to both. */
+#include "base/mem.h"
+#include "metadata/image/config_effective.h"
+#include "net/api/api.h"
+#include "net/links/sync_impl.h"
+#include "schema/describe_configs.h"
+
+#define BATCH_TOPICS 50
+/* Settings rarely change, so the mirrors of a large link take turns. */
+#define TOPICS_PER_ROUND 500
+#define SOURCE_TOPIC_OVERRIDE 1 /* config_source in DescribeConfigs */
+#define VALUE_MAX 256           /* synced settings are numbers and keywords */
+
+/* The changes to one topic. */
+struct comparison {
+    struct survey *s;
+    struct sync_topic *topic;
+    const struct image_topic *local; /* without overrides, for a new mirror */
+    struct arena *scratch;
+    struct image_config changes[LIMIT_TOPIC_CONFIGS];
+    int n;
+};
+
+static const char *local_default(const struct survey *s,
+                                 const struct config_key *key)
+{
+    static const struct image_topic plain;
+    const struct broker *broker = s->round.shard->broker;
+    int source;
+    return config_topic_effective(survey_image(s), &plain,
+                                  broker_current_config(broker),
+                                  broker_node(broker), key, &source);
+}
+
+static void add_change(struct comparison *c, const char *name,
+                       const char *wanted)
+{
+    const char *current = image_topic_config(c->local, name);
+    struct arena *arena = &c->s->round.arena;
+    bool same = wanted == NULL || current == NULL
+                    ? wanted == current
+                    : strcmp(wanted, current) == 0;
+    for (int i = 0; i < c->n && !same; i++) {
+        same = strcmp(c->changes[i].name, name) == 0;
+    }
+    if (!same &&
+        survey_selects(c->s, &c->s->config_filter, wire_str_of(name))) {
+        c->changes[c->n++] = (struct image_config){
+            arena_strdup(arena, name),
+            wanted != NULL ? arena_strdup(arena, wanted) : NULL};
+    }
+}
+
+static void compare_one(struct comparison *c,
+                        const struct describe_configs_response_config *source)
+{
+    char why[LIMIT_LINK_REASON];
+    const char *name = checked_cstr(c->scratch, source->name, CONFIG_NAME_MAX);
+    const char *value = checked_cstr(c->scratch, source->value, VALUE_MAX);
+    bool overrides = source->config_source == SOURCE_TOPIC_OVERRIDE;
+    if (name == NULL || plan_config_is_local(name)) {
+        return;
+    }
+    const struct config_key *key = config_key_find(CONFIG_TOPIC, name);
+    if (key != NULL && value != NULL &&
+        config_value_check(key, value, why, sizeof why) == ERR_OK) {
+        char *spelled = config_value_spell(key, value);
+        add_change(
+            c, name,
+            plan_config(name, spelled, overrides, local_default(c->s, key)));
+        mem_free(spelled);
+    } else if (overrides &&
+               survey_selects(c->s, &c->s->config_filter, source->name)) {
+        c->topic->configs_unsettled = true;
+        survey_notice(c->s, false, "topic", wire_str_of(c->topic->name),
+                      "The setting %s is not copied: Flotilla does not support "
+                      "%s. Add it to configs.exclude.",
+                      name, key == NULL ? "it" : "its value");
+    }
+}
+
+static void compare(struct round_call *call, struct sync_topic *t,
+                    const struct describe_configs_response_result *source)
+{
+    static const struct image_topic plain;
+    struct survey *s = survey_of(call->round);
+    struct comparison c = {.s = s, .topic = t, .scratch = &call->arena};
+    c.local = t->role == TOPIC_NEW ? &plain
+                                   : image_topic_by_id(survey_image(s), &t->id);
+    for (int i = 0;
+         c.local != NULL && i < source->n_configs && i < LIMIT_TOPIC_CONFIGS;
+         i++) {
+        compare_one(&c, &source->configs[i]);
+    }
+    t->n_configs = c.n;
+    t->configs =
+        arena_copy(&s->round.arena, c.changes, (size_t)c.n * sizeof *c.changes);
+}
+
+static const struct describe_configs_response_result *find_result(
+    const struct describe_configs_response *r, const char *topic)
+{
+    for (int i = 0; r != NULL && i < r->n_results && i < BATCH_TOPICS; i++) {
+        if (wire_str_is(r->results[i].resource_name, topic)) {
+            return &r->results[i];
+        }
+    }
+    return NULL;
+}
+
+static void on_configs(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    struct sync_topic **topics = call->item;
+    if (call->why != NULL) {
+        survey_fail(s, "%s", call->why);
+        return;
+    }
+    for (int i = 0; i < call->n_items; i++) {
+        struct sync_topic *t = topics[i];
+        const struct describe_configs_response_result *result =
+            find_result(call->response, t->name);
+        if (result != NULL && result->error_code == KAFKA_NONE) {
+            compare(call, t, result);
+            continue;
+        }
+        t->configs_unsettled = true;
+        /* With the wrong cleanup policy, a mirror would lose records. */
+        topic_notice(s, t,
+                     "%s read its settings on the source (%s). The link's user "
+                     "needs DescribeConfigs on it.",
+                     t->role == TOPIC_NEW ? "Not mirrored: cannot" : "Cannot",
+                     result != NULL ? kafka_error_name(result->error_code)
+                                    : "no result");
+        t->role = t->role == TOPIC_NEW ? TOPIC_IGNORED : t->role;
+    }
+}
+
+static int needs_configs(const struct survey *s, const struct sync_topic *t)
+{
+    if (t->role != TOPIC_MIRROR) {
+        return t->role == TOPIC_NEW;
+    }
+    const struct sync_topic *before =
+        survey_find(s->task->report, wire_str_of(t->name));
+    uint64_t turns = 1 + (uint64_t)s->n_topics / TOPICS_PER_ROUND;
+    return before == NULL || before->configs_unsettled ||
+           topic_is_promoted(s, t) ||
+           fingerprint_add(1, &t->id, sizeof t->id) % turns ==
+               s->task->n_rounds % turns;
+}
+
+bool stage_read_configs(struct round *round)
+{
+    struct round_call *call =
+        survey_batch(survey_of(round), needs_configs, BATCH_TOPICS, on_configs);
+    if (call == NULL) {
+        return false;
+    }
+    struct sync_topic **topics = call->item;
+    struct describe_configs_request *r = arena_zalloc(&call->arena, sizeof *r);
+    r->n_resources = call->n_items;
+    r->resources =
+        arena_array(&call->arena, (size_t)r->n_resources, sizeof *r->resources);
+    for (int i = 0; i < call->n_items; i++) {
+        r->resources[i].resource_type = API_RESOURCE_TOPIC;
+        r->resources[i].resource_name = wire_str_of(topics[i]->name);
+        r->resources[i].n_configuration_keys = -1;
+    }
+    round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_CONFIGS, 1, 4, r);
+    return true;
+}
+
+static void on_written(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    struct sync_topic **topics = call->item;
+    for (int i = 0; i < call->n_items; i++) {
+        const char *why = round_change_error(call, i);
+        if (why != NULL) {
+            topics[i]->configs_unsettled = true;
+            topic_notice(s, topics[i], "Cannot copy its settings: %s", why);
+        }
+    }
+}
+
+static int has_changes(const struct survey *s, const struct sync_topic *t)
+{
+    return t->n_configs > 0 && survey_still_mirrors(s, t);
+}
+
+bool stage_write_configs(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    struct round_call *call =
+        survey_batch(s, has_changes, BATCH_TOPICS, on_written);
+    if (call == NULL) {
+        return false;
+    }
+    struct sync_topic **topics = call->item;
+    struct metadata_config_change *items =
+        arena_array(&call->arena, (size_t)call->n_items, sizeof *items);
+    for (int i = 0; i < call->n_items; i++) {
+        items[i].topic = topics[i]->name;
+        items[i].n_configs = topics[i]->n_configs;
+        items[i].configs = topics[i]->configs;
+    }
+    metadata_alter_configs(survey_metadata(s), items, call->n_items, false,
+                           ROUND_CHANGE_TIMEOUT_MS, round_change(call));
+    return true;
+}

@@ -1,0 +1,244 @@
+/* The state that the files of this folder share, and their stages. */
+#ifndef NET_LINKS_SYNC_IMPL_H
+#define NET_LINKS_SYNC_IMPL_H
+
+#include "metadata/limits.h"
+#include "metadata/links/link_change.h"
+#include "metadata/links/link_settings.h"
+#include "net/limits.h"
+#include "net/links/plan.h"
+#include "net/links/round.h"
+#include "net/links/sync.h"
+#include "schema/apis.h"
+#include "schema/metadata.h"
+
+struct sync_partition {
+    struct sync_topic *topic;
+    int32_t index;
+    node_id source_leader; /* -1: none */
+    int32_t source_epoch;
+    int64_t source_end; /* -1: never seen */
+    uint64_t source_seen_ms;
+    bool source_end_is_new;         /* seen in this round */
+    const partition_report *local;  /* NULL: no response */
+    const partition_report *remote; /* the source's; only for a failback */
+};
+
+enum topic_role {
+    TOPIC_IGNORED,
+    TOPIC_NEW,      /* to be created; it replaces the topic `id`, if any */
+    TOPIC_FAILBACK, /* a local topic that the source's may be a copy of */
+    TOPIC_MIRROR
+};
+
+struct sync_topic {
+    char *name;
+    int index; /* in the survey */
+    enum topic_role role;
+    struct uuid id;                   /* zero: there is no local topic */
+    struct image_mirror mirror, next; /* as found, and as it is to be */
+    struct uuid source_id;
+    int32_t n_local, n_source;         /* partitions; 0: none are known */
+    struct sync_partition *partitions; /* as many as the greater of them */
+    struct image_config *configs;      /* to change */
+    int n_configs;
+    bool configs_unsettled; /* there is a notice about them */
+    const char *obstacle;   /* to its promotion, or NULL */
+    UT_hash_handle hh;
+};
+
+struct sync_notice {
+    const char *resource, *message;
+};
+
+struct name_filter {
+    struct topic_pattern *include, *exclude; /* NULL matches nothing */
+};
+
+/* What one round has found out about both clusters. */
+struct survey {
+    struct round round; /* first, so that stages can cast */
+    struct link_sync *sync;
+    struct link_task *task; /* NULL for a description */
+    const char *error;      /* why the round failed, or NULL */
+    bool incomplete;        /* a part failed that may soon succeed */
+
+    struct sync_topic **topics, *by_name;
+    int n_topics;
+    char last_name[TOPIC_NAME_MAX + 1]; /* survey_next_local's position */
+    struct name_filter topic_filter, group_filter, config_filter;
+    const struct metadata_response *metadata;
+    int metadata_version;
+
+    struct sync_group *groups;
+    int n_groups, n_synced_groups;
+    size_t group_bytes;
+    struct describe_links_response_clamped_offset *clamped;
+    int n_clamped;
+    struct acl_sync *acls;
+
+    bool promotes, promotes_link;
+    const char *obstacle; /* the first one to the promotion, or NULL */
+    uint64_t fingerprint; /* of the ends and offsets that must stand still */
+
+    struct sync_notice notices[LIMIT_LINK_NOTICES];
+    int n_notices, n_dropped_notices;
+
+    struct link_description *description;
+    struct survey *prev, *next; /* among the descriptions */
+};
+
+/* A sequence of rounds, one at a time. */
+struct schedule {
+    struct survey *running;
+    uint64_t due_ms;
+    uint64_t links_version; /* when the last one began */
+};
+
+/* What this broker remembers of a link between rounds. */
+struct link_task {
+    struct uuid id;
+    uint32_t version; /* of the client's settings */
+    struct source_client *client;
+    struct schedule syncing, finishing;
+    struct survey *report;         /* the last round that did not fail */
+    char error[LIMIT_LINK_REASON]; /* of the last round, or "" */
+    uint64_t synced_ms;
+    uint64_t n_rounds; /* that succeeded with these settings */
+    bool has_synced;
+    struct synced_offset *offsets; /* uthash */
+    struct arena offsets_arena;
+    struct acls copied_acls;
+    struct {
+        bool holds;
+        uint64_t fingerprint, since_ms;
+    } standstill;
+    struct link_task *next;
+};
+
+struct link_sync {
+    struct broker_shard *shard;
+    bool closed;
+    struct link_task *tasks;
+    struct survey *descriptions;
+    struct round_call *orphans;
+    struct env_timer timer;
+};
+
+/* ---- sync.c ---- */
+struct link_task *link_task_find(const struct link_sync *sync,
+                                 const struct uuid *link);
+
+/* ---- survey.c ---- */
+static inline struct survey *survey_of(struct round *round)
+{
+    return (struct survey *)round;
+}
+struct survey *survey_begin(struct link_sync *sync, struct link_task *task,
+                            const round_stage *stages,
+                            void (*done)(struct round *round));
+/* Cancels it if it still runs. NULL is fine. */
+void survey_free(struct survey *s);
+const struct image *survey_image(const struct survey *s);
+struct metadata *survey_metadata(const struct survey *s);
+uint64_t survey_now(const struct survey *s);
+/* NULL if it has been deleted, which ends the round. */
+const struct image_link *survey_link(struct survey *s);
+/* A copy in the round's arena. */
+struct wire_str survey_copy(struct survey *s, struct wire_str text);
+/* NULL if the text is null, too long, or contains a NUL. */
+char *checked_cstr(struct arena *arena, struct wire_str text, int32_t max);
+
+#define SURVEY_FORMAT(n) __attribute__((format(printf, n, (n) + 1)))
+/* A printable, bounded text in the round's arena. */
+SURVEY_FORMAT(2)
+const char *survey_text(struct survey *s, const char *format, ...);
+SURVEY_FORMAT(2) void survey_fail(struct survey *s, const char *format, ...);
+/* Reports what is not synced. `name` may be null. If it `blocks`, a promotion
+ * waits. */
+SURVEY_FORMAT(5)
+void survey_notice(struct survey *s, bool blocks, const char *kind,
+                   struct wire_str name, const char *format, ...);
+#define topic_notice(s, t, ...)                                                \
+    survey_notice(s, topic_is_promoted(s, t), "topic", wire_str_of((t)->name), \
+                  __VA_ARGS__)
+/* Whether the promotion in progress, if any, includes the topic. */
+bool topic_is_promoted(const struct survey *s, const struct sync_topic *t);
+
+void name_filter_init(struct name_filter *filter, const char *include,
+                      const char *exclude);
+bool survey_selects(struct survey *s, const struct name_filter *filter,
+                    struct wire_str name);
+
+/* `local` may be NULL. */
+struct sync_topic *survey_add(struct survey *s, const char *name,
+                              const struct image_topic *local,
+                              int32_t n_source);
+struct sync_topic *survey_find(const struct survey *s, struct wire_str name);
+/* The topic at the stage's cursor, which advances; NULL at the end. */
+struct sync_topic *survey_next(struct survey *s);
+/* The same for the topics of the image. */
+const struct image_topic *survey_next_local(struct survey *s);
+/* A call whose items are the next topics that have a size, until their sizes
+ * reach `total`. NULL: there are none left. */
+struct round_call *survey_batch(struct survey *s,
+                                int (*size)(const struct survey *s,
+                                            const struct sync_topic *t),
+                                int total,
+                                void (*done)(struct round_call *call));
+/* By the image of this moment. Check it before changing a mirror. */
+bool survey_still_mirrors(const struct survey *s, const struct sync_topic *t);
+uint64_t fingerprint_add(uint64_t hash, const void *data, size_t size);
+uint64_t partition_fingerprint(const struct sync_partition *p);
+/* The round fails if the change does. */
+void survey_change_link(struct survey *s, struct link_change change);
+/* Stages: waits for an up-to-date image; records each topic's `next` state. */
+bool stage_catch_up(struct round *round);
+bool stage_record_states(struct round *round);
+
+/* ---- positions.c ---- */
+bool stage_read_mirrors(struct round *round);
+bool stage_read_source_ends(struct round *round);
+bool stage_read_failback_local(struct round *round);
+bool stage_read_failback_source(struct round *round);
+
+/* ---- sync_topics.c ---- */
+bool stage_read_metadata(struct round *round);
+bool stage_pin_source(struct round *round);
+bool stage_select_topics(struct round *round);
+bool stage_find_deleted(struct round *round);
+bool stage_plan_failback(struct round *round);
+bool stage_create_topics(struct round *round);
+bool stage_add_partitions(struct round *round);
+
+/* ---- sync_configs.c ---- */
+bool stage_read_configs(struct round *round);
+bool stage_write_configs(struct round *round);
+
+/* ---- sync_offsets.c ---- */
+bool stage_list_groups(struct round *round);
+bool stage_read_offsets(struct round *round);
+bool stage_find_coordinator(struct round *round);
+bool stage_write_offsets(struct round *round);
+void synced_offsets_clear(struct link_task *task);
+
+/* ---- sync_acls.c ---- */
+bool stage_read_acls(struct round *round);
+bool stage_add_acls(struct round *round);
+bool stage_remove_acls(struct round *round);
+bool stage_count_local_acls(struct round *round);
+void acl_sync_free(struct acl_sync *acls);
+
+/* ---- promotion.c ---- */
+bool stage_check_promotion(struct round *round);
+bool stage_promote(struct round *round);
+bool stage_close_link(struct round *round);
+bool stage_select_ending(struct round *round);
+bool stage_check_ended(struct round *round);
+/* The first partition that is not known to be writable, or -1. */
+int32_t topic_first_read_only(const struct sync_topic *t);
+
+/* ---- describe.c ---- */
+void descriptions_abort(struct link_sync *sync);
+
+#endif

@@ -1,0 +1,538 @@
+/* Copies the committed offsets of groups. They are committed as an
+ * administrator would, so a coordinator rejects them while a group has members.
+ * Each is clamped to the mirror's committed log when it is written, which
+ * leaves nothing to correct at a failover. */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "net/links/sync_impl.h"
+#include "schema/find_coordinator.h"
+#include "schema/list_groups.h"
+#include "schema/offset_commit.h"
+#include "schema/offset_fetch.h"
+
+#define BATCH_GROUPS 20
+/* A source with this version of Metadata takes several groups per OffsetFetch.
+ */
+#define METADATA_WITH_BATCHES 12
+/* An unchanged offset is committed again so often, lest it expire as soon as
+ * its topic is promoted. */
+#define REFRESH_MS 3600000
+
+struct sync_offset {
+    const struct sync_partition *partition;
+    struct group_position source, wanted;
+    struct wire_str metadata;
+    int64_t local; /* -1: none */
+    bool commits;
+};
+
+struct sync_group {
+    struct wire_str id;
+    node_id coordinator; /* on the source */
+    bool is_share, has_members;
+    bool blocks;                 /* a promotion needs the commit */
+    bool differs;                /* the commit is more than a refresh */
+    struct sync_offset *offsets; /* sorted by topic and partition */
+    int n_offsets;
+};
+
+struct synced_offset {
+    uint64_t key;   /* offset_key */
+    int64_t offset; /* -1: none yet */
+    int64_t sent;   /* of the last commit, whose outcome may be unknown */
+    uint64_t refresh_ms;
+    UT_hash_handle hh;
+};
+
+/* ---- what was synced before ---------------------------------------------- */
+static uint64_t offset_key(const struct sync_group *g,
+                           const struct sync_offset *o)
+{
+    return fingerprint_add(partition_fingerprint(o->partition), g->id.p,
+                           (size_t)g->id.n);
+}
+
+void synced_offsets_clear(struct link_task *task)
+{
+    HASH_CLEAR(hh, task->offsets);
+    arena_free(&task->offsets_arena);
+}
+
+static struct synced_offset *synced_offset(struct link_task *task, uint64_t key)
+{
+    struct synced_offset *found;
+    HASH_FIND(hh, task->offsets, &key, sizeof key, found);
+    if (found != NULL) {
+        return found;
+    }
+    if (task->offsets_arena.used > 2 * LIMIT_LINK_GROUP_BYTES) {
+        synced_offsets_clear(task); /* many are of deleted groups */
+    }
+    found = arena_alloc(&task->offsets_arena, sizeof *found);
+    *found = (struct synced_offset){.key = key, .offset = -1, .sent = -1};
+    HASH_ADD(hh, task->offsets, key, sizeof key, found);
+    return found;
+}
+
+/* ---- reading the source -------------------------------------------------- */
+static bool reserve(struct survey *s, size_t bytes)
+{
+    bool had_room = s->group_bytes <= LIMIT_LINK_GROUP_BYTES;
+    s->group_bytes += bytes;
+    if (had_room && s->group_bytes > LIMIT_LINK_GROUP_BYTES) {
+        s->incomplete = true;
+        survey_notice(
+            s, true, "groups", WIRE_NULL_STR,
+            "Some groups are not synced: their offsets exceed %d MiB. "
+            "Narrow the link's pattern of groups.",
+            (int)(LIMIT_LINK_GROUP_BYTES >> 20));
+    }
+    return s->group_bytes <= LIMIT_LINK_GROUP_BYTES;
+}
+
+static void on_groups(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    const struct list_groups_response *r = call->response;
+    if (r == NULL || r->error_code != KAFKA_NONE) {
+        s->incomplete = true;
+        survey_notice(s, true, "groups", WIRE_NULL_STR,
+                      "Cannot list the groups of source broker %d: %s",
+                      call->source.node,
+                      r == NULL ? call->why : kafka_error_name(r->error_code));
+    }
+    if (r == NULL || r->n_groups <= 0 ||
+        !reserve(s, (size_t)r->n_groups * sizeof *s->groups +
+                        call->source.response_size)) {
+        return;
+    }
+    s->groups = mem_realloc(
+        s->groups, (size_t)(s->n_groups + r->n_groups) * sizeof *s->groups);
+    for (int i = 0; i < r->n_groups; i++) {
+        struct wire_str state = r->groups[i].group_state;
+        s->groups[s->n_groups++] = (struct sync_group){
+            .id = survey_copy(s, r->groups[i].group_id),
+            .coordinator = call->source.node,
+            .is_share = wire_str_is(r->groups[i].protocol_type, "share"),
+            .has_members = state.n > 0 && !wire_str_is(state, "Empty") &&
+                           !wire_str_is(state, "Dead")};
+    }
+}
+
+bool stage_list_groups(struct round *round)
+{
+    static const struct list_groups_request all;
+    struct survey *s = survey_of(round);
+    if (s->group_filter.include == NULL ||
+        round->cursor == s->metadata->n_brokers) {
+        return false;
+    }
+    node_id node = s->metadata->brokers[round->cursor++].node_id;
+    if (node >= 0) {
+        round_ask_source(round_call_new(round, on_groups, NULL), node,
+                         API_LIST_GROUPS, 0, 4, &all);
+    }
+    return true;
+}
+
+static int by_partition(const void *a, const void *b)
+{
+    const struct sync_partition *x = ((const struct sync_offset *)a)->partition;
+    const struct sync_partition *y = ((const struct sync_offset *)b)->partition;
+    return x->topic != y->topic ? x->topic->index - y->topic->index
+                                : x->index - y->index;
+}
+
+static void group_failed(struct survey *s, const struct sync_group *g,
+                         bool blocks, const char *what, const char *why)
+{
+    s->incomplete = true;
+    survey_notice(s, blocks, "group", g->id, "Cannot %s: %s", what, why);
+}
+
+static void take_topic(struct survey *s, struct sync_group *g,
+                       const struct offset_fetch_response_group_topic *source,
+                       struct sync_offset *out)
+{
+    const struct sync_topic *t = survey_find(s, source->name);
+    for (int i = 0;
+         t != NULL && t->role == TOPIC_MIRROR && i < source->n_partitions;
+         i++) {
+        const struct offset_fetch_response_group_topic_partition *p =
+            &source->partitions[i];
+        int32_t index = p->partition_index;
+        if (p->error_code != KAFKA_NONE) {
+            group_failed(s, g, topic_is_promoted(s, t),
+                         "read its offsets on the source",
+                         kafka_error_name(p->error_code));
+            return;
+        }
+        if (index >= 0 && index < t->n_local && p->committed_offset >= 0 &&
+            reserve(s, sizeof *out + (size_t)(p->metadata.n + 1))) {
+            out[g->n_offsets++] = (struct sync_offset){
+                .partition = &t->partitions[index],
+                .source = {p->committed_offset, p->committed_leader_epoch},
+                .metadata = survey_copy(s, p->metadata),
+                .local = -1};
+        }
+    }
+}
+
+static void take_group(struct survey *s, struct sync_group *g,
+                       const struct offset_fetch_response_group *source)
+{
+    size_t most = 0;
+    for (int i = 0; i < source->n_topics; i++) {
+        most += (size_t)source->topics[i].n_partitions;
+    }
+    struct sync_offset *all = mem_alloc((most + 1) * sizeof *all);
+    for (int i = 0; i < source->n_topics; i++) {
+        take_topic(s, g, &source->topics[i], all);
+    }
+    qsort(all, (size_t)g->n_offsets, sizeof *all, by_partition);
+    g->offsets =
+        arena_copy(&s->round.arena, all, (size_t)g->n_offsets * sizeof *all);
+    mem_free(all);
+}
+
+/* A response from before version 8, in today's form. */
+static const struct offset_fetch_response_group *convert_old(
+    struct arena *arena, const struct offset_fetch_response *r)
+{
+    struct offset_fetch_response_group *g = arena_zalloc(arena, sizeof *g);
+    g->error_code = r->error_code;
+    g->n_topics = r->n_topics;
+    g->topics = arena_array(arena, (size_t)r->n_topics, sizeof *g->topics);
+    for (int i = 0; i < r->n_topics; i++) {
+        struct offset_fetch_response_group_topic *t = &g->topics[i];
+        t->name = r->topics[i].name;
+        t->n_partitions = r->topics[i].n_partitions;
+        t->partitions =
+            arena_array(arena, (size_t)t->n_partitions, sizeof *t->partitions);
+        for (int k = 0; k < t->n_partitions; k++) {
+            const struct offset_fetch_response_partition *p =
+                &r->topics[i].partitions[k];
+            t->partitions[k].partition_index = p->partition_index;
+            t->partitions[k].committed_offset = p->committed_offset;
+            t->partitions[k].committed_leader_epoch = p->committed_leader_epoch;
+            t->partitions[k].metadata = p->metadata;
+            t->partitions[k].error_code = p->error_code;
+        }
+    }
+    return g;
+}
+
+/* The group's part of an OffsetFetch response, or NULL and the reason. */
+static const struct offset_fetch_response_group *find_group(
+    struct round_call *call, int version, struct wire_str id, const char **why)
+{
+    const struct offset_fetch_response *r = call->response;
+    const struct offset_fetch_response_group *found =
+        r != NULL && version < 8 ? convert_old(&call->arena, r) : NULL;
+    for (int i = 0; r != NULL && i < r->n_groups && i < BATCH_GROUPS; i++) {
+        if (wire_str_equal(r->groups[i].group_id, id)) {
+            found = &r->groups[i];
+        }
+    }
+    *why = r == NULL       ? call->why
+           : found == NULL ? "no result"
+                           : kafka_error_name(found->error_code);
+    return found != NULL && found->error_code == KAFKA_NONE ? found : NULL;
+}
+
+static void on_source_offsets(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    struct sync_group **groups = call->item;
+    for (int i = 0; i < call->n_items; i++) {
+        const char *why;
+        const struct offset_fetch_response_group *found =
+            find_group(call, call->source.version, groups[i]->id, &why);
+        if (found != NULL) {
+            take_group(s, groups[i], found);
+        } else {
+            group_failed(s, groups[i], true, "read its offsets on the source",
+                         why);
+        }
+    }
+}
+
+static struct offset_fetch_request *fetch_request(struct arena *arena,
+                                                  struct sync_group **groups,
+                                                  int n)
+{
+    struct offset_fetch_request *r = arena_zalloc(arena, sizeof *r);
+    r->group_id = groups[0]->id;
+    r->n_topics = -1;
+    r->n_groups = n;
+    r->groups = arena_array(arena, (size_t)n, sizeof *r->groups);
+    for (int i = 0; i < n; i++) {
+        r->groups[i].group_id = groups[i]->id;
+        r->groups[i].n_topics = -1;
+    }
+    return r;
+}
+
+static bool selects_group(struct survey *s, const struct sync_group *g)
+{
+    if (!survey_selects(s, &s->group_filter, g->id)) {
+        return false;
+    }
+    if (g->is_share) {
+        survey_notice(s, false, "group", g->id,
+                      "The positions of share groups are not synced. Set them "
+                      "before its consumers move.");
+    }
+    return !g->is_share;
+}
+
+bool stage_read_offsets(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    bool batches = s->metadata_version >= METADATA_WITH_BATCHES;
+    struct sync_group *groups[BATCH_GROUPS];
+    int n = 0;
+    for (int i = 0;
+         i < (batches ? BATCH_GROUPS : 1) && round->cursor < s->n_groups; i++) {
+        struct sync_group *g = &s->groups[round->cursor];
+        if (n > 0 && g->coordinator != groups[0]->coordinator) {
+            break;
+        }
+        round->cursor++;
+        round->work++;
+        if (selects_group(s, g)) {
+            groups[n++] = g;
+        }
+    }
+    if (n > 0) {
+        struct round_call *call =
+            round_call_new(round, on_source_offsets, NULL);
+        struct offset_fetch_request *r = fetch_request(&call->arena, groups, n);
+        call->item = arena_copy(&call->arena, groups, sizeof groups);
+        call->n_items = n;
+        r->require_stable = s->promotes;
+        round_ask_source(call, groups[0]->coordinator, API_OFFSET_FETCH,
+                         batches ? 8 : 2, batches ? 8 : 7, r);
+    }
+    return round->cursor < s->n_groups;
+}
+
+/* ---- writing ------------------------------------------------------------- */
+/* The first FindCoordinator creates the topic of the offsets. */
+bool stage_find_coordinator(struct round *round)
+{
+    const struct find_coordinator_request any = {.key = WIRE_STR("link")};
+    if (survey_of(round)->n_groups > 0) {
+        round_ask_local(round_call_new(round, NULL, NULL), -1,
+                        API_FIND_COORDINATOR, 3, &any);
+    }
+    return false;
+}
+
+static int16_t commit_error(const struct offset_commit_response *r)
+{
+    for (int i = 0; i < r->n_topics; i++) {
+        for (int k = 0; k < r->topics[i].n_partitions; k++) {
+            if (r->topics[i].partitions[k].error_code != KAFKA_NONE) {
+                return r->topics[i].partitions[k].error_code;
+            }
+        }
+    }
+    return KAFKA_NONE;
+}
+
+static void on_committed(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    const struct sync_group *g = call->item;
+    int16_t error = call->response != NULL ? commit_error(call->response)
+                                           : (int16_t)KAFKA_REQUEST_TIMED_OUT;
+    if (error == KAFKA_NONE || !g->differs) {
+        s->n_synced_groups++;
+    } else if (error == KAFKA_UNKNOWN_MEMBER_ID) {
+        survey_notice(s, g->blocks, "group", g->id,
+                      "Its offsets are not synced while it has members in this "
+                      "cluster. Stop them, or add it to groups.exclude.");
+    } else {
+        group_failed(s, g, g->blocks, "commit its offsets",
+                     kafka_error_name(error));
+    }
+    for (int i = 0; i < g->n_offsets && error == KAFKA_NONE; i++) {
+        if (g->offsets[i].commits) {
+            synced_offset(s->task, offset_key(g, &g->offsets[i]))->refresh_ms =
+                survey_now(s) + REFRESH_MS;
+        }
+    }
+}
+
+static void commit(struct survey *s, struct sync_group *g, int n)
+{
+    struct round_call *call = round_call_new(&s->round, on_committed, g);
+    struct offset_commit_request r;
+    struct offset_commit_request_partition *p =
+        arena_array(&call->arena, (size_t)n, sizeof *p);
+    const struct sync_topic *last = NULL;
+    offset_commit_request_init(&r);
+    r.group_id = g->id;
+    r.topics = arena_array(&call->arena, (size_t)n, sizeof *r.topics);
+    for (const struct sync_offset *o = g->offsets;
+         o < g->offsets + g->n_offsets; o++) {
+        if (!o->commits) {
+            continue;
+        }
+        if (last == NULL || o->partition->topic != last) {
+            last = o->partition->topic;
+            r.topics[r.n_topics].topic_id = last->id;
+            r.topics[r.n_topics++].partitions = p;
+        }
+        r.topics[r.n_topics - 1].n_partitions++;
+        *p++ = (struct offset_commit_request_partition){
+            .partition_index = o->partition->index,
+            .committed_offset = o->wanted.offset,
+            .committed_leader_epoch = o->wanted.epoch,
+            .committed_metadata = o->metadata};
+    }
+    round_ask_local(call, -1, API_OFFSET_COMMIT, 10, &r);
+}
+
+static void report_clamped(struct survey *s, const struct sync_group *g,
+                           const struct sync_offset *o)
+{
+    if (s->clamped == NULL) {
+        s->clamped = arena_alloc(&s->round.arena,
+                                 LIMIT_LINK_CLAMPED * sizeof *s->clamped);
+    }
+    if (s->n_clamped == LIMIT_LINK_CLAMPED) {
+        return;
+    }
+    s->clamped[s->n_clamped++] =
+        (struct describe_links_response_clamped_offset){
+            .group_id = g->id,
+            .topic = wire_str_of(o->partition->topic->name),
+            .partition_index = o->partition->index,
+            .source_offset = o->source.offset,
+            .offset = o->wanted.offset};
+    if (s->n_clamped == LIMIT_LINK_CLAMPED) {
+        survey_notice(s, false, "groups", WIRE_NULL_STR,
+                      "Only the first %d clamped offsets are listed.",
+                      LIMIT_LINK_CLAMPED);
+    }
+}
+
+static void check_promotion(struct survey *s, const struct sync_group *g,
+                            const struct sync_offset *o)
+{
+    s->fingerprint += fingerprint_add(offset_key(g, o), &o->source.offset,
+                                      sizeof o->source.offset);
+    if (g->has_members && o->source.offset < o->partition->local->end_offset &&
+        s->obstacle == NULL) {
+        s->obstacle = survey_text(
+            s,
+            "Group %.*s has members on the source, and may still commit "
+            "offsets "
+            "of %s. Stop its consumers, or add it to groups.exclude.",
+            g->id.n, g->id.p, o->partition->topic->name);
+    }
+}
+
+static enum offset_plan decide_offset(struct survey *s, struct sync_group *g,
+                                      struct sync_offset *o)
+{
+    struct synced_offset *synced = synced_offset(s->task, offset_key(g, o));
+    bool promoted = topic_is_promoted(s, o->partition->topic);
+    o->wanted = plan_clamp(o->source, o->partition->local);
+    if (o->local == synced->sent || o->local == o->wanted.offset) {
+        synced->offset = o->local;
+    }
+    enum offset_plan plan =
+        plan_offset(o->wanted.offset, o->local, synced->offset);
+    o->commits = plan == OFFSET_COMMIT || (plan == OFFSET_IN_SYNC &&
+                                           survey_now(s) >= synced->refresh_ms);
+    if (plan == OFFSET_COMMIT) {
+        synced->sent = o->wanted.offset;
+        g->differs = true;
+        g->blocks = g->blocks || promoted;
+    }
+    if (plan != OFFSET_KEEP_LOCAL && o->wanted.offset != o->source.offset) {
+        report_clamped(s, g, o);
+    }
+    if (promoted) {
+        check_promotion(s, g, o);
+    }
+    return plan;
+}
+
+static void write_group(struct survey *s, struct sync_group *g)
+{
+    int n_commits = 0;
+    bool ahead = false;
+    for (struct sync_offset *o = g->offsets; o < g->offsets + g->n_offsets;
+         o++) {
+        if (o->partition->local == NULL) {
+            s->incomplete = true;
+        } else if (survey_still_mirrors(s, o->partition->topic)) {
+            ahead |= decide_offset(s, g, o) == OFFSET_KEEP_LOCAL;
+            n_commits += o->commits;
+        }
+    }
+    if (ahead) {
+        survey_notice(
+            s, false, "group", g->id,
+            "It has committed offsets here that are ahead of the "
+            "source's. They are kept; delete them to follow the source.");
+    }
+    if (n_commits > 0) {
+        commit(s, g, n_commits);
+    } else {
+        s->n_synced_groups++;
+    }
+}
+
+static void take_local(const struct survey *s, struct sync_group *g,
+                       const struct offset_fetch_response_group_topic *local)
+{
+    struct sync_partition partition = {.topic = survey_find(s, local->name)};
+    const struct sync_offset key = {.partition = &partition};
+    for (int i = 0; partition.topic != NULL && i < local->n_partitions; i++) {
+        partition.index = local->partitions[i].partition_index;
+        struct sync_offset *o = bsearch(&key, g->offsets, (size_t)g->n_offsets,
+                                        sizeof key, by_partition);
+        if (o != NULL) {
+            o->local = local->partitions[i].committed_offset;
+        }
+    }
+}
+
+static void on_local_offsets(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    struct sync_group *g = call->item;
+    const char *why;
+    const struct offset_fetch_response_group *found =
+        find_group(call, 8, g->id, &why);
+    if (found == NULL) {
+        group_failed(s, g, true, "read its offsets in this cluster", why);
+        return;
+    }
+    for (int i = 0; i < found->n_topics; i++) {
+        take_local(s, g, &found->topics[i]);
+    }
+    write_group(s, g);
+}
+
+bool stage_write_offsets(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    if (round->cursor == s->n_groups) {
+        return false;
+    }
+    struct sync_group *g = &s->groups[round->cursor++];
+    if (g->n_offsets > 0) {
+        struct round_call *call = round_call_new(round, on_local_offsets, g);
+        round->work += g->n_offsets;
+        round_ask_local(call, -1, API_OFFSET_FETCH, 8,
+                        fetch_request(&call->arena, &g, 1));
+    }
+    return true;
+}

@@ -1,0 +1,493 @@
+/* The control plane of a link from the simulated cluster `a` to `b`. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/log/log.h"
+#include "schema/create_acls.h"
+#include "schema/delete_acls.h"
+#include "schema/init_producer_id.h"
+#include "tests/unit/support/link_world.h"
+
+#define FROM_A "bootstrap.servers=a0:9092 sync.interval.ms=500 "
+#define FAILBACK "bootstrap.servers=b0:9092 sync.interval.ms=500 failback=true"
+#define AUTHORIZER                                                \
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer." \
+    "StandardAuthorizer\nsuper.users=User:admin"
+
+static struct site a, b;
+
+static void begin_with(const char *of_a, const char *of_b)
+{
+    site_start(&a, "a", 1, of_a);
+    site_start(&b, "b", 3, of_b);
+    site_create(&a, "t", 3);
+    ck_assert_int_eq(site_produce(&a, "t", 10), KAFKA_NONE);
+}
+
+static void link_up(const char *settings)
+{
+    site_link(&b, LINK_CREATE, settings);
+    EVENTUALLY(site_end(&b, "t") == 10 && site_link_is(&b, "active", ""));
+}
+
+static void begin(void)
+{
+    begin_with("", "");
+    link_up(FROM_A);
+}
+
+static void several_rounds(void)
+{
+    sim_run_for(link_sim, 4 * SIM_S);
+}
+
+static int64_t offset(struct site *site, const char *group)
+{
+    return site_committed(site, group, "t").committed_offset;
+}
+
+static const char *setting(const char *key)
+{
+    return image_topic_config(site_topic(&b, "t"), key);
+}
+
+/* ---- topics and settings ------------------------------------------------- */
+START_TEST(test_new_topics_and_partitions__follow_the_patterns)
+{
+    begin_with("", "");
+    link_up(FROM_A "topics=t.* topics.exclude=tmp");
+    site_create(&a, "tmp", 1);
+    site_create(&a, "other", 1);
+    site_create(&a, "two", 2);
+    ck_assert_int_eq(site_grow(&a, "t", 5), KAFKA_NONE);
+    EVENTUALLY(site_topic(&b, "t")->n_partitions == 5);
+    ck_assert(site_mirror_is(&b, "two", "mirroring", ""));
+    ck_assert_int_eq(site_status(&b)->n_topics, 2);
+    ck_assert_int_eq(site_topic(&b, "two")->partitions->n_replicas, 3);
+    ck_assert_int_eq(site_grow(&b, "t", 6), KAFKA_POLICY_VIOLATION);
+    ck_assert_int_eq(site_try_link(&b, LINK_UPDATE, "topics=("),
+                     KAFKA_INVALID_CONFIG);
+}
+END_TEST
+
+/* KAFKA-13255 */
+START_TEST(test_settings__follow_and_filters_hold_at_creation)
+{
+    begin_with("log.retention.ms=-1\nlog.segment.bytes=5000000\n", "");
+    site_configure(&a, "t", "segment.ms", "77777");
+    site_configure(&a, "t", "retention.bytes", "999999");
+    site_configure(&a, "t", "min.insync.replicas", "1");
+    site_link(&b, LINK_CREATE, FROM_A "configs.exclude=retention.bytes");
+    EVENTUALLY(site_topic(&b, "t") != NULL);
+    ck_assert_pstr_eq(setting("segment.ms"), "77777");
+    ck_assert_pstr_eq(setting("retention.ms"), "-1");
+    ck_assert_int_eq(site_topic(&b, "t")->n_configs, 2);
+
+    site_configure(&b, "t", "retention.bytes", "5555555");
+    site_configure(&a, "t", "cleanup.policy", "compact");
+    site_configure(&a, "t", "segment.ms", NULL);
+    EVENTUALLY(setting("segment.ms") == NULL);
+    ck_assert_pstr_eq(setting("cleanup.policy"), "compact");
+    ck_assert_pstr_eq(setting("retention.bytes"), "5555555");
+
+    several_rounds();
+    log_index settled = image_version(site_image(&b));
+    several_rounds();
+    ck_assert_uint_eq(image_version(site_image(&b)).v, settled.v);
+}
+END_TEST
+
+/* Kafka pull request 22380 */
+START_TEST(test_deleted_and_recreated_source__shows_and_can_be_rebuilt)
+{
+    begin();
+    site_delete(&a, "t");
+    EVENTUALLY(site_mirror_is(&b, "t", "faulted", "was deleted, or"));
+    site_create(&a, "t", 1);
+    ck_assert_int_eq(site_produce(&a, "t", 25), KAFKA_NONE);
+    EVENTUALLY(site_mirror_is(&b, "t", "faulted", "recreated"));
+    ck_assert_int_eq(site_try_link(&b, LINK_PROMOTE, ""),
+                     KAFKA_POLICY_VIOLATION);
+    site_link(&b, LINK_REBUILD, "t t");
+    EVENTUALLY(site_end(&b, "t") == 25);
+    ck_assert_int_eq(site_end(&b, "t.diverged-1"), 10);
+    ck_assert_int_eq(site_status(&b)->n_topics, 1);
+}
+END_TEST
+
+START_TEST(test_name_collision__is_left_alone_and_holds_a_promotion)
+{
+    begin_with("", "");
+    site_create(&a, "mine", 2);
+    site_create(&b, "mine", 1);
+    link_up(FROM_A);
+    ck_assert(site_has_notice(&b, "topic:mine", "already exists"));
+    site_link(&b, LINK_PROMOTE, "");
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "promoting", "topic:mine"));
+    site_link(&b, LINK_UPDATE, "topics.exclude=mine");
+    ck_assert_int_eq(site_try_link(&b, LINK_REBUILD, "mine"),
+                     KAFKA_INVALID_REQUEST);
+    EVENTUALLY(site_link_is(&b, "stopped", ""));
+    ck_assert_int_eq(site_topic(&b, "mine")->n_partitions, 1);
+    ck_assert_int_eq(site_topic(&b, "mine")->mirror.state, MIRROR_NONE);
+}
+END_TEST
+
+START_TEST(test_wrong_cluster__is_not_synced)
+{
+    static struct site c;
+    begin();
+    site_link(&b, LINK_UPDATE, "bootstrap.servers=b1:9092");
+    EVENTUALLY(site_link_is(&b, "unavailable", "this cluster itself"));
+    site_start(&c, "c", 1, "");
+    site_link(&b, LINK_UPDATE, "bootstrap.servers=c0:9092");
+    EVENTUALLY(site_link_is(&b, "unavailable", "was created for"));
+    ck_assert_int_eq(site_topic(&b, "t")->mirror.state, MIRROR_ACTIVE);
+    site_link(&b, LINK_UPDATE, FROM_A);
+    EVENTUALLY(site_link_is(&b, "active", ""));
+}
+END_TEST
+
+/* ---- group offsets ------------------------------------------------------- */
+/* KAFKA-12468 and Redpanda 17260 */
+START_TEST(test_offsets__are_clamped_and_keep_their_epoch_across_coordinators)
+{
+    begin_with("", AUTHORIZER);
+    int32_t epoch = site_topic(&a, "t")->partitions->leader_epoch;
+    site_commit(&a, "inside", "t", 4, epoch);
+    site_commit(&a, "beyond", "t", 50, epoch + 7);
+    site_commit(&a, "excluded", "t", 4, epoch);
+    link_up(FROM_A "groups.exclude=ex.*");
+    several_rounds();
+    ck_assert_int_eq(offset(&b, "excluded"), -1);
+    ck_assert_int_eq(site_status(&b)->n_clamped_offsets, 1);
+    ck_assert_int_eq(site_status(&b)->clamped_offsets->source_offset, 50);
+    site_kill(&a);
+    for (int i = 0; i < b.n; i++) {
+        sim_node_crash(b.units[i].node, SIM_KILL);
+        EVENTUALLY(offset(&b, "inside") == 4 && offset(&b, "beyond") == 10);
+        ck_assert_int_eq(
+            site_committed(&b, "inside", "t").committed_leader_epoch, epoch);
+        ck_assert_int_eq(
+            site_committed(&b, "beyond", "t").committed_leader_epoch, epoch);
+        ck_assert(
+            wire_str_is(site_committed(&b, "inside", "t").metadata, "note"));
+        site_restart(&b);
+    }
+}
+END_TEST
+
+START_TEST(test_offsets__follow_a_reset_but_spare_local_consumers)
+{
+    begin();
+    site_commit(&a, "g", "t", 6, -1);
+    EVENTUALLY(offset(&b, "g") == 6);
+    site_commit(&a, "g", "t", 2, -1);
+    EVENTUALLY(offset(&b, "g") == 2);
+
+    site_join(&b, "g", 10000);
+    site_commit(&a, "g", "t", 3, -1);
+    EVENTUALLY(site_has_notice(&b, "group:g", "has members"));
+    ck_assert_int_eq(offset(&b, "g"), 2);
+    EVENTUALLY(offset(&b, "g") == 3);
+
+    site_commit(&b, "g", "t", 9, -1);
+    EVENTUALLY(site_has_notice(&b, "group:g", "ahead"));
+    ck_assert_int_eq(offset(&b, "g"), 9);
+}
+END_TEST
+
+START_TEST(test_offsets_of_mirrors__do_not_expire_during_an_outage)
+{
+    begin_with("",
+               "offsets.retention.minutes=1\noffsets.retention.check.interval."
+               "ms=1000\n");
+    link_up(FROM_A);
+    site_commit(&a, "g", "t", 6, -1);
+    EVENTUALLY(offset(&b, "g") == 6);
+    site_create(&b, "own", 1);
+    site_commit(&b, "g", "own", 0, -1);
+    site_kill(&a);
+    sim_run_for(link_sim, 65 * SIM_S);
+    ck_assert_int_eq(site_committed(&b, "g", "own").committed_offset, -1);
+    ck_assert_int_eq(offset(&b, "g"), 6);
+}
+END_TEST
+
+/* ---- ACLs ---------------------------------------------------------------- */
+static void allow(struct site *site, int8_t type, const char *name,
+                  const char *principal)
+{
+    struct create_acls_request_creation acl = {
+        .resource_type = type,
+        .resource_name = wire_str_of(name),
+        .resource_pattern_type = ACL_LITERAL,
+        .principal = wire_str_of(principal),
+        .host = WIRE_STR("*"),
+        .operation = ACL_ALL,
+        .permission_type = ACL_ALLOW};
+    const struct create_acls_request q = {.creations = &acl, .n_creations = 1};
+    const struct create_acls_response *r =
+        site_ask(site, API_CREATE_ACLS, 3, &q);
+    ck_assert_int_eq(r->results->error_code, KAFKA_NONE);
+}
+
+START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
+{
+    struct delete_acls_request_filter all = {
+        .resource_type_filter = ACL_RESOURCE_ANY,
+        .resource_name_filter = WIRE_NULL_STR,
+        .pattern_type_filter = ACL_PATTERN_ANY,
+        .principal_filter = WIRE_NULL_STR,
+        .host_filter = WIRE_NULL_STR,
+        .operation = ACL_OPERATION_ANY,
+        .permission_type = ACL_PERMISSION_ANY};
+    const struct delete_acls_request revoke = {.filters = &all, .n_filters = 1};
+    begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER);
+    allow(&a, ACL_TOPIC, "t", "User:app");
+    allow(&a, ACL_TOPIC, "*", "User:app");
+    allow(&a, ACL_GROUP, "g", "User:app");
+    allow(&a, ACL_TOPIC, "unrelated", "User:app");
+    allow(&a, ACL_CLUSTER, ACL_CLUSTER_NAME, "User:app");
+    allow(&b, ACL_TOPIC, "t", "User:local");
+    link_up(FROM_A);
+    const struct acls *acls = image_acls(site_image(&b));
+    ck_assert_int_eq(acls->n, 1);
+    site_link(&b, LINK_UPDATE, "sync.acls=true");
+    EVENTUALLY(site_has_notice(&b, "acls", "1 ACL(s)"));
+    ck_assert_int_eq(acls->n, 4);
+    (void)site_ask(&a, API_DELETE_ACLS, 3, &revoke);
+    several_rounds();
+    ck_assert_int_eq(acls->n, 1);
+    ck_assert_str_eq(acls->list->principal, "User:local");
+}
+END_TEST
+
+static void count_lines(void *arg, enum log_level level, const char *component,
+                        const char *line)
+{
+    (void)level;
+    (void)component;
+    *(int *)arg += strstr(line, "no authorizer") != NULL;
+    ck_assert_ptr_null(strstr(line, "hunter2"));
+}
+
+/* KAFKA-14781 */
+START_TEST(test_source_without_authorizer__gives_one_notice)
+{
+    static int lines;
+    begin_with("", "");
+    log_set_sink(count_lines, &lines);
+    link_up(FROM_A "sync.acls=true");
+    several_rounds();
+    ck_assert_int_eq(site_status(&b)->n_notices, 1);
+    ck_assert_int_eq(lines, 1);
+}
+END_TEST
+
+START_TEST(test_password__is_neither_described_nor_logged)
+{
+    static int lines;
+    begin_with("", "");
+    log_set_sink(count_lines, &lines);
+    site_link(&b, LINK_CREATE,
+              "sasl.password=hunter2 sasl.username=u sasl.mechanism=PLAIN "
+              "security.protocol=SASL_PLAINTEXT " FROM_A);
+    EVENTUALLY(site_link_is(&b, "unavailable", ""));
+    const struct describe_links_response_config *c = site_status(&b)->configs;
+    ck_assert(c[0].sensitive && c[0].value.n < 0);
+    ck_assert(wire_str_is(c[1].value, "u"));
+}
+END_TEST
+
+/* ---- promotion and failover ---------------------------------------------- */
+START_TEST(test_promotion__waits_for_producers_and_survives_the_controller)
+{
+    begin();
+    site_link(&b, LINK_PROMOTE, "");
+    for (int i = 0; i < 5; i++) {
+        ck_assert_int_eq(site_produce(&a, "t", 1), KAFKA_NONE);
+        sim_run_for(link_sim, 1500 * SIM_MS);
+    }
+    ck_assert_int_eq(site_produce(&b, "t", 1), KAFKA_POLICY_VIOLATION);
+    sim_node_crash(site_controller(&b)->node, SIM_KILL);
+    site_create(&a, "late", 1);
+    ck_assert_int_eq(site_produce(&a, "late", 3), KAFKA_NONE);
+    site_commit(&a, "g", "t", 14, -1);
+    EVENTUALLY(site_link_is(&b, "stopped", ""));
+    ck_assert(site_mirror_is(&b, "late", "promoted", ""));
+    ck_assert_int_eq(site_end(&b, "late"), 3);
+    ck_assert_int_eq(site_end(&b, "t"), 15);
+    ck_assert_int_eq(offset(&b, "g"), 14);
+    ck_assert_int_eq(site_produce(&b, "t", 1), KAFKA_NONE);
+    site_link(&b, LINK_DELETE, "");
+}
+END_TEST
+
+START_TEST(test_promotion_of_a_topic__waits_for_its_consumers_and_the_source)
+{
+    begin();
+    site_create(&a, "stays", 1);
+    site_commit(&a, "g", "t", 4, -1);
+    site_join(&a, "g", 10000);
+    site_link(&b, LINK_PROMOTE, "t");
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "promoting", "Group g has members"));
+    site_kill(&a);
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "promoting", "needs the source"));
+    site_restart(&a);
+    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
+    site_commit(&a, "g", "t", 8, -1);
+    several_rounds();
+    ck_assert_int_eq(offset(&b, "g"), 4);
+    ck_assert(site_mirror_is(&b, "stays", "mirroring", ""));
+}
+END_TEST
+
+START_TEST(test_failover__needs_neither_the_source_nor_the_same_controller)
+{
+    begin();
+    for (int i = 0; i < b.n; i++) {
+        sim_net_cut_both(link_sim, a.units[0].node, b.units[i].node);
+    }
+    several_rounds();
+    const struct describe_links_response_partition *p =
+        site_status(&b)->topics->partitions;
+    ck_assert_int_eq(p->source_end_offset, 10);
+    ck_assert_int_ge(p->source_age_ms, 3900);
+    site_link(&b, LINK_FAILOVER, "");
+    ck_assert_int_eq(site_topic(&b, "t")->mirror.state, MIRROR_FAILING_OVER);
+    sim_node_crash(site_controller(&b)->node, SIM_KILL);
+    EVENTUALLY(site_mirror_is(&b, "t", "failed-over", ""));
+    ck_assert_int_eq(site_produce(&b, "t", 1), KAFKA_NONE);
+
+    sim_net_heal_all(link_sim);
+    site_create(&a, "afterwards", 1);
+    several_rounds();
+    ck_assert_ptr_null(site_topic(&b, "afterwards"));
+}
+END_TEST
+
+static int64_t new_producer_id(void)
+{
+    const struct init_producer_id_request q = {.transactional_id =
+                                                   WIRE_NULL_STR};
+    const struct init_producer_id_response *r =
+        site_ask(&b, API_INIT_PRODUCER_ID, 1, &q);
+    return r->producer_id;
+}
+
+START_TEST(test_cached_producer_ids__are_dropped_with_the_first_link)
+{
+    begin_with("", "");
+    ck_assert_int_eq(new_producer_id(), 1);
+    link_up(FROM_A);
+    ck_assert_int_gt(new_producer_id(), UINT32_MAX);
+}
+END_TEST
+
+/* ---- failback ------------------------------------------------------------ */
+START_TEST(test_failback__keeps_a_divergent_tail_and_reuses_other_logs)
+{
+    begin();
+    site_create(&a, "clean", 2);
+    ck_assert_int_eq(site_produce(&a, "clean", 4), KAFKA_NONE);
+    EVENTUALLY(site_end(&b, "clean") == 4);
+    struct uuid clean = site_topic(&a, "clean")->id;
+    site_link(&b, LINK_FAILOVER, "");
+    EVENTUALLY(site_produce(&b, "t", 2) == KAFKA_NONE);
+    EVENTUALLY(site_produce(&b, "clean", 2) == KAFKA_NONE);
+    site_commit(&b, "g", "t", 11, -1);
+    ck_assert_int_eq(site_produce(&a, "t", 5), KAFKA_NONE);
+    site_commit(&a, "g", "t", 15, -1);
+    site_create(&a, "namesake", 1);
+    site_create(&b, "namesake", 1);
+
+    site_link(&a, LINK_CREATE, FAILBACK);
+    EVENTUALLY(site_end(&a, "t") == 12 && site_end(&a, "clean") == 6);
+    EVENTUALLY(offset(&a, "g") == 11);
+    ck_assert_int_eq(site_end(&a, "t.diverged-1"), 15);
+    ck_assert_pstr_eq(
+        image_topic_config(site_topic(&a, "t.diverged-1"), "retention.ms"),
+        "-1");
+    ck_assert(uuid_equal(&site_topic(&a, "clean")->id, &clean));
+    EVENTUALLY(site_has_notice(&a, "topic:namesake", "not mirrored from"));
+    site_link(&a, LINK_PROMOTE, "t clean");
+    EVENTUALLY(site_produce(&a, "clean", 1) == KAFKA_NONE);
+}
+END_TEST
+
+START_TEST(test_failback_from_a_mirror__leaves_the_primary_alone)
+{
+    begin();
+    site_link(&a, LINK_CREATE, FAILBACK);
+    several_rounds();
+    ck_assert(site_has_notice(&a, "topic:t", "Cannot fail back yet"));
+    ck_assert_int_eq(site_produce(&a, "t", 1), KAFKA_NONE);
+    EVENTUALLY(site_end(&b, "t") == 11);
+}
+END_TEST
+
+/* At several points of the first round. */
+START_TEST(test_stop_during_a_round__leaves_no_memory)
+{
+    site_start(&a, "a", 1, "");
+    site_start(&b, "b", 1, "");
+    site_create(&a, "t", 3);
+    site_commit(&a, "g", "t", 0, -1);
+    site_link(&b, LINK_CREATE, FROM_A);
+    while (sim_net_connections(link_sim, b.units[0].node, a.units[0].node) ==
+           0) {
+        sim_run_for(link_sim, SIM_MS);
+    }
+    sim_run_for(link_sim, (uint64_t)(_i * _i) * SIM_MS);
+    unit_broker_stop(&b.units[0]);
+    EVENTUALLY(b.units[0].stopped);
+    unit_broker_free(&b.units[0]);
+    sim_run_for(link_sim, SIM_S);
+    ck_assert_uint_eq(sim_node_bytes(b.units[0].node), 0);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("link_sync");
+    TCase *tc = tcase_create("all");
+    tcase_set_timeout(tc, 120);
+    tcase_add_checked_fixture(tc, link_world_begin, link_world_end);
+    tcase_add_test(tc, test_new_topics_and_partitions__follow_the_patterns);
+    tcase_add_test(tc, test_settings__follow_and_filters_hold_at_creation);
+    tcase_add_test(tc,
+                   test_deleted_and_recreated_source__shows_and_can_be_rebuilt);
+    tcase_add_test(tc,
+                   test_name_collision__is_left_alone_and_holds_a_promotion);
+    tcase_add_test(tc, test_wrong_cluster__is_not_synced);
+    tcase_add_test(
+        tc, test_offsets__are_clamped_and_keep_their_epoch_across_coordinators);
+    tcase_add_test(tc, test_offsets__follow_a_reset_but_spare_local_consumers);
+    tcase_add_test(tc, test_offsets_of_mirrors__do_not_expire_during_an_outage);
+    tcase_add_test(tc,
+                   test_acls__follow_on_request_except_those_of_the_cluster);
+    tcase_add_test(tc, test_source_without_authorizer__gives_one_notice);
+    tcase_add_test(tc, test_password__is_neither_described_nor_logged);
+    tcase_add_test(
+        tc, test_promotion__waits_for_producers_and_survives_the_controller);
+    tcase_add_test(
+        tc, test_promotion_of_a_topic__waits_for_its_consumers_and_the_source);
+    tcase_add_test(
+        tc, test_failover__needs_neither_the_source_nor_the_same_controller);
+    tcase_add_test(tc,
+                   test_cached_producer_ids__are_dropped_with_the_first_link);
+    tcase_add_test(tc,
+                   test_failback__keeps_a_divergent_tail_and_reuses_other_logs);
+    tcase_add_test(tc, test_failback_from_a_mirror__leaves_the_primary_alone);
+    tcase_add_loop_test(tc, test_stop_during_a_round__leaves_no_memory, 0, 8);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
