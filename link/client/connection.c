@@ -281,7 +281,7 @@ static int choose_version(const struct source_connection *c,
     if (c->versions == NULL) {
         return 0; /* of ApiVersions, which every broker accepts */
     }
-    if (api->offer_max < 0) {
+    if (api->offer_min < 0) {
         return (uint8_t)call->min_version; /* our own APIs are not advertised */
     }
     int version = api->offer_max;
