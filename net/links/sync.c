@@ -37,6 +37,7 @@ static const round_stage sync_stages[] = {
     stage_remove_acls,
     stage_count_local_acls,
     /* group offsets */
+    stage_check_permissions,
     stage_list_groups,
     stage_read_offsets,
     stage_find_coordinator,

@@ -216,6 +216,7 @@ bool stage_read_configs(struct round *round);
 bool stage_write_configs(struct round *round);
 
 /* ---- sync_offsets.c ---- */
+bool stage_check_permissions(struct round *round);
 bool stage_list_groups(struct round *round);
 bool stage_read_offsets(struct round *round);
 bool stage_find_coordinator(struct round *round);

@@ -120,6 +120,30 @@ static void on_groups(struct round_call *call)
     }
 }
 
+static void on_permissions(struct round_call *call)
+{
+    const struct metadata_response *r = call->response;
+    if (r != NULL && r->cluster_authorized_operations >= 0 &&
+        (r->cluster_authorized_operations & (1 << ACL_DESCRIBE)) == 0) {
+        survey_notice(survey_of(call->round), false, "groups", WIRE_NULL_STR,
+                      "Only groups that the link's user may describe are "
+                      "synced. Allow it Describe on the source's cluster, so "
+                      "that any others are reported.");
+    }
+}
+
+/* ListGroups silently leaves out what its user may not see. */
+bool stage_check_permissions(struct round *round)
+{
+    static const struct metadata_request no_topics = {
+        .include_cluster_authorized_operations = true};
+    if (survey_of(round)->group_filter.include != NULL) {
+        round_ask_source(round_call_new(round, on_permissions, NULL),
+                         SOURCE_ANY_BROKER, API_METADATA, 8, 10, &no_topics);
+    }
+    return false;
+}
+
 bool stage_list_groups(struct round *round)
 {
     static const struct list_groups_request all;

@@ -264,6 +264,17 @@ START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
 }
 END_TEST
 
+START_TEST(test_groups_that_the_source_may_hide__give_a_notice)
+{
+    begin_with(AUTHORIZER, "");
+    allow(&a, ACL_TOPIC, "t", "User:ANONYMOUS");
+    link_up(FROM_A);
+    ck_assert(site_has_notice(&b, "groups", "may describe"));
+    allow(&a, ACL_CLUSTER, ACL_CLUSTER_NAME, "User:ANONYMOUS");
+    EVENTUALLY(site_status(&b)->n_notices == 0);
+}
+END_TEST
+
 static void count_lines(void *arg, enum log_level level, const char *component,
                         const char *line)
 {
@@ -447,7 +458,14 @@ START_TEST(test_stop_during_a_round__leaves_no_memory)
     EVENTUALLY(b.units[0].stopped);
     unit_broker_free(&b.units[0]);
     sim_run_for(link_sim, SIM_S);
-    ck_assert_uint_eq(sim_node_bytes(b.units[0].node), 0);
+    unit_broker_stop(&a.units[0]);
+    EVENTUALLY(a.units[0].stopped);
+    unit_broker_free(&a.units[0]);
+    sim_run_for(link_sim, SIM_S);
+    /* The fixture's configuration remains, also on the broker without a link.
+     */
+    ck_assert_uint_eq(sim_node_bytes(b.units[0].node),
+                      sim_node_bytes(a.units[0].node));
 }
 END_TEST
 
@@ -470,6 +488,7 @@ int main(void)
     tcase_add_test(tc, test_offsets_of_mirrors__do_not_expire_during_an_outage);
     tcase_add_test(tc,
                    test_acls__follow_on_request_except_those_of_the_cluster);
+    tcase_add_test(tc, test_groups_that_the_source_may_hide__give_a_notice);
     tcase_add_test(tc, test_source_without_authorizer__gives_one_notice);
     tcase_add_test(tc, test_password__is_neither_described_nor_logged);
     tcase_add_test(
