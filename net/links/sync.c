@@ -27,6 +27,7 @@ static const round_stage sync_stages[] = {
     stage_read_failback_local,
     stage_plan_failback,
     stage_record_states,
+    stage_limit_partitions,
     stage_read_configs,
     stage_create_topics,
     stage_add_partitions,

@@ -65,6 +65,7 @@ struct survey {
 
     struct sync_topic **topics, *by_name;
     int n_topics;
+    int64_t n_mirrored; /* partitions of the link, with those to be created */
     char last_name[TOPIC_NAME_MAX + 1]; /* survey_next_local's position */
     struct name_filter topic_filter, group_filter, config_filter;
     const struct metadata_response *metadata;
@@ -208,6 +209,7 @@ bool stage_pin_source(struct round *round);
 bool stage_select_topics(struct round *round);
 bool stage_find_deleted(struct round *round);
 bool stage_plan_failback(struct round *round);
+bool stage_limit_partitions(struct round *round);
 bool stage_create_topics(struct round *round);
 bool stage_add_partitions(struct round *round);
 

@@ -218,11 +218,15 @@ bool stage_find_deleted(struct round *round)
 {
     struct survey *s = survey_of(round);
     const struct image_topic *local = survey_next_local(s);
-    if (is_of_link(s, local) && mirror_follows_link(local->mirror.state) &&
-        survey_find(s, wire_str_of(local->name)) == NULL) {
+    if (local == NULL || !is_of_link(s, local) ||
+        !mirror_follows_link(local->mirror.state)) {
+        return local != NULL;
+    }
+    s->n_mirrored += local->n_partitions;
+    if (survey_find(s, wire_str_of(local->name)) == NULL) {
         follow_source(s, survey_add(s, local->name, local, 0), NULL);
     }
-    return local != NULL;
+    return true;
 }
 
 /* ---- failback ------------------------------------------------------------ */
@@ -266,6 +270,33 @@ bool stage_plan_failback(struct round *round)
 }
 
 /* ---- new topics and partitions ------------------------------------------- */
+/* A source must not be able to exhaust the brokers' memory. */
+bool stage_limit_partitions(struct round *round)
+{
+    struct survey *s = survey_of(round);
+    const struct image_link *link = survey_link(s);
+    struct sync_topic *t = survey_next(s);
+    if (link == NULL || t == NULL) {
+        return false;
+    }
+    int32_t more =
+        t->role == TOPIC_NEW ? t->n_source : t->n_source - t->n_local;
+    if (t->role == TOPIC_IGNORED || more <= 0) {
+        return true;
+    }
+    if (s->n_mirrored + more <= link_setting_int(link, "max.partitions")) {
+        s->n_mirrored += more;
+        return true;
+    }
+    topic_notice(s, t,
+                 "%d partition(s) are not mirrored: the link would exceed "
+                 "max.partitions. Raise that setting, or exclude topics.",
+                 more);
+    t->role = t->role == TOPIC_NEW ? TOPIC_IGNORED : t->role;
+    t->n_source = t->n_local;
+    return true;
+}
+
 /* Kafka's default of one replica would be a trap for a copy of a cluster. */
 static int16_t replication_factor(const struct survey *s,
                                   const struct image_link *link)

@@ -70,6 +70,23 @@ START_TEST(test_new_topics_and_partitions__follow_the_patterns)
 }
 END_TEST
 
+START_TEST(test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion)
+{
+    begin_with("", "");
+    link_up(FROM_A "max.partitions=4");
+    site_create(&a, "two", 2);
+    ck_assert_int_eq(site_grow(&a, "t", 5), KAFKA_NONE);
+    site_link(&b, LINK_PROMOTE, "t");
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "promoting", "max.partitions"));
+    ck_assert_ptr_null(site_topic(&b, "two"));
+    site_link(&b, LINK_UPDATE, "max.partitions=7");
+    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
+    ck_assert_int_eq(site_topic(&b, "t")->n_partitions, 5);
+    ck_assert_ptr_nonnull(site_topic(&b, "two"));
+}
+END_TEST
+
 /* KAFKA-13255 */
 START_TEST(test_settings__follow_and_filters_hold_at_creation)
 {
@@ -476,6 +493,9 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_checked_fixture(tc, link_world_begin, link_world_end);
     tcase_add_test(tc, test_new_topics_and_partitions__follow_the_patterns);
+    tcase_add_test(
+        tc,
+        test_partitions_beyond_the_limit__are_reported_and_hold_a_promotion);
     tcase_add_test(tc, test_settings__follow_and_filters_hold_at_creation);
     tcase_add_test(tc,
                    test_deleted_and_recreated_source__shows_and_can_be_rebuilt);
