@@ -71,6 +71,19 @@ void raft_host_on_room(struct raft_host *host, struct group_room_wait *wait)
     host->waiters.room_tail = &wait->next;
 }
 
+/* Waiters return in the same order, and the first may take all that is freed.
+ * So they take turns at being first. */
+static void rotate_room_waiters(struct raft_host *host)
+{
+    struct group_room_wait *first = host->waiters.room_head;
+
+    if (first == NULL || first->next == NULL)
+        return;
+    host->waiters.room_head = first->next;
+    first->queued = false;
+    raft_host_on_room(host, first);
+}
+
 void raft_host_room(struct raft_host *host)
 {
     struct group_room_wait *wait = host->waiters.room_head;
@@ -85,6 +98,7 @@ void raft_host_room(struct raft_host *host)
         wait->room(wait);
         wait = next;
     }
+    rotate_room_waiters(host);
 }
 
 void wal_waiters_space_freed(struct raft_host *host)
