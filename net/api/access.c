@@ -164,6 +164,14 @@ enum kafka_error access_stored_topic(const struct request *rq, enum access op,
     return e;
 }
 
+bool access_is_deleted(const struct broker_shard *s, const struct uuid *topic)
+{
+    const struct image_topic *found = image_has_former_names(s->image)
+                                          ? image_stored_topic(s->image, topic)
+                                          : NULL;
+    return found != NULL && topic_is_deleted(found);
+}
+
 bool access_sees_topic(const void *authorizer, const struct image *image,
                        struct wire_str user, struct wire_str host,
                        struct wire_str topic)

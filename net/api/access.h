@@ -57,6 +57,8 @@ int access_topics(struct request *rq, enum access op,
 enum kafka_error access_stored_topic(const struct request *rq, enum access op,
                                      const struct uuid *id,
                                      const struct image_topic **topic);
+/* The topic is deleted, though its partitions are open. On any shard. */
+bool access_is_deleted(const struct broker_shard *s, const struct uuid *topic);
 /* The deleted topics that the client may describe, oldest deletion first. */
 int access_deleted_topics(struct request *rq,
                           const struct image_topic *const **topics);

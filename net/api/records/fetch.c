@@ -19,6 +19,7 @@
 #include "raft/limits.h"
 #include "net/usage/request_usage.h"
 #include "schema/fetch.h"
+#include "broker/peers/peer_status.h"
 
 struct fetch_call;
 
@@ -404,9 +405,6 @@ static void check_rights(struct fetch_call *call)
         }
         if (error == KAFKA_TOPIC_AUTHORIZATION_FAILED) {
             part->preset = error;
-        } else if (error !=
-                   part->preset) { /* deleted, but perhaps still open */
-            part->preset = KAFKA_NOT_LEADER_OR_FOLLOWER;
         }
     }
 }
@@ -441,10 +439,24 @@ static void wake_arrived(struct env_post *post)
     env_defer(lane->call->rq->shard->env, &lane->call->wake);
 }
 
-static bool may_read(const struct fetch_call *call, struct partition *p)
+/* NULL too if its topic is deleted, but kept. */
+static struct partition *partition_of(const struct fetch_part *part)
 {
+    struct broker_shard *s = part->lane->shard;
+    return access_is_deleted(s, &part->id.topic)
+               ? NULL
+               : shard_find_partition(s, &part->id);
+}
+
+/* A follower that is out of sync sends its consumers back to the leader. */
+static bool may_read(const struct fetch_part *part, struct partition *p)
+{
+    const struct broker_shard *s = part->lane->shard;
     struct group_role role = partition_role(p);
-    return role.is_leader || (call->by_rack && role.leader >= 0);
+    return role.is_leader ||
+           (part->call->by_rack && role.leader >= 0 &&
+            peer_status_is_in_sync(s->peer_status, &part->id, role.leader,
+                                   broker_node(s->broker)));
 }
 
 /* Enough for min_bytes, as far as this shard can tell? */
@@ -454,8 +466,8 @@ static bool lane_has_enough(const struct fetch_lane *lane)
     int64_t sum = 0;
     for (int i = 0; i < lane->n_parts; i++) {
         const struct fetch_part *part = lane->parts[i];
-        struct partition *p = shard_find_partition(lane->shard, &part->id);
-        if (p == NULL || !may_read(call, p)) {
+        struct partition *p = partition_of(part);
+        if (p == NULL || !may_read(part, p)) {
             return true; /* an error to be told */
         }
         sum +=
@@ -492,7 +504,7 @@ static void part_woken(struct partition_waiter *waiter)
  * somebody waits. */
 static bool part_moved(const struct fetch_part *part, struct partition *p)
 {
-    return p == NULL || !may_read(part->call, p) ||
+    return p == NULL || !may_read(part, p) ||
            partition_high_watermark(p).v != part->fetch.high_watermark.v ||
            partition_last_stable(p).v != part->fetch.last_stable.v;
 }
@@ -503,7 +515,7 @@ static void wait_start(struct shard_task *task)
     lane->woken = false;
     for (int i = 0; i < lane->n_parts; i++) {
         struct fetch_part *part = lane->parts[i];
-        struct partition *p = shard_find_partition(lane->shard, &part->id);
+        struct partition *p = partition_of(part);
         part->waiter.wake = part_woken;
         part->waiter.arg = part;
         if (part_moved(part, p)) {
@@ -682,7 +694,7 @@ static bool may_begin(const struct fetch_lane *lane,
 static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
 {
     struct partition_fetch *f = &part->fetch;
-    struct partition *p = shard_find_partition(lane->shard, &part->id);
+    struct partition *p = partition_of(part);
     ASSERT(!part->pinned); /* the last round gave its pins back */
     f->error = KAFKA_NONE;
     f->bytes = 0;
@@ -700,7 +712,7 @@ static bool part_read(struct fetch_lane *lane, struct fetch_part *part)
     if (part_elsewhere(lane, part, p)) {
         return true;
     }
-    f->from_follower_ok = may_read(lane->call, p);
+    f->from_follower_ok = may_read(part, p);
     int32_t wanted = f->max_bytes;
     if (lane->budget < wanted) {
         f->max_bytes = lane->budget < 0 ? 0 : lane->budget;
