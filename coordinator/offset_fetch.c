@@ -59,6 +59,19 @@ static const struct offset_value *committed(const struct group_partition *gp,
     return value;
 }
 
+static void fetch_one(const struct group_partition *gp, struct wire_str group,
+                      struct coordinator_fetched_offset *o)
+{
+    const struct offset_value *v = committed(gp, group, o->topic, o->partition);
+    if (v != NULL && offset_is_outdated(gp->c, o->topic, &v->topic_id)) {
+        v = NULL;
+    }
+    fill(o, v);
+    if (v == NULL && offset_is_held_back(gp, group, o->topic, o->partition)) {
+        o->error = KAFKA_UNSTABLE_OFFSET_COMMIT;
+    }
+}
+
 /* All that is committed of one group. */
 struct fetch_all {
     const struct group_partition *gp;
@@ -71,7 +84,7 @@ struct fetch_all {
 static void fetch_add(struct fetch_all *f, struct wire_str topic,
                       int32_t partition, const struct offset_value *v)
 {
-    if (v == NULL || offset_is_parked(topic)) {
+    if (v == NULL || offset_is_outdated(f->gp->c, topic, &v->topic_id)) {
         return;
     }
     if (f->n == f->room) {
@@ -169,10 +182,7 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
         return;
     }
     for (int i = 0; i < req->n_offsets; i++) {
-        struct coordinator_fetched_offset *o = &req->offsets[i];
-        fill(o, offset_is_parked(o->topic)
-                    ? NULL
-                    : committed(state, req->group_id, o->topic, o->partition));
+        fetch_one(state, req->group_id, &req->offsets[i]);
     }
     refuse_unstable(state, req);
     req->cb(req);

@@ -20,6 +20,7 @@ struct move_step {
     struct replicated_write write;
     struct group_partition *gp; /* NULL: gone */
     int n_moved;
+    bool held_back; /* some offset waits for a transaction */
 };
 
 /* ---- where an offset belongs --------------------------------------------- */
@@ -77,6 +78,40 @@ static bool is_misplaced(const struct committed_offset *o,
                : !bytes_is(&o->topic, wire_str_of(owner->name));
 }
 
+bool offset_is_outdated(const struct coordinator *c, struct wire_str topic,
+                        const struct uuid *id)
+{
+    const struct image *image = c->options.image;
+    const struct image_topic *owner =
+        !uuid_is_zero(id) && image_has_former_names(image)
+            ? image_stored_topic(image, id)
+            : NULL;
+    return offset_is_parked(topic) ||
+           (owner != NULL &&
+            (topic_is_deleted(owner) || !wire_str_is(topic, owner->name)));
+}
+
+bool offset_is_held_back(const struct group_partition *gp,
+                         struct wire_str group, struct wire_str topic,
+                         int32_t partition)
+{
+    const struct image *image = gp->c->options.image;
+    const struct image_topic *t =
+        image != NULL && image_has_former_names(image) && topic.n > 0
+            ? image_topic(image, topic.p, (size_t)topic.n)
+            : NULL;
+    for (int i = 0; t != NULL && t->history != NULL && i < t->history->n_former;
+         i++) {
+        const struct committed_offset *o =
+            offset_find(classic_group_find(gp, group),
+                        wire_str_of(t->history->former[i].name), partition);
+        if (o != NULL && owner_of(image, o) == t && is_misplaced(o, t)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- one step ------------------------------------------------------------ */
 static void put_copy(struct replicated_write *w, const struct classic_group *g,
                      const struct committed_offset *o,
@@ -95,8 +130,8 @@ static void put_copy(struct replicated_write *w, const struct classic_group *g,
                        &copy, false);
 }
 
-/* False: the key holds an offset of a topic that this image does not have yet.
- */
+/* False: it waits for a transaction, or the new key holds an offset of a topic
+ * that this image does not have yet. */
 static bool move_offset(struct replicated_write *w,
                         const struct classic_group *g,
                         const struct committed_offset *o,
@@ -107,11 +142,21 @@ static bool move_offset(struct replicated_write *w,
         offset_is_parked(bytes_text(&o->topic)) ? owner->name : parked.text);
     const struct committed_offset *there = offset_find(g, to, o->partition);
     bool superseded = false;
+    struct wire_str group = bytes_text(&g->id);
+    if (offset_is_unstable(g->owner, group, bytes_text(&o->topic),
+                           o->partition) ||
+        offset_is_unstable(g->owner, group, to, o->partition)) {
+        struct move_step *step = w->arg;
+        step->held_back = true;
+        return false;
+    }
     if (there != NULL) {
         int64_t committed_ms = there->value.commit_timestamp_ms;
-        if (owner_of(g->owner->c->options.image, there) == owner) {
+        const struct image_topic *other =
+            owner_of(g->owner->c->options.image, there);
+        if (other == owner) {
             superseded = committed_ms > o->value.commit_timestamp_ms;
-        } else if (committed_ms > owner->history->changed_ms) {
+        } else if (other != NULL || committed_ms > owner->history->changed_ms) {
             return false;
         }
     }
@@ -198,6 +243,7 @@ static void step_done(struct replicated_write *w, void *state)
     struct move_step *step = w->arg;
     struct group_partition *gp = step->gp;
     bool failed = w->error != KAFKA_NONE, moved = step->n_moved > 0;
+    bool held_back = step->held_back;
     (void)state;
     mem_free(step);
     if (gp == NULL) {
@@ -205,8 +251,9 @@ static void step_done(struct replicated_write *w, void *state)
     }
     gp->moves.step = NULL;
     gp->moves.due = gp->moves.due || failed || moved;
-    if (gp->moves.due) {
-        env_timer_start(&gp->moves.timer, failed ? RETRY_MS : 0);
+    if (gp->moves.due || held_back) {
+        env_timer_start(&gp->moves.timer,
+                        gp->moves.due && !failed ? 0 : RETRY_MS);
     }
     release_fetches(gp,
                     failed ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS : KAFKA_NONE);
@@ -228,7 +275,9 @@ void offset_moves_start(struct group_partition *gp)
 
 static void on_timer(struct env_timer *timer)
 {
-    offset_moves_start(timer->arg);
+    struct group_partition *gp = timer->arg;
+    gp->moves.due = true;
+    offset_moves_start(gp);
 }
 
 static bool may_need_moves(const struct group_partition *gp)

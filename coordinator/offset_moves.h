@@ -8,7 +8,9 @@
  *
  * Moves are derived from the offsets and the image, not from events, so a new
  * leader of the partition continues them. An offset of an unknown topic stays,
- * because this broker's image may be behind. Runs on the group's shard. */
+ * because this broker's image may be behind. An offset that an open transaction
+ * may replace waits for its end, because a newer record would override the
+ * transaction's. Runs on the group's shard. */
 #ifndef COORDINATOR_OFFSET_MOVES_H
 #define COORDINATOR_OFFSET_MOVES_H
 
@@ -39,6 +41,13 @@ struct uuid offset_topic_id(const struct coordinator *c, struct wire_str topic);
 /* It waits for an undelete, and must not expire. */
 bool offset_is_kept(const struct coordinator *c,
                     const struct committed_offset *o);
+/* The topic of this id does not have this name now: clients must not see it. */
+bool offset_is_outdated(const struct coordinator *c, struct wire_str topic,
+                        const struct uuid *id);
+/* An open transaction keeps this offset under a former name of its topic. */
+bool offset_is_held_back(const struct group_partition *gp,
+                         struct wire_str group, struct wire_str topic,
+                         int32_t partition);
 
 void offset_moves_init(struct group_partition *gp);
 void offset_moves_free(struct group_partition *gp);
