@@ -13,13 +13,14 @@
 #define CALL_MS 5000
 
 struct early_purge {
-    struct broker_shard *shard; /* NULL: stopped during a call */
+    struct broker_shard *shard; /* NULL: stopped while busy */
     struct env_timer timer;
     struct shard_task task;
     struct metadata_call call;
     struct metadata_topic_ref topic;
-    int64_t bytes;
-    bool calling;
+    int64_t bytes, deleted_ms; /* of that topic; 0 bytes: none found */
+    unsigned next_shard;
+    bool busy;
 };
 
 static bool any_runs_low(struct data_dirs *dirs)
@@ -48,45 +49,74 @@ static int64_t bytes_on_low_disks(struct broker_shard *s,
     return bytes;
 }
 
-static void call_done(struct metadata_call *call)
-{
-    struct early_purge *purge = call->arg;
-    shard_task_end(&purge->task);
-}
-
-static void call_start(struct shard_task *task)
+/* On each shard. */
+static void find_oldest(struct shard_task *task)
 {
     struct early_purge *purge = task->arg;
-    purge->call = (struct metadata_call){.cb = call_done, .arg = purge};
-    metadata_purge_topic(broker_metadata(task->to->broker), &purge->topic,
-                         false, CALL_MS, &purge->call);
+    struct broker_shard *s = task->to;
+    const struct image_topic *const *topics = NULL;
+    int n = s->closing ? 0 : image_deleted_topics(s->image, &topics);
+    for (int i = 0; i < n; i++) {
+        const struct image_topic *t = topics[i];
+        int64_t bytes = bytes_on_low_disks(s, t);
+        if (purge->bytes > 0 && uuid_equal(&t->id, &purge->topic.id)) {
+            purge->bytes += bytes;
+        } else if (bytes > 0 && (purge->bytes == 0 ||
+                                 t->history->changed_ms < purge->deleted_ms)) {
+            purge->topic.id = t->id;
+            purge->bytes = bytes;
+            purge->deleted_ms = t->history->changed_ms;
+        }
+    }
+    shard_task_end(task);
 }
 
-static void call_finish(struct shard_task *task)
+static void finish(struct early_purge *purge, uint64_t pause_ms)
 {
-    struct early_purge *purge = task->arg;
-    bool pause = purge->bytes >= PAUSE_BYTES || purge->call.error != KAFKA_NONE;
-    purge->calling = false;
+    purge->busy = false;
     if (purge->shard == NULL) {
         mem_free(purge);
     } else {
-        env_timer_start(&purge->timer, pause ? PAUSE_MS : 1);
+        env_timer_start(&purge->timer, pause_ms);
     }
 }
 
-static void request_purge(struct early_purge *purge,
-                          const struct image_topic *topic)
+static void purged(struct metadata_call *call)
+{
+    struct early_purge *purge = call->arg;
+    bool pause = purge->bytes >= PAUSE_BYTES || call->error != KAFKA_NONE;
+    finish(purge, pause ? PAUSE_MS : 1);
+}
+
+static void request_purge(struct early_purge *purge)
 {
     struct broker_shard *s = purge->shard;
+    const struct image_topic *topic =
+        s != NULL && purge->bytes > 0
+            ? image_stored_topic(s->image, &purge->topic.id)
+            : NULL;
+    if (topic == NULL) {
+        finish(purge, CHECK_MS);
+        return;
+    }
     log_warn("disk",
              "disk space is low: purging a deleted topic before its grace "
              "period ends topic=%s bytes=%lld",
              topic->name, (long long)purge->bytes);
-    purge->topic = (struct metadata_topic_ref){.id = topic->id};
-    purge->calling = true;
-    purge->task = (struct shard_task){
-        .start = call_start, .finish = call_finish, .arg = purge};
-    shard_task_begin(&purge->task, s, broker_shard(s->broker, 0));
+    purge->call = (struct metadata_call){.cb = purged, .arg = purge};
+    metadata_purge_topic(broker_metadata(s->broker), &purge->topic, false,
+                         CALL_MS, &purge->call);
+}
+
+static void visit_next_shard(struct shard_task *task)
+{
+    struct early_purge *purge = task->arg;
+    struct broker_shard *s = purge->shard;
+    if (s != NULL && purge->next_shard < broker_n_shards(s->broker)) {
+        shard_task_begin(task, s, broker_shard(s->broker, purge->next_shard++));
+    } else {
+        request_purge(purge);
+    }
 }
 
 static void check(struct env_timer *timer)
@@ -94,23 +124,24 @@ static void check(struct env_timer *timer)
     struct early_purge *purge = timer->arg;
     struct broker_shard *s = purge->shard;
     const struct image_topic *const *topics;
-    int n = image_deleted_topics(s->image, &topics);
-    bool low = s->caught_up && any_runs_low(s->broker->dirs);
-    for (int i = 0; i < n && low; i++) {
-        purge->bytes = bytes_on_low_disks(s, topics[i]);
-        if (purge->bytes > 0) {
-            request_purge(purge, topics[i]);
-            return;
-        }
+    if (image_deleted_topics(s->image, &topics) == 0) {
+        return;
     }
-    if (n > 0) {
+    if (!s->caught_up || !any_runs_low(s->broker->dirs)) {
         env_timer_start(timer, CHECK_MS);
+        return;
     }
+    purge->busy = true;
+    purge->bytes = 0;
+    purge->next_shard = 0;
+    purge->task = (struct shard_task){
+        .start = find_oldest, .finish = visit_next_shard, .arg = purge};
+    visit_next_shard(&purge->task);
 }
 
 void early_purge_watch(struct broker_shard *s)
 {
-    if (s->closing) {
+    if (s->closing || s->index > 0) {
         return;
     }
     struct early_purge *purge = s->early_purge;
@@ -119,7 +150,7 @@ void early_purge_watch(struct broker_shard *s)
         purge->shard = s;
         env_timer_init(s->env, &purge->timer, check, purge);
     }
-    if (!purge->calling && !env_timer_running(&purge->timer)) {
+    if (!purge->busy && !env_timer_running(&purge->timer)) {
         env_timer_start(&purge->timer, 0);
     }
 }
@@ -133,7 +164,7 @@ void early_purge_stop(struct broker_shard *s)
     s->early_purge = NULL;
     purge->shard = NULL;
     env_timer_stop(&purge->timer);
-    if (!purge->calling) {
+    if (!purge->busy) {
         mem_free(purge);
     }
 }

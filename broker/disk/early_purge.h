@@ -1,8 +1,8 @@
 /* Purges deleted topics before their grace period ends, when a disk runs low.
  *
- * Each shard watches the disks of its own replicas, and asks the controller to
- * purge one topic at a time, the oldest deletion first. The timer runs only
- * while there are deleted topics. Runs on the shard's thread. */
+ * Shard 0 asks each shard in turn for its oldest deleted topic on such a disk,
+ * and the controller to purge the oldest of all. The timer runs only while
+ * there are deleted topics. Call on the shard's thread. */
 #ifndef BROKER_DISK_EARLY_PURGE_H
 #define BROKER_DISK_EARLY_PURGE_H
 
