@@ -161,7 +161,10 @@ export function DeleteTopic({ topic }: { topic: Topic }) {
       confirm={topic.name}
       run={run}
     >
-      <p>The topic, its records and the offsets of its groups are deleted permanently.</p>
+      <p>The topic, its records and the offsets of its groups are deleted.</p>
+      <p>
+        They can be recovered only within the cluster's <code>topic.delete.grace.ms</code>, if set.
+      </p>
       <Loaded query={useSnapshot(topic)}>
         {(ranges) => <Loss topic={topic} ranges={ranges} />}
       </Loaded>
