@@ -42,6 +42,12 @@ scale: all
 bench-gateway: all
 	@python3 tests/bench/gateway_bench.py --build $(B) $(ARGS)
 
+# One partition across three regions, beside the capacity of the links. Needs root.
+.PHONY: bench-regions
+bench-regions: all
+	@./make/deps.sh iproute2 procps vde-switch vde-wirefilter
+	@unshare --net python3 tests/bench/regions_bench.py --build $(B) $(ARGS)
+
 # Share groups beside Kafka: rate, CPU, latency, failover and memory.
 .PHONY: bench-queues
 bench-queues: deps-foreign

@@ -6,6 +6,8 @@
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
 
+const char DELETE_GRACE_KEY[] = "topic.delete.grace.ms";
+
 static int64_t grace_ms(const struct decide *d)
 {
     const char *value = image_broker_config(d->image, -1, DELETE_GRACE_KEY);

@@ -8,7 +8,7 @@
 
 #include "metadata/controller/decide.h"
 
-#define DELETE_GRACE_KEY "topic.delete.grace.ms"
+extern const char DELETE_GRACE_KEY[];
 
 /* Keeps the topic for topic.delete.grace.ms, or purges it. */
 void decide_delete_topic(struct decide *d, const struct image_topic *topic);

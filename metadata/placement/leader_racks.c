@@ -4,6 +4,8 @@
 #include "metadata/controller/decide.h"
 #include "metadata/limits.h"
 
+const char LEADER_RACKS_KEY[] = "leader.racks";
+
 /* Reordering copies no data, so more partitions do it at a time. */
 #define REORDERS_MAX 256
 
@@ -58,8 +60,7 @@ enum err leader_racks_check(const struct image *image,
         return ERR_OK;
     }
     decide_refuse(result, KAFKA_INVALID_CONFIG,
-                  "Cannot set " LEADER_RACKS_KEY
-                  " until the cluster upgrade is "
+                  "Cannot set leader.racks until the cluster upgrade is "
                   "finalized (flotilla cluster finalize).");
     return ERR_INVALID;
 }

@@ -8,7 +8,7 @@
 
 #include "metadata/metadata.h"
 
-#define LEADER_RACKS_KEY "leader.racks"
+extern const char LEADER_RACKS_KEY[];
 
 struct decide;
 

@@ -508,6 +508,15 @@ OWN_CASES = [
     ("describe_links", 0, "all", {}),
     ("describe_mirrors", 0, "acc-a", {"topics": [{"name": "acc-a", "partitions": [0]}]}),
     ("describe_audit", 0, "all", {"since_ms": 0}),
+    ("list_deleted_topics", 0, "acc-none", {"name": "acc-none"}),
+    (
+        *("undelete_topic", 0, "acc-a"),
+        {"topic_id": "id of acc-a", "new_name": "acc-a", "timeout_ms": 10000},
+    ),
+    (
+        *("purge_topic", 0, "acc-a"),
+        {"topic_id": "id of acc-a", "validate_only": True, "timeout_ms": 10000},
+    ),
     ("rest_instance", 0, "acc-g", {"group_id": "acc-g", "name": "one"}),
     ("describe_statistics", 0, "clients", {"include_clients": True}),
 ]

@@ -257,6 +257,17 @@ static void draw_upkeep(struct plan *p, uint64_t seed)
     }
 }
 
+/* One cluster in three keeps deleted topics. A clock that is ahead would keep
+ * them beyond the end of the run. */
+static void draw_delete_grace(struct plan *p, uint64_t seed)
+{
+    struct prng rng;
+    prng_seed(&rng, seed * 8191 + 71);
+    if (prng_chance(&rng, 1, 3) && (p->faults >> FAULT_CLOCK & 1) == 0) {
+        add(p, "topic.delete.grace.ms", ONE_OF(&rng, 500, 5000, 20000));
+    }
+}
+
 /* The same: one cluster in three is formed by some of its brokers, or one. */
 static void draw_founders(struct plan *p, uint64_t seed)
 {
@@ -374,6 +385,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
         draw_founders(p, o->seed);
         draw_membership(p, o->seed);
         draw_upkeep(p, o->seed);
+        draw_delete_grace(p, o->seed);
     }
     draw_copies(p, o->seed);
     if (!o->no_keys) {

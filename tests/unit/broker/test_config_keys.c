@@ -19,6 +19,7 @@
 #include "metadata/controller/voters.h"
 #include "raft/group/group_impl.h"
 #include "tests/unit/support/unit_broker.h"
+#include "metadata/controller/undelete.h"
 
 static struct sim *sim;
 static struct unit_broker unit;
@@ -233,14 +234,36 @@ static bool reaches_partitions(const struct config_key *key)
     return strcmp(before.text, during.text) != 0;
 }
 
+static void finalize(void)
+{
+    const struct config_key *key =
+        config_key_find(CONFIG_BROKER, "cluster.finalize.after.ms");
+    set(key, "0");
+    sim_run_for(sim, 2 * SIM_S);
+    set(key, NULL);
+}
+
+static bool pins_leaders(const struct config_key *key)
+{
+    const struct group *g =
+        partition_group(broker_shard(unit.broker, 0)->partitions->partition);
+    finalize();
+    set(key, "east");
+    ck_assert(g->leader_transfer.in_order);
+    set(key, NULL);
+    return !g->leader_transfer.in_order;
+}
+
 START_TEST(test_running__every_key_of_topics)
 {
     const struct config_key *keys;
     int n = config_keys(CONFIG_TOPIC, &keys), n_working = 0;
     begin();
     for (int i = 0; i < n; i++) {
-        ck_assert_msg(reaches_partitions(&keys[i]) == !keys[i].no_op,
-                      "%s is %s", keys[i].name,
+        bool works = strcmp(keys[i].name, "leader.racks") == 0
+                         ? pins_leaders(&keys[i])
+                         : reaches_partitions(&keys[i]);
+        ck_assert_msg(works == !keys[i].no_op, "%s is %s", keys[i].name,
                       keys[i].no_op ? "no_op but works" : "merely accepted");
         n_working += !keys[i].no_op;
     }
@@ -563,6 +586,26 @@ static bool balances(const struct config_key *key)
     return !image_is_balancing(image);
 }
 
+static enum record_type record_of_a_deletion(void)
+{
+    const struct image *image = metadata_image(broker_metadata(unit.broker));
+    struct decide d;
+    decide_init(&d, image, NULL);
+    decide_delete_topic(&d, image_topic(image, "t", 1));
+    enum record_type type = d.records.data[1];
+    decide_free(&d);
+    return type;
+}
+
+static bool keeps_deleted_topics(const struct config_key *key)
+{
+    finalize();
+    set(key, "60000");
+    ck_assert_int_eq(record_of_a_deletion(), RECORD_TOPIC_HISTORY);
+    set(key, NULL);
+    return record_of_a_deletion() == RECORD_TOPIC_DELETED;
+}
+
 /* ---- brokers ------------------------------------------------------------- */
 /* Keys that no topic has, and what shows that they work. */
 static const struct {
@@ -589,6 +632,7 @@ static const struct {
     {"metadata.voter", names_a_voter},
     {"moves.bytes.per.second", limits_newcomers},
     {"moves.paused", holds_newcomers},
+    {"topic.delete.grace.ms", keeps_deleted_topics},
 };
 
 static bool works(const struct config_key *key)
