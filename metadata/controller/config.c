@@ -16,7 +16,6 @@
 #include "metadata/image/record.h"
 #include "metadata/placement/replace_disk.h"
 #include "metadata/controller/voters.h"
-#include "metadata/controller/undelete.h"
 #include "metadata/placement/leader_racks.h"
 
 /* Listener names are free text, so the keys with them need a bound. */

@@ -8,7 +8,6 @@
 #include "metadata/controller/dedicated_controllers.h"
 #include "metadata/placement/drain.h"
 #include "metadata/image/record.h"
-#include "metadata/controller/undelete.h"
 #include "metadata/image/topic_history.h"
 
 void decide_init(struct decide *d, const struct image *image,

@@ -88,6 +88,19 @@ MUST_USE enum err decide_check_new_name(const struct decide *d,
                                         const struct image_topic *topic,
                                         const char *name,
                                         struct metadata_topic_result *result);
+/* undelete.c */
+extern const char DELETE_GRACE_KEY[];
+/* Keeps the topic for topic.delete.grace.ms, or purges it. */
+void decide_delete_topic(struct decide *d, const struct image_topic *topic);
+/* Also undeletes a deleted topic. False: `result` says why not. */
+bool decide_rename_topic(struct decide *d, const struct image_topic *topic,
+                         const char *name,
+                         struct metadata_topic_result *result);
+/* CHANGE_UNDELETE and CHANGE_PURGE. */
+void decide_undelete_or_purge(struct decide *d, const struct change *change);
+/* Purges the deleted topics whose grace period is over, that exceed
+ * LIMIT_DELETED_PARTITIONS, or that would block the removal of a broker. */
+void decide_due_purges(struct decide *d);
 /* reassign.c */
 void decide_moves(struct decide *d, const struct change *change);
 /* One of them, of a partition that is there. */

@@ -7,7 +7,6 @@
 #include "metadata/placement/drain.h"
 #include "metadata/placement/replace_disk.h"
 #include "metadata/placement/replica_policy.h"
-#include "metadata/controller/undelete.h"
 #include "metadata/placement/leader_racks.h"
 
 /* The time between two rounds. */

@@ -10,7 +10,6 @@
 #include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
-#include "metadata/controller/undelete.h"
 #include "metadata/placement/leader_racks.h"
 
 /* ---- names of one request ------------------------------------------------ */

@@ -1,7 +1,11 @@
-#include "metadata/controller/undelete.h"
-
+/* The controller's decisions on deleting a topic with a grace period, and on
+ * undeleting, renaming and purging it. Pure, like the rest of decide.h.
+ *
+ * Internal topics are never kept or renamed, and no other topic takes their
+ * names. Nothing is kept or renamed below LEVEL_LINKS. */
 #include <stdlib.h>
 
+#include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"

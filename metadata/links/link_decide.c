@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "metadata/controller/decide.h"
-#include "metadata/controller/undelete.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/links/link_settings.h"

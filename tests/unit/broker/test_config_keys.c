@@ -19,7 +19,6 @@
 #include "metadata/controller/voters.h"
 #include "raft/group/group_impl.h"
 #include "tests/unit/support/unit_broker.h"
-#include "metadata/controller/undelete.h"
 
 static struct sim *sim;
 static struct unit_broker unit;
@@ -672,6 +671,7 @@ static int add_source(const char *path, const struct stat *st, int type,
 {
     static const char *const not [] = {"config/keys.c",
                                        "config/table.c",
+                                       "metadata/links/link_settings.c",
                                        "tools/commands/dev/dev.c",
                                        "tools/server/config_load.c",
                                        "tools/client/channel.c",

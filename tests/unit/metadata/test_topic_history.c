@@ -1,7 +1,7 @@
 /* The controller's decisions on deleted and renamed topics, and their image. */
 #include <check.h>
 
-#include "metadata/controller/undelete.h"
+#include "metadata/controller/decide.h"
 #include "metadata/image/record.h"
 #include "metadata/limits.h"
 #include "metadata/placement/drain.h"
