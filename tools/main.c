@@ -64,7 +64,7 @@ static const struct command commands[] = {
     {"topic delete", "TOPIC...", CLI_SOME,
      "Delete topics with all their records.",
      topic_delete_more, topic_delete_options, topic_delete_run},
-    {"topic undelete", "TOPIC", 1,
+    {"topic undelete", "NAME", 1,
      "Bring back a recently deleted topic.",
      topic_undelete_more, topic_undelete_options, topic_undelete_run},
     {"produce", "TOPIC [FILE...]", CLI_SOME,
