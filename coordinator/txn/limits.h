@@ -8,5 +8,7 @@
  * for the one before to end. */
 #define LIMIT_TRANSACTION_PARTITIONS 100000
 #define LIMIT_TRANSACTION_WAIT_MS 5000
+/* How long a backup may delay commit markers; far below clients' timeouts. */
+#define LIMIT_COMMIT_HOLD_MS 10000
 
 #endif

@@ -50,6 +50,8 @@ struct id_partition {
     bool live;
     struct transaction *ids;    /* uthash */
     struct transaction *active; /* ongoing or ending */
+    struct uuid hold_id;        /* of the latest hold of commits */
+    uint64_t hold_until_ms;     /* 0: that hold has ended */
 };
 
 /* A prepared end: until all markers are written, and that is in the log. */
@@ -60,6 +62,7 @@ struct transaction_ending {
     int cursor, unvisited; /* of the current round over the markers */
     struct replicated_write write;
     bool writing;
+    bool held;          /* no marker is sent until the hold of commits ends */
     struct arena names; /* of topics */
     struct transaction_marker markers[];
 };
@@ -271,6 +274,8 @@ static void check_ending(const struct transaction *t)
     ASSERT(e->transaction == t);
     ASSERT(e->under_way == under_way && e->left == left);
     ASSERT(IMPLIES(e->writing, e->left == 0));
+    ASSERT(IMPLIES(e->held, t->owner->hold_until_ms != 0 && left == e->n &&
+                                under_way == 0));
 }
 
 static void check(const void *state)
@@ -398,7 +403,8 @@ static void mark(struct transaction_ending *e, struct transaction_marker *m)
 static void mark_more(struct transaction_ending *e)
 {
     uint64_t now_ms = env_now_ms(e->ts->options.env);
-    while (e->unvisited > 0 && e->under_way < MARKERS_IN_FLIGHT_MAX) {
+    while (!e->held && e->unvisited > 0 &&
+           e->under_way < MARKERS_IN_FLIGHT_MAX) {
         struct transaction_marker *m = &e->markers[e->cursor];
         e->cursor = (e->cursor + 1) % e->n;
         e->unvisited--;
@@ -441,6 +447,7 @@ static void end_begin(struct transaction *t)
         complete_write(e);
         return;
     }
+    e->held = t->owner->hold_until_ms != 0 && e->markers[0].commits;
     e->unvisited = n;
     mark_more(e);
 }
@@ -732,6 +739,66 @@ void transactions_request(struct transactions *ts,
     request_go(ts, req);
 }
 
+/* ---- holding commits ----------------------------------------------------- */
+static void hold_end(struct id_partition *ip)
+{
+    ip->hold_until_ms = 0;
+    for (struct transaction *t = ip->active; t != NULL; t = t->next_active) {
+        if (t->ending != NULL && t->ending->held) {
+            t->ending->held = false;
+            mark_more(t->ending);
+        }
+    }
+}
+
+static int32_t count_committing(const struct id_partition *ip)
+{
+    int32_t n = 0;
+    for (const struct transaction *t = ip->active; t != NULL;
+         t = t->next_active) {
+        const struct transaction_ending *e = t->ending;
+        n += e != NULL && !e->held && e->left > 0 && e->markers[0].commits;
+    }
+    return n;
+}
+
+static enum kafka_error hold_apply(struct id_partition *ip,
+                                   struct commit_hold *hold)
+{
+    bool known = uuid_equal(&ip->hold_id, &hold->id);
+    if (!known && hold->duration_ms > 0) {
+        if (ip->hold_until_ms != 0) {
+            return KAFKA_CONCURRENT_TRANSACTIONS;
+        }
+        ip->hold_id = hold->id;
+        ip->hold_until_ms = env_now_ms(ip->ts->options.env) + hold->duration_ms;
+    } else if (!known || ip->hold_until_ms == 0) {
+        return KAFKA_REQUEST_TIMED_OUT;
+    }
+    hold->coordinator_epoch = replicated_epoch(ip->log);
+    hold->committing = count_committing(ip);
+    if (hold->duration_ms == 0) {
+        hold_end(ip);
+    }
+    return KAFKA_NONE;
+}
+
+static void hold_confirmed(struct replicated_read *read, const void *state)
+{
+    struct commit_hold *hold = read->arg;
+    /* A hold is no part of the replicated state, so a read may change it. */
+    struct id_partition *ip = (void *)(uintptr_t)state;
+    hold->error = ip == NULL ? read->error : hold_apply(ip, hold);
+    hold->cb(hold);
+}
+
+void transactions_hold(struct transactions *ts, struct commit_hold *hold)
+{
+    ASSERT(hold->duration_ms <= LIMIT_COMMIT_HOLD_MS);
+    hold->read = (struct replicated_read){.cb = hold_confirmed, .arg = hold};
+    replicated_read(ts->log, hold->index, &hold->read);
+}
+
 /* ---- time ---------------------------------------------------------------- */
 /* A decision of the coordinator's own. */
 struct own_write {
@@ -813,6 +880,9 @@ static void look(void *arg, void *state)
     uint64_t now_ms = env_now_ms(ts->options.env);
     int64_t wall_ms = env_wall_ms(ts->options.env);
     struct transaction *t, *next;
+    if (ip->hold_until_ms != 0 && now_ms >= ip->hold_until_ms) {
+        hold_end(ip);
+    }
     DL_FOREACH_SAFE2(ip->active, t, next, next_active)
     {
         waiting_late(t, now_ms);

@@ -109,6 +109,28 @@ struct transaction_request {
 void transactions_request(struct transactions *ts,
                           struct transaction_request *req);
 
+/* ---- holding commits ----------------------------------------------------- */
+/* Delays the markers of transactions that commit from now on. From a result
+ * with `committing` 0 until a successful release in the same epoch, every
+ * transaction of this partition has all its commit markers or none. A hold is
+ * not stored: it ends with its duration or the leadership. Caller-owned; `cb`
+ * comes once, never inside the call. */
+struct commit_hold {
+    int32_t index; /* of __transaction_state */
+    struct uuid id;
+    uint32_t duration_ms; /* from the first call with this id; 0 releases */
+    void (*cb)(struct commit_hold *hold);
+    void *arg;
+    /* out: also CONCURRENT_TRANSACTIONS if another hold is in effect, and
+     * REQUEST_TIMED_OUT if this one has ended */
+    enum kafka_error error;
+    int32_t coordinator_epoch;
+    int32_t committing; /* earlier commits that still lack markers */
+    /* private */
+    struct replicated_read read;
+};
+void transactions_hold(struct transactions *ts, struct commit_hold *hold);
+
 /* ---- for people ---------------------------------------------------------- */
 struct transaction_view {
     struct wire_str transactional_id;

@@ -872,6 +872,83 @@ START_TEST(test_transactions__doubted_end_is_taken_when_repeated)
 }
 END_TEST
 
+/* ---- holding commits ----------------------------------------------------- */
+static void hold_done(struct commit_hold *h)
+{
+    h->cb = NULL;
+}
+
+static void call_hold(struct env *env, void *arg)
+{
+    (void)env;
+    transactions_hold(w.ts, arg);
+}
+
+/* Returns the number of earlier commits that still lack markers. */
+static int32_t hold(uint8_t id, uint32_t ms, enum kafka_error expected)
+{
+    struct commit_hold h = {
+        .index = INDEX, .id = {{id}}, .duration_ms = ms, .cb = hold_done};
+    sim_node_call(w.node, 0, call_hold, &h);
+    run_ms(20);
+    ck_assert(h.cb == NULL);
+    ck_assert_int_eq(h.error, expected);
+    return h.committing;
+}
+
+static void transact(struct producer_identity me, bool commits)
+{
+    added(me, false);
+    told(ask(TRANSACTION_END, me, commits, false), KAFKA_NONE);
+}
+
+START_TEST(test_transactions__hold_drains_old_commits_and_delays_new_ones)
+{
+    world_begin(1);
+    struct producer_identity me = begun();
+    w.hold_markers = true;
+    transact(me, true);
+    ck_assert_int_eq(hold(1, 5000, KAFKA_NONE), 1);
+    w.hold_markers = false;
+    write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
+    run_ms(300);
+    ck_assert_int_eq(hold(1, 5000, KAFKA_NONE), 0);
+    w.n_commits = 0;
+    transact(me, false);
+    transact(me, true);
+    run_ms(1000);
+    ck_assert_int_eq(hold(1, 5000, KAFKA_NONE), 0);
+    hold(2, 5000, KAFKA_CONCURRENT_TRANSACTIONS);
+    hold(2, 0, KAFKA_REQUEST_TIMED_OUT);
+    ck_assert_int_eq(w.n_aborts, 2);
+    ck_assert_int_eq(w.n_commits, 0);
+    hold(1, 0, KAFKA_NONE);
+    ck_assert_int_eq(w.n_commits, 2);
+    world_end();
+}
+END_TEST
+
+START_TEST(test_transactions__hold_that_ended_early_cannot_be_released)
+{
+    world_begin(1);
+    struct producer_identity me = begun();
+    hold(1, 1000, KAFKA_NONE);
+    transact(me, true);
+    run_ms(600);
+    hold(1, 1000, KAFKA_NONE);
+    ck_assert_int_eq(w.n_commits, 0);
+    if (_i == 0) {
+        run_ms(600);
+        hold(1, 1000, KAFKA_REQUEST_TIMED_OUT);
+    } else {
+        restart();
+    }
+    ck_assert_int_eq(w.n_commits, 2);
+    hold(1, 0, KAFKA_REQUEST_TIMED_OUT);
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("transactions");
@@ -907,6 +984,10 @@ int main(void)
     tcase_add_test(tc, test_transactions__delayed_end_jepsen_bufstream);
     tcase_add_test(tc, test_transactions__doubted_end_is_taken_when_repeated);
     tcase_add_test(tc, test_transactions__many_markers_are_written_in_slices);
+    tcase_add_test(
+        tc, test_transactions__hold_drains_old_commits_and_delays_new_ones);
+    tcase_add_loop_test(
+        tc, test_transactions__hold_that_ended_early_cannot_be_released, 0, 2);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);
