@@ -163,6 +163,8 @@ int64_t partition_size_bytes(const struct partition *p);
 int64_t partition_received_bytes(const struct partition *p);
 /* How often compaction, or a repair, has changed what is read of it. */
 uint32_t partition_rewritten(const struct partition *p);
+/* This replica starts no compaction run for so long. */
+void partition_delay_compaction(struct partition *p, uint32_t ms);
 /* The largest batch that its topic's settings let in now. */
 uint32_t partition_batch_bytes_max(const struct partition *p);
 /* Calls `each` for every producer whose batches are committed. */

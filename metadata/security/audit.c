@@ -17,7 +17,9 @@ const char *const audit_action_names[AUDIT_ACTION_COUNT] = {
     [AUDIT_ABORT] = "abort-txn",
     [AUDIT_COMMIT] = "commit-txn",
     [AUDIT_ELECT] = "elect",
-    [AUDIT_MOVE_DIR] = "move-dir"};
+    [AUDIT_MOVE_DIR] = "move-dir",
+    [AUDIT_BACKUP] = "backup",
+    [AUDIT_RESTORE] = "restore"};
 
 static size_t text_bytes(const char *text)
 {

@@ -20,6 +20,8 @@ enum audit_action {
     AUDIT_COMMIT,
     AUDIT_ELECT,
     AUDIT_MOVE_DIR,
+    AUDIT_BACKUP,
+    AUDIT_RESTORE,
     AUDIT_ACTION_COUNT
 };
 extern const char *const audit_action_names[AUDIT_ACTION_COUNT];

@@ -738,6 +738,14 @@ void compaction_poll(struct partition *p)
     }
 }
 
+void partition_delay_compaction(struct partition *p, uint32_t ms)
+{
+    uint64_t until_ms = env_now_ms(p->env) + ms;
+    if (until_ms > p->compaction.not_before_ms) {
+        p->compaction.not_before_ms = until_ms;
+    }
+}
+
 void compaction_stop(struct partition *p)
 {
     if (p->compaction.run != NULL) {

@@ -492,8 +492,16 @@ CASES = [
     ("sasl_authenticate", 2, "once more", {"auth_bytes": b"x"}),
 ]
 
+COORDINATOR = {"topic_id": "id of __transaction_state", "partitions": [0]}
+
 # APIs that Kafka has not: access_differences.json has their answers.
 OWN_CASES = [
+    ("backup_catalog", 0, "group settings", {"section": 2, "after": "~"}),
+    ("hold_commits", 0, "a release", {"hold_id": "id of nothing", "topics": [COORDINATOR]}),
+    ("backup_offsets", 0, "acc-a", {"topics": [{"topic_id": "id of acc-a", "partitions": [0]}]}),
+    ("restore_topics", 0, "acc-a", {"snapshot_id": "id of nothing", "topics": [{"name": "acc-a"}]}),
+    ("restore_records", 0, "acc-a", {"topics": [{"topic_id": "id of acc-a", "partitions": [{}]}]}),
+    ("restore_settings", 0, "acc-g", {"resources": [{"section": 2, "name": "acc-g"}]}),
     ("select_broker", 0, "on a direct listener", {"broker_id": -1}),
     (
         *("explain_group", 0, "acc-g", {"group_id": "acc-g"}),

@@ -41,7 +41,7 @@ static bool is_own(const struct codec_message *m)
             return true;
         }
     }
-    return false;
+    return strcmp(m->name, "backup_manifest") == 0;
 }
 
 int main(int argc, char **argv)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "net/api/api.h"
+#include "net/api/security/credentials.h"
 #include "schema/alter_user_scram_credentials.h"
 #include "schema/describe_user_scram_credentials.h"
 
@@ -313,25 +314,22 @@ static void gather(struct alter_call *call,
     call->changes = api_alloc(rq, n + 1, sizeof *call->changes);
 }
 
-/* With the first credential goes the secret behind the salts of those who have
- * none. When two make one, the metadata keeps the first. */
-static void add_secret(struct alter_call *call)
+bool credentials_need_secret(struct request *rq,
+                             struct metadata_config_change *change)
 {
-    struct arena *a = &call->rq->arena;
     char text[SCRAM_SECRET_TEXT];
-    if (access_resource_config(call->rq, CONFIG_USER, "", CONFIG_SECRET) !=
-        NULL) {
-        return;
+    if (access_resource_config(rq, CONFIG_USER, "", CONFIG_SECRET) != NULL) {
+        return false;
     }
     scram_secret_new(text);
-    struct image_config *config = api_alloc(call->rq, 1, sizeof *config);
-    config->name = arena_strdup(a, CONFIG_SECRET);
-    config->value = arena_strdup(a, text);
-    call->changes[call->n_changes++] =
-        (struct metadata_config_change){.resource = "",
-                                        .scope = CONFIG_USER,
-                                        .n_configs = 1,
-                                        .configs = config};
+    struct image_config *config = api_alloc(rq, 1, sizeof *config);
+    config->name = arena_strdup(&rq->arena, CONFIG_SECRET);
+    config->value = arena_strdup(&rq->arena, text);
+    *change = (struct metadata_config_change){.resource = "",
+                                              .scope = CONFIG_USER,
+                                              .n_configs = 1,
+                                              .configs = config};
+    return true;
 }
 
 void api_alter_user_scram_credentials(struct request *rq)
@@ -356,7 +354,9 @@ void api_alter_user_scram_credentials(struct request *rq)
         alter_respond(call);
         return;
     }
-    add_secret(call);
+    if (credentials_need_secret(rq, &call->changes[call->n_changes])) {
+        call->n_changes++;
+    }
     call->step.then = alter_start;
     call->step.back = alter_back;
     api_metadata_begin(rq, &call->step);

@@ -1,0 +1,165 @@
+/* RestoreRecords: copies a backup's batches into partitions that are being
+ * restored from it. */
+#include "schema/restore_records.h"
+
+#include "net/api/backup/backup_api.h"
+#include "net/route/partition_api.h"
+#include "partition/mirror/mirror.h"
+
+struct records_call {
+    struct partition_fan fan;
+    struct restore_records_request in;
+    struct restore_records_response out;
+    const struct image_topic *topic; /* the current one */
+    enum kafka_error error;
+};
+
+struct records_part {
+    struct partition_step step;
+    struct partition_copy copy;
+    struct restore_records_response_partition result, *out;
+};
+
+static enum kafka_error error_of(enum copy_result result)
+{
+    switch (result) {
+        case COPY_OK:
+            return KAFKA_NONE;
+        case COPY_NOT_LEADER:
+            return KAFKA_NOT_LEADER_OR_FOLLOWER;
+        case COPY_NOT_MIRROR:
+            return KAFKA_LEADER_NOT_AVAILABLE;
+        case COPY_STALE:
+            return KAFKA_OFFSET_NOT_AVAILABLE;
+        case COPY_BUSY:
+            return KAFKA_KAFKA_STORAGE_ERROR;
+        case COPY_CORRUPT:
+            return KAFKA_CORRUPT_MESSAGE;
+        case COPY_TOO_LARGE:
+            return KAFKA_MESSAGE_TOO_LARGE;
+        case COPY_INVALID:
+        case COPY_DIVERGED:
+            break;
+    }
+    return KAFKA_INVALID_RECORD;
+}
+
+static void copied(struct partition_copy *copy)
+{
+    struct records_part *part = copy->arg;
+    const struct partition *p =
+        shard_find_partition(part->step.task.to, &part->step.id);
+    part->result.error_code =
+        (int16_t)error_of(p == NULL ? COPY_NOT_LEADER : copy->result);
+    part->result.error_message = wire_str_of(copy->message);
+    if (p != NULL) {
+        part->result.high_watermark = partition_high_watermark(p).v;
+    }
+    shard_task_end(&part->step.task);
+}
+
+static void part_start(struct partition_step *step, struct partition *p)
+{
+    struct records_part *part = (struct records_part *)step;
+    if (p == NULL) {
+        part->result.error_code =
+            (int16_t)shard_absent_error(step->task.to, &step->id);
+    } else if (partition_mirror_position(p).phase == MIRROR_PHASE_ENDED) {
+        part->result.writable = true;
+        part->result.high_watermark = partition_high_watermark(p).v;
+    } else {
+        partition_copy(p, &part->copy);
+        return;
+    }
+    shard_task_end(&step->task);
+}
+
+static void part_back(struct partition_step *step)
+{
+    struct records_part *part = (struct records_part *)step;
+    *part->out = part->result;
+}
+
+static void part_begin(struct partition_fan *fan, int t, int p)
+{
+    struct records_call *call = (struct records_call *)fan;
+    const struct restore_records_request_partition *in =
+        &call->in.topics[t].partitions[p];
+    struct restore_records_response_partition *out =
+        &call->out.topics[t].partitions[p];
+    struct partition_id id;
+    out->partition_index = in->partition_index;
+    out->error_message = WIRE_NULL_STR;
+    out->error_code = (int16_t)partition_api_find(call->error, call->topic,
+                                                  in->partition_index, &id);
+    if (out->error_code != KAFKA_NONE) {
+        return;
+    }
+    if (in->log_start_offset < 0 || in->from_offset < in->log_start_offset ||
+        in->to_offset < in->from_offset) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        return;
+    }
+    struct records_part *part = api_alloc(fan->rq, 1, sizeof *part);
+    part->out = out;
+    part->result = *out;
+    part->copy = (struct partition_copy){
+        .records = in->records.p,
+        .size = in->records.n > 0 ? (size_t)in->records.n : 0,
+        .from = {in->from_offset},
+        .log_start = {in->log_start_offset},
+        .fill_to = {in->to_offset},
+        .until_committed = true,
+        .cb = copied,
+        .arg = part};
+    partition_step_begin(fan, &part->step, &id, part_start, part_back);
+}
+
+static enum kafka_error find_topic(struct records_call *call,
+                                   const struct uuid *id)
+{
+    enum kafka_error error = backup_api_admit(call->fan.rq, ACCESS_ALTER);
+    if (error == KAFKA_NONE) {
+        error = access_topic(call->fan.rq, ACCESS_WRITE, WIRE_NULL_STR, id,
+                             &call->topic);
+    }
+    if (error == KAFKA_NONE &&
+        !topic_is_from_snapshot(call->topic, &call->in.snapshot_id)) {
+        error = KAFKA_POLICY_VIOLATION;
+    }
+    return error;
+}
+
+static int topic_begin(struct partition_fan *fan, int t)
+{
+    struct records_call *call = (struct records_call *)fan;
+    const struct restore_records_request_topic *in = &call->in.topics[t];
+    struct restore_records_response_topic *out = &call->out.topics[t];
+    call->error = find_topic(call, &in->topic_id);
+    if (fan->part == 0) {
+        out->topic_id = in->topic_id;
+        out->n_partitions = in->n_partitions;
+        out->partitions = api_alloc(fan->rq, (size_t)in->n_partitions,
+                                    sizeof *out->partitions);
+    }
+    return in->n_partitions;
+}
+
+static void respond(struct partition_fan *fan)
+{
+    struct records_call *call = (struct records_call *)fan;
+    request_respond(fan->rq, &restore_records_response_message, &call->out);
+}
+
+void api_restore_records(struct request *rq)
+{
+    static const struct partition_list list = {topic_begin, part_begin};
+    struct records_call *call = api_alloc(rq, 1, sizeof *call);
+    if (!request_decode(rq, &restore_records_request_message, &call->in)) {
+        return;
+    }
+    call->out.n_topics = call->in.n_topics;
+    call->out.topics =
+        api_alloc(rq, (size_t)call->in.n_topics, sizeof *call->out.topics);
+    partition_fan_begin(&call->fan, rq, &list, call->in.n_topics, respond);
+}
