@@ -37,6 +37,12 @@ scale: all
 	@python3 tests/bench/scale.py --build $(B) --partitions $(PARTITIONS) \
 	  --parts $(PARTS)
 
+# Time and memory of a backup, its verification and its restore, at each size.
+.PHONY: bench-backup
+BACKUP_MB ?= 500,5000
+bench-backup: all
+	@python3 tests/bench/backup_bench.py --build $(B) --mb $(BACKUP_MB) $(ARGS)
+
 # A gateway listener and the direct listeners of one cluster, in turns.
 .PHONY: bench-gateway
 bench-gateway: all

@@ -18,12 +18,14 @@ FUZZ_MAKE = $(MAKE) --no-print-directory B=$(FUZZ_B) CC=clang OPT="-O1 -g" \
   SAN="-fsanitize=address,undefined,fuzzer-no-link \
   -fno-sanitize-recover=undefined" fuzz-build
 fuzz-build: $(FUZZ_TARGETS:%=$(B)/fuzz_%)
+$(B)/fuzz_backup: $(B)/tools/commands/backup/manifest.o
 $(B)/fuzz_%: $(B)/tests/fuzz/fuzz_%.o $(B)/tests/fuzz/fuzz.o \
     $(B)/tests/fuzz/fuzz_repair.o $(B)/libunit.a \
     $(filter-out $(B)/tests/sim/main%.o,$(SIM_OBJ)) \
     $(B)/libflotilla.a $(RAFT_TEST_A)
 	@echo "  LINK $@"
-	$(Q)$(CC) $(CFLAGS_ALL) -fsanitize=fuzzer -o $@ $^ $(SYSTEM_LIBS) $(TEST_LIBS)
+	$(Q)$(CC) $(CFLAGS_ALL) -fsanitize=fuzzer -o $@ $^ $(B)/libflotilla.a \
+	  $(SYSTEM_LIBS) $(TEST_LIBS)
 fuzz: deps
 	@./make/deps.sh $(FUZZ_PACKAGES)
 	@$(FUZZ_MAKE)

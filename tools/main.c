@@ -5,6 +5,7 @@
 
 #include "tools/commands/security/acl_command.h"
 #include "tools/commands/security/audit.h"
+#include "tools/commands/backup/backup.h"
 #include "tools/commands/bench/bench.h"
 #include "tools/cli/cli.h"
 #include "tools/client/client.h"
@@ -94,6 +95,16 @@ static const struct command commands[] = {
      NULL, txn_describe_options, txn_describe_run},
     {"txn abort", "[ID...]", CLI_ANY, "Abort open or hanging transactions.",
      txn_abort_more, txn_abort_options, txn_abort_run},
+    {"backup create", "DIR", 1, "Back up a running cluster to a directory.",
+     backup_create_more, backup_create_options, backup_create_run},
+    {"backup list", "DIR", 1, "List the snapshots of a backup.",
+     NULL, backup_list_options, backup_list_run},
+    {"backup verify", "DIR", 1, "Check every byte of a backup.",
+     backup_verify_more, backup_verify_options, backup_verify_run},
+    {"backup restore", "DIR", 1, "Restore a cluster or topics from a backup.",
+     backup_restore_more, backup_restore_options, backup_restore_run},
+    {"backup prune", "DIR", 1, "Delete the older snapshots of a backup.",
+     NULL, backup_prune_options, backup_prune_run},
     {"cluster status", "", 0, "Show brokers and the state of partitions.",
      NULL, cluster_status_options, cluster_status_run},
     {"cluster health", "", 0, "Check the health of the cluster or a broker.",

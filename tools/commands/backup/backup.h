@@ -1,0 +1,27 @@
+/* flotilla backup create|list|verify|restore|prune. README.md has the design.
+ */
+#ifndef TOOLS_COMMANDS_BACKUP_BACKUP_H
+#define TOOLS_COMMANDS_BACKUP_BACKUP_H
+
+#include "tools/cli/cli.h"
+
+#define BACKUP_WAIT_OPTION                                            \
+    {                                                                 \
+        "wait", 0, "SECONDS", "timeout without progress (default 30)" \
+    }
+
+extern const struct cli_option backup_create_options[];
+extern const struct cli_option backup_list_options[];
+extern const struct cli_option backup_verify_options[];
+extern const struct cli_option backup_restore_options[];
+extern const struct cli_option backup_prune_options[];
+extern const char backup_create_more[];
+extern const char backup_verify_more[];
+extern const char backup_restore_more[];
+int backup_create_run(struct cli *cli);
+int backup_list_run(struct cli *cli);
+int backup_verify_run(struct cli *cli);
+int backup_restore_run(struct cli *cli);
+int backup_prune_run(struct cli *cli);
+
+#endif

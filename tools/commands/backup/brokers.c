@@ -1,0 +1,392 @@
+#include "tools/commands/backup/brokers.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "metadata/image/features.h"
+#include "schema/api_versions.h"
+#include "schema/find_coordinator.h"
+#include "tools/cli/interrupt.h"
+#include "tools/client/client.h"
+#include "tools/commands/backup/manifest.h"
+
+#define RETRY_MS 50
+
+/* ---- errors -------------------------------------------------------------- */
+bool brokers_fail(struct brokers *b, int status, const char *format, ...)
+{
+    char text[2048];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    if (b->status == EXIT_DONE) {
+        progress_end(&b->progress);
+        b->status = cli_fail(b->cli, status, "%s", text);
+    }
+    return false;
+}
+
+bool brokers_require(struct brokers *b, bool ok)
+{
+    if (!ok && b->status == EXIT_DONE) {
+        b->status = EXIT_FAILED;
+    }
+    return ok;
+}
+
+static bool is_retriable(int16_t error)
+{
+    switch (error) {
+        case KAFKA_CONCURRENT_TRANSACTIONS:
+        case KAFKA_COORDINATOR_LOAD_IN_PROGRESS:
+        case KAFKA_COORDINATOR_NOT_AVAILABLE:
+        case KAFKA_CORRUPT_MESSAGE:
+        case KAFKA_KAFKA_STORAGE_ERROR:
+        case KAFKA_LEADER_NOT_AVAILABLE:
+        case KAFKA_NETWORK_EXCEPTION:
+        case KAFKA_NOT_CONTROLLER:
+        case KAFKA_NOT_COORDINATOR:
+        case KAFKA_NOT_ENOUGH_REPLICAS:
+        case KAFKA_NOT_LEADER_OR_FOLLOWER:
+        case KAFKA_OFFSET_NOT_AVAILABLE:
+        case KAFKA_REPLICA_NOT_AVAILABLE:
+        case KAFKA_REQUEST_TIMED_OUT:
+        case KAFKA_UNKNOWN_TOPIC_ID:
+        case KAFKA_UNKNOWN_TOPIC_OR_PARTITION:
+            return true;
+        default:
+            return false;
+    }
+}
+
+bool brokers_check(struct brokers *b, int16_t error, struct wire_str message,
+                   const char *format, ...)
+{
+    char action[384];
+    va_list args;
+    if (error == KAFKA_NONE) {
+        return true;
+    }
+    va_start(args, format);
+    vsnprintf(action, sizeof action, format, args);
+    va_end(args);
+    if (error == KAFKA_CLUSTER_AUTHORIZATION_FAILED ||
+        error == KAFKA_TOPIC_AUTHORIZATION_FAILED ||
+        error == KAFKA_GROUP_AUTHORIZATION_FAILED) {
+        message = wire_str_of(b->permissions);
+    }
+    snprintf(b->trouble, sizeof b->trouble, "Cannot %s (%s)%s%.*s", action,
+             kafka_error_name(error), message.n > 0 ? ": " : ".",
+             STR_ARG(message));
+    b->troubled = true;
+    return is_retriable(error) ? false
+                               : brokers_fail(b, EXIT_FAILED, "%s", b->trouble);
+}
+
+void brokers_advanced(struct brokers *b)
+{
+    b->advanced = true;
+    b->advanced_ms = cli_now_ms();
+}
+
+void brokers_sleep(int64_t ms)
+{
+    const struct timespec pause = {ms / 1000, ms % 1000 * 1000000};
+    nanosleep(&pause, NULL);
+}
+
+/* ---- requests ------------------------------------------------------------ */
+static void reply_free(struct reply *reply)
+{
+    arena_free(&reply->arena);
+    mem_free(reply->frame);
+    reply->frame = NULL;
+}
+
+bool brokers_call(struct brokers *b, struct endpoint *to,
+                  const struct exchange *x)
+{
+    char why[512] = "the time for the request had run out";
+    /* A broker that hangs takes two timeouts, and leaves one for its successor.
+     */
+    int64_t timeout_ms = b->deadline_ms != 0
+                             ? b->deadline_ms - cli_now_ms()
+                             : client_patience_ms(b->cli) / 3 + 1;
+    const struct wire_call call = {.cli = b->cli,
+                                   .addresses = to == b->endpoints
+                                                    ? client_addresses(b->cli)
+                                                    : to->address,
+                                   .timeout_ms = (int)timeout_ms,
+                                   .api = x->api,
+                                   .version = x->version,
+                                   .kept = &to->kept};
+    /* A hold of commits is finished first, so that it is released. */
+    if (b->status != EXIT_DONE || (interrupt_came() && b->deadline_ms == 0)) {
+        return brokers_fail(b, EXIT_FAILED, "Interrupted.");
+    }
+    reply_free(&b->reply);
+    arena_init(&b->reply.arena, 4 * (size_t)WIRE_CALL_ANSWER_MAX);
+    if (timeout_ms > 0 &&
+        wire_call(&call, x->request, &b->reply.arena, x->response,
+                  &b->reply.frame, why, sizeof why)) {
+        return true;
+    }
+    to->failed = true;
+    return brokers_check(b, KAFKA_NETWORK_EXCEPTION, wire_str_of(why),
+                         "reach a broker");
+}
+
+static int by_topic_id(const void *a, const void *b)
+{
+    const struct metadata_response_topic *x = a;
+    const struct metadata_response_topic *y = b;
+    return memcmp(&x->topic_id, &y->topic_id, sizeof x->topic_id);
+}
+
+static void set_endpoint(struct endpoint *e,
+                         const struct metadata_response_broker *broker)
+{
+    char host[LIMIT_ADDRESS];
+    char address[ADDRESS_TEXT_SIZE] = "";
+    snprintf(host, sizeof host, "%.*s", STR_ARG(broker->host));
+    address_write(host, broker->port, address);
+    if (strcmp(address, e->address) != 0) {
+        wire_kept_close(&e->kept);
+        memcpy(e->address, address, sizeof address);
+    }
+    e->node = broker->node_id;
+}
+
+bool brokers_refresh(struct brokers *b)
+{
+    const struct metadata_request in = {.n_topics = -1};
+    struct metadata_response out;
+    const struct exchange x = {API_METADATA, 12, &in, &out};
+    if (!brokers_call(b, &b->endpoints[b->current], &x) || out.n_brokers == 0) {
+        return false;
+    }
+    reply_free(&b->metadata_reply);
+    b->metadata_reply = b->reply;
+    b->reply = (struct reply){0};
+    b->metadata = out;
+    if (out.n_topics > 0) {
+        qsort(out.topics, (size_t)out.n_topics, sizeof *out.topics,
+              by_topic_id);
+    }
+    b->n_endpoints = 1;
+    for (int i = 0; i < out.n_brokers && i < LIMIT_BROKERS; i++) {
+        set_endpoint(&b->endpoints[b->n_endpoints++], &out.brokers[i]);
+    }
+    b->current %= b->n_endpoints;
+    return true;
+}
+
+/* Each retry uses another broker, since one that is cut off knows old leaders.
+ */
+static bool retry(struct brokers *b)
+{
+    while (b->status == EXIT_DONE && b->deadline_ms == 0) {
+        if (cli_now_ms() - b->advanced_ms > client_patience_ms(b->cli)) {
+            return brokers_fail(b, EXIT_TIMED_OUT,
+                                "Timed out without progress; see `flotilla "
+                                "cluster health`, or raise --wait. %s",
+                                b->trouble);
+        }
+        brokers_sleep(RETRY_MS);
+        b->current = (b->current + 1) % b->n_endpoints;
+        struct endpoint *next = &b->endpoints[b->current];
+        if (next->failed) {
+            next->failed = false; /* it is skipped once */
+        } else if (brokers_refresh(b)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Any broker stands in for an unknown one: its error says what is wrong. */
+static struct endpoint *endpoint_of(struct brokers *b, node_id node)
+{
+    for (int i = 1; i < b->n_endpoints; i++) {
+        if (b->endpoints[i].node == node) {
+            return &b->endpoints[i];
+        }
+    }
+    return &b->endpoints[b->current];
+}
+
+static struct endpoint *coordinator_of(struct brokers *b, struct wire_str group)
+{
+    const struct find_coordinator_request in = {.key = group};
+    struct find_coordinator_response out;
+    const struct exchange x = {API_FIND_COORDINATOR, 3, &in, &out};
+    bool found =
+        brokers_call(b, &b->endpoints[b->current], &x) &&
+        brokers_check(b, out.error_code, WIRE_NULL_STR,
+                      "find the coordinator of group %.*s", STR_ARG(group));
+    return found ? endpoint_of(b, out.node_id) : NULL;
+}
+
+static void note_error(void *arg, int16_t code)
+{
+    int16_t *error = arg;
+    if (*error == KAFKA_NONE || is_retriable(code)) {
+        *error = code;
+    }
+}
+
+int16_t brokers_ask(struct brokers *b, struct wire_str group,
+                    const struct exchange *x)
+{
+    const struct codec_api *api = codec_api_find(x->api);
+    brokers_advanced(b);
+    do {
+        struct endpoint *to =
+            group.n < 0 ? &b->endpoints[b->current] : coordinator_of(b, group);
+        if (to != NULL && brokers_call(b, to, x)) {
+            int16_t error = KAFKA_NONE;
+            codec_errors(api->response, x->response, x->version, note_error,
+                         &error);
+            if (!is_retriable(error)) {
+                return error;
+            }
+            brokers_check(b, error, WIRE_NULL_STR, "complete the %s request",
+                          api->name);
+        }
+    } while (retry(b));
+    codec_init(api->response, x->response);
+    return KAFKA_REQUEST_TIMED_OUT;
+}
+
+/* ---- partitions ---------------------------------------------------------- */
+static struct endpoint *leader_of(struct brokers *b,
+                                  const struct partition_id *id)
+{
+    const struct metadata_response_topic key = {.topic_id = id->topic};
+    const struct metadata_response_topic *topic =
+        b->metadata.n_topics == 0
+            ? NULL
+            : bsearch(&key, b->metadata.topics, (size_t)b->metadata.n_topics,
+                      sizeof key, by_topic_id);
+    bool known = topic != NULL && id->partition < topic->n_partitions;
+    return endpoint_of(b,
+                       known ? topic->partitions[id->partition].leader_id : -1);
+}
+
+/* Copies the pending items to `out`, which may be `items`, with their leaders.
+ */
+static size_t keep_pending(struct brokers *b, struct leader_item *const *items,
+                           size_t n, struct leader_item **out)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (items[i]->pending) {
+            items[i]->leader = leader_of(b, &items[i]->id);
+            items[i]->leader->failed = false;
+            out[kept++] = items[i];
+        }
+    }
+    return kept;
+}
+
+static int by_leader(const void *a, const void *b)
+{
+    const struct leader_item *x = *(struct leader_item *const *)a;
+    const struct leader_item *y = *(struct leader_item *const *)b;
+    return (x->leader > y->leader) - (x->leader < y->leader);
+}
+
+bool brokers_each_leader(struct brokers *b, struct leader_item *const *items,
+                         size_t n, int batch_max,
+                         void (*send)(void *arg, struct leader_batch *batch),
+                         void *arg)
+{
+    struct leader_item **left = mem_alloc(n * sizeof *left);
+    brokers_advanced(b);
+    for (n = keep_pending(b, items, n, left); n > 0;
+         n = keep_pending(b, left, n, left)) {
+        b->advanced = b->troubled = false;
+        qsort(left, n, sizeof *left, by_leader);
+        for (size_t i = 0; i < n && b->status == EXIT_DONE;) {
+            struct leader_batch batch = {.leader = left[i]->leader,
+                                         .items = &left[i]};
+            for (; i < n && batch.n < batch_max &&
+                   left[i]->leader == batch.leader;
+                 i++) {
+                batch.n++;
+            }
+            if (!batch.leader->failed) {
+                send(arg, &batch);
+            }
+            arena_free(&batch.arena);
+        }
+        if ((b->troubled || !b->advanced) && !retry(b)) {
+            break;
+        }
+    }
+    mem_free(left);
+    return n == 0 && b->status == EXIT_DONE;
+}
+
+void *leader_batch_find(struct leader_batch *batch, const struct uuid *topic,
+                        int32_t partition)
+{
+    for (int i = 0; i < batch->n; i++) {
+        struct leader_item *item = batch->items[batch->cursor % batch->n];
+        batch->cursor = (batch->cursor + 1) % batch->n;
+        if (item->pending && item->id.partition == partition &&
+            uuid_equal(&item->id.topic, topic)) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+/* ---- the whole ----------------------------------------------------------- */
+/* An older broker would close the connection without an explanation. */
+static bool check_level(struct brokers *b)
+{
+    const struct api_versions_request in = {
+        .client_software_name = WIRE_STR("flotilla"),
+        .client_software_version = WIRE_STR("1")};
+    struct api_versions_response out;
+    const struct exchange x = {API_API_VERSIONS, 3, &in, &out};
+    (void)brokers_ask(b, WIRE_NULL_STR, &x);
+    for (int i = 0; i < out.n_finalized_features; i++) {
+        if (wire_str_is(out.finalized_features[i].name, FEATURE_LEVEL) &&
+            out.finalized_features[i].max_version_level >= LEVEL_LINKS) {
+            return true;
+        }
+    }
+    return brokers_fail(b, EXIT_FAILED,
+                        "Backup and restore need a Flotilla cluster at feature "
+                        "level %d (UNSUPPORTED_VERSION). Upgrade all brokers, "
+                        "then run `flotilla cluster finalize`.",
+                        (int)LEVEL_LINKS);
+}
+
+bool brokers_open(struct brokers *b, const struct cli *cli,
+                  const char *permissions)
+{
+    int status = EXIT_FAILED;
+    *b = (struct brokers){
+        .cli = cli, .permissions = permissions, .n_endpoints = 1};
+    if (!client_meet(cli, &status)) {
+        b->status = status;
+        return false;
+    }
+    interrupt_catch(false);
+    return check_level(b) && (brokers_refresh(b) || retry(b));
+}
+
+void brokers_close(struct brokers *b)
+{
+    for (int i = 0; i <= LIMIT_BROKERS; i++) {
+        wire_kept_close(&b->endpoints[i].kept);
+    }
+    reply_free(&b->reply);
+    reply_free(&b->metadata_reply);
+}

@@ -1,0 +1,107 @@
+/* The connections of a backup or restore to a cluster. Requests are retried
+ * across leader changes until nothing has advanced for --wait. The first error
+ * that cannot be retried is printed and sets `status`; nothing is sent after
+ * that. Blocking, with one request in flight. */
+#ifndef TOOLS_COMMANDS_BACKUP_BROKERS_H
+#define TOOLS_COMMANDS_BACKUP_BROKERS_H
+
+#include "metadata/limits.h"
+#include "raft/group.h"
+#include "schema/apis.h"
+#include "schema/metadata.h"
+#include "tools/cli/progress.h"
+#include "tools/client/address.h"
+#include "tools/client/wire_call.h"
+
+struct endpoint {
+    node_id node;
+    char address[ADDRESS_TEXT_SIZE];
+    struct wire_kept kept;
+    bool failed; /* in the current pass over the leaders */
+};
+
+/* The memory of a decoded response. */
+struct reply {
+    struct arena arena;
+    void *frame;
+};
+
+struct brokers {
+    const struct cli *cli;
+    const char *permissions; /* a sentence for authorization errors */
+    int status;
+    struct progress progress;
+    /* If not 0, requests fail at this time (cli_now_ms) and are not retried. */
+    int64_t deadline_ms;
+    char trouble[640]; /* the latest error that can be retried */
+    /* private */
+    struct endpoint endpoints[LIMIT_BROKERS + 1]; /* [0]: the bootstrap list */
+    int n_endpoints, current;
+    struct metadata_response metadata; /* its topics are sorted by id */
+    struct reply metadata_reply, reply;
+    int64_t advanced_ms;
+    bool advanced, troubled;
+};
+
+/* Always call brokers_close. */
+bool brokers_open(struct brokers *b, const struct cli *cli,
+                  const char *permissions);
+void brokers_close(struct brokers *b);
+/* Sets `status` and prints the message, unless it is set. Returns false. */
+bool brokers_fail(struct brokers *b, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Sets `status` if a step that prints its own errors has failed. Returns `ok`.
+ */
+bool brokers_require(struct brokers *b, bool ok);
+/* True if `error` is 0. Otherwise it is noted for a retry, or fails the
+ * command. The format says what was tried: "read orders/3". */
+bool brokers_check(struct brokers *b, int16_t error, struct wire_str message,
+                   const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* Restarts --wait. */
+void brokers_advanced(struct brokers *b);
+void brokers_sleep(int64_t ms);
+
+/* The response is valid until the next request. */
+struct exchange {
+    int16_t api;
+    int version;
+    const void *request;
+    void *response;
+};
+/* One try. False: there is no response. */
+bool brokers_call(struct brokers *b, struct endpoint *to,
+                  const struct exchange *x);
+/* Sends to the group's coordinator, or to any broker if `group` is null, until
+ * the response has no error that can be retried. Returns its first error, or
+ * REQUEST_TIMED_OUT if there is no such response. */
+int16_t brokers_ask(struct brokers *b, struct wire_str group,
+                    const struct exchange *x);
+
+/* A partition that has work to do on its leader while it is `pending`. */
+struct leader_item {
+    struct partition_id id;
+    bool pending;
+    struct endpoint *leader; /* private */
+};
+/* The items of one request. */
+struct leader_batch {
+    struct endpoint *leader;
+    struct leader_item **items;
+    int n;
+    struct arena arena; /* for the request */
+    int cursor;         /* private */
+};
+/* Calls `send` with at most `batch_max` items of one leader, until none is
+ * pending. `send` calls brokers_advanced if it made progress. */
+bool brokers_each_leader(struct brokers *b, struct leader_item *const *items,
+                         size_t n, int batch_max,
+                         void (*send)(void *arg, struct leader_batch *batch),
+                         void *arg);
+/* The pending item that a response names; NULL if there is none. */
+void *leader_batch_find(struct leader_batch *batch, const struct uuid *topic,
+                        int32_t partition);
+/* Reads the leaders again, with one try. */
+bool brokers_refresh(struct brokers *b);
+
+#endif

@@ -1,0 +1,228 @@
+/* flotilla backup create: continues from the directory's contents, and repeats
+ * the cut until one holds. */
+#include "tools/commands/backup/create.h"
+
+#include <inttypes.h>
+#include <sys/stat.h>
+
+#include "tools/cli/output.h"
+#include "tools/cli/status_line.h"
+#include "tools/commands/backup/backup.h"
+
+#define CUT_ATTEMPTS 10
+#define CUT_BACKOFF_MS 200
+/* The cut follows a pass this short, or else this many passes. */
+#define SHORT_PASS_MS 1000
+#define BULK_PASSES 3
+
+const struct cli_option backup_create_options[] = {
+    {"full", 0, NULL, "copy everything again, and reuse no earlier file"},
+    CLI_CLIENT_OPTIONS,
+    BACKUP_WAIT_OPTION,
+    CLI_OUTPUT_OPTION,
+    {0}};
+const char backup_create_more[] =
+    "Adds a snapshot to DIR on this machine, with committed records and their\n"
+    "offsets, topic settings, group offsets, ACLs, users and quotas. A "
+    "transaction\n"
+    "is in it completely or not at all. Running the command again copies only "
+    "what\n"
+    "is new, and resumes an interrupted backup.\n";
+
+static const char permissions[] =
+    "A backup needs ClusterAction and Describe on the cluster, Read on all "
+    "topics, and Describe on all groups.";
+
+/* ---- what the directory has ---------------------------------------------- */
+/* Also cuts off what was written after the checkpoint. */
+static bool has_files(const struct backup *b,
+                      const struct backup_manifest_partition *p)
+{
+    const struct directory *d = &b->directory;
+    for (int32_t i = 0; i < p->n_files; i++) {
+        const struct backup_manifest_file *f = &p->files[i];
+        char name[DIRECTORY_NAME_SIZE];
+        struct stat st;
+        directory_file_name(f->number, name);
+        int64_t size = fstatat(d->fd, name, &st, 0) == 0 ? st.st_size : -1;
+        if (size != f->size && (size < f->size || f->number < b->first_file ||
+                                !directory_truncate(d, name, f->size))) {
+            cli_fail(d->cli, EXIT_DONE,
+                     "%s/%s is missing or has the wrong size, so its partition "
+                     "is copied again. Check the earlier snapshots with "
+                     "`flotilla backup verify`.",
+                     d->path, name);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool sweep_new_files(const struct backup *b,
+                            const struct backup_manifest *manifest)
+{
+    struct file_set used = {0};
+    file_set_add(&used, manifest);
+    bool ok = directory_sweep(&b->directory, b->first_file, &used);
+    buffer_free(&used.numbers);
+    return ok;
+}
+
+static void inherit(struct backup *b, const struct backup_manifest *earlier)
+{
+    b->manifest.cluster_id = earlier->cluster_id;
+    b->sink.next_file = earlier->next_file;
+    for (int32_t t = 0; t < earlier->n_topics; t++) {
+        const struct backup_manifest_topic *topic = &earlier->topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            const struct backup_manifest_partition *p = &topic->partitions[i];
+            /* An interrupted --full resumes with its own files. */
+            bool reusable =
+                !cli_has(b->directory.cli, "full") ||
+                (p->n_files > 0 && p->files[0].number >= b->first_file);
+            if (reusable && has_files(b, p)) {
+                log_copy_inherit(
+                    &backup_partition(b, &topic->topic_id, i)->copy, p);
+            }
+        }
+    }
+}
+
+static bool load_earlier(struct backup *b)
+{
+    const struct directory *d = &b->directory;
+    struct arena arena = {0};
+    struct backup_manifest latest = {0};
+    struct backup_manifest checkpoint = {0};
+    bool ok = (d->n_snapshots == 0 ||
+               directory_load(d, d->snapshots[d->n_snapshots - 1], &arena,
+                              &latest)) &&
+              (!directory_has(d, DIRECTORY_CHECKPOINT) ||
+               directory_load(d, DIRECTORY_CHECKPOINT, &arena, &checkpoint));
+    if (ok) {
+        const struct backup_manifest *earlier =
+            checkpoint.number > latest.number ? &checkpoint : &latest;
+        b->manifest.number = latest.number + 1;
+        b->manifest.snapshot_id = backup_random_id();
+        b->first_file = latest.next_file;
+        inherit(b, earlier);
+        /* This checks the cluster's id and the permissions before any deletion.
+         */
+        ok = backup_read_settings(b) && sweep_new_files(b, earlier);
+    }
+    arena_free(&arena);
+    return brokers_require(&b->brokers, ok);
+}
+
+/* ---- the snapshot -------------------------------------------------------- */
+/* The less there is to copy after the cut, the less can be deleted under it. */
+static bool catch_up(struct backup *b)
+{
+    int64_t pass_ms = SHORT_PASS_MS;
+    for (int pass = 0; pass < BULK_PASSES && pass_ms >= SHORT_PASS_MS; pass++) {
+        int64_t began_ms = cli_now_ms();
+        if (!backup_aim(b) || !backup_copy(b)) {
+            return false;
+        }
+        pass_ms = cli_now_ms() - began_ms;
+    }
+    return true;
+}
+
+static bool take_snapshot(struct backup *b)
+{
+    for (; b->attempt < CUT_ATTEMPTS && b->brokers.status == EXIT_DONE;
+         b->attempt++) {
+        brokers_sleep((int64_t)b->attempt * CUT_BACKOFF_MS);
+        if (catch_up(b) && backup_cut(b) && backup_copy(b) &&
+            backup_confirm_cut(b)) {
+            /* The settings may have changed during a long copy. */
+            return backup_read_settings(b) &&
+                   backup_save(b, b->manifest.number);
+        }
+    }
+    return brokers_fail(
+        &b->brokers, EXIT_FAILED,
+        "No consistent snapshot was possible in %d attempts. %s", CUT_ATTEMPTS,
+        b->brokers.trouble);
+}
+
+static void print_result(const struct backup *b)
+{
+    const struct backup_manifest *m = &b->manifest;
+    struct manifest_totals totals = manifest_count(m);
+    char size[32];
+    char copied[32];
+    char id[UUID_TEXT_SIZE];
+    if (cli_output(b->brokers.cli) == OUTPUT_JSON) {
+        uuid_format(&m->snapshot_id, id);
+        json_t *result = json_pack(
+            "{sIsssIsIsIsIsIsIsi}", "snapshot", (json_int_t)m->number, "id", id,
+            "topics", (json_int_t)totals.topics, "partitions",
+            (json_int_t)totals.partitions, "records",
+            (json_int_t)totals.records, "bytes", (json_int_t)totals.bytes,
+            "copied_bytes", (json_int_t)b->sink.bytes, "commits_held_ms",
+            (json_int_t)b->held_ms, "attempts", b->attempt + 1);
+        output_json(result);
+        json_decref(result);
+        return;
+    }
+    status_line_size(totals.bytes, size, sizeof size);
+    status_line_size(b->sink.bytes, copied, sizeof copied);
+    printf("Created snapshot %" PRId64 ": %" PRId64 " topic%s, %" PRId64
+           " record%s, %s (%s copied).\n",
+           m->number, totals.topics, totals.topics == 1 ? "" : "s",
+           totals.records, totals.records == 1 ? "" : "s", size, copied);
+}
+
+static void run(struct backup *b)
+{
+    const struct cli *cli = b->brokers.cli;
+    progress_begin(&b->brokers.progress, -1, true,
+                   cli_output(cli) == OUTPUT_JSON);
+    bool ok = take_snapshot(b);
+    progress_end(&b->brokers.progress);
+    if (ok) {
+        /* The snapshot stands even if this fails; `prune` does the rest. */
+        (void)(directory_remove(&b->directory, DIRECTORY_CHECKPOINT) &&
+               sweep_new_files(b, &b->manifest));
+        print_result(b);
+        return;
+    }
+    if (b->sink.bytes > 0) {
+        (void)backup_save(b, DIRECTORY_CHECKPOINT);
+    }
+    cli_fail(cli, EXIT_FAILED,
+             "No snapshot was added, and earlier ones are unchanged. Run the "
+             "same command again to resume.");
+}
+
+static void backup_free(struct backup *b)
+{
+    for (struct source_partition *p = b->known; p != NULL; p = p->hh.next) {
+        log_copy_free(&p->copy);
+    }
+    HASH_CLEAR(hh, b->known);
+    buffer_free(&b->sink.batches);
+    buffer_free(&b->unsynced.numbers);
+    buffer_free(&b->resources);
+    buffer_free(&b->share_offsets);
+    arena_free(&b->topics_arena);
+    arena_free(&b->arena);
+    brokers_close(&b->brokers);
+}
+
+int backup_create_run(struct cli *cli)
+{
+    struct backup b = {0};
+    (void)cli_output(cli);
+    if (brokers_open(&b.brokers, cli, permissions)) {
+        b.brokers.status = directory_open(&b.directory, cli, DIRECTORY_CREATE);
+        if (b.brokers.status == EXIT_DONE && load_earlier(&b)) {
+            run(&b);
+        }
+        directory_close(&b.directory);
+    }
+    backup_free(&b);
+    return b.brokers.status;
+}

@@ -1,0 +1,78 @@
+/* The state of `backup create`, shared by its steps. Blocking. A step that
+ * returns false has either set `brokers.status`, or can be tried again and has
+ * left the reason in `brokers.trouble`. */
+#ifndef TOOLS_COMMANDS_BACKUP_CREATE_H
+#define TOOLS_COMMANDS_BACKUP_CREATE_H
+
+#include "base/hash.h"
+#include "tools/commands/backup/brokers.h"
+#include "tools/commands/backup/directory.h"
+#include "tools/commands/backup/log_copy.h"
+
+struct source_partition {
+    struct leader_item item;
+    const struct backup_manifest_topic *topic; /* while it is listed */
+    struct log_copy copy;
+    bool gone;      /* its topic was deleted */
+    bool overtaken; /* by retention */
+    UT_hash_handle hh;
+};
+
+struct backup {
+    struct brokers brokers;
+    struct directory directory;
+    struct backup_manifest manifest; /* partitions are filled in to save it */
+    struct arena arena, topics_arena;
+    struct buffer resources, share_offsets; /* the manifest's arrays */
+
+    struct source_partition *known; /* uthash, by id */
+    /* The partitions of the manifest's topics. The first `n_group_partitions`
+     * are those of __consumer_offsets. */
+    struct leader_item **listed;
+    size_t n_listed, n_group_partitions;
+    struct uuid transactions_topic;
+    int32_t n_coordinators; /* its partitions */
+
+    struct copy_sink sink;
+    int64_t first_file; /* no snapshot lists this or a later one */
+    struct file_set unsynced;
+    bool save_failed;
+    int64_t checkpoint_due_ms;
+    int attempt;     /* of the cut, from 0 */
+    int64_t held_ms; /* how long the last cut delayed commits */
+};
+
+static inline struct source_partition *backup_listed(const struct backup *b,
+                                                     size_t i)
+{
+    return (struct source_partition *)b->listed[i];
+}
+
+/* create_catalog.c */
+struct source_partition *backup_partition(struct backup *b,
+                                          const struct uuid *topic,
+                                          int32_t index);
+/* Replaces the manifest's topics and `listed`, or changes nothing. */
+bool backup_read_topics(struct backup *b);
+/* Updates only `transactions_topic` and `n_coordinators`. */
+bool backup_find_coordinators(struct backup *b);
+/* Users, quotas, group settings and ACLs. */
+bool backup_read_settings(struct backup *b);
+bool backup_read_share_offsets(struct backup *b);
+
+/* create_cut.c */
+/* Aims every partition at its last stable offset. */
+bool backup_aim(struct backup *b);
+/* Aims every partition at an offset, so that no transaction is torn. */
+bool backup_cut(struct backup *b);
+/* After the copy up to the cut: whether nothing was deleted under it. */
+bool backup_confirm_cut(struct backup *b);
+struct uuid backup_random_id(void);
+
+/* create_copy.c */
+/* Copies every partition up to its target, unless it is gone or overtaken. */
+bool backup_copy(struct backup *b);
+/* Fsyncs the data files, then saves the manifest under this number. */
+bool backup_save(struct backup *b, int64_t number);
+
+#endif

@@ -1,0 +1,161 @@
+#include "tools/commands/backup/data_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#include "base/crc32c.h"
+#include "partition/record/batch.h"
+
+struct open_file {
+    const struct backup_manifest_file *entry;
+    char name[DIRECTORY_NAME_SIZE];
+    FILE *stream;
+    int64_t position;
+    const char *problem; /* NULL: none so far */
+};
+
+static void file_open(struct open_file *f, const struct directory *d,
+                      const struct backup_manifest_file *entry,
+                      int64_t position)
+{
+    *f = (struct open_file){.entry = entry, .position = position};
+    directory_file_name(entry->number, f->name);
+    int fd = openat(d->fd, f->name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    f->stream = fd < 0 ? NULL : fdopen(fd, "r");
+    if (f->stream == NULL || fseeko(f->stream, position, SEEK_SET) != 0) {
+        f->problem = strerror(errno);
+    }
+    if (fd >= 0 && f->stream == NULL) {
+        close(fd);
+    }
+}
+
+static bool file_close(struct open_file *f, const struct directory *d,
+                       const struct backup_manifest_topic *topic,
+                       int32_t partition)
+{
+    if (f->stream != NULL) {
+        fclose(f->stream);
+    }
+    if (f->problem != NULL) {
+        cli_fail(d->cli, EXIT_FAILED,
+                 "Cannot read %s/%s (%.*s/%d, offsets %" PRId64 " to %" PRId64
+                 "): %s.",
+                 d->path, f->name, STR_ARG(topic->name), (int)partition,
+                 f->entry->first_offset, f->entry->end_offset - 1, f->problem);
+    }
+    return f->problem == NULL;
+}
+
+static bool read_exactly(struct open_file *f, uint8_t *to, size_t size)
+{
+    if (fread(to, 1, size, f->stream) != size) {
+        f->problem = ferror(f->stream) ? strerror(errno) : "it is truncated";
+    }
+    return f->problem == NULL;
+}
+
+static bool header_fits(const struct open_file *f, const struct batch_header *h)
+{
+    const struct backup_manifest_file *e = f->entry;
+    return (int64_t)batch_size(h) <= e->size - f->position &&
+           h->base_offset.v >= e->first_offset && h->last_offset_delta >= 0 &&
+           h->last_offset_delta < e->end_offset - h->base_offset.v &&
+           (h->attributes & BATCH_CONTROL) == 0;
+}
+
+/* Reads the next batch into the free space of `out`. NULL at the end of the
+ * file, or after a problem. */
+static const uint8_t *read_batch(struct open_file *f, struct buffer *out,
+                                 struct batch_header *h)
+{
+    uint8_t header[BATCH_HEADER_SIZE];
+    if (f->problem != NULL || f->position == f->entry->size ||
+        !read_exactly(f, header, sizeof header)) {
+        return NULL;
+    }
+    if (batch_header_read(header, sizeof header, h) != ERR_OK ||
+        !header_fits(f, h)) {
+        f->problem = "it is corrupt (invalid batch header)";
+        return NULL;
+    }
+    uint8_t *batch = buffer_reserve(out, batch_size(h));
+    memcpy(batch, header, sizeof header);
+    if (read_exactly(f, batch + sizeof header, batch_size(h) - sizeof header) &&
+        !batch_is_whole(batch, batch_size(h))) {
+        f->problem = "it is corrupt (batch checksum mismatch)";
+    }
+    f->position += (int64_t)batch_size(h);
+    return f->problem == NULL ? batch : NULL;
+}
+
+bool data_file_verify(const struct directory *d,
+                      const struct backup_manifest_topic *topic,
+                      int32_t partition,
+                      const struct backup_manifest_file *file)
+{
+    struct open_file f;
+    struct buffer scratch = {0};
+    struct batch_header h;
+    uint32_t crc = 0;
+    int64_t end = 0;
+    file_open(&f, d, file, 0);
+    for (const uint8_t *batch;
+         (batch = read_batch(&f, &scratch, &h)) != NULL;) {
+        crc = crc32c(crc, batch, batch_size(&h));
+        if (h.base_offset.v < end) {
+            f.problem = "it is corrupt (offsets out of order)";
+        }
+        end = batch_last_offset(&h).v + 1;
+    }
+    if (f.problem == NULL &&
+        (crc != (uint32_t)file->crc || fgetc(f.stream) != EOF)) {
+        f.problem = "it is corrupt (file checksum mismatch)";
+    }
+    buffer_free(&scratch);
+    return file_close(&f, d, topic, partition);
+}
+
+static bool read_from(struct data_reader *r, const struct directory *d,
+                      const struct backup_manifest_file *file, size_t size,
+                      struct buffer *out)
+{
+    struct open_file f;
+    struct batch_header h;
+    if (r->position == 0 &&
+        !data_file_verify(d, r->topic, r->partition, file)) {
+        return false;
+    }
+    file_open(&f, d, file, r->position);
+    while (out->size < size && read_batch(&f, out, &h) != NULL) {
+        if (batch_last_offset(&h).v >= r->next) {
+            buffer_added(out, batch_size(&h));
+            r->next = batch_last_offset(&h).v + 1;
+        }
+    }
+    r->position = f.position;
+    return file_close(&f, d, r->topic, r->partition);
+}
+
+bool data_reader_read(struct data_reader *reader, const struct directory *d,
+                      size_t size, struct buffer *out)
+{
+    const struct backup_manifest_partition *p =
+        &reader->topic->partitions[reader->partition];
+    while (reader->file < p->n_files) {
+        const struct backup_manifest_file *file = &p->files[reader->file];
+        if (file->end_offset <= reader->next ||
+            reader->position == file->size) {
+            reader->file++;
+            reader->position = 0;
+        } else if (out->size >= size) {
+            return true;
+        } else if (!read_from(reader, d, file, size, out)) {
+            return false;
+        }
+    }
+    reader->next = p->end_offset;
+    return true;
+}

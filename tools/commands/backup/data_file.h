@@ -1,0 +1,29 @@
+/* Reads and checks the data files of a backup. No batch is returned before its
+ * whole file has been verified, because a batch's own checksum does not cover
+ * its offset. Blocking. A function that returns false has printed the error. */
+#ifndef TOOLS_COMMANDS_BACKUP_DATA_FILE_H
+#define TOOLS_COMMANDS_BACKUP_DATA_FILE_H
+
+#include "tools/commands/backup/directory.h"
+
+/* Checks every byte of a file of this partition. */
+bool data_file_verify(const struct directory *d,
+                      const struct backup_manifest_topic *topic,
+                      int32_t partition,
+                      const struct backup_manifest_file *file);
+
+/* A position in one partition. It holds no resources. The caller sets the first
+ * three fields, and zeroes the rest. */
+struct data_reader {
+    const struct backup_manifest_topic *topic;
+    int32_t partition;
+    int64_t next; /* offset */
+    int32_t file;
+    int64_t position; /* in that file */
+};
+/* Appends the whole batches from `next` on, until `out` has at least `size`
+ * bytes. After the last one, `next` is the partition's end offset. */
+bool data_reader_read(struct data_reader *reader, const struct directory *d,
+                      size_t size, struct buffer *out);
+
+#endif

@@ -1,0 +1,239 @@
+/* flotilla backup list|verify|prune: the subcommands that need no cluster. */
+#include <inttypes.h>
+#include <time.h>
+
+#include "tools/cli/output.h"
+#include "tools/cli/progress.h"
+#include "tools/cli/quantity.h"
+#include "tools/commands/backup/backup.h"
+#include "tools/commands/backup/data_file.h"
+
+const struct cli_option backup_list_options[] = {CLI_OUTPUT_OPTION, {0}};
+const struct cli_option backup_verify_options[] = {
+    {"snapshot", 0, "NUMBER", "check only this snapshot (default: all)"},
+    CLI_OUTPUT_OPTION,
+    {0}};
+const struct cli_option backup_prune_options[] = {
+    {"keep", 0, "COUNT", "keep this many of the newest snapshots"},
+    CLI_CONFIRM_OPTIONS,
+    CLI_OUTPUT_OPTION,
+    {0}};
+const char backup_verify_more[] =
+    "Needs no cluster. Names each corrupt or missing file with its partition "
+    "and\n"
+    "offsets, and then exits with status 1.\n";
+
+static int with_directory(struct cli *cli, enum directory_use use,
+                          int (*run)(const struct directory *d))
+{
+    struct directory d;
+    (void)cli_output(cli);
+    int status = directory_open(&d, cli, use);
+    if (status == EXIT_DONE) {
+        status = run(&d);
+    }
+    directory_close(&d);
+    return status;
+}
+
+static json_t *snapshot_row(const struct backup_manifest *m)
+{
+    char when[32] = "";
+    char id[UUID_TEXT_SIZE];
+    char cluster[UUID_TEXT_SIZE];
+    struct tm tm;
+    time_t seconds = m->time_ms / 1000;
+    struct manifest_totals totals = manifest_count(m);
+    if (gmtime_r(&seconds, &tm) != NULL) {
+        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &tm);
+    }
+    uuid_format(&m->snapshot_id, id);
+    uuid_format(&m->cluster_id, cluster);
+    return json_pack("{sIsssIsIsIsIssss}", "snapshot", (json_int_t)m->number,
+                     "time", when, "topics", (json_int_t)totals.topics,
+                     "partitions", (json_int_t)totals.partitions, "records",
+                     (json_int_t)totals.records, "bytes",
+                     (json_int_t)totals.bytes, "id", id, "cluster_id", cluster);
+}
+
+static void print_rows(const struct cli *cli, json_t *rows)
+{
+    static const struct output_column columns[] = {
+        {"SNAPSHOT", "snapshot", true, false},
+        {"TIME", "time", false, false},
+        {"TOPICS", "topics", true, false},
+        {"PARTITIONS", "partitions", true, false},
+        {"RECORDS", "records", true, false},
+        {"SIZE", "bytes", true, false},
+        {"STATUS", "status", false, false},
+        {"ID", "id", false, true},
+        {"CLUSTER", "cluster_id", false, true},
+        {0}};
+    if (cli_output(cli) == OUTPUT_JSON) {
+        output_json(rows);
+    } else {
+        quantity_show_as_size(rows, "bytes");
+        output_table(cli, rows, columns);
+    }
+    json_decref(rows);
+}
+
+/* ---- list and verify ----------------------------------------------------- */
+/* Snapshots share files, and each is read once. */
+struct verification {
+    struct file_set checked;
+    json_t *corrupt; /* an object with the files' names as keys */
+};
+
+static bool verify_files(const struct directory *d,
+                         const struct backup_manifest *m,
+                         struct verification *v)
+{
+    struct manifest_walk walk = {.manifest = m};
+    struct progress progress;
+    struct manifest_totals done = {0};
+    bool intact = true;
+    progress_begin(&progress, manifest_count(m).bytes, true,
+                   cli_output(d->cli) == OUTPUT_JSON);
+    for (const struct backup_manifest_file *f;
+         (f = manifest_next_file(&walk)) != NULL;) {
+        char name[DIRECTORY_NAME_SIZE];
+        directory_file_name(f->number, name);
+        if (!file_set_has(&v->checked, f->number) &&
+            !data_file_verify(d, &m->topics[walk.topic], walk.partition, f)) {
+            json_object_set_new(v->corrupt, name, json_true());
+        }
+        intact = intact && json_object_get(v->corrupt, name) == NULL;
+        done.bytes += f->size;
+        done.records += f->records;
+        progress_step(&progress, done.bytes, done.records);
+    }
+    progress_end(&progress);
+    file_set_add(&v->checked, m);
+    return intact;
+}
+
+/* Prints these snapshots, and verifies their files unless `v` is NULL. */
+static int report(const struct directory *d, const int64_t *numbers, size_t n,
+                  struct verification *v)
+{
+    int status = EXIT_DONE;
+    json_t *rows = json_array();
+    for (size_t i = 0; i < n; i++) {
+        struct arena arena = {0};
+        struct backup_manifest m;
+        bool loaded = directory_load(d, numbers[i], &arena, &m);
+        json_t *row =
+            loaded ? snapshot_row(&m)
+                   : json_pack("{sI}", "snapshot", (json_int_t)numbers[i]);
+        const char *word = v == NULL ? "complete" : "verified";
+        if (!loaded || (v != NULL && !verify_files(d, &m, v))) {
+            word = loaded ? "corrupt" : "unreadable";
+            status = EXIT_FAILED;
+        }
+        json_object_set_new(row, "status", json_string(word));
+        json_array_append_new(rows, row);
+        arena_free(&arena);
+    }
+    print_rows(d->cli, rows);
+    return status;
+}
+
+static int list(const struct directory *d)
+{
+    return report(d, d->snapshots, d->n_snapshots, NULL);
+}
+
+int backup_list_run(struct cli *cli)
+{
+    return with_directory(cli, DIRECTORY_READ, list);
+}
+
+static int verify(const struct directory *d)
+{
+    int64_t chosen = directory_choose(d);
+    if (chosen == 0) {
+        return EXIT_NOT_FOUND;
+    }
+    struct verification v = {.corrupt = json_object()};
+    int status = cli_has(d->cli, "snapshot")
+                     ? report(d, &chosen, 1, &v)
+                     : report(d, d->snapshots, d->n_snapshots, &v);
+    if (json_object_size(v.corrupt) > 0) {
+        cli_fail(d->cli, status,
+                 "Replace these files from another copy of the backup, or run "
+                 "`flotilla backup create --full` for a snapshot that does not "
+                 "need them.");
+    }
+    json_decref(v.corrupt);
+    buffer_free(&v.checked.numbers);
+    return status;
+}
+
+int backup_verify_run(struct cli *cli)
+{
+    return with_directory(cli, DIRECTORY_READ, verify);
+}
+
+/* ---- prune --------------------------------------------------------------- */
+static bool add_used(const struct directory *d, int64_t number,
+                     struct file_set *used)
+{
+    struct arena arena = {0};
+    struct backup_manifest m;
+    bool ok = directory_load(d, number, &arena, &m);
+    if (ok) {
+        file_set_add(used, &m);
+    }
+    arena_free(&arena);
+    return ok;
+}
+
+/* Manifests go first, so an interruption leaves only unused files behind. */
+static bool delete_oldest(const struct directory *d, size_t n)
+{
+    struct file_set used = {0};
+    bool ok = !directory_has(d, DIRECTORY_CHECKPOINT) ||
+              add_used(d, DIRECTORY_CHECKPOINT, &used);
+    for (size_t i = n; ok && i < d->n_snapshots; i++) {
+        ok = add_used(d, d->snapshots[i], &used);
+    }
+    for (size_t i = 0; ok && i < n; i++) {
+        ok = directory_remove(d, d->snapshots[i]);
+    }
+    ok = ok && directory_sweep(d, 0, &used);
+    buffer_free(&used.numbers);
+    return ok;
+}
+
+static int prune(const struct directory *d)
+{
+    const struct cli *cli = d->cli;
+    size_t keep = (size_t)cli_number(cli, "keep", 1, 1, INT32_MAX);
+    size_t n = d->n_snapshots > keep ? d->n_snapshots - keep : 0;
+    bool dry_run = cli_has(cli, "dry-run");
+    if (n > 0 && !cli_confirmed(cli, "Delete the oldest %zu of %zu snapshots?",
+                                n, d->n_snapshots)) {
+        return EXIT_REFUSED;
+    }
+    if (!dry_run && !delete_oldest(d, n)) {
+        return EXIT_FAILED;
+    }
+    json_t *rows = json_array();
+    for (size_t i = 0; i < n; i++) {
+        char number[24];
+        snprintf(number, sizeof number, "%" PRId64, d->snapshots[i]);
+        output_deleted(rows, "snapshot", number, !dry_run);
+    }
+    output_deletions(cli, rows, "snapshot");
+    json_decref(rows);
+    return EXIT_DONE;
+}
+
+int backup_prune_run(struct cli *cli)
+{
+    if (!cli_has(cli, "keep")) {
+        cli_usage(cli, "Give the number of snapshots to keep with --keep.");
+    }
+    return with_directory(cli, DIRECTORY_CHANGE, prune);
+}

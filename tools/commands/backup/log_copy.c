@@ -1,0 +1,327 @@
+#include "tools/commands/backup/log_copy.h"
+
+#include "base/crc32c.h"
+#include "base/mem.h"
+
+/* A compacted partition is copied again once its copy is twice as large as the
+ * log, and larger by this much. */
+#define GARBAGE_BYTES_MIN (1 << 20)
+
+/* The batches of one fetch. */
+struct chunk {
+    struct backup_manifest_file kept; /* offsets, records and timestamp */
+    int64_t next;
+    uint32_t last_crc;
+    bool gap;
+};
+
+void log_copy_inherit(struct log_copy *c,
+                      const struct backup_manifest_partition *earlier)
+{
+    size_t size = (size_t)earlier->n_files * sizeof *earlier->files;
+    log_copy_free(c);
+    *c = (struct log_copy){.saved = *earlier, .inherited = true};
+    c->saved.files = mem_alloc(size);
+    if (size > 0) {
+        memcpy(c->saved.files, earlier->files, size);
+    }
+}
+
+void log_copy_free(struct log_copy *c)
+{
+    mem_free(c->saved.files);
+    txn_filter_clear(&c->tail);
+}
+
+/* ---- targets ------------------------------------------------------------- */
+static void start_over(struct log_copy *c, int64_t now_ms)
+{
+    struct backup_manifest_partition *s = &c->saved;
+    s->n_files = 0;
+    s->stable_offset = s->end_offset = s->start_offset;
+    s->generation = c->generation;
+    s->unchecked_gap = false;
+    c->inherited = c->appendable = false;
+    c->began_ms = now_ms;
+    c->phase = PHASE_STABLE;
+}
+
+/* Drops the tail and the expired files. Returns the size of the rest. */
+static int64_t trim_files(struct log_copy *c)
+{
+    struct backup_manifest_partition *s = &c->saved;
+    int64_t size = 0;
+    int32_t kept = 0;
+    for (int32_t i = 0; i < s->n_files; i++) {
+        if (s->files[i].end_offset > s->start_offset &&
+            s->files[i].end_offset <= s->stable_offset) {
+            size += s->files[i].size;
+            s->files[kept++] = s->files[i];
+        }
+    }
+    c->appendable = c->appendable && kept == s->n_files;
+    s->n_files = kept;
+    s->end_offset = s->stable_offset;
+    return size;
+}
+
+static void advance_phase(struct log_copy *c)
+{
+    if (c->phase == PHASE_STABLE && !c->inherited &&
+        c->saved.stable_offset >= c->stable_target) {
+        c->phase =
+            c->end_target > c->stable_target ? PHASE_SCAN_TAIL : PHASE_DONE;
+        c->scan_offset = c->stable_target;
+    } else if (c->phase == PHASE_SCAN_TAIL && c->scan_offset >= c->end_target) {
+        c->phase = PHASE_COPY_TAIL;
+        c->appendable = false;
+    } else if (c->phase == PHASE_COPY_TAIL &&
+               c->saved.end_offset >= c->end_target) {
+        c->phase = PHASE_DONE;
+    }
+}
+
+void log_copy_aim(struct log_copy *c,
+                  const struct backup_offsets_response_partition *now,
+                  bool is_cut, int64_t now_ms)
+{
+    struct backup_manifest_partition *s = &c->saved;
+    bool went_back = now->log_start_offset < s->start_offset ||
+                     now->last_stable_offset < s->stable_offset;
+    bool missed_tombstones =
+        s->unchecked_gap && now->generation != s->generation;
+    s->start_offset = now->log_start_offset;
+    s->unchecked_gap = false;
+    c->stable_target = now->last_stable_offset;
+    c->end_target = is_cut ? now->high_watermark : now->last_stable_offset;
+    c->generation = now->generation;
+    c->is_cut = is_cut;
+    c->gap_after_cut = false;
+    c->phase = PHASE_STABLE;
+    int64_t size = trim_files(c);
+    bool mostly_garbage = c->inherited && c->tombstone_ms >= 0 &&
+                          (size - GARBAGE_BYTES_MIN) / 2 > now->size_bytes;
+    if (went_back || missed_tombstones || mostly_garbage ||
+        s->stable_offset <= s->start_offset) {
+        start_over(c, now_ms);
+    }
+    txn_filter_clear(&c->tail);
+    for (int32_t i = 0; is_cut && i < now->n_open_transactions; i++) {
+        txn_filter_exclude(&c->tail, now->open_transactions[i].producer_id,
+                           now->open_transactions[i].first_offset);
+    }
+    advance_phase(c);
+}
+
+int64_t log_copy_position(const struct log_copy *c)
+{
+    return c->phase == PHASE_SCAN_TAIL
+               ? c->scan_offset
+               : c->saved.end_offset - (c->inherited ? 1 : 0);
+}
+
+int64_t log_copy_remaining(const struct log_copy *c)
+{
+    return c->phase == PHASE_DONE ? 0 : c->end_target - c->saved.end_offset;
+}
+
+bool log_copy_confirm(struct log_copy *c, int64_t generation)
+{
+    if (generation == c->generation) {
+        c->saved.unchecked_gap = false;
+    }
+    return generation == c->generation;
+}
+
+/* ---- fetched batches ----------------------------------------------------- */
+/* The size of the whole batches, which a partial one may follow; -1 if one is
+ * corrupt. */
+static int64_t whole_size(const struct wire_records *records)
+{
+    int64_t at = 0;
+    while (records->n - at >= BATCH_HEADER_SIZE) {
+        struct batch_header h;
+        size_t left = (size_t)(records->n - at);
+        if (batch_header_read(records->p + at, left, &h) != ERR_OK ||
+            h.last_offset_delta < 0 || h.base_offset.v < 0 ||
+            h.base_offset.v >= INT64_MAX - INT32_MAX) {
+            return -1;
+        }
+        if (batch_size(&h) > left) {
+            break;
+        }
+        if (!batch_is_whole(records->p + at, batch_size(&h))) {
+            return -1;
+        }
+        at += (int64_t)batch_size(&h);
+    }
+    return at;
+}
+
+static bool is_kept(struct log_copy *c, struct txn_filter *aborted,
+                    const struct batch_header *h, const uint8_t *batch)
+{
+    if (c->phase == PHASE_SCAN_TAIL) {
+        txn_filter_scan(&c->tail, h, batch);
+        return false;
+    }
+    /* A transaction that was open at the cut may have committed since, and
+     * compaction then clears the flag of its batches. */
+    if (c->phase == PHASE_COPY_TAIL) {
+        return txn_filter_keeps(&c->tail, h);
+    }
+    bool plain = (h->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == 0;
+    return plain ? h->record_count > 0 : txn_filter_keeps(aborted, h);
+}
+
+static void keep(struct chunk *chunk, const struct batch_header *h)
+{
+    struct backup_manifest_file *kept = &chunk->kept;
+    if (kept->records == 0) {
+        kept->first_offset = h->base_offset.v;
+    }
+    if (h->max_timestamp > kept->max_timestamp) {
+        kept->max_timestamp = h->max_timestamp;
+    }
+    kept->end_offset = batch_last_offset(h).v + 1;
+    kept->records += h->record_count;
+}
+
+static struct chunk select_batches(
+    struct log_copy *c, const struct fetch_response_partition *fetched,
+    size_t size, struct buffer *out)
+{
+    struct chunk chunk = {.kept.max_timestamp = -1,
+                          .next = log_copy_position(c)};
+    struct txn_filter aborted = {0};
+    struct batch_header h;
+    int64_t limit = c->phase == PHASE_STABLE ? c->stable_target : c->end_target;
+    limit = c->is_cut ? limit : INT64_MAX;
+    for (int32_t i = 0; i < fetched->n_aborted_transactions; i++) {
+        txn_filter_exclude(&aborted,
+                           fetched->aborted_transactions[i].producer_id,
+                           fetched->aborted_transactions[i].first_offset);
+    }
+    for (size_t at = 0;
+         chunk.next < limit &&
+         batch_header_read(fetched->records.p + at, size - at, &h) == ERR_OK;
+         at += batch_size(&h)) {
+        const uint8_t *batch = fetched->records.p + at;
+        int64_t end = batch_last_offset(&h).v + 1;
+        /* The filter must also see a marker before the position. */
+        bool kept = end <= limit && is_kept(c, &aborted, &h, batch);
+        if (end <= chunk.next) {
+            continue;
+        }
+        if (kept) {
+            keep(&chunk, &h);
+            buffer_append(out, batch, batch_size(&h));
+        }
+        chunk.gap = chunk.gap || h.base_offset.v > chunk.next ||
+                    h.record_count <= h.last_offset_delta;
+        chunk.next = end < limit ? end : limit;
+        chunk.last_crc = h.crc;
+    }
+    txn_filter_clear(&aborted);
+    return chunk;
+}
+
+/* A gap may have held tombstones for records that the copy has. False: that
+ * cannot be ruled out. */
+static bool accept_gap(struct log_copy *c, int64_t now_ms)
+{
+    c->gap_after_cut = c->is_cut;
+    if (c->tombstone_ms < 0 || c->saved.n_files == 0 ||
+        c->phase != PHASE_STABLE ||
+        (c->began_ms != 0 && now_ms - c->began_ms < c->tombstone_ms / 2)) {
+        return true;
+    }
+    c->saved.unchecked_gap = true;
+    return c->generation == c->saved.generation;
+}
+
+static bool store(struct log_copy *c, const struct backup_manifest_file *kept,
+                  struct copy_sink *sink)
+{
+    struct backup_manifest_partition *s = &c->saved;
+    struct backup_manifest_file file = {.number = sink->next_file,
+                                        .first_offset = kept->first_offset,
+                                        .max_timestamp = -1};
+    if (c->appendable) {
+        file = s->files[s->n_files - 1];
+    }
+    if (!sink->write(sink->arg, file.number, file.size)) {
+        return false;
+    }
+    if (!c->appendable) {
+        sink->next_file++;
+        s->files = mem_realloc(s->files, (size_t)++s->n_files * sizeof file);
+    }
+    file.end_offset = kept->end_offset;
+    file.records += kept->records;
+    file.size += (int64_t)sink->batches.size;
+    file.crc = (int32_t)crc32c((uint32_t)file.crc, sink->batches.data,
+                               sink->batches.size);
+    if (kept->max_timestamp > file.max_timestamp) {
+        file.max_timestamp = kept->max_timestamp;
+    }
+    s->files[s->n_files - 1] = file;
+    c->appendable = file.size < DATA_FILE_BYTES;
+    sink->records += kept->records;
+    sink->bytes += (int64_t)sink->batches.size;
+    return true;
+}
+
+static enum take_result take_batches(
+    struct log_copy *c, const struct fetch_response_partition *fetched,
+    size_t size, struct copy_sink *sink, int64_t now_ms)
+{
+    buffer_clear(&sink->batches);
+    struct chunk chunk = select_batches(c, fetched, size, &sink->batches);
+    if (chunk.next == log_copy_position(c)) {
+        return TAKE_NOTHING;
+    }
+    if (chunk.gap && !accept_gap(c, now_ms)) {
+        start_over(c, now_ms);
+        return TAKE_ADVANCED;
+    }
+    if (c->phase == PHASE_SCAN_TAIL) {
+        c->scan_offset = chunk.next;
+        return TAKE_ADVANCED;
+    }
+    if (sink->batches.size > 0 && !store(c, &chunk.kept, sink)) {
+        return TAKE_WRITE_FAILED;
+    }
+    sink->offsets += chunk.next - c->saved.end_offset;
+    c->saved.end_offset = chunk.next;
+    if (c->phase == PHASE_STABLE) {
+        c->saved.stable_offset = chunk.next;
+        c->saved.last_batch_crc = (int32_t)chunk.last_crc;
+    }
+    return TAKE_ADVANCED;
+}
+
+enum take_result log_copy_take(struct log_copy *c,
+                               const struct fetch_response_partition *fetched,
+                               struct copy_sink *sink, int64_t now_ms)
+{
+    struct batch_header first;
+    enum take_result result = TAKE_ADVANCED;
+    int64_t size = whole_size(&fetched->records);
+    if (size <= 0 ||
+        batch_header_read(fetched->records.p, (size_t)size, &first) != ERR_OK) {
+        return size == 0 ? TAKE_NOTHING : TAKE_CORRUPT;
+    }
+    if (!c->inherited) {
+        result = take_batches(c, fetched, (size_t)size, sink, now_ms);
+    } else if (first.crc == (uint32_t)c->saved.last_batch_crc &&
+               batch_last_offset(&first).v == log_copy_position(c)) {
+        c->inherited = false;
+        result = take_batches(c, fetched, (size_t)size, sink, now_ms);
+        result = result == TAKE_NOTHING ? TAKE_ADVANCED : result;
+    } else {
+        start_over(c, now_ms); /* the log was compacted, or rolled back */
+    }
+    advance_phase(c);
+    return result;
+}

@@ -1,0 +1,79 @@
+/* Decides what a backup stores of one partition, and when it must copy the
+ * partition again from its start. README.md has the reasons.
+ *
+ * Invariants:
+ * - The files below `saved.stable_offset` hold the committed batches of that
+ *   range, and serve every later snapshot.
+ * - The files from there on, the tail, belong to one cut.
+ *
+ * Pure: the caller fetches, writes and reads the clock. */
+#ifndef TOOLS_COMMANDS_BACKUP_LOG_COPY_H
+#define TOOLS_COMMANDS_BACKUP_LOG_COPY_H
+
+#include "schema/backup_offsets.h"
+#include "schema/fetch.h"
+#include "tools/commands/backup/manifest.h"
+#include "tools/commands/backup/txn_filter.h"
+
+enum copy_phase {
+    PHASE_DONE,
+    PHASE_STABLE,    /* below the last stable offset; fetch read_committed */
+    PHASE_SCAN_TAIL, /* from there to the cut, to find the abort markers */
+    PHASE_COPY_TAIL  /* the same range again */
+};
+
+struct log_copy {
+    struct backup_manifest_partition saved; /* owns its list of files */
+    /* The topic's delete.retention.ms; -1 if it is not compacted. */
+    int64_t tombstone_ms;
+    enum copy_phase phase;
+    /* What the leader last reported. */
+    int64_t stable_target, end_target, generation;
+    bool is_cut;
+    bool gap_after_cut;
+    /* private */
+    bool inherited;   /* not yet compared with the cluster's log */
+    bool appendable;  /* the last file */
+    int64_t began_ms; /* of a copy from the start, in this run; or 0 */
+    int64_t scan_offset;
+    struct txn_filter tail;
+};
+
+/* Continues from an earlier manifest. */
+void log_copy_inherit(struct log_copy *c,
+                      const struct backup_manifest_partition *earlier);
+void log_copy_free(struct log_copy *c);
+/* Sets the next target: a cut, or else just the last stable offset. */
+void log_copy_aim(struct log_copy *c,
+                  const struct backup_offsets_response_partition *now,
+                  bool is_cut, int64_t now_ms);
+/* The offset to fetch next. */
+int64_t log_copy_position(const struct log_copy *c);
+/* Offsets still to be stored. */
+int64_t log_copy_remaining(const struct log_copy *c);
+
+/* Where the batches of a fetch go. */
+struct copy_sink {
+    int64_t next_file;
+    struct buffer batches;
+    int64_t offsets, records, bytes; /* totals, for progress */
+    /* Writes `batches` at this position of this file. */
+    bool (*write)(void *arg, int64_t file, int64_t position);
+    void *arg;
+};
+enum take_result {
+    TAKE_ADVANCED,
+    TAKE_NOTHING,
+    TAKE_CORRUPT,
+    TAKE_WRITE_FAILED
+};
+/* Takes the result of a fetch at log_copy_position. `saved` advances only when
+ * the write has succeeded. */
+enum take_result log_copy_take(struct log_copy *c,
+                               const struct fetch_response_partition *fetched,
+                               struct copy_sink *sink, int64_t now_ms);
+/* After a copy with `gap_after_cut`: whether it is right, given the leader's
+ * generation now. */
+bool log_copy_confirm(struct log_copy *c, int64_t generation);
+
+#endif

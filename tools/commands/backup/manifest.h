@@ -1,0 +1,49 @@
+/* The bytes of a manifest (docs/backup-format.md). A decoded manifest has valid
+ * topic names, and files in offset order within their partition. Pure. */
+#ifndef TOOLS_COMMANDS_BACKUP_MANIFEST_H
+#define TOOLS_COMMANDS_BACKUP_MANIFEST_H
+
+#include "base/buffer.h"
+#include "schema/backup_manifest.h"
+
+#define MANIFEST_VERSION 1
+/* Enough for twenty million data files. */
+#define MANIFEST_BYTES_MAX ((size_t)1 << 30)
+/* A data file is closed at this size. It can exceed it by one fetch. */
+#define DATA_FILE_BYTES ((int64_t)64 << 20)
+#define DATA_FILE_BYTES_MAX (3 * DATA_FILE_BYTES)
+
+/* For printf's %.*s. */
+#define STR_ARG(s) ((s).n > 0 ? (int)(s).n : 0), ((s).n > 0 ? (s).p : "")
+
+void manifest_encode(const struct backup_manifest *manifest,
+                     struct buffer *out);
+/* NULL, or a phrase that says what is wrong. `out` points into `data` and
+ * `arena`. */
+const char *manifest_decode(const uint8_t *data, size_t size,
+                            struct arena *arena, struct backup_manifest *out);
+
+/* An empty string if the topic has no such setting. */
+struct wire_str manifest_config(const struct backup_manifest_topic *topic,
+                                const char *name);
+/* -1 if the text is no number. */
+int64_t config_text_number(struct wire_str text);
+bool config_text_contains(struct wire_str text, const char *word);
+
+/* Internal topics count only towards `bytes`. */
+struct manifest_totals {
+    int64_t topics, partitions, records, bytes;
+};
+void manifest_count_topic(const struct backup_manifest_topic *topic,
+                          struct manifest_totals *totals);
+struct manifest_totals manifest_count(const struct backup_manifest *manifest);
+
+/* Visits every data file. Starts as {.manifest = m}. */
+struct manifest_walk {
+    const struct backup_manifest *manifest;
+    int32_t topic, partition, next;
+};
+const struct backup_manifest_file *manifest_next_file(
+    struct manifest_walk *walk);
+
+#endif

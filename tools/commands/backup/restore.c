@@ -1,0 +1,281 @@
+/* flotilla backup restore: chooses the topics, and runs the steps in order. */
+#include "tools/commands/backup/restore.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "tools/cli/output.h"
+#include "tools/cli/quantity.h"
+#include "tools/commands/backup/backup.h"
+
+const struct cli_option backup_restore_options[] = {
+    {"topic", 't', "NAME", "restore only this topic; may be repeated"},
+    {"as", 0, "NEW", "restore the topic under this name"},
+    {"snapshot", 0, "NUMBER", "restore this snapshot (default: the newest)"},
+    {"replicas", 'r', "N", "replication factor (default: as backed up)"},
+    {"config", 'c', "KEY=VALUE", "change a setting of the restored topics"},
+    CLI_UNASKED_OPTIONS,
+    CLI_CLIENT_OPTIONS,
+    BACKUP_WAIT_OPTION,
+    CLI_OUTPUT_OPTION,
+    {0}};
+const char backup_restore_more[] =
+    "Creates the topics, with their records at the original offsets and their "
+    "group\n"
+    "offsets. Without --topic it also adds users, quotas, group settings and "
+    "ACLs.\n"
+    "It never overwrites a topic, a user or a quota. A topic is read-only "
+    "until it\n"
+    "is complete. To resume an interrupted restore, run the same command "
+    "again.\n";
+
+static const char permissions[] =
+    "A restore needs Alter and AlterConfigs on the cluster, Create, Write and "
+    "Read on the topics, and Read on their groups.";
+
+/* ---- choosing ------------------------------------------------------------ */
+static void override_config(struct restore *r,
+                            struct backup_manifest_topic *topic,
+                            const char *text)
+{
+    char key[256];
+    const char *value =
+        cli_key_value(r->directory.cli, "config", text, key, sizeof key);
+    struct backup_manifest_config *configs =
+        arena_array(&r->arena, (size_t)topic->n_configs + 1, sizeof *configs);
+    int32_t n = 0;
+    for (int32_t i = 0; i < topic->n_configs; i++) {
+        if (!wire_str_is(topic->configs[i].name, key)) {
+            configs[n++] = topic->configs[i];
+        }
+    }
+    configs[n++] = (struct backup_manifest_config){
+        .name = wire_str_of(arena_strdup(&r->arena, key)),
+        .value = wire_str_of(value)};
+    topic->configs = configs;
+    topic->n_configs = n;
+}
+
+static void add_topic(struct restore *r,
+                      const struct backup_manifest_topic *source)
+{
+    const struct cli *cli = r->directory.cli;
+    struct target_topic *t = NULL;
+    HASH_FIND(by_name, r->by_name, source->name.p, (size_t)source->name.n, t);
+    if (t != NULL) {
+        return;
+    }
+    t = &r->topics[r->n_topics++];
+    t->source = *source;
+    t->name = cli_has(cli, "as") ? wire_str_of(cli_value(cli, "as", ""))
+                                 : source->name;
+    t->source.replication_factor = (int16_t)cli_number(
+        cli, "replicas", source->replication_factor, 1, GROUP_REPLICAS_MAX);
+    for (int i = 0; cli_value_at(cli, "config", i) != NULL; i++) {
+        override_config(r, &t->source, cli_value_at(cli, "config", i));
+    }
+    HASH_ADD_KEYPTR(by_name, r->by_name, source->name.p, (size_t)source->name.n,
+                    t);
+    HASH_ADD(by_id, r->by_id, source.topic_id, sizeof t->id, t);
+}
+
+static const struct backup_manifest_topic *find_topic(
+    const struct backup_manifest *m, const char *name)
+{
+    for (int32_t i = 0; i < m->n_topics; i++) {
+        if (!m->topics[i].internal && wire_str_is(m->topics[i].name, name)) {
+            return &m->topics[i];
+        }
+    }
+    return NULL;
+}
+
+/* A topic that was deleted by mistake is usually in an earlier snapshot. */
+static int report_missing(const struct restore *r, const char *name)
+{
+    const struct directory *d = &r->directory;
+    for (size_t i = d->n_snapshots; i-- > 0;) {
+        struct arena arena = {0};
+        struct backup_manifest m;
+        bool found = directory_load(d, d->snapshots[i], &arena, &m) &&
+                     find_topic(&m, name) != NULL;
+        arena_free(&arena);
+        if (found) {
+            return cli_fail(d->cli, EXIT_NOT_FOUND,
+                            "Snapshot %" PRId64
+                            " has no topic %s. For the newest one that has it, "
+                            "use --snapshot %" PRId64 ".",
+                            r->manifest.number, name, d->snapshots[i]);
+        }
+    }
+    return cli_fail(d->cli, EXIT_NOT_FOUND, "No snapshot in %s has a topic %s.",
+                    d->path, name);
+}
+
+static int choose_topics(struct restore *r)
+{
+    const struct cli *cli = r->directory.cli;
+    const struct backup_manifest *m = &r->manifest;
+    int64_t number = directory_choose(&r->directory);
+    if (number == 0 ||
+        !directory_load(&r->directory, number, &r->arena, &r->manifest)) {
+        return number == 0 ? EXIT_NOT_FOUND : EXIT_FAILED;
+    }
+    r->topics = arena_array(&r->arena, (size_t)m->n_topics, sizeof *r->topics);
+    for (int i = 0; cli_value_at(cli, "topic", i) != NULL; i++) {
+        const char *name = cli_value_at(cli, "topic", i);
+        const struct backup_manifest_topic *topic = find_topic(m, name);
+        if (topic == NULL) {
+            return report_missing(r, name);
+        }
+        add_topic(r, topic);
+    }
+    for (int32_t i = 0; !cli_has(cli, "topic") && i < m->n_topics; i++) {
+        if (!m->topics[i].internal) {
+            add_topic(r, &m->topics[i]);
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* ---- reporting ----------------------------------------------------------- */
+static bool has_expired_records(const struct backup_manifest_topic *topic)
+{
+    int64_t retention_ms =
+        config_text_number(manifest_config(topic, "retention.ms"));
+    if (retention_ms < 0 ||
+        !config_text_contains(manifest_config(topic, "cleanup.policy"),
+                              "delete")) {
+        return false;
+    }
+    int64_t oldest_ms = (int64_t)time(NULL) * 1000 - retention_ms;
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        const struct backup_manifest_partition *p = &topic->partitions[i];
+        if (p->n_files > 0 && p->files->max_timestamp >= 0 &&
+            p->files->max_timestamp < oldest_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void warn_of_retention(const struct restore *r)
+{
+    for (int32_t i = 0; i < r->n_topics; i++) {
+        const struct target_topic *t = &r->topics[i];
+        if (!t->was_finished && has_expired_records(&t->source)) {
+            cli_fail(r->brokers.cli, EXIT_DONE,
+                     "Topic %.*s has records older than its retention.ms, "
+                     "which the cluster will delete after the restore. To keep "
+                     "them, restore it with --config retention.ms=-1.",
+                     STR_ARG(t->name));
+        }
+    }
+}
+
+static json_t *topic_row(const struct target_topic *t, bool dry_run)
+{
+    struct manifest_totals totals = {0};
+    const char *status = dry_run ? "would be restored" : "restored";
+    manifest_count_topic(&t->source, &totals);
+    return json_pack("{sosisisIsIss}", "topic",
+                     output_bytes(t->name.p, (size_t)t->name.n), "partitions",
+                     (int)totals.partitions, "replicas", (int)t->replicas,
+                     "records", (json_int_t)totals.records, "bytes",
+                     (json_int_t)totals.bytes, "status",
+                     t->was_finished ? "already restored" : status);
+}
+
+static void print_result(const struct restore *r, bool dry_run)
+{
+    static const struct output_column columns[] = {
+        {"TOPIC", "topic", false, false},
+        {"PARTITIONS", "partitions", true, false},
+        {"REPLICAS", "replicas", true, false},
+        {"RECORDS", "records", true, false},
+        {"SIZE", "bytes", true, false},
+        {"STATUS", "status", false, false},
+        {0}};
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < r->n_topics; i++) {
+        json_array_append_new(rows, topic_row(&r->topics[i], dry_run));
+    }
+    json_t *result =
+        json_pack("{sIsosIsOsIsI}", "snapshot", (json_int_t)r->manifest.number,
+                  "topics", rows, "groups", (json_int_t)r->groups,
+                  "skipped_offsets", r->skipped_offsets, "settings",
+                  (json_int_t)r->settings, "acls", (json_int_t)r->acls);
+    if (cli_output(r->brokers.cli) == OUTPUT_JSON) {
+        output_json(result);
+    } else {
+        quantity_show_as_size(rows, "bytes");
+        output_table(r->brokers.cli, rows, columns);
+        if (!dry_run) {
+            printf("\nRestored from snapshot %" PRId64 ". Groups: %" PRId64
+                   ". Users, quotas and group settings: %" PRId64
+                   ". ACLs: %" PRId64 ".\n",
+                   r->manifest.number, r->groups, r->settings, r->acls);
+        }
+    }
+    json_decref(result);
+}
+
+/* ---- the command --------------------------------------------------------- */
+/* Offsets come before a topic is finished, since a later run leaves a finished
+ * topic alone. Quotas and ACLs come last, so that they do not hinder the rest.
+ */
+static bool run_steps(struct restore *r)
+{
+    bool ok = restore_topics(r, RESTORE_CREATE) && restore_records(r) &&
+              restore_group_offsets(r) && restore_topics(r, RESTORE_FINISH) &&
+              restore_await_writable(r);
+    if (!ok || cli_has(r->brokers.cli, "topic")) {
+        return ok;
+    }
+    return restore_settings(r) && restore_acls(r);
+}
+
+static int run(struct restore *r, const struct cli *cli)
+{
+    bool dry_run = cli_has(cli, "dry-run");
+    if (!brokers_open(&r->brokers, cli, permissions) ||
+        !restore_topics(r, RESTORE_VALIDATE)) {
+        return r->brokers.status;
+    }
+    warn_of_retention(r);
+    if (!dry_run && !run_steps(r)) {
+        return cli_fail(cli, r->brokers.status,
+                        "The restore of snapshot %" PRId64
+                        " is incomplete, and unfinished topics are read-only. "
+                        "Run the same command again to resume, or delete them.",
+                        r->manifest.number);
+    }
+    print_result(r, dry_run);
+    return r->incomplete ? EXIT_PARTLY : EXIT_DONE;
+}
+
+int backup_restore_run(struct cli *cli)
+{
+    (void)cli_output(cli);
+    cli_once(cli, "as");
+    cli_once(cli, "snapshot");
+    if (cli_has(cli, "as") &&
+        (!cli_has(cli, "topic") || cli_value_at(cli, "topic", 1) != NULL)) {
+        cli_usage(cli, "--as needs exactly one --topic.");
+    }
+    struct restore r = {.skipped_offsets = json_array()};
+    int status = directory_open(&r.directory, cli, DIRECTORY_READ);
+    if (status == EXIT_DONE) {
+        status = choose_topics(&r);
+    }
+    if (status == EXIT_DONE) {
+        status = run(&r, cli);
+    }
+    HASH_CLEAR(by_name, r.by_name);
+    HASH_CLEAR(by_id, r.by_id);
+    json_decref(r.skipped_offsets);
+    brokers_close(&r.brokers);
+    directory_close(&r.directory);
+    arena_free(&r.arena);
+    return status;
+}

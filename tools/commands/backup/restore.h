@@ -1,0 +1,51 @@
+/* The state of `backup restore`, shared by its steps. The cluster alone records
+ * the progress, and every step can be repeated. Blocking. A step that returns
+ * false has set `brokers.status`. */
+#ifndef TOOLS_COMMANDS_BACKUP_RESTORE_H
+#define TOOLS_COMMANDS_BACKUP_RESTORE_H
+
+#include <jansson.h>
+
+#include "base/hash.h"
+#include "net/api/backup/backup_api.h"
+#include "tools/commands/backup/brokers.h"
+#include "tools/commands/backup/directory.h"
+
+struct target_topic {
+    /* As in the snapshot, but with the settings of --config. */
+    struct backup_manifest_topic source;
+    struct wire_str name;
+    struct uuid id;
+    int16_t replicas;
+    bool was_finished; /* by an earlier run, so clients may be using it */
+    UT_hash_handle by_name, by_id; /* of the source */
+};
+
+struct restore {
+    struct brokers brokers;
+    struct directory directory;
+    struct backup_manifest manifest;
+    struct arena arena;
+    struct target_topic *topics;
+    int32_t n_topics;
+    struct target_topic *by_name, *by_id; /* uthash */
+    int64_t groups, settings, acls;       /* restored */
+    json_t *skipped_offsets;
+    bool incomplete; /* something was skipped, and reported */
+};
+
+/* restore_metadata.c */
+bool restore_topics(struct restore *r, enum restore_action action);
+/* Users, quotas and group settings. */
+bool restore_settings(struct restore *r);
+bool restore_acls(struct restore *r);
+
+/* restore_records.c */
+bool restore_records(struct restore *r);
+/* After RESTORE_FINISH. */
+bool restore_await_writable(struct restore *r);
+
+/* restore_groups.c */
+bool restore_group_offsets(struct restore *r);
+
+#endif

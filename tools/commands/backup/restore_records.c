@@ -1,0 +1,220 @@
+/* Sends each partition's batches to its leader, from where its log ends. */
+#include "schema/restore_records.h"
+
+#include "partition/record/batch.h"
+#include "tools/commands/backup/data_file.h"
+#include "tools/commands/backup/restore.h"
+
+#define REQUEST_PARTITIONS 256
+#define REQUEST_BYTES ((size_t)8 << 20)
+#define PARTITION_BYTES ((size_t)1 << 20)
+
+struct target_partition {
+    struct leader_item item;
+    const struct target_topic *topic;
+    struct data_reader reader;
+    /* The log is known to end at `reader.next`. Otherwise the next request has
+     * no records, and only returns the end. */
+    bool located;
+    bool sent; /* the request in flight continues the log */
+    int64_t sent_records;
+    int64_t committed; /* the highest offset that was reported */
+};
+
+struct upload {
+    struct restore *restore;
+    bool until_writable;
+    struct buffer batches;
+    int64_t offsets, records; /* for progress */
+};
+
+static const struct backup_manifest_partition *source_of(
+    const struct target_partition *p)
+{
+    return &p->topic->source.partitions[p->item.id.partition];
+}
+
+/* Producer ids, transactions and leader epochs mean nothing in another cluster.
+ * Returns the number of records. */
+static int64_t make_plain(struct buffer *batches, size_t at)
+{
+    struct batch_header h;
+    int64_t records = 0;
+    for (; at < batches->size &&
+           batch_header_read(batches->data + at, batches->size - at, &h) ==
+               ERR_OK;
+         at += batch_size(&h)) {
+        uint8_t *batch = batches->data + at;
+        h.leader_epoch = 0;
+        h.attributes &= ~BATCH_TRANSACTIONAL;
+        h.producer_id = -1;
+        h.producer_epoch = -1;
+        h.base_sequence = -1;
+        batch_header_write(&h, batch);
+        h.crc = batch_crc(batch, batch_size(&h));
+        batch_header_write(&h, batch);
+        records += h.record_count;
+    }
+    return records;
+}
+
+static bool add_records(struct upload *u, struct target_partition *p,
+                        struct restore_records_request_partition *out)
+{
+    size_t at = u->batches.size;
+    out->partition_index = p->item.id.partition;
+    p->sent = p->located;
+    p->located = false;
+    if (!p->sent) {
+        return true;
+    }
+    out->log_start_offset = source_of(p)->start_offset;
+    out->from_offset = p->reader.next;
+    if (!data_reader_read(&p->reader, &u->restore->directory,
+                          at + PARTITION_BYTES, &u->batches)) {
+        return brokers_fail(
+            &u->restore->brokers, EXIT_FAILED,
+            "Replace that file from another copy of the backup. `flotilla "
+            "backup verify` shows which snapshots are intact.");
+    }
+    p->sent_records = make_plain(&u->batches, at);
+    out->to_offset = p->reader.next;
+    out->records.n = (int32_t)(u->batches.size - at);
+    return true;
+}
+
+static bool build_request(struct upload *u, struct leader_batch *batch,
+                          struct restore_records_request *in)
+{
+    struct restore_records_request_partition *parts =
+        arena_array(&batch->arena, (size_t)batch->n, sizeof *parts);
+    in->topics =
+        arena_array(&batch->arena, (size_t)batch->n, sizeof *in->topics);
+    buffer_clear(&u->batches);
+    (void)buffer_reserve(&u->batches, REQUEST_BYTES);
+    for (int i = 0; i < batch->n && u->batches.size < REQUEST_BYTES; i++) {
+        struct target_partition *p = (struct target_partition *)batch->items[i];
+        if (!add_records(u, p, &parts[i])) {
+            return false;
+        }
+        in->topics[in->n_topics++] =
+            (struct restore_records_request_topic){.topic_id = p->item.id.topic,
+                                                   .partitions = &parts[i],
+                                                   .n_partitions = 1};
+    }
+    batch->n = in->n_topics;
+    const uint8_t *records = u->batches.data; /* it has stopped moving */
+    for (int i = 0; i < batch->n; i++) {
+        parts[i].records.p = records;
+        records += parts[i].records.n;
+    }
+    return true;
+}
+
+static void take_result(struct upload *u, struct target_partition *p,
+                        const struct restore_records_response_partition *result)
+{
+    struct brokers *brokers = &u->restore->brokers;
+    const struct backup_manifest_partition *source = source_of(p);
+    int64_t end = result->high_watermark > source->start_offset
+                      ? result->high_watermark
+                      : source->start_offset;
+    int16_t error = result->error_code;
+    if (error == KAFKA_NONE && u->until_writable && !result->writable) {
+        error = KAFKA_LEADER_NOT_AVAILABLE;
+    }
+    if (!brokers_check(brokers, error, result->error_message, "restore %.*s/%d",
+                       STR_ARG(p->topic->name), (int)p->item.id.partition)) {
+        return;
+    }
+    p->item.pending =
+        !u->until_writable &&
+        !(p->sent && result->high_watermark >= source->end_offset);
+    /* Locating the same end again is no progress. */
+    if (end > p->committed || !p->item.pending || p->reader.topic == NULL) {
+        brokers_advanced(brokers);
+    }
+    if (end > p->committed) {
+        u->offsets += end - p->committed;
+        u->records += p->sent_records;
+        p->committed = end;
+    }
+    if (p->reader.topic == NULL || p->reader.next != end) {
+        p->reader = (struct data_reader){.topic = &p->topic->source,
+                                         .partition = p->item.id.partition,
+                                         .next = end};
+    }
+    p->located = true;
+}
+
+static void send_records(void *arg, struct leader_batch *batch)
+{
+    struct upload *u = arg;
+    struct restore *r = u->restore;
+    struct restore_records_request in = {.snapshot_id =
+                                             r->manifest.snapshot_id};
+    struct restore_records_response out;
+    const struct exchange x = {API_RESTORE_RECORDS, 0, &in, &out};
+    if (!build_request(u, batch, &in) ||
+        !brokers_call(&r->brokers, batch->leader, &x)) {
+        return;
+    }
+    for (int32_t t = 0; t < out.n_topics; t++) {
+        const struct restore_records_response_topic *topic = &out.topics[t];
+        for (int32_t i = 0; i < topic->n_partitions; i++) {
+            struct target_partition *p = leader_batch_find(
+                batch, &topic->topic_id, topic->partitions[i].partition_index);
+            if (p != NULL) {
+                take_result(u, p, &topic->partitions[i]);
+            }
+        }
+    }
+    progress_step(&r->brokers.progress, u->offsets, u->records);
+}
+
+static bool upload(struct restore *r, bool until_writable)
+{
+    struct upload u = {.restore = r, .until_writable = until_writable};
+    struct arena arena = {0};
+    struct leader_item **items = NULL;
+    size_t n = 0;
+    r->brokers.progress.total = 0;
+    for (int32_t t = 0; t < r->n_topics; t++) {
+        const struct target_topic *topic = &r->topics[t];
+        int32_t count = topic->was_finished && !until_writable
+                            ? 0
+                            : topic->source.n_partitions;
+        items = mem_realloc(items, (n + (size_t)count) * sizeof *items);
+        for (int32_t i = 0; i < count; i++) {
+            struct target_partition *p = arena_alloc(&arena, sizeof *p);
+            *p = (struct target_partition){
+                .item = {.id = {.topic = topic->id, .partition = i},
+                         .pending = true},
+                .topic = topic};
+            p->committed = source_of(p)->start_offset;
+            r->brokers.progress.total +=
+                source_of(p)->end_offset - p->committed;
+            items[n++] = &p->item;
+        }
+    }
+    bool ok = brokers_each_leader(&r->brokers, items, n, REQUEST_PARTITIONS,
+                                  send_records, &u);
+    mem_free(items);
+    arena_free(&arena);
+    buffer_free(&u.batches);
+    return ok;
+}
+
+bool restore_records(struct restore *r)
+{
+    progress_begin(&r->brokers.progress, -1, true,
+                   cli_output(r->brokers.cli) == OUTPUT_JSON);
+    bool ok = upload(r, false);
+    progress_end(&r->brokers.progress);
+    return ok;
+}
+
+bool restore_await_writable(struct restore *r)
+{
+    return upload(r, true);
+}

@@ -1,0 +1,27 @@
+/* Tells the committed batches of one partition from the others. Batches are
+ * given in offset order. All zero is a filter that excludes nothing. Pure. */
+#ifndef TOOLS_COMMANDS_BACKUP_TXN_FILTER_H
+#define TOOLS_COMMANDS_BACKUP_TXN_FILTER_H
+
+#include "base/buffer.h"
+#include "partition/record/batch.h"
+
+struct txn_filter {
+    struct buffer excluded; /* producer ids and first offsets */
+    size_t next;            /* the first of them that has not begun */
+    bool sorted;
+    struct open_producer *skipping, *scanning; /* uthash */
+};
+
+/* Excludes the producer's batches from this offset up to its next marker. */
+void txn_filter_exclude(struct txn_filter *f, int64_t producer_id,
+                        int64_t first_offset);
+/* A first pass over a range, which excludes the transactions aborted in it. */
+void txn_filter_scan(struct txn_filter *f, const struct batch_header *h,
+                     const uint8_t *batch);
+/* Whether the batch has committed records. Nothing can be excluded afterwards.
+ */
+bool txn_filter_keeps(struct txn_filter *f, const struct batch_header *h);
+void txn_filter_clear(struct txn_filter *f);
+
+#endif
