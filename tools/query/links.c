@@ -8,8 +8,10 @@
 #include "tools/cli/row.h"
 #include "tools/client/admin_call.h"
 #include "tools/client/client.h"
+#include "tools/client/coordinator_call.h"
 #include "tools/client/wire_call.h"
 
+#define PROBE_ATTEMPTS 2
 #define FAILED "The cluster links could not be read"
 
 static json_t *text_of(struct wire_str s)
@@ -224,7 +226,10 @@ bool links_are_supported(const struct cli *cli, int *status)
     if (supported || !client_meet(cli, status)) {
         return supported;
     }
-    supported = !lacks_api(cli);
+    /* A connection can also close because its broker stops. */
+    for (int i = 0; i < PROBE_ATTEMPTS && !supported; i++) {
+        supported = !lacks_api(cli);
+    }
     if (!supported) {
         *status = cli_fail(
             cli, EXIT_FAILED,
@@ -239,6 +244,10 @@ static json_t *rows_of(const struct cli *cli,
                        const struct describe_links_response *response,
                        int *status)
 {
+    if (response->error_code == KAFKA_REQUEST_TIMED_OUT) {
+        *status = client_no_answer(cli, FAILED);
+        return NULL;
+    }
     if (response->error_code != KAFKA_NONE) {
         *status = response->error_code == KAFKA_RESOURCE_NOT_FOUND
                       ? links_not_found(cli)
@@ -265,11 +274,18 @@ static json_t *describe(const struct cli *cli, const char *name, int *status)
     describe_links_request_init(&request);
     request.name = wire_str_of(name);
     request.include_partitions = true;
-    if (admin_call(cli, API_DESCRIBE_LINKS, 0, FAILED, &request, &answer,
-                   &response, status)) {
-        rows = rows_of(cli, &response, status);
+    bool again = true;
+    while (again) {
+        bool responded = admin_call(cli, API_DESCRIBE_LINKS, 0, FAILED,
+                                    &request, &answer, &response, status);
+        /* The broker is stopping or busy. */
+        again = responded && response.error_code == KAFKA_REQUEST_TIMED_OUT &&
+                coordinator_again(cli);
+        if (responded && !again) {
+            rows = rows_of(cli, &response, status);
+        }
+        admin_answer_free(&answer);
     }
-    admin_answer_free(&answer);
     return rows;
 }
 

@@ -380,6 +380,8 @@ static void add_cluster(struct bundle *b)
                             (const char *[]){"topic", "list", "--all", NULL}));
     json_decref(ask_and_add(b, "cluster/groups.json",
                             (const char *[]){"group", "list", NULL}));
+    json_decref(ask_and_add(b, "cluster/links.json",
+                            (const char *[]){"link", "list", NULL}));
     add_described(b, "cluster/topics-described.json", "topic", "--every-topic");
     add_described(b, "cluster/groups-described.json", "group", "--every-group");
     json_decref(status);

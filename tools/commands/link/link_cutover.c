@@ -99,8 +99,10 @@ static void print_plan(const struct cli *cli, enum link_action action,
                        const json_t *link)
 {
     link_report_heading(link);
-    putchar('\n');
-    link_report_partitions(cli, link);
+    if (action == LINK_FAILOVER || cli_has(cli, "dry-run")) {
+        putchar('\n');
+        link_report_partitions(cli, link);
+    }
     link_report_notices(link);
     if (action == LINK_FAILOVER) {
         print_loss(cli, link);
@@ -154,6 +156,14 @@ static int report_unfinished(const struct cli *cli, const json_t *link)
     if (!row_is(link, "error", "")) {
         cli_fail(cli, EXIT_DONE, "The last sync failed: %s",
                  row_text(link, "error"));
+    }
+    size_t i;
+    json_t *notice;
+    json_array_foreach(json_object_get(link, "notices"), i, notice)
+    {
+        if (topic == NULL && row_is(notice, "resource", "promotion")) {
+            cli_fail(cli, EXIT_DONE, "%s", row_text(notice, "message"));
+        }
     }
     if (topic != NULL) {
         cli_fail(cli, EXIT_DONE,
@@ -243,8 +253,7 @@ static int cut_over(const struct cli *cli, enum link_action action,
 {
     bool dry_run = cli_has(cli, "dry-run");
     size_t n = remainder_of(link).topics;
-    if (cli_output(cli) != OUTPUT_JSON && n > 0 &&
-        (dry_run || action == LINK_FAILOVER)) {
+    if (cli_output(cli) != OUTPUT_JSON && n > 0) {
         print_plan(cli, action, link);
         fflush(stdout);
     }

@@ -138,11 +138,13 @@ void link_report_notices(const json_t *link)
     {
         add_topic_notices(notices, row);
     }
+    json_t *of_sync = json_object();
     json_array_foreach(json_object_get(link, "notices"), i, row)
     {
-        add_notice(notices, row_text(row, "message"),
+        add_notice(of_sync, row_text(row, "message"),
                    json_string(row_text(row, "resource")));
     }
+    json_object_update_missing_new(notices, of_sync); /* both list faults */
     if (json_object_size(notices) > 0) {
         printf("\nNotices:\n");
     }

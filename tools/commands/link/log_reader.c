@@ -129,6 +129,10 @@ static rd_kafka_resp_err_t refresh_leaders(const struct log_reader *r)
         rd_kafka_metadata(r->rk, 0, r->topic, &m, r->timeout_ms);
     if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
         error = m->topic_cnt == 1 ? m->topics[0].err : error;
+        if (error == RD_KAFKA_RESP_ERR_NO_ERROR && m->topic_cnt == 1 &&
+            r->partition >= m->topics[0].partition_cnt) {
+            error = RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART;
+        }
         rd_kafka_metadata_destroy(m);
     }
     return error;
@@ -145,7 +149,13 @@ static void query_offsets(struct log_reader *r, bool refresh, int64_t *start,
                 r->rk, rd_kafka_topic_name(r->topic), r->partition, start, end,
                 r->timeout_ms / 3);
         }
-        if (!client_call_moved(r->error) || cli_now_ms() >= end_ms) {
+        /* The library's cache can lack a partition that exists. */
+        if (!client_call_moved(r->error) &&
+            r->error != RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION) {
+            return;
+        }
+        if (cli_now_ms() >= end_ms) {
+            r->error = RD_KAFKA_RESP_ERR__TIMED_OUT;
             return;
         }
         rd_kafka_poll(r->rk, RETRY_MS);

@@ -15,6 +15,8 @@
 #include "tools/commands/topic/topic_sizes.h"
 #include "tools/query/where.h"
 #include "tools/query/permissions.h"
+#include "tools/cli/row.h"
+#include "tools/query/links.h"
 #include "tools/query/nodes.h"
 #include "tools/commands/topic/topic_deleted.h"
 
@@ -331,6 +333,17 @@ static json_t *describe_configs(const struct cli *cli, rd_kafka_t *rk,
     return configs;
 }
 
+static void print_mirror(const json_t *mirror)
+{
+    if (json_is_true(json_object_get(mirror, "read_only"))) {
+        const char *link = row_text(mirror, "link");
+        printf(
+            "Read-only mirror (%s) of cluster link %s. See `flotilla link "
+            "status %s`.\n\n",
+            row_text(mirror, "state"), link, link);
+    }
+}
+
 static void print_description(const struct cli *cli, json_t *topic)
 {
     static const struct output_column partitions[] = {
@@ -354,6 +367,7 @@ static void print_description(const struct cli *cli, json_t *topic)
     }
     printf("%s: acks=all records are fsynced on a majority of the replicas\n\n",
            json_string_value(json_object_get(topic, "topic")));
+    print_mirror(json_object_get(topic, "mirror"));
     topic_sizes_show(json_object_get(topic, "partitions"));
     output_table(cli, json_object_get(topic, "partitions"), partitions);
     json_t *rows = json_object_get(topic, "configs");
@@ -377,6 +391,7 @@ static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
         offsets_of(cli, rk, batch, RD_KAFKA_OFFSET_END);
     json_t *sizes =
         topic_sizes_request(cli, batch->cluster, batch->topics, batch->n);
+    json_t *mirrors = links_of_topics(cli, batch->topics, batch->n);
     for (int k = 0; k < batch->n; k++) {
         const struct rd_kafka_metadata_topic *t = &batch->topics[k];
         json_t *rows = json_array();
@@ -390,6 +405,10 @@ static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
             json_pack("{s:s, s:o, s:O?}", "topic", t->topic, "partitions", rows,
                       "configs", json_object_get(configs, t->topic));
         topic_sizes_set(sizes, t->topic, 0, t->partition_cnt, topic);
+        json_t *mirror = json_object_get(mirrors, t->topic);
+        if (mirror != NULL) {
+            json_object_set(topic, "mirror", mirror);
+        }
         printf("%s",
                (first && k == 0) || cli_output(cli) == OUTPUT_JSON ? "" : "\n");
         print_description(cli, topic);
@@ -398,6 +417,7 @@ static int describe_batch(const struct cli *cli, rd_kafka_t *rk,
     rd_kafka_topic_partition_list_destroy(starts);
     rd_kafka_topic_partition_list_destroy(ends);
     json_decref(configs);
+    json_decref(mirrors);
     json_decref(sizes);
     return EXIT_DONE;
 }
