@@ -94,6 +94,32 @@ const struct alert alerts[] = {
      "{{ $labels.topic }}",
      "The dead-letter topic is missing, not enabled or not writable. The log "
      "of the source partition's leader has the cause."},
+    {"FlotillaLinkLags",
+     "max by (link) (flotilla_link_lag_seconds) > 300", "5m", "warning",
+     "Link {{ $labels.link }} is {{ $value | humanizeDuration }} behind its "
+     "source",
+     "A failover now would lose the records of that time. The link is paused, "
+     "too slow or cut off from its source; `flotilla link status` shows why."},
+    {"FlotillaLinkFaulted",
+     "sum by (link) (flotilla_link_partitions{state=\"faulted\"}) > 0", "1m",
+     "critical",
+     "Link {{ $labels.link }} has stopped copying {{ $value }} partitions",
+     "They do not recover automatically. `flotilla link status` has the "
+     "cause, and `flotilla link rebuild` copies a topic again."},
+    {"FlotillaLinkNotSyncing",
+     "max by (link) (flotilla_link_sync_age_seconds) > 300", "5m", "warning",
+     "Link {{ $labels.link }} has not synced topics and group offsets for "
+     "{{ $value | humanizeDuration }}",
+     "The controller cannot reach or log in to the source. `flotilla link "
+     "status` has the error."},
+    {"FlotillaLinkSkippedRecords",
+     "sum by (link) (flotilla_link_skipped_offsets) - "
+     "sum by (link) (flotilla_link_skipped_offsets offset 1h) > 0", "5m",
+     "warning",
+     "The source of link {{ $labels.link }} deleted {{ $value }} offsets "
+     "before they were copied",
+     "Consumers of the mirror never see those records. Raise the source's "
+     "retention, or reduce the link's lag."},
 };
 /* clang-format on */
 const int n_alerts = (int)(sizeof alerts / sizeof alerts[0]);

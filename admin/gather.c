@@ -24,9 +24,15 @@ struct disk_look {
 
 /* How far a shard has come. */
 struct shard_place {
-    enum { STAGE_GROUPS, STAGE_TOPICS, STAGE_LEADERLESS, STAGE_LAGS } stage;
+    enum {
+        STAGE_GROUPS,
+        STAGE_TOPICS,
+        STAGE_LEADERLESS,
+        STAGE_LINKS,
+        STAGE_LAGS
+    } stage;
     uint32_t group;
-    struct topics_place topics, leaderless;
+    struct topics_place topics, leaderless, links;
 };
 
 struct gathering {
@@ -165,6 +171,7 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
             certificates_number(front_certificates(s->broker), i);
     }
     n->is_controller = broker_controller(s->broker) == broker_node(s->broker);
+    link_stats_begin(&n->links, s);
 }
 
 static void add_shard(struct env_post *post);
@@ -214,6 +221,9 @@ static bool add_more(struct gathering *g, struct broker_shard *s)
         case STAGE_LEADERLESS:
             done = g->shard != 0 ||
                    topics_count_leaderless(&n->leaderless, s, &at->leaderless);
+            break;
+        case STAGE_LINKS:
+            done = link_stats_add(&n->links, s, &at->links);
             break;
         case STAGE_LAGS:
             return !lags_add(&n->lags, s);
@@ -333,6 +343,7 @@ void broker_stats_free(struct broker_stats *n)
     if (n != NULL) {
         net_stats_free(n->net);
         lags_free(&n->lags);
+        link_stats_free(&n->links);
         topics_free(&n->topics);
         mem_free(n);
     }

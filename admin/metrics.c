@@ -514,6 +514,26 @@ const struct metric metrics[] = {
      "Partitions omitted from the share group metrics because there are too "
      "many, or their leader did not respond. Their topic's totals are omitted "
      "too.", queue_metric_left_out},
+    {"flotilla_link_lag_records", GAUGE, {"link", "topic"}, "sum",
+     "Lag of cluster links",
+     "Offsets that the mirror partitions led here lack, as of the source's "
+     "last response. Absent while that is unknown.", link_metric_lag_records},
+    {"flotilla_link_lag_seconds", GAUGE, {"link", "topic"}, "max",
+     "Time that cluster links are behind",
+     "Longest time since a mirror partition led here had all of the source's "
+     "records. It also grows while the link is paused or the source is "
+     "unreachable.", link_metric_lag_seconds},
+    {"flotilla_link_partitions", GAUGE, {"link", "state"}, "sum",
+     "Mirror partitions by state",
+     "Mirror partitions led here, by state: mirroring, paused, unavailable or "
+     "faulted.", link_metric_partitions},
+    {"flotilla_link_skipped_offsets", GAUGE, {"link", "topic"}, "sum", NULL,
+     "Offsets that the source deleted before they were copied, in the mirror "
+     "partitions led here.", link_metric_skipped},
+    {"flotilla_link_sync_age_seconds", GAUGE, {"link"}, "max", NULL,
+     "Time since a link last synced topics, settings and group offsets. The "
+     "controller reports it, unless the link is paused or stopped.",
+     link_metric_sync_age},
 
     {"flotilla_wal_flush_seconds", HISTOGRAM, {0}, EACH,
      "WAL fsync latency",

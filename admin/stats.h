@@ -3,6 +3,7 @@
 #define ADMIN_STATS_H
 
 #include "admin/lag.h"
+#include "admin/link_stats.h"
 #include "admin/topics.h"
 #include "base/env/env.h"
 #include "broker/health.h"
@@ -27,6 +28,7 @@ struct broker_stats {
     struct partition_shard_stats partitions;
     struct topics topics;
     struct lags lags;
+    struct link_stats links;
     uint64_t leaderless; /* of the whole cluster, as this broker knows */
     /* the file system of the data */
     uint64_t disk_bytes, disk_available;

@@ -74,8 +74,7 @@ static void traffic_add(struct topic_row *row,
 }
 
 /* ---- a part in each turn ------------------------------------------------- */
-/* The topic whose turn it is; NULL: there is none left. */
-static const struct image_topic *place_topic(const struct broker_shard *s,
+const struct image_topic *topics_place_topic(const struct broker_shard *s,
                                              struct topics_place *at)
 {
     const struct image_topic *const *topics = NULL;
@@ -165,7 +164,7 @@ bool topics_add(struct topics *t, struct broker_shard *s,
                 struct topics_place *at)
 {
     for (int left = PARTITIONS_AT_ONCE; left > 0; left -= TOPIC_WORK) {
-        const struct image_topic *topic = place_topic(s, at);
+        const struct image_topic *topic = topics_place_topic(s, at);
         if (topic == NULL) {
             return true;
         }
@@ -191,7 +190,7 @@ bool topics_count_leaderless(uint64_t *leaderless, const struct broker_shard *s,
                              struct topics_place *at)
 {
     for (int left = PARTITIONS_AT_ONCE; left > 0; left -= TOPIC_WORK) {
-        const struct image_topic *topic = place_topic(s, at);
+        const struct image_topic *topic = topics_place_topic(s, at);
         if (topic == NULL) {
             return true;
         }

@@ -50,6 +50,9 @@ struct topics_place {
     size_t n_led;                  /* rows of `led` */
     const char *led_name;
 };
+/* The topic at which a walk continues, or NULL after the last one. */
+const struct image_topic *topics_place_topic(const struct broker_shard *s,
+                                             struct topics_place *at);
 /* Adds the next of the shard's replicas. True when that was all. On its thread.
  */
 bool topics_add(struct topics *topics, struct broker_shard *s,

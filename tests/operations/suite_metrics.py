@@ -5,13 +5,14 @@ the suite. Brokers of its own."""
 import contextlib
 import glob
 import http.client
+import json
 import os
 import resource
 import time
 
 import delayed_end
 import messages
-from harness import expect, free_ports, run, until
+from harness import comes_to, expect, free_ports, run, until
 from suite_monitoring import Monitoring
 from suite_wire import batch
 
@@ -58,6 +59,7 @@ class Metrics(Monitoring):
                 check("a share group", self.queue)
                 check("the age of an open transaction", self.transaction)
                 check("HTTP requests", self.rest)
+                check("a cluster link", self.mirror)
                 check("no metric is left out", self.complete)
         finally:
             self.cluster.stop()
@@ -340,6 +342,47 @@ class Metrics(Monitoring):
         for client in clients:
             client.close()
         self.agree(1, lambda: {"flotilla_http_connections": 0})
+
+    def mirror(self):
+        def series(name, label="mirrored"):
+            return ("flotilla_link_" + name, "east", label)
+
+        def agree(witness):
+            led = comes_to(lambda: self.partitions("mirrored")[0], lambda p: p["leader_id"] > 0)
+            self.agree(led["leader_id"], witness)
+
+        before = time.monotonic()
+        with self.link() as source:
+            source.call("produce mirrored", stdin=b"x\n")
+            self.tool("consume", "mirrored", "-n", "1")
+            agree(lambda: {series("partitions", "mirroring"): 1, series("lag_seconds"): 0})
+            controller = next(n for n in NODES if self.metrics(n)[("flotilla_controller",)])
+            age = ("flotilla_link_sync_age_seconds", "east")
+            self.agree(controller, lambda: {age: (1, time.monotonic() - before)})
+            self.tool("link", "pause", "east")
+            agree(lambda: {
+                series("partitions", "paused"): 1,
+                series("lag_seconds"): (1, time.monotonic() - before),
+            })  # fmt: skip
+            source.call("produce mirrored", stdin=b"x\n" * 7)
+            source.call("topic trim mirrored --before end --yes")
+            # The quota lets the link copy one of these batches every ten seconds.
+            for _ in range(5):
+                source.call("produce mirrored", stdin=os.urandom(400000).hex().encode())
+            source.call("quota set --client-id slow consumer_byte_rate=100000")
+            settings = "-c", "client.id=slow", "-c", "fetch.max.bytes=65536"
+            self.tool("link", "update", "east", *settings)
+            self.tool("link", "resume", "east")
+
+            def missing():
+                described = json.loads(self.tool("topic", "describe", "mirrored", "-o", "json"))
+                return max(13 - described["partitions"][0]["end"], 1)
+
+            agree(lambda: {series("skipped_offsets"): 7, series("lag_records"): missing()})
+            source.call("quota set --client-id slow --unset consumer_byte_rate")
+            source.call("topic delete mirrored --yes")
+            self.tool("link", "update", "east", "--unset", "client.id")
+            agree(lambda: {series("partitions", "faulted"): 1})
 
     def complete(self):
         lines = [line for n in NODES for line in self.get(n, "/metrics")[1].splitlines()]

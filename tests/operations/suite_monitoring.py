@@ -1,6 +1,7 @@
 """What monitoring and probes are told over HTTP is true: counters are what a
 client counted, lag is what the group has not read, and a broker is ready when
 its replicas are. Brokers of its own."""
+import contextlib
 import http.client
 import json
 import os
@@ -14,6 +15,7 @@ import urllib.parse
 import fetch
 import messages
 from harness import Cluster, die_with_parent, expect, run, until
+from members import Members
 
 SAMPLE = re.compile(r'([a-z_]+)(?:\{(.*)\})? (\S+)')
 LABEL = re.compile(r'([a-z]+)="((?:[^"\\]|\\.)*)"')
@@ -130,8 +132,9 @@ class Monitoring:
                 check("a group's lag in records and seconds", self.lag)
                 check("ready when all replicas are in sync", self.ready)
                 if self.full:
-                    check("alerts of a killed broker, and no others",
-                          self.alerts)
+                    with self.link():  # for the dashboard's panels
+                        check("alerts of a killed broker, and no others",
+                              self.alerts)
                     check("10,000 partitions", self.many)
                     check("scraping them holds no producer up", self.unhindered)
         finally:
@@ -167,6 +170,20 @@ class Monitoring:
     def tool(self, *args, timeout=120, stdin=None):
         return run([self.cluster.binary, *args, "-b", self.cluster.bootstrap],
                    timeout, stdin=stdin)
+
+    @contextlib.contextmanager
+    def link(self):
+        """The link `east` mirrors the topic `mirrored` from the broker that this yields."""
+        source = Members(os.path.dirname(self.cluster.binary), 1, self.port + 24,
+                         ["admin.listener=", "http.listener="])
+        source.start()
+        try:
+            source.call("topic create mirrored -p 1")
+            self.tool("link", "create", "east", "--from", source.bootstrap, "--topics", "mirrored")
+            yield source
+            self.tool("link", "failover", "east", "--yes")
+        finally:
+            source.close(failed=False)
 
     def everywhere(self, *series, page="/metrics"):
         """The sum over all brokers."""
@@ -302,6 +319,8 @@ class Monitoring:
 
     # ---- a real Prometheus -------------------------------------------------
     def alerts(self):
+        # A share group, for the dashboard's panels.
+        self.tool("group", "reset-offsets", "queue", "--share", "-t", "lines", "--to", "end", "-y")
         prometheus = Prometheus(self.cluster.binary, self.port + 10, [
             "127.0.0.1:%d" % (self.port + i) for i in range(3)])
         load = subprocess.Popen(

@@ -65,6 +65,17 @@ static void add_queue(struct queues *q)
     q->left_out = 1;
 }
 
+static void add_link(struct link_stats *stats)
+{
+    struct link_row *link = &stats->links[stats->n_links++];
+    struct mirror_row *row = mem_alloc(sizeof *row);
+    *link = (struct link_row){
+        .name = "l", .partitions = {1, 2, 3, 4}, .sync_age_ms = 5};
+    *row = (struct mirror_row){
+        .topic = "t", .lag_ms = 6, .lag_records = 7, .skipped_offsets = 8};
+    HASH_ADD_STR(link->mirrors, topic, row);
+}
+
 /* Every number is something, so that nothing is told as 0 by mistake. */
 static struct broker_stats *some_numbers(void)
 {
@@ -100,6 +111,7 @@ static struct broker_stats *some_numbers(void)
     }
     add_lag(&n->lags);
     add_queue(&n->lags.queues);
+    add_link(&n->links);
     struct topic_row *topic = mem_zalloc(sizeof *topic);
     *topic = (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, .hh = {0}};
     HASH_ADD_KEYPTR(hh, n->topics.rows, topic->name, 1, topic);
