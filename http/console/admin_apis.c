@@ -12,6 +12,7 @@ static const struct admin_api {
     int16_t key, version;
 } admin_apis[] = {
     {API_ALTER_CLIENT_QUOTAS, 1},
+    {API_ALTER_LINK, 0},
     {API_ALTER_PARTITION_REASSIGNMENTS, 1},
     {API_ALTER_SHARE_GROUP_OFFSETS, 0},
     {API_ALTER_USER_SCRAM_CREDENTIALS, 0},
@@ -29,6 +30,7 @@ static const struct admin_api {
     {API_DESCRIBE_CLUSTER, 2},
     {API_DESCRIBE_CONFIGS, 4},
     {API_DESCRIBE_GROUPS, 6},
+    {API_DESCRIBE_LINKS, 0},
     {API_DESCRIBE_LOG_DIRS, 5},
     {API_DESCRIBE_PRODUCERS, 0},
     {API_DESCRIBE_QUORUM, 2},

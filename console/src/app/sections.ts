@@ -8,6 +8,8 @@ import { Moves } from "../pages/cluster/Moves";
 import { Overview } from "../pages/cluster/Overview";
 import { GroupPage } from "../pages/groups/GroupPage";
 import { Groups } from "../pages/groups/Groups";
+import { LinkPage } from "../pages/links/LinkPage";
+import { Links } from "../pages/links/Links";
 import { Acls } from "../pages/security/Acls";
 import { Audit } from "../pages/security/Audit";
 import { Quotas } from "../pages/security/Quotas";
@@ -42,6 +44,7 @@ export const SECTIONS: Section[] = [
     Detail: BrokerPage,
   },
   { path: "moves", title: "Moves", icon: "moves", Index: Moves },
+  { path: "links", title: "Links", icon: "links", Index: Links, Detail: LinkPage },
   { path: "clients", title: "Clients", icon: "clients", Index: Clients },
   { path: "users", title: "Users", icon: "user", heading: "Security", Index: Users },
   { path: "acls", title: "ACLs", icon: "lock", Index: Acls },

@@ -26,6 +26,7 @@ SCREENS = {
             "transactions",
             "brokers",
             "moves",
+            "links",
             "clients",
             "users",
             "acls",

@@ -4,13 +4,14 @@ import { byteRate, bytes, compact, count, plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { TOPIC } from "../../model/configs";
 import { readersOf, useGroups } from "../../model/groups";
+import { loadMirroringLink } from "../../model/links";
 import { totalRates } from "../../model/rates";
 import { loadTopics, recordCount, type Topic, useRanges } from "../../model/topics";
 import { usePartitionUsage } from "../../model/traffic";
 import { Button } from "../../ui/controls";
 import { openDialog } from "../../ui/Dialog";
-import { Card, Page, Stat, Stats, Tabs } from "../../ui/layout";
-import { Empty, Loaded } from "../../ui/status";
+import { Card, Name, Page, Stat, Stats, Tabs } from "../../ui/layout";
+import { Empty, Loaded, Notice } from "../../ui/status";
 import { FilteredTable } from "../../ui/Table";
 import { GROUP_COLUMNS, groupRow, NoGroups } from "../groups/Groups";
 import { Produce } from "../records/Produce";
@@ -61,6 +62,15 @@ function Totals({ topic }: { topic: Topic }) {
       />
     </Stats>
   );
+}
+
+function MirrorNotice({ topic }: { topic: string }) {
+  const link = useQuery(["mirror", topic], () => loadMirroringLink(topic), 5000).data;
+  return link ? (
+    <Notice tone="info" title="This topic is a read-only mirror.">
+      Its records come from the link <Name kind="links" name={link} />
+    </Notice>
+  ) : null;
 }
 
 function Readers({ topic }: { topic: string }) {
@@ -116,6 +126,7 @@ export function TopicPage({ name, tab = "records" }: { name: string; tab?: strin
         {() =>
           topic && (
             <>
+              <MirrorNotice topic={name} />
               <Totals topic={topic} />
               <Tabs base={["topics", name]} current={tab} tabs={TABS} />
               {tab === "records" && <Records key={topic.id} topic={topic} />}
