@@ -10,6 +10,7 @@ what the page says in prose:
     file NAME        save the block as a file
     output           the block is the exact output of the previous one
     run COMMAND      run this command first
+    destination      start a second cluster, `west` or `new`; the first is `east` or `old`
     start, stop, restart, join IDS    do this to these brokers first
     copy IDS         stop each broker, copy its folder to restore/, and start it again
     lose IDS         kill these brokers and delete their data
@@ -39,6 +40,7 @@ GETTING_STARTED = REPOSITORY / "docs/getting-started.md"
 CLUSTER = REPOSITORY / "docs/cluster.md"
 CLIENTS = ["Python", "Java", "Go", "Node.js"]
 SLOW = {"Java", "Go", "Node.js", "membership.md", "reassignment.md", "disks.md"}
+SLOW |= {"migration.md", "disaster-recovery.md"}
 SECURE_SECTION = "Try TLS and passwords"
 RECORDS = [b"order %d" % i for i in range(30)]
 
@@ -66,6 +68,7 @@ class Reader:
     def __init__(self, cluster, folder):
         self.cluster, self.folder = cluster, folder
         self.background = []
+        self.destination = None
         self.output = ""
         build = os.path.dirname(cluster.binary)
         (folder / "build").symlink_to(build)
@@ -76,6 +79,9 @@ class Reader:
         port = self.cluster.port
         addresses = {"localhost:9092": port, "localhost:9644": port + 30}
         addresses["localhost:8082"] = port + 31
+        if self.destination:
+            addresses |= dict.fromkeys(("east:9092", "old:9092"), port)
+            addresses |= dict.fromkeys(("west:9092", "new:9092"), self.destination.port)
         for node in (1, 2, 3):
             addresses[f"host{node}:9092"] = port + node - 1
             addresses[f"host{node}:9093"] = port + node + 2
@@ -129,6 +135,11 @@ class Reader:
         action, _, argument = directive.partition(" ")
         if action == "run":
             self.shell(argument)
+        elif action == "destination":
+            build = os.path.dirname(self.cluster.binary)
+            settings = "admin.listener=", "http.listener=", "offsets.topic.replication.factor=1"
+            self.destination = Members(build, 1, self.cluster.port + 34, settings)
+            self.destination.start()
         elif action in ("join", "start", "stop", "restart", "copy", "lose", "wipe"):
             for node in argument.split():
                 self.act(action, int(node))
@@ -149,6 +160,8 @@ class Reader:
                 self.shell(block.code)
 
     def close(self):
+        if self.destination:
+            self.destination.close(failed=True)
         for group in self.background:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(group, signal.SIGKILL)
