@@ -4,7 +4,9 @@ import re
 
 from manual import REPOSITORY, files
 
-LAYERS = "tools admin http net broker coordinator partition metadata raft auth config base".split()
+LAYERS = (
+    "tools admin http net link broker coordinator partition metadata raft auth config base".split()
+)
 
 
 def diagram():
