@@ -31,6 +31,10 @@ sim-queues: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief queues \
 	  deliveries=$$(($(N) * 500)) dead=$$(($(N) * 20))
 	@tests/sim/seeds.py $(B)/sim_main $$(($(SEED) + $(N))) $$(($(N) / 3)) brief gateway queues
+# Two linked clusters: N seeds from SEED on.
+.PHONY: sim-links
+sim-links: $(B)/sim_main
+	@$(B)/sim_main links $(SEED) $(N)
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \
 	  days=$$(($(SIM_SEEDS) * 94))e-4 \

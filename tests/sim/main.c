@@ -4,6 +4,8 @@
  *       of whole brokers (tests/sim/whole), cut down in what they do:
  *       chaos=SECONDS clients=NUMBER groups=0 admins=0 moves=0 keys=0
  *       transactions=0 without=FAULT,... brief gateway queues
+ *   sim_main links SEED [COUNT]
+ *       of two linked clusters (tests/sim/links)
  *   sim_main raft SEED [COUNT [WITHOUT]]
  *       of Raft groups alone, which is faster; without one of the guards of
  *       raft/core/guard.h when it is named by its number
@@ -22,6 +24,7 @@
 #include <string.h>
 
 #include "raft/core/guard.h"
+#include "tests/sim/links/links.h"
 #include "tests/sim/raft_cluster.h"
 #include "tests/sim/raft_random_impl.h"
 #include "tests/sim/whole/whole.h"
@@ -270,5 +273,8 @@ int main(int argc, char **argv)
     if (argc > 1 &&
         (strcmp(argv[1], "lab") == 0 || strcmp(argv[1], "change") == 0))
         return run_lab(argc, argv);
+    if (argc > 2 && strcmp(argv[1], "links") == 0)
+        return links_run(strtoull(argv[2], NULL, 10),
+                         argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
     return run_whole(argc, argv);
 }

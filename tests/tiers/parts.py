@@ -86,6 +86,8 @@ PARTS = [
          "{make} sim-gateway N=16", "{make} sim-gateway N=200"),
     Part("sim-queues", TEST, COMPUTE, "one-minute seeds with a share group",
          "{make} sim-queues N=12", "{make} sim-queues N=150"),
+    Part("sim-links", TEST, COMPUTE, "two linked clusters through promotion, failover and failback",
+         "{make} sim-links N=20", "{make} sim-links N=1000"),
     Part("sim-long", TEST, COMPUTE, "long seeds of whole brokers",
          SEEDS + "6 no-regressions", "{make} sim-ci"),
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",

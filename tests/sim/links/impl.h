@@ -1,0 +1,189 @@
+/* What the files of this folder share. The scenario is sequential: each call
+ * runs the simulator until it has its response, while faults continue. */
+#ifndef TESTS_SIM_LINKS_IMPL_H
+#define TESTS_SIM_LINKS_IMPL_H
+
+#include "base/arena.h"
+#include "broker/broker.h"
+#include "jepsen/support/random.h"
+#include "metadata/links/link_change.h"
+#include "partition/record/control_batch.h"
+#include "schema/apis.h"
+#include "tests/sim/sim_env.h"
+
+#define REGION_BROKERS 3
+#define TOPICS 2
+#define COMPACTED_TOPIC 1
+#define TOPIC_PARTITIONS 2
+#define LOGS (TOPICS * TOPIC_PARTITIONS)
+#define LOG_OFFSETS 4096
+#define GROUP "readers"
+#define WRITERS 3 /* the first is idempotent, the others transactional */
+/* No step may take longer, although the faults continue. */
+#define PATIENCE_NS (600 * SIM_S)
+
+/* ---- the model ----------------------------------------------------------- */
+enum outcome { OUTCOME_OPEN, OUTCOME_COMMITTED, OUTCOME_ABORTED };
+
+/* What was acknowledged at one offset. */
+struct cell {
+    int64_t value; /* unique; 0: a marker */
+    int64_t timestamp;
+    int key;
+    bool tombstone;
+    int writer;
+    enum outcome outcome;
+    int64_t marker; /* offset of its transaction's marker; else 0 */
+    bool optional;  /* compaction may have removed it */
+    uint32_t crc;   /* of the batch that begins here; else 0 */
+    int32_t epoch;  /* as first read from either cluster; -1 before */
+};
+
+struct model_log {
+    int topic, partition;
+    char renamed[64]; /* the topic's name after a failback; else empty */
+    bool exists;
+    int64_t start, end; /* `start` is the furthest that was ever requested */
+    int64_t group_offset;
+    struct cell cells[LOG_OFFSETS];
+};
+
+struct writer {
+    char transactional_id[24];
+    int64_t id;
+    int16_t epoch;
+    int32_t sequence[LOGS];
+};
+
+/* ---- the clusters -------------------------------------------------------- */
+struct site {
+    struct region *region;
+    struct sim_node *node;
+    struct broker *broker;
+    bool ready;
+    /* The scenario's connection to it. */
+    struct env_stream *stream;
+    bool connected;
+    struct buffer in;
+    uint8_t piece[16384];
+};
+
+struct region {
+    struct linked *world;
+    char name;
+    unsigned n_shards;
+    uint64_t settle_ms;
+    struct site sites[REGION_BROKERS];
+    int next_site;
+    struct uuid topic_ids[TOPICS];
+};
+
+enum tally {
+    TALLY_SECONDS,
+    TALLY_RECORDS,
+    TALLY_CHECKED,
+    TALLY_TRANSACTIONS,
+    TALLY_FAULTS,
+    TALLY_TRIMS,
+    TALLY_PAUSES,
+    TALLY_COMPACTED,
+    TALLY_SKIPPED,
+    TALLY_PROMOTIONS,
+    TALLY_FAILOVERS,
+    TALLY_ABORTED,
+    TALLY_IN_PLACE,
+    TALLY_TAILS,
+    TALLY_COUNT
+};
+
+struct linked {
+    struct sim *sim;
+    struct prng *rng;
+    struct sim_node *client;
+    struct arena arena; /* has the newest response */
+    struct region regions[2];
+    struct region *primary, *standby;
+    bool separated; /* no traffic passes between the regions */
+    uint64_t fault_gap_ms;
+    int round;
+    char link[24];
+    int64_t forks[LOGS]; /* of the last cutover */
+    int64_t last_value;
+    struct writer writers[WRITERS];
+    struct model_log logs[LOGS];
+    uint64_t *tallies;
+};
+
+#define EXPECT(w, condition, ...) \
+    ((condition) ? (void)0 : sim_fail((w)->sim, __VA_ARGS__))
+
+static inline const char *topic_name_of(int topic)
+{
+    return topic == COMPACTED_TOPIC ? "table" : "events";
+}
+
+static inline const char *log_name(const struct model_log *log)
+{
+    return log->renamed[0] != '\0' ? log->renamed : topic_name_of(log->topic);
+}
+
+/* regions.c */
+void regions_start(struct linked *w);
+void regions_separate(struct linked *w, bool separated);
+/* The newest metadata of a running broker; waits for one. */
+const struct image *region_image(struct region *r);
+/* Waits until every broker has had the newest metadata. */
+void region_await_metadata(struct region *r);
+
+/* calls.c */
+struct call {
+    int16_t api;
+    int version;
+    const void *request;
+    int16_t (*error_of)(const void *response);
+    int16_t allowed; /* an error that is no violation */
+};
+/* Defines API_error, a function for `error_of`. */
+#define ERROR_AT(api, field)                                     \
+    static int16_t api##_error(const void *response)             \
+    {                                                            \
+        return ((const struct api##_response *)response)->field; \
+    }
+/* Tries one broker after another, until the error is not a retriable one. The
+ * response is valid until the next call. */
+const void *region_call(struct region *r, struct call call);
+/* Lets some time pass in a loop that began at `since_ns`. */
+void keep_waiting(struct linked *w, uint64_t since_ns, const char *what);
+
+/* operator.c */
+void link_alter(struct linked *w, enum link_action action);
+/* Waits until all topics have this state. Sets `forks` if they have ended. */
+void link_await(struct linked *w, const char *state);
+
+/* load.c */
+void load_find_coordinators(struct region *r);
+void load_create_topic(struct linked *w, int topic, int n_partitions);
+void load_add_partition(struct linked *w, int topic);
+void load_start_writers(struct linked *w);
+void load_step(struct linked *w);
+void load_end_transactions(struct linked *w);
+void load_expect_rejection(struct linked *w, const struct model_log *log);
+
+/* check.c */
+struct bounds {
+    int64_t start, stable, end;
+};
+struct bounds log_bounds(struct region *r, const struct model_log *log);
+/* Compares what a read_committed consumer gets with the model. */
+void check_log(struct region *r, struct model_log *log);
+int64_t group_offset(struct region *r, const struct model_log *log);
+
+/* model.c */
+void model_append(struct linked *w, struct model_log *log, struct cell cell);
+void model_end_transaction(struct linked *w, struct model_log *log, int writer,
+                           bool commits);
+/* The log is cut at `fork`, and abort markers follow up to `end`. */
+void model_fail_over(struct linked *w, struct model_log *log, int64_t fork,
+                     int64_t end);
+
+#endif
