@@ -121,6 +121,10 @@ static int32_t last_batch_epoch(const struct partition *p)
     if (mirror_is_copying(&p->mirror)) {
         return partition_mirror_position(p).last_epoch;
     }
+    /* The other cluster may have skipped deleted records, and their epoch. */
+    if (p->log_start.v == p->end.v) {
+        return -1;
+    }
     return epochs_at(&p->epochs, (kafka_offset){p->end.v - 1});
 }
 

@@ -462,6 +462,19 @@ START_TEST(test_mirror__only_newer_metadata_begins_it_again)
 }
 END_TEST
 
+START_TEST(test_mirror__failback_does_not_validate_deleted_records)
+{
+    ADD(.n = 2, .epoch = 3);
+    ck_assert_int_eq(copy_next(), COPY_OK);
+    ck_assert_int_eq(COPY(.log_start = {30}), COPY_OK);
+    end_mirror();
+    set_goal(MIRROR_GOAL_COPY);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(position().phase, MIRROR_PHASE_COPYING);
+    ck_assert_int_eq(position().last_epoch, -1);
+}
+END_TEST
+
 static void check_all_copying(int64_t end, int32_t epoch)
 {
     sim_run_for(sim, 30 * SIM_S);
@@ -560,6 +573,7 @@ int main(void)
     tcase_add_test(tc,
                    test_mirror__compaction_keeps_markers_for_delete_retention);
     tcase_add_test(tc, test_mirror__counts_what_an_empty_mirror_missed);
+    tcase_add_test(tc, test_mirror__failback_does_not_validate_deleted_records);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
