@@ -59,3 +59,9 @@ bench-regions: all
 bench-queues: deps-foreign
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/queue_bench.py --build $(B) --scale $(SCALE) $(ARGS)
+
+# A cluster link beside MirrorMaker 2, and the failover of many partitions.
+.PHONY: bench-links
+bench-links: deps-foreign
+	@$(MAKE) --no-print-directory all
+	@python3 tests/bench/link_bench.py --build $(B) $(ARGS)
