@@ -130,7 +130,8 @@ static bool fail_by_tls(struct source_connection *c)
     if (why[0] != '\0') {
         source_connection_fail(
             c, ERR_REFUSED,
-            "failed the TLS handshake: %s. Check the link's ssl.* properties.",
+            "failed the TLS handshake: %s. A link's certificates and "
+            "truststore are in its own ssl.* properties.",
             why);
     }
     return why[0] != '\0';
