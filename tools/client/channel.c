@@ -21,6 +21,7 @@ struct channel {
     SSL_CTX *ctx; /* NULL: in plain text */
     SSL *ssl;     /* over memory: what it says goes out by send, which a peer
                    * that is gone does not end the process by */
+    size_t sent;  /* of the encrypted output, by channel_try_send */
 };
 
 /* ---- properties ---------------------------------------------------------- */
@@ -108,6 +109,83 @@ bool channel_receive(struct channel *c, void *to, size_t size)
         }
     }
     return true;
+}
+
+/* ---- without blocking ---------------------------------------------------- */
+static ssize_t try_send(int fd, struct iovec *pieces, int n)
+{
+    const struct msghdr message = {
+        .msg_iov = pieces,
+        .msg_iovlen = (size_t)(n < UIO_MAXIOV ? n : UIO_MAXIOV)};
+    ssize_t sent = sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+    return sent < 0 && errno == EAGAIN ? 0 : sent;
+}
+
+static ssize_t try_receive(int fd, void *to, size_t size)
+{
+    ssize_t got = recv(fd, to, size, MSG_DONTWAIT);
+    if (got < 0 && errno == EAGAIN) {
+        return 0;
+    }
+    return got > 0 ? got : -1;
+}
+
+bool channel_has_unsent(const struct channel *c)
+{
+    return c->ssl != NULL && BIO_ctrl_pending(SSL_get_wbio(c->ssl)) > 0;
+}
+
+ssize_t channel_try_send(struct channel *c, struct iovec *pieces, int n)
+{
+    if (c->ssl == NULL) {
+        return try_send(c->fd, pieces, n);
+    }
+    size_t taken = 0;
+    for (int i = 0; i < n; i++) {
+        size_t size;
+        if (!SSL_write_ex(c->ssl, pieces[i].iov_base, pieces[i].iov_len,
+                          &size)) {
+            return -1;
+        }
+        taken += size;
+    }
+    char *data;
+    BIO *out = SSL_get_wbio(c->ssl);
+    size_t size = (size_t)BIO_get_mem_data(out, &data);
+    struct iovec rest = {data + c->sent, size - c->sent};
+    ssize_t sent = try_send(c->fd, &rest, 1);
+    if (sent < 0) {
+        return -1;
+    }
+    c->sent += (size_t)sent;
+    if (c->sent == size) {
+        (void)BIO_reset(out);
+        c->sent = 0;
+    }
+    return (ssize_t)taken;
+}
+
+ssize_t channel_try_receive(struct channel *c, void *to, size_t size)
+{
+    if (c->ssl == NULL) {
+        return try_receive(c->fd, to, size);
+    }
+    size_t plain;
+    ERR_clear_error(); /* another connection's error would count as ours */
+    while (!SSL_read_ex(c->ssl, to, size, &plain)) {
+        char piece[16384];
+        if (SSL_get_error(c->ssl, 0) != SSL_ERROR_WANT_READ) {
+            return -1;
+        }
+        ssize_t got = try_receive(c->fd, piece, sizeof piece);
+        if (got <= 0) {
+            return got;
+        }
+        if (BIO_write(SSL_get_rbio(c->ssl), piece, (int)got) != got) {
+            return -1;
+        }
+    }
+    return (ssize_t)plain;
 }
 
 /* ---- TLS ----------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <sys/uio.h>
 
 #include "tools/cli/cli.h"
 
@@ -20,6 +21,13 @@ struct channel *channel_https_new(const struct cli *cli, int fd,
 void channel_free(struct channel *c);
 bool channel_send(struct channel *c, const void *p, size_t size);
 bool channel_receive(struct channel *c, void *to, size_t size);
+
+/* The same without blocking. They return the number of bytes, 0 if the socket
+ * is not ready, and -1 if the connection is closed or has failed. */
+ssize_t channel_try_send(struct channel *c, struct iovec *pieces, int n);
+ssize_t channel_try_receive(struct channel *c, void *to, size_t size);
+/* Whether encrypted bytes wait for a channel_try_send, which may be empty. */
+bool channel_has_unsent(const struct channel *c);
 
 /* The last value that -X gives a property. A command without -X has none. */
 const char *channel_property(const struct cli *cli, const char *key,

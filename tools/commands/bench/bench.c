@@ -7,22 +7,36 @@
 
 #include "tools/client/client.h"
 #include "tools/cli/progress.h"
+#include "tools/commands/bench/pre_encoded.h"
+#include "tools/commands/bench/produce_stats.h"
 
 #define POLL_MS 100
 #define LIBRARY_BYTES_MAX 1000000 /* its message.max.bytes */
 #define RECORD_OVERHEAD 1000
 #define TELLING_NS 100000000 /* reading that ends sooner has no rate */
-#define GAPS_MAX 4096
+#define DURATION_MAX_S (30 * 86400)
 #define SILENCE_MS 10000 /* a consumer that gets nothing for so long ends */
 
 const struct cli_option bench_produce_options[] = {
     CLI_CLIENT_OPTIONS,
     CLI_OUTPUT_OPTION,
-    {"records", 'n', "COUNT", "number of records (default 100000)"},
+    {"records", 'n', "COUNT",
+     "number of records (default 100000, or unlimited with --duration)"},
+    {"duration", 0, "SECONDS", "stop sending after this time"},
     {"size", 's', "BYTES", "size of each value (default 1024)"},
     {"rate", 'r', "PER-SECOND",
      "maximum records per second (default: unlimited)"},
     {"acks", 0, "0|1|all", "acknowledgements required (default all)"},
+    {"pre-encoded", 0, NULL,
+     "send one encoded batch repeatedly, using almost no CPU"},
+    {"batch-size", 0, "BYTES",
+     "with --pre-encoded: bytes of values per batch (default 16384)"},
+    {"max-request-size", 0, "BYTES",
+     "with --pre-encoded: bytes of batches per request (default 16777216)"},
+    {"connections", 0, "COUNT",
+     "with --pre-encoded: connections per broker (default 1)"},
+    {"in-flight", 0, "COUNT",
+     "with --pre-encoded: requests in flight per connection (default 5)"},
     CLI_WAIT_OPTION,
     {0}};
 
@@ -35,15 +49,18 @@ const struct cli_option bench_consume_options[] = {
 
 const char bench_produce_more[] =
     "Latency is measured from handing a record to the client until its\n"
-    "acknowledgement. Tune the client with -X, as in -X batch.size=262144.\n";
+    "acknowledgement. With --rate, it is measured from the time at which the\n"
+    "record should have been sent.\n"
+    "Tune the client with -X, as in -X batch.size=262144. With --pre-encoded,\n"
+    "only the TLS and SASL properties apply.\n"
+    "Examples:\n"
+    "  flotilla bench produce load --rate 5000 --duration 60\n"
+    "  flotilla bench produce load --pre-encoded --duration 60\n";
 
 struct load {
     const struct cli *cli;
-    int64_t wanted, acked, failed;
-    int64_t last_ack_ns, longest_gap_ns;
-    /* by partition, for those with a number below GAPS_MAX */
-    int64_t *partition_ack_ns, partition_gap_ns;
-    uint32_t *latencies_us; /* in the order of acknowledgement */
+    struct schedule schedule;
+    struct produce_stats *stats;
     rd_kafka_resp_err_t error;
     struct client_pace pace; /* of the records that are under way */
     struct progress progress;
@@ -56,12 +73,11 @@ int64_t bench_now_ns(void)
     return (int64_t)t.tv_sec * 1000000000 + t.tv_nsec;
 }
 
-static void gap(int64_t *last_ns, int64_t *longest_ns, int64_t now)
+void bench_progress_begin(struct progress *p, const struct cli *cli,
+                          int64_t records)
 {
-    if (*last_ns != 0 && now - *last_ns > *longest_ns) {
-        *longest_ns = now - *last_ns;
-    }
-    *last_ns = now;
+    progress_begin(p, records == SCHEDULE_UNLIMITED ? -1 : records, true,
+                   cli_output(cli) == OUTPUT_JSON);
 }
 
 static void on_acked(rd_kafka_t *rk, const rd_kafka_message_t *m, void *arg)
@@ -71,19 +87,11 @@ static void on_acked(rd_kafka_t *rk, const rd_kafka_message_t *m, void *arg)
     client_came(&load->pace);
     if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
         load->error = m->err;
-        load->failed++;
+        load->stats->failed++;
         return;
     }
-    int64_t now = bench_now_ns();
-    int64_t begun = (int64_t)(intptr_t)m->_private;
-    int64_t us = (now - begun) / 1000;
-    load->latencies_us[load->acked++] =
-        us > UINT32_MAX ? UINT32_MAX : (uint32_t)us;
-    gap(&load->last_ack_ns, &load->longest_gap_ns, now);
-    if (m->partition >= 0 && m->partition < GAPS_MAX) {
-        gap(&load->partition_ack_ns[m->partition], &load->partition_gap_ns,
-            now);
-    }
+    produce_stats_add(load->stats, m->partition, 1,
+                      (int64_t)(intptr_t)m->_private, bench_now_ns());
 }
 
 static int by_size(const void *a, const void *b)
@@ -122,45 +130,42 @@ void bench_allow_size(const struct cli *cli, rd_kafka_conf_t *conf, size_t size)
     }
 }
 
-static int stalled(const struct load *load)
-{
-    char what[128];
-    snprintf(what, sizeof what, "%lld records were acknowledged, but no more",
-             (long long)load->acked);
-    return client_no_answer(load->cli, what);
-}
-
 /* Also while the last records are on their way. */
 static int flush(struct load *load, rd_kafka_t *rk)
 {
     while (rd_kafka_flush(rk, POLL_MS) != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        progress_step(&load->progress, load->acked, load->acked);
+        progress_step(&load->progress, load->stats->acked, load->stats->acked);
         if (client_stalled(load->cli, &load->pace)) {
-            return stalled(load);
+            return produce_stats_stalled(load->stats, load->cli);
         }
     }
     return EXIT_DONE;
 }
 
 static int send_all(struct load *load, rd_kafka_t *rk, const char *value,
-                    size_t size, int64_t rate)
+                    size_t size)
 {
-    int64_t begun = bench_now_ns();
-    for (int64_t i = 0; i < load->wanted;) {
+    const struct schedule *schedule = &load->schedule;
+    for (int64_t i = 0; i < schedule->records;) {
         int64_t now = bench_now_ns();
-        if (rate > 0 && i > (now - begun) * rate / 1000000000) {
-            rd_kafka_poll(rk, 1);
+        if (now - schedule->start_ns >= schedule->duration_ns) {
+            break;
+        }
+        int64_t due_ns = schedule_due_ns(schedule, i, now);
+        if (due_ns > now) {
+            schedule_wait(due_ns);
+            rd_kafka_poll(rk, 0);
             continue;
         }
         rd_kafka_resp_err_t err = rd_kafka_producev(
             rk, RD_KAFKA_V_TOPIC(cli_argument(load->cli, 0)),
             RD_KAFKA_V_VALUE((void *)(uintptr_t)value, size),
-            RD_KAFKA_V_MSGFLAGS(0), RD_KAFKA_V_OPAQUE((void *)(intptr_t)now),
+            RD_KAFKA_V_MSGFLAGS(0), RD_KAFKA_V_OPAQUE((void *)(intptr_t)due_ns),
             RD_KAFKA_V_END);
         if (err == RD_KAFKA_RESP_ERR__QUEUE_FULL) {
             rd_kafka_poll(rk, 10);
             if (client_stalled(load->cli, &load->pace)) {
-                return stalled(load);
+                return produce_stats_stalled(load->stats, load->cli);
             }
             continue;
         }
@@ -172,49 +177,55 @@ static int send_all(struct load *load, rd_kafka_t *rk, const char *value,
         i++;
         client_due(&load->pace);
         rd_kafka_poll(rk, 0);
-        progress_step(&load->progress, load->acked, load->acked);
+        progress_step(&load->progress, load->stats->acked, load->stats->acked);
     }
     return EXIT_DONE;
 }
 
-static void report_produce(struct load *load, size_t size, double seconds)
+static int produce(struct load *load, rd_kafka_t *rk, size_t size)
 {
-    int64_t n = load->acked;
-    uint32_t *l = load->latencies_us;
-    double rate = (double)n / seconds;
-    double mb = rate * (double)size / 1e6;
-    bench_sort(l, n);
-    double p50 = bench_percentile(l, n, 50), p95 = bench_percentile(l, n, 95);
-    double p99 = bench_percentile(l, n, 99),
-           p999 = bench_percentile(l, n, 99.9);
-    double gap_ms = (double)load->longest_gap_ns / 1e6;
-    double partition_gap_ms = (double)load->partition_gap_ns / 1e6;
-    if (cli_output(load->cli) == OUTPUT_JSON) {
-        printf(
-            "{\"records\":%lld,\"failed\":%lld,\"seconds\":%.3f,"
-            "\"records_per_second\":%.0f,\"mb_per_second\":%.2f,"
-            "\"p50_ms\":%.3f,\"p95_ms\":%.3f,\"p99_ms\":%.3f,"
-            "\"p99_9_ms\":%.3f,\"longest_gap_ms\":%.3f,"
-            "\"longest_partition_gap_ms\":%.3f}\n",
-            (long long)n, (long long)load->failed, seconds, rate, mb, p50, p95,
-            p99, p999, gap_ms, partition_gap_ms);
-        return;
+    const struct cli *cli = load->cli;
+    char *value = bench_value(size);
+    load->stats = calloc(1, sizeof *load->stats);
+    if (load->schedule.rate > 0) {
+        schedule_watch(rd_kafka_queue_get_main(rk));
     }
-    printf(
-        "%lld records in %.2f s: %.0f records/s, %.1f MB/s\n"
-        "latency ms: p50 %.2f, p95 %.2f, p99 %.2f, p99.9 %.2f; longest "
-        "time between two acknowledgements %.1f, of any one partition %.1f\n",
-        (long long)n, seconds, rate, mb, p50, p95, p99, p999, gap_ms,
-        partition_gap_ms);
+    bench_progress_begin(&load->progress, cli, load->schedule.records);
+    load->schedule.start_ns = bench_now_ns();
+    int status = send_all(load, rk, value, size);
+    status = status == EXIT_DONE ? flush(load, rk) : status;
+    double seconds = (double)(bench_now_ns() - load->schedule.start_ns) / 1e9;
+    progress_end(&load->progress);
+    produce_stats_print(load->stats, cli, size, seconds);
+    if (status == EXIT_DONE && load->stats->failed > 0) {
+        status = client_fail_for(cli, client_cause(rk, load->error),
+                                 "Some records were not written to topic",
+                                 cli_argument(cli, 0), NULL);
+    }
+    client_free(rk);
+    free(load->stats);
+    if (!client_is_given_up()) { /* else records that are not sent have it */
+        free(value);
+    }
+    return status;
+}
+
+static struct schedule parse_schedule(const struct cli *cli)
+{
+    int64_t seconds = cli_number(cli, "duration", 0, 1, DURATION_MAX_S);
+    int64_t records = seconds > 0 ? SCHEDULE_UNLIMITED : 100000;
+    return (struct schedule){
+        .records = cli_number(cli, "records", records, 1, 1000000000),
+        .duration_ns =
+            seconds > 0 ? seconds * BENCH_SECOND_NS : SCHEDULE_UNLIMITED,
+        .rate = cli_number(cli, "rate", 0, 0, 100000000)};
 }
 
 int bench_produce_run(struct cli *cli)
 {
-    struct load load = {
-        .cli = cli,
-        .wanted = cli_number(cli, "records", 100000, 1, 1000000000)};
+    struct load load = {.cli = cli, .schedule = parse_schedule(cli)};
     size_t size = (size_t)cli_number(cli, "size", 1024, 1, 100000000);
-    int64_t rate = cli_number(cli, "rate", 0, 0, 100000000);
+    struct pre_encoded_options options = pre_encoded_parse(cli, size);
     rd_kafka_conf_t *conf = client_conf(cli);
     client_set_acks(cli, conf);
     bench_allow_size(cli, conf, size);
@@ -229,31 +240,11 @@ int bench_produce_run(struct cli *cli)
         return status;
     }
     rd_kafka_topic_destroy(topic);
-    char *value = bench_value(size);
-    load.latencies_us = calloc((size_t)load.wanted, sizeof(uint32_t));
-    load.partition_ack_ns = calloc(GAPS_MAX, sizeof(int64_t));
-    progress_begin(&load.progress, load.wanted, true,
-                   cli_output(cli) == OUTPUT_JSON);
-    int64_t begun = bench_now_ns();
-    status = send_all(&load, rk, value, size, rate);
-    status = status == EXIT_DONE ? flush(&load, rk) : status;
-    double seconds = (double)(bench_now_ns() - begun) / 1e9;
-    progress_end(&load.progress);
-    if (load.acked > 0) {
-        report_produce(&load, size, seconds);
-    }
-    if (status == EXIT_DONE && load.failed > 0) {
-        status = client_fail_for(cli, client_cause(rk, load.error),
-                                 "Some records were not written to topic",
-                                 cli_argument(cli, 0), NULL);
+    if (!cli_has(cli, "pre-encoded")) {
+        return produce(&load, rk, size);
     }
     client_free(rk);
-    free(load.latencies_us);
-    free(load.partition_ack_ns);
-    if (!client_is_given_up()) { /* else records that are not sent have it */
-        free(value);
-    }
-    return status;
+    return pre_encoded_run(cli, &options, &load.schedule);
 }
 
 int bench_assign(const struct cli *cli, rd_kafka_t *rk, int64_t offset, int *n)

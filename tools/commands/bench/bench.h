@@ -6,6 +6,7 @@
 #include <librdkafka/rdkafka.h>
 
 #include "tools/cli/cli.h"
+#include "tools/cli/progress.h"
 
 extern const struct cli_option bench_produce_options[];
 extern const struct cli_option bench_consume_options[];
@@ -17,7 +18,11 @@ int bench_latency_run(struct cli *cli);
 int bench_consume_run(struct cli *cli);
 
 /* ---- shared by the measurements ------------------------------------------ */
+#define BENCH_SECOND_NS INT64_C(1000000000)
 int64_t bench_now_ns(void);
+/* `records` may be SCHEDULE_UNLIMITED. */
+void bench_progress_begin(struct progress *p, const struct cli *cli,
+                          int64_t records);
 /* Microseconds, ascending. */
 void bench_sort(uint32_t *latencies, int64_t n);
 /* In milliseconds; `sorted` has at least one. */

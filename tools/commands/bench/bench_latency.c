@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tools/commands/bench/bench.h"
+#include "tools/commands/bench/schedule.h"
 #include "tools/client/client.h"
 #include "tools/cli/progress.h"
 
@@ -18,7 +19,8 @@ const struct cli_option bench_latency_options[] = {
     CLI_WAIT_OPTION,
     {0}};
 const char bench_latency_more[] =
-    "The producer does not linger (-X linger.ms=N changes that).\n";
+    "Latency is measured from the time at which a record should have been\n"
+    "sent. The producer does not linger (-X linger.ms=N changes that).\n";
 
 /* What every record begins with. */
 struct stamp {
@@ -36,7 +38,7 @@ struct run {
     rd_kafka_t *producer, *consumer;
     uint64_t id;
     int64_t wanted, failed;
-    int64_t *sent_ns; /* by number */
+    struct schedule schedule;
     struct series acked, consumed;
     rd_kafka_resp_err_t error;
     struct client_pace pace; /* each record is due twice */
@@ -44,7 +46,8 @@ struct run {
 
 static void note(struct run *run, struct series *series, int64_t number)
 {
-    int64_t us = (bench_now_ns() - run->sent_ns[number]) / 1000;
+    int64_t now = bench_now_ns();
+    int64_t us = (now - schedule_due_ns(&run->schedule, number, now)) / 1000;
     client_came(&run->pace);
     if (series->n < run->wanted) {
         series->us[series->n++] = us > UINT32_MAX ? UINT32_MAX : (uint32_t)us;
@@ -68,12 +71,12 @@ static void on_acked(rd_kafka_t *rk, const rd_kafka_message_t *m, void *arg)
     }
 }
 
-static void take(struct run *run, int timeout_ms)
+static bool take(struct run *run)
 {
-    rd_kafka_message_t *m = rd_kafka_consumer_poll(run->consumer, timeout_ms);
+    rd_kafka_message_t *m = rd_kafka_consumer_poll(run->consumer, 0);
     struct stamp stamp;
     if (m == NULL) {
-        return;
+        return false;
     }
     if (m->err == RD_KAFKA_RESP_ERR_NO_ERROR && m->len >= sizeof stamp) {
         memcpy(&stamp, m->payload, sizeof stamp);
@@ -83,13 +86,13 @@ static void take(struct run *run, int timeout_ms)
         }
     }
     rd_kafka_message_destroy(m);
+    return true;
 }
 
 static int send_one(struct run *run, int64_t number, char *value, size_t size)
 {
     struct stamp stamp = {.run = run->id, .number = number};
     memcpy(value, &stamp, sizeof stamp);
-    run->sent_ns[number] = bench_now_ns();
     rd_kafka_resp_err_t err = rd_kafka_producev(
         run->producer, RD_KAFKA_V_TOPIC(cli_argument(run->cli, 0)),
         RD_KAFKA_V_VALUE(value, size), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
@@ -131,11 +134,13 @@ static int warm_up(struct run *run)
                                  cli_argument(run->cli, 0), NULL);
 }
 
-static int wait_on(struct run *run, int timeout_ms)
+static int wait_on(struct run *run, int64_t until_ns)
 {
     char what[128];
-    take(run, timeout_ms);
-    rd_kafka_poll(run->producer, 0);
+    int acks = rd_kafka_poll(run->producer, 0);
+    if (!take(run) && acks == 0) {
+        schedule_wait(until_ns);
+    }
     if (!client_stalled(run->cli, &run->pace)) {
         return EXIT_DONE;
     }
@@ -151,18 +156,22 @@ static int drive(struct run *run, size_t size, int64_t rate)
     struct progress progress;
     progress_begin(&progress, run->wanted, true,
                    cli_output(run->cli) == OUTPUT_JSON);
-    int64_t begun = bench_now_ns();
+    schedule_watch(rd_kafka_queue_get_main(run->producer));
+    schedule_watch(rd_kafka_queue_get_consumer(run->consumer));
+    run->schedule = (struct schedule){.rate = rate, .start_ns = bench_now_ns()};
     int status = EXIT_DONE;
     for (int64_t i = 0; i < run->wanted && status == EXIT_DONE;) {
-        if (i * 1000000000 / rate > bench_now_ns() - begun) {
-            status = wait_on(run, 0);
+        int64_t now = bench_now_ns();
+        int64_t due_ns = schedule_due_ns(&run->schedule, i, now);
+        if (due_ns > now) {
+            status = wait_on(run, due_ns);
             progress_step(&progress, run->consumed.n, run->consumed.n);
             continue;
         }
         status = send_one(run, i++, value, size);
     }
     while (status == EXIT_DONE && run->pace.pending > 0) {
-        status = wait_on(run, 1);
+        status = wait_on(run, SCHEDULE_UNLIMITED);
     }
     progress_end(&progress);
     free(value);
@@ -276,7 +285,6 @@ int bench_latency_run(struct cli *cli)
     run.producer = status == EXIT_DONE ? make_producer(&run, size) : NULL;
     if (run.producer != NULL) {
         size_t n = (size_t)run.wanted;
-        run.sent_ns = calloc(n, sizeof *run.sent_ns);
         run.acked.us = calloc(n, sizeof(uint32_t));
         run.consumed.us = calloc(n, sizeof(uint32_t));
         status = warm_up(&run);
@@ -287,7 +295,6 @@ int bench_latency_run(struct cli *cli)
             status = report(&run);
         }
         client_free(run.producer);
-        free(run.sent_ns);
         free(run.acked.us);
         free(run.consumed.us);
     }

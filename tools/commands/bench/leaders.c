@@ -1,0 +1,113 @@
+#include "tools/commands/bench/leaders.h"
+
+#include "base/kafka_error.h"
+#include "base/mem.h"
+#include "schema/apis.h"
+#include "schema/metadata.h"
+#include "tools/client/client.h"
+
+#define METADATA_VERSION 7 /* Kafka 2.1 and later */
+
+static struct leader *find(struct leaders *l, int32_t id)
+{
+    for (uint32_t i = 0; i < l->n_brokers; i++) {
+        if (l->brokers[i].id == id) {
+            return &l->brokers[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_broker(struct leaders *l,
+                       const struct metadata_response_broker *broker)
+{
+    struct leader *leader = find(l, broker->node_id);
+    if (leader == NULL && l->n_brokers < LEADERS_MAX) {
+        leader = &l->brokers[l->n_brokers++];
+        leader->id = broker->node_id;
+    }
+    if (leader != NULL) {
+        char host[LIMIT_ADDRESS];
+        snprintf(host, sizeof host, "%.*s", (int)broker->host.n,
+                 broker->host.p);
+        address_write(host, broker->port, leader->address);
+    }
+}
+
+static bool assign(struct leaders *l,
+                   const struct metadata_response_topic *topic)
+{
+    if (l->n_partitions == 0) {
+        l->n_partitions = topic->n_partitions;
+    }
+    for (uint32_t i = 0; i < l->n_brokers; i++) {
+        l->brokers[i].n_partitions = 0;
+    }
+    int32_t led = 0;
+    for (int32_t i = 0; i < topic->n_partitions; i++) {
+        int32_t index = topic->partitions[i].partition_index;
+        struct leader *leader = find(l, topic->partitions[i].leader_id);
+        if (leader != NULL && index >= 0 && index < l->n_partitions) {
+            size_t n = (size_t)++leader->n_partitions;
+            leader->partitions =
+                mem_realloc(leader->partitions, n * sizeof index);
+            leader->partitions[n - 1] = index;
+            led++;
+        }
+    }
+    return led > 0 && led == l->n_partitions;
+}
+
+/* The bootstrap servers may be down by now, so all known brokers follow. */
+static const char *addresses(const struct leaders *l, const struct cli *cli,
+                             struct arena *arena)
+{
+    const char *list = client_addresses(cli);
+    for (uint32_t i = 0; i < l->n_brokers; i++) {
+        if (strstr(list, l->brokers[i].address) == NULL) {
+            list = arena_printf(arena, "%s,%s", list, l->brokers[i].address);
+        }
+    }
+    return list;
+}
+
+bool leaders_refresh(struct leaders *l, const struct cli *cli,
+                     const char *topic, int timeout_ms, char *why,
+                     size_t why_size)
+{
+    struct arena arena;
+    arena_init(&arena, WIRE_CALL_ANSWER_MAX);
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = addresses(l, cli, &arena),
+                                   .timeout_ms = timeout_ms,
+                                   .api = API_METADATA,
+                                   .version = METADATA_VERSION,
+                                   .kept = &l->connection};
+    struct metadata_request_topic wanted = {.name = wire_str_of(topic)};
+    const struct metadata_request in = {.topics = &wanted, .n_topics = 1};
+    struct metadata_response out;
+    void *frame;
+    bool complete = false;
+    if (wire_call(&call, &in, &arena, &out, &frame, why, why_size) &&
+        out.n_topics == 1) {
+        for (int32_t i = 0; i < out.n_brokers; i++) {
+            add_broker(l, &out.brokers[i]);
+        }
+        int16_t error = out.topics->error_code;
+        complete = error == KAFKA_NONE && assign(l, out.topics);
+        snprintf(why, why_size, "%s",
+                 error != KAFKA_NONE ? kafka_error_name(error)
+                                     : "a partition has no leader");
+    }
+    mem_free(frame);
+    arena_free(&arena);
+    return complete;
+}
+
+void leaders_free(struct leaders *l)
+{
+    for (uint32_t i = 0; i < l->n_brokers; i++) {
+        mem_free(l->brokers[i].partitions);
+    }
+    wire_kept_close(&l->connection);
+}

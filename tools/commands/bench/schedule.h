@@ -1,0 +1,34 @@
+/* When the records of a benchmark are due, and waiting for that time.
+ *
+ * With a rate, a record's due time depends only on its number. Latency counts
+ * from that time, so a stall also shows in the records that it kept the client
+ * from sending. Main thread only. */
+#ifndef TOOLS_COMMANDS_BENCH_SCHEDULE_H
+#define TOOLS_COMMANDS_BENCH_SCHEDULE_H
+
+#include <librdkafka/rdkafka.h>
+#include <poll.h>
+#include <stdint.h>
+
+#define SCHEDULE_UNLIMITED INT64_MAX
+
+struct schedule {
+    int64_t records, duration_ns; /* either may be SCHEDULE_UNLIMITED */
+    int64_t rate;                 /* records per second; 0: unlimited */
+    int64_t start_ns;
+};
+
+/* Without a rate, every record is due at `now_ns`. */
+int64_t schedule_due_ns(const struct schedule *s, int64_t record,
+                        int64_t now_ns);
+/* Polls until `until_ns`, or for a tenth of a second if that is sooner. */
+void schedule_poll(struct pollfd *fds, size_t n, int64_t until_ns);
+
+/* librdkafka's own waits have a resolution of a millisecond and cover only one
+ * client. This wait is precise, and ends when any watched queue gets an event.
+ * The caller must have emptied these queues. */
+void schedule_wait(int64_t until_ns);
+/* Takes over the reference to the queue. */
+void schedule_watch(rd_kafka_queue_t *queue);
+
+#endif
