@@ -1,16 +1,23 @@
 # Figures of this machine. SYSTEMS=all measures Apache Kafka and NATS beside
 # it, taking turns (NATS needs Go); ROWS=text takes the rows with it in the name;
-# TOGETHER=1 warms each system once and keeps them all up.
+# TOGETHER=1 warms each system once and keeps them all up. tests/bench/README.md
+# has the other options.
 .PHONY: bench
-SYSTEMS ?= flotilla
+SYSTEMS ?= flotilla,baseline
 ROUNDS_BENCH ?= 3
 ROWS ?=
 SCALE ?= 1.0
 bench: deps-foreign
-	@$(MAKE) --no-print-directory all
+	@$(MAKE) --no-print-directory all $(B)/bench/baseline
 	@python3 tests/bench/bench.py --build $(B) --rounds $(ROUNDS_BENCH) \
 	  --systems $(SYSTEMS) --only "$(ROWS)" --scale $(SCALE) \
-	  $(if $(TOGETHER),--together)
+	  $(if $(TOGETHER),--together) $(ARGS)
+
+$(B)/bench/baseline: $(patsubst %.c,$(B)/%.o,$(call sources,tests/bench/baseline)) \
+    $(B)/libflotilla.a $(RAFT_A)
+	@mkdir -p $(@D)
+	@echo "  LINK $@"
+	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS)
 
 # What moving partitions costs: its speed beside a synced cp, the time left that is
 # told at half way, and the latency of producers meanwhile.

@@ -5,7 +5,7 @@ systems take turns: in every round, one after the other, each is started, does
 all rows and is stopped; with --together all are started and warmed once, and
 stay up, so that turns follow each other closely. Figures are medians over the
 rounds; brokers' CPU is user and system time of all three for a GB produced,
-settling included.
+settling included. The rows that are bounded by time come last (timed/).
 
   tests/bench/bench.py [--rounds 3] [--together] [--systems flotilla,kafka,nats]
                        [--only TEXT] [--scale 1.0] [--out FOLDER]
@@ -26,6 +26,7 @@ import loads  # noqa: E402
 import report  # noqa: E402
 import rows as rows_of  # noqa: E402
 import systems  # noqa: E402
+from timed.runner import Runner  # noqa: E402
 
 TICKS = os.sysconf("SC_CLK_TCK")
 WARM_UP = 500000  # records of 1 KiB a run
@@ -57,8 +58,9 @@ def is_steady(rates):
 
 
 def rows_for(name, rows):
-    """An earlier release takes the rows of today's."""
-    return [r for r in rows if name.replace("release", "flotilla") in r.systems]
+    """Another Flotilla binary takes the rows of today's."""
+    name = "flotilla" if name in ("release", "other") else name
+    return [r for r in rows if name in r.systems]
 
 
 def can_repeat(row):
@@ -67,7 +69,9 @@ def can_repeat(row):
 
 
 class Bench:
-    def __init__(self, options):
+    def __init__(self, options, rows):
+        self.rows = rows
+        self.failures = []
         self.options = options
         self.driver = loads.Driver(options)
         self.results = {}  # (row, system, client) -> list of dicts
@@ -80,6 +84,7 @@ class Bench:
                 "%s %.4g" % (title, figures[key])
                 for key, title in report.FIGURES
                 if figures.get(key) is not None)), flush=True)
+        report.write(self.options.out, self.results, self.rows)
 
     def produce(self, cluster, row, client):
         """Also of what is read meanwhile (kind "tail")."""
@@ -219,7 +224,7 @@ class Bench:
                     self.row(clusters[name], row)
 
 
-def main():
+def argument_parser():
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("--build", default="build")
@@ -227,23 +232,48 @@ def main():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--together", action="store_true",
                         help="the systems stay up between their turns")
-    parser.add_argument("--systems", default="flotilla",
+    parser.add_argument("--systems", default="flotilla,baseline",
                         help="of %s, or all" % ", ".join(systems.ALL))
     parser.add_argument("--only", default="", help="rows with this in the name")
     parser.add_argument("--scale", type=float, default=1.0,
                         help="factor on the number of records")
     parser.add_argument("--out", default="")
+    parser.add_argument("--other", metavar="BINARY",
+                        help="another Flotilla binary, as the system `other`")
+    timed = parser.add_argument_group("timed rows")
+    timed.add_argument("--seconds", type=int, default=5, help="of each run")
+    timed.add_argument("--warm-up", type=int, default=120, metavar="SECONDS",
+                       help="of load on Kafka before the first run")
+    timed.add_argument("--sustain", type=int, default=600, metavar="SECONDS",
+                       help="length of the row `sustained`")
+    timed.add_argument("--sweep-rounds", type=int, default=1)
+    timed.add_argument("--start-when", metavar="FILE",
+                       help="after the warm-up, wait until this file exists")
+    return parser
+
+
+def main():
+    parser = argument_parser()
     options = parser.parse_args()
-    names = (list(systems.ALL) if options.systems == "all"
-             else options.systems.split(","))
+    options.out = options.out or os.path.join(harness.ROOT, options.build,
+                                              "bench")
+    names = ([n for n in systems.ALL if n != "other"]
+             if options.systems == "all" else options.systems.split(","))
+    if options.other and "other" not in names:
+        names.append("other")
+    if "other" in names and not os.access(options.other or "", os.X_OK):
+        parser.error("the system `other` needs --other with a Flotilla binary")
     unknown = [n for n in names if n not in systems.ALL]
     if unknown:
         parser.error("no such system: " + ", ".join(unknown))
     rows = [r for r in rows_of.ROWS
             if any(re.search(part, r.name) for part in options.only.split("|"))]
+    if not options.only:
+        rows = [r for r in rows if r.kind != "sustained"]
     plain = {r.plain for r in rows}
     rows = [r for r in rows_of.ROWS if r in rows or r.name in plain]
-    once = [r.name for r in rows if not can_repeat(r)]
+    counted = [r for r in rows if not r.timed]
+    once = [r.name for r in counted if not can_repeat(r)]
     if options.together and once:
         parser.error("these rows need a new cluster for each round, so leave "
                      "out them or --together: " + "; ".join(once))
@@ -251,20 +281,24 @@ def main():
         row.records = int(row.records * options.scale)
         row.warm = int(row.warm * options.scale)
     systems.install(names, options.build)
-    bench = Bench(options)
+    python = harness.venv_python(options.build, ["matplotlib"])
+    bench = Bench(options, rows)
     try:
-        (bench.run_together if options.together else bench.run)(names, rows)
+        if counted:
+            run = bench.run_together if options.together else bench.run
+            run(names, counted)
+        Runner(bench, usage).run(names, [r for r in rows if r.timed])
     finally:
         if bench.results:
-            folder = options.out or os.path.join(harness.ROOT, options.build,
-                                                 "bench")
-            report.write(folder, bench.results, rows, options.build)
             print("\n" + report.table(bench.results, rows) + "\n")
             lines, met, missed = report.aims(bench.results, rows)
             print("\n".join(lines))
+            report.plot(options.out, rows, python)
             print("%d aims met, %d missed; %s has results.json, table.md and "
-                  "plots.svg" % (met, missed, folder))
-    return 0
+                  "the plots" % (met, missed, options.out))
+    for failure in bench.failures:
+        print("FAILED " + failure)
+    return 1 if bench.failures else 0
 
 
 if __name__ == "__main__":

@@ -25,7 +25,7 @@ class Driver:
         self.topics = 0
 
     # ---- topics and streams ----------------------------------------------
-    def make_topic(self, cluster, partitions):
+    def make_topic(self, cluster, partitions, config=()):
         """Waits for a cluster that is still starting."""
         self.topics += 1
         name = "bench-%d" % self.topics
@@ -37,7 +37,8 @@ class Driver:
             done = subprocess.run(
                 [self.flotilla, "topic", "create", name, "-p",
                  str(partitions), "-r", "3", "-b", cluster.bootstrap,
-                 "--if-not-exists", "--wait", "60"] + logs_in(cluster),
+                 "--if-not-exists", "--wait", "60"] + logs_in(cluster) +
+                ["--config=" + setting for setting in config],
                 stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)
             if done.returncode == 0:
                 return name

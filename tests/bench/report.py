@@ -10,7 +10,10 @@ FIGURES = [("rate", "records/s"), ("mb", "MB/s"), ("p50", "p50 ms"),
            ("p99", "p99 ms"), ("p99.9", "p99.9 ms"), ("gap", "gap ms"),
            ("first_ack", "first ack s"), ("settled", "settled ms"),
            ("takeover", "takeover s"), ("cpu", "CPU s/GB"),
-           ("written", "written/byte"), ("rss", "RSS MB")]
+           ("written", "written/byte"), ("writes", "device writes/MB"),
+           ("flushes", "flushes/MB"), ("rss", "RSS MB"),
+           ("last_to_first", "last/first rate")]
+MORE_IS_BETTER = ("rate", "last_to_first")
 
 
 def median(runs, figure):
@@ -26,15 +29,17 @@ def spread(runs, figure):
 
 
 def table(results, rows):
+    shown = [(figure, title) for figure, title in FIGURES if any(
+        median(runs, figure) is not None for runs in results.values())]
     lines = ["| load | system, client | runs | " +
-             " | ".join(title for _, title in FIGURES) + " |",
-             "|---|---|---|" + "---|" * len(FIGURES)]
+             " | ".join(title for _, title in shown) + " |",
+             "|---|---|---|" + "---|" * len(shown)]
     for row in rows:
         for (name, system, client), runs in results.items():
             if name != row.name:
                 continue
             cells = []
-            for figure, _ in FIGURES:
+            for figure, _ in shown:
                 m = median(runs, figure)
                 cells.append("" if m is None else "%.4g ±%.0f %%" % (
                     m, spread(runs, figure)))
@@ -51,9 +56,11 @@ def beside(results, row, figure, system):
     if system.startswith("="):
         return (median(results.get((system[1:], "flotilla", client), []),
                        figure), system[1:])
-    peer = "nats" if system.startswith("nats") else client
-    return (median(results.get((row.name, system, peer), []), figure),
-            system + "'s")
+    system, _, name = system.partition("=")
+    peer = ("nats" if system.startswith("nats") else
+            "own" if system == "baseline" else client)
+    return (median(results.get((name or row.name, system, peer), []), figure),
+            system + "'s" + (" in " + name if name not in ("", row.name) else ""))
 
 
 def tls_costs(results, row):
@@ -81,11 +88,12 @@ def aims(results, rows):
             if not a or not b:
                 continue
             ratio = a / b
-            ok = ratio >= factor if figure == "rate" else ratio <= factor
+            more = figure in MORE_IS_BETTER
+            ok = ratio >= factor if more else ratio <= factor
             met, missed = met + ok, missed + (not ok)
             lines.append("%-6s %-28s %-10s %.3g times %s (aim: %s %.3g)" % (
                 "met" if ok else "MISSED", row.name, figure, ratio, name,
-                "at least" if figure == "rate" else "at most", factor))
+                "at least" if more else "at most", factor))
         lines.extend(tls_costs(results, row))
     return lines, met, missed
 
@@ -99,6 +107,7 @@ data, out = json.load(open(sys.argv[1])), sys.argv[2]
 figures = [("rate", "records/s"), ("p99", "p99 ms"), ("cpu", "brokers' CPU s/GB"),
            ("rss", "resident MB, largest broker")]
 rows = [r for r in dict.fromkeys(d["row"] for d in data)
+        if not r.startswith("sweep")
         if any(d["row"] == r and d["median"].get("rate") for d in data)]
 if not rows:
     sys.exit()
@@ -123,8 +132,8 @@ fig.savefig(out)
 """
 
 
-def write(folder, results, rows, build):
-    """results.json, table.md and plots.svg."""
+def write(folder, results, rows):
+    """results.json and table.md."""
     os.makedirs(folder, exist_ok=True)
     data = [{"row": name, "system": system, "client": client, "runs": runs,
              "median": {f: median(runs, f) for f, _ in FIGURES},
@@ -137,7 +146,15 @@ def write(folder, results, rows, build):
     with open(os.path.join(folder, "table.md"), "w") as f:
         f.write(table(results, rows) + "\n\n" +
                 "".join("- %s\n" % line for line in lines))
-    python = harness.venv_python(build, ["matplotlib"])
+
+
+def plot(folder, rows, python):
+    """plots.svg and, after a sweep, sweep.svg."""
+    path = os.path.join(folder, "results.json")
+    if any(row.sweep for row in rows):
+        script = os.path.join(harness.ROOT, "tests", "bench", "timed", "plot.py")
+        subprocess.run([python, script, path, os.path.join(folder, "sweep.svg")],
+                       check=True, timeout=300)
     subprocess.run([python, "-c", PLOT, path,
                     os.path.join(folder, "plots.svg")], check=True,
                    timeout=300)

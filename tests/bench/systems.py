@@ -14,9 +14,11 @@ NATS_ROUTES = 3
 
 class Flotilla(harness.Cluster):
     name, wire = "flotilla", "kafka"
+    flush_delay = 2.1  # seconds until the last records are written to segments
 
     def __init__(self, options):
         super().__init__(options.build, port=options.port)
+        self.dir = self.data
 
     def start(self):
         super().start()
@@ -37,6 +39,15 @@ class Release(Flotilla):
         super().__init__(options)
         self.binary = os.path.join(harness.ROOT,
                                    release.release(options.build), "flotilla")
+
+
+class Other(Flotilla):
+    """The binary that --other names, driven by today's tool."""
+    name = "other"
+
+    def __init__(self, options):
+        super().__init__(options)
+        self.binary = os.path.abspath(options.other)
 
 
 class FlotillaTls(Flotilla):
@@ -78,19 +89,43 @@ class Processes:
         shutil.rmtree(self.dir, ignore_errors=True)
 
 
+class Baseline(Processes):
+    """The bare replicated log in baseline/. Each run starts its own nodes."""
+    name = wire = "baseline"
+
+    def __init__(self, options):
+        super().__init__(self.name)
+        self.binary = os.path.join(harness.ROOT, options.build, "bench",
+                                   "baseline")
+
+    def start(self):
+        pass
+
+
 class Kafka(kafka_peer.KafkaPeer):
     """Three KRaft brokers in combined mode, as Kafka's own files set them:
     no sync before the acknowledgement."""
     name, wire = "kafka", "kafka"
     machine = ("-Xmx1g", "-Xms1g", "-XX:+UseG1GC")
     more = ()
+    # By default, Kafka would delete files a minute later, during another run.
+    prompt_deletion = ("log.segment.delete.delay.ms=100",
+                       "log.initial.task.delay.ms=100",
+                       "log.retention.check.interval.ms=5000")
 
     def __init__(self, options):
-        super().__init__(options.build, 3, 27092, self.more,
+        super().__init__(options.build, 3, 27092,
+                         (*self.prompt_deletion, *self.more),
                          "flotilla-bench-%s-" % self.name)
 
     def start(self):
         self.begin()
+
+    def stop(self):
+        """A controlled shutdown of all brokers would wait for a quorum."""
+        for p in self.processes:
+            p.kill()
+        super().stop()
 
 
 class KafkaSync(Kafka):
@@ -180,8 +215,8 @@ class NatsSync(Nats):
     more = ", sync_interval: always"
 
 
-ALL = {s.name: s for s in (Flotilla, FlotillaTls, Release, Kafka, KafkaTls,
-                           KafkaSync, Nats, NatsSync)}
+ALL = {s.name: s for s in (Flotilla, FlotillaTls, Release, Other, Kafka,
+                           KafkaTls, KafkaSync, Nats, NatsSync, Baseline)}
 
 
 def install(names, build):
