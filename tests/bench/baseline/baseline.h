@@ -26,8 +26,8 @@ size_t receive_some(int fd, void *data, size_t size);
 
 /* Creates and fills the file, unless an earlier run did. */
 int open_log(const char *path);
-/* These run until the process is killed. A message has `size` bytes, and its
- * acknowledgement is one byte. */
+/* These stop with SIGSTOP when they are ready, and then run until killed. A
+ * message has `size` bytes, and its acknowledgement is one byte. */
 void run_leader(int file, const int *followers, const int *clients,
                 size_t n_clients, size_t size);
 void run_follower(int file, int leader);

@@ -15,8 +15,9 @@
 
 #include "tests/bench/baseline/baseline.h"
 
-#define SAMPLES_MAX ((size_t)1 << 24) /* a run ends after this many messages \
-                                       */
+#define SAMPLES_MAX                                          \
+    ((size_t)1 << 24) /* a run ends after this many messages \
+                       */
 #define SILENCE_S 30.0
 
 struct connection {
@@ -76,14 +77,18 @@ static void connect_pair(int *near, int *far)
     setsockopt(*far, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
+/* The parent returns when the node is ready. */
 static bool is_new_child(pid_t *pid)
 {
     *pid = fork();
     require(*pid >= 0, "start a node");
     if (*pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
+        return true;
     }
-    return *pid == 0;
+    require(waitpid(*pid, NULL, WUNTRACED) > 0 && kill(*pid, SIGCONT) == 0,
+            "start a node");
+    return false;
 }
 
 static void start_nodes(struct client *c, pid_t *pids)
@@ -107,6 +112,25 @@ static void start_nodes(struct client *c, pid_t *pids)
     }
 }
 
+static double read_clock(clockid_t id)
+{
+    struct timespec t;
+    require(clock_gettime(id, &t) == 0, "read a clock");
+    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
+
+static double cpu_seconds(const pid_t *pids)
+{
+    double sum = 0;
+    for (size_t i = 0; i <= FOLLOWERS; i++) {
+        clockid_t id;
+        errno = clock_getcpuclockid(pids[i], &id);
+        require(errno == 0, "read a node's CPU time");
+        sum += read_clock(id);
+    }
+    return sum;
+}
+
 static void stop_nodes(const pid_t *pids)
 {
     for (size_t i = 0; i <= FOLLOWERS; i++) {
@@ -122,9 +146,7 @@ static void stop_nodes(const pid_t *pids)
 /* ---- the client ---------------------------------------------------------- */
 static double elapsed(const struct client *c)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9 - c->start;
+    return read_clock(CLOCK_MONOTONIC) - c->start;
 }
 
 static bool has_more(const struct client *c, double now)
@@ -198,13 +220,10 @@ static int ascending(const void *a, const void *b)
     return (*x > *y) - (*x < *y);
 }
 
-static void report(struct client *c, double seconds)
+static void report(struct client *c, double seconds, double cpu)
 {
     struct rusage nodes;
     getrusage(RUSAGE_CHILDREN, &nodes);
-    double cpu =
-        (double)(nodes.ru_utime.tv_sec + nodes.ru_stime.tv_sec) +
-        (double)(nodes.ru_utime.tv_usec + nodes.ru_stime.tv_usec) / 1e6;
     size_t n = c->acked;
     float *ms = c->latencies_ms;
     qsort(ms, n, sizeof *ms, ascending);
@@ -245,9 +264,11 @@ int main(int argc, char **argv)
     }
     pid_t pids[FOLLOWERS + 1];
     start_nodes(&c, pids);
+    double setup_cpu = cpu_seconds(pids);
     run_client(&c);
     double seconds = elapsed(&c);
+    double cpu = cpu_seconds(pids) - setup_cpu;
     stop_nodes(pids);
-    report(&c, seconds);
+    report(&c, seconds, cpu);
     return 0;
 }

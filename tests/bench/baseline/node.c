@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -64,18 +65,25 @@ static char *allocate(size_t size)
 {
     char *data = aligned_alloc(BLOCK, roundup(size, BLOCK));
     require(data != NULL, "allocate a buffer");
-    return data;
+    return memset(data, '-', size); /* no page faults during the run */
 }
 
+/* On a virtual disk, a file that was filled with direct writes was slower to
+ * overwrite than one filled through the page cache. */
 int open_log(const char *path)
 {
-    int file = open(path, O_WRONLY | O_CREAT | O_DIRECT | O_DSYNC, 0600);
-    require(file >= 0, "open a log file for direct I/O");
-    char *filler = memset(allocate(GROUP_BYTES), '-', GROUP_BYTES);
+    int file = open(path, O_WRONLY | O_CREAT, 0600);
+    require(file >= 0, "create a log file");
+    char *filler = allocate(GROUP_BYTES);
     while (lseek(file, 0, SEEK_END) < FILE_BYTES) {
         require(write(file, filler, GROUP_BYTES) > 0, "fill a log file");
     }
     free(filler);
+    require(fsync(file) == 0, "fsync a log file");
+    (void)posix_fadvise(file, 0, 0, POSIX_FADV_DONTNEED);
+    close(file);
+    file = open(path, O_WRONLY | O_DIRECT | O_DSYNC);
+    require(file >= 0, "open a log file for direct I/O");
     return file;
 }
 
@@ -142,6 +150,7 @@ void run_follower(int file, int leader)
 {
     struct log log;
     log_init(&log, file);
+    raise(SIGSTOP);
     for (;;) {
         struct group *g = group_at(&log, log.submitted);
         struct pollfd fds[] = {
@@ -244,15 +253,33 @@ static void serve(struct leader *l)
     for (size_t i = 0; i < FOLLOWERS; i++) {
         serve_replica(&l->log, &l->replicas[i], replicas[i].revents);
     }
-    /* The first client changes, so that none starves when groups are full. */
-    for (size_t k = 0; k < l->n_inputs; k++) {
-        size_t i = (l->log.submitted + k) % l->n_inputs;
+    for (size_t i = 0; i < l->n_inputs; i++) {
         struct input *in = &l->inputs[i];
         if (clients[i].revents != 0) {
             in->size += receive_some(in->fd, in->data + in->size,
                                      l->input_capacity - in->size);
         }
         append(l, i);
+    }
+}
+
+/* Writes and replicates the open group if possible, and refills the next. */
+static void advance(struct leader *l)
+{
+    uint64_t open = l->log.submitted;
+    uint64_t sent = MIN(l->replicas[0].group, l->replicas[1].group);
+    if (open - MIN(sent, l->committed) < GROUPS - 1) {
+        log_submit(&l->log);
+    }
+    if (l->log.submitted == open) {
+        return;
+    }
+    for (size_t i = 0; i < FOLLOWERS; i++) {
+        replicate(&l->log, &l->replicas[i]);
+    }
+    /* The first client changes, so that none starves when groups are full. */
+    for (size_t i = 0; i < l->n_inputs; i++) {
+        append(l, (open + i) % l->n_inputs);
     }
 }
 
@@ -267,16 +294,10 @@ void run_leader(int file, const int *followers, const int *clients,
     for (size_t i = 0; i < n_clients; i++) {
         l.inputs[i] = (struct input){clients[i], allocate(l.input_capacity), 0};
     }
+    raise(SIGSTOP);
     for (;;) {
         serve(&l);
         commit(&l);
-        uint64_t submitted = l.log.submitted;
-        uint64_t sent = MIN(l.replicas[0].group, l.replicas[1].group);
-        if (submitted - MIN(sent, l.committed) < GROUPS - 1) {
-            log_submit(&l.log);
-        }
-        for (size_t i = 0; i < FOLLOWERS && l.log.submitted > submitted; i++) {
-            replicate(&l.log, &l.replicas[i]);
-        }
+        advance(&l);
     }
 }

@@ -5,6 +5,7 @@ import sys
 
 import matplotlib
 from matplotlib.figure import Figure
+from matplotlib.ticker import LogLocator
 
 STYLES = {
     "flotilla": ("Flotilla (fsync)", "#0072b2", "o-"),
@@ -27,8 +28,10 @@ def main(results, out):
             axes.plot([p["mb"] for p in points], [p["p99"] for p in points], style,
                       color=color, label=label, markersize=5)
     axes.set(xlabel="Acknowledged throughput (MB/s)", yscale="log", xlim=(0, None),
-             ylabel="p99 latency from the intended send time (ms)",
+             ylabel="p99 from the intended send time (ms)",
              title="16 KiB batches, 12 partitions, replication factor 3, acks=all")
+    axes.minorticks_off()
+    axes.yaxis.set_major_locator(LogLocator(subs=(1, 2, 5)))
     axes.yaxis.set_major_formatter("{x:,g}")
     axes.spines[["top", "right"]].set_visible(False)
     axes.grid(color="#e4e4e4")

@@ -19,6 +19,7 @@ ERRORS = (harness.Failed, OSError, subprocess.TimeoutExpired)
 MANY_PARTITIONS = 100  # such a topic is slow to create, so the rounds share it
 SHARED_BYTES_MAX = 1_000_000_000
 WARM_UP_RUN_S = 4
+FLOTILLA_WARM_UP_PASSES = 3  # filling new write-ahead log files would count as bytes written
 
 
 def has_replicas(cluster, topic):
@@ -70,6 +71,8 @@ class Runner:
         if isinstance(cluster, systems.Kafka):
             loads += [row for row in rows if row.kind == "latency"][-1:]
             loads = itertools.cycle(loads)
+        else:
+            loads *= FLOTILLA_WARM_UP_PASSES
         for row in itertools.islice(loads, self.options.warm_up // WARM_UP_RUN_S):
             with self.attempt("warm-up", cluster):
                 seen = self.clients.run(cluster, self.topic(cluster, row).name, row, WARM_UP_RUN_S)
