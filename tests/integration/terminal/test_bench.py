@@ -104,18 +104,24 @@ def test_errors(cluster, topic, options, status, message):
     assert message in done.stderr
 
 
+def test_pre_encoded_follows_a_drain(start_cluster):
+    brokers = start_cluster()
+    brokers.call("topic create moving -p 1 -r 3")
+    with running(brokers.command("bench produce moving --pre-encoded -r 320")) as process:
+        brokers.call(f"node drain {brokers.partitions('moving')[0]['leader']}")
+        brokers.call("consume moving -o end -n 160", timeout=30)
+        assert process.poll() is None
+
+
 @pytest.mark.parametrize("fault", [
-    "drain", signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.slow)])
-def test_pre_encoded_follows_the_leaders(start_cluster, fault):
+    signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.slow)])
+def test_pre_encoded_survives_a_broker(start_cluster, fault):
     """The fault hits the only bootstrap server. A retry may write a batch twice."""
     brokers = start_cluster()
     brokers.call("topic create moving -p 6 -r 3")
     line = f"bench produce moving --pre-encoded -n 2880 -r 960 -b 127.0.0.1:{brokers.port}"
     with running([brokers.binary, *line.split()]) as process:
-        if fault == "drain":
-            brokers.call("node drain 1")
-        else:
-            brokers.kill(1, fault)
+        brokers.kill(1, fault)
         assert result_of(process)["records"] == 2880
     if fault == signal.SIGSTOP:
         brokers.end(1)
