@@ -5,6 +5,9 @@
 #include "http/console/console_impl.h"
 #include "http/console/message_json.h"
 #include "http/limits.h"
+#include "schema/create_acls.h"
+#include "schema/delete_acls.h"
+#include "schema/describe_acls.h"
 
 /* console/scripts/apis.py reads this table. A version fixes the fields of the
  * JSON. APIs that carry records, join groups or issue tokens are left out. */
@@ -90,6 +93,34 @@ static void send_request(struct rest_call *call)
     rest_kafka_with(call, &options);
 }
 
+/* Like Kafka, the broker closes the connection if a code of an ACL is 0
+ * (UNKNOWN). Here that would look like an outage, so it is checked first. */
+static bool has_unknown_acl_code(int16_t key, const void *request)
+{
+    const struct describe_acls_request *describe = request;
+    const struct create_acls_request *create = request;
+    const struct delete_acls_request *deletion = request;
+    if (key == API_DESCRIBE_ACLS) {
+        return describe->resource_type_filter == 0 ||
+               describe->pattern_type_filter == 0 || describe->operation == 0 ||
+               describe->permission_type == 0;
+    }
+    bool found = false;
+    for (int32_t i = 0; key == API_CREATE_ACLS && i < create->n_creations;
+         i++) {
+        const struct create_acls_request_creation *c = &create->creations[i];
+        found |= c->resource_type == 0 || c->resource_pattern_type == 0 ||
+                 c->operation == 0 || c->permission_type == 0;
+    }
+    for (int32_t i = 0; key == API_DELETE_ACLS && i < deletion->n_filters;
+         i++) {
+        const struct delete_acls_request_filter *f = &deletion->filters[i];
+        found |= f->resource_type_filter == 0 || f->pattern_type_filter == 0 ||
+                 f->operation == 0 || f->permission_type == 0;
+    }
+    return found;
+}
+
 static void read_request(struct rest_call *call)
 {
     struct admin_call *a = call->state;
@@ -99,6 +130,12 @@ static void read_request(struct rest_call *call)
     if (a->request == NULL) {
         rest_fail(call, HTTP_BAD_REQUEST, "Invalid %s request: %s.",
                   a->api->name, why);
+    } else if (has_unknown_acl_code(a->api->key, a->request)) {
+        rest_fail(call, HTTP_BAD_REQUEST,
+                  "Invalid %s request: the resource type, pattern type, "
+                  "operation or permission type is missing or 0 (UNKNOWN). "
+                  "Set all four; in a filter, 1 matches any value.",
+                  a->api->name);
     }
 }
 
