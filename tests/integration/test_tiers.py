@@ -19,6 +19,7 @@ from release import RELEASES
         ("2 failed, 5 passed, 3 deselected, 1 error in 4.20s\n", 1, (5, 3)),
         ("5 passed in 64.20s (0:01:04)\n", 0, (5, 0)),
         ("120 seeds, 0.08 simulated days\n", 0, (120, 0)),
+        ("12 seeds, 0.01 simulated days\n4 seeds, 0.00 simulated days\n", 0, (16, 0)),
         ("", 0, (1, 0)),
         ("Segmentation fault\n", -11, (0, 1)),
     ],

@@ -52,7 +52,7 @@ def count(output: str, status: int) -> tuple[int, int]:
         passed = numbers.get("passed", 0)
         failed = sum(numbers.get(word, 0) for word in ("failed", "error", "errors"))
     else:
-        passed, failed = int(seeds[-1]) if seeds else int(status == 0), 0
+        passed, failed = sum(map(int, seeds)) if seeds else int(status == 0), 0
     return passed, max(failed, int(status != 0 or passed == 0))
 
 
