@@ -37,6 +37,8 @@ enum level {
     LEVEL_ROUTING, /* brokers forward clients' requests to each other */
     LEVEL_QUEUES,  /* share groups and streams groups */
     LEVEL_LINKS,   /* cluster links, restores from backups, undelete */
+    /* the WAL bypass writes runs of entries (raft/log/wal_bypass.h) */
+    LEVEL_WRITE_ONCE = LEVEL_LINKS,
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

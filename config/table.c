@@ -734,6 +734,9 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "No effect: Kafka 4 removed this key. The feature level decides "
         "what brokers send each other (`flotilla cluster finalize`)."),
+    STATIC("io.uring.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
+        "Use io_uring for parallel writes if the kernel allows it. Otherwise "
+        "the broker uses threads."),
     NO_OP("leader.imbalance.check.interval.seconds", LONG, "300", true,
         INT64_MIN, INT64_MAX, NULL,
         "No effect: leadership always returns to the preferred replica once "
@@ -1370,9 +1373,9 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "No effect: there are no unstable API or feature versions to "
         "enable."),
-    STATIC("wal.apart.bytes", INT, "131072", 8192, INT32_MAX, NULL,
-        "Batches of at least this size bypass the write-ahead log, and are "
-        "written directly to their segments."),
+    STATIC("wal.apart.bytes", INT, "32768", 8192, INT32_MAX, NULL,
+        "When a partition has at least this many bytes to write at once, they "
+        "bypass the write-ahead log and are written only to its segment."),
     STATIC("wal.bytes.max", LONG, "1073741824", 4194304, INT64_MAX, NULL,
         "Maximum total size of the write-ahead log, per shard."),
     STATIC("wal.file.bytes", LONG, "67108864", 1048576, INT64_MAX, NULL,

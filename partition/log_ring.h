@@ -19,7 +19,6 @@ struct log_entry {
     kafka_offset base_offset; /* not a batch: the next offset */
     int64_t max_timestamp;    /* not a batch: -1 */
     uint64_t bytes;           /* of all batches before this entry */
-    enum bypass_state bypass;
     /* what else of a batch's header its producer's state needs */
     int64_t producer_id;
     int32_t base_sequence;

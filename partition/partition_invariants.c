@@ -63,7 +63,6 @@ static void check_entries(const struct partition *p)
         const struct log_entry *next = last ? NULL : ring_at(&p->ring, i + 1);
         uint64_t bytes = e->type == ENTRY_DATA ? e->size : 0;
         ASSERT((e->type == ENTRY_DATA) == (e->last_delta >= 0));
-        ASSERT(IMPLIES(e->bypass == BYPASS_WRITTEN, e->type == ENTRY_DATA));
         ASSERT(last || e->term.v <= next->term.v);
         ASSERT(e->base_offset.v + e->last_delta + 1 ==
                (last ? p->end.v : next->base_offset.v));

@@ -117,14 +117,10 @@ struct settle_job {
     uint8_t *scratch;
 };
 
+struct bypass_run; /* raft/bypass_run.h */
+
 /* What a group asks of the state machine above it. `sm` is the pointer given
  * at open. All are required unless said. */
-/* Where an entry's payload will be once it is settled. */
-struct settle_place {
-    char path[LIMIT_PATH];
-    uint64_t offset;
-};
-
 struct group_ops {
     /* Before anything else after a restart: the state at `settled`, as the
      * newest durable checkpoint has it (size 0 and index 1 for a new group).
@@ -152,13 +148,13 @@ struct group_ops {
      * meanwhile (before `closed`). status ERR_OK: settled up to job->upto.
      * a shortage: nothing is settled, it will begin again. */
     void (*settled)(void *sm, struct settle_job *job);
-    /* A large entry, told by `appended`, is about to be written: may it go to
-     * where it will be settled, so that it is written once? True: those bytes
-     * are left alone until it is settled or truncated. May be NULL. */
-    bool (*bypass)(void *sm, log_index index, raft_term_t term,
-                   struct settle_place *out);
-    /* It was logged like any other after all. */
-    void (*bypass_failed)(void *sm, log_index index, raft_term_t term);
+    /* Entries, reported by `appended`, are about to be written. True: they go
+     * to their final place, which `run` describes. Those blocks must not change
+     * until the entries are settled or truncated. No settle_begin is called
+     * while the run is being written. May be NULL. */
+    bool (*bypass)(void *sm, struct bypass_run *run);
+    /* The run was not written, and its entries are logged in full. */
+    void (*bypass_failed)(void *sm, const struct bypass_run *run);
     /* Transfer of settled state to a replica that is behind the window: see
      * raft/recovery/catchup.h. May be NULL until the state machine supports it.
      */
@@ -210,7 +206,7 @@ struct raft_host_options {
     uint64_t log_buffer_bytes; /* bound of the log buffer */
     uint64_t wal_file_bytes;   /* of one log file */
     uint64_t wal_bytes_max;    /* of all of them */
-    uint32_t bypass_bytes;     /* larger entries may bypass the WAL; 0: none */
+    uint32_t bypass_bytes;     /* see struct wal_options */
     uint32_t settle_ms;        /* oldest unsettled entry, 2000 */
     uint32_t settle_bytes;     /* at most; 4 MiB */
     struct disk_space *space;  /* NULL: without end */

@@ -8,6 +8,9 @@
 /* Bytes of one chunk of the log buffer, hence of an ordinary flush: larger
  * writes are no faster, and a group's next record waits for this one. */
 #define LIMIT_LOG_CHUNK_BYTES ((uint32_t)1 << 20)
+/* Bytes of queued flushes that one round of the WAL bypass covers. Every record
+ * in a round waits for all of it. */
+#define LIMIT_WAL_ROUND_BYTES ((uint32_t)8 << 20)
 /* Free chunks kept for the next use; more go back to the system slowly. */
 #define LIMIT_LOG_CHUNKS_FREE 4
 /* Bytes of the log buffer that stay filled, as the cache for peers and fetches

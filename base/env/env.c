@@ -304,6 +304,37 @@ enum err env_file_set_time(struct env_file *file, int64_t wall_ms)
     return file->env->ops->file_set_time(file, wall_ms);
 }
 
+void env_file_allocate(struct env_file *file, uint64_t offset, uint64_t size)
+{
+    file->env->ops->file_allocate(file, offset, size);
+}
+
+void env_file_op_run(struct env_file_op *op)
+{
+    struct iovec iov = {op->data, op->size};
+    op->status = op->size == 0
+                     ? env_file_sync(op->file)
+                     : env_file_pwritev(op->file, &iov, 1, op->offset, false);
+}
+
+enum err env_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
+{
+    ASSERT(n <= ENV_BATCH_MAX);
+    if (n > 1 && env->ops->file_batch != NULL) {
+        env->ops->file_batch(env, ops, n);
+    } else {
+        for (unsigned i = 0; i < n; i++) {
+            env_file_op_run(&ops[i]);
+        }
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (ops[i].status != ERR_OK) {
+            return ops[i].status;
+        }
+    }
+    return ERR_OK;
+}
+
 void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size)
 {
     if (file->env->ops->file_evict != NULL && size > 0) {

@@ -134,6 +134,9 @@ MUST_USE enum err env_file_pwritev(struct env_file *file,
 MUST_USE enum err env_file_sync(struct env_file *file); /* fdatasync */
 MUST_USE enum err env_file_size(struct env_file *file, uint64_t *size);
 MUST_USE enum err env_file_truncate(struct env_file *file, uint64_t size);
+/* Allocates this range, and extends the file with zeros to cover it. Later
+ * writes there are cheaper. Only a hint: it may do nothing. */
+void env_file_allocate(struct env_file *file, uint64_t offset, uint64_t size);
 /* These bytes will not be read soon: those that are synced need no memory. */
 void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
 /* When it was last written, in wall-clock milliseconds; and what is to be told
@@ -141,6 +144,20 @@ void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
  * is durable before the file's next sync that writes its size. */
 MUST_USE enum err env_file_time(struct env_file *file, int64_t *wall_ms);
 MUST_USE enum err env_file_set_time(struct env_file *file, int64_t wall_ms);
+
+/* A write that is not durable, or an fdatasync if `size` is 0. */
+struct env_file_op {
+    struct env_file *file;
+    void *data;
+    uint32_t size;
+    uint64_t offset;
+    enum err status; /* the result */
+};
+#define ENV_BATCH_MAX 32
+/* Runs the operations in parallel and in any order, waits for all of them, and
+ * returns the first error. Only for works of ENV_POOL_LOG. */
+MUST_USE enum err env_file_batch(struct env *env, struct env_file_op *ops,
+                                 unsigned n);
 
 /* Replaces `path` by these bytes atomically and durably: a temporary file
  * beside it, sync, rename, sync of the directory. A shortage (err_is_shortage)

@@ -37,6 +37,10 @@ struct env_ops {
     enum err (*file_truncate)(struct env_file *file, uint64_t size);
     enum err (*file_time)(struct env_file *file, int64_t *wall_ms);
     enum err (*file_set_time)(struct env_file *file, int64_t wall_ms);
+    void (*file_allocate)(struct env_file *file, uint64_t offset,
+                          uint64_t size);
+    /* NULL: one operation after the other */
+    void (*file_batch)(struct env *env, struct env_file_op *ops, unsigned n);
     /* NULL: there is no cache */
     void (*file_evict)(struct env_file *file, uint64_t offset, uint64_t size);
     enum err (*file_rename)(struct env *env, const char *from, const char *to);
@@ -113,6 +117,9 @@ bool env_timers_due(const struct env *env, uint64_t *due_ms);
 void env_timers_fire(struct env *env);
 /* Runs the deferred queue until it is empty. */
 void env_turn_end(struct env *env);
+
+/* Runs one operation of a batch with a blocking call. */
+void env_file_op_run(struct env_file_op *op);
 
 /* Splits "host:port"; the host loses its brackets. false when it is not of
  * that form. */

@@ -402,6 +402,7 @@ void env_uv_free(struct env *base)
     struct uv_env *env = uv_env_of(base);
     env->dying = true;
     log_worker_end(env);
+    uv_batch_free(env->batch);
     uv_pool_leave(env);
     uv_streams_end(env);
     uv_close((uv_handle_t *)&env->prepare, NULL);
@@ -438,6 +439,8 @@ const struct env_ops env_uv_ops = {
     .file_truncate = uv_file_truncate,
     .file_time = uv_file_time,
     .file_set_time = uv_file_set_time,
+    .file_allocate = uv_file_allocate,
+    .file_batch = uv_file_batch,
     .file_evict = uv_file_evict,
     .file_rename = uv_file_rename,
     .file_unlink = uv_file_unlink,

@@ -12,6 +12,7 @@ struct env_uv_options {
     void *arg;
     unsigned shard; /* its number, for the log */
     bool no_shard;  /* no client waits for it: long turns are not told of */
+    bool io_uring;  /* use it if the kernel allows it */
 };
 
 /* NULL options are all zero. Ignores SIGPIPE for the process. Never NULL. */

@@ -34,6 +34,11 @@ static struct uv_file *uv_file_of(struct env_file *file)
     return (struct uv_file *)file;
 }
 
+int uv_file_fd(struct env_file *file)
+{
+    return uv_file_of(file)->fd;
+}
+
 static int open_retry(const char *path, int flags)
 {
     int fd;
@@ -233,6 +238,11 @@ enum err uv_file_truncate(struct env_file *base, uint64_t size)
         status = ftruncate(uv_file_of(base)->fd, (off_t)size);
     } while (status != 0 && errno == EINTR);
     return status == 0 ? ERR_OK : err_of_write(errno);
+}
+
+void uv_file_allocate(struct env_file *file, uint64_t offset, uint64_t size)
+{
+    (void)!fallocate(uv_file_fd(file), 0, (off_t)offset, (off_t)size);
 }
 
 enum err uv_file_time(struct env_file *base, int64_t *wall_ms)

@@ -12,6 +12,7 @@
 struct tcp_stream;
 struct tcp_listener;
 struct dir_lock;
+struct uv_batch;
 
 /* Works of the log's own thread, in order. */
 struct log_worker {
@@ -51,6 +52,7 @@ struct uv_env {
     bool running;
     bool dying; /* no callbacks any more */
     struct log_worker log;
+    struct uv_batch *batch; /* NULL until the first batch */
     struct turn_watch turn;
     struct tcp_stream *streams;     /* list, oldest first */
     struct tcp_listener *listeners; /* list, oldest first */
@@ -85,7 +87,13 @@ void uv_env_usage(const struct env *env, struct env_usage *out);
 void uv_turn_checked(struct uv_env *env);
 void uv_turn_ends(struct uv_env *env);
 
+/* env_uv_batch.c */
+void uv_file_batch(struct env *base, struct env_file_op *ops, unsigned n);
+void uv_batch_free(struct uv_batch *b);
+
 /* env_uv_file.c */
+int uv_file_fd(struct env_file *file);
+void uv_file_allocate(struct env_file *file, uint64_t offset, uint64_t size);
 enum err uv_file_open(struct env *env, const char *path, int flags,
                       struct env_file **out);
 void uv_file_close(struct env_file *file);

@@ -23,7 +23,7 @@ install -D -m 644 NOTICE "$installed/usr/share/doc/flotilla/NOTICE"
 cd "$build/deb/flotilla/debian"
 rm build.sh server.properties
 sed -i "s|@MAINTAINER@|$maintainer|" control
-for library in libuv1-dev libisal-dev zlib1g-dev libsnappy-dev \
+for library in libuv1-dev liburing-dev libisal-dev zlib1g-dev libsnappy-dev \
     liblz4-dev libzstd-dev libsmartcols-dev libjansson-dev librdkafka-dev \
     libpcre2-dev libssl-dev "libstdc++-$(gcc -dumpversion)-dev" uthash-dev \
     $(pkg-config --exists libxxhash && echo libxxhash-dev); do

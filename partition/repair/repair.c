@@ -25,6 +25,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
+#include "partition/repair/read_window.h"
 #include "raft/recovery/catchup.h"
 
 #define ITEMS_MAX 64
@@ -36,7 +37,6 @@
 #define AGAIN_MAX_MS 40000
 #define ROUNDS_MAX 1000 /* of one segment, ITEMS_MAX repairs each */
 #define SCRUB_TICK_MS 250
-#define WINDOW_BYTES ((size_t)64 << 10)
 /* Partitions looked at in one tick for something to scrub. */
 #define SCRUB_LOOKS 256
 
@@ -52,18 +52,10 @@ struct damage {
     int64_t running_max;
 };
 
-/* Bytes of a file read ahead; a segment of small batches would be read by two
- * calls a batch. Filled and used within one work. */
-struct window {
-    uint8_t *bytes; /* WINDOW_BYTES, or NULL */
-    uint64_t at;
-    size_t size;
-};
-
 /* Where looking through a segment stands. */
 struct scan {
-    struct window log, side;
-    uint64_t slot; /* 0: at its head */
+    struct read_window log, side; /* within one work */
+    uint64_t slot;                /* 0: at its head */
     log_index next;
     bool chain_known;
     uint64_t chain, position;
@@ -109,37 +101,6 @@ static struct damage *damage_add(struct repair *r, enum damage_kind kind)
     return &r->items[r->n_items++];
 }
 
-/* The bytes of `file` at `at`, valid until the next call with this window;
- * fewer than `size` where it ends. `size` is at most WINDOW_BYTES. */
-static enum err window_read(struct window *w, struct env_file *file,
-                            uint64_t at, size_t size, const uint8_t **out,
-                            size_t *got)
-{
-    ASSERT(size <= WINDOW_BYTES);
-    if (at < w->at || at + size > w->at + w->size) {
-        if (w->bytes == NULL) {
-            w->bytes = mem_alloc(WINDOW_BYTES);
-        }
-        w->at = at;
-        w->size = 0;
-        enum err e = env_file_pread(file, w->bytes, WINDOW_BYTES, at, &w->size);
-        if (e != ERR_OK) {
-            w->size = 0;
-            return e;
-        }
-    }
-    *out = w->bytes + (at - w->at);
-    *got = w->size - (size_t)(at - w->at);
-    *got = *got < size ? *got : size;
-    return ERR_OK;
-}
-
-static void window_drop(struct window *w)
-{
-    mem_free(w->bytes);
-    *w = (struct window){0};
-}
-
 /* Zeros where the file is too short. */
 static enum err read_slot(struct repair *r, uint64_t slot,
                           uint8_t bytes[SIDE_SLOT])
@@ -147,8 +108,8 @@ static enum err read_slot(struct repair *r, uint64_t slot,
     size_t got = 0;
     const uint8_t *from;
     enum err e =
-        window_read(&r->scan.side, r->view.side.file,
-                    slot == 0 ? 0 : side_offset(slot), SIDE_SLOT, &from, &got);
+        read_window_get(&r->scan.side, slot == 0 ? 0 : side_offset(slot),
+                        SIDE_SLOT, &from, &got);
     if (e == ERR_OK) {
         memcpy(bytes, from, got);
     }
@@ -267,19 +228,11 @@ static enum err scan_content(struct repair *r, const struct side_entry *e)
         return status;
     }
     const uint8_t *batch;
-    if (e->size <= WINDOW_BYTES) {
-        status = window_read(&s->log, r->view.log.file, e->position, e->size,
-                             &batch, &got);
-    } else {
-        batch = bytes = mem_alloc(e->size);
-        status =
-            env_file_pread(r->view.log.file, bytes, e->size, e->position, &got);
-    }
+    status = read_window_get(&s->log, e->position, e->size, &batch, &got);
     if (status == ERR_OK && (got < e->size || !segment_batch_is(batch, e))) {
         damage_add(r, DAMAGE_BATCH)->entry = *e;
     }
     s->bytes += e->size;
-    mem_free(bytes);
     return status;
 }
 
@@ -309,12 +262,28 @@ static enum err scan_entry(struct repair *r)
     return status;
 }
 
+/* The scrub checks the disk, not the page cache. That also avoids the kernel's
+ * large read-ahead, behind which the WAL's writes would wait. NULL on errors.
+ */
+static struct env_file *open_direct(const struct segment_view *v)
+{
+    char path[LIMIT_PATH];
+    struct env_file *file;
+    segment_file(path, v->dir, &v->segment, "log");
+    enum err e =
+        env_file_open(v->env, path, ENV_FILE_READ | ENV_FILE_DIRECT, &file);
+    return e == ERR_OK ? file : NULL;
+}
+
 static void scan_run(struct env_work *work)
 {
     struct repair *r = work->arg;
     struct scan *s = &r->scan;
     s->bytes = 0;
     r->status = open_files(r);
+    struct env_file *direct = r->scrubs ? open_direct(&r->view) : NULL;
+    s->log.file = direct != NULL ? direct : r->view.log.file;
+    s->side.file = r->view.side.file;
     if (r->status == ERR_OK && s->slot == 0) {
         r->status = scan_head(r);
     }
@@ -325,8 +294,11 @@ static void scan_run(struct env_work *work)
             r->status = scan_entry(r);
         }
     }
-    window_drop(&s->log);
-    window_drop(&s->side);
+    read_window_free(&s->log);
+    read_window_free(&s->side);
+    if (direct != NULL) {
+        env_file_close(direct);
+    }
 }
 
 /* ---- the end ------------------------------------------------------------- */

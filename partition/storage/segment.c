@@ -54,100 +54,17 @@ static enum err open_file(struct env *env, const char *dir, kafka_offset base,
 }
 
 /* ---- settling ------------------------------------------------------------ */
-/* Batches go past the page cache, in whole blocks gathered in `stage`: its
- * first bytes are those of the last block that are settled already, its last
- * block is filled up with zeros. Slots are small: they go through it. */
+/* Batches go past the page cache. Slots are small: they go through it. */
 struct writer {
     struct settle *s;
     struct env_file *log, *side;
-    uint8_t *stage;
-    size_t fill;        /* bytes in it */
-    size_t written;     /* of them in the file already */
-    uint64_t log_from;  /* position of stage[0], a block's */
-    uint64_t side_from; /* slot of slots[0] */
+    struct block_writer blocks; /* of `log` */
+    uint64_t side_from;         /* slot of slots[0] */
     struct buffer slots;
 };
 
 /* Slots gathered until they are written. */
 #define WRITER_SLOTS_BYTES ((size_t)64 << 10)
-
-/* Writes the stage; what fills no block stays in it, at its beginning. */
-static enum err writer_flush_log(struct writer *w)
-{
-    size_t rest = w->fill % ENV_BLOCK_SIZE;
-    size_t whole = w->fill - rest;
-    struct iovec iov = {w->stage, whole + (rest > 0 ? ENV_BLOCK_SIZE : 0)};
-    enum err status = ERR_OK;
-    ASSERT(w->written <= w->fill && w->fill <= SETTLE_SCRATCH);
-    ASSERT(w->log_from % ENV_BLOCK_SIZE == 0);
-    if (w->fill == w->written) {
-        return ERR_OK;
-    }
-    memset(w->stage + w->fill, 0, iov.iov_len - w->fill);
-    status = env_file_pwritev(w->log, &iov, 1, w->log_from, false);
-    if (whole > 0) {
-        memcpy(w->stage, w->stage + whole, rest);
-    }
-    w->log_from += whole;
-    w->fill = w->written = rest;
-    return status;
-}
-
-static enum err writer_put(struct writer *w, const uint8_t *data, size_t size)
-{
-    enum err status = ERR_OK;
-    while (size > 0 && status == ERR_OK) {
-        size_t room = SETTLE_SCRATCH - w->fill;
-        size_t n = size < room ? size : room;
-        memcpy(w->stage + w->fill, data, n);
-        w->fill += n;
-        data += n;
-        size -= n;
-        if (w->fill == SETTLE_SCRATCH) {
-            status = writer_flush_log(w);
-        }
-    }
-    return status;
-}
-
-/* Are these whole blocks in the file already? */
-static bool blocks_are_there(struct writer *w, const uint8_t *data, size_t size)
-{
-    ASSERT(w->fill == 0);
-    for (size_t done = 0; done < size;) {
-        size_t n = size - done < SETTLE_SCRATCH ? size - done : SETTLE_SCRATCH;
-        size_t got;
-        if (env_file_pread(w->log, w->stage, n, w->log_from + done, &got) !=
-                ERR_OK ||
-            got < n || memcmp(w->stage, data + done, n) != 0) {
-            return false;
-        }
-        done += n;
-    }
-    return true;
-}
-
-/* A batch that bypassed the WAL: its blocks are passed over. The rest is in
- * blocks that it shares with others. */
-static enum err writer_pass_over(struct writer *w, const struct settle_entry *e)
-{
-    size_t head = (ENV_BLOCK_SIZE - w->fill % ENV_BLOCK_SIZE) % ENV_BLOCK_SIZE;
-    if (e->size < head + ENV_BLOCK_SIZE) {
-        return writer_put(w, e->payload, e->size);
-    }
-    enum err status = writer_put(w, e->payload, head);
-    if (status == ERR_OK) {
-        status = writer_flush_log(w);
-    }
-    size_t blocks = (e->size - head) / ENV_BLOCK_SIZE * ENV_BLOCK_SIZE;
-    if (status == ERR_OK && (e->bypass == BYPASS_WRITTEN ||
-                             blocks_are_there(w, e->payload + head, blocks))) {
-        w->log_from += blocks;
-        head += blocks;
-    }
-    return status == ERR_OK ? writer_put(w, e->payload + head, e->size - head)
-                            : status;
-}
 
 static enum err writer_flush_side(struct writer *w)
 {
@@ -164,7 +81,7 @@ static enum err writer_flush_side(struct writer *w)
 
 static enum err writer_flush(struct writer *w)
 {
-    enum err status = writer_flush_log(w);
+    enum err status = block_writer_flush(&w->blocks);
     return status == ERR_OK ? writer_flush_side(w) : status;
 }
 
@@ -249,8 +166,7 @@ static enum err writer_begin_segment(struct writer *w,
     }
     w->log = s->new_log;
     w->side = s->new_side;
-    w->log_from = 0;
-    w->fill = w->written = 0;
+    block_writer_start(&w->blocks, w->log, s->scratch, 0, NULL);
     w->side_from = 1;
     struct side_head head = {
         s->to.base,  e->index, s->group,
@@ -279,11 +195,11 @@ static enum err writer_resume(struct writer *w)
     }
     w->log = s->log.file;
     w->side = s->side.file;
-    w->fill = w->written = s->from.position % ENV_BLOCK_SIZE;
-    w->log_from = s->from.position - w->fill;
+    block_writer_start(&w->blocks, w->log, s->scratch, s->from.position,
+                       &s->prewritten);
     w->side_from = s->from.slots;
     if (status == ERR_OK) {
-        status = tail_load(w->log, w->side, &s->from, w->stage);
+        status = tail_load(w->log, w->side, &s->from, s->scratch);
     }
     return status;
 }
@@ -354,8 +270,7 @@ static enum err writer_add(struct writer *w, const struct settle_entry *e)
         if (out.max_timestamp > to->running_max) {
             to->running_max = out.max_timestamp;
         }
-        status = e->bypass == BYPASS_NONE ? writer_put(w, e->payload, e->size)
-                                          : writer_pass_over(w, e);
+        status = block_writer_put(&w->blocks, e->payload, e->size);
         to->position += e->size;
         to->bytes += e->size;
         to->next.v = side_last_offset(&out).v + 1;
@@ -484,7 +399,6 @@ enum err settle_write(struct settle *s)
     ASSERT(s->n_entries > 0 && s->n_gone <= s->n_entries);
     ASSERT(s->entries[0].index.v == s->from.index.v + 1);
     w->s = s;
-    w->stage = s->scratch;
     s->to = s->from;
     s->to.stable = s->stable;
     s->to.tail_area = !s->from.tail_area;
@@ -501,8 +415,9 @@ enum err settle_write(struct settle *s)
         ASSERT(s->to.bytes >= s->from.bytes);
     }
     if (status == ERR_OK && s->to.slots > 0) {
-        ASSERT(w->fill == s->to.position % ENV_BLOCK_SIZE);
-        status = tail_save(w->side, &s->to, w->stage);
+        ASSERT(block_writer_position(&w->blocks) == s->to.position);
+        s->log_dirty = s->created || w->blocks.dirty;
+        status = tail_save(w->side, &s->to, s->scratch);
     }
     if (status == ERR_OK && s->n_closed > s->n_closed_before) {
         status = manifest_write(s->env, s->dir, s->closed, s->n_closed,

@@ -19,6 +19,7 @@
 
 #include "base/buffer.h"
 #include "partition/mirror/mirror_log.h"
+#include "partition/storage/block_writer.h"
 #include "partition/storage/file_cache.h"
 #include "partition/storage/side.h"
 
@@ -85,18 +86,11 @@ void segment_path(char *path, const char *dir, int64_t number,
                   const char *suffix);
 
 /* ---- settling ------------------------------------------------------------ */
-/* Are the bytes of a batch in the active segment before it is settled? */
-enum bypass_state {
-    BYPASS_NONE,
-    BYPASS_UNVERIFIED, /* to be compared */
-    BYPASS_WRITTEN
-};
 struct settle_entry {
     log_index index;
     raft_term_t term;
     enum entry_type type;
     bool roll; /* a new segment begins with this one */
-    enum bypass_state bypass;
     uint32_t size, crc;
     const uint8_t *payload;
     struct log_chunk *chunk;   /* pinned by the job; may be NULL */
@@ -130,6 +124,8 @@ struct settle {
     bool frames_good;
     struct file_use log, side; /* of from.base, taken along; log is direct */
     struct env_file *new_log, *new_side; /* of to.base, when it rolled */
+    struct prewritten prewritten;        /* of from.base */
+    bool log_dirty;   /* the .log of to.base needs an fsync */
     bool may_cut;     /* after a shortage, of the log all behind */
     uint64_t needed;  /* this position: `from` has it, or a bypass does */
     bool created;     /* files were made: the directory must be synced */

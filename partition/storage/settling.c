@@ -461,9 +461,6 @@ static void plan_anew(struct partition *p, struct settle *s)
     }
     s->anew = true;
     s->n_gone = first;
-    for (size_t i = first; i < s->n_entries; i++) {
-        s->entries[i].bypass = BYPASS_NONE; /* there, and not in the new one */
-    }
 }
 
 bool settle_would_roll(const struct partition *p, const struct log_entry *e,
@@ -487,7 +484,6 @@ static void plan_rolls(struct partition *p, struct settle *s)
     bool gone = position > 0 && p->log_start.v >= s->from.next.v;
     bool one = s->anew && s->from.slots > 0;
     int64_t age_max = segment_age_max(p, s->from.base);
-    uint64_t before = s->from.position - s->from.bytes; /* may wrap */
     for (size_t i = s->n_gone; i < s->n_entries; i++) {
         struct settle_entry *e = &s->entries[i];
         const struct log_entry *in =
@@ -497,7 +493,6 @@ static void plan_rolls(struct partition *p, struct settle *s)
         }
         bool full = position + e->size > (uint64_t)p->config.segment_bytes;
         bool old = batch_time(in, s) - first > age_max;
-        ASSERT(!e->bypass || position == before + in->bytes);
         if (position > 0 && (full || old || gone) && !one &&
             e->index.v > bypass_last_index(&p->bypass).v) {
             e->roll = true;
@@ -543,7 +538,6 @@ static void plan_entries(struct partition *p, struct settle *s)
             .payload = view.payload,
             .chunk = view.chunk,
             .aborted_from = aborted_from(p, e),
-            .bypass = e->bypass,
         };
         if (view.chunk != NULL) {
             log_chunk_ref(view.chunk);
@@ -573,10 +567,11 @@ static void plan_costs(const struct partition *p, const struct settle *s,
 {
     job->bytes = ROLL_BYTES + s->snapshot.size;
     for (size_t i = s->n_gone; i < s->n_entries; i++) {
-        const struct settle_entry *e = &s->entries[i];
-        uint64_t shared = (uint64_t)2 * ENV_BLOCK_SIZE;
-        job->bytes +=
-            SIDE_SLOT + (e->bypass == BYPASS_WRITTEN ? shared : e->size);
+        job->bytes += SIDE_SLOT + s->entries[i].size;
+    }
+    if (!s->anew) {
+        job->bytes -= prewritten_bytes(&s->prewritten, s->from.position,
+                                       p->applied_bytes - s->from.bytes);
     }
     job->frees =
         s->anew || (segments_closed_count(&p->segments) > 0 &&
@@ -593,9 +588,11 @@ static enum err settle_run(struct settle_job *job)
         return status;
     }
     job->n_files = job->n_dirs = 0;
-    if (s->to.slots > 0) {
+    if (s->to.slots > 0 && s->log_dirty) {
         job->files[job->n_files++] =
             s->new_log != NULL ? s->new_log : s->log.file;
+    }
+    if (s->to.slots > 0) {
         job->files[job->n_files++] =
             s->new_side != NULL ? s->new_side : s->side.file;
     }
@@ -631,6 +628,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     }
     s->stable = partition_last_stable(p);
     s->tells_stable = group_level(p->group) >= LEVEL_TRANSACTIONS;
+    s->prewritten = *bypass_prewritten(&p->bypass);
     plan_entries(p, s);
     s->n_closed = s->n_closed_before = segments_closed_count(&p->segments);
     s->compacted = segments_compacted(&p->segments);
@@ -657,7 +655,7 @@ bool settle_begin(void *sm, struct settle_job *job)
     s->may_cut = !bypass_is_wanted(&p->bypass);
     s->needed = bypass_needed_bytes(p);
     bypass_flush_begins(
-        &p->bypass, s->may_cut || s->anew || s->n_closed > s->n_closed_before);
+        p, s->may_cut || s->anew || s->n_closed > s->n_closed_before);
     p->flush.running = true;
     partition_ref(p);
     return true;
@@ -738,6 +736,9 @@ static void settle_adopt(struct partition *p, struct settle_context *c)
     if (s->anew) {
         remove_all(p);
     }
+    if (s->anew || s->to.base.v != s->from.base.v) {
+        bypass_segment_changed(&p->bypass);
+    }
     p->flush.state = s->to;
     p->flush.log_start = c->log_start;
     p->flush.dir_made = true;
@@ -775,7 +776,7 @@ void settle_end(void *sm, struct settle_job *job)
     epochs_free(&c->epochs);
     mem_free(c);
     p->flush.running = false;
-    bypass_flush_ended(&p->bypass);
+    bypass_flush_ended(p);
     compaction_poll(p);
     partition_unref(p);
 }

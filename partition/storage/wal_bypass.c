@@ -1,95 +1,216 @@
 #include "partition/storage/wal_bypass.h"
 
+#include <string.h>
+
 #include "base/assert.h"
+#include "base/mem.h"
 #include "partition/partition_impl.h"
+#include "raft/bypass_run.h"
 
-/* Where the entry will be in the active segment. */
-static uint64_t position_of(const struct partition *p,
-                            const struct log_entry *e)
+/* A run also writes up to this many bytes of earlier batches that went to the
+ * WAL, which saves the flush a separate write. */
+#define GAP_BYTES_MAX ((uint64_t)256 << 10)
+/* File systems serialize writes that extend a file. So the segment is extended
+ * in advance by a fraction of its size, within these bounds. */
+#define ALLOCATE_PART 8
+#define ALLOCATE_BYTES_MIN ((uint64_t)256 << 10)
+#define ALLOCATE_BYTES_MAX ((uint64_t)8 << 20)
+
+static uint64_t least(uint64_t a, uint64_t b)
 {
-    ASSERT(e->bytes >= flush_state(&p->flush)->bytes);
-    return flush_state(&p->flush)->position +
-           (e->bytes - flush_state(&p->flush)->bytes);
+    return a < b ? a : b;
 }
 
-static void note(struct partition *p, log_index index, uint64_t end)
+static uint64_t most(uint64_t a, uint64_t b)
 {
-    if (p->bypass.base.v != flush_state(&p->flush)->base.v) {
-        p->bypass.base = flush_state(&p->flush)->base;
-        p->bypass.end = 0;
+    return a > b ? a : b;
+}
+
+static uint64_t block_floor(uint64_t position)
+{
+    return position - position % ENV_BLOCK_SIZE;
+}
+
+static uint64_t block_ceiling(uint64_t position)
+{
+    return block_floor(position + ENV_BLOCK_SIZE - 1);
+}
+
+/* The position in the active segment after `bytes` bytes of the whole log. */
+static uint64_t position_of(const struct partition *p, uint64_t bytes)
+{
+    const struct log_state *flushed = flush_state(&p->flush);
+    ASSERT(bytes >= flushed->bytes);
+    return flushed->position + (bytes - flushed->bytes);
+}
+
+/* ---- ranges -------------------------------------------------------------- */
+/* False: the list is full. */
+static bool ranges_add(struct prewritten *w, uint64_t from, uint64_t to)
+{
+    if (w->n_ranges > 0 && w->ranges[w->n_ranges - 1].to == from) {
+        w->ranges[w->n_ranges - 1].to = to;
+        return true;
     }
-    p->bypass.last = index;
-    p->bypass.end = end > p->bypass.end ? end : p->bypass.end;
-}
-
-/* Blocks that the log may still need of an entry that was truncated are left
- * alone, too. */
-static bool is_free(const struct partition *p, uint64_t position)
-{
-    return p->bypass.base.v != flush_state(&p->flush)->base.v ||
-           position >= p->bypass.end;
-}
-
-bool bypass_begin(void *sm, log_index index, raft_term_t term,
-                  struct settle_place *out)
-{
-    struct partition *p = sm;
-    uint32_t at = ring_find(&p->ring, index);
-    p->bypass.wanted = true;
-    if (at == ring_count(&p->ring) || p->bypass.paused ||
-        segments_switching(&p->segments) ||
-        transfer_is_receiving(&p->catchup) ||
-        flush_state(&p->flush)->position == 0 ||
-        p->log_start.v >= flush_state(&p->flush)->next.v) {
+    if (w->n_ranges == PREWRITTEN_RANGES_MAX) {
         return false;
     }
-    struct log_entry *e = ring_at(&p->ring, at);
-    if (e->term.v != term.v || e->type != ENTRY_DATA) {
-        return false; /* another one is there by now */
-    }
-    uint64_t position = position_of(p, e);
-    if (!is_free(p, position) || settle_would_roll(p, e, position)) {
-        return false;
-    }
-    e->bypass = BYPASS_WRITTEN;
-    note(p, index, position + e->size);
-    segment_path(out->path, p->dir, flush_state(&p->flush)->base.v, "log");
-    out->offset = position;
+    w->ranges[w->n_ranges++] = (struct byte_range){from, to};
     return true;
 }
 
-void bypass_fail(void *sm, log_index index, raft_term_t term)
+static void ranges_cut(struct prewritten *w, uint64_t end)
 {
-    struct partition *p = sm;
-    uint32_t at = ring_find(&p->ring, index);
-    if (at < ring_count(&p->ring) && ring_at(&p->ring, at)->term.v == term.v) {
-        ring_at(&p->ring, at)->bypass = BYPASS_NONE;
+    while (w->n_ranges > 0 && w->ranges[w->n_ranges - 1].from >= end) {
+        w->n_ranges--;
+    }
+    if (w->n_ranges > 0 && w->ranges[w->n_ranges - 1].to > end) {
+        w->ranges[w->n_ranges - 1].to = end;
     }
 }
 
-void bypass_recovered(struct partition *p, log_index index, struct log_entry *e)
+/* ---- planning a run ------------------------------------------------------ */
+/* False: the log has changed, or an entry belongs in the next segment. */
+static bool place_entries(const struct partition *p, struct bypass_run *run)
 {
-    uint64_t position = position_of(p, e), end = position + e->size;
-    uint64_t blocks_end = end - end % ENV_BLOCK_SIZE;
-    if (flush_state(&p->flush)->position > 0 && blocks_end > position &&
-        blocks_end <= p->bypass.file_bytes) {
-        e->bypass = BYPASS_UNVERIFIED;
-        note(p, index, end);
+    for (uint32_t k = 0; k < run->n_entries; k++) {
+        struct bypass_entry *entry = &run->entries[k];
+        uint32_t at = ring_find(&p->ring, entry->index);
+        if (at == ring_count(&p->ring) || entry->index.v <= p->applied.v) {
+            return false;
+        }
+        const struct log_entry *e = ring_at(&p->ring, at);
+        if (e->term.v != entry->term.v || e->type != ENTRY_DATA) {
+            return false;
+        }
+        entry->offset = position_of(p, e->bytes);
+        if (settle_would_roll(p, e, entry->offset)) {
+            run->needs_flush = true;
+            return false;
+        }
+        run->to = block_floor(entry->offset + e->size);
+    }
+    return true;
+}
+
+/* False: the blocks of the first entry are taken. */
+static bool choose_start(const struct partition *p, struct bypass_run *run)
+{
+    uint64_t flushed =
+        most(flush_state(&p->flush)->position, p->bypass.flush_end);
+    uint64_t lowest = block_ceiling(most(flushed, p->bypass.end));
+    uint64_t first = run->entries[0].offset;
+    run->from = first <= lowest + GAP_BYTES_MAX ? lowest : block_floor(first);
+    return run->from <= block_ceiling(first) && run->from < run->to;
+}
+
+/* `last` is the place of the run's last entry in the ring. */
+static void collect_pieces(const struct partition *p, struct bypass_run *run,
+                           uint32_t last)
+{
+    uint32_t at = last;
+    while (position_of(p, ring_at(&p->ring, at)->bytes) > run->from) {
+        ASSERT(at > 0);
+        at--;
+    }
+    run->pieces = mem_alloc((last - at + 1) * sizeof *run->pieces);
+    for (; at <= last; at++) {
+        const struct log_entry *e = ring_at(&p->ring, at);
+        if (e->type != ENTRY_DATA) {
+            continue;
+        }
+        struct group_entry view = ring_view(p, at);
+        uint64_t position = position_of(p, e->bytes);
+        uint64_t from = most(position, run->from);
+        uint64_t to = least(position + e->size, run->to);
+        run->pieces[run->n_pieces++] =
+            (struct bypass_piece){view.payload + (from - position),
+                                  (uint32_t)(to - from), view.chunk};
+        if (view.chunk != NULL) {
+            log_chunk_ref(view.chunk);
+        }
+    }
+}
+
+static void plan_allocation(struct partition *p, struct bypass_run *run)
+{
+    uint64_t ahead = least(most(run->to / ALLOCATE_PART, ALLOCATE_BYTES_MIN),
+                           ALLOCATE_BYTES_MAX);
+    if (run->to > p->bypass.allocated) {
+        run->allocate_to = p->bypass.allocated = block_floor(
+            least(run->to + ahead, (uint64_t)p->config.segment_bytes));
+    }
+}
+
+bool bypass_begin(void *sm, struct bypass_run *run)
+{
+    struct partition *p = sm;
+    const struct log_state *flushed = flush_state(&p->flush);
+    p->bypass.wanted = true;
+    if (p->bypass.paused || segments_switching(&p->segments) ||
+        transfer_is_receiving(&p->catchup)) {
+        return false;
+    }
+    run->needs_flush =
+        flushed->position == 0 || p->log_start.v >= flushed->next.v;
+    if (run->needs_flush || !place_entries(p, run) || !choose_start(p, run) ||
+        !ranges_add(&p->bypass.prewritten, run->from, run->to)) {
+        return false;
+    }
+    p->bypass.last = run->entries[run->n_entries - 1].index;
+    p->bypass.end = run->to;
+    collect_pieces(p, run, ring_find(&p->ring, p->bypass.last));
+    plan_allocation(p, run);
+    segment_path(run->path, p->dir, flushed->base.v, "log");
+    return true;
+}
+
+/* ---- events -------------------------------------------------------------- */
+void bypass_fail(void *sm, const struct bypass_run *run)
+{
+    struct partition *p = sm;
+    ranges_cut(&p->bypass.prewritten, run->from);
+}
+
+void bypass_flush_begins(struct partition *p, bool may_end_segment)
+{
+    p->bypass.wanted = false;
+    p->bypass.paused = may_end_segment;
+    p->bypass.flush_end = position_of(p, p->applied_bytes);
+}
+
+void bypass_flush_ended(struct partition *p)
+{
+    struct prewritten *w = &p->bypass.prewritten;
+    p->bypass.paused = false;
+    p->bypass.flush_end = 0;
+    while (w->n_ranges > 0 &&
+           w->ranges[0].to <= flush_state(&p->flush)->position) {
+        w->n_ranges--;
+        memmove(w->ranges, w->ranges + 1, w->n_ranges * sizeof w->ranges[0]);
+    }
+}
+
+void bypass_recovered(struct partition *p, log_index index,
+                      const struct log_entry *e)
+{
+    uint64_t end = position_of(p, e->bytes) + e->size;
+    if (flush_state(&p->flush)->position > 0 && e->size >= ENV_BLOCK_SIZE &&
+        block_floor(end) <= p->bypass.file_bytes && !p->bypass.paused) {
+        p->bypass.last = index;
+        p->bypass.end = most(p->bypass.end, end);
+        p->bypass.prewritten.unverified_end = p->bypass.end;
     }
 }
 
 void bypass_invalidate(struct partition *p)
 {
-    for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
-        struct log_entry *e = ring_at(&p->ring, i);
-        if (e->bypass == BYPASS_WRITTEN) {
-            e->bypass = BYPASS_UNVERIFIED;
-        }
-    }
+    p->bypass.prewritten = (struct prewritten){.unverified_end = p->bypass.end};
 }
 
 void bypass_truncated(struct partition *p, log_index first)
 {
+    ranges_cut(&p->bypass.prewritten, position_of(p, p->end_bytes));
     if (p->bypass.last.v >= first.v) {
         p->bypass.last.v = first.v - 1;
     }
@@ -97,7 +218,8 @@ void bypass_truncated(struct partition *p, log_index first)
 
 uint64_t bypass_needed_bytes(const struct partition *p)
 {
+    uint64_t flushed = flush_state(&p->flush)->position;
     return p->bypass.last.v > flush_state(&p->flush)->index.v
-               ? p->bypass.end
-               : flush_state(&p->flush)->position;
+               ? most(p->bypass.end, flushed)
+               : flushed;
 }

@@ -1,21 +1,25 @@
-/* Places large batches directly in the active segment, so that they are
- * written only once. The WAL records their location (raft/log/wal_bypass.h),
- * and the flush skips their blocks.
+/* Places batches directly in the active segment, so that they are written only
+ * once. The WAL writes them in runs of whole blocks and records their location
+ * (raft/log/wal_bypass.h). The flush then skips those blocks.
  *
- * Until such a batch is flushed, the active segment is neither closed nor
- * cut before it, and nothing else is written to its blocks. Once the segment
- * is due to roll, no further batch bypasses the WAL. Runs on the shard's
- * thread. */
+ * Invariants: a run never shares a block with flushed data, a running flush or
+ * an earlier run, even a truncated one. Until its batches are flushed, the
+ * active segment is neither closed nor cut before them. Once the segment is due
+ * to roll, nothing bypasses the WAL. Runs on the shard's thread. */
 #ifndef PARTITION_STORAGE_WAL_BYPASS_H
 #define PARTITION_STORAGE_WAL_BYPASS_H
 
 #include "partition/log_ring.h"
+#include "partition/storage/block_writer.h"
 
+/* Positions are in the active segment. */
 struct bypass {
-    kafka_offset base;   /* of the segment that has the batches */
-    log_index last;      /* the newest of them */
-    uint64_t end;        /* of their bytes, including truncated batches */
-    uint64_t file_bytes; /* of the active segment at startup */
+    struct prewritten prewritten;
+    log_index last;      /* the newest batch that may be in a run */
+    uint64_t end;        /* of all runs, including truncated ones */
+    uint64_t flush_end;  /* of the running flush, or 0 */
+    uint64_t allocated;  /* the file was extended to this size */
+    uint64_t file_bytes; /* at startup */
     bool wanted;         /* requested since the last flush began */
     bool paused;         /* the running flush may close or cut the segment */
 };
@@ -23,6 +27,11 @@ struct bypass {
 static inline log_index bypass_last_index(const struct bypass *b)
 {
     return b->last;
+}
+
+static inline const struct prewritten *bypass_prewritten(const struct bypass *b)
+{
+    return &b->prewritten;
 }
 
 static inline bool bypass_is_wanted(const struct bypass *b)
@@ -35,31 +44,28 @@ static inline void bypass_reset(struct bypass *b)
     *b = (struct bypass){0};
 }
 
+static inline void bypass_segment_changed(struct bypass *b)
+{
+    *b = (struct bypass){.wanted = b->wanted};
+}
+
 static inline void bypass_set_file_bytes(struct bypass *b, uint64_t bytes)
 {
     b->file_bytes = bytes;
 }
 
-static inline void bypass_flush_begins(struct bypass *b, bool may_end_segment)
-{
-    b->wanted = false;
-    b->paused = may_end_segment;
-}
-
-static inline void bypass_flush_ended(struct bypass *b)
-{
-    b->paused = false;
-}
-
 /* group_ops.bypass and bypass_failed. */
-bool bypass_begin(void *sm, log_index index, raft_term_t term,
-                  struct settle_place *out);
-void bypass_fail(void *sm, log_index index, raft_term_t term);
+bool bypass_begin(void *sm, struct bypass_run *run);
+void bypass_fail(void *sm, const struct bypass_run *run);
+/* A flush of all applied entries begins; it has ended. */
+void bypass_flush_begins(struct partition *p, bool may_end_segment);
+void bypass_flush_ended(struct partition *p);
 /* Recovery found this entry in the WAL; its bytes may be in the segment. */
 void bypass_recovered(struct partition *p, log_index index,
-                      struct log_entry *e);
+                      const struct log_entry *e);
 /* A transfer may overwrite the batches, so the flush must compare them. */
 void bypass_invalidate(struct partition *p);
+/* The entries from `first` on have been removed from the log. */
 void bypass_truncated(struct partition *p, log_index first);
 /* How much of the active segment is flushed or holds such batches. */
 uint64_t bypass_needed_bytes(const struct partition *p);

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/env/disk_space.h"
 #include "base/log/log.h"
+#include "raft/bypass_run.h"
 #include "raft/recovery/catchup_impl.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
@@ -39,10 +40,33 @@ static uint64_t log_append_entry(void *arg, const struct partition_id *group,
     return position;
 }
 
+/* The entries that replace those from `first` on will rewrite the segment block
+ * in which the last remaining entries end. */
+static void protect_last_block(const struct group *g, uint64_t first)
+{
+    uint64_t distance = 0;
+
+    for (uint64_t i = first - 1; i > g->settled && distance < ENV_BLOCK_SIZE;
+         i--) {
+        const struct entry_slot *slot = entry_table_at(&g->table, i);
+
+        if (slot == NULL || slot->type != ENTRY_DATA)
+            continue;
+        wal_protect_entry(g->host->wal, &g->creation.id, (log_index){i},
+                          (raft_term_t){slot->term}, &slot->place);
+        distance += slot->place.size;
+    }
+}
+
 static uint64_t log_append_truncate(void *arg, const struct partition_id *group,
                                     log_index first)
 {
-    return wal_append_truncate(((struct raft_host *)arg)->wal, group, first);
+    struct raft_host *host = arg;
+    const struct group *g = raft_host_find(host, group);
+
+    if (g != NULL)
+        protect_last_block(g, first.v);
+    return wal_append_truncate(host->wal, group, first);
 }
 
 static uint64_t log_append_term(void *arg, const struct partition_id *group,
@@ -101,6 +125,7 @@ static void on_durable(void *arg, uint64_t position)
     }
     raft_host_durable(arg, position);
     settle_durable(arg);
+    settle_poll(arg); /* a round may be waiting for the WAL bypass */
 }
 
 /* A group whose creation is damaged. */
@@ -194,28 +219,32 @@ static bool on_served(void *arg, const struct partition_id *id)
     return g != NULL && g->life != GROUP_FOUND;
 }
 
-static bool on_bypass(void *arg, const struct partition_id *id, log_index index,
-                      raft_term_t term, struct settle_place *out)
+static bool on_bypass(void *arg, const struct partition_id *id,
+                      struct bypass_run *run)
 {
     struct raft_host *host = arg;
     struct group *g = raft_host_find(host, id);
 
     /* Where the disk is short, room is made by cutting what is not settled. */
     if (g == NULL || g->disk != NULL || g->life != GROUP_OPEN ||
-        g->ops->bypass == NULL || host->level_saved < LEVEL_APART ||
+        g->ops->bypass == NULL || host->level_saved < LEVEL_WRITE_ONCE ||
         !disk_space_is_ample(host->options.space))
         return false;
     group_notify_log(g); /* this turn's entries may be new to it */
-    return g->life == GROUP_OPEN && g->ops->bypass(g->sm, index, term, out);
+    if (g->life == GROUP_OPEN && g->ops->bypass(g->sm, run))
+        return true;
+    if (run->needs_flush)
+        flush_for_wal(g);
+    return false;
 }
 
 static void on_bypass_failed(void *arg, const struct partition_id *id,
-                             log_index index, raft_term_t term)
+                             const struct bypass_run *run)
 {
     struct group *g = raft_host_find(arg, id);
 
     if (g != NULL && g->life == GROUP_OPEN)
-        g->ops->bypass_failed(g->sm, index, term);
+        g->ops->bypass_failed(g->sm, run);
 }
 
 static const struct wal_ops log_ops = {

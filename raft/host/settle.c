@@ -103,7 +103,7 @@ static struct settle_lane *lane_of(struct raft_host *host,
 
 bool settle_busy(const struct raft_host *host)
 {
-    bool busy = host->flush.lane.round != NULL;
+    bool busy = host->flush.lane.round != NULL || host->flush.postponed;
 
     for (const struct raft_disk *d = host->disks; d != NULL && !busy;
          d = d->next)
@@ -892,7 +892,7 @@ static void round_take(struct settle_round *round, uint32_t max)
     struct raft_host *host = round->host;
     struct group_list *due = &host->lists[LIST_DUE];
     uint32_t left = 0;
-    uint64_t bytes = 0, spent = 0;
+    uint64_t bytes = 0, to_write = 0, spent = 0;
     bool waited_for = false;
 
     for (uint32_t i = 0; i < due->n; i++) {
@@ -913,6 +913,7 @@ static void round_take(struct settle_round *round, uint32_t max)
             continue;
         }
         bytes += unsettled_bytes(g);
+        to_write += item->job.bytes;
         waited_for = waited_for || item->transferred || g->flush.wanted;
         item_init(round, item, g);
         round->n++;
@@ -920,6 +921,9 @@ static void round_take(struct settle_round *round, uint32_t max)
     due->n = left;
     round->bytes = bytes;
     round->whole_fs = round->n > SYNC_EACH_MAX;
+    /* Mostly written by the WAL bypass: the disk is busy, and small fsyncs one
+     * after the other would each wait behind large writes. */
+    waited_for = waited_for || to_write < bytes / 2;
     round->width = waited_for || round->whole_fs || bytes > ROUND_GENTLE_BYTES
                        ? SETTLE_RUNNING_MAX
                        : 1;
@@ -981,7 +985,8 @@ static bool any_lane_is_free(const struct raft_host *host)
 {
     uint64_t now = env_now_ms(host->env);
     const struct settle_lane *lane = &host->flush.lane;
-    bool is_free = lane->round == NULL && now >= lane->next_ms;
+    bool is_free = lane->round == NULL && now >= lane->next_ms &&
+                   !wal_is_bypassing(host->wal);
 
     for (const struct raft_disk *d = host->disks; d != NULL && !is_free;
          d = d->next)
@@ -992,13 +997,19 @@ static bool any_lane_is_free(const struct raft_host *host)
 static void lanes_poll(struct raft_host *host, bool now)
 {
     gather_due(host);
-    lane_poll(host, NULL, now);
+    /* A job skips the blocks of runs, so their writes must have succeeded. */
+    if (!wal_is_bypassing(host->wal))
+        lane_poll(host, NULL, now);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
         lane_poll(host, d, now);
 }
 
 void settle_poll(struct raft_host *host)
 {
+    if (host->flush.postponed) {
+        settle_now(host);
+        host_store_round_over(host);
+    }
     /* One that stops waits until no disk has a round: no new ones then. */
     if (host->wal == NULL || host->life != HOST_RUNNING ||
         (host->lists[LIST_DUE].n == 0 && host->level == host->level_saved) ||
@@ -1009,6 +1020,9 @@ void settle_poll(struct raft_host *host)
 
 void settle_now(struct raft_host *host)
 {
+    host->flush.postponed = host->wal != NULL && wal_is_bypassing(host->wal);
+    if (host->flush.postponed)
+        return;
     for (uint32_t i = 0; i < host->n_groups; i++)
         if (has_content(host->groups[i]))
             due_push(host->groups[i]);

@@ -44,7 +44,8 @@ struct host_flush {
     uint64_t looked_ms;                   /* the last check for hung disks */
     uint64_t owed; /* bytes that flushing everything would write */
     uint32_t ticks;
-    bool wanted; /* by some Raft group */
+    bool wanted;    /* by some Raft group */
+    bool postponed; /* settle_now waits for the WAL bypass */
 };
 
 /* Whether the Raft group is in a round. */

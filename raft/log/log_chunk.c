@@ -128,12 +128,16 @@ void log_buffer_close(struct log_buffer *buffer)
 
 /* A buffer that is in use grows by huge pages, of two chunks each; that of a
  * quiet broker stays small. */
-static void grow_by_huge_page(struct log_buffer *buffer)
+uint8_t *log_buffer_next_page(const struct log_buffer *buffer)
 {
-    uint8_t *page =
-        buffer->chunk_bytes == MEM_HUGE_PAGE / 2 && buffer->n_live >= 2
-            ? mem_alloc_huge()
-            : NULL;
+    return buffer->free == NULL && buffer->n_live >= 2 &&
+                   buffer->chunk_bytes == MEM_HUGE_PAGE / 2
+               ? mem_alloc_huge()
+               : NULL;
+}
+
+void log_buffer_add_page(struct log_buffer *buffer, uint8_t *page)
+{
     for (size_t i = 0; page != NULL && i < 2; i++) {
         struct log_chunk *chunk = mem_zalloc(sizeof *chunk);
         chunk->size = buffer->chunk_bytes;
@@ -152,9 +156,7 @@ struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes)
     struct log_chunk *chunk = NULL;
     if (bytes <= buffer->chunk_bytes) {
         bytes = buffer->chunk_bytes;
-        if (buffer->free == NULL) {
-            grow_by_huge_page(buffer);
-        }
+        log_buffer_add_page(buffer, log_buffer_next_page(buffer));
         chunk = buffer->free;
     }
     if (chunk != NULL) {

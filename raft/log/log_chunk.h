@@ -67,6 +67,10 @@ void log_buffer_close(struct log_buffer *buffer);
 /* A new youngest chunk with room for at least `bytes`, one reference being
  * the buffer's. */
 struct log_chunk *log_buffer_add(struct log_buffer *buffer, uint64_t bytes);
+/* Allocates a huge page if the next chunk would need one; else NULL. */
+uint8_t *log_buffer_next_page(const struct log_buffer *buffer);
+/* Turns such a page into free chunks. NULL is ignored. */
+void log_buffer_add_page(struct log_buffer *buffer, uint8_t *page);
 /* Drops the buffer's reference to the chunk after `before`; NULL: to the
  * oldest. */
 void log_buffer_drop(struct log_buffer *buffer, struct log_chunk *before);

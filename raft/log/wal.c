@@ -46,7 +46,7 @@ uint64_t wal_append_summed(struct wal *wal, const struct partition_id *group,
         wal_append_frame(wal, &frame, payload, n_payload, &chunk);
     wal_reserve_consume(wal, size, 1);
     wal_pin(wal_group_get(wal, group), chunk, wal_file_current(wal), index);
-    wal_parts_note(wal, &frame, at);
+    wal_bypass_note(wal, &frame);
     if (out != NULL) {
         log_chunk_ref(chunk);
         *out =
@@ -75,6 +75,7 @@ uint64_t wal_append_truncate(struct wal *wal, const struct partition_id *group,
                              log_index first)
 {
     ASSERT(first.v > 1); /* that is wal_unsettled */
+    wal_bypass_forget(wal, group);
     uint64_t position = append_simple(
         wal,
         (struct wal_frame){
@@ -114,6 +115,7 @@ uint64_t wal_append_create(struct wal *wal,
 
 uint64_t wal_append_delete(struct wal *wal, const struct partition_id *group)
 {
+    wal_bypass_forget(wal, group);
     uint64_t position = append_simple(
         wal, (struct wal_frame){.type = WAL_FRAME_DELETE, .group = *group},
         NULL);
@@ -198,6 +200,7 @@ void wal_settled(struct wal *wal, const struct partition_id *group,
 void wal_unsettled(struct wal *wal, const struct partition_id *group)
 {
     struct wal_group *known = wal_group_find(wal, group);
+    wal_bypass_forget(wal, group);
     append_simple(wal,
                   (struct wal_frame){
                       .type = WAL_FRAME_TRUNCATE, .group = *group, .index = 1},
@@ -343,11 +346,11 @@ void wal_free(struct wal *wal)
     wal_recovered_free(wal->recovered, wal->n_recovered);
     wal->life = WAL_CLOSING;
     wal_forgotten_drop(wal);
+    wal_bypass_free(&wal->bypass);
     log_buffer_close(wal_buffer_chunks(&wal->buffer));
     wal_files_close(wal);
     wal_groups_free(wal);
     wal_writer_free(wal);
-    wal_bypass_free(&wal->bypass);
     mem_free(wal);
 }
 

@@ -29,8 +29,9 @@ struct wal_options {
                                 * used, 16 MiB until load asks for more */
     bool must_exist; /* this log was made before; ERR_LOST if it is missing */
     struct disk_space *space; /* NULL: without end */
-    uint32_t bypass_bytes;    /* payloads of this size (two blocks at least) may
-                                 bypass the WAL; 0: none */
+    /* A Raft group bypasses the WAL when it has this many bytes to write at
+     * once; at least two blocks. 0: never. */
+    uint32_t bypass_bytes;
     /* What the newest readable checkpoint says of this log; all zero when
      * there is none. A log that does not fit it is ERR_CORRUPT. */
     struct wal_expect {
@@ -73,14 +74,11 @@ struct wal_ops {
     bool (*evict)(void *arg, const struct partition_id *group, log_index upto);
     /* Room was made after a refused reserve. */
     void (*room)(void *arg);
-    /* A large entry is about to be written: where will it be settled? True: it
-     * is written there instead, once, and the owner leaves those bytes alone
-     * until it is settled or gone. NULL: nowhere. */
-    bool (*bypass)(void *arg, const struct partition_id *group, log_index index,
-                   raft_term_t term, struct settle_place *out);
-    /* It was logged like any other after all; before it is durable. */
+    /* As in struct group_ops. NULL: nothing bypasses the WAL. */
+    bool (*bypass)(void *arg, const struct partition_id *group,
+                   struct bypass_run *run);
     void (*bypass_failed)(void *arg, const struct partition_id *group,
-                          log_index index, raft_term_t term);
+                          const struct bypass_run *run);
     /* An entry that holds a chunk nearly alone, because its group does not
      * settle, was copied: it lies at `place` from now on, whose reference is
      * the owner's; the owner drops the old place. Its position is the one it
@@ -180,6 +178,12 @@ uint64_t wal_append_summed(struct wal *wal, const struct partition_id *group,
                            log_index index, raft_term_t term,
                            enum entry_type type, const struct iovec *payload,
                            int n_payload, uint32_t crc, struct wal_place *out);
+/* Call before a truncation, for each unsettled data entry that ends less than
+ * a block before the cut. Logs the entry in full if that block of its segment,
+ * which will be rewritten, may hold the only copy of its last bytes. */
+void wal_protect_entry(struct wal *wal, const struct partition_id *group,
+                       log_index index, raft_term_t term,
+                       const struct wal_place *place);
 uint64_t wal_append_truncate(struct wal *wal, const struct partition_id *group,
                              log_index first);
 uint64_t wal_append_term(struct wal *wal, const struct partition_id *group,
@@ -206,6 +210,9 @@ uint64_t wal_progress(const struct wal *wal);
  * space. Reserving is refused (`room` follows), but what is appended without
  * asking gathers in memory: the owner should append nothing. */
 bool wal_waits_for_space(const struct wal *wal);
+/* Runs are being written to segments. Between two such writes, ops->durable is
+ * called while this is false. */
+bool wal_is_bypassing(const struct wal *wal);
 /* Checkpoint `seq` is durable; called before the wal_settled that follow from
  * it. The log remembers the newest checkpoint its recycling relied on. */
 void wal_checkpointed(struct wal *wal, uint64_t seq);

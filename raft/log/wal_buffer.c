@@ -122,6 +122,42 @@ bool wal_buffer_has_room(struct wal *wal, uint64_t need)
     return true;
 }
 
+/* ---- growth -------------------------------------------------------------- */
+/* The first touch of a huge page takes milliseconds on a virtual machine, so a
+ * worker touches the next one before the event loop needs it. */
+static void prefault_run(struct env_work *work)
+{
+    const struct wal *wal = work->arg;
+    for (size_t at = 0; at < MEM_HUGE_PAGE; at += WAL_BLOCK) {
+        wal->buffer.next_page[at] = 0;
+    }
+}
+
+static void prefault_done(struct env_work *work)
+{
+    struct wal *wal = work->arg;
+    log_buffer_add_page(wal->buffer.chunks, wal->buffer.next_page);
+    wal->buffer.next_page = NULL;
+    if (wal->life == WAL_CLOSING) {
+        wal_close_step(wal);
+    }
+}
+
+static void prefault_maybe(struct wal *wal)
+{
+    struct wal_buffer *b = &wal->buffer;
+    if (b->next_page != NULL ||
+        b->chunks->bytes_count >= wal->options.buffer_bytes_max) {
+        return;
+    }
+    b->next_page = log_buffer_next_page(b->chunks);
+    if (b->next_page != NULL) {
+        b->prefault = (struct env_work){
+            .run = prefault_run, .done = prefault_done, .arg = wal};
+        env_work_submit(wal->env, ENV_POOL_IO, &b->prefault);
+    }
+}
+
 /* ---- life cycle ---------------------------------------------------------- */
 static void retry_due(struct env_timer *timer)
 {
@@ -160,6 +196,7 @@ void wal_buffer_turn(struct wal *wal)
     while (wal->buffer.chunks->bytes_live > wal->buffer.bytes_low &&
            evict_one(wal)) {
     }
+    prefault_maybe(wal);
 }
 
 void wal_buffer_stop(struct wal *wal)

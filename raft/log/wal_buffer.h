@@ -18,7 +18,14 @@ struct wal_buffer {
     bool evict_due;     /* a chunk may have become evictable */
     bool full;          /* a reservation failed for lack of memory */
     struct env_timer retry_timer, trim_timer;
+    uint8_t *next_page; /* a worker is touching it; or NULL */
+    struct env_work prefault;
 };
+
+static inline bool wal_buffer_is_growing(const struct wal_buffer *b)
+{
+    return b->next_page != NULL;
+}
 
 static inline struct log_buffer *wal_buffer_chunks(const struct wal_buffer *b)
 {

@@ -1,377 +1,279 @@
 #include "raft/log/wal_bypass.h"
 
-#include <stdio.h>
+#include <stdlib.h>
 
 #include "base/assert.h"
-#include "base/crc32c.h"
-#include "base/limits.h"
-#include "base/log/log.h"
-#include "raft/log/wal_replay.h"
+#include "raft/limits.h"
+#include "raft/log/wal_internal.h"
 
-/* What a frame has in place of the payload, see wal_format.h. */
-enum {
-    BYPASS_AT_SIZE = 0,
-    BYPASS_AT_CRC = 4,
-    BYPASS_AT_OFFSET = 8,
-    BYPASS_AT_PATH = 16,
-    BYPASS_AT_HEAD = 18,
-    BYPASS_AT_TAIL = 20,
-    BYPASS_AT_ZERO = 22,
-    BYPASS_HEADER = 24
-};
+/* A round costs a second wait for the disk, so its runs must take at least this
+ * fraction of its bytes. */
+#define ROUND_PART_MIN 4
 
-/* So that no frame is longer than that of the whole entry. */
-#define PATH_MAX_BYTES ((size_t)(WAL_BLOCK - BYPASS_HEADER))
-
-/* Which bytes of a payload fill whole blocks of its file. */
-struct cut {
-    uint32_t head, blocks, tail;
-};
-
-static struct cut cut_of(uint64_t offset, uint32_t size)
-{
-    uint64_t first = wal_align(offset, WAL_BLOCK);
-    uint64_t end = offset + size, last = end - end % WAL_BLOCK;
-    if (last <= first) {
-        return (struct cut){.head = size};
-    }
-    return (struct cut){.head = (uint32_t)(first - offset),
-                        .blocks = (uint32_t)(last - first),
-                        .tail = (uint32_t)(end - last)};
-}
-
-/* Paths are kept from the directory on in which the log's own lies, so that it
- * may be moved as a whole. */
-static size_t root_bytes(const struct wal *wal)
+size_t wal_bypass_root_bytes(const struct wal *wal)
 {
     const char *slash = strrchr(wal->dir, '/');
     return slash == NULL ? 0 : (size_t)(slash - wal->dir) + 1;
 }
 
-/* ---- the entries of a flush ---------------------------------------------- */
-void wal_parts_note(struct wal *wal, const struct wal_frame *frame,
-                    const uint8_t *at)
+/* ---- candidates ---------------------------------------------------------- */
+void wal_bypass_note(struct wal *wal, const struct wal_frame *frame)
 {
-    uint32_t least = wal->options.bypass_bytes;
-    struct wal_flush *flush = wal_writer_open_flush(&wal->writer);
-    if (least == 0 || frame->size < least || frame->entry_type != ENTRY_DATA ||
-        wal->ops.bypass == NULL) {
+    struct wal_bypass *b = &wal->bypass;
+    if (frame->size < WAL_BLOCK || frame->entry_type != ENTRY_DATA ||
+        wal->options.bypass_bytes == 0 || wal->ops.bypass == NULL) {
         return;
     }
-    struct wal_parts *parts = &flush->parts;
-    if (parts->n == parts->capacity) {
-        parts->capacity = parts->capacity * 2 + 4;
-        parts->v = mem_realloc(parts->v, parts->capacity * sizeof *parts->v);
+    if (b->n_pending == b->capacity) {
+        b->capacity = b->capacity * 2 + 16;
+        b->pending = mem_realloc(b->pending, b->capacity * sizeof *b->pending);
     }
-    ASSERT(at >= flush->data && at < flush->data + flush->length);
-    parts->v[parts->n++] = (struct wal_part){.at = (uint32_t)(at - flush->data),
-                                             .index = {frame->index},
-                                             .term = {frame->term},
-                                             .group = frame->group};
+    b->pending[b->n_pending++] =
+        (struct wal_candidate){.group = frame->group,
+                               .size = frame->size,
+                               .position = wal_position(wal),
+                               .index = {frame->index},
+                               .term = {frame->term}};
 }
 
-void wal_parts_ask(struct wal *wal, struct wal_flush *flush)
+void wal_bypass_forget(struct wal *wal, const struct partition_id *group)
 {
-    struct settle_place place;
-    size_t root = root_bytes(wal);
-    if (flush->parts.asked) {
+    struct wal_bypass *b = &wal->bypass;
+    uint32_t kept = 0;
+    for (uint32_t k = 0; k < b->n_pending; k++) {
+        if (!partition_id_equal(&b->pending[k].group, group)) {
+            b->pending[kept++] = b->pending[k];
+        }
+    }
+    b->n_pending = kept;
+}
+
+static uint32_t pending_up_to(const struct wal_bypass *b, uint64_t position)
+{
+    uint32_t n = 0;
+    while (n < b->n_pending && b->pending[n].position <= position) {
+        n++;
+    }
+    return n;
+}
+
+void wal_protect_entry(struct wal *wal, const struct partition_id *group,
+                       log_index index, raft_term_t term,
+                       const struct wal_place *place)
+{
+    struct wal_group *known = wal_group_find(wal, group);
+    if (known == NULL || index.v > known->bypassed.v ||
+        place->size < WAL_BLOCK || place->size >= WAL_BYPASS_LARGE) {
         return;
     }
-    flush->parts.asked = true;
-    for (uint32_t k = 0; k < flush->parts.n; k++) {
-        struct wal_part *part = &flush->parts.v[k];
-        if (!wal->ops.bypass(wal->arg, &part->group, part->index, part->term,
-                             &place)) {
-            continue;
+    struct wal_frame frame = {.type = WAL_FRAME_ENTRY,
+                              .entry_type = ENTRY_DATA,
+                              .group = *group,
+                              .size = place->size,
+                              .index = index.v,
+                              .term = term.v,
+                              .payload_crc = place->crc,
+                              .payload = place->payload};
+    wal_relog_frame(wal, known, &frame);
+}
+
+/* ---- runs ---------------------------------------------------------------- */
+static void run_free(struct wal_run *r)
+{
+    for (uint32_t k = 0; k < r->run.n_pieces; k++) {
+        if (r->run.pieces[k].chunk != NULL) {
+            log_chunk_unref(r->run.pieces[k].chunk);
         }
-        if (strncmp(place.path, wal->dir, root) != 0 || /* another disk */
-            strlen(place.path) - root > PATH_MAX_BYTES) {
-            wal->ops.bypass_failed(wal->arg, &part->group, part->index,
-                                   part->term);
-            continue;
+    }
+    mem_free(r->run.pieces);
+    mem_free(r->run.entries);
+    mem_free(r);
+}
+
+static bool owner_places(struct wal *wal, struct wal_run *r)
+{
+    if (!wal->ops.bypass(wal->arg, &r->group, &r->run)) {
+        return false;
+    }
+    ASSERT(r->run.from % WAL_BLOCK == 0 && r->run.to % WAL_BLOCK == 0);
+    ASSERT(r->run.from < r->run.to);
+    if (strncmp(r->run.path, wal->dir, wal_bypass_root_bytes(wal)) != 0) {
+        wal->ops.bypass_failed(wal->arg, &r->group, &r->run); /* another disk */
+        return false;
+    }
+    return true;
+}
+
+/* Requests a run for the `n` entries of one Raft group. */
+static void run_add(struct wal *wal, struct wal_candidate *entries, uint32_t n)
+{
+    struct wal_run *r = mem_zalloc(sizeof *r);
+    r->group = entries[0].group;
+    r->run.entries = mem_zalloc(n * sizeof *r->run.entries);
+    r->run.n_entries = n;
+    for (uint32_t k = 0; k < n; k++) {
+        r->run.entries[k].index = entries[k].index;
+        r->run.entries[k].term = entries[k].term;
+    }
+    if (!owner_places(wal, r)) {
+        run_free(r);
+        return;
+    }
+    for (uint32_t k = 0; k < n; k++) {
+        entries[k].run = &r->run;
+        entries[k].offset = r->run.entries[k].offset;
+    }
+    wal_group_bypassed(wal_group_get(wal, &r->group), entries[n - 1].index);
+    r->next = wal->bypass.round.runs;
+    wal->bypass.round.runs = r;
+}
+
+/* ---- rounds -------------------------------------------------------------- */
+static void round_free(struct wal_round *round)
+{
+    while (round->runs != NULL) {
+        struct wal_run *r = round->runs;
+        round->runs = r->next;
+        run_free(r);
+    }
+    mem_free(round->entries);
+    *round = (struct wal_round){0};
+}
+
+static int by_position(const void *a, const void *b)
+{
+    const struct wal_candidate *x = a, *y = b;
+    return x->position < y->position ? -1 : x->position > y->position;
+}
+
+static int by_group(const void *a, const void *b)
+{
+    const struct wal_candidate *x = a, *y = b;
+    int order = memcmp(&x->group, &y->group, sizeof x->group);
+    return order != 0 ? order : by_position(a, b);
+}
+
+/* Adds the flush to the round, if it directly follows in the file and fits. */
+static bool round_extend(struct wal *wal, const struct wal_flush *first,
+                         const struct wal_flush *flush)
+{
+    struct wal_round *round = &wal->bypass.round;
+    if (flush == NULL || flush->chunk == NULL || flush->file != first->file ||
+        flush->file_offset != first->file_offset + round->length) {
+        return false;
+    }
+    uint64_t length = round->length + wal_align(flush->length, WAL_BLOCK);
+    if (flush != first && length > wal_min(LIMIT_WAL_ROUND_BYTES,
+                                           wal->options.buffer_bytes_max / 4)) {
+        return false;
+    }
+    round->n_flushes++;
+    round->n_frames += flush->n_frames;
+    round->length = (uint32_t)length;
+    return true;
+}
+
+/* In entries sorted by group: counts those of the group at `at`. Sets *bytes to
+ * their size, or to 0 if that is too small for a run. */
+static uint32_t group_at(const struct wal *wal, uint32_t at, uint64_t *bytes)
+{
+    const struct wal_round *round = &wal->bypass.round;
+    const struct wal_candidate *e = &round->entries[at];
+    uint64_t sum = 0;
+    uint32_t n = 0;
+    while (at + n < round->n_entries &&
+           partition_id_equal(&e[n].group, &e[0].group)) {
+        sum += e[n++].size;
+    }
+    *bytes = sum >= wal->options.bypass_bytes ? sum : 0;
+    return n;
+}
+
+/* Copies the round's candidates, sorted by group. False: too few would bypass
+ * the WAL. */
+static bool round_collect(struct wal *wal, uint64_t last_position)
+{
+    struct wal_round *round = &wal->bypass.round;
+    uint32_t n = pending_up_to(&wal->bypass, last_position);
+    uint64_t sum = 0, bytes;
+    if (n == 0 || round->length < wal->options.bypass_bytes) {
+        return false;
+    }
+    round->n_entries = n;
+    round->entries = mem_alloc(n * sizeof *round->entries);
+    memcpy(round->entries, wal->bypass.pending, n * sizeof *round->entries);
+    qsort(round->entries, n, sizeof *round->entries, by_group);
+    for (uint32_t at = 0; at < n; sum += bytes) {
+        at += group_at(wal, at, &bytes);
+    }
+    return sum >= round->length / ROUND_PART_MIN;
+}
+
+static void round_add_runs(struct wal *wal)
+{
+    struct wal_round *round = &wal->bypass.round;
+    for (uint32_t at = 0; at < round->n_entries;) {
+        uint64_t bytes;
+        uint32_t n = group_at(wal, at, &bytes);
+        if (bytes > 0) {
+            run_add(wal, &round->entries[at], n);
         }
-        part->path = mem_strdup(place.path);
-        part->offset = place.offset;
+        at += n;
+    }
+    qsort(round->entries, round->n_entries, sizeof *round->entries,
+          by_position);
+}
+
+void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
+{
+    struct wal_round *round = &wal->bypass.round;
+    const struct wal_flush *flush = first;
+    ASSERT(round->n_flushes == 0);
+    while (round_extend(wal, first, flush)) {
+        flush = flush->next;
+    }
+    bool takes_open =
+        round_extend(wal, first, wal_writer_open_flush(&wal->writer));
+    if (round_collect(wal, first->position + round->n_frames - 1)) {
+        if (takes_open) {
+            wal_open_end(wal); /* before the owner can append to it */
+        }
+        round_add_runs(wal);
+    }
+    if (round->runs == NULL) {
+        round_free(round);
     }
 }
 
-void wal_parts_give_up(struct wal *wal, struct wal_flush *flush)
+void wal_bypass_cancel(struct wal *wal)
 {
-    for (uint32_t k = 0; k < flush->parts.n; k++) {
-        struct wal_part *part = &flush->parts.v[k];
-        if (part->path != NULL) {
-            wal->ops.bypass_failed(wal->arg, &part->group, part->index,
-                                   part->term);
-            mem_free(part->path);
-            part->path = NULL;
-        }
+    for (struct wal_run *r = wal->bypass.round.runs; r != NULL; r = r->next) {
+        wal->ops.bypass_failed(wal->arg, &r->group, &r->run);
     }
+    round_free(&wal->bypass.round);
+    wal->bypass.n_pending = 0;
 }
 
-void wal_parts_free(struct wal_parts *parts)
+void wal_bypass_retire(struct wal *wal, uint64_t position)
 {
-    for (uint32_t k = 0; k < parts->n; k++) {
-        mem_free(parts->v[k].path);
+    struct wal_bypass *b = &wal->bypass;
+    uint32_t n = pending_up_to(b, position);
+    round_free(&b->round);
+    if (n > 0) {
+        b->n_pending -= n;
+        memmove(b->pending, b->pending + n, b->n_pending * sizeof *b->pending);
     }
-    mem_free(parts->v);
-    *parts = (struct wal_parts){0};
 }
 
 void wal_bypass_free(struct wal_bypass *bypass)
 {
+    round_free(&bypass->round);
+    mem_free(bypass->pending);
     mem_free_aligned(bypass->image);
-    mem_free_aligned(bypass->step);
+    if (bypass->stage_is_huge) {
+        mem_free_huge(bypass->stage, MEM_HUGE_PAGE);
+    } else {
+        mem_free_aligned(bypass->stage);
+    }
     *bypass = (struct wal_bypass){0};
-}
-
-/* ---- writing ------------------------------------------------------------- */
-/* The blocks that the payload fills; the others belong to its neighbours, too.
- */
-static enum err blocks_write(struct wal_bypass *bypass, struct env_file *file,
-                             const struct wal_part *part,
-                             const struct wal_frame *frame)
-{
-    struct cut cut = cut_of(part->offset, frame->size);
-    enum err e = ERR_OK;
-    for (uint32_t done = 0; done < cut.blocks && e == ERR_OK;) {
-        uint32_t n = cut.blocks - done;
-        n = n < WAL_BYPASS_STEP ? n : (uint32_t)WAL_BYPASS_STEP;
-        memcpy(bypass->step, frame->payload + cut.head + done, n);
-        struct iovec iov = {bypass->step, n};
-        e = env_file_pwritev(file, &iov, 1, part->offset + cut.head + done,
-                             false);
-        done += n;
-    }
-    return e;
-}
-
-/* All parts that go to the file of the first; they follow each other mostly. */
-static enum err file_write(struct wal *wal, const struct wal_flush *flush,
-                           uint32_t *k)
-{
-    const struct wal_part *first = &flush->parts.v[*k];
-    struct env_file *file;
-    enum err e =
-        env_file_open(wal->env, first->path,
-                      ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_DIRECT, &file);
-    if (e != ERR_OK) {
-        return e;
-    }
-    for (; *k < flush->parts.n && e == ERR_OK; ++*k) {
-        const struct wal_part *part = &flush->parts.v[*k];
-        struct wal_frame frame;
-        if (part->path == NULL) {
-            continue;
-        }
-        if (strcmp(part->path, first->path) != 0) {
-            break;
-        }
-        wal_frame_peek(flush->data + part->at, &frame);
-        e = blocks_write(&wal->bypass, file, part, &frame);
-    }
-    if (e == ERR_OK) {
-        e = env_file_sync(file);
-    }
-    env_file_close(file);
-    return e;
-}
-
-/* The frame that stands for a bypassed entry: its length. */
-static uint32_t frame_make(const struct wal *wal, const struct wal_part *part,
-                           const struct wal_frame *whole, uint64_t generation,
-                           uint64_t position, uint8_t *out)
-{
-    const char *path = part->path + root_bytes(wal);
-    size_t path_bytes = strlen(path);
-    struct cut cut = cut_of(part->offset, whole->size);
-    uint8_t *to = out + WAL_FRAME_HEADER;
-    le_put32(to + BYPASS_AT_SIZE, whole->size);
-    le_put32(to + BYPASS_AT_CRC, whole->payload_crc);
-    le_put64(to + BYPASS_AT_OFFSET, part->offset);
-    le_put16(to + BYPASS_AT_PATH, (uint16_t)path_bytes);
-    le_put16(to + BYPASS_AT_HEAD, (uint16_t)cut.head);
-    le_put16(to + BYPASS_AT_TAIL, (uint16_t)cut.tail);
-    le_put16(to + BYPASS_AT_ZERO, 0);
-    to += BYPASS_HEADER;
-    memcpy(to, path, path_bytes);
-    to += path_bytes;
-    memcpy(to, whole->payload, cut.head);
-    to += cut.head;
-    memcpy(to, whole->payload + cut.head + cut.blocks, cut.tail);
-    struct wal_frame frame = *whole;
-    frame.type = WAL_FRAME_BYPASS;
-    frame.size = (uint32_t)(BYPASS_HEADER + path_bytes + cut.head + cut.tail);
-    frame.payload_crc = crc32c(0, out + WAL_FRAME_HEADER, frame.size);
-    wal_frame_write(out, &frame, generation, position);
-    return (uint32_t)wal_frame_bytes(frame.size);
-}
-
-/* The flush without the bypassed blocks; a frame that says where takes no
- * more than the rest of the entry, a path and some words. */
-static uint32_t image_bytes_max(const struct wal_flush *flush)
-{
-    uint64_t bytes = flush->length;
-    for (uint32_t k = 0; k < flush->parts.n; k++) {
-        const struct wal_part *part = &flush->parts.v[k];
-        struct wal_frame frame;
-        if (part->path != NULL) {
-            wal_frame_peek(flush->data + part->at, &frame);
-            bytes -= cut_of(part->offset, frame.size).blocks;
-            bytes += BYPASS_HEADER + WAL_FRAME_ALIGN + strlen(part->path);
-        }
-    }
-    return (uint32_t)wal_align(bytes, WAL_BLOCK);
-}
-
-static void image_make(struct wal *wal, const struct wal_flush *flush)
-{
-    struct wal_bypass *bypass = &wal->bypass;
-    const struct wal_part *part = flush->parts.v;
-    const struct wal_part *end = part + flush->parts.n;
-    uint32_t from = WAL_FLUSH_HEADER, to = WAL_FLUSH_HEADER;
-    uint32_t most = image_bytes_max(flush);
-    if (bypass->capacity < most) {
-        mem_free_aligned(bypass->image);
-        bypass->image = mem_alloc_aligned(WAL_BLOCK, most);
-        bypass->capacity = most;
-    }
-    for (uint32_t k = 0; k < flush->n_frames; k++) {
-        struct wal_frame frame;
-        uint32_t n = (uint32_t)wal_frame_peek(flush->data + from, &frame);
-        while (part < end && (part->at < from || part->path == NULL)) {
-            part++;
-        }
-        if (part < end && part->at == from) {
-            to += frame_make(wal, part, &frame, flush->file->generation,
-                             flush->position + k, bypass->image + to);
-        } else {
-            memcpy(bypass->image + to, flush->data + from, n);
-            to += n;
-        }
-        from += n;
-    }
-    bypass->length = (uint32_t)wal_align(to, WAL_BLOCK);
-    ASSERT(bypass->length <= flush->length && bypass->length <= most);
-    memset(bypass->image + to, 0, bypass->length - to);
-    bypass->free = flush->length - bypass->length;
-}
-
-enum err wal_bypass_write(struct wal *wal, const struct wal_flush *flush)
-{
-    bool any = false;
-    enum err e = ERR_OK;
-    wal_bypass_clear(&wal->bypass);
-    if (flush->parts.n > 0 && wal->bypass.step == NULL) {
-        wal->bypass.step = mem_alloc_aligned(WAL_BLOCK, WAL_BYPASS_STEP);
-    }
-    for (uint32_t k = 0; k < flush->parts.n && e == ERR_OK;) {
-        if (flush->parts.v[k].path == NULL) {
-            k++;
-            continue;
-        }
-        any = true;
-        e = file_write(wal, flush, &k);
-    }
-    if (any && e == ERR_OK) {
-        image_make(wal, flush);
-    }
-    return e;
-}
-
-/* ---- reading ------------------------------------------------------------- */
-/* What a frame says of its entry; false: nothing that could be. */
-struct bypassed_entry {
-    char path[LIMIT_PATH];
-    uint32_t size, crc;
-    uint64_t offset;
-    struct cut cut;
-    const uint8_t *head, *tail;
-};
-
-static bool entry_read(const struct wal *wal, const struct wal_frame *frame,
-                       struct bypassed_entry *out)
-{
-    const uint8_t *p = frame->payload;
-    size_t root = root_bytes(wal);
-    if (frame->size < BYPASS_HEADER) {
-        return false;
-    }
-    size_t path = le_get16(p + BYPASS_AT_PATH);
-    out->size = le_get32(p + BYPASS_AT_SIZE);
-    out->crc = le_get32(p + BYPASS_AT_CRC);
-    out->offset = le_get64(p + BYPASS_AT_OFFSET);
-    out->cut = cut_of(out->offset, out->size);
-    /* files may have been larger than they are to be now */
-    if (out->size > LIMIT_ENTRY_BYTES || root + path >= sizeof out->path ||
-        frame->size != BYPASS_HEADER + path + out->cut.head + out->cut.tail ||
-        le_get16(p + BYPASS_AT_HEAD) != out->cut.head ||
-        le_get16(p + BYPASS_AT_TAIL) != out->cut.tail) {
-        return false;
-    }
-    memcpy(out->path, wal->dir, root);
-    memcpy(out->path + root, p + BYPASS_HEADER, path);
-    out->path[root + path] = '\0';
-    out->head = p + BYPASS_HEADER + path;
-    out->tail = out->head + out->cut.head;
-    return true;
-}
-
-/* The whole payload; ERR_CORRUPT: it is not there any more. */
-static enum err payload_read(const struct wal *wal,
-                             const struct bypassed_entry *e, uint8_t *to)
-{
-    struct env_file *file;
-    size_t got = 0;
-    enum err status = env_file_open(wal->env, e->path, ENV_FILE_READ, &file);
-    if (status == ERR_OK) {
-        status = env_file_pread(file, to + e->cut.head, e->cut.blocks,
-                                e->offset + e->cut.head, &got);
-        env_file_close(file);
-    }
-    memcpy(to, e->head, e->cut.head);
-    memcpy(to + e->cut.head + e->cut.blocks, e->tail, e->cut.tail);
-    if (status == ERR_OK && got == e->cut.blocks &&
-        crc32c(0, to, e->size) == e->crc) {
-        return ERR_OK;
-    }
-    return err_is_shortage(status) ? status : ERR_CORRUPT;
-}
-
-enum err wal_bypass_replay(struct replay *replay, struct wal_file *file,
-                           const struct wal_frame *frame, const uint8_t *bytes,
-                           uint64_t position)
-{
-    struct bypassed_entry entry;
-    struct wal_frame whole = *frame;
-    if (frame->type != WAL_FRAME_BYPASS) {
-        return replay_frame(replay, file, frame, bytes, position);
-    }
-    if (!replay_wants(replay, frame)) {
-        return ERR_OK;
-    }
-    whole.type = WAL_FRAME_ENTRY;
-    if (!entry_read(replay->wal, frame, &entry)) {
-        snprintf(replay->why, sizeof replay->why,
-                 "a malformed reference to an entry that bypassed the WAL");
-        return ERR_CORRUPT;
-    }
-    whole.size = entry.size;
-    whole.payload_crc = entry.crc;
-    uint8_t *data = mem_alloc(wal_frame_bytes(entry.size));
-    enum err e = payload_read(replay->wal, &entry, data + WAL_FRAME_HEADER);
-    if (e == ERR_OK) {
-        whole.payload = data + WAL_FRAME_HEADER;
-        wal_frame_write(data, &whole, file->generation, position);
-        e = replay_frame(replay, file, &whole, data, position);
-    } else if (e == ERR_CORRUPT) {
-        /* Truncated since then, deleted with its group, or damaged. */
-        log_info("wal",
-                 "WAL recovery skips entry %llu, which is no longer in %s: it "
-                 "was truncated or deleted, or is corrupt",
-                 (unsigned long long)frame->index, entry.path);
-        replay->damaged = true;
-        e = replay_faulty(replay, file, &whole, position);
-    }
-    mem_free(data);
-    return e;
 }

@@ -1,14 +1,27 @@
-/* Large entries bypass the WAL: the payload is written once, to its final
- * place in a segment, and the WAL records only the frame and that location.
+/* Entries bypass the WAL: their payloads are written once, to their final
+ * place in a segment, and the WAL records only references to them.
  *
- * The payload is durable before the flush with its frame is written. If
- * recovery finds different bytes there, they were overwritten or corrupted
- * later. In memory the entry looks like any other, and relogging and
- * resharding log it in full. Locations are chosen on the shard's thread.
- * struct wal_bypass belongs to the WAL's thread while a flush is in flight. */
+ * A *round* covers several queued flushes. Each Raft group with enough data in
+ * it gets one *run*: consecutive whole blocks of its segment. All runs are
+ * written in parallel and fsynced together. Then one flush, the *image*,
+ * replaces the round's flushes in the WAL file.
+ *
+ * Invariants:
+ * - The runs are durable before the image is written. If recovery finds other
+ *   bytes in a segment, they were truncated, deleted or corrupted later.
+ * - A round is one flush on disk, so a crash keeps all of a run's entries or
+ *   none.
+ * - A block that holds the only copy of an entry's bytes is not rewritten. A
+ *   truncation can cut a block in two, so the entry before the cut is logged in
+ *   full first (wal_protect_entry).
+ *
+ * In memory such entries look like any other, and relogging and resharding log
+ * them in full. Rounds are planned on the shard's thread. The planned round
+ * belongs to the WAL's thread while its write is in flight. */
 #ifndef RAFT_LOG_WAL_BYPASS_H
 #define RAFT_LOG_WAL_BYPASS_H
 
+#include "raft/bypass_run.h"
 #include "raft/log/wal_format.h"
 
 struct replay;
@@ -16,64 +29,86 @@ struct wal;
 struct wal_file;
 struct wal_flush;
 
-/* A large entry of a flush. */
-struct wal_part {
-    uint32_t at; /* offset of its frame in the flush */
+/* A reference to an entry of at least this size includes the bytes of its last
+ * partial block. That bounds what wal_protect_entry has to log. */
+#define WAL_BYPASS_LARGE ((uint32_t)64 << 10)
+
+/* An entry that may bypass the WAL. */
+struct wal_candidate {
+    struct partition_id group;
+    uint32_t size;
+    uint64_t position; /* in the WAL */
     log_index index;
     raft_term_t term;
-    struct partition_id group;
-    char *path;      /* of its segment; NULL: it is logged in full */
-    uint64_t offset; /* in that segment */
+    /* In a planned round: */
+    const struct bypass_run *run; /* NULL: the entry is logged in full */
+    uint64_t offset;              /* in the run's file */
 };
-struct wal_parts {
-    struct wal_part *v;
-    uint32_t n, capacity;
-    bool asked; /* the owner has chosen their locations */
+
+struct wal_run {
+    struct partition_id group;
+    struct bypass_run run;
+    struct wal_run *next;
+};
+
+struct wal_round {
+    uint32_t n_flushes; /* at the head of the queue; 0: no round is planned */
+    uint32_t n_frames, length;     /* of these flushes together */
+    struct wal_candidate *entries; /* by position */
+    uint32_t n_entries;
+    struct wal_run *runs;
+    uint32_t image_length; /* 0 until the runs are durable */
 };
 
 struct wal_bypass {
-    uint8_t *image; /* the flush without the bypassed blocks */
-    uint32_t capacity;
-    uint32_t length; /* of the image; 0: the flush is written unchanged */
-    uint32_t free;   /* bytes that the image leaves unused in the WAL file */
-    uint8_t *step;   /* WAL_BYPASS_STEP bytes, aligned to blocks */
+    struct wal_candidate *pending; /* not yet written, by position */
+    uint32_t n_pending, capacity;
+    struct wal_round round;
+    uint8_t *image;
+    uint32_t image_capacity;
+    uint8_t *stage; /* MEM_HUGE_PAGE bytes, in which runs are aligned */
+    bool stage_is_huge;
 };
 
-#define WAL_BYPASS_STEP ((size_t)1 << 20)
-
-/* What to write in place of the flush in flight; empty if nothing bypassed
- * the WAL. */
-static inline struct iovec wal_bypass_image(const struct wal_bypass *b)
+/* How many queued flushes the planned round covers; 0: there is no round. */
+static inline uint32_t wal_bypass_flushes(const struct wal_bypass *b)
 {
-    return (struct iovec){b->image, b->length};
+    return b->round.n_flushes;
 }
 
+/* How much shorter the image is than the round's flushes. */
 static inline uint32_t wal_bypass_saved_bytes(const struct wal_bypass *b)
 {
-    return b->free;
+    return b->round.length - b->round.image_length;
 }
 
-static inline void wal_bypass_clear(struct wal_bypass *b)
-{
-    b->length = b->free = 0;
-}
+/* Paths are stored without this prefix, the parent of the WAL's directory, so
+ * that a data directory can be moved. */
+size_t wal_bypass_root_bytes(const struct wal *wal);
 
+/* ---- planning (wal_bypass.c) --------------------------------------------- */
+/* Notes the entry that was just appended. */
+void wal_bypass_note(struct wal *wal, const struct wal_frame *frame);
+/* The group's log is truncated or deleted. Its entries that are in no round yet
+ * are logged in full. */
+void wal_bypass_forget(struct wal *wal, const struct partition_id *group);
+/* Plans a round that starts with the first queued flush, if one pays off. */
+void wal_bypass_plan(struct wal *wal, const struct wal_flush *first);
+/* The runs could not be written: drops the round, and notifies the owner. */
+void wal_bypass_cancel(struct wal *wal);
+/* The WAL is durable up to `position`, which ends the round if there is one. */
+void wal_bypass_retire(struct wal *wal, uint64_t position);
 void wal_bypass_free(struct wal_bypass *bypass);
 
-/* Notes the entry just appended to the open flush at `at`, if it is large. */
-void wal_parts_note(struct wal *wal, const struct wal_frame *frame,
-                    const uint8_t *at);
-/* Asks the owner for their locations, before the flush is first written. */
-void wal_parts_ask(struct wal *wal, struct wal_flush *flush);
-/* Falls back to logging them in full, and notifies the owner. */
-void wal_parts_give_up(struct wal *wal, struct wal_flush *flush);
-void wal_parts_free(struct wal_parts *parts);
-
-/* On the WAL's thread: writes and fsyncs the payloads, and builds the image.
- * After an error the flush must be written in full. */
+/* ---- writing, on the WAL's thread (wal_bypass_write.c) ------------------- */
+/* Makes the runs durable. Returns the image, and adapts the first flush's
+ * header to it. After an error the flushes must be written in full. */
 MUST_USE enum err wal_bypass_write(struct wal *wal,
-                                   const struct wal_flush *flush);
+                                   const struct wal_flush *first,
+                                   struct wal_flush_header *header,
+                                   struct iovec *image);
 
+/* ---- recovery (wal_bypass_replay.c) -------------------------------------- */
 /* Replays an intact frame, reading a bypassed payload from its segment. */
 MUST_USE enum err wal_bypass_replay(struct replay *replay,
                                     struct wal_file *file,

@@ -148,6 +148,43 @@ uint64_t wal_frame_read(const uint8_t *data, uint64_t size, uint64_t generation,
     return length;
 }
 
+void wal_reference_encode(const struct wal_reference *r, uint8_t *out)
+{
+    le_put32(out, r->size);
+    le_put32(out + 4, r->crc);
+    le_put64(out + 8, r->offset);
+    le_put16(out + 16, r->path_bytes);
+    le_put16(out + 18, r->head_bytes);
+    le_put16(out + 20, r->tail_bytes);
+    le_put16(out + 22, 0);
+    out += WAL_REFERENCE_HEADER;
+    memcpy(out, r->path, r->path_bytes);
+    memcpy(out + r->path_bytes, r->head, r->head_bytes);
+    memcpy(out + r->path_bytes + r->head_bytes, r->tail, r->tail_bytes);
+}
+
+bool wal_reference_decode(const uint8_t *data, uint32_t size,
+                          struct wal_reference *out)
+{
+    if (size < WAL_REFERENCE_HEADER) {
+        return false;
+    }
+    *out = (struct wal_reference){.size = le_get32(data),
+                                  .crc = le_get32(data + 4),
+                                  .offset = le_get64(data + 8),
+                                  .path_bytes = le_get16(data + 16),
+                                  .head_bytes = le_get16(data + 18),
+                                  .tail_bytes = le_get16(data + 20)};
+    if (size != wal_reference_bytes(out) || out->size > LIMIT_ENTRY_BYTES ||
+        out->size < (uint32_t)out->head_bytes + out->tail_bytes) {
+        return false;
+    }
+    out->path = (const char *)data + WAL_REFERENCE_HEADER;
+    out->head = data + WAL_REFERENCE_HEADER + out->path_bytes;
+    out->tail = out->head + out->head_bytes;
+    return true;
+}
+
 uint32_t wal_create_encode(const struct group_creation *creation,
                            uint8_t out[WAL_CREATE_BYTES_MAX])
 {

@@ -23,7 +23,8 @@
  *   60  u32  number of frames, at least 1
  *   64  u32  length in bytes with header and padding, in whole blocks
  *   68  u32  bytes left free behind this flush, whole blocks: bypassed bytes
- *            would have been there (zero before LEVEL_APART)
+ *            would have been there (zero before LEVEL_APART and from
+ *            LEVEL_WRITE_ONCE on)
  *   72  u32  zero
  *   76  u32  CRC-32C over everything else of the flush, padding included
  *
@@ -47,11 +48,12 @@
  *    4  u32  CRC-32C of it
  *    8  u64  where it begins in that file
  *   16  u16  bytes of the file's path, from the log's parent directory on
- *   18  u16  bytes of payload before the first whole block of the file
- *   20  u16  bytes of payload behind the last one
+ *   18  u16  bytes at the start of the payload that are not in the file
+ *   20  u16  bytes at its end that are not in the file
  *   22  u16  zero
- *   24       the path, then those bytes: the blocks between them are in the
- * file
+ *   24       the path, then those bytes
+ * Before LEVEL_WRITE_ONCE, they are exactly the bytes that share a block of the
+ * file with another entry.
  *
  * A position is never used twice: after a restart, positions go on at the next
  * multiple of 2^32, so a frame of a discarded flush is never mistaken.
@@ -200,6 +202,24 @@ uint32_t wal_create_encode(const struct group_creation *creation,
 /* False when the bytes are no creation. creation->id is left alone. */
 bool wal_create_decode(const uint8_t *data, uint32_t size,
                        struct group_creation *creation);
+
+/* The payload of a WAL_FRAME_BYPASS. */
+#define WAL_REFERENCE_HEADER 24
+struct wal_reference {
+    uint32_t size, crc; /* of the entry's payload */
+    uint64_t offset;
+    uint16_t path_bytes, head_bytes, tail_bytes;
+    const char *path; /* not terminated */
+    const uint8_t *head, *tail;
+};
+static inline uint32_t wal_reference_bytes(const struct wal_reference *r)
+{
+    return (uint32_t)WAL_REFERENCE_HEADER + r->path_bytes + r->head_bytes +
+           r->tail_bytes;
+}
+void wal_reference_encode(const struct wal_reference *r, uint8_t *out);
+bool wal_reference_decode(const uint8_t *data, uint32_t size,
+                          struct wal_reference *out);
 
 /* ---- wal.meta ------------------------------------------------------------ */
 /* Which log this is and which files it has; written whole, atomically, before

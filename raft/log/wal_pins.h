@@ -16,6 +16,7 @@ struct wal_file;
 struct wal_group {
     struct partition_id id;
     log_index settled;
+    log_index bypassed; /* no later entry has bypassed the WAL */
     /* Where its pin is in the newest chunk and file it wrote to. */
     uint64_t chunk_id, file_generation;
     uint32_t chunk_slot, file_slot;
@@ -26,6 +27,13 @@ struct wal_group {
     struct wal_group *next; /* of these */
     UT_hash_handle hh;
 };
+
+static inline void wal_group_bypassed(struct wal_group *group, log_index index)
+{
+    if (index.v > group->bypassed.v) {
+        group->bypassed = index;
+    }
+}
 
 struct wal_pin {
     struct wal_group *group; /* NULL: holds nothing any more */

@@ -134,22 +134,27 @@ static void chunk_alive(struct wal *wal, struct log_chunk *chunk,
     list->n = n;
 }
 
+void wal_relog_frame(struct wal *wal, struct wal_group *group,
+                     const struct wal_frame *frame)
+{
+    union {
+        const void *in;
+        void *out;
+    } p = {frame->payload};
+    struct iovec iov = {p.out, frame->size};
+    wal->relog.appending = true;
+    wal_append_frame(wal, frame, &iov, 1, NULL);
+    wal->relog.appending = false;
+    wal_pin(group, NULL, wal_file_current(wal), (log_index){frame->index});
+}
+
 static void relog_one(struct wal *wal, const struct log_chunk *chunk,
                       const struct relog_entry *entry)
 {
     struct wal_frame frame;
     wal_frame_peek(chunk->data + entry->at, &frame);
     ASSERT(frame.type == WAL_FRAME_ENTRY && frame.index == entry->index);
-    union {
-        const void *in;
-        void *out;
-    } p = {frame.payload};
-    struct iovec iov = {p.out, frame.size};
-    wal->relog.appending = true;
-    wal_append_frame(wal, &frame, &iov, 1, NULL);
-    wal->relog.appending = false;
-    wal_pin(entry->group, NULL, wal_file_current(wal),
-            (log_index){entry->index});
+    wal_relog_frame(wal, entry->group, &frame);
 }
 
 static uint64_t list_bytes(const struct log_chunk *chunk,

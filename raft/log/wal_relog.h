@@ -10,6 +10,8 @@
 #include <stdint.h>
 
 struct wal;
+struct wal_frame;
+struct wal_group;
 
 struct wal_relog {
     bool wanted;
@@ -47,6 +49,9 @@ static inline uint64_t wal_relog_entries_moved(const struct wal_relog *r)
     return r->entries_moved;
 }
 
+/* Appends a copy of an entry that the WAL already has. */
+void wal_relog_frame(struct wal *wal, struct wal_group *group,
+                     const struct wal_frame *frame);
 /* If wanted, logs the live entries of the oldest file again. */
 void wal_relog_turn(struct wal *wal);
 /* Examines one chunk, and moves its live entries out if they are few. */

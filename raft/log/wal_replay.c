@@ -197,8 +197,10 @@ static void replay_cut(struct replay *replay, struct replay_group *group,
 {
     configs_drop(group, first);
     entries_drop(group, first);
-    if (group->faulty_index >= first) {
-        group->faulty_index = group->faulty_term = 0;
+    if (group->faulty_first >= first) {
+        group->faulty_first = group->faulty_index = group->faulty_term = 0;
+    } else if (group->faulty_index >= first) {
+        group->faulty_index = first - 1;
     }
     if (group->early_index >= first) {
         group->early_index = 0;
@@ -354,6 +356,9 @@ enum err replay_faulty(struct replay *replay, struct wal_file *file,
         frame->index >= group->base &&
         slot_of(group, frame->index)->term.v == frame->term) {
         return ERR_OK; /* it was logged again: held already */
+    }
+    if (group->faulty_first == 0 || frame->index < group->faulty_first) {
+        group->faulty_first = frame->index;
     }
     if (frame->term > group->faulty_term ||
         (frame->term == group->faulty_term &&

@@ -26,7 +26,8 @@ struct replay_group {
     uint64_t base, last;
     /* Highest entry known to have been here whose bytes are damaged; 0: none */
     uint64_t faulty_index, faulty_term;
-    uint64_t early_index; /* newest entry found before any creation; 0: none */
+    uint64_t faulty_first; /* the lowest such entry */
+    uint64_t early_index;  /* newest entry found before any creation; 0: none */
     /* What damage took away: see wal_recovered_group. */
     uint64_t lost_index, lost_term;
     uint64_t heard; /* position of its newest creation or term */

@@ -178,27 +178,28 @@ static enum err flush_write(const struct wal_flush *flush)
                             true);
 }
 
-/* Writes the rest of a flush whose bypassed payloads are durable. */
-static void flush_run_image(struct wal *wal)
+/* Writes the planned round. False: its runs could not be written. */
+static bool round_write(struct wal *wal, const struct wal_flush *first)
 {
-    struct wal_flush_header header = wal->writer.work_header;
-    struct iovec iov = wal_bypass_image(&wal->bypass);
-    header.length = (uint32_t)iov.iov_len;
-    header.free = wal_bypass_saved_bytes(&wal->bypass);
-    wal->writer.work_crc = wal_flush_seal(iov.iov_base, &header);
-    wal->writer.work_status =
-        env_file_pwritev(wal->writer.queue->file->file, &iov, 1,
-                         wal->writer.queue->file_offset, true);
+    struct wal_writer *w = &wal->writer;
+    struct wal_flush_header header = w->work_header;
+    struct iovec image;
+    w->work_bypass_status = wal_bypass_write(wal, first, &header, &image);
+    if (w->work_bypass_status != ERR_OK) {
+        return false;
+    }
+    w->work_crc = wal_flush_seal(image.iov_base, &header);
+    w->work_status = env_file_pwritev(first->file->file, &image, 1,
+                                      first->file_offset, true);
+    return true;
 }
 
 static void flush_run(struct env_work *work)
 {
     struct wal *wal = work->arg;
     const struct wal_flush *flush = wal->writer.queue;
-    wal->writer.work_bypass_status = wal_bypass_write(wal, flush);
-    if (wal->writer.work_bypass_status == ERR_OK &&
-        wal_bypass_image(&wal->bypass).iov_len > 0) {
-        flush_run_image(wal);
+    wal->writer.work_bypass_status = ERR_OK;
+    if (wal_bypass_flushes(&wal->bypass) > 0 && round_write(wal, flush)) {
         return;
     }
     wal->writer.work_crc =
@@ -218,9 +219,11 @@ static void flush_submit(struct wal *wal)
         env_timer_running(&wal->writer.space_timer)) {
         return;
     }
-    wal_parts_ask(wal, flush);
-    wal->writer.work_header = flush_header(wal, flush);
     wal->writer.in_flight = true;
+    if (!wal->writer.no_space) { /* a repeated write keeps its plan */
+        wal_bypass_plan(wal, flush);
+    }
+    wal->writer.work_header = flush_header(wal, flush);
     env_timer_stop(&wal->writer.attest_timer);
     wal->writer.work = (struct env_work){
         .run = flush_run, .done = flush_done, .arg = wal, .env = wal->env};
@@ -238,22 +241,55 @@ static void flush_retire(struct wal *wal)
     if (wal->writer.queue == NULL) {
         wal->writer.queue_end = &wal->writer.queue;
     }
-    wal->writer.n_flushes++;
-    wal->writer.bytes_written +=
-        flush->length - wal_bypass_saved_bytes(&wal->bypass);
-    wal->writer.bytes_bypassed += wal_bypass_saved_bytes(&wal->bypass);
-    wal_bypass_clear(&wal->bypass);
+    wal->writer.bytes_written += flush->length;
     wal->writer.durable = flush->position + flush->n_frames - 1;
     wal->writer.attested = flush->chunk == NULL;
     if (!wal->writer.attested) {
         wal->writer.progress = wal->writer.durable;
     }
-    wal_files_free_below(wal, flush->oldest);
     if (flush->chunk != NULL) {
         log_chunk_unref(flush->chunk);
     }
-    wal_parts_free(&flush->parts);
     mem_free(flush);
+}
+
+/* An image was `bytes` shorter than its flushes, so later flushes in that file
+ * move forward. */
+static void close_gap(struct wal *wal, const struct wal_file *file,
+                      uint32_t bytes)
+{
+    for (struct wal_flush *f = wal->writer.queue; f != NULL && f->file == file;
+         f = f->next) {
+        f->file_offset -= bytes;
+    }
+    if (file != wal_file_current(wal)) {
+        return;
+    }
+    if (wal->writer.open != NULL) {
+        wal->writer.open->file_offset -= bytes;
+    }
+    wal_files_written_to(&wal->files, wal_files_offset(&wal->files) - bytes);
+    wal_room_changed(wal);
+}
+
+/* Retires the flushes that the last write covered. */
+static void write_retire(struct wal *wal)
+{
+    uint32_t n_flushes = wal_bypass_flushes(&wal->bypass);
+    uint32_t saved = wal_bypass_saved_bytes(&wal->bypass);
+    const struct wal_file *file = wal->writer.queue->file;
+    wal_files_free_below(wal, wal->writer.queue->oldest);
+    flush_retire(wal);
+    for (uint32_t k = 1; k < n_flushes; k++) {
+        flush_retire(wal);
+    }
+    wal->writer.n_flushes++;
+    if (saved > 0) {
+        close_gap(wal, file, saved);
+    }
+    wal->writer.bytes_written -= saved;
+    wal->writer.bytes_bypassed += saved;
+    wal_bypass_retire(wal, wal->writer.durable);
 }
 
 static void space_due(struct env_timer *timer)
@@ -270,7 +306,6 @@ static void queue_drop(struct wal *wal)
         if (flush->chunk != NULL) {
             log_chunk_unref(flush->chunk);
         }
-        wal_parts_free(&flush->parts);
         mem_free(flush);
     }
     wal->writer.queue_end = &wal->writer.queue;
@@ -301,8 +336,9 @@ static void flush_waits(struct wal *wal)
 static void flush_done(struct env_work *work)
 {
     struct wal *wal = work->arg;
+    bool was_bypassing = wal_is_bypassing(wal);
     if (wal->writer.work_bypass_status != ERR_OK) {
-        wal_parts_give_up(wal, wal->writer.queue);
+        wal_bypass_cancel(wal);
     }
     if (wal->writer.work_status == ERR_NOSPACE) {
         wal->writer.in_flight = false;
@@ -329,8 +365,10 @@ static void flush_done(struct env_work *work)
                   env_now_ns(wal->env) - wal->writer.submitted_ns);
     wal->writer.prev_crc = wal->writer.work_crc;
     wal->writer.prev_position = wal->writer.queue->position;
-    flush_retire(wal);
-    wal_flush(wal); /* the disk shall not wait for the callback below */
+    write_retire(wal);
+    if (!was_bypassing) { /* see wal_is_bypassing */
+        wal_flush(wal);   /* the disk shall not wait for the callback below */
+    }
     if (!wal->writer.in_flight && !wal->writer.attested &&
         wal->life != WAL_CLOSING) {
         env_timer_start(&wal->writer.attest_timer, LIMIT_WAL_ATTEST_MS);
@@ -404,7 +442,7 @@ enum err wal_attest_blocking(struct wal *wal)
     wal->writer.prev_crc = wal_flush_seal(flush->data, &header);
     wal->writer.prev_position = flush->position;
     enum err e = flush_write(flush);
-    flush_retire(wal);
+    write_retire(wal);
     return e;
 }
 
@@ -452,7 +490,8 @@ bool wal_writer_drain(struct wal *wal)
         flush_seal(wal);
     }
     flush_submit(wal);
-    if (!is_idle(wal) || wal_fill_in_progress(wal)) {
+    if (!is_idle(wal) || wal_fill_in_progress(wal) ||
+        wal_buffer_is_growing(&wal->buffer)) {
         return false;
     }
     if (!wal->writer.attested) {
@@ -489,6 +528,11 @@ uint64_t wal_progress(const struct wal *wal)
 uint64_t wal_durable_position(const struct wal *wal)
 {
     return wal->writer.durable;
+}
+
+bool wal_is_bypassing(const struct wal *wal)
+{
+    return wal->writer.in_flight && wal_bypass_flushes(&wal->bypass) > 0;
 }
 
 bool wal_waits_for_space(const struct wal *wal)

@@ -26,7 +26,6 @@ struct wal_flush {
     struct wal_file *file;
     uint64_t file_offset;
     uint64_t oldest;
-    struct wal_parts parts;
     struct wal_flush *next;
 };
 

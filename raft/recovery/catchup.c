@@ -534,7 +534,8 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
         transfer_end(t, "the received Raft configuration is invalid");
         return;
     }
-    if (flush_in_progress(&g->flush))
+    /* Both write to the state machine's files (raft/log/wal_bypass.h). */
+    if (flush_in_progress(&g->flush) || io_appends_in_flight(&g->io))
         return; /* asked again when that is over */
     n = le_get32(body + 32);
     t->index = index;

@@ -1423,6 +1423,13 @@ enum err sim_file_truncate(struct env_file *base, uint64_t size)
     return ERR_OK;
 }
 
+void sim_file_allocate(struct env_file *file, uint64_t offset, uint64_t size)
+{
+    if (offset + size > sim_file_of(file)->inode->seen.size) {
+        (void)!sim_file_truncate(file, offset + size);
+    }
+}
+
 enum err sim_file_time(struct env_file *base, int64_t *wall_ms)
 {
     *wall_ms = sim_file_of(base)->inode->written_ms;

@@ -506,6 +506,7 @@ static const struct env_ops sim_ops = {
     .file_pwritev = sim_file_pwritev,
     .file_sync = sim_file_sync,
     .file_size = sim_file_size,
+    .file_allocate = sim_file_allocate,
     .file_truncate = sim_file_truncate,
     .file_time = sim_file_time,
     .file_set_time = sim_file_set_time,

@@ -345,7 +345,9 @@ static bool threads_are_there(const struct server *s)
 
 static void serve(struct server *s)
 {
-    struct env_uv_options shard0 = {.on_signal = on_signal, .arg = s};
+    bool io_uring = broker_config_bool(s->config, "io.uring.enable");
+    struct env_uv_options shard0 = {
+        .on_signal = on_signal, .arg = s, .io_uring = io_uring};
     know_own_names(s->config);
     s->envs[0] = env_uv_new(&shard0);
     s->n_shards = server_fit(s->envs[0], s->config);
@@ -365,7 +367,7 @@ static void serve(struct server *s)
                                      .configured = on_configured,
                                      .arg = s};
     for (unsigned i = 0; i < s->n_shards; i++) {
-        struct env_uv_options others = {.shard = i};
+        struct env_uv_options others = {.shard = i, .io_uring = io_uring};
         s->envs[i] = i == 0 ? s->envs[0] : env_uv_new(&others);
         options.envs[i] = s->envs[i];
     }

@@ -1,6 +1,11 @@
 /* The libuv environment: timers, turn ends, posts, works, files, streams, log,
  * all for real on loopback and a directory of its own. */
 #include <check.h>
+#include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -331,6 +336,63 @@ START_TEST(test_file__open_read_write)
     ck_assert_uint_eq(got, 1);
     env_file_close(f);
     ck_assert_int_eq(env_file_open(env, path, flags, &f), ERR_EXISTS);
+}
+END_TEST
+
+static void forbid_io_uring(void)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_io_uring_setup, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+    struct sock_fprog program = {sizeof code / sizeof code[0], code};
+    ck_assert_int_eq(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
+    ck_assert_int_eq(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program), 0);
+}
+
+/* With threads, with io_uring, and with io_uring forbidden as in a container.
+ */
+START_TEST(test_file__batch)
+{
+    enum { SIZE = 2 * ENV_BLOCK_SIZE, ALL = ENV_BATCH_MAX * SIZE };
+    struct env *own = env_uv_new(&(struct env_uv_options){.io_uring = _i > 0});
+    uint8_t *data = mem_alloc_aligned(ENV_BLOCK_SIZE, ALL);
+    struct env_file_op ops[ENV_BATCH_MAX];
+    struct env_file *file, *full;
+    if (_i == 2) {
+        forbid_io_uring();
+    }
+    int flags = ENV_FILE_WRITE | ENV_FILE_CREATE | ENV_FILE_DIRECT;
+    ck_assert_int_eq(env_file_open(own, path_of("b"), flags, &file), ERR_OK);
+    env_file_allocate(file, 0, ALL / 2);
+    for (size_t k = 0; k < ENV_BATCH_MAX; k++) {
+        memset(data + k * SIZE, (int)k + 1, SIZE);
+        ops[k] =
+            (struct env_file_op){file, data + k * SIZE, SIZE, k * SIZE, ERR_IO};
+    }
+    ck_assert_int_eq(env_file_batch(own, ops, ENV_BATCH_MAX), ERR_OK);
+
+    ck_assert_int_eq(env_file_open(own, "/dev/full", ENV_FILE_WRITE, &full),
+                     ERR_OK);
+    ops[0] = (struct env_file_op){.file = file, .status = ERR_IO};
+    ops[1].file = full;
+    ops[2] = (struct env_file_op){.file = full}; /* cannot be fsynced */
+    ck_assert_int_eq(env_file_batch(own, ops, 3), ERR_NOSPACE);
+    ck_assert_int_eq(ops[0].status, ERR_OK);
+    ck_assert_int_eq(ops[2].status, ERR_IO);
+
+    void *stored;
+    size_t size;
+    ck_assert_int_eq(
+        env_file_read_whole(own, path_of("b"), ALL, &stored, &size), ERR_OK);
+    ck_assert_uint_eq(size, ALL);
+    ck_assert_mem_eq(stored, data, ALL);
+    mem_free(stored);
+    mem_free_aligned(data);
+    env_file_close(file);
+    env_file_close(full);
+    env_uv_free(own);
 }
 END_TEST
 
@@ -1171,6 +1233,7 @@ int main(void)
     tcase_add_test(tc, test_work__some_hang);
     tcase_add_test(tc, test_file__open_read_write);
     tcase_add_test(tc, test_file__many_pieces);
+    tcase_add_loop_test(tc, test_file__batch, 0, 3);
     tcase_add_test(tc, test_file__time);
     tcase_add_test(tc, test_file__direct);
     tcase_add_test(tc, test_file__write_whole_and_read_whole);

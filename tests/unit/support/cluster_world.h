@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/codec/be.h"
+#include "base/feature_level.h"
 #include "base/mem.h"
 #include "partition/storage/dump.h"
 #include "partition/partition_impl.h"
@@ -32,10 +33,12 @@ static struct sim *sim;
 static struct node nodes[N];
 static struct partition_config config;
 static bool small_buffer;
-static uint64_t scrub;    /* bytes a second */
-static bool settles_late; /* all stays in the write-ahead log */
-static bool may_refuse;   /* a node may refuse to start, or end itself */
-static bool with_other;   /* a second partition, on the same log */
+static uint32_t bypass_bytes; /* 0: nothing bypasses the WAL */
+static unsigned bypass_level; /* the feature level otherwise */
+static uint64_t scrub;        /* bytes a second */
+static bool settles_late;     /* all stays in the write-ahead log */
+static bool may_refuse;       /* a node may refuse to start, or end itself */
+static bool with_other;       /* a second partition, on the same log */
 
 /* A compacted partition: value i has this key, and some are tombstones. The
  * first values have keys of their own, of which some are taken back later and
@@ -112,6 +115,7 @@ static void boot(struct env *env, void *arg)
         .log_buffer_bytes = small_buffer ? 4 << 20 : 16 << 20,
         .wal_file_bytes = small_buffer ? 4 << 20 : 16 << 20,
         .wal_bytes_max = 64 << 20,
+        .bypass_bytes = bypass_bytes,
         .settle_ms = settles_late ? 3600000 : 200,
         .settle_bytes = settles_late ? 1 << 20 : 65536,
     };
@@ -121,6 +125,9 @@ static void boot(struct env *env, void *arg)
         return;
     }
     ck_assert_int_eq(e, ERR_OK);
+    if (bypass_bytes > 0) {
+        raft_host_set_level(n->host, bypass_level);
+    }
     struct partition_shard_options shard = {.env = env,
                                             .host = n->host,
                                             .dir = "topics",
@@ -164,7 +171,8 @@ static void world_begin(uint64_t seed)
     sim_set_verbose(sim, getenv("SIM_VERBOSE") != NULL);
     small_buffer = false;
     keyed = settles_late = with_other = may_refuse = false;
-    scrub = 0;
+    scrub = bypass_bytes = 0;
+    bypass_level = LEVEL_WRITE_ONCE;
     config = (struct partition_config){
         .cleanup_delete = true,
         .retention_ms = -1,
@@ -254,6 +262,9 @@ static struct sent *batch_new(int n)
     const uint8_t *bytes;
     size_t size;
     uint8_t *value = calloc(1, producer.size);
+    if (bypass_bytes > 0) { /* zeros would hide an unwritten block */
+        memset(value, 1 + producer.n % 255, producer.size);
+    }
     s->base = -1;
     s->value = producer.value;
     batch_builder_init(&s->builder, CODEC_NONE);

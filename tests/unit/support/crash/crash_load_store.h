@@ -161,7 +161,7 @@ static void boot(struct env *env, void *arg)
         return;
     }
     if (w.large) {
-        raft_host_set_level(w.host, LEVEL_APART);
+        raft_host_set_level(w.host, LEVEL_WRITE_ONCE);
     }
     struct partition_shard_options shard = {.env = env,
                                             .host = w.host,
@@ -232,7 +232,7 @@ static void send(int k)
                        .sequence = part->sequence,
                        .n = 1 + (int32_t)prng_below(&w.prng, 3)};
     if (w.large && prng_below(&w.prng, 2) == 0) {
-        value_size = 9000 + prng_below(&w.prng, 6000);
+        value_size = 5000 + prng_below(&w.prng, 10000);
         s->n = 1;
     }
     batch_builder_init(&s->builder, CODEC_NONE);

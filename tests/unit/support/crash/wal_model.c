@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/mem.h"
 #include "jepsen/support/random.h"
+#include "raft/bypass_run.h"
 
 /* ---- payloads ------------------------------------------------------------ */
 static uint64_t mix(int group, replica_id self, uint64_t index, uint64_t term)
@@ -214,29 +215,49 @@ static void on_moved(void *arg, const struct partition_id *id, log_index index,
 
 /* One file for all, of which no byte is used twice. */
 #define APART_PATH "/data/apart"
-static bool on_bypass(void *arg, const struct partition_id *id, log_index index,
-                      raft_term_t term, struct settle_place *out)
+/* A run's bytes, as long as it is in flight. */
+static uint8_t run_bytes[MODEL_GROUPS][2 << 20];
+static uint32_t entry_sizes[MODEL_GROUPS][MODEL_ENTRIES];
+
+static bool on_bypass(void *arg, const struct partition_id *id,
+                      struct bypass_run *run)
 {
     struct model *m = arg;
-    const struct model_group *g = &m->now.groups[id->partition];
-    if (!g->exists || index.v > g->last || g->terms[index.v] != term.v ||
-        prng_below(&m->prng, 5) == 0) {
+    int group = id->partition;
+    const struct model_group *g = &m->now.groups[group];
+    uint64_t base = m->apart_at, at = prng_below(&m->prng, ENV_BLOCK_SIZE);
+    if (prng_below(&m->prng, 5) == 0) {
         return false;
     }
-    snprintf(out->path, sizeof out->path, "%s", APART_PATH);
-    m->apart_at += prng_below(&m->prng, 5000);
-    out->offset = m->apart_at;
-    m->apart_at += model_size(id->partition, g->self, index.v, term.v);
-    m->apart++;
+    for (uint32_t k = 0; k < run->n_entries; k++) {
+        struct bypass_entry *e = &run->entries[k];
+        uint32_t size = entry_sizes[group][e->index.v];
+        ck_assert(g->exists && e->index.v <= g->last &&
+                  g->terms[e->index.v] == e->term.v);
+        ck_assert_uint_le(at + size, sizeof run_bytes[group]);
+        fill(run_bytes[group] + at, size,
+             mix(group, g->self, e->index.v, e->term.v));
+        e->offset = base + at;
+        at += size;
+    }
+    bool has_head = run->entries[0].offset > base && prng_below(&m->prng, 2);
+    snprintf(run->path, sizeof run->path, "%s", APART_PATH);
+    run->from = base + (has_head ? ENV_BLOCK_SIZE : 0);
+    run->to = m->apart_at = base + at - at % ENV_BLOCK_SIZE;
+    run->pieces = mem_alloc(sizeof *run->pieces);
+    run->pieces[run->n_pieces++] =
+        (struct bypass_piece){.data = run_bytes[group] + (run->from - base),
+                              .size = (uint32_t)(run->to - run->from)};
+    m->apart += run->n_entries;
     return true;
 }
 
 static void on_bypass_failed(void *arg, const struct partition_id *id,
-                             log_index index, raft_term_t term)
+                             const struct bypass_run *run)
 {
     struct model *m = arg;
-    (void)id, (void)index, (void)term;
-    m->apart--;
+    (void)id;
+    m->apart -= run->n_entries;
 }
 
 static log_index on_settled(void *arg, const struct partition_id *id,
@@ -269,6 +290,7 @@ void model_entry(struct model *m, int group, uint32_t size)
     size = size > 0 ? size : model_size(group, g->self, index, term);
     ck_assert_uint_lt(index, MODEL_ENTRIES);
     fill(bytes, size, h);
+    entry_sizes[group][index] = size;
     if (!wal_reserve(m->wal, size, 1)) {
         m->refusals++;
         m->wait_room = true;

@@ -1,0 +1,134 @@
+#include "partition/storage/block_writer.h"
+
+#include <string.h>
+
+#include "base/assert.h"
+#include "base/mem.h"
+#include "raft/group.h"
+
+#define BLOCK ((size_t)ENV_BLOCK_SIZE)
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+uint64_t prewritten_bytes(const struct prewritten *p, uint64_t position,
+                          uint64_t size)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < p->n_ranges; i++) {
+        const struct byte_range *r = &p->ranges[i];
+        uint64_t from = r->from > position ? r->from : position;
+        uint64_t to = least(r->to, position + size);
+        sum += from < to ? to - from : 0;
+    }
+    return sum;
+}
+
+static bool is_prewritten(const struct block_writer *w, size_t at, size_t size)
+{
+    return prewritten_bytes(&w->prewritten, w->from + at, size) == size;
+}
+
+void block_writer_start(struct block_writer *w, struct env_file *file,
+                        uint8_t *stage, uint64_t position,
+                        const struct prewritten *prewritten)
+{
+    *w = (struct block_writer){.file = file,
+                               .from = position - position % BLOCK,
+                               .fill = position % BLOCK,
+                               .written = position % BLOCK};
+    w->stage = stage;
+    if (prewritten != NULL) {
+        w->prewritten = *prewritten;
+    }
+}
+
+/* What the file holds where the stage belongs; empty unless it is unverified.
+ */
+struct on_disk {
+    uint8_t *data;
+    size_t size;
+};
+
+static struct on_disk on_disk_read(struct block_writer *w, size_t size)
+{
+    struct on_disk old = {0};
+    if (w->from >= w->prewritten.unverified_end) {
+        return old;
+    }
+    w->dirty = true; /* equal bytes are not necessarily durable */
+    old.data = mem_alloc_aligned(BLOCK, size);
+    if (env_file_pread(w->file, old.data, size, w->from, &old.size) != ERR_OK) {
+        old.size = 0; /* writing may repair an unreadable block */
+    }
+    return old;
+}
+
+static bool block_is_there(const struct block_writer *w,
+                           const struct on_disk *old, size_t at)
+{
+    size_t size = least(BLOCK, w->fill - at);
+    return is_prewritten(w, at, size) ||
+           (old->data != NULL && at + size <= old->size &&
+            memcmp(old->data + at, w->stage + at, size) == 0);
+}
+
+static enum err write_missing(struct block_writer *w, size_t size)
+{
+    struct on_disk old = on_disk_read(w, size);
+    enum err status = ERR_OK;
+    for (size_t at = 0; at < size && status == ERR_OK; at += BLOCK) {
+        size_t first = at;
+        while (at < size && !block_is_there(w, &old, at)) {
+            at += BLOCK;
+        }
+        if (at > first) {
+            struct iovec iov = {w->stage + first, at - first};
+            status = env_file_pwritev(w->file, &iov, 1, w->from + first, false);
+            w->dirty = true;
+        }
+    }
+    mem_free_aligned(old.data);
+    return status;
+}
+
+enum err block_writer_flush(struct block_writer *w)
+{
+    size_t rest = w->fill % BLOCK, whole = w->fill - rest;
+    size_t padded = whole + (rest > 0 ? BLOCK : 0);
+    ASSERT(w->written <= w->fill && w->fill <= SETTLE_SCRATCH);
+    if (w->fill == w->written) {
+        return ERR_OK;
+    }
+    memset(w->stage + w->fill, 0, padded - w->fill);
+    enum err status = write_missing(w, padded);
+    if (whole > 0) {
+        memcpy(w->stage, w->stage + whole, rest);
+    }
+    w->from += whole;
+    w->fill = w->written = rest;
+    return status;
+}
+
+enum err block_writer_put(struct block_writer *w, const uint8_t *data,
+                          size_t size)
+{
+    enum err status = ERR_OK;
+    while (size > 0 && status == ERR_OK) {
+        size_t in_block = w->fill % BLOCK, n = least(size, BLOCK - in_block);
+        /* A completed block that will be skipped is not even copied. */
+        if (in_block + n < BLOCK ||
+            !is_prewritten(w, w->fill - in_block, BLOCK)) {
+            memcpy(w->stage + w->fill, data, n);
+        }
+        w->fill += n;
+        data += n;
+        size -= n;
+        if (w->fill == SETTLE_SCRATCH) {
+            status = block_writer_flush(w);
+        }
+    }
+    return status;
+}

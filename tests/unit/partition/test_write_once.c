@@ -1,0 +1,305 @@
+/* Batches that bypass the WAL, on three simulated brokers: they are written
+ * once, and no crash, truncation or failed write costs a replica any of them.
+ * Repair would hide such a loss from clients, so the tests check the replica.
+ */
+#include "jepsen/support/random.h"
+#include "raft/group/group_impl.h"
+#include "tests/unit/support/cluster_world.h"
+
+#define SEGMENT "00000000000000000000.log"
+
+static void begin(uint64_t seed, size_t value_bytes, int32_t segment_bytes)
+{
+    world_begin(seed);
+    bypass_bytes = 8192;
+    config.segment_bytes = segment_bytes;
+    producer_begin(value_bytes);
+    world_start();
+    ck_assert(produce_until(20, 20));
+    sim_run_for(sim, SIM_S);
+}
+
+static void end(void)
+{
+    static const struct dump_ops ops = {.batch = whole_batch};
+    ck_assert(produce_until(producer.n, 60));
+    check_replicas();
+    sim_run_for(sim, 3 * SIM_S);
+    for (int i = 0; i < N; i++) {
+        struct dump_summary sum;
+        struct partition *p = nodes[i].p;
+        ck_assert_int_eq(flush_state(&p->flush)->next.v, producer.value);
+        ck_assert_int_eq(partition_dump(p->env, p->dir, &ops, NULL, &sum),
+                         ERR_OK);
+        ck_assert_uint_eq(sum.damaged, 0);
+    }
+    ck_assert_int_eq(storage_errors, 0);
+    producer_end();
+    sim_free(sim);
+}
+
+static struct wal_stats stats_of(const struct node *n)
+{
+    struct wal_stats stats;
+    wal_stats(n->host->wal, &stats);
+    return stats;
+}
+
+static bool is_open(void *node)
+{
+    return ((struct node *)node)->p != NULL;
+}
+
+/* Returns whether recovery found every entry that the WAL names. */
+static bool restart(struct node *n)
+{
+    sim_node_restart(n->sim_node);
+    ck_assert(sim_run_while_not(sim, is_open, n, 10 * SIM_S));
+    return proof_log_is_intact(&n->p->group->proof);
+}
+
+static void send_to(struct node *n, int batches)
+{
+    for (int i = 0; i < batches; i++) {
+        struct sent *s = producer.batches[producer.n++] = batch_new(1);
+        s->node = n;
+        s->start = sim_node_starts(n->sim_node);
+        s->waiting = true;
+        sim_node_call(n->sim_node, 0, call_produce, s);
+    }
+}
+
+static void stall(struct node *n, uint64_t ms)
+{
+    sim_disk_stall(n->sim_node, sim_now_ns(sim) + ms * SIM_MS);
+}
+
+/* ---- tests --------------------------------------------------------------- */
+START_TEST(test_write_once__the_wal_holds_references)
+{
+    begin(1, 16000, 1 << 30);
+    struct node *n = leader();
+    struct wal_stats before = stats_of(n);
+    for (int i = 0; i < 20; i++) {
+        stall(n, 5);
+        send_to(n, 20);
+        ck_assert(produce_until(producer.n, 10));
+    }
+    uint64_t logged = stats_of(n).bytes_written - before.bytes_written;
+    ck_assert_uint_lt(logged, 400 * 16000 / 5);
+    end();
+}
+END_TEST
+
+START_TEST(test_write_once__waits_for_the_feature_level)
+{
+    world_begin(1);
+    bypass_bytes = 8192;
+    bypass_level = LEVEL_WRITE_ONCE - 1;
+    producer_begin(16000);
+    world_start();
+    ck_assert(produce_until(200, 20));
+    ck_assert_uint_eq(stats_of(leader()).bytes_bypassed, 0);
+    end();
+}
+END_TEST
+
+/* Power fails at a random moment, while files sometimes cannot be opened or
+ * fsynced, so that runs and flushes fail. */
+START_TEST(test_write_once__power_loss)
+{
+    static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_RANDOM,
+                                         SIM_TORN};
+    static const size_t sizes[] = {1500, 5000, 23000};
+    uint64_t bypassed = 0;
+    begin((uint64_t)_i + 1, sizes[_i % 3], _i % 2 == 0 ? 1 << 30 : 1 << 20);
+    struct prng *prng = sim_prng(sim);
+    for (int round = 0; round < 8; round++) {
+        struct node *n = &nodes[prng_below(prng, N)];
+        sim_disk_short_files(n->sim_node, _i % 4 < 2 ? 0 : 5);
+        for (int k = 0; k < 12 && leader() != NULL; k++) {
+            send_to(leader(), 1);
+            sim_run_for(sim, prng_below(prng, SIM_MS));
+            if (k % 4 == 3) {
+                ck_assert(produce_until(producer.n + 3, 30));
+                sim_run_for(sim, prng_below(prng, 40 * SIM_MS));
+            }
+        }
+        send_to(leader(), leader() != NULL ? IN_FLIGHT : 0);
+        sim_run_for(sim, prng_below(prng, 5 * SIM_MS));
+        bypassed += stats_of(n).bytes_bypassed;
+        crash(n, how[prng_below(prng, 4)]);
+        sim_disk_short_files(n->sim_node, 0);
+        ck_assert(restart(n));
+        ck_assert(produce_until(producer.n + 1, 30));
+        ck_assert(sim_run_while_not(sim, all_equal, NULL, 60 * SIM_S));
+    }
+    ck_assert_uint_gt(bypassed, 0);
+    end();
+}
+END_TEST
+
+/* The leader is isolated with a run of which only the first batch is
+ * replicated. Returns it. */
+static struct node *isolate_within_a_run(void)
+{
+    sim_run_for(sim, 5 * SIM_S); /* the preferred replica leads by then */
+    ck_assert(produce_until(producer.n + 5, 10));
+    sim_run_for(sim, SIM_S);
+    struct node *old = leader();
+    uint64_t bypassed = stats_of(old).bytes_bypassed;
+    sim_net_cut(sim, NULL, old->sim_node);
+    stall(old, 50);
+    send_to(old, 2); /* the first one occupies the disk */
+    sim_run_for(sim, 20 * SIM_MS);
+    sim_net_cut(sim, old->sim_node, NULL);
+    send_to(old, 2);
+    sim_run_for(sim, 10 * SIM_S);
+    ck_assert_uint_gt(stats_of(old).bytes_bypassed,
+                      bypassed + 2 * producer.size);
+    for (int i = 0; i < N; i++) {
+        sim_net_reset(sim, old->sim_node, nodes[i].sim_node);
+    }
+    return old;
+}
+
+static uint64_t crash_at;
+
+static bool reached(void *node)
+{
+    return sim_disk_ops(node, SIM_DISK_WRITE) >= crash_at;
+}
+
+/* A truncation cuts a block of the segment in two, and power fails at each of
+ * the writes that follow. */
+START_TEST(test_write_once__truncation_within_a_block)
+{
+    begin((uint64_t)_i + 1, _i % 3 == 0 ? 70000 : 10000, 1 << 30);
+    struct node *old = isolate_within_a_run();
+    if (_i % 3 == 1) {
+        crash(old, SIM_KILL);
+        ck_assert(restart(old));
+    }
+    ck_assert(produce_until(producer.n, 60));
+    old->host->options.settle_bytes = 1 << 20; /* one flush for all */
+    crash_at =
+        sim_disk_ops(old->sim_node, SIM_DISK_WRITE) + 1 + (uint64_t)_i / 3 % 10;
+    sim_net_heal_all(sim);
+    (void)sim_run_while_not(sim, reached, old->sim_node, 10 * SIM_S);
+    crash(old, SIM_TORN);
+    ck_assert(restart(old));
+    end();
+}
+END_TEST
+
+/* A run includes the end of an applied batch, which becomes due for a flush
+ * while the run is in flight. The run fails. */
+START_TEST(test_write_once__flush_during_a_run_that_fails)
+{
+    begin((uint64_t)_i + 1, 10000, 1 << 30);
+    struct node *n = leader();
+    send_to(n, 1);
+    sim_run_for(sim, 20 * SIM_MS);
+    sim_disk_fail_nth(n->sim_node, SIM_DISK_WRITE, 1);
+    stall(n, 450);
+    send_to(n, 1);
+    sim_net_cut(sim, NULL, n->sim_node); /* so it is not applied */
+    sim_run_for(sim, 550 * SIM_MS);
+    struct dump_summary sum;
+    static const struct dump_ops ops = {.batch = whole_batch};
+    ck_assert_int_eq(partition_dump(n->p->env, n->p->dir, &ops, NULL, &sum),
+                     ERR_OK);
+    ck_assert_uint_eq(sum.damaged, 0);
+    sim_net_heal_all(sim);
+    end();
+}
+END_TEST
+
+START_TEST(test_write_once__no_space_for_a_run)
+{
+    begin(1, 10000, 1 << 30);
+    struct node *n = leader();
+    uint64_t bypassed = stats_of(n).bytes_bypassed;
+    sim_disk_no_space_at_sync(n->sim_node, SEGMENT);
+    send_to(n, 1);
+    ck_assert(produce_until(producer.n, 10));
+    ck_assert_uint_eq(stats_of(n).bytes_bypassed, bypassed);
+    ck_assert(produce_until(producer.n + 10, 10));
+    ck_assert_uint_gt(stats_of(n).bytes_bypassed, bypassed);
+    sim_run_for(sim, SIM_S);
+    crash(n, SIM_DROP_ALL);
+    ck_assert(restart(n));
+    end();
+}
+END_TEST
+
+START_TEST(test_write_once__corruption_is_repaired)
+{
+    char path[LIMIT_PATH];
+    begin(1, 10000, 1 << 30);
+    struct node *n = leader();
+    uint64_t position = flush_state(&n->p->flush)->position;
+    segment_path(path, n->p->dir, 0, "log");
+    send_to(n, 1);
+    sim_run_for(sim, 20 * SIM_MS);
+    crash(n, SIM_KILL);
+    ck_assert(sim_disk_flip(n->sim_node, path, position + 5000, 1));
+    ck_assert(!restart(n));
+    end();
+}
+END_TEST
+
+static void on_stopped(void *stopped)
+{
+    *(bool *)stopped = true;
+}
+
+static bool stopped;
+
+static void call_stop(struct env *env, void *node)
+{
+    (void)env;
+    raft_host_stop(((struct node *)node)->host, 5000, on_stopped, &stopped);
+}
+
+START_TEST(test_write_once__stop_during_a_run_flushes)
+{
+    begin(1, 10000, 1 << 30);
+    struct node *n = leader();
+    send_to(n, 1);
+    sim_run_for(sim, 20 * SIM_MS);
+    stall(n, 50);
+    send_to(n, 1);
+    ck_assert(wal_is_bypassing(n->host->wal));
+    sim_node_call(n->sim_node, 0, call_stop, n);
+    sim_run_for(sim, SIM_S);
+    ck_assert(stopped);
+    crash(n, SIM_DROP_ALL);
+    ck_assert(restart(n));
+    ck_assert_int_ge(flush_state(&n->p->flush)->next.v, producer.value - 1);
+    end();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("write_once");
+    TCase *tc = tcase_create("write_once");
+    (void)check_tables;
+    tcase_set_timeout(tc, 300);
+    tcase_add_test(tc, test_write_once__the_wal_holds_references);
+    tcase_add_test(tc, test_write_once__waits_for_the_feature_level);
+    tcase_add_loop_test(tc, test_write_once__power_loss, 0, 12);
+    tcase_add_loop_test(tc, test_write_once__truncation_within_a_block, 0, 60);
+    tcase_add_loop_test(tc, test_write_once__flush_during_a_run_that_fails, 0,
+                        2);
+    tcase_add_test(tc, test_write_once__no_space_for_a_run);
+    tcase_add_test(tc, test_write_once__corruption_is_repaired);
+    tcase_add_test(tc, test_write_once__stop_during_a_run_flushes);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
