@@ -75,9 +75,6 @@ bool raft_host_may_open(struct raft_host *host, const struct partition_id *id)
            g->found_position <= host->durable;
 }
 
-/* No entry below this ever lay apart, whatever was configured when it came. */
-#define APART_LEAST (2 * ENV_BLOCK_SIZE)
-
 /* What lies apart from the log may be where the group's files are taken from:
  * it is logged whole. On other disks than the log's nothing does. False: there
  * is no room just now. */
@@ -92,7 +89,8 @@ static bool log_whole(struct group *g)
     for (uint64_t i = g->settled + 1; i <= group_last(g); i++) {
         const struct entry_slot *slot = entry_table_at(&g->table, i);
 
-        if (slot->type == ENTRY_DATA && slot->place.size >= APART_LEAST) {
+        if (slot->type == ENTRY_DATA &&
+            slot->place.size >= WAL_BYPASS_ENTRY_MIN) {
             bytes += slot->place.size;
             n++;
         }
@@ -107,7 +105,8 @@ static bool log_whole(struct group *g)
         } p = {slot->place.payload};
         struct iovec iov = {p.out, slot->place.size};
 
-        if (slot->type == ENTRY_DATA && slot->place.size >= APART_LEAST)
+        if (slot->type == ENTRY_DATA &&
+            slot->place.size >= WAL_BYPASS_ENTRY_MIN)
             (void)wal_append_entry(wal, &g->creation.id, (log_index){i},
                                    (raft_term_t){slot->term}, ENTRY_DATA, &iov,
                                    1, NULL);

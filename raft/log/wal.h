@@ -20,6 +20,9 @@
 struct wal;
 struct disk_space;
 
+/* A smaller entry never bypasses the WAL. */
+#define WAL_BYPASS_ENTRY_MIN ENV_BLOCK_SIZE
+
 struct wal_options {
     struct env *env;
     const char *dir;
@@ -178,6 +181,12 @@ uint64_t wal_append_summed(struct wal *wal, const struct partition_id *group,
                            log_index index, raft_term_t term,
                            enum entry_type type, const struct iovec *payload,
                            int n_payload, uint32_t crc, struct wal_place *out);
+/* Logs an unsettled data entry in full if it may have bypassed the WAL, so that
+ * its place in the segment can be overwritten. Returns the copy's position; 0:
+ * none is needed, or the WAL has no space. */
+uint64_t wal_copy_bypassed(struct wal *wal, const struct partition_id *group,
+                           log_index index, raft_term_t term,
+                           const struct wal_place *place);
 /* Call before a truncation, for each unsettled data entry that ends less than
  * a block before the cut. Logs the entry in full if that block of its segment,
  * which will be rewritten, may hold the only copy of its last bytes. */

@@ -20,7 +20,7 @@ size_t wal_bypass_root_bytes(const struct wal *wal)
 void wal_bypass_note(struct wal *wal, const struct wal_frame *frame)
 {
     struct wal_bypass *b = &wal->bypass;
-    if (frame->size < WAL_BLOCK || frame->entry_type != ENTRY_DATA ||
+    if (frame->size < WAL_BYPASS_ENTRY_MIN || frame->entry_type != ENTRY_DATA ||
         wal->options.bypass_bytes == 0 || wal->ops.bypass == NULL) {
         return;
     }
@@ -57,15 +57,19 @@ static uint32_t pending_up_to(const struct wal_bypass *b, uint64_t position)
     return n;
 }
 
-void wal_protect_entry(struct wal *wal, const struct partition_id *group,
-                       log_index index, raft_term_t term,
-                       const struct wal_place *place)
+/* ---- copies -------------------------------------------------------------- */
+static bool may_have_bypassed(struct wal *wal, const struct partition_id *group,
+                              log_index index, uint32_t size)
 {
-    struct wal_group *known = wal_group_find(wal, group);
-    if (known == NULL || index.v > known->bypassed.v ||
-        place->size < WAL_BLOCK || place->size >= WAL_BYPASS_LARGE) {
-        return;
-    }
+    const struct wal_group *known = wal_group_find(wal, group);
+    return known != NULL && index.v <= known->bypassed.v &&
+           size >= WAL_BYPASS_ENTRY_MIN;
+}
+
+static void append_copy(struct wal *wal, const struct partition_id *group,
+                        log_index index, raft_term_t term,
+                        const struct wal_place *place)
+{
     struct wal_frame frame = {.type = WAL_FRAME_ENTRY,
                               .entry_type = ENTRY_DATA,
                               .group = *group,
@@ -74,7 +78,31 @@ void wal_protect_entry(struct wal *wal, const struct partition_id *group,
                               .term = term.v,
                               .payload_crc = place->crc,
                               .payload = place->payload};
-    wal_relog_frame(wal, known, &frame);
+    wal_relog_frame(wal, wal_group_get(wal, group), &frame);
+}
+
+void wal_protect_entry(struct wal *wal, const struct partition_id *group,
+                       log_index index, raft_term_t term,
+                       const struct wal_place *place)
+{
+    if (place->size < WAL_BYPASS_LARGE &&
+        may_have_bypassed(wal, group, index, place->size)) {
+        append_copy(wal, group, index, term, place);
+    }
+}
+
+uint64_t wal_copy_bypassed(struct wal *wal, const struct partition_id *group,
+                           log_index index, raft_term_t term,
+                           const struct wal_place *place)
+{
+    const struct wal_place kept = *place; /* reserving may evict others */
+    if (!may_have_bypassed(wal, group, index, kept.size) ||
+        !wal_reserve(wal, kept.size, 1)) {
+        return 0;
+    }
+    append_copy(wal, group, index, term, &kept);
+    wal_reserve_consume(wal, kept.size, 1);
+    return wal_position(wal);
 }
 
 /* ---- runs ---------------------------------------------------------------- */
@@ -238,6 +266,8 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
         if (takes_open) {
             wal_open_end(wal); /* before the owner can append to it */
         }
+        round->leaves_gap =
+            first->file->reclaimed >= wal->options.buffer_bytes_max;
         round_add_runs(wal);
     }
     if (round->runs == NULL) {

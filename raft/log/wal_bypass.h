@@ -58,6 +58,9 @@ struct wal_round {
     uint32_t n_entries;
     struct wal_run *runs;
     uint32_t image_length; /* 0 until the runs are durable */
+    /* The space that the image saves stays unused. That bounds the payload to
+     * which one file refers, and so the memory that recovery can need. */
+    bool leaves_gap;
 };
 
 struct wal_bypass {
@@ -80,6 +83,11 @@ static inline uint32_t wal_bypass_flushes(const struct wal_bypass *b)
 static inline uint32_t wal_bypass_saved_bytes(const struct wal_bypass *b)
 {
     return b->round.length - b->round.image_length;
+}
+
+static inline uint32_t wal_bypass_gap_bytes(const struct wal_bypass *b)
+{
+    return b->round.leaves_gap ? wal_bypass_saved_bytes(b) : 0;
 }
 
 /* Paths are stored without this prefix, the parent of the WAL's directory, so

@@ -222,6 +222,7 @@ enum err wal_bypass_write(struct wal *wal, const struct wal_flush *first,
     }
     header->n_frames = b->round.n_frames;
     header->length = b->round.image_length;
+    header->free = wal_bypass_gap_bytes(b);
     *image = (struct iovec){b->image, b->round.image_length};
     return ERR_OK;
 }

@@ -83,6 +83,7 @@ void wal_file_use(struct wal *wal, struct wal_file *file, uint64_t generation)
     ASSERT(generation > wal->files.generation);
     file->state = WAL_FILE_USED;
     file->generation = generation;
+    file->reclaimed = 0;
     wal_pins_clear(&file->pins);
     wal->files.used[wal->files.n_used++] = file;
     wal->files.generation = generation;

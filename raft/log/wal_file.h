@@ -21,6 +21,7 @@ struct wal_file {
     uint64_t bytes; /* usable, whole blocks */
     uint64_t made;  /* that it surely has on disk; it may have grown */
     uint64_t generation;
+    uint64_t reclaimed; /* from bypassed entries, in this generation */
     enum wal_file_state state;
     struct env_file *file;
     struct wal_pins pins; /* unsettled entries */

@@ -23,8 +23,7 @@
  *   60  u32  number of frames, at least 1
  *   64  u32  length in bytes with header and padding, in whole blocks
  *   68  u32  bytes left free behind this flush, whole blocks: bypassed bytes
- *            would have been there (zero before LEVEL_APART and from
- *            LEVEL_WRITE_ONCE on)
+ *            would have been there (zero before LEVEL_APART)
  *   72  u32  zero
  *   76  u32  CRC-32C over everything else of the flush, padding included
  *

@@ -277,14 +277,15 @@ static void write_retire(struct wal *wal)
 {
     uint32_t n_flushes = wal_bypass_flushes(&wal->bypass);
     uint32_t saved = wal_bypass_saved_bytes(&wal->bypass);
-    const struct wal_file *file = wal->writer.queue->file;
+    struct wal_file *file = wal->writer.queue->file;
     wal_files_free_below(wal, wal->writer.queue->oldest);
     flush_retire(wal);
     for (uint32_t k = 1; k < n_flushes; k++) {
         flush_retire(wal);
     }
     wal->writer.n_flushes++;
-    if (saved > 0) {
+    if (saved > wal_bypass_gap_bytes(&wal->bypass)) {
+        file->reclaimed += saved;
         close_gap(wal, file, saved);
     }
     wal->writer.bytes_written -= saved;

@@ -62,6 +62,7 @@ struct transfer {
     struct group_config config;
     bool asking, began, given_out;
     int rounds;
+    uint64_t copied_position; /* in the WAL; see log_is_independent */
     struct rpc_call ask;
     struct fetch fetches[FETCHES];
 };
@@ -519,6 +520,27 @@ static void transfer_settle(struct transfer *t)
     settle_poll(g->host);
 }
 
+/* The transfer overwrites the segment beyond its settled end, so entries that
+ * bypassed the WAL are logged in full first. False until that is durable. If
+ * the WAL has no space, a crash makes the replica non-voting until it has
+ * caught up.
+ */
+static bool log_is_independent(struct transfer *t)
+{
+    struct group *g = t->g;
+    bool due = t->copied_position == 0 && !t->began && g->host->wal != NULL;
+
+    for (uint64_t i = g->settled + 1; due && i <= group_last(g); i++) {
+        const struct entry_slot *slot = entry_table_at(&g->table, i);
+
+        if (slot != NULL && slot->type == ENTRY_DATA &&
+            wal_copy_bypassed(g->host->wal, &g->creation.id, (log_index){i},
+                              (raft_term_t){slot->term}, &slot->place) > 0)
+            t->copied_position = wal_position(g->host->wal);
+    }
+    return t->copied_position <= g->host->durable;
+}
+
 static void manifest_arrived(struct transfer *t, const uint8_t *body,
                              size_t size)
 {
@@ -534,8 +556,9 @@ static void manifest_arrived(struct transfer *t, const uint8_t *body,
         transfer_end(t, "the received Raft configuration is invalid");
         return;
     }
-    /* Both write to the state machine's files (raft/log/wal_bypass.h). */
-    if (flush_in_progress(&g->flush) || io_appends_in_flight(&g->io))
+    /* Flushes and appends also write to the state machine's files. */
+    if (flush_in_progress(&g->flush) || io_appends_in_flight(&g->io) ||
+        !log_is_independent(t))
         return; /* asked again when that is over */
     n = le_get32(body + 32);
     t->index = index;

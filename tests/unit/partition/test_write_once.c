@@ -4,6 +4,7 @@
  */
 #include "jepsen/support/random.h"
 #include "raft/group/group_impl.h"
+#include "raft/host/disk.h"
 #include "tests/unit/support/cluster_world.h"
 
 #define SEGMENT "00000000000000000000.log"
@@ -192,6 +193,53 @@ START_TEST(test_write_once__truncation_within_a_block)
 }
 END_TEST
 
+static bool is_receiving(void *node)
+{
+    return transfer_is_receiving(&((struct node *)node)->p->catchup);
+}
+
+START_TEST(test_write_once__state_transfer_over_a_run)
+{
+    begin(1, 70000, 1 << 30);
+    struct node *old = isolate_within_a_run();
+    ck_assert(produce_until(producer.n + 150, 120));
+    sim_net_heal_all(sim);
+    ck_assert(sim_run_while_not(sim, is_receiving, old, 30 * SIM_S));
+    crash_at = sim_disk_ops(old->sim_node, SIM_DISK_WRITE) + 8;
+    ck_assert(sim_run_while_not(sim, reached, old->sim_node, 10 * SIM_S));
+    crash(old, SIM_TORN);
+    ck_assert(restart(old));
+    end();
+}
+END_TEST
+
+static void call_shelve(struct env *env, void *node)
+{
+    struct node *n = node;
+    (void)env;
+    ck_assert(raft_host_shelve(n->host, n->p->group));
+}
+
+/* A move to another disk shelves the replica, and then deletes the old files.
+ */
+START_TEST(test_write_once__a_shelved_log_needs_no_run)
+{
+    char path[LIMIT_PATH];
+    begin(1, 5000, 1 << 30);
+    struct node *n = leader();
+    uint64_t position = flush_state(&n->p->flush)->position;
+    segment_path(path, n->p->dir, 0, "log");
+    send_to(n, 5);
+    sim_run_for(sim, 30 * SIM_MS);
+    sim_node_call(n->sim_node, 0, call_shelve, n);
+    sim_run_for(sim, 30 * SIM_MS);
+    crash(n, SIM_KILL);
+    ck_assert(sim_disk_zero(n->sim_node, path, position + 12000, 100));
+    ck_assert(restart(n));
+    end();
+}
+END_TEST
+
 /* A run includes the end of an applied batch, which becomes due for a flush
  * while the run is in flight. The run fails. */
 START_TEST(test_write_once__flush_during_a_run_that_fails)
@@ -293,6 +341,8 @@ int main(void)
     tcase_add_loop_test(tc, test_write_once__truncation_within_a_block, 0, 60);
     tcase_add_loop_test(tc, test_write_once__flush_during_a_run_that_fails, 0,
                         2);
+    tcase_add_test(tc, test_write_once__state_transfer_over_a_run);
+    tcase_add_test(tc, test_write_once__a_shelved_log_needs_no_run);
     tcase_add_test(tc, test_write_once__no_space_for_a_run);
     tcase_add_test(tc, test_write_once__corruption_is_repaired);
     tcase_add_test(tc, test_write_once__stop_during_a_run_flushes);
