@@ -500,6 +500,9 @@ static void set_marker_horizon(struct compact *c, struct side_entry *e,
             batch_rewrite_finish(w, batch, &size) == ERR_OK) {
             c->out->changed = true;
             describe(e, *batch, size);
+            /* Its aborted records are gone, so it must not count towards
+             * LIMIT_COMPACTION_ABORTED. */
+            e->aborted_from.v = -1;
         }
     }
     batch_records_close(&r);

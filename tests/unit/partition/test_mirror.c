@@ -539,6 +539,7 @@ START_TEST(test_mirror__compaction_keeps_markers_for_delete_retention)
     ck_assert_int_eq(stored_at(1).header.attributes, BATCH_CONTROL |
                                                          BATCH_TRANSACTIONAL |
                                                          BATCH_DELETE_HORIZON);
+    ck_assert_int_eq(stored_at(1).n_aborted, 0);
     sim_run_for(sim, 60 * SIM_S);
     ck_assert_int_eq(stored_at(1).header.base_offset.v, 5);
 }
