@@ -86,14 +86,16 @@ struct image_mirror decide_new_mirror(const struct decide *d,
 }
 
 /* ---- the link and its settings ------------------------------------------- */
+/* The last setting of that name, which is the one that takes effect, or `n`. */
 static int find_config(const struct image_config *configs, int n,
                        const char *name)
 {
-    int at = 0;
-    while (at < n && strcmp(configs[at].name, name) != 0) {
-        at++;
+    for (int at = n; at-- > 0;) {
+        if (strcmp(configs[at].name, name) == 0) {
+            return at;
+        }
     }
-    return at;
+    return n;
 }
 
 static void put_with_settings(struct decide *d, struct image_link link,

@@ -170,6 +170,9 @@ START_TEST(test_password__is_not_audited_and_not_sent_elsewhere)
                      KAFKA_INVALID_CONFIG);
     ck_assert_int_eq(act(LINK_UPDATE, "security.protocol=SASL_PLAINTEXT"),
                      KAFKA_INVALID_CONFIG);
+    ck_assert_int_eq(
+        act(LINK_UPDATE, "bootstrap.servers=a:1 bootstrap.servers=x:1"),
+        KAFKA_INVALID_CONFIG);
     ACT(LINK_UPDATE, "bootstrap.servers=a:1 topics=x");
     ACT(LINK_UPDATE, "bootstrap.servers=x:1 sasl.password=hunter22");
     const struct audit_event *events = image_audit(image)->list;
