@@ -180,6 +180,8 @@ static void take_topic(struct survey *s, struct sync_group *g,
                        struct sync_offset *out)
 {
     const struct sync_topic *t = survey_find(s, source->name);
+    /* The group's id is hashed, and may be reported, once for each offset. */
+    size_t cost = (size_t)g->id.n > sizeof *out ? (size_t)g->id.n : sizeof *out;
     for (int i = 0;
          t != NULL && t->role == TOPIC_MIRROR && i < source->n_partitions;
          i++) {
@@ -193,7 +195,7 @@ static void take_topic(struct survey *s, struct sync_group *g,
             return;
         }
         if (index >= 0 && index < t->n_local && p->committed_offset >= 0 &&
-            reserve(s, sizeof *out + (size_t)(p->metadata.n + 1))) {
+            reserve(s, cost + (size_t)(p->metadata.n + 1))) {
             out[g->n_offsets++] = (struct sync_offset){
                 .partition = &t->partitions[index],
                 .source = {p->committed_offset, p->committed_leader_epoch},
