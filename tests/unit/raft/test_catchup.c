@@ -461,6 +461,8 @@ static struct group_creation creation_of(const struct node *n)
     return c;
 }
 
+static uint32_t silence_ms; /* 0: the default */
+
 static void boot(struct env *env, void *arg)
 {
     struct node *n = arg;
@@ -471,6 +473,7 @@ static void boot(struct env *env, void *arg)
         .node = n->id,
         .directory = {{(uint8_t)(n->id + 1)}},
         .queue_bytes_max = 4 << 20,
+        .silence_ms = silence_ms,
     };
     n->transport = transport_new(&transport, &peer_ops, n);
     struct raft_host_options host = {
@@ -775,7 +778,9 @@ END_TEST
  * behind. */
 START_TEST(test_catchup__a_slow_follower_in_sync_is_waited_for)
 {
-    start(5);
+    silence_ms = 5000; /* the jitter below must not look like a failure */
+    start((uint64_t)_i);
+    silence_ms = 0;
     const struct node *slow = follower();
     sim_net_delay(sim, leader()->sim_node, slow->sim_node, 300 * SIM_MS,
                   310 * SIM_MS);
@@ -912,7 +917,8 @@ int main(void)
     tcase_add_loop_test(tc, test_catchup__what_is_urgent_goes_first, 0, 4);
     tcase_add_test(tc, test_catchup__under_load);
     tcase_add_test(tc, test_catchup__a_stuck_follower_does_not_stop_the_others);
-    tcase_add_test(tc, test_catchup__a_slow_follower_in_sync_is_waited_for);
+    tcase_add_loop_test(tc, test_catchup__a_slow_follower_in_sync_is_waited_for,
+                        4, 7);
     tcase_add_test(tc, test_catchup__from_a_leader_that_cannot_commit);
     tcase_add_test(tc, test_catchup__waits_on_a_full_disk);
     tcase_add_test(tc, test_catchup__never_takes_what_is_damaged);
