@@ -506,6 +506,10 @@ static void sync_settle(struct sim_disk *disk, struct op *sync)
         struct op *next = file ? op->inode_next : op->next;
         if (sync_covers(disk, sync, op)) {
             op_apply(disk, op, true);
+            if (op_is_name(op) && op->job != NULL &&
+                op->index > op->job->reached) {
+                op->job->reached = op->index;
+            }
             if (disk->any_lost && op->kind == OP_WRITE) {
                 clip_before(disk, op, op->offset, op->offset + op->size);
             }
@@ -581,6 +585,7 @@ static void job_cut(struct sim_disk *disk, const struct sim_job *job)
     if (job->is_cut) {
         done = job->cut;
     }
+    done = done > job->reached ? done : job->reached;
     for (struct op *op = disk->first; op != NULL;) {
         struct op *next = op->next;
         if (op->job == job && op->index == done + 1 && !op_is_sync(op)) {

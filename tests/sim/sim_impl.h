@@ -157,7 +157,10 @@ struct sim_job {
     enum env_pool pool;
     unsigned n_ops;  /* operations that change the disk */
     unsigned n_open; /* of them in the journal */
-    bool is_cut;     /* a crash comes after the first `cut` of them */
+    /* Another job's sync made the name of this operation durable, so a crash
+     * cannot come before it. */
+    unsigned reached;
+    bool is_cut; /* a crash comes after the first `cut` of them */
     unsigned cut;
     uint64_t cost_ns;
     bool mounted;            /* it was at the other file system */
