@@ -362,7 +362,10 @@ START_TEST(test_every_message__cut_anywhere_is_an_error)
                 memcpy(piece, flat, cut);
                 struct wire_reader r;
                 wire_reader_init(&r, piece, cut);
-                codec_decode(m, &r, v, &arena, out);
+                struct arena decoded; /* thousands of cuts would fill one */
+                arena_init(&decoded, 1 << 24);
+                codec_decode(m, &r, v, &decoded, out);
+                arena_free(&decoded);
                 ck_assert_msg(r.err == ERR_INVALID, "%s v%d cut at %zu of %zu",
                               m->name, v, cut, size);
                 mem_free(piece);
