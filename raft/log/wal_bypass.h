@@ -94,7 +94,7 @@ static inline uint32_t wal_bypass_gap_bytes(const struct wal_bypass *b)
  * that a data directory can be moved. */
 size_t wal_bypass_root_bytes(const struct wal *wal);
 
-/* ---- planning (wal_bypass.c) --------------------------------------------- */
+/* ---- planning (bypass/plan.c) -------------------------------------------- */
 /* Notes the entry that was just appended. */
 void wal_bypass_note(struct wal *wal, const struct wal_frame *frame);
 /* The group's log is truncated or deleted. Its entries that are in no round yet

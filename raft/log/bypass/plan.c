@@ -1,3 +1,4 @@
+/* Plans the rounds of the WAL bypass, and copies entries back into the WAL. */
 #include "raft/log/wal_bypass.h"
 
 #include <stdlib.h>
