@@ -12,7 +12,8 @@ static const struct feature features[] = {
      .at = {LEVEL_NONE, LEVEL_FEATURES, LEVEL_LARGE, LEVEL_MEMBERS,
             LEVEL_SECURITY, LEVEL_TRANSACTIONS, LEVEL_DISKS, LEVEL_ACLS,
             LEVEL_GROUPS, LEVEL_AUDIT, LEVEL_DIRECTORIES, LEVEL_APART,
-            LEVEL_HISTORY, LEVEL_ROLES, LEVEL_ROUTING, LEVEL_QUEUES, LEVEL_LINKS},
+            LEVEL_HISTORY, LEVEL_ROLES, LEVEL_ROUTING, LEVEL_QUEUES,
+            LEVEL_LINKS},
      .rises_only = true},
     /* 1: groups may have the newer protocol (KIP-848). */
     {.name = FEATURE_GROUPS,
