@@ -34,6 +34,7 @@ sim-queues: $(B)/sim_main
 # Two linked clusters: N seeds from SEED on.
 .PHONY: sim-links
 sim-links: $(B)/sim_main
+	@$(B)/sim_main links 711 1 >/dev/null # an isolated leader misses the failover
 	@$(B)/sim_main links $(SEED) $(N)
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \

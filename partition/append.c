@@ -193,9 +193,25 @@ static bool enough_replicas(struct partition *p)
     return all || in_sync >= p->config.min_insync_replicas;
 }
 
+static bool reaches_majority(const struct partition *p)
+{
+    struct group_replica_state replicas[GROUP_MEMBERS_MAX];
+    int n = group_replicas(p->group, replicas), voters = 0, reached = 0;
+    for (int i = 0; i < n; i++) {
+        voters += replicas[i].votes;
+        reached += replicas[i].votes && replicas[i].reachable;
+    }
+    return 2 * reached > voters;
+}
+
 static bool is_writable(struct partition *p, struct partition_produce *req)
 {
     enum kafka_error error = mirror_check_write(p);
+    /* An isolated leader may have missed a failover, so its error is retriable.
+     */
+    if (error == KAFKA_POLICY_VIOLATION && !reaches_majority(p)) {
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
     if (error == KAFKA_POLICY_VIOLATION) {
         produce_fail(req, error,
                      "The topic is read-only, because it is a mirror or is "

@@ -108,6 +108,9 @@ struct linked {
     int round;
     char link[24];
     int64_t forks[LOGS]; /* of the last cutover */
+    /* How far the group had read on the old primary, in a log that failed back
+     * in place; else 0. The link does not rewind it. */
+    int64_t already_read[LOGS];
     int64_t last_value;
     struct writer writers[WRITERS];
     struct model_log logs[LOGS];

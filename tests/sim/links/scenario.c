@@ -82,9 +82,11 @@ static void check_failback(struct linked *w, struct model_log *before)
     }
     for (int i = 0; i < LOGS; i++) {
         struct model_log *log = &before[i];
+        w->already_read[i] = 0;
         if (log->exists &&
             strcmp(log->renamed, topic_name_of(log->topic)) == 0) {
             EXPECT(w, w->forks[i] == log->end, "a diverged log is a mirror");
+            w->already_read[i] = log->group_offset;
             w->tallies[TALLY_IN_PLACE]++;
         } else if (log->exists) {
             EXPECT(w, log_bounds(r, log).end == log->end,
@@ -138,7 +140,8 @@ static void promote(struct linked *w)
         int64_t mirror = group_offset(w->standby, log);
         EXPECT(w,
                source < 0 || mirror == source ||
-                   (source < mirror && mirror <= log->start),
+                   (source < mirror &&
+                    (mirror <= log->start || mirror == w->already_read[i])),
                "%s-%d: the group's offset is %" PRId64 " instead of %" PRId64,
                log_name(log), log->partition, mirror, source);
     }
