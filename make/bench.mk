@@ -19,6 +19,15 @@ $(B)/bench/baseline: $(patsubst %.c,$(B)/%.o,$(call sources,tests/bench/baseline
 	@echo "  LINK $@"
 	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS)
 
+# Designs of the write path by their disk I/O alone. ARGS='PARTITIONS RUN_KIB'.
+.PHONY: bench-designs
+bench-designs: $(B)/bench/storage_designs
+	@$< "$${TMPDIR:-/tmp}" $(ARGS)
+$(B)/bench/storage_designs: $(B)/tests/bench/storage_designs.o
+	@mkdir -p $(@D)
+	@echo "  LINK $@"
+	$(Q)$(CC) $(CFLAGS_ALL) -o $@ $^ $(SYSTEM_LIBS)
+
 # What moving partitions costs: its speed beside a synced cp, the time left that is
 # told at half way, and the latency of producers meanwhile.
 .PHONY: bench-moves

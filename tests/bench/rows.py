@@ -144,7 +144,8 @@ ROWS += [
     timed("timed: 1000 partitions", "pre-encoded", batch=16384, partitions=1000,
           options=("--max-request-size", 1 << 20), aims=(("rate", "other", 1),)),
     timed("sustained", "pre-encoded", "sustained", batch=16384, rounds=1,
-          topic_config=("retention.bytes=%d" % (128 << 20),
-                        "segment.bytes=%d" % (64 << 20)),
+          # Small, so that deletion starts early in the first interval.
+          topic_config=("retention.bytes=%d" % (16 << 20),
+                        "segment.bytes=%d" % (32 << 20)),
           aims=(("last_to_first", None, 0.9),)),
 ]
