@@ -44,6 +44,12 @@
  * little time, and the log's writes, which clients do wait for, queue behind
  * them. */
 #define ROUND_GENTLE_BYTES ((uint64_t)48 << 20)
+/* Such a round also pauses after each large job, because the WAL's next fsync
+ * waits for everything in the disk's cache. The pauses take at most a fraction
+ * of the time since the previous round, so they vanish under a heavy load. */
+#define PAUSE_JOB_BYTES ((uint64_t)256 << 10)
+#define PAUSE_MS_MAX 20
+#define PAUSE_PART 4
 
 struct settle_item {
     struct settle_round *round;
@@ -73,6 +79,8 @@ struct settle_round {
     uint32_t n, next, running;
     uint64_t bytes; /* of its groups' entries */
     uint32_t width; /* jobs that run side by side */
+    uint64_t pause_ms;
+    struct env_timer pause;
     enum round_stage stage;
     bool whole_fs;
     struct env_work sync; /* of the file system as a whole */
@@ -422,6 +430,21 @@ static void disk_failed(struct raft_host *host, struct raft_disk *disk,
     raft_disk_fail(disk, status);
 }
 
+static void pause_ended(struct env_timer *timer)
+{
+    round_next(timer->arg);
+}
+
+static bool pauses_after(const struct settle_item *item)
+{
+    const struct settle_round *round = item->round;
+
+    return round->pause_ms > 0 && round->stage == ROUND_RUNS &&
+           round->next < round->n && item->job.bytes >= PAUSE_JOB_BYTES &&
+           round->host->life == HOST_RUNNING &&
+           !round->items[round->next].group->flush.wanted;
+}
+
 static void item_done(struct env_work *work)
 {
     struct settle_item *item = work->arg;
@@ -437,7 +460,10 @@ static void item_done(struct env_work *work)
         !(item->transferred && item->status == item->job.status))
         disk_failed(item->round->host, item->round->disk,
                     "cannot flush the WAL to segments in", item->status);
-    round_next(item->round);
+    if (pauses_after(item))
+        env_timer_start(&item->round->pause, item->round->pause_ms);
+    else
+        round_next(item->round);
 }
 
 static void transferred_over(struct settle_item *item, bool durable)
@@ -940,6 +966,19 @@ static uint32_t n_due_on(const struct raft_host *host,
     return n;
 }
 
+static void round_plan_pauses(struct settle_round *round,
+                              const struct settle_lane *lane)
+{
+    uint64_t ms;
+
+    if (round->width > 1 || round->n == 0 || round->disk != NULL ||
+        round->begun_ms <= lane->next_ms)
+        return;
+    ms = (round->begun_ms - lane->next_ms) / PAUSE_PART / round->n;
+    round->pause_ms = ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
+    env_timer_init(round->host->env, &round->pause, pause_ended, round);
+}
+
 static void round_begin(struct raft_host *host, struct raft_disk *disk)
 {
     struct settle_lane *lane = lane_of(host, disk);
@@ -967,6 +1006,7 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
         return;
     }
     scratch_prepare(lane, round->bytes);
+    round_plan_pauses(round, lane);
     lane->round = round;
     round_next(round);
 }

@@ -56,6 +56,7 @@ struct wal_round {
     uint32_t n_frames, length;     /* of these flushes together */
     struct wal_candidate *entries; /* by position */
     uint32_t n_entries;
+    uint64_t run_bytes_min;
     struct wal_run *runs;
     uint32_t image_length; /* 0 until the runs are durable */
     /* The space that the image saves stays unused. That bounds the payload to

@@ -10,6 +10,11 @@
 /* A round costs a second wait for the disk, so its runs must take at least this
  * fraction of its bytes. */
 #define ROUND_PART_MIN 4
+/* Each run also costs an fsync of its file. With more Raft groups than this in
+ * a round, the smallest run grows in proportion, up to a size that always pays
+ * off. */
+#define ROUND_GROUPS_FEW 32
+#define RUN_BYTES_ALWAYS ((uint64_t)128 << 10)
 
 size_t wal_bypass_root_bytes(const struct wal *wal)
 {
@@ -214,8 +219,18 @@ static uint32_t group_at(const struct wal *wal, uint32_t at, uint64_t *bytes)
            partition_id_equal(&e[n].group, &e[0].group)) {
         sum += e[n++].size;
     }
-    *bytes = sum >= wal->options.bypass_bytes ? sum : 0;
+    *bytes = sum >= round->run_bytes_min ? sum : 0;
     return n;
+}
+
+static uint64_t run_bytes_min(const struct wal *wal)
+{
+    uint64_t configured = wal->options.bypass_bytes, n_groups = 0, bytes;
+    for (uint32_t at = 0; at < wal->bypass.round.n_entries; n_groups++) {
+        at += group_at(wal, at, &bytes);
+    }
+    bytes = wal_min(configured * n_groups / ROUND_GROUPS_FEW, RUN_BYTES_ALWAYS);
+    return bytes > configured ? bytes : configured;
 }
 
 /* Copies the round's candidates, sorted by group. False: too few would bypass
@@ -232,6 +247,7 @@ static bool round_collect(struct wal *wal, uint64_t last_position)
     round->entries = mem_alloc(n * sizeof *round->entries);
     memcpy(round->entries, wal->bypass.pending, n * sizeof *round->entries);
     qsort(round->entries, n, sizeof *round->entries, by_group);
+    round->run_bytes_min = run_bytes_min(wal);
     for (uint32_t at = 0; at < n; sum += bytes) {
         at += group_at(wal, at, &bytes);
     }

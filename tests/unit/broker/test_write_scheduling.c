@@ -1,0 +1,183 @@
+/* How one simulated broker spends its disk on several busy partitions. */
+#include <check.h>
+
+#include "broker/shard/shard.h"
+#include "raft/group/group_impl.h"
+#include "schema/apis.h"
+#include "schema/create_topics.h"
+#include "tests/unit/support/unit_broker.h"
+#include "tests/unit/support/unit_client.h"
+
+static struct sim *sim;
+static struct unit_broker broker;
+static struct arena arena;
+static int unacknowledged;
+
+static struct partition *replica(int32_t partition)
+{
+    struct broker_shard *shard = broker_shard(broker.broker, 0);
+    struct partition_id id = {image_topic(shard->image, "t", 1)->id, partition};
+    return shard_find_partition(shard, &id);
+}
+
+static struct raft_host *host(void)
+{
+    return partition_group(replica(0))->host;
+}
+
+static void on_produced(struct partition_produce *request)
+{
+    ck_assert_int_eq(request->error, KAFKA_NONE);
+    unacknowledged--;
+}
+
+static void send_all(struct env *env, void *request)
+{
+    (void)env;
+    for (int i = unacknowledged; i-- > 0;) {
+        struct partition_produce *copy = mem_alloc(sizeof *copy);
+        *copy = *(struct partition_produce *)request;
+        partition_produce(replica(i), copy);
+    }
+}
+
+static bool is_acknowledged(void *arg)
+{
+    (void)arg;
+    return unacknowledged == 0;
+}
+
+/* One batch for each partition, all at once. Returns the bytes that bypassed
+ * the WAL. */
+static uint64_t produce(int partitions, int32_t bytes)
+{
+    struct wal_stats before, after;
+    struct batch_builder b;
+    const uint8_t *batch;
+    size_t size;
+    batch_builder_init(&b, CODEC_NONE);
+    batch_builder_add(&b, env_wall_ms(host()->env), NULL, -1,
+                      arena_zalloc(&arena, (size_t)bytes), bytes, NULL, 0);
+    ck_assert_int_eq(batch_builder_finish(&b, &batch, &size), ERR_OK);
+    struct partition_produce request = {
+        .batch = arena_copy(&arena, batch, size),
+        .size = (uint32_t)size,
+        .acks = -1,
+        .api_version = 9,
+        .cb = on_produced};
+    batch_builder_free(&b);
+    wal_stats(host()->wal, &before);
+    unacknowledged = partitions;
+    sim_node_call(broker.node, 0, send_all, &request);
+    ck_assert(sim_run_while_not(sim, is_acknowledged, NULL, 10 * SIM_S));
+    wal_stats(host()->wal, &after);
+    return after.bytes_bypassed - before.bytes_bypassed;
+}
+
+static void begin(int partitions, const char *settings)
+{
+    struct create_topics_request_topic t = {.name = WIRE_STR("t"),
+                                            .num_partitions = partitions,
+                                            .replication_factor = 1};
+    struct create_topics_request request = {&t, 1, 10000, false};
+    struct create_topics_response response;
+    struct unit_client client;
+    sim = sim_new(1);
+    arena_init(&arena, 0);
+    broker.properties =
+        arena_printf(&arena,
+                     "node.id=1\nlisteners=PLAINTEXT://b:9092\nlog.dirs=/data\n"
+                     "peer.listener=b:9093\nseeds=b:9093\n%s",
+                     settings);
+    unit_broker_start(sim, "b", &broker);
+    struct sim_node *node = sim_node_add(sim, "client", 1);
+    sim_node_start(node, NULL, NULL);
+    ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &broker, 9 * SIM_S));
+    unit_client_connect(&client, sim, node, "b:9092", &arena);
+    unit_client_ask(&client, API_CREATE_TOPICS, 7, &request, &response);
+    unit_client_close(&client);
+    ck_assert_int_eq(response.topics[0].error_code, KAFKA_NONE);
+    produce(partitions, 100); /* so that the segments exist */
+    sim_run_for(sim, 10 * SIM_S);
+}
+
+static void end(void)
+{
+    sim_free(sim);
+    arena_free(&arena);
+}
+
+START_TEST(test_scheduling__many_partitions_need_larger_runs)
+{
+    begin(64, "wal.apart.bytes=8192");
+    ck_assert_uint_gt(produce(32, 12000), 32 * 12000 / 2);
+    /* A few may get a round of their own. */
+    ck_assert_uint_lt(produce(64, 12000), 64 * 12000 / 4);
+    ck_assert_uint_gt(produce(64, 17000), 64 * 17000 / 2);
+}
+END_TEST
+
+static bool is_flushing(void *arg)
+{
+    (void)arg;
+    return settle_busy(host());
+}
+
+static bool is_flushed(void *arg)
+{
+    return !is_flushing(arg);
+}
+
+static void begin_flush(int32_t batch_bytes)
+{
+    produce(8, batch_bytes);
+    ck_assert(sim_run_while_not(sim, is_flushing, NULL, 10 * SIM_S));
+}
+
+static uint64_t flush_ms(int32_t batch_bytes)
+{
+    begin_flush(batch_bytes);
+    uint64_t start = sim_now_ns(sim);
+    ck_assert(sim_run_while_not(sim, is_flushed, NULL, 10 * SIM_S));
+    return (sim_now_ns(sim) - start) / SIM_MS;
+}
+
+START_TEST(test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time)
+{
+    begin(8, "wal.apart.bytes=1000000\nsettle.bytes=400000");
+    sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
+    ck_assert_uint_lt(flush_ms(1000), 20);
+    ck_assert_uint_ge(flush_ms(300000), 7 * 20);
+    ck_assert_uint_lt(flush_ms(500000), 40); /* due right after the last one */
+}
+END_TEST
+
+START_TEST(test_scheduling__a_stop_ends_the_pauses)
+{
+    begin(8, "wal.apart.bytes=1000000");
+    sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
+    begin_flush(300000);
+    sim_run_for(sim, 10 * SIM_MS);
+    unit_broker_stop(&broker);
+    ck_assert(
+        sim_run_while_not(sim, unit_broker_is_stopped, &broker, 100 * SIM_MS));
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("write_scheduling");
+    TCase *c = tcase_create("write_scheduling");
+    tcase_set_timeout(c, 300);
+    tcase_add_checked_fixture(c, NULL, end);
+    tcase_add_test(c, test_scheduling__many_partitions_need_larger_runs);
+    tcase_add_test(
+        c, test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time);
+    tcase_add_test(c, test_scheduling__a_stop_ends_the_pauses);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
