@@ -1,10 +1,14 @@
 """A cluster whose brokers join and leave, and what the tests of that ask it."""
+
 import json
 import os
 import signal
 import subprocess
 
 from harness import Cluster, expect, free_ports, run, until
+
+# A busy machine must not look like a dead broker. A kill closes connections at once.
+TOLERATE_STALLS = "peer.silence.ms=10000"
 
 
 class Members(Cluster):
@@ -28,8 +32,10 @@ class Members(Cluster):
 
     def refused(self, verb, status, text):
         done = subprocess.run(self.command(verb), capture_output=True, timeout=120)
-        expect(done.returncode == status and text in done.stderr.decode(),
-               "%s: %d, %r" % (verb, done.returncode, done.stderr))
+        expect(
+            done.returncode == status and text in done.stderr.decode(),
+            "%s: %d, %r" % (verb, done.returncode, done.stderr),
+        )
 
     def nodes(self):
         return {n["node"]: n for n in self.ask("node list")}
@@ -41,8 +47,11 @@ class Members(Cluster):
         until(lambda: self.voters() == nodes, lambda: "%r vote" % self.voters(), pause=0.3)
 
     def wait_state(self, node, state):
-        until(lambda: self.nodes().get(node, {}).get("state") == state,
-              lambda: self.log(node), pause=0.3)
+        until(
+            lambda: self.nodes().get(node, {}).get("state") == state,
+            lambda: self.log(node),
+            pause=0.3,
+        )
 
     def partitions(self, topic):
         return self.ask("topic describe " + topic)["partitions"]
@@ -74,11 +83,19 @@ class Members(Cluster):
         self.next_port = port + 2
         os.mkdir(self.path(node, ""))
         with open(self.path(node, "server.properties"), "w", encoding="utf-8") as f:
-            f.writelines(line + "\n" for line in (
-                *self.defines, "node.id=%d" % node, "listeners=PLAINTEXT://127.0.0.1:%d" % port,
-                "peer.listener=127.0.0.1:%d" % (port + 1), "admin.listener=",
-                "log.dirs=" + self.path(node, "data"), "seeds=" + self.properties(1)["seeds"],
-                *defines))
+            f.writelines(
+                line + "\n"
+                for line in (
+                    *self.defines,
+                    "node.id=%d" % node,
+                    "listeners=PLAINTEXT://127.0.0.1:%d" % port,
+                    "peer.listener=127.0.0.1:%d" % (port + 1),
+                    "admin.listener=",
+                    "log.dirs=" + self.path(node, "data"),
+                    "seeds=" + self.properties(1)["seeds"],
+                    *defines,
+                )
+            )
         self.restart(node)
         self.wait_state(node, "up")
         self.ports[node] = port

@@ -22,10 +22,9 @@ def test_a_broker_that_advertises_another_brokers_address_is_unhealthy(start_clu
     cluster.restart(3, "advertised.listeners=PLAINTEXT://127.0.0.1:%d" % cluster.ports[1])
     reason = (
         "broker 3 advertises 127.0.0.1:%d, but broker 1 responds at that address: "
-        "check advertised.listeners"
-        % cluster.ports[1]
+        "check advertised.listeners" % cluster.ports[1]
     )
-    status, _ = comes_to(lambda: health(cluster, 2), lambda got: got[1]["reasons"] == [reason], 30)
+    status, _ = comes_to(lambda: health(cluster, 2), lambda got: got[1]["reasons"] == [reason])
     assert status == 1
 
 
@@ -34,7 +33,7 @@ def test_clock_skew_is_a_warning(start_cluster, monkeypatch):
     if not libraries:
         pytest.skip("needs libfaketime")
     cluster = start_cluster(3)
-    assert health(cluster, 1)[1]["warnings"] == []
+    comes_to(lambda: health(cluster, 1)[1], lambda report: report["warnings"] == [])
 
     cluster.end(3, signal.SIGTERM)
     with monkeypatch.context() as environment:
@@ -42,9 +41,12 @@ def test_clock_skew_is_a_warning(start_cluster, monkeypatch):
         environment.setenv("FAKETIME", "+1h")
         environment.setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1")
         cluster.restart(3)
-    status, report = comes_to(
-        lambda: health(cluster, 1), lambda got: got[1]["healthy"] and got[1]["warnings"]
-    )
+
+    def only_the_clock(report):
+        """A broker that is still starting causes a warning too."""
+        return report["healthy"] and ["clock" in text for text in report["warnings"]] == [True]
+
+    status, report = comes_to(lambda: health(cluster, 1), lambda got: only_the_clock(got[1]))
     assert status == 0
     (warning,) = report["warnings"]
     assert warning.startswith("The clock of broker 3 is ")
@@ -60,7 +62,7 @@ def test_no_replica_is_in_sync_without_a_leader(start_cluster):
     def states():
         return {(r["node"], r["state"]) for r in cluster.ask("partition describe orders")}
 
-    comes_to(states, lambda got: got == {(1, "no leader"), (2, "down"), (3, "down")}, 30)
+    comes_to(states, lambda got: got == {(1, "no leader"), (2, "down"), (3, "down")})
     described = comes_to(
         lambda: tool(cluster, "topic describe orders --wait 3 -o json"),
         lambda done: done.returncode == 0,

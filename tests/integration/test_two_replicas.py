@@ -3,6 +3,7 @@
 import json
 
 from command_line import tool
+from members import TOLERATE_STALLS
 
 WARNING = "two replicas tolerate no failure"
 
@@ -14,7 +15,7 @@ def warns(cluster, line):
 
 
 def test_every_way_to_two_replicas_warns_and_succeeds(start_cluster):
-    cluster = start_cluster(3, "default.replication.factor=2")
+    cluster = start_cluster(3, "default.replication.factor=2", TOLERATE_STALLS)
     with open(cluster.path(1, "broker.log")) as log:
         assert "default.replication.factor is 2" in log.read()
 

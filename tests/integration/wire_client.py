@@ -37,15 +37,27 @@ class WireClient:
 
     def init_producer(self, name: str, **fields: object) -> Message:
         self.retrying(lambda: self.request("find_coordinator", 3, key=name, key_type=1))
-        return self.retrying(lambda: self.request(
-            "init_producer_id", 4, transactional_id=name, transaction_timeout_ms=60000, **fields))
+        return self.retrying(
+            lambda: self.request(
+                "init_producer_id", 4, transactional_id=name, transaction_timeout_ms=60000, **fields
+            )
+        )
 
     def join(self, group: str, member: str, **fields: object) -> Message:
         """Joins a KIP-848 consumer group."""
         self.retrying(lambda: self.request("find_coordinator", 3, key=group, key_type=0))
-        return self.retrying(lambda: self.request(
-            "consumer_group_heartbeat", 1, group_id=group, member_id=member, member_epoch=0,
-            rebalance_timeout_ms=60000, topic_partitions=[], **fields))
+        return self.retrying(
+            lambda: self.request(
+                "consumer_group_heartbeat",
+                1,
+                group_id=group,
+                member_id=member,
+                member_epoch=0,
+                rebalance_timeout_ms=60000,
+                topic_partitions=[],
+                **fields,
+            )
+        )
 
     def describe(self, group: str) -> Message:
         return self.request("consumer_group_describe", 0, group_ids=[group])["groups"][0]
@@ -54,6 +66,25 @@ class WireClient:
 def heartbeat(cluster, kind, request):
     """Sends the heartbeat of a share or streams group to its coordinator."""
     wire = WireClient(cluster)
-    found = wire.retrying(lambda: wire.request("find_coordinator", 3, key=request["group_id"]))
-    return wire.retrying(lambda: WireClient(cluster, found["node_id"]).request(
-        f"{kind}_group_heartbeat", int(kind == "share"), **request))
+
+    def send():
+        found = wire.retrying(lambda: wire.request("find_coordinator", 3, key=request["group_id"]))
+        coordinator = WireClient(cluster, found["node_id"])
+        return coordinator.request(f"{kind}_group_heartbeat", int(kind == "share"), **request)
+
+    return wire.retrying(send)
+
+
+def wait_for_preferred_leaders(cluster):
+    """Waits until restarted brokers lead their partitions again, including internal ones."""
+
+    def displaced():
+        return [
+            (node, topic["name"], partition)
+            for node in cluster.ports
+            for topic in WireClient(cluster, node).request("metadata", 9, topics=None)["topics"]
+            for partition in topic["partitions"]
+            if partition["leader_id"] != partition["replica_nodes"][0]
+        ]
+
+    comes_to(displaced, lambda partitions: not partitions, 120, 0.25)

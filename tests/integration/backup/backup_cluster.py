@@ -9,6 +9,7 @@ import struct
 import subprocess
 import threading
 
+from client_retries import commit_offsets, fetch_committed, retrying
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from gateway_cluster import GatewayCluster
 
@@ -127,7 +128,7 @@ def producer(cluster, name=None, **settings):
     config = {"bootstrap.servers": cluster.bootstrap, "enable.idempotence": True, "linger.ms": 1}
     config |= {"transactional.id": name, "transaction.timeout.ms": 900000} if name else {}
     client = Producer(config | {"log_level": 0, "retry.backoff.ms": 10} | settings)
-    client.list_topics(timeout=TIMEOUT)
+    retrying(lambda: client.list_topics(timeout=TIMEOUT))
     if name:
         client.init_transactions(TIMEOUT)
     return client
@@ -135,7 +136,7 @@ def producer(cluster, name=None, **settings):
 
 def write(client, topic, pairs, partition=0):
     results = []
-    client.list_topics(topic, TIMEOUT)
+    retrying(client.list_topics, topic, TIMEOUT)
     for key, value in pairs:
         client.produce(topic, value, key, partition, lambda error, _: results.append(error))
     assert client.flush(TIMEOUT) == 0
@@ -156,7 +157,7 @@ def consumer(cluster, group="reader"):
 
 
 def partitions(client, topic):
-    found = client.list_topics(topic, TIMEOUT).topics[topic].partitions
+    found = retrying(client.list_topics, topic, TIMEOUT).topics[topic].partitions
     assert found
     return [TopicPartition(topic, index, -2) for index in sorted(found)]
 
@@ -186,14 +187,17 @@ def table(cluster, topic):
 
 def bounds(cluster, topic):
     with consumer(cluster) as client:
-        return [client.get_watermark_offsets(each, TIMEOUT) for each in partitions(client, topic)]
+        return [
+            retrying(client.get_watermark_offsets, each, TIMEOUT)
+            for each in partitions(client, topic)
+        ]
 
 
 def commit(cluster, group, topic, offset):
     with consumer(cluster, group) as client:
-        client.commit(offsets=[TopicPartition(topic, 0, offset, "note")], asynchronous=False)
+        commit_offsets(client, TopicPartition(topic, 0, offset, "note"))
 
 
 def committed(cluster, group, topic):
     with consumer(cluster, group) as client:
-        return client.committed([TopicPartition(topic, 0)], TIMEOUT)[0]
+        return fetch_committed(client, TopicPartition(topic, 0))

@@ -2,9 +2,15 @@
 
 import pytest
 from backup_cluster import SteppedCluster, producer
-from members import Members
+from members import TOLERATE_STALLS, Members
+from wire_client import wait_for_preferred_leaders
 
-SETTINGS = ["log.retention.check.interval.ms=100", "auto.create.topics.enable=false", "shards=2"]
+SETTINGS = [
+    "log.retention.check.interval.ms=100",
+    "auto.create.topics.enable=false",
+    "shards=2",
+    TOLERATE_STALLS,
+]
 
 
 @pytest.fixture(scope="module")
@@ -23,6 +29,7 @@ def cluster(shared_cluster):
             assert shared_cluster.started_by_hand[node].returncode == -9, shared_cluster.log(node)
             shared_cluster.restart(node)
             shared_cluster.healthy()
+            wait_for_preferred_leaders(shared_cluster)
     if names := [topic["topic"] for topic in shared_cluster.ask("topic list")]:
         shared_cluster.call("topic delete --yes " + " ".join(names))
 

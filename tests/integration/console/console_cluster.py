@@ -5,9 +5,10 @@ import json
 from contextlib import closing
 from http.client import HTTPConnection
 
+from client_retries import commit_offsets
 from confluent_kafka import Consumer, Producer, ShareConsumer, TopicPartition
 from harness import comes_to, free_ports
-from members import Members
+from members import TOLERATE_STALLS, Members
 from rosters import NO_TASKS, streams_join, subtopology
 from wire_client import RETRIABLE, WireClient
 
@@ -16,7 +17,7 @@ SETTINGS = (
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users=User:ANONYMOUS;User:admin",
     "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
-    "peer.silence.ms=10000",
+    TOLERATE_STALLS,
     "group.streams.initial.rebalance.delay.ms=0",
     # Members and locks outlast a test, however slow the browser is.
     "group.streams.session.timeout.ms=900000",
@@ -100,7 +101,7 @@ class ConsoleCluster(Members):
     def commit(self, group, topic, *offsets):
         with closing(self.client(Consumer, group_id=group)) as consumer:
             positions = [TopicPartition(topic, p, offset) for p, offset in enumerate(offsets)]
-            consumer.commit(offsets=positions, asynchronous=False)
+            commit_offsets(consumer, *positions)
 
     def open_transaction(self, name, topic, **record):
         producer = self.client(Producer, transactional_id=name, transaction_timeout_ms=900_000)

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import pytest
+from harness import comes_to
 from playwright.sync_api import expect
 from test_console_screens import capture
 
@@ -18,6 +19,7 @@ def source(start_cluster, cluster):
     cluster.call(
         f"link create east --from {source.bootstrap} --topics east.* -c sync.interval.ms=500"
     )
+    comes_to(lambda: cluster.ask("link status east")["topics"], lambda found: len(found) == 3)
     source.call("topic delete east.retired --yes")
     yield source
     cluster.call("link pause east")

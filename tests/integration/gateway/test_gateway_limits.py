@@ -4,6 +4,7 @@ import pytest
 from gateway_cluster import GatewayCluster
 from gateway_wire import FOREVER_MS, PARTITIONS, Client, create, fetched, produce_request, produced
 from harness import comes_to
+from members import TOLERATE_STALLS
 from messages import Closed
 from suite_wire import batch
 
@@ -12,7 +13,12 @@ MIB = 1 << 20
 
 @pytest.fixture(scope="module")
 def cluster(build, first_port):
-    settings = ["shards=1", f"request.memory.bytes={128 * MIB}", f"response.memory.bytes={8 * MIB}"]
+    settings = [
+        "shards=1",
+        f"request.memory.bytes={128 * MIB}",
+        f"response.memory.bytes={8 * MIB}",
+        TOLERATE_STALLS,
+    ]
     with GatewayCluster(build, first_port, settings, balanced=False) as started:
         yield started
 

@@ -8,6 +8,7 @@ import pytest
 from command_line import tool
 from gateway_cluster import GatewayCluster
 from gateway_wire import PARTITIONS, Client, create, fetched, produced
+from members import TOLERATE_STALLS
 from messages import Closed
 
 DENIED = 29
@@ -26,6 +27,7 @@ SETTINGS = [
     "super.users=User:ANONYMOUS;User:admin",
     f"gateway.proxy.sources={BALANCER}/31",
     "shards=2",
+    TOLERATE_STALLS,
 ]
 
 

@@ -5,10 +5,11 @@ import shlex
 from contextlib import closing
 from pathlib import Path
 
+from client_retries import commit_offsets, fetch_committed, retrying
 from command_line import tool
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
 from harness import comes_to
-from members import Members
+from members import TOLERATE_STALLS, Members
 
 PATIENCE = 120
 
@@ -18,6 +19,7 @@ class Site(Members):
 
     def __init__(self, build, n, port, *settings):
         defaults = [
+            TOLERATE_STALLS,
             "admin.listener=",
             "http.listener=",
             "auto.create.topics.enable=false",
@@ -67,7 +69,7 @@ class Site(Members):
         errors = []
         if producer is None:
             producer = self.client(Producer, enable_idempotence=True)
-            producer.list_topics(topic, PATIENCE)
+            retrying(producer.list_topics, topic, PATIENCE)
         for record in records:
             fields = record if isinstance(record, dict) else {"value": record, "partition": 0}
             producer.produce(topic, on_delivery=lambda error, _: errors.append(error), **fields)
@@ -95,12 +97,12 @@ class Site(Members):
 
     def commit(self, group, topic, offset):
         with self.consumer(group) as consumer:
-            consumer.committed([TopicPartition(topic, 0)], PATIENCE)  # waits for the coordinator
-            consumer.commit(offsets=[TopicPartition(topic, 0, offset)], asynchronous=False)
+            fetch_committed(consumer, TopicPartition(topic, 0))  # waits for the coordinator
+            commit_offsets(consumer, TopicPartition(topic, 0, offset))
 
     def committed(self, group, topic):
         with self.consumer(group) as consumer:
-            return consumer.committed([TopicPartition(topic, 0)], PATIENCE)[0]
+            return fetch_committed(consumer, TopicPartition(topic, 0))
 
 
 class Link:

@@ -126,9 +126,9 @@ def test_topics_partitions_settings_and_offsets_follow(mirror, source, destinati
     link.catch_up("follow-new")
     comes_to(settings, lambda found: found["retention.ms"] == "99999999")
     comes_to(lambda: destination.committed("follow", "follow").offset, lambda offset: offset == 7)
-    status = link.wait(lambda status: len(status["notices"]) == 2)
+    notices = ["acls", "topic:follow-local"]
+    status = link.wait(lambda status: sorted(n["resource"] for n in status["notices"]) == notices)
     assert [t["topic"] for t in status["topics"]] == ["follow", "follow-new"]
-    assert {n["resource"] for n in status["notices"]} == {"acls", "topic:follow-local"}
     assert "topic:follow-local: " in link.run("status").stdout
 
     link.run("update --unset topics.exclude")

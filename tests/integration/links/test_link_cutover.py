@@ -6,10 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
+from client_retries import commit_offsets
 from confluent_kafka import Producer
 from harness import comes_to
 from link_clusters import PATIENCE, Link, Site, numbered
-from wire_client import WireClient
+from wire_client import WireClient, wait_for_preferred_leaders
 
 CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 PARTITIONS = 3
@@ -67,7 +68,7 @@ def consume(site, name, count, **settings):
             assert message is not None, f"only {len(values)} of {count} records"
             assert not message.error(), message.error()
             values.append(message.value())
-        consumer.commit(asynchronous=False)
+        commit_offsets(consumer)
     return values
 
 
@@ -122,9 +123,13 @@ def test_failover_from_a_dead_source_and_failback(east, west):
     comes_to(lambda: west.committed("pay", "pay").offset, lambda offset: offset == 6)
     east.commit("pay-ahead", "pay", 13)
     link.wait(lambda status: status["clamped_offsets"])
+    # The status also lists an offset whose commit has to be retried.
+    comes_to(lambda: west.committed("pay-ahead", "pay").offset, lambda offset: offset >= 0)
     link.pause("pay")
     producer.commit_transaction()
     east.write("pay", [b"lost"])
+    # The transaction marker is written after the commit has returned.
+    comes_to(lambda: east.values("pay"), lambda values: b"lost" in values)
     for node in east.ports:
         east.end(node)
     link.run("resume")
@@ -158,6 +163,7 @@ def test_failover_from_a_dead_source_and_failback(east, west):
     assert {t["topic"] for t in east.json("topic list")} == {"pay", "pay-idle", "pay.diverged-1"}
     assert east.values("pay.diverged-1") == [*numbered(0, 10), b"undecided", b"lost"]
     east.write("pay", numbered(20, 22))
+    wait_for_preferred_leaders(east)
     assert consume(east, "pay", 7, auto_offset_reset="error") == numbered(15, 22)
     assert east.values("pay-idle") == numbered(0, 10)
 

@@ -12,6 +12,7 @@ import pytest
 from confluent_kafka import Producer
 from gateway_cluster import GatewayCluster
 from harness import comes_to, die_with_parent
+from members import TOLERATE_STALLS
 from rosters import share_join, streams_join, subtopology
 from suite_monitoring import Prometheus
 from wire_client import WireClient, heartbeat
@@ -19,12 +20,17 @@ from wire_client import WireClient, heartbeat
 DLQ = "errors.deadletterqueue."
 ROUTES = ["bootstrap", "gateway"]
 SETTINGS = [
-    "default.replication.factor=3", "group.streams.initial.rebalance.delay.ms=0",
-    "group.share.assignment.interval.ms=0", "allow.everyone.if.no.acl.found=true",
+    "default.replication.factor=3",
+    "group.streams.initial.rebalance.delay.ms=0",
+    "group.share.assignment.interval.ms=0",
+    "allow.everyone.if.no.acl.found=true",
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     # Some members send only one heartbeat.
-    *(f"group.{kind}.{bound}session.timeout.ms=900000"
-      for kind in ("share", "streams") for bound in ("", "max.")),
+    *(
+        f"group.{kind}.{bound}session.timeout.ms=900000"
+        for kind in ("share", "streams")
+        for bound in ("", "max.")
+    ),
 ]
 
 
@@ -55,8 +61,9 @@ class Queue:
         self.cluster.refused(verb.replace("NAME", self.name), status, text)
 
     def produce(self, records, prefix=""):
-        producer = Producer({"bootstrap.servers": self.cluster.bootstrap,
-                             "enable.idempotence": True})
+        producer = Producer(
+            {"bootstrap.servers": self.cluster.bootstrap, "enable.idempotence": True}
+        )
         for record in records:
             producer.produce(prefix + self.name, **record)
         assert producer.flush(60) == 0
@@ -68,11 +75,14 @@ class Queue:
         def current():
             rows = self.ask(f"group describe {group}")["offsets"]
             return {key: sum(row[key] or 0 for row in rows) for key in totals}
+
         comes_to(current, lambda found: found == totals)
 
     def is_explained_as(self, state, options=""):
-        comes_to(lambda: self.ask(f"group explain NAME {options}")["offsets"][0],
-                 lambda row: row["state"] == state)
+        comes_to(
+            lambda: self.ask(f"group explain NAME {options}")["offsets"][0],
+            lambda row: row["state"] == state,
+        )
 
     def create_dead_letter_topic(self):
         self.call(f"topic create dlq.NAME -p 2 --config {DLQ}group.enable=true")
@@ -85,7 +95,7 @@ class Queue:
 
 @pytest.fixture(scope="module")
 def brokers(build, first_port):
-    with Cluster(build, first_port + 100, SETTINGS) as cluster:
+    with Cluster(build, first_port + 100, [*SETTINGS, TOLERATE_STALLS]) as cluster:
         yield cluster
 
 
@@ -108,11 +118,18 @@ def test_consume_takes_exactly_the_count(cluster):
 
 def test_records_print_as_without_a_share_group(brokers):
     q = Queue(brokers)
-    producer = Producer({"bootstrap.servers": brokers.bootstrap, "transactional.id": q.name,
-                         "compression.type": "zstd"})
+    producer = Producer(
+        {
+            "bootstrap.servers": brokers.bootstrap,
+            "transactional.id": q.name,
+            "compression.type": "zstd",
+        }
+    )
     producer.init_transactions(60)
-    for record in ({"key": b"\xff", "headers": [("a", "1"), ("b", None), ("", "")]},
-                   {"key": "", "value": "v" * 1000}):
+    for record in (
+        {"key": b"\xff", "headers": [("a", "1"), ("b", None), ("", "")]},
+        {"key": "", "value": "v" * 1000},
+    ):
         producer.begin_transaction()
         producer.produce(q.name, **record)
         producer.commit_transaction(60)
@@ -161,16 +178,33 @@ def test_redrive_reports_duplicate_malformed_and_deleted_records(brokers):
     q.refused("group redrive NAME -y", 3, "has no dead-letter topic")
     q.create_dead_letter_topic()
     leader = brokers.partitions(q.name)[0]["leader"]
-    WireClient(brokers, leader).request("delete_records", 2, timeout_ms=30000, topics=[
-        {"name": q.name, "partitions": [{"partition_index": 0, "offset": 4}]}])
+    WireClient(brokers, leader).request(
+        "delete_records",
+        2,
+        timeout_ms=30000,
+        topics=[{"name": q.name, "partitions": [{"partition_index": 0, "offset": 4}]}],
+    )
 
     def letter(offset, **changes):
         headers = {"group": q.name, "topic": q.name, "partition": "0", "offset": offset, **changes}
         return {"partition": 0, "headers": {"__dlq.errors." + k: v for k, v in headers.items()}}
 
-    q.produce([letter("7"), letter("5"), letter("7"), letter("3"), letter("6", topic="missing"),
-               letter("-1"), letter("9" * 30), letter(None), letter("6", topic=b"\xff"),
-               letter("6", partition=str(1 << 32)), {"value": "no headers"}], prefix="dlq.")
+    q.produce(
+        [
+            letter("7"),
+            letter("5"),
+            letter("7"),
+            letter("3"),
+            letter("6", topic="missing"),
+            letter("-1"),
+            letter("9" * 30),
+            letter(None),
+            letter("6", topic=b"\xff"),
+            letter("6", partition=str(1 << 32)),
+            {"value": "no headers"},
+        ],
+        prefix="dlq.",
+    )
     q.refused("group redrive NAME --dead-letter-topic dlq.NAME --dry-run", 5, "Ignored 6 record")
     assert q.redrive("--dead-letter-topic dlq.NAME -y", status=5) == (2, 1, 2)
     assert q.consume() == [5, 7]
@@ -183,8 +217,10 @@ def test_nothing_is_redriven_unless_the_progress_can_be_stored(brokers):
     q.reaches(dead_letters=2)
     q.call("acl allow ANONYMOUS describe group:NAME.redrive")
     dry_run = brokers.command(f"group redrive {q.name} --dry-run")
-    comes_to(lambda: subprocess.run(dry_run, capture_output=True, check=False),
-             lambda done: done.returncode == 1 and b".redrive" in done.stderr)
+    comes_to(
+        lambda: subprocess.run(dry_run, capture_output=True, check=False),
+        lambda done: done.returncode == 1 and b".redrive" in done.stderr,
+    )
     q.refused("group redrive NAME -y", 1, "GROUP_AUTHORIZATION_FAILED")
     assert q.consume() == []
 
@@ -215,8 +251,10 @@ def test_explain_names_what_holds_a_queue_back(cluster):
     q.is_explained_as("read")
     q.produce([{"value": "1"}, {"value": "2"}])
     q.is_explained_as("gone")
-    comes_to(lambda: heartbeat(cluster, "share", share_join(q.name, q.name)),
-             lambda response: response["assignment"]["topic_partitions"])
+    comes_to(
+        lambda: heartbeat(cluster, "share", share_join(q.name, q.name)),
+        lambda response: response["assignment"]["topic_partitions"],
+    )
     q.is_explained_as("current", "--stuck 9999")
     q.is_explained_as("stuck", "--stuck 0")
     q.consume("-n 1 --ack release")
@@ -237,14 +275,16 @@ def test_a_streams_group_shows_tasks_and_lag(cluster, tmp_path):
     assert f"until these topics exist: {app}\n" in q.call(f"group explain {app}")
 
     q.call(f"topic create {app} -p 1")
-    comes_to(lambda: heartbeat(cluster, "streams", join),
-             lambda response: response["active_tasks"])
+    comes_to(lambda: heartbeat(cluster, "streams", join), lambda response: response["active_tasks"])
     group = q.ask(f"group explain {app} --stuck 0")
     [member] = group["members"]
     assert (member["active_tasks"], member["endpoint"]) == (["0_0", "0_1"], "h:80")
     assert set(member["partitions"]) == {f"{q.name}/0", f"{q.name}/1", f"{app}/0"}
     assert [(row["lag"], row["state"]) for row in group["offsets"]] == [
-        (4, "stuck"), (4, "stuck"), (0, "read")]
+        (4, "stuck"),
+        (4, "stuck"),
+        (0, "read"),
+    ]
     assert "0_0,0_1" in q.call(f"group describe {app}")
 
     q.call(f"debug bundle --file {tmp_path}/bundle.tar.gz")
@@ -252,7 +292,8 @@ def test_a_streams_group_shows_tasks_and_lag(cluster, tmp_path):
         [file] = [name for name in bundle.getnames() if name.endswith("groups-described.json")]
         described = [json.loads(line) for line in bundle.extractfile(file)]
     assert {(app, "streams", 8), (q.name, "share", 10)} <= {
-        (g["group"], g["type"], g["lag"]) for g in described}
+        (g["group"], g["type"], g["lag"]) for g in described
+    }
 
     for change in (f"reset-offsets {app} --to 1", f"delete-offsets {app} -t NAME", f"delete {app}"):
         for mode in ("--dry-run", "--yes"):
@@ -268,9 +309,12 @@ def test_a_streams_group_shows_tasks_and_lag(cluster, tmp_path):
 def test_group_settings(cluster):
     group, key = cluster.route + "g" * 400, "share.delivery.count.limit"
     assert cluster.ask(f"config set --group {group} {key}=3") == [
-        {"key": key, "before": "5", "after": "3"}]
-    comes_to(lambda: cluster.ask(f"config get --group {group} {key}")[0],
-             lambda row: (row["value"], row["source"]) == ("3", "group"))
+        {"key": key, "before": "5", "after": "3"}
+    ]
+    comes_to(
+        lambda: cluster.ask(f"config get --group {group} {key}")[0],
+        lambda row: (row["value"], row["source"]) == ("3", "group"),
+    )
     assert cluster.ask(f"config get --group {group}x {key}")[0]["value"] == "5"
     cluster.refused(f"config set --group {group} {key}=99", 1, "INVALID_CONFIG")
     assert cluster.ask(f"config set --group {group} --unset {key}")[0]["after"] == "5"
@@ -303,8 +347,11 @@ def test_consume_survives_the_loss_of_its_coordinator(build, port, tmp_path, req
     with Cluster(build, port, SETTINGS) as cluster, output.open("wb") as file:
         cluster.route = route
         q = Queue(cluster, 30, partitions=3)
-        consumer = subprocess.Popen(cluster.command(f"consume {q.name} -g {q.name} --share"),
-                                    stdout=file, preexec_fn=die_with_parent)
+        consumer = subprocess.Popen(
+            cluster.command(f"consume {q.name} -g {q.name} --share"),
+            stdout=file,
+            preexec_fn=die_with_parent,
+        )
         request.addfinalizer(consumer.kill)
         q.reaches(accepted=30)
         cluster.end(q.ask("group describe NAME")["coordinator"])
@@ -317,8 +364,9 @@ def test_consume_survives_the_loss_of_its_coordinator(build, port, tmp_path, req
 
 
 def test_metrics_omit_totals_while_a_leader_does_not_respond(start_cluster, port):
-    cluster = start_cluster(3, f"admin.listener=127.0.0.1:{port + 20}",
-                            "default.replication.factor=1", "peer.silence.ms=10000")
+    cluster = start_cluster(
+        3, f"admin.listener=127.0.0.1:{port + 20}", "default.replication.factor=1", TOLERATE_STALLS
+    )
     q = Queue(cluster, 180, partitions=90)
     node = q.ask("group describe NAME")["coordinator"]
     labels = f'{{group="{q.name}",topic="{q.name}"}}'
@@ -326,8 +374,10 @@ def test_metrics_omit_totals_while_a_leader_does_not_respond(start_cluster, port
     def scrape():
         with urllib.request.urlopen(f"http://127.0.0.1:{port + 19 + node}/metrics") as page:
             values = dict(line.rsplit(" ", 1) for line in page.read().decode().splitlines())
-        return [int(values.get("flotilla_share_" + name, -1)) for name in
-                ("backlog" + labels, "redeliveries_total" + labels, "partitions_left_out")]
+        return [
+            int(values.get("flotilla_share_" + name, -1))
+            for name in ("backlog" + labels, "redeliveries_total" + labels, "partitions_left_out")
+        ]
 
     comes_to(scrape, lambda values: values == [180, 0, 0])
     frozen = node % 3 + 1

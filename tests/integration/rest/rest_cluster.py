@@ -8,7 +8,7 @@ import socket
 import httpx
 from harness import comes_to, free_ports
 from httpx_sse import connect_sse
-from members import Members
+from members import TOLERATE_STALLS, Members
 
 
 class Balancer(httpx.HTTPTransport):
@@ -30,9 +30,7 @@ class RestCluster(Members):
         self.http_ports = [port + 10 + i for i in range(n)]
         own = ["shards=2", "admin.listener=", f"http.listener=127.0.0.1:{port + 10}"]
         own += ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=3"]
-        # A busy machine must not look like a dead broker. A kill closes connections at once.
-        own += ["peer.silence.ms=10000"]
-        super().__init__(build, n, port, [*own, *settings])
+        super().__init__(build, n, port, [*own, TOLERATE_STALLS, *settings])
 
     def __enter__(self):
         self.start()

@@ -11,6 +11,7 @@ import pytest
 from confluent_kafka import Consumer, TopicPartition
 from harness import comes_to
 from rest_cluster import RestCluster, create, follow, ok, produce
+from wire_client import wait_for_preferred_leaders
 
 PARTITIONS = 6
 
@@ -112,6 +113,7 @@ def test_no_loss_gap_or_duplicate(build, first_port, signals):
             load.stop_writing.set()
             for task in writers:
                 task.result()
+            wait_for_preferred_leaders(cluster)  # the last request must not fail
             ends = [{"value": "end", "partition": p} for p in range(PARTITIONS)]
             count = sum(r["offset"] + 1 for r in produce(cluster.client(), load.path, ends))
             for task in readers:

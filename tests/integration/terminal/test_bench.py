@@ -15,16 +15,17 @@ from members import Members
 
 def stored(cluster, topic):
     """The number of records of each partition and size, read by kcat with checksums verified."""
-    out = run(["kcat", "-C", "-b", cluster.bootstrap, "-t", topic, "-e", "-f", "%p %S\n",
-               "-X", "check.crcs=true"])
+    options = ["-e", "-m", "60", "-f", "%p %S\n", "-X", "check.crcs=true"]
+    out = run(["kcat", "-C", "-b", cluster.bootstrap, "-t", topic, *options], timeout=120)
     return collections.Counter(tuple(map(int, line.split())) for line in out.splitlines())
 
 
 @contextlib.contextmanager
 def running(command):
     """Yields the process after its first progress report."""
-    with subprocess.Popen([*command, "-o", "json"], stdout=subprocess.PIPE,
-                          stderr=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(
+        [*command, "-o", "json"], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+    ) as process:
         try:
             assert "records" in json.loads(process.stderr.readline())
             yield process
@@ -45,11 +46,14 @@ def topic(cluster):
     return name
 
 
-@pytest.mark.parametrize("options", [
-    "",
-    "--connections 3 --in-flight 2 --max-request-size 1 --acks 1",
-    "--batch-size 1000000",  # requests that do not fit the socket's buffer
-])
+@pytest.mark.parametrize(
+    "options",
+    [
+        "",
+        "--connections 3 --in-flight 2 --max-request-size 1 --acks 1",
+        "--batch-size 1000000",  # requests that do not fit the socket's buffer
+    ],
+)
 def test_pre_encoded_writes_the_requested_records(cluster, topic, options):
     result = cluster.ask(f"bench produce {topic} --pre-encoded -n 6001 -s 2000 {options}")
     assert (result["records"], result["failed"]) == (6001, 0)
@@ -70,10 +74,13 @@ def test_duration_ends_the_run(cluster, topic, mode):
     assert 0 < result["records"] <= 160
 
 
-@pytest.mark.parametrize("one_at_a_time", [
-    "-X queue.buffering.max.messages=1 -X linger.ms=0",
-    "--pre-encoded --batch-size 1 --in-flight 1 --max-request-size 1",
-])
+@pytest.mark.parametrize(
+    "one_at_a_time",
+    [
+        "-X queue.buffering.max.messages=1 -X linger.ms=0",
+        "--pre-encoded --batch-size 1 --in-flight 1 --max-request-size 1",
+    ],
+)
 def test_latency_includes_the_backlog(cluster, topic, one_at_a_time):
     """All records are due at once, so the last has waited for the whole run."""
     result = cluster.ask(f"bench produce {topic} -n 60 -r 100000000 {one_at_a_time}")
@@ -92,12 +99,15 @@ def test_end_to_end_latency_includes_a_stall_of_the_client(cluster, topic):
     assert result["consumed"]["p95_ms"] > 1500
 
 
-@pytest.mark.parametrize(("options", "status", "message"), [
-    ("--in-flight 2", 2, "--in-flight requires --pre-encoded"),
-    ("--pre-encoded --acks 0", 2, "requires --acks 1 or --acks all"),
-    ("--pre-encoded --connections 0", 2, "--connections"),
-    ("--pre-encoded --batch-size 2000000", 1, "MSG_SIZE_TOO_LARGE"),
-])
+@pytest.mark.parametrize(
+    ("options", "status", "message"),
+    [
+        ("--in-flight 2", 2, "--in-flight requires --pre-encoded"),
+        ("--pre-encoded --acks 0", 2, "requires --acks 1 or --acks all"),
+        ("--pre-encoded --connections 0", 2, "--connections"),
+        ("--pre-encoded --batch-size 2000000", 1, "MSG_SIZE_TOO_LARGE"),
+    ],
+)
 def test_errors(cluster, topic, options, status, message):
     done = tool(cluster, f"bench produce {topic} {options}")
     assert (done.returncode, done.stdout) == (status, "")
@@ -113,8 +123,9 @@ def test_pre_encoded_follows_a_drain(start_cluster):
         assert process.poll() is None
 
 
-@pytest.mark.parametrize("fault", [
-    signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "fault", [signal.SIGKILL, pytest.param(signal.SIGSTOP, marks=pytest.mark.slow)]
+)
 def test_pre_encoded_survives_a_broker(start_cluster, fault):
     """The fault hits the only bootstrap server. A retry may write a batch twice."""
     brokers = start_cluster()

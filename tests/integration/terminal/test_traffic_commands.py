@@ -54,8 +54,10 @@ def orders(cluster):
 
 
 def test_sizes(cluster):
-    row = comes_to(lambda: listed(cluster, "orders"),
-                   lambda row: row["bytes"] and row["disk_bytes"] == 3 * row["bytes"])
+    row = comes_to(
+        lambda: listed(cluster, "orders"),
+        lambda row: row["bytes"] and row["disk_bytes"] == 3 * row["bytes"],
+    )
     assert 660_000 < row["bytes"] < 720_000
     described = cluster.ask("topic describe orders")
     assert described["bytes"] == sum(p["bytes"] for p in described["partitions"]) == row["bytes"]
@@ -67,13 +69,18 @@ def test_sizes(cluster):
 def test_totals_agree_between_clients_topics_and_brokers(cluster):
     clients = cluster.ask("top --total --sort in")
     assert [(c["client_id"], c["records_in"], c["records_out"]) for c in clients] == [
-        ("large", 600, 0), ("small", 60, 0), ("reader", 0, 660)]
+        ("large", 600, 0),
+        ("small", 60, 0),
+        ("reader", 0, 660),
+    ]
     assert {(c["user"], c["host"]) for c in clients} == {("ANONYMOUS", "127.0.0.1")}
     size = listed(cluster, "orders")["bytes"]
     for view in "client", "topic", "broker":
         rows = cluster.ask(f"top --total --by {view}")
-        assert [sum(row[key] for row in rows) for key in
-                ("bytes_in", "bytes_out", "records_in", "records_out")] == [size, size, 660, 660]
+        assert [
+            sum(row[key] for row in rows)
+            for key in ("bytes_in", "bytes_out", "records_in", "records_out")
+        ] == [size, size, 660, 660]
     assert [c["client_id"] for c in cluster.ask("top --total --sort out -l 1")] == ["reader"]
     assert "Nothing was produced" in tool(cluster, "top --by topic --interval 1").stdout
 
@@ -82,8 +89,10 @@ def test_a_throttled_client_is_found(cluster):
     cluster.call("topic create limited -p 1 -r 3")
     cluster.call("quota set --client greedy producer_byte_rate=50000")
     with producing(cluster, "greedy", "limited"):
-        rows = comes_to(lambda: cluster.ask("top --sort throttled --interval 1"),
-                        lambda rows: rows and rows[0]["throttled_percent"] > 0)
+        rows = comes_to(
+            lambda: cluster.ask("top --sort throttled --interval 1"),
+            lambda rows: rows and rows[0]["throttled_percent"] > 0,
+        )
         assert (rows[0]["client_id"], rows[0]["quota"]) == ("greedy", "producer_byte_rate")
         comes_to(lambda: causes(cluster, "limited/0"), lambda found: "quota" in found)
 
@@ -91,12 +100,14 @@ def test_a_throttled_client_is_found(cluster):
 def test_rejected_batches_are_explained(cluster):
     cluster.call("topic create narrow -p 1 -r 3 -c max.message.bytes=1000")
     with producing(cluster, "oversized", "narrow"):
-        comes_to(lambda: tool(cluster, "partition explain narrow --interval 1").stdout,
-                 lambda text: "MESSAGE_TOO_LARGE" in text)
+        comes_to(
+            lambda: tool(cluster, "partition explain narrow --interval 1").stdout,
+            lambda text: "MESSAGE_TOO_LARGE" in text,
+        )
 
 
 def test_topics_beyond_one_step_are_counted(cluster):
-    cluster.call("topic create many -p 1100 -r 1")
+    cluster.call("topic create many -p 1100 -r 1 --wait 120")
     cluster.call("produce many -p 1099", stdin=b"last\n")
     rows = {row["topic"]: row["records_in"] for row in cluster.ask("top --total --by topic")}
     assert (rows["many"], rows["orders"]) == (1, 660)
@@ -115,8 +126,10 @@ def test_permissions(cluster):
     cluster.call("acl allow ANONYMOUS all cluster")
 
 
-@pytest.mark.parametrize(("line", "status"), [
-    ("top --by host", 2), ("top --by topic --sort throttled", 2), ("partition explain none/0", 3)])
+@pytest.mark.parametrize(
+    ("line", "status"),
+    [("top --by host", 2), ("top --by topic --sort throttled", 2), ("partition explain none/0", 3)],
+)
 def test_invalid_arguments(cluster, line, status):
     assert tool(cluster, line).returncode == status
 
@@ -128,8 +141,11 @@ def test_with_a_killed_broker(cluster):
     cluster.wait_state(3, "down")
     comes_to(lambda: causes(cluster, "orders/0"), lambda found: "replica_down" in found)
     assert sorted(row["node"] for row in cluster.ask("top --total --by broker")) == [1, 2]
-    row = listed(cluster, "orders")
-    assert (row["bytes"], row["disk_bytes"]) == (size, 2 * size)
+    # The other partitions may still be electing their leaders.
+    comes_to(
+        lambda: listed(cluster, "orders"),
+        lambda row: (row["bytes"], row["disk_bytes"]) == (size, 2 * size),
+    )
 
 
 def test_without_describe_on_the_cluster(cluster):

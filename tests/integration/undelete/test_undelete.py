@@ -3,17 +3,22 @@
 import glob
 
 import pytest
+from client_retries import commit_offsets, fetch_committed
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from harness import free_ports, until
-from members import Members
+from members import TOLERATE_STALLS, Members
 
 FAILED, USAGE, NOT_FOUND, PARTLY = 1, 2, 3, 5
 
 
 @pytest.fixture(scope="module")
 def cluster(build, first_port):
-    settings = ["topic.delete.grace.ms=3600000", "group.initial.rebalance.delay.ms=0"]
+    settings = [
+        "topic.delete.grace.ms=3600000",
+        "group.initial.rebalance.delay.ms=0",
+        TOLERATE_STALLS,
+    ]
     brokers = Members(build, 3, free_ports(first_port, 40), settings)
     brokers.start()
     yield brokers
@@ -40,7 +45,7 @@ def read_and_commit(cluster, protocol, topic, count):
     consumer = consumer_of(cluster, protocol)
     consumer.subscribe([topic])
     values = [record.value() for record in consumer.consume(count, 120)]
-    consumer.commit(asynchronous=False)
+    commit_offsets(consumer)
     consumer.close()
     return values
 
@@ -79,7 +84,13 @@ def test_groups_and_a_transaction_continue_while_a_broker_is_killed(cluster):
     for protocol in ("classic", "consumer"):
         assert read_and_commit(cluster, protocol, "orders", 2) == [b"a", b"b"]
     leader = cluster.partitions("orders")[0]["leader"]
-    producer = Producer({"bootstrap.servers": cluster.bootstrap, "transactional.id": "open"})
+    producer = Producer(
+        {
+            "bootstrap.servers": cluster.bootstrap,
+            "transactional.id": "open",
+            "allow.auto.create.topics": False,
+        }
+    )
     producer.init_transactions(120)
     producer.begin_transaction()
     producer.produce("orders", b"d")
@@ -90,9 +101,9 @@ def test_groups_and_a_transaction_continue_while_a_broker_is_killed(cluster):
     assert "orders" not in admin.list_topics(timeout=120).topics
     cluster.end(leader)
     producer.commit_transaction(120)
-    cluster.call("topic create orders --if-not-exists")  # the producer may be first
+    cluster.call("topic create orders")
     consumer = consumer_of(cluster, "classic")
-    assert consumer.committed([TopicPartition("orders", 0)], 120)[0].offset < 0
+    assert fetch_committed(consumer, TopicPartition("orders", 0)).offset < 0
     consumer.close()
 
     cluster.call("topic undelete orders --as saved")
