@@ -95,6 +95,7 @@ static void list_topics(struct catalog_call *call, const char *after)
         }
         e->topic_id = topic->id;
         e->internal = topic->internal;
+        e->restoring = topic->mirror.state == MIRROR_RESTORING;
         e->partition_count = topic->n_partitions;
         e->replication_factor =
             (int16_t)replication_factor(rq->shard->image, topic);

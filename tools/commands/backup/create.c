@@ -147,7 +147,25 @@ static bool take_snapshot(struct backup *b)
         b->brokers.trouble);
 }
 
-static void print_result(const struct backup *b)
+/* Reports the topics that the snapshot leaves out, and returns their names. */
+static json_t *report_skipped(struct backup *b)
+{
+    const struct wire_str *names = (void *)b->restoring.data;
+    json_t *skipped = json_array();
+    for (size_t i = 0; i < b->restoring.size / sizeof *names; i++) {
+        json_array_append_new(skipped,
+                              output_bytes(names[i].p, (size_t)names[i].n));
+        b->brokers.status = cli_fail(
+            b->brokers.cli, EXIT_PARTLY,
+            "Topic %.*s is not in this snapshot, because its restore is "
+            "unfinished. Finish it with `flotilla backup restore`, or delete "
+            "the topic.",
+            STR_ARG(names[i]));
+    }
+    return skipped;
+}
+
+static void print_result(const struct backup *b, json_t *skipped)
 {
     const struct backup_manifest *m = &b->manifest;
     struct manifest_totals totals = manifest_count(m);
@@ -157,12 +175,13 @@ static void print_result(const struct backup *b)
     if (cli_output(b->brokers.cli) == OUTPUT_JSON) {
         uuid_format(&m->snapshot_id, id);
         json_t *result = json_pack(
-            "{sIsssIsIsIsIsIsIsi}", "snapshot", (json_int_t)m->number, "id", id,
-            "topics", (json_int_t)totals.topics, "partitions",
+            "{sIsssIsIsIsIsIsIsisO}", "snapshot", (json_int_t)m->number, "id",
+            id, "topics", (json_int_t)totals.topics, "partitions",
             (json_int_t)totals.partitions, "records",
             (json_int_t)totals.records, "bytes", (json_int_t)totals.bytes,
             "copied_bytes", (json_int_t)b->sink.bytes, "commits_held_ms",
-            (json_int_t)b->held_ms, "attempts", b->attempt + 1);
+            (json_int_t)b->held_ms, "attempts", b->attempt + 1,
+            "skipped_topics", skipped);
         output_json(result);
         json_decref(result);
         return;
@@ -186,7 +205,9 @@ static void run(struct backup *b)
         /* The snapshot stands even if this fails; `prune` does the rest. */
         (void)(directory_remove(&b->directory, DIRECTORY_CHECKPOINT) &&
                sweep_new_files(b, &b->manifest));
-        print_result(b);
+        json_t *skipped = report_skipped(b);
+        print_result(b, skipped);
+        json_decref(skipped);
         return;
     }
     if (b->sink.bytes > 0) {
@@ -206,6 +227,7 @@ static void backup_free(struct backup *b)
     buffer_free(&b->sink.batches);
     buffer_free(&b->unsynced.numbers);
     buffer_free(&b->resources);
+    buffer_free(&b->restoring);
     buffer_free(&b->share_offsets);
     arena_free(&b->topics_arena);
     arena_free(&b->arena);

@@ -30,6 +30,7 @@ struct backup {
      * are those of __consumer_offsets. */
     struct leader_item **listed;
     size_t n_listed, n_group_partitions;
+    struct buffer restoring; /* wire_str: the topics that are left out */
     struct uuid transactions_topic;
     int32_t n_coordinators; /* its partitions */
 
@@ -52,7 +53,8 @@ static inline struct source_partition *backup_listed(const struct backup *b,
 struct source_partition *backup_partition(struct backup *b,
                                           const struct uuid *topic,
                                           int32_t index);
-/* Replaces the manifest's topics and `listed`, or changes nothing. */
+/* Replaces the manifest's topics, `listed` and `restoring`, or changes nothing.
+ */
 bool backup_read_topics(struct backup *b);
 /* Updates only `transactions_topic` and `n_coordinators`. */
 bool backup_find_coordinators(struct backup *b);

@@ -33,9 +33,10 @@ static bool check_cluster(struct backup *b, const struct uuid *id)
 }
 
 /* Appends the entries to `list` as topics; other sections have only names and
- * settings. */
+ * settings. Of a topic that is being restored, the name goes to `restoring`. */
 static bool read_section(struct backup *b, enum config_scope section,
-                         struct arena *arena, struct buffer *list)
+                         struct arena *arena, struct buffer *list,
+                         struct buffer *restoring)
 {
     struct backup_catalog_request in = {.snapshot_id = b->manifest.snapshot_id,
                                         .section = (int8_t)section};
@@ -70,7 +71,11 @@ static bool read_section(struct backup *b, enum config_scope section,
                     .value = keep(arena, e->configs[k].value),
                     .inherited = e->configs[k].inherited};
             }
-            buffer_append(list, &t, sizeof t);
+            if (restoring != NULL && e->restoring) {
+                buffer_append(restoring, &t.name, sizeof t.name);
+            } else {
+                buffer_append(list, &t, sizeof t);
+            }
             in.after = t.name;
         }
     } while (out.more && out.n_entries > 0);
@@ -142,7 +147,8 @@ static bool read_topics(struct backup *b, bool lists)
 {
     struct arena arena = {0};
     struct buffer list = {0};
-    bool ok = read_section(b, CONFIG_TOPIC, &arena, &list);
+    struct buffer restoring = {0};
+    bool ok = read_section(b, CONFIG_TOPIC, &arena, &list, &restoring);
     const struct backup_manifest_topic *all = (void *)list.data;
     size_t n = list.size / sizeof *all;
     for (size_t i = 0; i < n; i++) {
@@ -155,7 +161,10 @@ static bool read_topics(struct backup *b, bool lists)
         arena_free(&b->topics_arena);
         arena_move(&b->topics_arena, &arena);
         list_topics(b, all, n);
+        buffer_clear(&b->restoring);
+        buffer_append(&b->restoring, restoring.data, restoring.size);
     }
+    buffer_free(&restoring);
     arena_free(&arena);
     buffer_free(&list);
     return ok;
@@ -175,7 +184,7 @@ bool backup_find_coordinators(struct backup *b)
 static bool read_resources(struct backup *b, enum config_scope section)
 {
     struct buffer list = {0};
-    bool ok = read_section(b, section, &b->arena, &list);
+    bool ok = read_section(b, section, &b->arena, &list, NULL);
     const struct backup_manifest_topic *entries = (void *)list.data;
     for (size_t i = 0; i < list.size / sizeof *entries; i++) {
         const struct backup_manifest_resource r = {
