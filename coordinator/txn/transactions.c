@@ -770,6 +770,7 @@ static enum kafka_error hold_apply(struct id_partition *ip,
         if (ip->hold_until_ms != 0) {
             return KAFKA_CONCURRENT_TRANSACTIONS;
         }
+        hold->began = true;
         ip->hold_id = hold->id;
         ip->hold_until_ms = env_now_ms(ip->ts->options.env) + hold->duration_ms;
     } else if (!known || ip->hold_until_ms == 0) {
@@ -795,6 +796,7 @@ static void hold_confirmed(struct replicated_read *read, const void *state)
 void transactions_hold(struct transactions *ts, struct commit_hold *hold)
 {
     ASSERT(hold->duration_ms <= LIMIT_COMMIT_HOLD_MS);
+    hold->began = false;
     hold->read = (struct replicated_read){.cb = hold_confirmed, .arg = hold};
     replicated_read(ts->log, hold->index, &hold->read);
 }

@@ -126,6 +126,7 @@ struct commit_hold {
     enum kafka_error error;
     int32_t coordinator_epoch;
     int32_t committing; /* earlier commits that still lack markers */
+    bool began;         /* with this call */
     /* private */
     struct replicated_read read;
 };

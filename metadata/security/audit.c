@@ -19,7 +19,8 @@ const char *const audit_action_names[AUDIT_ACTION_COUNT] = {
     [AUDIT_ELECT] = "elect",
     [AUDIT_MOVE_DIR] = "move-dir",
     [AUDIT_BACKUP] = "backup",
-    [AUDIT_RESTORE] = "restore"};
+    [AUDIT_RESTORE] = "restore",
+    [AUDIT_HOLD_COMMITS] = "hold-commits"};
 
 static size_t text_bytes(const char *text)
 {

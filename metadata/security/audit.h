@@ -22,6 +22,7 @@ enum audit_action {
     AUDIT_MOVE_DIR,
     AUDIT_BACKUP,
     AUDIT_RESTORE,
+    AUDIT_HOLD_COMMITS,
     AUDIT_ACTION_COUNT
 };
 extern const char *const audit_action_names[AUDIT_ACTION_COUNT];

@@ -3,6 +3,7 @@
 
 #include "coordinator/txn/limits.h"
 #include "coordinator/txn/transactions.h"
+#include "net/api/audit_event.h"
 #include "net/api/backup/backup_api.h"
 #include "net/route/partition_api.h"
 
@@ -12,6 +13,8 @@ struct hold_call {
     struct hold_commits_response out;
     const struct image_topic *topic; /* the current one */
     enum kafka_error error;
+    int n_began; /* coordinators on which this request began the hold */
+    struct request_audit audit;
 };
 
 struct hold_part {
@@ -38,6 +41,7 @@ static void part_back(struct partition_step *step)
     part->out->error_code = (int16_t)part->hold.error;
     part->out->coordinator_epoch = part->hold.coordinator_epoch;
     part->out->committing = part->hold.committing;
+    ((struct hold_call *)step->fan)->n_began += part->hold.began;
 }
 
 static void part_begin(struct partition_fan *fan, int t, int p)
@@ -103,7 +107,16 @@ static int topic_begin(struct partition_fan *fan, int t)
 static void respond(struct partition_fan *fan)
 {
     struct hold_call *call = (struct hold_call *)fan;
-    request_respond(fan->rq, &hold_commits_response_message, &call->out);
+    if (call->n_began > 0) {
+        char id[UUID_TEXT_SIZE];
+        uuid_format(&call->in.hold_id, id);
+        audit_event_add(fan->rq, &call->audit, AUDIT_HOLD_COMMITS, ACL_CLUSTER,
+                        WIRE_STR("kafka-cluster"),
+                        "hold=%s max_ms=%d partitions=%d", id,
+                        (int)call->in.duration_ms, call->n_began);
+    }
+    audit_event_respond(fan->rq, &call->audit, &hold_commits_response_message,
+                        &call->out);
 }
 
 void api_hold_commits(struct request *rq)

@@ -1,10 +1,12 @@
 """What a backup reports to its user and to the audit log."""
 
 import json
+import re
 
 import pytest
 from backup_cluster import RESTORE_RECORDS, TIMEOUT, Once, backup, producer, read, write
 from command_line import tool
+from harness import comes_to
 
 pytestmark = pytest.mark.slow
 
@@ -32,3 +34,13 @@ def test_a_topic_is_left_out_until_its_restore_is_finished(cluster, tmp_path):
     assert backup(cluster, "create", tmp_path)["skipped_topics"] == []
     backup(cluster, *again)
     assert read(cluster, "again") == read(cluster, "data") != {}
+
+
+def test_a_hold_of_commits_is_audited(cluster, tmp_path):
+    def holds():
+        return [event for event in cluster.ask("audit") if event["action"] == "hold-commits"]
+
+    backup(cluster, "create", tmp_path)
+    for event in comes_to(holds, bool, TIMEOUT):
+        assert event["user"].removeprefix("User:") == "ANONYMOUS"
+        assert re.fullmatch(r"hold=\S{22} max_ms=[1-9]\d* partitions=[1-9]\d*", event["detail"])

@@ -884,6 +884,8 @@ static void call_hold(struct env *env, void *arg)
     transactions_hold(w.ts, arg);
 }
 
+static int holds_begun;
+
 /* Returns the number of earlier commits that still lack markers. */
 static int32_t hold(uint8_t id, uint32_t ms, enum kafka_error expected)
 {
@@ -893,6 +895,7 @@ static int32_t hold(uint8_t id, uint32_t ms, enum kafka_error expected)
     run_ms(20);
     ck_assert(h.cb == NULL);
     ck_assert_int_eq(h.error, expected);
+    holds_begun += h.began;
     return h.committing;
 }
 
@@ -908,6 +911,7 @@ START_TEST(test_transactions__hold_drains_old_commits_and_delays_new_ones)
     struct producer_identity me = begun();
     w.hold_markers = true;
     transact(me, true);
+    holds_begun = 0;
     ck_assert_int_eq(hold(1, 5000, KAFKA_NONE), 1);
     w.hold_markers = false;
     write_markers(KAFKA_NOT_LEADER_OR_FOLLOWER);
@@ -923,6 +927,7 @@ START_TEST(test_transactions__hold_drains_old_commits_and_delays_new_ones)
     ck_assert_int_eq(w.n_aborts, 2);
     ck_assert_int_eq(w.n_commits, 0);
     hold(1, 0, KAFKA_NONE);
+    ck_assert_int_eq(holds_begun, 1);
     ck_assert_int_eq(w.n_commits, 2);
     world_end();
 }
