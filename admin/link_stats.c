@@ -63,7 +63,7 @@ static struct mirror_row *mirror_of(struct link_stats *stats,
 static enum mirror_health health_of(const struct image_topic *topic,
                                     enum fetcher_state state)
 {
-    if (state == FETCHER_FAULTED || topic->mirror.state == MIRROR_FAULTED) {
+    if (state == FETCHER_FAULTED || mirror_is_faulted(&topic->mirror)) {
         return MIRROR_HEALTH_FAULTED;
     }
     return state == FETCHER_MIRRORING ? MIRROR_HEALTH_MIRRORING

@@ -88,7 +88,7 @@ static void describe_topic(const struct image *image,
             phase == MIRROR_PHASE_COPYING || phase == MIRROR_PHASE_ENDING;
         out->state = ending ? FETCHER_ENDING : FETCHER_WRITABLE;
         out->reason = "";
-    } else if (mirror->state == MIRROR_FAULTED) {
+    } else if (mirror_is_faulted(mirror)) {
         out->state = FETCHER_FAULTED;
         out->reason = mirror->fault == SOURCE_FAULT_DELETED
                           ? "The topic was deleted on the source."

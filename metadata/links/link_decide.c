@@ -257,14 +257,14 @@ static void steer_topic(struct decide *d, const struct image_topic *topic,
                         enum link_action action)
 {
     struct image_mirror mirror = topic->mirror;
-    if (action == LINK_PROMOTE && mirror.state == MIRROR_FAULTED) {
+    if (action == LINK_PROMOTE && mirror_is_faulted(&mirror)) {
         reject(d, KAFKA_POLICY_VIOLATION,
                "Topic '%.100s' cannot be promoted, because its source topic "
                "was deleted. Fail it over, rebuild it or delete it first.",
                topic->name);
         return;
     }
-    mirror.state = state_after(action, mirror.state);
+    mirror.state = state_after(action, mirror_effective_state(&mirror));
     if (mirror.state != topic->mirror.state) {
         put_mirror(d, topic, mirror);
     }

@@ -42,10 +42,24 @@ struct producer_ranges image_producer_ranges(const struct image *image)
 }
 
 /* ---- states -------------------------------------------------------------- */
+enum mirror_state mirror_effective_state(const struct image_mirror *mirror)
+{
+    return mirror->state == MIRROR_DRAINING &&
+                   mirror->fault != SOURCE_FAULT_NONE
+               ? MIRROR_FAULTED
+               : mirror->state;
+}
+
+bool mirror_is_faulted(const struct image_mirror *mirror)
+{
+    return mirror_effective_state(mirror) == MIRROR_FAULTED;
+}
+
 const struct image_link *mirror_fetches_from(const struct image *image,
                                              const struct image_mirror *mirror)
 {
-    if (mirror->state != MIRROR_ACTIVE && mirror->state != MIRROR_DRAINING) {
+    enum mirror_state state = mirror_effective_state(mirror);
+    if (state != MIRROR_ACTIVE && state != MIRROR_DRAINING) {
         return NULL;
     }
     const struct image_link *link = image_link_by_id(image, &mirror->link);

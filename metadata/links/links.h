@@ -9,6 +9,8 @@
  * Invariants:
  * - A topic never returns to MIRROR_NONE. A new mirror has that state between
  *   two records of one log entry, so it is no reason to end a mirror.
+ * - A fault does not cancel a promotion: the topic stays DRAINING, with
+ * `fault`.
  * - Only failback turns a writable topic into a mirror.
  * - The link of a mirror exists until the mirror has ended.
  *
@@ -63,7 +65,7 @@ enum mirror_state {
     MIRROR_STATE_COUNT
 };
 
-/* Why a whole topic is FAULTED. Stored: only append. */
+/* Why a whole topic is faulted. Stored: only append. */
 enum source_fault {
     SOURCE_FAULT_NONE,
     SOURCE_FAULT_DELETED,
@@ -106,6 +108,8 @@ struct producer_ranges image_producer_ranges(const struct image *image);
 /* The link to fetch from, or NULL if the topic is not to be fetched now. */
 const struct image_link *mirror_fetches_from(const struct image *image,
                                              const struct image_mirror *mirror);
+/* Its source topic is missing or was recreated. */
+bool mirror_is_faulted(const struct image_mirror *mirror);
 /* Its partitions are to be mirrors, and reject clients' records. */
 bool mirror_is_read_only(enum mirror_state state);
 /* Its partitions are to end their mirrors, if they have not yet. */
@@ -116,6 +120,8 @@ bool mirror_is_ending(enum mirror_state state);
 bool mirror_follows_link(enum mirror_state state);
 /* As the API reports it, such as "mirroring". */
 const char *mirror_state_name(enum mirror_state state);
+/* Its state, except that a fault takes precedence over a pending promotion. */
+enum mirror_state mirror_effective_state(const struct image_mirror *mirror);
 
 /* ---- for records and the image ------------------------------------------- */
 /* One byte, which must be below `count`. */

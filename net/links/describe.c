@@ -8,7 +8,7 @@
 
 const char *link_fault_text(const struct image_mirror *mirror)
 {
-    if (mirror->state != MIRROR_FAULTED) {
+    if (!mirror_is_faulted(mirror)) {
         return NULL;
     }
     return mirror->fault == SOURCE_FAULT_RECREATED
@@ -247,6 +247,10 @@ static const char *topic_detail(struct survey *s, const struct sync_topic *t,
     if (t->mirror.state != MIRROR_DRAINING || task == NULL) {
         return link_fault_text(&t->mirror);
     }
+    if (mirror_is_faulted(&t->mirror)) {
+        return survey_text(s, "%s Its promotion stays pending.",
+                           link_fault_text(&t->mirror));
+    }
     if (task->error[0] != '\0') {
         return survey_text(
             s, "A promotion needs the source; a failover does not. %s",
@@ -266,8 +270,8 @@ static void refine_state(struct survey *s, const struct sync_topic *t,
         wire_str_is(link->state, "stopped")) {
         link->state = WIRE_STR("promoting");
     }
-    if (t->mirror.state != MIRROR_ACTIVE &&
-        t->mirror.state != MIRROR_DRAINING) {
+    enum mirror_state state = mirror_effective_state(&t->mirror);
+    if (state != MIRROR_ACTIVE && state != MIRROR_DRAINING) {
         return;
     }
     if (wire_str_is(link->state, "paused")) {
@@ -300,7 +304,8 @@ static bool stage_describe_topics(struct round *round)
     struct describe_links_response_link *link = link_of(s, &t->mirror);
     struct describe_links_response_topic *out = &link->topics[link->n_topics++];
     out->name = wire_str_of(t->name);
-    out->state = wire_str_of(mirror_state_name(t->mirror.state));
+    out->state =
+        wire_str_of(mirror_state_name(mirror_effective_state(&t->mirror)));
     out->detail = copy(s, topic_detail(s, t, task, synced));
     out->partition_count = t->n_local;
     out->n_partitions =

@@ -22,7 +22,7 @@ static enum source_fault find_fault(const struct image_mirror *mirror,
     bool has_ids =
         !uuid_is_zero(source_id) && !uuid_is_zero(&mirror->source_topic);
     bool same = has_ids ? uuid_equal(source_id, &mirror->source_topic)
-                        : mirror->state != MIRROR_FAULTED;
+                        : !mirror_is_faulted(mirror);
     return same ? SOURCE_FAULT_NONE : SOURCE_FAULT_RECREATED;
 }
 
@@ -35,10 +35,9 @@ struct image_mirror plan_mirror(struct image_mirror mirror,
         return mirror;
     }
     mirror.fault = find_fault(&mirror, source_id);
-    if (mirror.fault != SOURCE_FAULT_NONE) {
-        mirror.state = MIRROR_FAULTED;
-    } else if (mirror.state == MIRROR_FAULTED) {
-        mirror.state = MIRROR_ACTIVE;
+    if (mirror.state != MIRROR_DRAINING) {
+        mirror.state =
+            mirror.fault != SOURCE_FAULT_NONE ? MIRROR_FAULTED : MIRROR_ACTIVE;
     }
     return mirror;
 }

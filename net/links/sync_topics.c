@@ -121,7 +121,7 @@ static void follow_source(struct survey *s, struct sync_topic *t,
     t->next = plan_mirror(t->mirror, source_id);
     s->promotes = s->promotes || t->mirror.state == MIRROR_DRAINING;
     recall_source_ends(s, t);
-    if (t->next.state == MIRROR_FAULTED) {
+    if (mirror_is_faulted(&t->next)) {
         topic_notice(s, t, "%s", link_fault_text(&t->next));
     } else if (t->next.state != MIRROR_PAUSED) {
         t->role = TOPIC_MIRROR;

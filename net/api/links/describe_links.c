@@ -35,13 +35,14 @@ static void add_link(struct request *rq, const struct image_link *link,
     out.topics = api_alloc(rq, count, sizeof *out.topics);
     for (int i = 0; i < n; i++) {
         const struct image_mirror *mirror = &topics[i]->mirror;
-        bool paused = link->paused && (mirror->state == MIRROR_ACTIVE ||
-                                       mirror->state == MIRROR_DRAINING);
+        enum mirror_state state = mirror_effective_state(mirror);
+        bool paused = link->paused &&
+                      (state == MIRROR_ACTIVE || state == MIRROR_DRAINING);
         if (uuid_equal(&mirror->link, &link->id)) {
             out.topics[out.n_topics++] = (struct describe_links_response_topic){
                 .name = api_copy(rq, topics[i]->name),
                 .state = wire_str_of(
-                    mirror_state_name(paused ? MIRROR_PAUSED : mirror->state)),
+                    mirror_state_name(paused ? MIRROR_PAUSED : state)),
                 .detail = wire_str_of(link_fault_text(mirror)),
                 .partition_count = topics[i]->n_partitions};
         }

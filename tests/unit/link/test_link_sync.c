@@ -250,7 +250,7 @@ static void allow(struct site *site, int8_t type, const char *name,
     ck_assert_int_eq(r->results->error_code, KAFKA_NONE);
 }
 
-START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
+static void revoke_all(struct site *site)
 {
     struct delete_acls_request_filter all = {
         .resource_type_filter = ACL_RESOURCE_ANY,
@@ -261,6 +261,11 @@ START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
         .operation = ACL_OPERATION_ANY,
         .permission_type = ACL_PERMISSION_ANY};
     const struct delete_acls_request revoke = {.filters = &all, .n_filters = 1};
+    (void)site_ask(site, API_DELETE_ACLS, 3, &revoke);
+}
+
+START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
+{
     begin_with(AUTHORIZER ";User:ANONYMOUS", AUTHORIZER);
     allow(&a, ACL_TOPIC, "t", "User:app");
     allow(&a, ACL_TOPIC, "*", "User:app");
@@ -274,7 +279,7 @@ START_TEST(test_acls__follow_on_request_except_those_of_the_cluster)
     site_link(&b, LINK_UPDATE, "sync.acls=true");
     EVENTUALLY(site_has_notice(&b, "acls", "1 ACL(s)"));
     ck_assert_int_eq(acls->n, 4);
-    (void)site_ask(&a, API_DELETE_ACLS, 3, &revoke);
+    revoke_all(&a);
     several_rounds();
     ck_assert_int_eq(acls->n, 1);
     ck_assert_str_eq(acls->list->principal, "User:local");
@@ -371,6 +376,33 @@ START_TEST(test_promotion_of_a_topic__waits_for_its_consumers_and_the_source)
     several_rounds();
     ck_assert_int_eq(offset(&b, "g"), 4);
     ck_assert(site_mirror_is(&b, "stays", "mirroring", ""));
+}
+END_TEST
+
+START_TEST(test_promotion_of_topics__outlasts_a_fault_unless_it_is_cancelled)
+{
+    bool cancels = _i == 1;
+    begin_with(AUTHORIZER, "");
+    site_create(&a, "two", 1);
+    allow(&a, ACL_TOPIC, "*", "User:ANONYMOUS");
+    link_up(FROM_A);
+    site_link(&b, LINK_PROMOTE, "t two");
+    revoke_all(&a);
+    allow(&a, ACL_TOPIC, "two", "User:ANONYMOUS");
+    several_rounds();
+    ck_assert(site_mirror_is(&b, "t", "faulted", "promotion stays pending"));
+    ck_assert(site_mirror_is(&b, "two", "promoting", "topic:t:"));
+    ck_assert(
+        !mirror_fetches_from(site_image(&b), &site_topic(&b, "t")->mirror));
+    if (cancels) {
+        site_link(&b, LINK_RESUME, "");
+        ck_assert_int_eq(site_topic(&b, "t")->mirror.state, MIRROR_FAULTED);
+    }
+    sim_node_crash(site_controller(&b)->node, SIM_KILL);
+    ck_assert_int_eq(site_produce(&a, "t", 2), KAFKA_NONE);
+    allow(&a, ACL_TOPIC, "t", "User:ANONYMOUS");
+    EVENTUALLY(site_end(&b, "t") == 12);
+    EVENTUALLY(site_mirror_is(&b, "t", cancels ? "mirroring" : "promoted", ""));
 }
 END_TEST
 
@@ -522,6 +554,9 @@ int main(void)
     tcase_add_test(tc,
                    test_failback__keeps_a_divergent_tail_and_reuses_other_logs);
     tcase_add_test(tc, test_failback_from_a_mirror__leaves_the_primary_alone);
+    tcase_add_loop_test(
+        tc, test_promotion_of_topics__outlasts_a_fault_unless_it_is_cancelled,
+        0, 2);
     tcase_add_loop_test(tc, test_stop_during_a_round__leaves_no_memory, 0, 8);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
