@@ -151,6 +151,11 @@ struct image_mirror decide_new_mirror(const struct decide *d,
 /* Renames a topic to NAME.diverged-N. False: `result` says why not. */
 bool decide_set_aside(struct decide *d, const struct image_topic *topic,
                       struct metadata_topic_result *result);
+/* link_deletions.c. Call it before deleting the topics whose results have no
+ * error. It may reject more of them. */
+void decide_unlink_topics(struct decide *d,
+                          const struct image_topic *const *topics,
+                          struct metadata_topic_result *results, int n);
 /* features.c */
 void decide_features(struct decide *d, const struct change *change);
 /* broker.c */

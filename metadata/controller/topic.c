@@ -544,6 +544,11 @@ void decide_delete_topics(struct decide *d, const struct change *change)
                                   : "This server does not host this topic ID.");
         } else {
             result->id = found[i]->id;
+        }
+    }
+    decide_unlink_topics(d, found, d->answer.results, change->n);
+    for (int i = 0; i < change->n; i++) {
+        if (d->answer.results[i].error == KAFKA_NONE) {
             decide_delete_topic(d, found[i]);
         }
     }

@@ -90,7 +90,12 @@ static void purge(struct decide *d, const struct image_topic *topic,
     }
     if (name == NULL ? topic_is_deleted(topic)
                      : strcmp(topic->name, name) == 0) {
-        record_put_topic_deleted(decide_records(d), &topic->id);
+        if (!topic_is_deleted(topic)) {
+            decide_unlink_topics(d, &topic, result, 1);
+        }
+        if (result->error == KAFKA_NONE) {
+            record_put_topic_deleted(decide_records(d), &topic->id);
+        }
     } else {
         decide_refuse(result, KAFKA_INVALID_REQUEST,
                       "The topic has been undeleted or renamed.");

@@ -387,6 +387,11 @@ static void rebuild_topic(struct decide *d, const struct image_link *link,
                "Topic '%.100s' cannot be rebuilt: it is internal, or belongs "
                "to another link or a restore.",
                name);
+    } else if (link_topic_was_deleted(link, name)) {
+        reject(d, KAFKA_POLICY_VIOLATION,
+               "Topic '%.100s' would not be mirrored again. Remove it from the "
+               "link's %s first.",
+               name, LINK_DELETED_TOPICS);
     } else if (!decide_set_aside(d, topic, &result)) {
         reject(d, result.error, "%s", result.message);
     } else {

@@ -36,6 +36,7 @@ static const struct link_key keys[] = {
     /* What is synced. */
     {"topics", ".*", .kind = LINK_KEY_PATTERN},
     {"topics.exclude", "", .kind = LINK_KEY_PATTERN},
+    {LINK_DELETED_TOPICS, "", .kind = LINK_KEY_TEXT},
     {"groups", ".*", .kind = LINK_KEY_PATTERN},
     {"groups.exclude", "", .kind = LINK_KEY_PATTERN},
     {"configs.exclude", "", .kind = LINK_KEY_PATTERN},
@@ -102,6 +103,11 @@ static bool is_choice(const char *choices, const char *value)
         at += n;
     }
     return false;
+}
+
+bool link_topic_was_deleted(const struct image_link *link, const char *topic)
+{
+    return is_choice(link_setting(link, LINK_DELETED_TOPICS), topic);
 }
 
 static bool is_number(const struct link_key *key, const char *value)

@@ -8,6 +8,10 @@
 
 #include "metadata/image/image.h"
 
+/* Comma-separated names of topics that were deleted after their promotion or
+ * failover. The controller adds them, and the link does not mirror them. */
+#define LINK_DELETED_TOPICS "topics.deleted"
+
 enum link_key_kind {
     LINK_KEY_TEXT,
     LINK_KEY_SECRET,  /* never described, logged or audited */
@@ -37,6 +41,7 @@ const char *link_property(const void *arg, const char *name);
 const char *link_setting(const struct image_link *link, const char *name);
 bool link_setting_bool(const struct image_link *link, const char *name);
 int64_t link_setting_int(const struct image_link *link, const char *name);
+bool link_topic_was_deleted(const struct image_link *link, const char *topic);
 
 /* False, with a sentence, if the settings are invalid or incomplete. */
 bool link_settings_check(const struct image_link *link, char *why,

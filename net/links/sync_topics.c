@@ -9,6 +9,7 @@
 /* A change ends with the topic that takes it beyond so many new partitions. */
 #define BATCH_PARTITIONS 1000
 #define SAFE_REPLICAS 3
+#define NAME_BYTES_PER_WORK 1024 /* of a list, per unit of round.work */
 
 #define REBUILD_OR_EXCLUDE                                                   \
     "Exclude the topic from the link, or rebuild it, which keeps the local " \
@@ -150,6 +151,14 @@ static void assign_role(struct survey *s, const struct image_link *link,
     }
 }
 
+static bool is_deleted(struct survey *s, const struct image_link *link,
+                       const char *name)
+{
+    s->round.work += (int)(strlen(link_setting(link, LINK_DELETED_TOPICS)) /
+                           NAME_BYTES_PER_WORK);
+    return link_topic_was_deleted(link, name);
+}
+
 static void select_topic(struct survey *s, const struct image_link *link,
                          const struct metadata_response_topic *source)
 {
@@ -159,7 +168,8 @@ static void select_topic(struct survey *s, const struct image_link *link,
         image_topic(survey_image(s), name, strlen(name));
     if (is_of_link(s, local)
             ? !mirror_follows_link(local->mirror.state)
-            : !survey_selects(s, &s->topic_filter, source->name)) {
+            : !survey_selects(s, &s->topic_filter, source->name) ||
+                  is_deleted(s, link, name)) {
         return;
     }
     bool usable = source->error_code == KAFKA_NONE &&

@@ -406,6 +406,28 @@ START_TEST(test_promotion_of_topics__outlasts_a_fault_unless_it_is_cancelled)
 }
 END_TEST
 
+START_TEST(test_deleted_topic__is_not_mirrored_again_after_its_promotion)
+{
+    begin();
+    site_link(&b, LINK_PROMOTE, "t");
+    EVENTUALLY(site_mirror_is(&b, "t", "promoted", ""));
+    site_delete(&b, "t");
+    site_create(&a, "two", 1);
+    several_rounds();
+    ck_assert_ptr_nonnull(site_topic(&b, "two"));
+    ck_assert_ptr_null(site_topic(&b, "t"));
+
+    site_create(&b, "t", 1);
+    several_rounds();
+    ck_assert_int_eq(site_status(&b)->n_notices, 0);
+    ck_assert_int_eq(site_try_link(&b, LINK_REBUILD, "t"),
+                     KAFKA_POLICY_VIOLATION);
+    site_delete(&b, "t");
+    site_link(&b, LINK_UPDATE, "topics.deleted=other");
+    EVENTUALLY(site_end(&b, "t") == 10);
+}
+END_TEST
+
 START_TEST(test_failover__needs_neither_the_source_nor_the_same_controller)
 {
     begin();
@@ -557,6 +579,8 @@ int main(void)
     tcase_add_loop_test(
         tc, test_promotion_of_topics__outlasts_a_fault_unless_it_is_cancelled,
         0, 2);
+    tcase_add_test(
+        tc, test_deleted_topic__is_not_mirrored_again_after_its_promotion);
     tcase_add_loop_test(tc, test_stop_during_a_round__leaves_no_memory, 0, 8);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);

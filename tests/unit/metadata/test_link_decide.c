@@ -252,6 +252,48 @@ START_TEST(test_rebuild__finds_free_names_also_for_long_ones)
 }
 END_TEST
 
+static enum kafka_error delete_now(const char *name)
+{
+    const struct metadata_topic_ref ref = {.name = name, .id = topic(name)->id};
+    return run((struct change){.kind = CHANGE_PURGE, .n = 1, .u.delete = &ref});
+}
+
+START_TEST(test_deleted_topics__are_listed_if_they_were_released)
+{
+    const struct metadata_topic_ref refs[] = {
+        {.name = "t0"}, {.name = "typo"}, {.name = "t1"}, {.name = "t2"}};
+    begin_linked(4);
+    ACT(LINK_FAILOVER, "t0 t2 t3");
+    ck_assert_int_eq(
+        run((struct change){
+            .kind = CHANGE_DELETE_TOPICS, .n = 4, .u.delete = refs}),
+        KAFKA_NONE);
+    ck_assert_int_eq(delete_now("t3"), KAFKA_NONE);
+    const struct image_link *link = image_link(image, "dr");
+    ck_assert_str_eq(link_setting(link, LINK_DELETED_TOPICS), "t0,t2,t3");
+    ck_assert_str_eq(link_setting(link, "sasl.password"), "hunter2");
+}
+END_TEST
+
+START_TEST(test_full_list_of_deleted_topics__rejects_until_the_link_stops)
+{
+    const struct metadata_topic_ref ref = {.name = "t1"};
+    begin_linked(2);
+    ACT(LINK_FAILOVER, "t0 t1");
+    ACT(LINK_UPDATE,
+        arena_printf(&arena, "topics.deleted=%0*d", LIMIT_LINK_VALUE - 3, 0));
+    ck_assert_int_eq(delete_now("t0"), KAFKA_NONE);
+    ck_assert_int_eq(delete_now("t1"), KAFKA_POLICY_VIOLATION);
+    ck_assert_int_eq(
+        run((struct change){
+            .kind = CHANGE_DELETE_TOPICS, .n = 1, .u.delete = &ref}),
+        KAFKA_POLICY_VIOLATION);
+    ck_assert_ptr_nonnull(topic("t1"));
+    ACT(LINK_FAILOVER, "");
+    ck_assert_int_eq(delete_now("t1"), KAFKA_NONE);
+}
+END_TEST
+
 /* Redpanda 28953 and 30089 */
 START_TEST(test_failover_of_5000_topics__is_one_entry_and_one_audit_event)
 {
@@ -283,6 +325,9 @@ int main(void)
     tcase_add_test(tc, test_rebuild__finds_free_names_also_for_long_ones);
     tcase_add_test(
         tc, test_failover_of_5000_topics__is_one_entry_and_one_audit_event);
+    tcase_add_test(tc, test_deleted_topics__are_listed_if_they_were_released);
+    tcase_add_test(
+        tc, test_full_list_of_deleted_topics__rejects_until_the_link_stops);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
