@@ -114,7 +114,8 @@ const struct alert alerts[] = {
      "status` has the error."},
     {"FlotillaLinkSkippedRecords",
      "sum by (link) (flotilla_link_skipped_offsets) - "
-     "sum by (link) (flotilla_link_skipped_offsets offset 1h) > 0", "5m",
+     "(sum by (link) (flotilla_link_skipped_offsets offset 1h) or "
+     "0 * sum by (link) (flotilla_link_skipped_offsets)) > 0", "5m",
      "warning",
      "The source of link {{ $labels.link }} deleted {{ $value }} offsets "
      "before they were copied",
