@@ -4,6 +4,8 @@
 
 #include "base/kafka_error.h"
 #include "base/mem.h"
+#include "metadata/image/features.h"
+#include "schema/api_versions.h"
 #include "schema/apis.h"
 #include "tools/client/change_call.h"
 #include "tools/client/client.h"
@@ -49,6 +51,31 @@ void admin_answer_free(struct admin_answer *answer)
 {
     mem_free(answer->frame);
     arena_free(&answer->arena);
+}
+
+bool admin_broker_predates(const struct cli *cli, enum level level)
+{
+    char why[512];
+    const struct wire_call call = {.cli = cli,
+                                   .addresses = client_addresses(cli),
+                                   .timeout_ms = client_timeout_ms(cli),
+                                   .api = API_API_VERSIONS,
+                                   .version = 3};
+    const struct api_versions_request in = {
+        .client_software_name = WIRE_STR("flotilla"),
+        .client_software_version = WIRE_STR("1")};
+    struct api_versions_response out;
+    struct admin_answer answer;
+    arena_init(&answer.arena, WIRE_CALL_ANSWER_MAX);
+    bool older = wire_call(&call, &in, &answer.arena, &out, &answer.frame, why,
+                           sizeof why) &&
+                 out.error_code == KAFKA_NONE;
+    for (int i = 0; older && i < out.n_supported_features; i++) {
+        older = !wire_str_is(out.supported_features[i].name, FEATURE_LEVEL) ||
+                out.supported_features[i].max_version < (int)level;
+    }
+    admin_answer_free(&answer);
+    return older;
 }
 
 struct wire_str admin_reason(int16_t code, struct wire_str message)

@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "base/codec/wire.h"
+#include "base/feature_level.h"
 #include "tools/cli/cli.h"
 
 struct admin_answer {
@@ -19,6 +20,9 @@ bool admin_call(const struct cli *cli, int16_t api, int version,
                 const char *failed, const void *request,
                 struct admin_answer *answer, void *response, int *status);
 void admin_answer_free(struct admin_answer *answer);
+/* Whether a broker responds that does not know this feature level, and so would
+ * close the connection at that level's requests. Prints nothing. */
+bool admin_broker_predates(const struct cli *cli, enum level level);
 /* The broker's words for an error, without a full stop; ours where it has none.
  */
 struct wire_str admin_reason(int16_t code, struct wire_str message);

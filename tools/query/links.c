@@ -350,6 +350,9 @@ json_t *links_of_topics(const struct cli *cli,
     struct describe_links_request request;
     struct describe_links_response response;
     json_t *mirrors = json_object();
+    if (admin_broker_predates(cli, LEVEL_LINKS)) {
+        return mirrors;
+    }
     describe_links_request_init(&request);
     request.topics = mem_alloc((size_t)n * sizeof *request.topics);
     request.n_topics = n;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "tools/client/admin_call.h"
 #include "tools/client/change_call.h"
 #include "tools/client/client_call.h"
 #include "tools/commands/config/config_verbs.h"
@@ -605,7 +606,14 @@ int topic_delete_run(struct cli *cli)
                        cli_n_arguments(cli))) {
         return EXIT_REFUSED;
     }
-    return cli_has(cli, "now")
-               ? topic_purge(cli)
-               : client_delete(cli, "topic", dry_delete, delete_topics);
+    int status = EXIT_FAILED;
+    if (cli_has(cli, "now") && !client_meet(cli, &status)) {
+        return status;
+    }
+    /* A cluster with an older broker has no grace period. */
+    bool purges =
+        cli_has(cli, "id") ||
+        (cli_has(cli, "now") && !admin_broker_predates(cli, LEVEL_LINKS));
+    return purges ? topic_purge(cli)
+                  : client_delete(cli, "topic", dry_delete, delete_topics);
 }

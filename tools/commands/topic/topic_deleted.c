@@ -71,6 +71,17 @@ static int request_list(const struct cli *cli, const char *name,
                   "--deleted`.",
                   id_text);
     }
+    *out = (struct listing){0};
+    if (!client_meet(cli, &status)) {
+        return status;
+    }
+    if (admin_broker_predates(cli, LEVEL_LINKS)) {
+        return admin_refused(
+            cli, failed, KAFKA_UNSUPPORTED_VERSION,
+            WIRE_STR(
+                "the broker's release does not keep deleted topics. Upgrade "
+                "all brokers, then run `flotilla cluster finalize`"));
+    }
     if (!admin_call(cli, API_LIST_DELETED_TOPICS, 0, failed, &request,
                     &out->answer, &out->response, &status)) {
         return status;
