@@ -210,6 +210,11 @@ static void wal_written(struct page *p, const struct broker_stats *n)
     tell_count(p, n->raft.log_written);
 }
 
+static void wal_bypassed(struct page *p, const struct broker_stats *n)
+{
+    tell_count(p, n->raft.log_bypassed);
+}
+
 static void wal_files(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->raft.log_files);
@@ -542,6 +547,9 @@ const struct metric metrics[] = {
     {"flotilla_wal_written_bytes_total", COUNTER, {0}, EACH,
      "Bytes written to the write-ahead log",
      "Bytes written to the write-ahead log.", wal_written},
+    {"flotilla_wal_bypassed_bytes_total", COUNTER, {0}, EACH, NULL,
+     "Bytes that bypassed the write-ahead log, and so were written only once.",
+     wal_bypassed},
     {"flotilla_wal_files", GAUGE, {0}, EACH, NULL,
      "Number of write-ahead log files.", wal_files},
     {"flotilla_wal_bytes", GAUGE, {0}, EACH, "Size of the write-ahead log",

@@ -14,7 +14,7 @@ struct raft_stats {
     uint64_t lagging;          /* led here, with a replica not in sync */
     /* the write-ahead log */
     struct histogram flush; /* from the write's beginning until it is durable */
-    uint64_t log_written, log_files, log_bytes, log_bytes_max;
+    uint64_t log_written, log_bypassed, log_files, log_bytes, log_bytes_max;
     uint64_t buffer_bytes, buffer_bytes_max;
     /* other brokers */
     int n_peers;

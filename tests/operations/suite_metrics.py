@@ -136,12 +136,25 @@ class Metrics(Monitoring):
             ("flotilla_topic_log_bytes", TOPIC): (size, 1.01 * size),
             ("flotilla_peer_bytes_total", "2", "out"): (size, 1.2 * size),
             ("flotilla_peer_bytes_total", "2", "in"): (1, 0.2 * size),
-            "flotilla_wal_written_bytes_total": (size, 1.3 * size),
             # a leader's own write may be overtaken by those of both followers
             "flotilla_wal_flush_seconds_count": (n / 2, 2 * n),
             "flotilla_wal_flush_seconds_sum": (n * 1e-6, SHARDS * (time.monotonic() - begun)),
         }
         self.agree(1, lambda: grown, before)
+        bypassed = ("flotilla_wal_bypassed_bytes_total",)
+
+        def logged_or_bypassed():
+            once = self.metrics(1)[bypassed] - before[bypassed]
+            return {"flotilla_wal_written_bytes_total": (size - once, 1.3 * size - once)}
+
+        self.agree(1, logged_or_bypassed, before)
+
+        def write_again():
+            """Batches bypass the WAL once their segment exists."""
+            self.write(self.client, records)
+            return {bypassed: (len(records) / 2, float("inf"))}
+
+        self.agree(1, write_again, before)
 
     def topology(self, up=NODES):
         def witness(node):

@@ -123,6 +123,7 @@ static struct broker_stats *some_numbers(void)
     struct raft_stats *r = &n->raft;
     r->groups = r->leaders = r->elections = r->terms = r->lagging = 15;
     r->log_written = r->log_files = r->log_bytes = r->log_bytes_max = 16;
+    r->log_bypassed = 16;
     r->buffer_bytes = r->buffer_bytes_max = 17;
     histogram_add(&r->flush, 1);
     r->n_peers = 2;
