@@ -1651,6 +1651,11 @@ class Starting:
                 row["key"], done.returncode))
             if row["documentation"].startswith("Accepted for the sake"):
                 continue
+            # Earlier releases started with any value of these, so they warn.
+            if row["key"].startswith(("errors.", "group.share.",
+                                      "group.streams.", "http.")):
+                text = "".join(line for line in done.stderr.decode().split("\n")
+                               if "The default is used" in line)
             expect(row["key"] in text and "bad%value" in text and
                    "-D" in text, "%s: %s" % (row["key"], text))
             refused += 1

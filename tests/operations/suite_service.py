@@ -238,12 +238,12 @@ class Services:
             with open(log, "w") as f:
                 f.write("somebody logged hush-hush and open-sesame\n")
             with open(s.file, "a") as f:
-                f.write("ssl.key.password=hush-hush\n#ssl.key.password=before\n")
+                f.write("ssl.key.password=hush-hush\n#ssl.key.password=former-phrase\n")
                 f.write('sasl.jaas.config=a.B required \\\n password="open-sesame";\n')
             files, said = self.read_bundle(s, "--log", log, "-X", "sasl.password=option")
             s.end()
         expect(said == "nothing is missing\n", said)
-        for secret in ("hush-hush", "open-sesame", "before"):
+        for secret in ("hush-hush", "open-sesame", "former-phrase"):
             names = [name for name, text in files.items() if secret in text]
             expect(not names, "%s is in %s" % (secret, names))
         for name, word in (
