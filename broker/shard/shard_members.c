@@ -38,19 +38,23 @@ static replica_id replica_on(const struct broker_shard *s,
     return 0;
 }
 
-/* One that is not wanted is not made either, but may be there. */
+/* A replica that the move does not want stays if it exists. A recorded member
+ * is even created, because the move may need its vote. It cannot have existed
+ * before, unless a later replica on this broker has displaced it. */
 static replica_id unwanted_on(const struct broker_shard *s,
                               const struct partition_id *id,
                               const struct image_partition *p,
                               const struct image_move *move, node_id node)
 {
     replica_id had = 0;
+    replica_id member = replica_on(s, p->replicas, p->n_replicas, node);
+    replica_id given = replica_on(s, move->given, move->n_given, node);
     (void)raft_host_has(s->host, id, &had);
-    return had != 0 &&
-                   (had == replica_on(s, p->replicas, p->n_replicas, node) ||
-                    had == replica_on(s, move->given, move->n_given, node))
-               ? had
-               : 0;
+    if (had == 0) {
+        bool displaced = given != 0 && given != member;
+        return displaced || move->alone != 0 ? 0 : member;
+    }
+    return had == member || had == given ? had : 0;
 }
 
 /* The group may have a replica of which the metadata has not heard, or which it

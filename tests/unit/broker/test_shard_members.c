@@ -196,6 +196,28 @@ START_TEST(test_shard_members__a_newcomer_is_cut_off)
 }
 END_TEST
 
+/* A broker is down while the topic is created and its replica is reassigned.
+ * When it returns, the majority needs its vote. */
+START_TEST(test_shard_members__a_leaving_replica_is_still_created)
+{
+    begin();
+    node_id lost = to % BROKERS + 1;
+    sim_node_crash(units[from - 1].node, SIM_KILL);
+    ask_of_three(0, leads, lost, from);
+    for (int i = 0; i < BROKERS; i++) {
+        if (i != lost - 1) {
+            sim_net_cut_both(sim, units[i].node, units[lost - 1].node);
+        }
+    }
+    ask(1, to, 0);
+    units[from - 1].ready = false;
+    sim_node_restart(units[from - 1].node);
+    ck_assert(sim_run_while_not(sim, all_ready, NULL, 60 * SIM_S));
+    ck_assert(sim_run_while_not(sim, is_at, &to, 60 * SIM_S));
+    hear_and_end_at(to);
+}
+END_TEST
+
 static bool given_up, again;
 
 /* Does the metadata name a replica that it had given up? */
@@ -410,6 +432,7 @@ int main(void)
     tcase_add_test(c, test_shard_members__a_move_is_taken_back_late);
     tcase_add_test(c, test_shard_members__a_move_is_wanted_again);
     tcase_add_test(c, test_shard_members__a_newcomer_is_cut_off);
+    tcase_add_test(c, test_shard_members__a_leaving_replica_is_still_created);
     tcase_add_test(c, test_shard_members__a_move_is_taken_back_as_it_ends);
     tcase_add_test(c, test_shard_members__of_a_move_that_nobody_knows);
     tcase_add_test(c, test_shard_members__of_a_lost_majority_that_nobody_knows);
