@@ -323,7 +323,7 @@ static void steer(struct decide *d, const struct image_link *link,
                    "failed over.",
                    topic->name);
         } else if (c->action == LINK_RESUME &&
-                   topic->mirror.state == MIRROR_FAULTED) {
+                   mirror_is_faulted(&topic->mirror)) {
             /* Without topic ids, only the user knows that it is the same. */
             put_mirror(
                 d, topic,

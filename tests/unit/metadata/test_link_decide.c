@@ -252,6 +252,23 @@ START_TEST(test_rebuild__finds_free_names_also_for_long_ones)
 }
 END_TEST
 
+START_TEST(test_resume__clears_the_fault_of_a_pending_promotion)
+{
+    begin_linked(1);
+    ACT(LINK_PROMOTE, "t0");
+    struct mirror_step step = {topic("t0")->id, MIRROR_DRAINING,
+                               topic("t0")->mirror};
+    const struct link_change c = {
+        .action = LINK_ADVANCE, .n_steps = 1, .steps = &step};
+    step.to.fault = SOURCE_FAULT_DELETED;
+    ck_assert_int_eq(run((struct change){.kind = CHANGE_LINK, .u.link = c}),
+                     KAFKA_NONE);
+    ck_assert(mirror_is_faulted(&topic("t0")->mirror));
+    ACT(LINK_RESUME, "t0");
+    ck_assert_int_eq(topic("t0")->mirror.state, MIRROR_ACTIVE);
+}
+END_TEST
+
 static enum kafka_error delete_now(const char *name)
 {
     const struct metadata_topic_ref ref = {.name = name, .id = topic(name)->id};
@@ -328,6 +345,7 @@ int main(void)
     tcase_add_test(tc, test_deleted_topics__are_listed_if_they_were_released);
     tcase_add_test(
         tc, test_full_list_of_deleted_topics__rejects_until_the_link_stops);
+    tcase_add_test(tc, test_resume__clears_the_fault_of_a_pending_promotion);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
