@@ -38,9 +38,10 @@ static replica_id replica_on(const struct broker_shard *s,
     return 0;
 }
 
-/* A replica that the move does not want stays if it exists. A recorded member
- * is even created, because the move may need its vote. It cannot have existed
- * before, unless a later replica on this broker has displaced it. */
+/* A replica that the move does not want stays if it exists. One that has been a
+ * member since before the move is even created, because the move may need its
+ * vote. It cannot have been deleted here, unless a later replica displaced it.
+ */
 static replica_id unwanted_on(const struct broker_shard *s,
                               const struct partition_id *id,
                               const struct image_partition *p,
@@ -52,7 +53,8 @@ static replica_id unwanted_on(const struct broker_shard *s,
     (void)raft_host_has(s->host, id, &had);
     if (had == 0) {
         bool displaced = given != 0 && given != member;
-        return displaced || move->alone != 0 ? 0 : member;
+        replica_id origin = replica_on(s, move->origin, move->n_origin, node);
+        return member == origin && !displaced && move->alone == 0 ? member : 0;
     }
     return had == member || had == given ? had : 0;
 }
