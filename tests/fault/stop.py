@@ -86,7 +86,13 @@ class Steady(threading.Thread):
         self.member = ck.Consumer({"bootstrap.servers": bootstrap,
                                    "group.id": "steady", "log_level": 0,
                                    "auto.offset.reset": "earliest",
-                                   "auto.commit.interval.ms": 200})
+                                   "auto.commit.interval.ms": 200,
+                                   "on_commit": self.on_commit})
+        self.committed = threading.Event()
+
+    def on_commit(self, error, partitions):
+        if error is None and not any(p.error for p in partitions):
+            self.committed.set()
 
     def told(self, error, _):
         self.acked += error is None
@@ -179,6 +185,10 @@ class Stops:
         self.cluster.wait_all(self.limit)
 
     def served(self):
+        # librdkafka can hang in close() while it has no coordinator.
+        self.load[-1].committed.clear()
+        expect(self.load[-1].committed.wait(120),
+               "the consumer does not commit after the restart")
         for thread in self.load:
             thread.ended.set()
         for thread in self.load:
