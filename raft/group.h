@@ -297,8 +297,11 @@ uint64_t raft_host_found_position(const struct raft_host *host);
  * it, and releases that do not know it refuse the directory. It never falls. */
 void raft_host_set_level(struct raft_host *host, unsigned level);
 /* Replicas that join get so many bytes a second of what they lack, all of this
- * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. */
-void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate);
+ * host together. More than LIMIT_CATCHUP_BYTES_PER_S raises that, too. Unless
+ * the limit is `strict`, a replica whose log grows gets more, to overtake it.
+ */
+void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate,
+                               bool strict);
 /* A second limit, for those of them that are throttled (catchup.h). */
 void raft_host_throttle(struct raft_host *host, uint64_t rate);
 /* Has the first limit held one of them back since this was last asked? */

@@ -226,7 +226,7 @@ void shard_limit_newcomers(struct broker_shard *s)
     bool paused = replica_policy_read(s->image, config, self).paused;
     raft_host_pause_newcomers(s->host, paused);
     if (paused) {
-        raft_host_limit_newcomers(s->host, 0);
+        raft_host_limit_newcomers(s->host, 0, true);
         return;
     }
     int n = image_brokers(s->image, &brokers);
@@ -243,7 +243,8 @@ void shard_limit_newcomers(struct broker_shard *s)
     unsigned n_shards = s->broker->options.n_shards;
     raft_host_throttle(s->host, (uint64_t)least / n_shards);
     raft_host_limit_newcomers(
-        s->host, set > 0 ? (uint64_t)set / n_shards : copy_rate_current(s));
+        s->host, set > 0 ? (uint64_t)set / n_shards : copy_rate_current(s),
+        set > 0);
 }
 
 /* Brokers that are to lead nothing: they are drained, or their disk is full and

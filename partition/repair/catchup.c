@@ -81,9 +81,12 @@ static enum err manifest_make(void *sm, log_index settled, struct buffer *out)
     buffer_append(out, head, sizeof head);
     buffer_append(out, blob, size);
     put_i64(count, segments_compacted(&p->segments).v);
-    put_u32(count + 8, (uint32_t)partition_segment_count(p));
+    /* A lease keeps expired segments only for earlier manifests. If one is
+     * corrupt, no other replica has a copy to repair it from. */
+    size_t first = retention_expired_segments(p);
+    put_u32(count + 8, (uint32_t)(partition_segment_count(p) - first));
     buffer_append(out, count, sizeof count);
-    for (size_t i = 0; i < partition_segment_count(p); i++) {
+    for (size_t i = first; i < partition_segment_count(p); i++) {
         struct segment s = partition_segment_at(p, i);
         uint8_t to[MANIFEST_SEGMENT];
         put_i64(to, s.base.v);
@@ -262,6 +265,7 @@ const struct catchup_ops partition_catchup_ops = {
     .receive_begin = transfer_begin,
     .receive_next = transfer_next,
     .receive_progress = transfer_progress,
+    .receive_entry_bytes = transfer_entry_bytes,
     .write_begin = transfer_write_begin,
     .write_end = transfer_write_end,
     .receive_finish = transfer_finish,

@@ -84,6 +84,7 @@ struct transfer_part *transfer_part_numbered(const struct partition_transfer *t,
 /* catchup_receive.c */
 bool transfer_next(void *sm, struct catchup_range *out);
 void transfer_progress(const void *sm, uint64_t *left, uint64_t *all);
+uint64_t transfer_entry_bytes(const void *sm);
 enum err transfer_write_begin(void *sm, struct catchup_job *job);
 void transfer_write_end(void *sm, struct catchup_job *job);
 /* A view that opens its own files: the cache belongs to the shard's thread. */

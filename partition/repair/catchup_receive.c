@@ -42,6 +42,17 @@ void transfer_progress(const void *sm, uint64_t *left, uint64_t *all)
     }
 }
 
+uint64_t transfer_entry_bytes(const void *sm)
+{
+    const struct partition_transfer *t =
+        ((const struct partition *)sm)->catchup.transfer;
+    if (t == NULL || t->n_segments == 0) {
+        return 0;
+    }
+    const struct segment *active = &t->segments[t->n_segments - 1];
+    return active->bytes / active->slots + SIDE_SLOT;
+}
+
 int64_t partition_received_bytes(const struct partition *p)
 {
     uint64_t left = 0, all = 0;

@@ -467,7 +467,7 @@ void retention_soon(struct partition_shard *shard)
 }
 
 /* ---- removal of files ---------------------------------------------------- */
-void retention_remove(struct partition *p)
+size_t retention_expired_segments(const struct partition *p)
 {
     size_t n = 0;
     while (n < segments_closed_count(&p->segments) &&
@@ -475,6 +475,12 @@ void retention_remove(struct partition *p)
                flush_log_start(&p->flush).v) {
         n++;
     }
+    return n;
+}
+
+void retention_remove(struct partition *p)
+{
+    size_t n = retention_expired_segments(p);
     if (n == 0 || transfer_is_leased(&p->catchup) ||
         segments_switching(&p->segments)) {
         return;

@@ -46,7 +46,9 @@ bool control_read_mirror(const uint8_t *payload, uint32_t size,
                          struct mirror_entry *out);
 /* On a leader, proposes a control entry that changes nothing. */
 void retention_touch(struct partition *p);
-/* Removes the closed segments below the flushed log start. */
+/* The number of closed segments below the flushed log start. */
+size_t retention_expired_segments(const struct partition *p);
+/* Removes them, unless a peer holds a lease. */
 void retention_remove(struct partition *p);
 
 void delete_records_init(struct partition *p);

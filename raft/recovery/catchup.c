@@ -31,6 +31,8 @@
 #define FETCHES_URGENT 2 /* of a shard's are for urgent transfers only */
 #define SYNCS_PER_S 64
 #define SYNC_RANGES_MAX 32
+/* A transfer may copy this many times as fast as the leader's log grows. */
+#define GROWTH_FACTOR 2
 /* Beyond any device; a thousand times as much is still a number. */
 #define RATE_MAX ((uint64_t)1 << 40)
 
@@ -63,6 +65,8 @@ struct transfer {
     bool asking, began, given_out;
     int rounds;
     uint64_t copied_position; /* in the WAL; see log_is_independent */
+    uint64_t offered_index;   /* the highest so far */
+    uint64_t allowance; /* bytes beyond the rate limits; see allow_growth */
     struct rpc_call ask;
     struct fetch fetches[FETCHES];
 };
@@ -236,28 +240,63 @@ static bool is_throttled(const struct group *g)
            is_newcomer(g);
 }
 
+static bool is_strictly_limited(const struct group *g)
+{
+    return is_newcomer(g) && g->host->catchup.strict_limit;
+}
+
+/* A transfer that is slower than the producers would never end. Only a limit
+ * that the operator set may cause that. */
+static void allow_growth(struct transfer *t, uint64_t offered_index)
+{
+    if (offered_index <= t->offered_index)
+        return;
+    if (t->began && t->offered_index != 0 &&
+        ops_of(t)->receive_entry_bytes != NULL && !is_strictly_limited(t->g))
+        t->allowance += GROWTH_FACTOR * (offered_index - t->offered_index) *
+                        ops_of(t)->receive_entry_bytes(t->g->sm);
+    t->offered_index = offered_index;
+}
+
+static bool has_allowance(const struct group *g)
+{
+    return g->catchup.transfer->allowance >= CATCHUP_RANGE_MAX &&
+           !is_strictly_limited(g);
+}
+
 /* Room for one more range under way, and the allowed rate not used up. */
 static bool may_fetch(const struct group *g)
 {
     struct raft_host *host = g->host;
     uint64_t now = env_now_ms(host->env);
+    bool room =
+        host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
 
     if (is_urgent(g))
         return host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES;
     if (is_throttled(g) && !bucket_fill(&host->catchup.throttled, now))
         return false;
+    if (has_allowance(g))
+        return room;
     if (is_newcomer(g) && !bucket_fill(&host->catchup.newcomers, now)) {
         host->catchup.newcomers.ran_out = true;
         return false;
     }
-    return bucket_fill(&host->catchup.all, now) &&
-           host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
+    return bucket_fill(&host->catchup.all, now) && room;
 }
 
 static void take_tokens(const struct group *g, uint32_t size)
 {
     struct raft_host *host = g->host;
 
+    if (is_throttled(g)) {
+        ASSERT(size <= host->catchup.throttled.bytes);
+        host->catchup.throttled.bytes -= size;
+    }
+    if (has_allowance(g)) {
+        g->catchup.transfer->allowance -= size;
+        return;
+    }
     ASSERT(size <= host->catchup.all.bytes || is_urgent(g));
     host->catchup.all.bytes -=
         size < host->catchup.all.bytes ? size : host->catchup.all.bytes;
@@ -265,16 +304,14 @@ static void take_tokens(const struct group *g, uint32_t size)
         ASSERT(size <= host->catchup.newcomers.bytes);
         host->catchup.newcomers.bytes -= size;
     }
-    if (is_throttled(g)) {
-        ASSERT(size <= host->catchup.throttled.bytes);
-        host->catchup.throttled.bytes -= size;
-    }
 }
 
-void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate)
+void raft_host_limit_newcomers(struct raft_host *host, uint64_t rate,
+                               bool strict)
 {
     uint64_t usual = LIMIT_CATCHUP_BYTES_PER_S;
 
+    host->catchup.strict_limit = strict;
     host->catchup.newcomers.rate = rate < RATE_MAX ? rate : RATE_MAX;
     host->catchup.all.rate =
         rate > usual ? host->catchup.newcomers.rate : usual;
@@ -774,6 +811,7 @@ void catchup_offered(struct group *g, const struct message *offer)
     if (t != NULL) {
         t->from = from;
         t->offered_ms = group_now(g);
+        allow_growth(t, offer->last_index);
     } else if (g->ops->catchup != NULL && g->host->options.transport != NULL &&
                has_room_for(g) && group_now(g) >= g->catchup.again_ms) {
         transfer_begin(g, from);

@@ -112,6 +112,9 @@ struct catchup_ops {
     bool (*receive_next)(void *sm, struct catchup_range *out);
     /* Bytes still to be fetched and bytes in all, for progress. */
     void (*receive_progress)(const void *sm, uint64_t *left, uint64_t *all);
+    /* The average bytes of a recent entry in the manifest, to estimate how fast
+     * the state grows. May be NULL: it does not grow with the log. */
+    uint64_t (*receive_entry_bytes)(const void *sm);
     /* The bytes of a range are here: prepares writing them (sets run and arg).
      */
     enum err (*write_begin)(void *sm, struct catchup_job *job);

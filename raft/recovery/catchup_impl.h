@@ -45,6 +45,7 @@ struct host_catchup {
     uint32_t n_receiving;
     uint32_t n_fetching, n_reads; /* ranges being fetched; being served */
     bool paused;                  /* no new replicas are added */
+    bool strict_limit; /* new replicas get no allowance for their growth */
     /* rate limits: all transfers, those of new replicas, the throttled of those
      */
     struct catchup_bucket all, newcomers, throttled;

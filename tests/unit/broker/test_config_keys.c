@@ -414,7 +414,9 @@ static bool limits_newcomers(const struct config_key *key)
     uint64_t before = h->catchup.newcomers.rate;
     set(key, "2097152");
     ck_assert_uint_eq(h->catchup.newcomers.rate, 2097152);
+    ck_assert(h->catchup.strict_limit);
     set(key, NULL);
+    ck_assert(!h->catchup.strict_limit);
     return h->catchup.newcomers.rate == before && before > 2097152;
 }
 

@@ -13,6 +13,7 @@
 #include "partition/partition.h"
 #include "partition/storage/dump.h"
 #include "partition/partition_impl.h"
+#include "partition/repair/catchup_internal.h"
 #include "tests/unit/support/partition_world.h"
 
 /* ---- tests --------------------------------------------------------------- */
@@ -1792,6 +1793,44 @@ START_TEST(test_partition__transfer_ends_at_its_first_manifest)
 }
 END_TEST
 
+static void call_first_offered_offset(struct env *env, void *arg)
+{
+    const struct catchup_ops *ops = &partition_catchup_ops;
+    struct buffer manifest;
+    (void)env;
+    buffer_init(&manifest);
+    ck_assert_int_eq(
+        ops->manifest_make(w.p, flush_state(&w.p->flush)->index, &manifest),
+        ERR_OK);
+    ops->lease(w.p, true);
+    *(int64_t *)arg = get_i64(manifest.data + MANIFEST_HEAD +
+                              get_u32(manifest.data + 4) + MANIFEST_COUNT);
+    buffer_free(&manifest);
+}
+
+START_TEST(test_partition__transfer_omits_expired_segments)
+{
+    int64_t first = -1;
+    world_begin(9);
+    w.config.segment_bytes = 400;
+    partition_configure(w.p, &w.config);
+    for (int i = 0; i < 10; i++) {
+        (void)produce_plain(2, 1000 + i, 100);
+    }
+    settle_and_evict();
+    int files = log_files();
+    sim_node_call(w.node, 0, call_first_offered_offset, &first);
+    ck_assert_int_eq(delete_before(7).req.error, KAFKA_NONE);
+    ck_assert_int_eq(first, 0);
+    settle_and_evict();
+    sim_node_call(w.node, 0, call_first_offered_offset, &first);
+    settle_and_evict();
+    ck_assert_int_eq(first, 6);
+    ck_assert_int_eq(log_files(), files); /* the lease keeps them */
+    world_end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("partition");
@@ -1799,6 +1838,7 @@ int main(void)
     tcase_set_timeout(tc, 120);
     tcase_add_test(tc, test_partition__produce_and_fetch);
     tcase_add_test(tc, test_partition__acks);
+    tcase_add_test(tc, test_partition__transfer_omits_expired_segments);
     tcase_add_test(tc, test_partition__fetch_across_segments);
     tcase_add_test(tc, test_partition__restart);
     tcase_add_test(tc, test_partition__idempotence);

@@ -291,6 +291,12 @@ static void tape_progress(const void *sm, uint64_t *left, uint64_t *all)
     *all = rx->size;
 }
 
+static uint64_t tape_entry_bytes(const void *sm)
+{
+    (void)sm;
+    return ENTRY;
+}
+
 static enum err tape_range_run(struct catchup_job *job)
 {
     struct tape_write *w = job->arg;
@@ -386,6 +392,7 @@ static const struct catchup_ops tape_catchup = {
     .receive_begin = tape_receive_begin,
     .receive_next = tape_receive_next,
     .receive_progress = tape_progress,
+    .receive_entry_bytes = tape_entry_bytes,
     .write_begin = tape_write_begin,
     .write_end = tape_write_end,
     .receive_finish = tape_receive_finish,
@@ -756,6 +763,27 @@ START_TEST(test_catchup__under_load)
 }
 END_TEST
 
+/* The log grows by 2 MB/s, twenty times the rate limit. */
+START_TEST(test_catchup__overtakes_producers_above_the_rate_limit)
+{
+    start(1);
+    sim_node_crash(nodes[2].sim_node, SIM_KILL);
+    write_entries(2 * WINDOW);
+    restart(&nodes[2]);
+    ck_assert(sim_run_while_not(sim, is_open, &nodes[2], SIM_S));
+    nodes[2].host->catchup.all.rate = 100000;
+    for (int i = 0; i < 150 && nodes[2].switches == 0; i++) {
+        leader()->produce = 50;
+        sim_run_for(sim, 100 * SIM_MS);
+        if (i == 10)
+            ck_assert_uint_lt(nodes[2].bytes_written, 6000000);
+    }
+    ck_assert_int_eq(nodes[2].switches, 1);
+    expect_equal();
+    finish();
+}
+END_TEST
+
 static struct node *follower(void)
 {
     return leader() == &nodes[2] ? &nodes[1] : &nodes[2];
@@ -916,6 +944,7 @@ int main(void)
     tcase_add_loop_test(tc, test_catchup__while_it_settles, 0, 3);
     tcase_add_loop_test(tc, test_catchup__what_is_urgent_goes_first, 0, 4);
     tcase_add_test(tc, test_catchup__under_load);
+    tcase_add_test(tc, test_catchup__overtakes_producers_above_the_rate_limit);
     tcase_add_test(tc, test_catchup__a_stuck_follower_does_not_stop_the_others);
     tcase_add_loop_test(tc, test_catchup__a_slow_follower_in_sync_is_waited_for,
                         4, 7);
