@@ -46,7 +46,8 @@ struct relocating {
     bool given_up; /* by who asked, or the replica is gone */
     bool begun, handed_over, is_closed;
     int rounds;
-    uint64_t step; /* bytes that the worker copies now */
+    uint64_t step;         /* bytes that the worker copies now */
+    uint64_t next_step_ms; /* when the rate limit allows another step */
     uint64_t until_ms;
     struct relocation *files;
     struct env_work work;
@@ -164,8 +165,9 @@ static void work_done(struct env_work *work)
     if (m->stage == FINISHING) {
         m->stage = OPENING;
     }
-    if (m->stage == COPYING && !m->given_up && m->step < STEP_BYTES) {
-        env_timer_start(&m->timer, SLOW_MS); /* four such steps a second */
+    uint64_t now = env_now_ms(m->shard->env);
+    if (m->stage == COPYING && !m->given_up && now < m->next_step_ms) {
+        env_timer_start(&m->timer, m->next_step_ms - now);
         return;
     }
     go_on(m);
@@ -175,6 +177,7 @@ static void work_begin(struct relocating *m)
 {
     uint64_t rate = relocation_rate(m->shard);
     m->step = rate / 4 < STEP_BYTES ? rate / 4 : STEP_BYTES;
+    m->next_step_ms = env_now_ms(m->shard->env) + m->step * 1000 / rate;
     m->working = true;
     m->work = (struct env_work){.run = work_run, .done = work_done, .arg = m};
     env_work_submit(m->shard->env, ENV_POOL_IO, &m->work);

@@ -183,9 +183,11 @@ static enum err read_begin(void *sm, struct catchup_job *job)
         return repair_serve_begin(p, job);
     }
     if (kind == TRANSFER_SNAPSHOT) {
-        if ((uint64_t)number != flush_state(&p->flush)->snapshot_index.v ||
-            !range_within(&job->range,
-                          flush_state(&p->flush)->snapshot_bytes)) {
+        /* The lease keeps older snapshots; the read checks their size. */
+        const struct log_state *state = flush_state(&p->flush);
+        if ((uint64_t)number > state->snapshot_index.v ||
+            ((uint64_t)number == state->snapshot_index.v &&
+             !range_within(&job->range, state->snapshot_bytes))) {
             return ERR_NOT_FOUND;
         }
     } else {

@@ -1,8 +1,8 @@
 /* Transfers segments to a replica that is too far behind to catch up from
  * the leader's log buffer. The receiver changes no bytes that its running
- * replica uses, and does not flush while it receives. The sender removes and
- * replaces no segment while a peer holds a lease. The shard's thread
- * decides; workers read, write and verify. */
+ * replica uses, and does not flush while it receives. The sender replaces no
+ * segment while a peer holds a lease, and delays the removal of expired ones.
+ * The shard's thread decides; workers read, write and verify. */
 #ifndef PARTITION_REPAIR_CATCHUP_H
 #define PARTITION_REPAIR_CATCHUP_H
 

@@ -303,9 +303,16 @@ enum err manifest_read(struct env *env, const char *dir, struct segment **out,
     return status;
 }
 
-enum err manifest_load(struct env *env, const char *dir, kafka_offset active,
-                       struct segment **out, size_t *n, kafka_offset *compacted,
-                       bool *frames_good)
+/* The list of an interrupted state transfer may begin after the log start. */
+static bool list_covers(const struct segment_list *list, kafka_offset start,
+                        kafka_offset active)
+{
+    return (list->n > 0 ? list->segments[0].base.v : active.v) <= start.v;
+}
+
+enum err manifest_load(struct env *env, const char *dir, kafka_offset start,
+                       kafka_offset active, struct segment **out, size_t *n,
+                       kafka_offset *compacted, bool *frames_good)
 {
     struct segment_list list = {0};
     void *bytes;
@@ -314,7 +321,8 @@ enum err manifest_load(struct env *env, const char *dir, kafka_offset active,
     bool good = false;
     *frames_good = false;
     if (status == ERR_OK) {
-        good = manifest_parse(bytes, size, active, &list, compacted);
+        good = manifest_parse(bytes, size, active, &list, compacted) &&
+               list_covers(&list, start, active);
         *frames_good = good && list_frames_good(bytes);
         mem_free(bytes);
     } else if (status != ERR_NOT_FOUND) {

@@ -41,6 +41,9 @@
 #define MAINTENANCE_MS 5000
 /* Leaves the loop and the disk to others between rounds that hurry. */
 #define SOON_MS 50
+/* A slow state transfer must not fill the leader's disk. When a segment is
+ * gone, the receiver asks for a new manifest. */
+#define SPARE_MS 60000
 
 /* ---- apply --------------------------------------------------------------- */
 static void apply_log_start(struct partition *p, kafka_offset offset)
@@ -478,13 +481,23 @@ size_t retention_expired_segments(const struct partition *p)
     return n;
 }
 
+static bool spare_for_lease(struct partition *p)
+{
+    uint64_t now = env_now_ms(p->env);
+    if (p->retention.spared_until_ms == 0) {
+        p->retention.spared_until_ms = now + SPARE_MS;
+    }
+    return transfer_is_leased(&p->catchup) &&
+           now < p->retention.spared_until_ms;
+}
+
 void retention_remove(struct partition *p)
 {
     size_t n = retention_expired_segments(p);
-    if (n == 0 || transfer_is_leased(&p->catchup) ||
-        segments_switching(&p->segments)) {
+    if (n == 0 || spare_for_lease(p) || segments_switching(&p->segments)) {
         return;
     }
+    p->retention.spared_until_ms = 0;
     struct segment *gone = mem_alloc(n * sizeof *gone);
     memcpy(gone, segments_closed(&p->segments), n * sizeof *gone);
     closed_segments_drop(p, n);

@@ -10,10 +10,11 @@
 #include "partition/mirror/mirror_log.h"
 #include "partition/partition.h"
 
-/* The DeleteRecords requests of one partition. */
+/* The DeleteRecords requests and expired segments of one partition. */
 struct retention {
     struct partition_link deletes;      /* waiting to be applied, by index */
     struct partition_link deletes_done; /* waiting for their callback */
+    uint64_t spared_until_ms; /* for a peer that holds a lease; 0: none are */
 };
 
 struct shard_retention {
@@ -48,7 +49,7 @@ bool control_read_mirror(const uint8_t *payload, uint32_t size,
 void retention_touch(struct partition *p);
 /* The number of closed segments below the flushed log start. */
 size_t retention_expired_segments(const struct partition *p);
-/* Removes them, unless a peer holds a lease. */
+/* Removes them. A peer's lease delays that for a limited time. */
 void retention_remove(struct partition *p);
 
 void delete_records_init(struct partition *p);

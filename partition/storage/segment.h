@@ -216,13 +216,14 @@ void segment_view_close(struct segment_view *v);
 MUST_USE enum err manifest_write(struct env *env, const char *dir,
                                  const struct segment *segments, size_t n,
                                  kafka_offset compacted, bool frames_good);
-/* The closed segments below `active`, from the file, or if that is missing or
- * damaged or does not fit, from the side files themselves (`compacted` is 0
- * then, and the frames are to be looked at). mem_free(*out). */
+/* The closed segments from `start` up to `active`, from the file, or if that is
+ * missing or damaged or does not fit, from the side files themselves
+ * (`compacted` is 0 then, and the frames are to be looked at). mem_free(*out).
+ */
 MUST_USE enum err manifest_load(struct env *env, const char *dir,
-                                kafka_offset active, struct segment **out,
-                                size_t *n, kafka_offset *compacted,
-                                bool *frames_good);
+                                kafka_offset start, kafka_offset active,
+                                struct segment **out, size_t *n,
+                                kafka_offset *compacted, bool *frames_good);
 /* What the file says and nothing else: for inspection. */
 MUST_USE enum err manifest_read(struct env *env, const char *dir,
                                 struct segment **out, size_t *n);

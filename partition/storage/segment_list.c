@@ -265,10 +265,10 @@ int64_t segments_file_time(const struct partition *p, const struct segment *s)
 
 enum err segments_load(struct partition *p)
 {
-    enum err status =
-        manifest_load(p->env, p->dir, flush_state(&p->flush)->base,
-                      &p->segments.closed, &p->segments.n_closed,
-                      &p->segments.compacted, &p->segments.frames_good);
+    enum err status = manifest_load(
+        p->env, p->dir, p->log_start, flush_state(&p->flush)->base,
+        &p->segments.closed, &p->segments.n_closed, &p->segments.compacted,
+        &p->segments.frames_good);
     if (status != ERR_OK) {
         return status;
     }

@@ -33,6 +33,7 @@
 #define SYNC_RANGES_MAX 32
 /* A transfer may copy this many times as fast as the leader's log grows. */
 #define GROWTH_FACTOR 2
+#define ALLOWANCE_SAVED_MAX ((uint64_t)64 << 20) /* from earlier offers */
 /* Beyond any device; a thousand times as much is still a number. */
 #define RATE_MAX ((uint64_t)1 << 40)
 
@@ -251,6 +252,8 @@ static void allow_growth(struct transfer *t, uint64_t offered_index)
 {
     if (offered_index <= t->offered_index)
         return;
+    if (t->allowance > ALLOWANCE_SAVED_MAX)
+        t->allowance = ALLOWANCE_SAVED_MAX;
     if (t->began && t->offered_index != 0 &&
         ops_of(t)->receive_entry_bytes != NULL && !is_strictly_limited(t->g))
         t->allowance += GROWTH_FACTOR * (offered_index - t->offered_index) *
@@ -269,20 +272,20 @@ static bool may_fetch(const struct group *g)
 {
     struct raft_host *host = g->host;
     uint64_t now = env_now_ms(host->env);
-    bool room =
-        host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
+    uint32_t most = LIMIT_CATCHUP_FETCHES - FETCHES_URGENT;
 
     if (is_urgent(g))
         return host->catchup.n_fetching < LIMIT_CATCHUP_FETCHES;
     if (is_throttled(g) && !bucket_fill(&host->catchup.throttled, now))
         return false;
-    if (has_allowance(g))
-        return room;
+    if (has_allowance(g)) /* new replicas leave room for a recovering voter */
+        return host->catchup.n_fetching < most - (is_newcomer(g) ? FETCHES : 0);
     if (is_newcomer(g) && !bucket_fill(&host->catchup.newcomers, now)) {
         host->catchup.newcomers.ran_out = true;
         return false;
     }
-    return bucket_fill(&host->catchup.all, now) && room;
+    return bucket_fill(&host->catchup.all, now) &&
+           host->catchup.n_fetching < most;
 }
 
 static void take_tokens(const struct group *g, uint32_t size)
@@ -378,10 +381,11 @@ static void fetch_written(struct env_work *work)
 /* The log's own writes queue behind a sync of what was received, so each is
  * small; but where the rate is high, one for each range would be what limits
  * it. */
-static uint64_t sync_bytes(const struct raft_host *host)
+static uint64_t sync_bytes(const struct transfer *t)
 {
-    uint64_t ranges =
-        host->catchup.newcomers.rate / SYNCS_PER_S / CATCHUP_RANGE_MAX;
+    uint64_t rate =
+        t->g->host->catchup.newcomers.rate + t->allowance * (1000 / OFFER_MS);
+    uint64_t ranges = rate / SYNCS_PER_S / CATCHUP_RANGE_MAX;
 
     ranges = ranges < SYNC_RANGES_MAX ? ranges : SYNC_RANGES_MAX;
     return (ranges > 0 ? ranges : 1) * CATCHUP_RANGE_MAX;
@@ -391,7 +395,7 @@ static void fetch_write(struct fetch *f)
 {
     struct transfer *t = f->t;
 
-    f->job.sync_bytes = sync_bytes(t->g->host);
+    f->job.sync_bytes = sync_bytes(t);
     enum err e = ops_of(t)->write_begin(t->g->sm, &f->job);
 
     if (err_is_shortage(e)) {

@@ -72,8 +72,9 @@ struct catchup_ops {
      * and all of the state machine that is not in the files (what its
      * checkpoint blob says, in a form another broker can use). At most
      * CATCHUP_MANIFEST_MAX bytes; keep a version in it. The files named are
-     * not deleted while they are leased (see `lease`), and bytes at a position
-     * never change. ERR_NOT_READY: not now, the follower asks again. */
+     * kept for a while if they are leased (see `lease`), and bytes at a
+     * position never change. ERR_NOT_READY: not now, the follower asks again.
+     */
     enum err (*manifest_make)(void *sm, log_index settled, struct buffer *out);
     /* Some follower reads (true), or none has for a while (false): retention
      * should spare what manifests named. May be NULL: then a range may be gone

@@ -76,6 +76,7 @@ struct produce {
 };
 
 static int n_records;
+static int32_t value_bytes = 900;
 static int64_t producer = -1; /* who writes them */
 
 static void on_produced(struct partition_produce *req)
@@ -87,7 +88,7 @@ static void on_produced(struct partition_produce *req)
 static void call_produce(struct env *env, void *arg)
 {
     struct produce *p = arg;
-    static const uint8_t value[900];
+    static uint8_t value[1000000];
     const uint8_t *batch;
     size_t size;
     batch_builder_init(&p->builder, CODEC_NONE);
@@ -97,7 +98,7 @@ static void call_produce(struct env *env, void *arg)
         p->builder.base_sequence = n_records;
     }
     batch_builder_add(&p->builder, env_wall_ms(env), NULL, -1, value,
-                      sizeof value, NULL, 0);
+                      value_bytes, NULL, 0);
     ck_assert_int_eq(batch_builder_finish(&p->builder, &batch, &size), ERR_OK);
     p->req = (struct partition_produce){.batch = batch,
                                         .size = (uint32_t)size,
@@ -139,18 +140,23 @@ static bool all_led(void *arg)
     return true;
 }
 
+static void produce_to(int32_t p)
+{
+    struct produce one = {0};
+    ck_assert(sim_run_while_not(sim, all_led, NULL, 20 * SIM_S));
+    int leader = leader_of(p);
+    one.partition = replica(leader, p)->partition;
+    sim_node_call(units[leader].node, 0, call_produce, &one);
+    ck_assert(sim_run_while_not(sim, is_produced, &one, 20 * SIM_S));
+    ck_assert_int_eq(one.req.error, KAFKA_NONE);
+    batch_builder_free(&one.builder);
+}
+
 /* One record for each partition. */
 static void produce_all(void)
 {
     for (int32_t p = 0; p < PARTITIONS; p++) {
-        struct produce one = {0};
-        ck_assert(sim_run_while_not(sim, all_led, NULL, 20 * SIM_S));
-        int leader = leader_of(p);
-        one.partition = replica(leader, p)->partition;
-        sim_node_call(units[leader].node, 0, call_produce, &one);
-        ck_assert(sim_run_while_not(sim, is_produced, &one, 20 * SIM_S));
-        ck_assert_int_eq(one.req.error, KAFKA_NONE);
-        batch_builder_free(&one.builder);
+        produce_to(p);
     }
 }
 
@@ -623,6 +629,28 @@ START_TEST(test_data_dirs__replicas_move)
 }
 END_TEST
 
+START_TEST(test_data_dirs__a_high_rate_limit_is_enforced)
+{
+    int32_t first = 0;
+    more = "replica.alter.log.dirs.io.max.bytes.per.second=40000000\n";
+    begin(5);
+    value_bytes = 1000000;
+    for (int i = 0; i < 24; i++) {
+        produce_to(first);
+    }
+    sim_run_for(sim, 5 * SIM_S);
+    remember();
+    sim_node_call(units[0].node, 0, call_move, &first);
+    sim_run_for(sim, 500 * SIM_MS);
+    ck_assert(replica(0, first) != NULL &&
+              replica(0, first)->dir == was[first]);
+    sim_run_for(sim, SIM_S);
+    ck_assert(replica(0, first) != NULL &&
+              replica(0, first)->dir != was[first]);
+    sim_free(sim);
+}
+END_TEST
+
 struct change {
     struct metadata_call call;
     bool done;
@@ -788,6 +816,7 @@ int main(void)
     tcase_add_test(c, test_data_dirs__an_empty_one_is_taken_out);
     tcase_add_test(c, test_data_dirs__cordoned_ones_get_nothing);
     tcase_add_test(c, test_data_dirs__replicas_move);
+    tcase_add_test(c, test_data_dirs__a_high_rate_limit_is_enforced);
     tcase_add_test(c, test_data_dirs__one_that_moves_is_given_away);
     tcase_add_test(c, test_data_dirs__one_that_hangs_holds_nobody_else);
     tcase_add_test(c, test_data_dirs__a_broker_stops_while_they_move);

@@ -1827,6 +1827,71 @@ START_TEST(test_partition__transfer_omits_expired_segments)
     settle_and_evict();
     ck_assert_int_eq(first, 6);
     ck_assert_int_eq(log_files(), files); /* the lease keeps them */
+    sim_run_for(w.sim, 60 * SIM_S);
+    ck_assert_int_eq(delete_before(7).req.error, KAFKA_NONE);
+    settle_and_evict();
+    ck_assert_int_eq(log_files(), files - 3);
+    world_end();
+}
+END_TEST
+
+static void call_read_snapshot(struct env *env, void *arg)
+{
+    const struct catchup_ops *ops = &partition_catchup_ops;
+    uint8_t bytes[8];
+    struct catchup_job job = {.range = {.file = transfer_file_number(
+                                            *(int64_t *)arg, TRANSFER_SNAPSHOT),
+                                        .size = sizeof bytes},
+                              .data = bytes};
+    (void)env;
+    ck_assert_int_eq(ops->read_begin(w.p, &job), ERR_OK);
+    ck_assert_int_eq(job.run(&job), ERR_OK);
+    ops->read_end(w.p, &job);
+}
+
+START_TEST(test_partition__transfer_reads_a_replaced_snapshot)
+{
+    int64_t first, snapshot = 0;
+    world_begin(9);
+    w.config.segment_bytes = 400;
+    partition_configure(w.p, &w.config);
+    for (int i = 0; i < 20; i++) {
+        (void)produce_as(7, 0, i, 1, KAFKA_NONE);
+        settle_and_evict();
+        if (i == 9) {
+            sim_node_call(w.node, 0, call_first_offered_offset, &first);
+            snapshot = (int64_t)flush_state(&w.p->flush)->snapshot_index.v;
+        }
+    }
+    ck_assert_int_gt((int64_t)flush_state(&w.p->flush)->snapshot_index.v,
+                     snapshot);
+    sim_node_call(w.node, 0, call_read_snapshot, &snapshot);
+    world_end();
+}
+END_TEST
+
+static void call_write_later_list(struct env *env, void *arg)
+{
+    const struct segment later = {.base = {500}, .end = {600}, .slots = 2};
+    (void)arg;
+    ck_assert_int_eq(
+        manifest_write(env, w.p->dir, &later, 1, (kafka_offset){0}, false),
+        ERR_OK);
+}
+
+/* A transfer writes its segment list before the checkpoint that switches. */
+START_TEST(test_partition__crash_before_a_transfer_switches)
+{
+    world_begin(9);
+    w.config.segment_bytes = 400;
+    partition_configure(w.p, &w.config);
+    for (int i = 0; i < 10; i++) {
+        (void)produce_plain(2, 1000 + i, 100);
+    }
+    settle_and_evict();
+    sim_node_call(w.node, 0, call_write_later_list, NULL);
+    crash(SIM_KILL);
+    ck_assert_int_eq(read_all(0, 20, 1000), 10);
     world_end();
 }
 END_TEST
@@ -1839,6 +1904,8 @@ int main(void)
     tcase_add_test(tc, test_partition__produce_and_fetch);
     tcase_add_test(tc, test_partition__acks);
     tcase_add_test(tc, test_partition__transfer_omits_expired_segments);
+    tcase_add_test(tc, test_partition__transfer_reads_a_replaced_snapshot);
+    tcase_add_test(tc, test_partition__crash_before_a_transfer_switches);
     tcase_add_test(tc, test_partition__fetch_across_segments);
     tcase_add_test(tc, test_partition__restart);
     tcase_add_test(tc, test_partition__idempotence);
