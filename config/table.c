@@ -1373,7 +1373,7 @@ const struct config_key config_broker_table[] = {
         INT64_MAX, NULL,
         "No effect: there are no unstable API or feature versions to "
         "enable."),
-    STATIC("wal.apart.bytes", INT, "32768", 8192, INT32_MAX, NULL,
+    STATIC("wal.apart.bytes", INT, "49152", 8192, INT32_MAX, NULL,
         "When a partition has at least this many bytes to write at once, they "
         "bypass the write-ahead log and are written only to its segment."),
     STATIC("wal.bytes.max", LONG, "1073741824", 4194304, INT64_MAX, NULL,
