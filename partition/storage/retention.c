@@ -422,6 +422,10 @@ static void maintain(struct partition *p)
         retain(p);
         forget_producers(p);
     }
+    if (transfer_is_leased(&p->catchup) && !partition_is_closed(p) &&
+        !flush_is_running(&p->flush)) {
+        retention_remove(p); /* SPARE_MS may have passed */
+    }
     compaction_look(p);
 }
 
@@ -494,7 +498,11 @@ static bool spare_for_lease(struct partition *p)
 void retention_remove(struct partition *p)
 {
     size_t n = retention_expired_segments(p);
-    if (n == 0 || spare_for_lease(p) || segments_switching(&p->segments)) {
+    if (n == 0) {
+        p->retention.spared_until_ms = 0;
+        return;
+    }
+    if (spare_for_lease(p) || segments_switching(&p->segments)) {
         return;
     }
     p->retention.spared_until_ms = 0;

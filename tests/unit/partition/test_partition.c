@@ -1827,9 +1827,7 @@ START_TEST(test_partition__transfer_omits_expired_segments)
     settle_and_evict();
     ck_assert_int_eq(first, 6);
     ck_assert_int_eq(log_files(), files); /* the lease keeps them */
-    sim_run_for(w.sim, 60 * SIM_S);
-    ck_assert_int_eq(delete_before(7).req.error, KAFKA_NONE);
-    settle_and_evict();
+    sim_run_for(w.sim, 66 * SIM_S);
     ck_assert_int_eq(log_files(), files - 3);
     world_end();
 }
