@@ -145,8 +145,8 @@ class Run:
         self.nosync = os.path.join(build, "jepsen-nosync.so")
         out = os.path.abspath(o.out) if o.out else \
             os.path.join(build, "jepsen-runs")
-        self.dir = os.path.join(out, "%s-seed-%d" % (
-            time.strftime("%Y%m%d-%H%M%S", time.gmtime()), o.seed))
+        self.dir = os.path.join(out, "%s-seed-%d-%d" % (
+            time.strftime("%Y%m%d-%H%M%S", time.gmtime()), o.seed, os.getpid()))
         self.parts = os.path.join(self.dir, "parts")
         os.makedirs(self.parts)
         self.rng = random.Random(o.seed)
