@@ -44,11 +44,12 @@ struct wal_fill {
 /* ---- on a worker --------------------------------------------------------- */
 static enum err fill_zeros(struct env_file *file, uint64_t from, uint64_t bytes)
 {
-    struct iovec iov = {mem_alloc_aligned(WAL_BLOCK, bytes), bytes};
-    memset(iov.iov_base, 0, bytes);
-    enum err e = env_file_pwritev(file, &iov, 1, from, false);
-    mem_free_aligned(iov.iov_base);
-    return e;
+    /* Never written, so it takes no memory. Allocated buffers would stay in
+     * the heap of every worker thread. */
+    static _Alignas(WAL_BLOCK) uint8_t zeros[LIMIT_WAL_FIRST_FILE_BYTES];
+    struct iovec iov = {zeros, bytes};
+    ASSERT(bytes <= sizeof zeros);
+    return env_file_pwritev(file, &iov, 1, from, false);
 }
 
 /* What a file of this name holds is none of the log's: it would count once the
