@@ -29,8 +29,11 @@
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
 
-/* Rounds follow each other at this distance at least, so that they gather. */
+/* Rounds begin at least this far apart, so that due groups accumulate. */
 #define ROUND_GAP_MS 50
+/* After a long round the next one waits only this long, because the log buffer
+ * grows meanwhile. Moves and repairs need a moment in which no flush runs. */
+#define ROUND_REST_MS 10
 #define ROUND_GROUPS_MAX 256
 /* A checkpoint names all groups: where they are many, so are a round's; but
  * it begins in one turn of the loop, and ends in one. */
@@ -232,7 +235,7 @@ static void look_at_disks(struct raft_host *host)
 
 /* Groups wait for more bytes the longer the fewer they are: what waits is held
  * in the log buffer. */
-#define UNSETTLED_BYTES ((uint64_t)32 << 20)
+#define UNSETTLED_BYTES ((uint64_t)24 << 20)
 #define UNSETTLED_LEAST ((uint64_t)64 << 10)
 /* Beyond so much for each, all together wait for this part of the buffer at
  * most: producers go on while a round is written. */
@@ -535,7 +538,9 @@ static void round_over(struct settle_round *round, enum err status)
 
     ASSERT(lane->round == round && round->running == 0);
     lane->round = NULL;
-    lane->next_ms = env_now_ms(host->env) + ROUND_GAP_MS;
+    lane->next_ms = env_now_ms(host->env) + ROUND_REST_MS;
+    if (lane->next_ms < round->begun_ms + ROUND_GAP_MS)
+        lane->next_ms = round->begun_ms + ROUND_GAP_MS;
     for (uint32_t i = 0; i < round->n; i++) {
         struct settle_item *item = &round->items[i];
 
