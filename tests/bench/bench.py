@@ -240,6 +240,8 @@ def argument_parser():
     parser.add_argument("--out", default="")
     parser.add_argument("--other", metavar="BINARY",
                         help="another Flotilla binary, as the system `other`")
+    parser.add_argument("--other-define", metavar="KEY=VALUE", action="append",
+                        default=[], help="a broker setting of the system `other`")
     timed = parser.add_argument_group("timed rows")
     timed.add_argument("--seconds", type=int, default=5, help="of each run")
     timed.add_argument("--warm-up", type=int, default=120, metavar="SECONDS",

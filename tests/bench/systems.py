@@ -48,6 +48,7 @@ class Other(Flotilla):
     def __init__(self, options):
         super().__init__(options)
         self.binary = os.path.abspath(options.other)
+        self.defines += options.other_define
 
 
 class FlotillaTls(Flotilla):

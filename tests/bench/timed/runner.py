@@ -27,6 +27,12 @@ def has_replicas(cluster, topic):
                for _, folders, _ in os.walk(cluster.dir) for name in folders)
 
 
+def finish_writes(cluster):
+    if isinstance(cluster, systems.Flotilla):
+        time.sleep(cluster.flush_delay)
+        machine.wait_until_idle()
+
+
 @dataclasses.dataclass
 class Topic:
     name: str
@@ -53,6 +59,9 @@ class Runner:
             name = self.driver.make_topic(cluster, row.partitions, row.topic_config)
             self.topics[cluster] = Topic(name)
             self.clients.prime(cluster, name, row)
+            if row.partitions > MANY_PARTITIONS:  # the first load creates the segment files
+                self.clients.run(cluster, name, row, WARM_UP_RUN_S)
+                finish_writes(cluster)
         return self.topics[cluster]
 
     def delete_topic(self, cluster):
@@ -89,9 +98,7 @@ class Runner:
         if row.sweep:
             return figures
         _, _, resident = self.usage(cluster.pids())
-        if isinstance(cluster, systems.Flotilla):
-            time.sleep(cluster.flush_delay)
-            machine.wait_until_idle()
+        finish_writes(cluster)
         after = self.usage(cluster.pids())
         return figures | {"cpu": (after[0] - cpu) / produced * 1e9,
                           "written": (after[1] - written) / produced, "rss": resident / 1e6}
