@@ -613,6 +613,15 @@ static enum guard_verdict rollback_recv(struct group *g,
     return rollback_admits(g, m) ? GUARD_PASS : GUARD_DROP;
 }
 
+static bool rollback_deliver(struct group *g, struct message *m,
+                             struct message_entry **entries)
+{
+    (void)entries;
+    if (m->type == MESSAGE_VOTE)
+        rollback_vote_begins(g);
+    return true;
+}
+
 static bool rollback_ticks(struct group *g)
 {
     return !rollback_is_marked(g->rollback);
@@ -723,6 +732,8 @@ static const struct guard_rule rules[] = {
      .reason = "a replica that has forgotten entries, terms and votes would "
                "elect a leader without those entries, or a second one",
      .recv = rollback_recv,
+     .deliver = rollback_deliver,
+     .delivered = rollback_vote_ended,
      .tick = rollback_ticks},
 };
 #define N_RULES (sizeof rules / sizeof rules[0])

@@ -43,6 +43,8 @@ struct group_rollback {
     node_id heard; /* sent the last message, perhaps as a new member; or -1 */
     bool polled;   /* a poll was conclusive */
     struct log_end target;
+    struct raft_server self;          /* see rollback_vote_begins */
+    struct raft_configuration actual; /* while `self` replaces it */
 };
 
 static bool reaches(struct log_end end, struct log_end other)
@@ -166,6 +168,26 @@ bool rollback_admits(struct group *g, const struct message *m)
         return false;
     return m->type != MESSAGE_VOTE ||
            reaches((struct log_end){m->last_term, m->last_index}, r->target);
+}
+
+void rollback_vote_begins(struct group *g)
+{
+    struct group_rollback *r = g->rollback;
+
+    if (r == NULL || members_find(g, g->creation.self) != NULL)
+        return;
+    r->self = (struct raft_server){.id = g->raft.id, .role = RAFT_VOTER};
+    r->actual = g->raft.configuration;
+    g->raft.configuration =
+        (struct raft_configuration){.servers = &r->self, .n = 1};
+}
+
+void rollback_vote_ended(struct group *g)
+{
+    struct group_rollback *r = g->rollback;
+
+    if (r != NULL && g->raft.configuration.servers == &r->self)
+        g->raft.configuration = r->actual;
 }
 
 /* ---- polling ------------------------------------------------------------- */

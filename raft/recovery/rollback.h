@@ -51,6 +51,11 @@ void rollback_tick(struct group *group);
 void rollback_check(struct group *group);
 /* Whether a message may reach the core. */
 bool rollback_admits(struct group *group, const struct message *message);
+/* The rollback may have taken the configuration that names this replica, and
+ * libraft votes only if it finds itself there. Between these two calls, which
+ * surround the delivery of an admitted vote request, it does. */
+void rollback_vote_begins(struct group *group);
+void rollback_vote_ended(struct group *group);
 /* Answers another replica's poll. */
 void rollback_serve(struct group *group, struct rpc_request *request);
 void rollback_check_invariants(const struct group *group);
