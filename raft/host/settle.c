@@ -32,8 +32,9 @@
 /* Rounds begin at least this far apart, so that due groups accumulate. */
 #define ROUND_GAP_MS 50
 /* After a long round the next one waits only this long, because the log buffer
- * grows meanwhile. Moves and repairs need a moment in which no flush runs. */
-#define ROUND_REST_MS 10
+ * grows meanwhile. A move between data directories needs a moment without a
+ * flush, and polls at this interval. */
+#define ROUND_IDLE_MS 10
 #define ROUND_GROUPS_MAX 256
 /* A checkpoint names all groups: where they are many, so are a round's; but
  * it begins in one turn of the loop, and ends in one. */
@@ -538,7 +539,7 @@ static void round_over(struct settle_round *round, enum err status)
 
     ASSERT(lane->round == round && round->running == 0);
     lane->round = NULL;
-    lane->next_ms = env_now_ms(host->env) + ROUND_REST_MS;
+    lane->next_ms = env_now_ms(host->env) + ROUND_IDLE_MS;
     if (lane->next_ms < round->begun_ms + ROUND_GAP_MS)
         lane->next_ms = round->begun_ms + ROUND_GAP_MS;
     for (uint32_t i = 0; i < round->n; i++) {

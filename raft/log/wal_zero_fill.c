@@ -47,6 +47,7 @@ static enum err fill_zeros(struct env_file *file, uint64_t from, uint64_t bytes)
     /* Never written, so it takes no memory. Allocated buffers would stay in
      * the heap of every worker thread. */
     static _Alignas(WAL_BLOCK) uint8_t zeros[LIMIT_WAL_FIRST_FILE_BYTES];
+    _Static_assert(FILL_PIECE_WANTED <= sizeof zeros, "a piece fits");
     struct iovec iov = {zeros, bytes};
     ASSERT(bytes <= sizeof zeros);
     return env_file_pwritev(file, &iov, 1, from, false);

@@ -263,6 +263,8 @@ def main():
              if options.systems == "all" else options.systems.split(","))
     if options.other and "other" not in names:
         names.append("other")
+    if options.other_define and not options.other:
+        parser.error("--other-define needs --other")
     if "other" in names and not os.access(options.other or "", os.X_OK):
         parser.error("the system `other` needs --other with a Flotilla binary")
     unknown = [n for n in names if n not in systems.ALL]

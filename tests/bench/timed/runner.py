@@ -17,7 +17,7 @@ from timed import clients, machine
 
 ERRORS = (harness.Failed, OSError, subprocess.TimeoutExpired)
 MANY_PARTITIONS = 100  # such a topic is slow to create, so the rounds share it
-SHARED_BYTES_MAX = 1_000_000_000
+SHARED_BYTES_MAX = 1_000_000_000  # in addition to its warm-up
 WARM_UP_RUN_S = 4
 FLOTILLA_WARM_UP_PASSES = 3  # filling new write-ahead log files would count as bytes written
 
@@ -59,7 +59,8 @@ class Runner:
             name = self.driver.make_topic(cluster, row.partitions, row.topic_config)
             self.topics[cluster] = Topic(name)
             self.clients.prime(cluster, name, row)
-            if row.partitions > MANY_PARTITIONS:  # the first load creates the segment files
+            if row.partitions > MANY_PARTITIONS and self.options.warm_up:
+                # The first load creates the segment files.
                 self.clients.run(cluster, name, row, WARM_UP_RUN_S)
                 finish_writes(cluster)
         return self.topics[cluster]

@@ -172,7 +172,7 @@ static bool produce_starts_a_flush(void)
 }
 
 /* The time from the end of one flush to the next, under a steady load. */
-static uint64_t rest_after_flush_ms(uint64_t stall_ms)
+static uint64_t gap_after_flush_ms(uint64_t stall_ms)
 {
     sim_run_for(sim, SIM_S);
     ck_assert(produce_starts_a_flush());
@@ -181,16 +181,17 @@ static uint64_t rest_after_flush_ms(uint64_t stall_ms)
     uint64_t start = sim_now_ns(sim);
     while (!produce_starts_a_flush() &&
            !sim_run_while_not(sim, is_flushing, NULL, SIM_MS)) {
+        ck_assert_uint_lt(sim_now_ns(sim) - start, SIM_S);
     }
     return (sim_now_ns(sim) - start) / SIM_MS;
 }
 
-START_TEST(test_scheduling__the_rest_is_short_after_a_long_flush)
+START_TEST(test_scheduling__the_gap_is_short_after_a_long_flush)
 {
     begin(1, "settle.bytes=4096");
     sim_disk_latency(broker.node, 100 * SIM_US, 100 * SIM_US, 100 * SIM_US);
-    ck_assert_uint_ge(rest_after_flush_ms(0), 40);
-    uint64_t ms = rest_after_flush_ms(200);
+    ck_assert_uint_ge(gap_after_flush_ms(0), 40);
+    uint64_t ms = gap_after_flush_ms(200);
     ck_assert_uint_ge(ms, 9);
     ck_assert_uint_lt(ms, 20);
 }
@@ -206,7 +207,7 @@ int main(void)
     tcase_add_test(
         c, test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time);
     tcase_add_test(c, test_scheduling__a_stop_ends_the_pauses);
-    tcase_add_test(c, test_scheduling__the_rest_is_short_after_a_long_flush);
+    tcase_add_test(c, test_scheduling__the_gap_is_short_after_a_long_flush);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
