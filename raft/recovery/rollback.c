@@ -43,6 +43,7 @@ struct group_rollback {
     node_id heard; /* sent the last message, perhaps as a new member; or -1 */
     bool polled;   /* a poll was conclusive */
     struct log_end target;
+    int n_voters;                     /* in the longest log */
     struct raft_server self;          /* see rollback_vote_begins */
     struct raft_configuration actual; /* while `self` replaces it */
 };
@@ -174,7 +175,8 @@ void rollback_vote_begins(struct group *g)
 {
     struct group_rollback *r = g->rollback;
 
-    if (r == NULL || members_find(g, g->creation.self) != NULL)
+    if (r == NULL || r->n_voters <= 2 ||
+        members_find(g, g->creation.self) != NULL)
         return;
     r->self = (struct raft_server){.id = g->raft.id, .role = RAFT_VOTER};
     r->actual = g->raft.configuration;
@@ -260,6 +262,7 @@ static void conclude(struct group *g, const struct poll *p)
         spend_vote(g, term);
     r->polled = true;
     r->target = target;
+    r->n_voters = p->n_voters;
 }
 
 static bool is_to_be_asked(const struct group *g, node_id node)

@@ -15,6 +15,9 @@
  * so such a candidate has it. And when several directories were restored from
  * backups of different ages, the newest still wins an election.
  *
+ * Limit: as one of two voters, this replica may have promoted a learner and
+ * committed entries with it alone. The poll does not ask learners.
+ *
  * Invariant: a marked replica is a follower. Runs on the shard's thread. */
 #ifndef RAFT_RECOVERY_ROLLBACK_H
 #define RAFT_RECOVERY_ROLLBACK_H
@@ -51,9 +54,10 @@ void rollback_tick(struct group *group);
 void rollback_check(struct group *group);
 /* Whether a message may reach the core. */
 bool rollback_admits(struct group *group, const struct message *message);
-/* The rollback may have taken the configuration that names this replica, and
- * libraft votes only if it finds itself there. Between these two calls, which
- * surround the delivery of an admitted vote request, it does. */
+/* The rollback may have removed the configuration that names this replica, and
+ * libraft would then deny every vote. Between these two calls, which surround
+ * an admitted vote request, libraft sees this replica as a voter. They do
+ * nothing with two voters, because the poll may then have missed entries. */
 void rollback_vote_begins(struct group *group);
 void rollback_vote_ended(struct group *group);
 /* Answers another replica's poll. */
