@@ -197,6 +197,10 @@ struct raft_host_options {
      * own list does not name them. NULL: nobody joins. */
     bool (*knows_replica)(void *arg, const struct partition_id *group,
                           replica_id replica, node_id node);
+    /* The metadata has recorded the configuration at this index as committed,
+     * without this replica. May be NULL. */
+    bool (*knows_removal)(void *arg, const struct partition_id *group,
+                          replica_id replica, log_index index);
     void *knows_arg;
     uint32_t tick_ms;          /* 50 */
     uint32_t heartbeat_ms;     /* 500 */

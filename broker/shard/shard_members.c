@@ -41,7 +41,8 @@ static replica_id replica_on(const struct broker_shard *s,
 /* A replica that the move does not want stays if it exists. One that has been a
  * member since before the move is even created, because the move may need its
  * vote. It cannot have been deleted here, unless a later replica displaced it.
- */
+ * The target of a cancelled move is created too, because a poll may wait for it
+ * (raft/recovery/replica_poll.h). */
 static replica_id unwanted_on(const struct broker_shard *s,
                               const struct partition_id *id,
                               const struct image_partition *p,
@@ -52,9 +53,9 @@ static replica_id unwanted_on(const struct broker_shard *s,
     replica_id given = replica_on(s, move->given, move->n_given, node);
     (void)raft_host_has(s->host, id, &had);
     if (had == 0) {
-        bool displaced = given != 0 && given != member;
         replica_id origin = replica_on(s, move->origin, move->n_origin, node);
-        return member == origin && !displaced && move->alone == 0 ? member : 0;
+        replica_id needed = given == 0 && member == origin ? member : given;
+        return move->alone == 0 ? needed : 0;
     }
     return had == member || had == given ? had : 0;
 }

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "broker/broker_impl.h"
+#include "metadata/image/topic_history.h"
 #include "broker/share/share_host.h"
 #include "broker/share/share_route.h"
 #include "broker/limits.h"
@@ -36,6 +37,21 @@ static bool knows_replica(void *arg, const struct partition_id *group,
                metadata_knows_replica(s->broker->metadata, replica, node);
     }
     return shard_has_replica(s, group, replica, &where) && where == node;
+}
+
+static bool knows_removal(void *arg, const struct partition_id *group,
+                          replica_id replica, log_index index)
+{
+    const struct broker_shard *s = arg;
+    node_id where = -1;
+    if (partition_id_equal(group, &GROUP_METADATA)) {
+        return false;
+    }
+    const struct image_topic *topic =
+        image_stored_topic(s->image, &group->topic);
+    return topic != NULL && group->partition < topic->n_partitions &&
+           topic->partitions[group->partition].members_index == index.v &&
+           !shard_has_replica(s, group, replica, &where);
 }
 
 /* Do groups with members change their protocol so? */
@@ -151,6 +167,7 @@ enum err shard_open(struct broker_shard *s)
         .transport = s->transport,
         .levels = b->options.levels,
         .knows_replica = knows_replica,
+        .knows_removal = knows_removal,
         .knows_arg = s,
         .tick_ms = (uint32_t)broker_config_int(c, "raft.tick.interval.ms"),
         .heartbeat_ms =

@@ -272,6 +272,14 @@ static bool asked_by_leader(const struct raft *r, const struct message *m)
            m->term > r->current_term;
 }
 
+/* A replica without a configuration may have been created anew, under an id
+ * that has acknowledged entries. So it votes only if G14 or G15 has checked the
+ * candidate's log. */
+static bool votes_without_configuration(const struct group *g)
+{
+    return !proof_log_is_intact(&g->proof) || rollback_is_marked(g->rollback);
+}
+
 /* L6: a follower's leader that was silent for an election time-out, whose
  * broker is gone, or who asks for votes itself, is no leader. L7: whoever is
  * asked for a vote answers, also when the configuration it has does not know
@@ -291,21 +299,22 @@ static bool pre_vote_deliver(struct group *g, struct message *m,
          raft_host_is_down(
              g->host, group_node_of(g, r->follower_state.current_leader.id))))
         r->follower_state.current_leader.id = 0;
-    if (self != NULL && self->role != RAFT_VOTER) {
-        ASSERT(g->guard.flipped_role == -1);
-        g->guard.flipped_role = self->role;
-        self->role = RAFT_VOTER;
+    if (self == NULL ? votes_without_configuration(g)
+                     : self->role != RAFT_VOTER) {
+        ASSERT(!guard_role_is_flipped(&g->guard));
+        g->guard.voter = (struct raft_server){.id = r->id, .role = RAFT_VOTER};
+        g->guard.actual = r->configuration;
+        r->configuration =
+            (struct raft_configuration){.servers = &g->guard.voter, .n = 1};
     }
     return true;
 }
 
 static void pre_vote_delivered(struct group *g)
 {
-    struct raft_server *self = server_of(g, g->raft.id);
-
-    if (g->guard.flipped_role >= 0 && self != NULL)
-        self->role = g->guard.flipped_role;
-    g->guard.flipped_role = -1;
+    if (guard_role_is_flipped(&g->guard))
+        g->raft.configuration = g->guard.actual;
+    g->guard.voter.id = 0;
 }
 
 static bool pre_vote_send(struct group *g, struct message *m)
@@ -568,6 +577,47 @@ static bool config_after(struct group *g)
 
 /* ---- G13 ----------------------------------------------------------------- */
 
+/* A third voter counts only once it has stored its promotion. Otherwise, the
+ * only copy of a committed entry besides the leader's could be on a replica
+ * that cannot campaign (replica_poll.h). The two old voters are a majority of
+ * both configurations. */
+void guard_on_change(struct group *g, struct raft_configuration *next)
+{
+    int n_voters = 0;
+
+    g->guard.promoted = 0;
+    for (int i = 0; i < g->members.n; i++)
+        n_voters += g->members.list[i].role == MEMBER_VOTER;
+    if (n_voters != 2 || !guard_on(g, GUARD_CHANGE))
+        return;
+    for (unsigned i = 0; i < next->n; i++) {
+        struct raft_server *server = &next->servers[i];
+        const struct raft_member *old = members_find(g, server->id);
+
+        if (server->role == RAFT_VOTER && old != NULL &&
+            old->role != MEMBER_VOTER) {
+            server->role = RAFT_STANDBY;
+            g->guard.promoted = server->id;
+            return;
+        }
+    }
+}
+
+static void finish_promotion(struct group *g)
+{
+    replica_id id = g->guard.promoted;
+
+    if (id == 0)
+        return;
+    if (g->raft.state == RAFT_LEADER) { /* else G12 has restored the role */
+        if (group_peer(g, id)->match < g->members.index &&
+            g->raft.commit_index < g->members.index)
+            return;
+        server_of(g, id)->role = RAFT_VOTER;
+    }
+    g->guard.promoted = 0;
+}
+
 /* Where fewer vote than before, what is stored may be committed though nobody
  * answers any more: the core counts only when somebody does. */
 static bool change_after(struct group *g)
@@ -575,6 +625,7 @@ static bool change_after(struct group *g)
     struct raft *r = &g->raft;
     uint64_t was = r->commit_index;
 
+    finish_promotion(g);
     if (r->state != RAFT_LEADER || g->members.index <= was ||
         !own_term_stored(g))
         return false;
@@ -590,9 +641,7 @@ static bool change_after(struct group *g)
 
 static enum guard_verdict proof_recv(struct group *g, const struct message *m)
 {
-    bool elects = m->type == MESSAGE_VOTE || m->type == MESSAGE_TIMEOUT_NOW;
-
-    return !proof_log_is_intact(&g->proof) && elects ? GUARD_DROP : GUARD_PASS;
+    return proof_admits(g, m) ? GUARD_PASS : GUARD_DROP;
 }
 
 static bool proof_send(struct group *g, struct message *m)
@@ -611,15 +660,6 @@ static enum guard_verdict rollback_recv(struct group *g,
                                         const struct message *m)
 {
     return rollback_admits(g, m) ? GUARD_PASS : GUARD_DROP;
-}
-
-static bool rollback_deliver(struct group *g, struct message *m,
-                             struct message_entry **entries)
-{
-    (void)entries;
-    if (m->type == MESSAGE_VOTE)
-        rollback_vote_begins(g);
-    return true;
 }
 
 static bool rollback_ticks(struct group *g)
@@ -732,8 +772,6 @@ static const struct guard_rule rules[] = {
      .reason = "a replica that has forgotten entries, terms and votes would "
                "elect a leader without those entries, or a second one",
      .recv = rollback_recv,
-     .deliver = rollback_deliver,
-     .delivered = rollback_vote_ended,
      .tick = rollback_ticks},
 };
 #define N_RULES (sizeof rules / sizeof rules[0])
@@ -811,7 +849,7 @@ void guard_check_invariants(const struct group *g)
 {
     bool leads = g->raft.state == RAFT_LEADER;
 
-    ASSERT(g->guard.flipped_role == -1);
+    ASSERT(!guard_role_is_flipped(&g->guard));
     ASSERT(
         IMPLIES(leads, g->guard.barrier_term == g->term && g->guard.noop != 0));
     ASSERT(IMPLIES(g->role.ready, leads && g->applied >= g->guard.noop));

@@ -41,17 +41,16 @@ struct group_guard {
     struct raft_barrier barrier;
     uint64_t barrier_term; /* the newest term whose no-op was submitted */
     uint64_t noop;         /* its index */
-    int flipped_role; /* the replica's real role during a vote request, or -1 */
+    /* G9: the configuration that a non-voter shows libraft during a vote
+     * request, with id 0 at other times; and its actual one. */
+    struct raft_server voter;
+    struct raft_configuration actual;
+    replica_id promoted; /* G13: libraft still has it as a learner; or 0 */
 };
 
 struct host_guard {
     uint32_t mask; /* GUARD_ALL; only tests turn rules off */
 };
-
-static inline void guard_init(struct group_guard *guard)
-{
-    guard->flipped_role = -1;
-}
 
 static inline void guard_init_host(struct host_guard *guard)
 {
@@ -88,8 +87,16 @@ static inline void guard_on_elected(struct group_guard *guard)
 
 static inline bool guard_role_is_flipped(const struct group_guard *guard)
 {
-    return guard->flipped_role != -1;
+    return guard->voter.id != 0;
 }
+
+static inline bool guard_delays_promotion(const struct group_guard *guard)
+{
+    return guard->promoted != 0;
+}
+
+/* The leader has appended `next`, and libraft is about to use it. */
+void guard_on_change(struct group *group, struct raft_configuration *next);
 
 void guard_check_invariants(const struct group *group);
 

@@ -551,6 +551,7 @@ static uint64_t append_one(struct group *g, const struct raft_entry *e)
     int n = append_payload(g, index, e, &type, &one, &iov, &crc);
     uint64_t position;
 
+    proof_drop_tail(g);
     position = host->backend.append_entry(
         host->backend_arg, &g->creation.id, (log_index){index},
         (raft_term_t){e->term}, (enum entry_type)type, iov, n, crc, &place);

@@ -137,7 +137,6 @@ struct group *group_new(struct raft_host *host,
     ASSERT(creation->self != 0);
     g->host = host;
     g->creation = *creation;
-    guard_init(&g->guard);
     g->role.leader = -1;
     reads_init(&g->reads);
     io_init(g);

@@ -71,22 +71,37 @@ static uint64_t append_simple(struct wal *wal, struct wal_frame frame,
     return wal_writer_position(&wal->writer);
 }
 
-uint64_t wal_append_truncate(struct wal *wal, const struct partition_id *group,
-                             log_index first)
+static uint64_t append_truncate(struct wal *wal,
+                                const struct partition_id *group,
+                                log_index first, bool lost)
 {
     ASSERT(first.v > 1); /* that is wal_unsettled */
     wal_bypass_forget(wal, group);
-    uint64_t position = append_simple(
-        wal,
-        (struct wal_frame){
-            .type = WAL_FRAME_TRUNCATE, .group = *group, .index = first.v},
-        NULL);
+    uint64_t position =
+        append_simple(wal,
+                      (struct wal_frame){.type = WAL_FRAME_TRUNCATE,
+                                         .group = *group,
+                                         .index = first.v,
+                                         .term = lost},
+                      NULL);
     struct wal_group *known = wal_group_find(wal, group);
     if (known != NULL) {
         ASSERT(first.v > known->settled.v);
         wal_group_truncate(wal, known, first);
     }
     return position;
+}
+
+uint64_t wal_append_truncate(struct wal *wal, const struct partition_id *group,
+                             log_index first)
+{
+    return append_truncate(wal, group, first, false);
+}
+
+uint64_t wal_truncate_lost(struct wal *wal, const struct partition_id *group,
+                           log_index first)
+{
+    return append_truncate(wal, group, first, true);
 }
 
 uint64_t wal_append_term(struct wal *wal, const struct partition_id *group,

@@ -237,6 +237,11 @@ void wal_settled(struct wal *wal, const struct partition_id *group,
  * entry 1, which no other truncation reaches: until a checkpoint knows of it,
  * recovery says that the group's log is lost. */
 void wal_unsettled(struct wal *wal, const struct partition_id *group);
+/* Recovery could not use the entries from `first` on. Keeps those after the
+ * hole from being replayed on top of their replacements. Recovery reports the
+ * loss again, until a later checkpoint exists. */
+uint64_t wal_truncate_lost(struct wal *wal, const struct partition_id *group,
+                           log_index first);
 
 struct wal_stats {
     uint64_t flushes, bytes_written, bytes_buffered, files, file_bytes;

@@ -118,7 +118,8 @@ _Static_assert(sizeof(struct partition_id) == 20, "used as a key: no padding");
 /* The numbers are in files: never change or reuse one. */
 enum wal_frame_type {
     WAL_FRAME_ENTRY = 1,    /* payload: the entry's */
-    WAL_FRAME_TRUNCATE = 2, /* entries from `index` on are gone */
+    WAL_FRAME_TRUNCATE = 2, /* entries from `index` on are gone; `term` is 1 if
+                               they were lost to corruption */
     WAL_FRAME_TERM = 3,     /* `term`; `index` is the vote (replica id) */
     WAL_FRAME_CREATE = 4,   /* payload: creation, see below */
     WAL_FRAME_DELETE = 5,

@@ -292,7 +292,7 @@ enum err replay_frame(struct replay *replay, struct wal_file *file,
             return replay_entry(replay, group, file, frame, bytes, position);
         case WAL_FRAME_TRUNCATE:
             replay_cut(replay, group, frame->index);
-            if (frame->index == 1 &&
+            if ((frame->index == 1 || frame->term != 0) &&
                 position > replay->wal->options.expect.position) {
                 lost_note(group, group->term.v, UINT64_MAX);
             }

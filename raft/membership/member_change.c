@@ -169,6 +169,7 @@ enum err member_change_append(struct group *g, const struct raft_member *list,
     g->in_core++;
     rv = logAppendConfiguration(&r->log, r->current_term, &c);
     ASSERT(rv == 0);
+    guard_on_change(g, &c);
     rv = progressRebuildArray(r, &c);
     ASSERT(rv == 0);
     raft_configuration_close(&r->configuration);

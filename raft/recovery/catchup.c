@@ -554,7 +554,10 @@ static void transfer_ready(struct transfer *t)
 static void transfer_settle(struct transfer *t)
 {
     struct group *g = t->g;
+    uint64_t truncation = proof_drop_tail(g);
 
+    if (truncation != 0)
+        g->catchup.cut_position = truncation;
     if (!io_appends_in_flight(&g->io) && entry_table_next(&g->table) > t->index)
         g->catchup.cut_position = group_cut(g, t->index);
     settle_check(g);

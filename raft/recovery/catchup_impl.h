@@ -119,7 +119,7 @@ enum catchup_operation {
     CATCHUP_MANIFEST = 1,
     CATCHUP_READ = 2,
     CATCHUP_LAST = 3,
-    CATCHUP_POLL = 4, /* rollback.h */
+    CATCHUP_POLL = 4, /* replica_poll.h */
 };
 #define CATCHUP_REQUEST_HEAD 21
 #define CATCHUP_ANSWER_GO 16

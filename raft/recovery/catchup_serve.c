@@ -9,7 +9,7 @@
 #include "raft/group/group_impl.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/recovery/proof.h"
-#include "raft/recovery/rollback.h"
+#include "raft/recovery/replica_poll.h"
 #include "raft/log/wal_format.h"
 
 /* A follower that reads asks again within this time. */
@@ -244,7 +244,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     else if (body[20] == CATCHUP_LAST)
         proof_serve(g, request);
     else if (body[20] == CATCHUP_POLL)
-        rollback_serve(g, request);
+        replica_poll_serve(g, request);
     else if (g->ops->catchup == NULL)
         rpc_respond(request, ERR_UNSUPPORTED, NULL, 0);
     else if (body[20] == CATCHUP_MANIFEST && size >= 8)

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/log/log.h"
 #include "raft/recovery/catchup_impl.h"
+#include "raft/recovery/replica_poll.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
 #include "raft/peer/peer_frame.h"
@@ -40,6 +41,7 @@ void proof_withhold(struct group *g, uint64_t term, uint64_t index)
         p->state = PROOF_MISSING;
         p->term = p->index = 0;
         p->own_term = g->term;
+        p->has_tail = g->host->wal != NULL;
     }
     if (reaches(term, index, p->term, p->index)) {
         p->term = term;
@@ -48,8 +50,17 @@ void proof_withhold(struct group *g, uint64_t term, uint64_t index)
     if (index == PROOF_UNKNOWN)
         p->state = PROOF_AIMLESS;
     say(g,
-        "the replica may have lost acknowledged entries; it does not vote "
+        "the replica may have lost acknowledged entries; it cannot lead "
         "until it has recovered its log from other replicas");
+}
+
+uint64_t proof_drop_tail(struct group *g)
+{
+    if (!g->proof.has_tail)
+        return 0;
+    g->proof.has_tail = false;
+    return wal_truncate_lost(g->host->wal, &g->creation.id,
+                             (log_index){group_last(g) + 1});
 }
 
 void proof_check(struct group *g)
@@ -65,7 +76,19 @@ void proof_check(struct group *g)
         return;
     p->state = PROOF_HELD;
     proof_cancel(g);
-    say(g, "the replica has recovered its log and votes again");
+    proof_drop_tail(g);
+    say(g, "the replica has recovered its log and can lead again");
+}
+
+void proof_accept_loss(struct group *g, uint64_t term)
+{
+    struct group_proof *p = &g->proof;
+
+    if (p->state == PROOF_HELD)
+        return;
+    p->state = PROOF_MISSING;
+    p->term = term;
+    p->index = 0;
 }
 
 void proof_cancel(struct group *g)
@@ -73,6 +96,7 @@ void proof_cancel(struct group *g)
     if (g->proof.asking)
         transport_cancel(g->host->options.transport, &g->proof.ask);
     g->proof.asking = false;
+    replica_poll_cancel(&g->proof.poll);
 }
 
 static void answered(struct rpc_call *call, enum err status,
@@ -92,11 +116,55 @@ static void answered(struct rpc_call *call, enum err status,
     proof_check(g);
 }
 
+bool proof_admits(struct group *g, const struct message *m)
+{
+    struct group_proof *p = &g->proof;
+
+    if (p->state == PROOF_HELD)
+        return true;
+    if (m->type != MESSAGE_VOTE)
+        return m->type != MESSAGE_TIMEOUT_NOW;
+    p->candidate = m->from;
+    return p->state == PROOF_MISSING &&
+           reaches(m->last_term, m->last_index, p->term, p->index);
+}
+
+static void poll_done(struct group *g, const struct poll_result *result)
+{
+    struct group_proof *p = &g->proof;
+    struct log_end end = result->end;
+
+    /* an only voter commits entries that no other replica has */
+    if (!result->conclusive || end.index == 0)
+        return;
+    if (p->state == PROOF_MISSING &&
+        reaches(end.term, end.index, p->term, p->index))
+        return;
+    p->state = PROOF_MISSING;
+    p->term = end.term;
+    p->index = end.index;
+}
+
+static void poll_for_election(struct group *g)
+{
+    struct group_proof *p = &g->proof;
+
+    if (p->state == PROOF_HELD || p->candidate == 0 || p->poll != NULL)
+        return;
+    struct poll_options options = {.extra_node = group_node_of(g, p->candidate),
+                                   .intact_only = true,
+                                   .done = poll_done};
+
+    p->candidate = 0;
+    replica_poll_start(g, &options, &p->poll);
+}
+
 void proof_tick(struct group *g)
 {
     struct group_proof *p = &g->proof;
     uint8_t body[CATCHUP_REQUEST_HEAD];
 
+    poll_for_election(g);
     if (p->state != PROOF_AIMLESS || p->asking || g->life != GROUP_OPEN ||
         g->host->options.transport == NULL || g->role.leader < 0 ||
         g->role.is_leader || group_now(g) < p->again_ms)
@@ -156,6 +224,7 @@ bool proof_reset(struct group *g)
 void proof_inherit(struct group *g, const struct group *old)
 {
     g->proof.state = old->proof.state;
+    g->proof.has_tail = old->proof.has_tail;
     g->proof.term = old->proof.term;
     g->proof.index = old->proof.index;
     g->proof.own_term = old->proof.own_term;
@@ -166,5 +235,6 @@ void proof_check_invariants(const struct group *g)
     bool leads = g->raft.state == RAFT_LEADER;
 
     ASSERT(IMPLIES(leads, g->proof.state == PROOF_HELD));
-    ASSERT(IMPLIES(g->proof.asking, g->proof.state != PROOF_HELD));
+    ASSERT(IMPLIES(g->proof.asking || g->proof.poll != NULL,
+                   g->proof.state != PROOF_HELD));
 }

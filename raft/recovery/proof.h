@@ -1,39 +1,47 @@
-/* The non-voting state after corruption ("without proof"). Invariant: a
+/* The state after corruption ("without proof"). Invariant: a
  * replica whose log is not intact never leads. Runs on the shard's thread.
  *
  * Replicas that cannot prove their log: a part of what was durable is damaged
  * (a hole in the write-ahead log, an unreadable checkpoint, settled files that
  * cannot be used). Such a replica takes entries and transfers and acknowledges
- * them, but neither votes nor campaigns (guard G14), like a voter that is down,
- * until its log is known to reach as far as it ever did.
+ * them, but does not campaign (guard G14) until its log is known to reach as
+ * far as it ever did. It votes only for a candidate whose log reaches that far.
  *
  * How far that is, is known where later records or the settled index survived.
  * Else the leader is asked (RPC_CATCHUP) where its log ends now: a leader of a
  * term that is not below ours has every entry that counts and that we may have
  * acknowledged (Leader Completeness for earlier terms, and its own for its
- * own), whatever of our acknowledgements is still under way. */
+ * own), whatever of our acknowledgements is still under way.
+ *
+ * If there is no leader, the election may need this replica's vote. A vote
+ * request therefore starts a poll of the other replicas (replica_poll.h), which
+ * limits the target to what can have been committed. */
 #ifndef RAFT_RECOVERY_PROOF_H
 #define RAFT_RECOVERY_PROOF_H
 
 #include "raft/group.h"
+#include "raft/peer/message.h"
 #include "raft/peer/transport.h"
 
 enum proof_state {
     PROOF_HELD,
-    PROOF_MISSING, /* the log must reach (term, index) before it votes */
-    PROOF_AIMLESS  /* and the leader must say where that is */
+    PROOF_MISSING, /* the log must reach (term, index) before it leads */
+    PROOF_AIMLESS  /* and other replicas must say where that is */
 };
 
 struct group_proof {
     enum proof_state state;
     bool asking;
+    bool has_tail; /* the WAL may have entries after a hole */
     uint64_t term, index;
     uint64_t own_term; /* when the group was found */
     uint64_t again_ms;
     struct rpc_call ask;
+    replica_id candidate;      /* asked for a vote since the last poll; or 0 */
+    struct replica_poll *poll; /* in progress, or NULL */
 };
 
-/* False: the replica must not vote or campaign. */
+/* False: the replica must not campaign. */
 static inline bool proof_log_is_intact(const struct group_proof *proof)
 {
     return proof->state == PROOF_HELD;
@@ -46,8 +54,16 @@ static inline bool proof_log_is_intact(const struct group_proof *proof)
 void proof_withhold(struct group *group, uint64_t term, uint64_t index);
 /* Ends the withholding when the durable log reaches far enough. */
 void proof_check(struct group *group);
-/* Asks the leader, if that is what is missing. Called at every tick. */
+/* Whether a message may reach libraft. */
+bool proof_admits(struct group *group, const struct message *message);
+/* Asks the leader or the other replicas, if necessary. Called at every tick. */
 void proof_tick(struct group *group);
+/* Call before the log grows: truncates the WAL's entries after a hole. They are
+ * kept until then, because they may be the only copy. Returns the WAL position
+ * of the truncation, or 0 if none was needed. */
+uint64_t proof_drop_tail(struct group *group);
+/* A forced recovery: any entry of this term makes the log intact. */
+void proof_accept_loss(struct group *group, uint64_t term);
 /* The group is closing: nothing may be called back any more. */
 void proof_cancel(struct group *group);
 /* Answers such a question; the leader's side. */

@@ -1,22 +1,14 @@
 /* Replicas of a data directory that was rolled back
  * (broker/peers/peer_history.h). Unlike a corrupt replica (proof.h), such a
  * replica has also forgotten terms and votes. Guard G15 keeps it out of its
- * Raft group until it has polled the other voters for their terms and log ends.
+ * Raft group until a poll of the other replicas is conclusive (replica_poll.h).
  *
- * A poll is conclusive when every other voter has answered. It also is when a
- * leader has, no answer has a higher term, and the voters that have not
- * answered, this one included, are no majority: they could have deposed that
- * leader without its knowledge. The replica then takes the highest term and
- * gives no vote in it. It follows a leader, but votes only for a candidate
- * whose log reaches as far as the longest that was reported, and does not
- * campaign until its own log does.
+ * The replica then takes the highest term and gives no vote in it. It follows a
+ * leader, but votes only for a candidate whose log reaches as far as the
+ * longest that was reported, and does not campaign until its own log does.
  *
- * Every entry that was committed with this replica's help is on another voter,
- * so such a candidate has it. And when several directories were restored from
- * backups of different ages, the newest still wins an election.
- *
- * Limit: as one of two voters, this replica may have promoted a learner and
- * committed entries with it alone. The poll does not ask learners.
+ * Restored replicas answer polls too, so when several directories were restored
+ * from backups of different ages, the newest still wins an election.
  *
  * Invariant: a marked replica is a follower. Runs on the shard's thread. */
 #ifndef RAFT_RECOVERY_ROLLBACK_H
@@ -26,7 +18,6 @@
 #include "raft/peer/message.h"
 #include "raft/recovery/partition_filter.h"
 
-struct rpc_request;
 /* Allocated only while a replica is marked. */
 struct group_rollback;
 
@@ -54,14 +45,6 @@ void rollback_tick(struct group *group);
 void rollback_check(struct group *group);
 /* Whether a message may reach the core. */
 bool rollback_admits(struct group *group, const struct message *message);
-/* The rollback may have removed the configuration that names this replica, and
- * libraft would then deny every vote. Between these two calls, which surround
- * an admitted vote request, libraft sees this replica as a voter. They do
- * nothing with two voters, because the poll may then have missed entries. */
-void rollback_vote_begins(struct group *group);
-void rollback_vote_ended(struct group *group);
-/* Answers another replica's poll. */
-void rollback_serve(struct group *group, struct rpc_request *request);
 void rollback_check_invariants(const struct group *group);
 
 #endif

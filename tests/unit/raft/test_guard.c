@@ -845,8 +845,35 @@ static bool counted_again(uint32_t guards)
     return finish(lab, r->commit_index == raft_last_index(r));
 }
 
+/* B is down. C stores X, but not the promotion that follows it. */
+static bool counted_before_it_knows(uint32_t guards)
+{
+    struct lab *lab = begin_joining(3, 2, guards);
+    struct raft *r = lab_raft(lab, A);
+
+    ck_assert_int_eq(log_members(lab, A, "ABc"), ERR_OK);
+    lab_run(lab, 1500);
+    lab_crash(lab, B, 0);
+    ck_assert_int_eq(lab_propose(lab, A, "X"), ERR_OK);
+    lab_turn(lab);
+    uint64_t x = raft_last_index(r);
+
+    lab_sync(lab, A);
+    while (lab_deliver(lab, A, C, MESSAGE_APPEND)) {
+    }
+    lab_sync(lab, C);
+    ck_assert_int_eq(log_members(lab, A, "ABC"), ERR_OK);
+    while (lab_deliver(lab, C, A, MESSAGE_APPEND_RESULT)) {
+    }
+    bool waited = r->commit_index < x;
+
+    lab_run(lab, 1500);
+    return finish(lab, waited && r->commit_index > x);
+}
+
 START_TEST(g13_change)
 {
+    holds_only_with(counted_before_it_knows, GUARD_CHANGE);
     holds_only_with(majorities_in_child, GUARD_CHANGE);
     holds_only_with(vote_taken_too_early, GUARD_CHANGE);
     holds_only_with(counted_again, GUARD_CHANGE);

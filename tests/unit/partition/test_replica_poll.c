@@ -1,0 +1,358 @@
+/* Elections that need the vote of a corrupt or restored replica. */
+#include "tests/unit/support/cluster_world.h"
+
+#include "raft/group/group_impl.h"
+
+/* `victim` leads at first, and later loses entries. */
+static struct node *victim, *second, *third;
+
+#define REMOVED (-1)
+
+static void raise_level(struct env *env, void *node)
+{
+    (void)env;
+    raft_host_set_level(((struct node *)node)->host, LEVEL_MEMBERS);
+}
+
+static void produce_more(void)
+{
+    ck_assert(produce_until(producer.n + 50, 60));
+    sim_run_for(sim, SIM_S);
+}
+
+static void choose_roles(void)
+{
+    produce_more();
+    victim = leader();
+    ck_assert_ptr_nonnull(victim);
+    second = &nodes[(victim->id + 1) % N];
+    third = &nodes[(victim->id + 2) % N];
+}
+
+static void begin(int seed)
+{
+    world_begin((uint64_t)seed + 1);
+    producer_begin(1000);
+    world_start();
+    for (int i = 0; i < N; i++) {
+        sim_node_call(nodes[i].sim_node, 0, raise_level, &nodes[i]);
+    }
+    choose_roles();
+}
+
+/* The producer fails the test if an offset is assigned twice. */
+static void end(void)
+{
+    produce_more();
+    (void)read_replica(leader(), 0);
+    producer_end();
+    sim_free(sim);
+}
+
+static struct raft_member member(const struct node *n, int role)
+{
+    return (struct raft_member){(replica_id)n->id + 1, n->id,
+                                (enum member_role)role};
+}
+
+static void append_members(struct env *env, void *arg)
+{
+    int role = *(int *)arg;
+    struct raft_member list[] = {member(victim, MEMBER_VOTER),
+                                 member(second, MEMBER_VOTER),
+                                 member(third, role)};
+    (void)env;
+    ck_assert_int_eq(member_change_append(partition_group(leader()->p), list,
+                                          role == REMOVED ? 2 : 3),
+                     ERR_OK);
+}
+
+static void make_third(int role)
+{
+    sim_node_call(leader()->sim_node, 0, append_members, &role);
+    sim_run_for(sim, SIM_S);
+}
+
+static bool is_open(void *node)
+{
+    return ((struct node *)node)->p != NULL;
+}
+
+static void start(struct node *n)
+{
+    sim_node_restart(n->sim_node);
+    ck_assert(sim_run_while_not(sim, is_open, n, SIM_S));
+}
+
+static void mark(struct env *env, void *node)
+{
+    (void)env;
+    rollback_mark(partition_group(((struct node *)node)->p));
+}
+
+static void start_restored(struct node *n, struct sim_disk_copy *backup)
+{
+    sim_disk_restore(n->sim_node, backup);
+    sim_disk_copy_free(backup);
+    start(n);
+    sim_node_call(n->sim_node, 0, mark, n);
+}
+
+static void find_side_file(void *found, const char *path, uint64_t size)
+{
+    if (size > 0 && strstr(path, ".side") != NULL) {
+        snprintf(found, 200, "%s", path);
+    }
+}
+
+/* After a second start, the replica no longer knows where its log ended. */
+static void start_corrupt(struct node *n, bool twice)
+{
+    char path[200] = "";
+    sim_disk_list(n->sim_node, find_side_file, path);
+    ck_assert(sim_disk_flip(n->sim_node, path, 9, 1));
+    start(n);
+    if (twice) {
+        sim_run_for(sim, 3 * SIM_S);
+        crash(n, SIM_KILL);
+        start(n);
+    }
+    ck_assert_int_eq(partition_group(n->p)->proof.state,
+                     twice ? PROOF_AIMLESS : PROOF_MISSING);
+}
+
+static bool has_leader(void *arg)
+{
+    (void)arg;
+    return leader() != NULL;
+}
+
+static void expect_no_leader_without(struct node *n)
+{
+    ck_assert(!sim_run_while_not(sim, has_leader, NULL, 30 * SIM_S));
+    start(n);
+}
+
+START_TEST(test_learner__may_have_been_promoted)
+{
+    begin(_i);
+    make_third(MEMBER_LEARNER);
+    struct sim_disk_copy *backup = sim_disk_copy(victim->sim_node);
+    crash(second, SIM_KILL);
+    make_third(MEMBER_VOTER);
+    produce_more();
+    crash(victim, SIM_KILL);
+    crash(third, SIM_KILL);
+    if (_i % 3 == 0) {
+        start_restored(victim, backup);
+    } else {
+        sim_disk_copy_free(backup);
+        start_corrupt(victim, _i % 3 == 2);
+    }
+    start(second);
+    expect_no_leader_without(third);
+    end();
+}
+END_TEST
+
+START_TEST(test_learner__its_uncommitted_entries_are_not_required)
+{
+    begin(_i);
+    make_third(MEMBER_LEARNER);
+    struct sim_disk_copy *backup = sim_disk_copy(victim->sim_node);
+    produce_more();
+    crash(second, SIM_KILL);
+    ck_assert(!produce_until(producer.n + 3, 1));
+    ck_assert_int_eq(partition_end(third->p).v, producer.value);
+    crash(victim, SIM_KILL);
+    start_restored(victim, backup);
+    start(second);
+    end();
+}
+END_TEST
+
+static void transfer_to_second(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    ck_assert_int_eq(group_transfer(partition_group(victim->p), second->id),
+                     ERR_OK);
+}
+
+START_TEST(test_removed_voter__counts_while_the_removal_is_uncommitted)
+{
+    begin(_i);
+    struct sim_disk_copy *backup = sim_disk_copy(victim->sim_node);
+    sim_node_call(victim->sim_node, 0, transfer_to_second, NULL);
+    sim_run_for(sim, SIM_S);
+    ck_assert_ptr_eq(leader(), second);
+    sim_net_cut_both(sim, second->sim_node, victim->sim_node);
+    make_third(REMOVED);
+    crash(second, SIM_KILL);
+    produce_more();
+    crash(victim, SIM_KILL);
+    crash(third, SIM_KILL);
+    sim_net_heal_all(sim);
+    start_restored(victim, backup);
+    start(second);
+    expect_no_leader_without(third);
+    end();
+}
+END_TEST
+
+/* The corrupt replica had the longer log, so its own end is no usable target.
+ */
+START_TEST(test_two_voters__elect_the_intact_one)
+{
+    begin(_i);
+    crash(third, SIM_KILL);
+    make_third(REMOVED);
+    produce_more();
+    crash(second, SIM_KILL);
+    ck_assert(!produce_until(producer.n + 3, 1));
+    crash(victim, SIM_KILL);
+    start_corrupt(victim, _i % 2 == 1);
+    start(second);
+    end();
+}
+END_TEST
+
+START_TEST(test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was)
+{
+    begin(_i);
+    crash(third, SIM_KILL);
+    crash(victim, SIM_KILL);
+    start_corrupt(victim, false);
+    end();
+}
+END_TEST
+
+static void force_recover(struct env *env, void *node)
+{
+    (void)env;
+    ck_assert_int_eq(
+        group_force_recover(partition_group(((struct node *)node)->p),
+                            (raft_term_t){100}),
+        ERR_OK);
+}
+
+/* The leader alone stores more batches. The first is then corrupted in its WAL.
+ */
+static void make_hole(void)
+{
+    const char *path = "raft/wal-00000001.log";
+    const struct group *g = partition_group(victim->p);
+    uint64_t index = group_last(g) + 1;
+    void *wal;
+    crash(second, SIM_KILL);
+    crash(third, SIM_KILL);
+    ck_assert(!produce_until(producer.n + IN_FLIGHT, 1));
+    const struct wal_place *place = &entry_table_at(&g->table, index)->place;
+    int64_t size = sim_disk_durable(victim->sim_node, path, &wal);
+    ck_assert_int_gt(size, 0);
+    const char *at = memmem(wal, (size_t)size, place->payload, place->size);
+    ck_assert_ptr_nonnull(at);
+    crash(victim, SIM_KILL);
+    ck_assert(
+        sim_disk_flip(victim->sim_node, path, (uint64_t)(at - (char *)wal), 1));
+    mem_free(wal);
+    start(victim);
+    ck_assert_uint_eq(group_last(partition_group(victim->p)), index - 1);
+}
+
+static void restart_after(struct node *n, uint64_t seconds)
+{
+    sim_run_for(sim, seconds * SIM_S);
+    crash(n, SIM_KILL);
+    start(n);
+}
+
+/* The next leader's no-op fills the hole, and nothing follows it. */
+START_TEST(test_hole__later_entries_are_not_replayed_again)
+{
+    begin(_i);
+    make_hole();
+    start(second);
+    start(third);
+    restart_after(victim, 10);
+    produce_more();
+    check_replicas();
+    end();
+}
+END_TEST
+
+static void drop_tail(struct env *env, void *node)
+{
+    (void)env;
+    ck_assert_uint_gt(
+        proof_drop_tail(partition_group(((struct node *)node)->p)), 0);
+}
+
+START_TEST(test_hole__is_remembered_without_a_checkpoint)
+{
+    world_begin(1);
+    settles_late = true;
+    producer_begin(1000);
+    world_start();
+    choose_roles();
+    make_hole();
+    sim_node_call(victim->sim_node, 0, drop_tail, victim);
+    restart_after(victim, 1);
+    ck_assert(!proof_log_is_intact(&partition_group(victim->p)->proof));
+    start(second);
+    start(third);
+    end();
+}
+END_TEST
+
+START_TEST(test_hole__does_not_block_a_forced_recovery)
+{
+    begin(_i);
+    make_hole();
+    restart_after(victim, 1);
+    sim_node_call(victim->sim_node, 0, force_recover, victim);
+    end();
+}
+END_TEST
+
+START_TEST(test_corrupt_majority__does_not_elect_an_outdated_replica)
+{
+    begin(_i);
+    crash(third, SIM_KILL);
+    produce_more();
+    crash(victim, SIM_KILL);
+    crash(second, SIM_KILL);
+    start_corrupt(victim, _i % 2 == 1);
+    start_corrupt(second, _i % 2 == 1);
+    start(third);
+    ck_assert(!sim_run_while_not(sim, has_leader, NULL, 30 * SIM_S));
+    producer_end();
+    sim_free(sim);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("replica_poll");
+    TCase *c = tcase_create("replica_poll");
+    (void)check_tables;
+    tcase_set_timeout(c, 120);
+    tcase_add_loop_test(c, test_learner__may_have_been_promoted, 0, 6);
+    tcase_add_loop_test(
+        c, test_learner__its_uncommitted_entries_are_not_required, 0, 2);
+    tcase_add_loop_test(
+        c, test_removed_voter__counts_while_the_removal_is_uncommitted, 0, 2);
+    tcase_add_loop_test(c, test_two_voters__elect_the_intact_one, 0, 4);
+    tcase_add_loop_test(
+        c, test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was, 0, 2);
+    tcase_add_loop_test(
+        c, test_corrupt_majority__does_not_elect_an_outdated_replica, 0, 2);
+    tcase_add_test(c, test_hole__later_entries_are_not_replayed_again);
+    tcase_add_test(c, test_hole__is_remembered_without_a_checkpoint);
+    tcase_add_test(c, test_hole__does_not_block_a_forced_recovery);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
