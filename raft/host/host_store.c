@@ -400,8 +400,10 @@ static enum err recover_group(struct raft_host *host, bool checkpoint_lost,
         return ERR_CORRUPT;
     }
     members_follow(g); /* others may have joined since its creation */
-    if (w != NULL && w->lost_index > 0)
+    if (w != NULL && w->lost_index > 0) {
         proof_withhold(g, w->lost_term.v, w->lost_index);
+        proof_note_lost_config(&g->proof, w->lost_config);
+    }
     if (checkpoint_lost || (c != NULL && c->unproven))
         proof_withhold(g, g->term, PROOF_UNKNOWN);
     return ERR_OK;

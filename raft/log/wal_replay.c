@@ -469,6 +469,10 @@ static void group_give(struct replay_group *group,
                                         .entries = group->entries,
                                         .lost_term = {group->lost_term},
                                         .lost_index = group->lost_index};
+    if (group->n_configs > 0 &&
+        group->configs[group->n_configs - 1].index > last) {
+        out->lost_config = group->configs[group->n_configs - 1].index;
+    }
     configs_drop(group, last + 1);
     if (group->n_configs > 0) {
         struct replay_config *newest = &group->configs[group->n_configs - 1];

@@ -116,7 +116,6 @@ enum err group_force_recover(struct group *g, raft_term_t term)
         return ERR_NOT_READY;
     }
     rollback_clear(g); /* the operator accepts the loss */
-    proof_accept_loss(g, term.v);
     config = members_alone(&self, &config_size);
     e.payload = config;
     e.size = config_size;

@@ -556,7 +556,7 @@ static void transfer_settle(struct transfer *t)
     struct group *g = t->g;
     uint64_t truncation = proof_drop_tail(g);
 
-    if (truncation != 0)
+    if (truncation > g->catchup.cut_position)
         g->catchup.cut_position = truncation;
     if (!io_appends_in_flight(&g->io) && entry_table_next(&g->table) > t->index)
         g->catchup.cut_position = group_cut(g, t->index);

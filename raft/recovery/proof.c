@@ -56,11 +56,13 @@ void proof_withhold(struct group *g, uint64_t term, uint64_t index)
 
 uint64_t proof_drop_tail(struct group *g)
 {
-    if (!g->proof.has_tail)
-        return 0;
-    g->proof.has_tail = false;
-    return wal_truncate_lost(g->host->wal, &g->creation.id,
-                             (log_index){group_last(g) + 1});
+    struct group_proof *p = &g->proof;
+
+    if (p->has_tail)
+        p->tail_position = wal_truncate_lost(g->host->wal, &g->creation.id,
+                                             (log_index){group_last(g) + 1});
+    p->has_tail = false;
+    return p->tail_position;
 }
 
 void proof_check(struct group *g)
@@ -74,21 +76,11 @@ void proof_check(struct group *g)
                                     : group_term_at(g, g->durable);
     if (!reaches(term, g->durable, p->term, p->index))
         return;
+    if (proof_drop_tail(g) > g->host->durable)
+        return; /* a checkpoint must not call a log with a hole intact */
     p->state = PROOF_HELD;
     proof_cancel(g);
-    proof_drop_tail(g);
     say(g, "the replica has recovered its log and can lead again");
-}
-
-void proof_accept_loss(struct group *g, uint64_t term)
-{
-    struct group_proof *p = &g->proof;
-
-    if (p->state == PROOF_HELD)
-        return;
-    p->state = PROOF_MISSING;
-    p->term = term;
-    p->index = 0;
 }
 
 void proof_cancel(struct group *g)
@@ -134,8 +126,9 @@ static void poll_done(struct group *g, const struct poll_result *result)
     struct group_proof *p = &g->proof;
     struct log_end end = result->end;
 
-    /* an only voter commits entries that no other replica has */
-    if (!result->conclusive || end.index == 0)
+    /* An only voter commits entries that no other replica has. A configuration
+     * that they lack may have made this replica one. */
+    if (!result->conclusive || end.index == 0 || end.index < p->lost_config)
         return;
     if (p->state == PROOF_MISSING &&
         reaches(end.term, end.index, p->term, p->index))
@@ -225,6 +218,7 @@ void proof_inherit(struct group *g, const struct group *old)
 {
     g->proof.state = old->proof.state;
     g->proof.has_tail = old->proof.has_tail;
+    g->proof.lost_config = old->proof.lost_config;
     g->proof.term = old->proof.term;
     g->proof.index = old->proof.index;
     g->proof.own_term = old->proof.own_term;

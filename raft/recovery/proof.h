@@ -36,6 +36,8 @@ struct group_proof {
     uint64_t term, index;
     uint64_t own_term; /* when the group was found */
     uint64_t again_ms;
+    uint64_t tail_position; /* in the WAL, of the tail's truncation */
+    uint64_t lost_config;   /* the index of a configuration in the tail; or 0 */
     struct rpc_call ask;
     replica_id candidate;      /* asked for a vote since the last poll; or 0 */
     struct replica_poll *poll; /* in progress, or NULL */
@@ -45,6 +47,12 @@ struct group_proof {
 static inline bool proof_log_is_intact(const struct group_proof *proof)
 {
     return proof->state == PROOF_HELD;
+}
+
+static inline void proof_note_lost_config(struct group_proof *proof,
+                                          uint64_t index)
+{
+    proof->lost_config = index;
 }
 
 #define PROOF_UNKNOWN UINT64_MAX
@@ -60,10 +68,8 @@ bool proof_admits(struct group *group, const struct message *message);
 void proof_tick(struct group *group);
 /* Call before the log grows: truncates the WAL's entries after a hole. They are
  * kept until then, because they may be the only copy. Returns the WAL position
- * of the truncation, or 0 if none was needed. */
+ * of the truncation, or 0 if there is none. */
 uint64_t proof_drop_tail(struct group *group);
-/* A forced recovery: any entry of this term makes the log intact. */
-void proof_accept_loss(struct group *group, uint64_t term);
 /* The group is closing: nothing may be called back any more. */
 void proof_cancel(struct group *group);
 /* Answers such a question; the leader's side. */

@@ -34,7 +34,8 @@ def main() -> None:
     try:
         os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
     except PermissionError:
-        parser.error("real-time priority needs root or CAP_SYS_NICE")
+        parser.error("real-time priority needs root or CAP_SYS_NICE, "
+                     "and a cgroup with a real-time budget")
     pauses = watch(seconds)
     print(f"pauses of at least {PAUSE_MIN_S * 1000:.0f} ms: {len(pauses)}")
     if len(pauses) > 1:

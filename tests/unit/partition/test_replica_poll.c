@@ -29,15 +29,20 @@ static void choose_roles(void)
     third = &nodes[(victim->id + 2) % N];
 }
 
-static void begin(int seed)
+static void start_cluster(void)
 {
-    world_begin((uint64_t)seed + 1);
     producer_begin(1000);
     world_start();
     for (int i = 0; i < N; i++) {
         sim_node_call(nodes[i].sim_node, 0, raise_level, &nodes[i]);
     }
     choose_roles();
+}
+
+static void begin(int seed)
+{
+    world_begin((uint64_t)seed + 1);
+    start_cluster();
 }
 
 /* The producer fails the test if an offset is assigned twice. */
@@ -226,27 +231,13 @@ START_TEST(test_corrupt_replica__votes_for_a_log_as_long_as_its_own_was)
 }
 END_TEST
 
-static void force_recover(struct env *env, void *node)
-{
-    (void)env;
-    ck_assert_int_eq(
-        group_force_recover(partition_group(((struct node *)node)->p),
-                            (raft_term_t){100}),
-        ERR_OK);
-}
-
-/* The leader alone stores more batches. The first is then corrupted in its WAL.
- */
-static void make_hole(void)
+/* Restarts the victim with this entry corrupted in its WAL. */
+static void corrupt_entry(uint64_t index)
 {
     const char *path = "raft/wal-00000001.log";
     const struct group *g = partition_group(victim->p);
-    uint64_t index = group_last(g) + 1;
-    void *wal;
-    crash(second, SIM_KILL);
-    crash(third, SIM_KILL);
-    ck_assert(!produce_until(producer.n + IN_FLIGHT, 1));
     const struct wal_place *place = &entry_table_at(&g->table, index)->place;
+    void *wal;
     int64_t size = sim_disk_durable(victim->sim_node, path, &wal);
     ck_assert_int_gt(size, 0);
     const char *at = memmem(wal, (size_t)size, place->payload, place->size);
@@ -257,6 +248,16 @@ static void make_hole(void)
     mem_free(wal);
     start(victim);
     ck_assert_uint_eq(group_last(partition_group(victim->p)), index - 1);
+}
+
+/* The leader alone stores more batches, and loses the first of them. */
+static void make_hole(void)
+{
+    uint64_t index = group_last(partition_group(victim->p)) + 1;
+    crash(second, SIM_KILL);
+    crash(third, SIM_KILL);
+    ck_assert(!produce_until(producer.n + IN_FLIGHT, 1));
+    corrupt_entry(index);
 }
 
 static void restart_after(struct node *n, uint64_t seconds)
@@ -304,13 +305,31 @@ START_TEST(test_hole__is_remembered_without_a_checkpoint)
 }
 END_TEST
 
-START_TEST(test_hole__does_not_block_a_forced_recovery)
+static void remove_second(struct env *env, void *arg)
 {
-    begin(_i);
-    make_hole();
-    restart_after(victim, 1);
-    sim_node_call(victim->sim_node, 0, force_recover, victim);
-    end();
+    struct raft_member only = member(victim, MEMBER_VOTER);
+    (void)env, (void)arg;
+    ck_assert_int_eq(member_change_append(partition_group(victim->p), &only, 1),
+                     ERR_OK);
+}
+
+START_TEST(test_hole__may_hide_that_the_replica_was_the_only_voter)
+{
+    world_begin(1);
+    settles_late = true;
+    start_cluster();
+    crash(third, SIM_KILL);
+    make_third(REMOVED);
+    produce_more();
+    uint64_t index = group_last(partition_group(victim->p));
+    sim_net_cut_both(sim, victim->sim_node, second->sim_node);
+    sim_node_call(victim->sim_node, 0, remove_second, NULL);
+    produce_more();
+    corrupt_entry(index);
+    sim_net_heal_all(sim);
+    ck_assert(!sim_run_while_not(sim, has_leader, NULL, 30 * SIM_S));
+    producer_end();
+    sim_free(sim);
 }
 END_TEST
 
@@ -348,7 +367,7 @@ int main(void)
         c, test_corrupt_majority__does_not_elect_an_outdated_replica, 0, 2);
     tcase_add_test(c, test_hole__later_entries_are_not_replayed_again);
     tcase_add_test(c, test_hole__is_remembered_without_a_checkpoint);
-    tcase_add_test(c, test_hole__does_not_block_a_forced_recovery);
+    tcase_add_test(c, test_hole__may_hide_that_the_replica_was_the_only_voter);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
