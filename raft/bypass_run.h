@@ -16,6 +16,7 @@ struct bypass_piece {
     const uint8_t *data;
     uint32_t size;
     struct log_chunk *chunk; /* the run holds a reference; may be NULL */
+    uint32_t crc;            /* CRC-32C of the piece; 0: not known */
 };
 
 struct bypass_run {
@@ -32,8 +33,9 @@ struct bypass_run {
     uint64_t from, to;
     struct bypass_piece *pieces; /* the run's bytes; the WAL frees the array */
     uint32_t n_pieces;
-    uint64_t allocate_to; /* first extend the file to this size; 0: do not */
-    bool needs_flush;     /* rejected, because a flush must create the file */
+    uint64_t durable_size; /* no crash leaves the file shorter than this */
+    uint64_t allocate_to;  /* first extend the file to this size; 0: do not */
+    bool needs_flush;      /* rejected, because a flush must create the file */
 };
 
 #endif

@@ -312,9 +312,9 @@ void env_file_allocate(struct env_file *file, uint64_t offset, uint64_t size)
 void env_file_op_run(struct env_file_op *op)
 {
     struct iovec iov = {op->data, op->size};
-    op->status = op->size == 0
-                     ? env_file_sync(op->file)
-                     : env_file_pwritev(op->file, &iov, 1, op->offset, false);
+    op->status = op->size == 0 ? env_file_sync(op->file)
+                               : env_file_pwritev(op->file, &iov, 1, op->offset,
+                                                  op->durable);
 }
 
 enum err env_file_batch(struct env *env, struct env_file_op *ops, unsigned n)

@@ -145,15 +145,16 @@ void env_file_evict(struct env_file *file, uint64_t offset, uint64_t size);
 MUST_USE enum err env_file_time(struct env_file *file, int64_t *wall_ms);
 MUST_USE enum err env_file_set_time(struct env_file *file, int64_t wall_ms);
 
-/* A write that is not durable, or an fdatasync if `size` is 0. */
+/* A write, or an fdatasync if `size` is 0. */
 struct env_file_op {
     struct env_file *file;
     void *data;
     uint32_t size;
     uint64_t offset;
+    bool durable;    /* as in env_file_pwritev */
     enum err status; /* the result */
 };
-#define ENV_BATCH_MAX 32
+#define ENV_BATCH_MAX 96
 /* Runs the operations in parallel and in any order, waits for all of them, and
  * returns the first error. Only for works of ENV_POOL_LOG. */
 MUST_USE enum err env_file_batch(struct env *env, struct env_file_op *ops,

@@ -71,12 +71,32 @@ static void ring_complete(struct env_file_op *op, int result)
     }
 }
 
+/* Returns how many operations it has queued. Durable writes are made here
+ * meanwhile: a blocking write ends before a killed process releases its locks,
+ * so it cannot overwrite what the next process writes. */
+static unsigned ring_start(struct io_uring *ring, struct env_file_op *ops,
+                           unsigned n)
+{
+    unsigned n_queued = 0;
+    for (unsigned i = 0; i < n; i++) {
+        if (!ops[i].durable) {
+            ring_prepare(ring, &ops[i]);
+            n_queued++;
+        }
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (ops[i].durable) {
+            (void)io_uring_submit(ring); /* ring_run submits what is left */
+            env_file_op_run(&ops[i]);
+        }
+    }
+    return n_queued;
+}
+
 static void ring_run(struct env *env, struct io_uring *ring,
                      struct env_file_op *ops, unsigned n)
 {
-    for (unsigned i = 0; i < n; i++) {
-        ring_prepare(ring, &ops[i]);
-    }
+    n = ring_start(ring, ops, n);
     while (n > 0) {
         struct io_uring_cqe *cqe;
         int status = io_uring_submit_and_wait(ring, n);

@@ -59,6 +59,11 @@ static bool ranges_add(struct prewritten *w, uint64_t from, uint64_t to)
     return true;
 }
 
+static uint64_t ranges_end(const struct prewritten *w)
+{
+    return w->n_ranges > 0 ? w->ranges[w->n_ranges - 1].to : 0;
+}
+
 static void ranges_cut(struct prewritten *w, uint64_t end)
 {
     while (w->n_ranges > 0 && w->ranges[w->n_ranges - 1].from >= end) {
@@ -123,9 +128,9 @@ static void collect_pieces(const struct partition *p, struct bypass_run *run,
         uint64_t position = position_of(p, e->bytes);
         uint64_t from = most(position, run->from);
         uint64_t to = least(position + e->size, run->to);
-        run->pieces[run->n_pieces++] =
-            (struct bypass_piece){view.payload + (from - position),
-                                  (uint32_t)(to - from), view.chunk};
+        run->pieces[run->n_pieces++] = (struct bypass_piece){
+            view.payload + (from - position), (uint32_t)(to - from), view.chunk,
+            to - from == e->size ? e->crc : 0};
         if (view.chunk != NULL) {
             log_chunk_ref(view.chunk);
         }
@@ -151,6 +156,8 @@ bool bypass_begin(void *sm, struct bypass_run *run)
         transfer_is_receiving(&p->catchup)) {
         return false;
     }
+    run->durable_size =
+        most(flushed->position, ranges_end(&p->bypass.prewritten));
     run->needs_flush =
         flushed->position == 0 || p->log_start.v >= flushed->next.v;
     if (run->needs_flush || !place_entries(p, run) || !choose_start(p, run) ||

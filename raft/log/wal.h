@@ -188,6 +188,9 @@ uint64_t wal_append_summed(struct wal *wal, const struct partition_id *group,
 uint64_t wal_copy_bypassed(struct wal *wal, const struct partition_id *group,
                            log_index index, raft_term_t term,
                            const struct wal_place *place);
+/* Whether a durable flush follows the group's last run. Until then, recovery
+ * would take a change to that run for a torn round. */
+bool wal_runs_are_attested(struct wal *wal, const struct partition_id *group);
 /* Call before a truncation, for each unsettled data entry that ends less than
  * a block before the cut. Logs the entry in full if that block of its segment,
  * which will be rewritten, may hold the only copy of its last bytes. */

@@ -3,12 +3,15 @@
  *
  * A *round* covers several queued flushes. Each Raft group with enough data in
  * it gets one *run*: consecutive whole blocks of its segment. All runs are
- * written in parallel and fsynced together. Then one flush, the *image*,
- * replaces the round's flushes in the WAL file.
+ * written in parallel. Then one flush, the *image*, replaces the round's
+ * flushes in the WAL file. The runs and the image are fsynced together, so a
+ * round waits for one sync.
  *
  * Invariants:
- * - The runs are durable before the image is written. If recovery finds other
- *   bytes in a segment, they were truncated, deleted or corrupted later.
+ * - A later flush or a checkpoint proves that a round was durable. If recovery
+ *   then finds other bytes in a segment, they were truncated, deleted or
+ *   corrupted later. Without that proof the round was torn, and is discarded.
+ * - So no run is overwritten or cut before that proof is durable.
  * - A round is one flush on disk, so a crash keeps all of a run's entries or
  *   none.
  * - A block that holds the only copy of an entry's bytes is not rewritten. A
@@ -33,6 +36,9 @@ struct wal_flush;
  * partial block. That bounds what wal_protect_entry has to log. */
 #define WAL_BYPASS_LARGE ((uint32_t)64 << 10)
 
+/* One batch of file operations has a round's runs and its image. */
+#define WAL_BYPASS_RUNS_MAX (ENV_BATCH_MAX - 1)
+
 /* An entry that may bypass the WAL. */
 struct wal_candidate {
     struct partition_id group;
@@ -41,13 +47,15 @@ struct wal_candidate {
     log_index index;
     raft_term_t term;
     /* In a planned round: */
-    const struct bypass_run *run; /* NULL: the entry is logged in full */
-    uint64_t offset;              /* in the run's file */
+    struct wal_run *run; /* NULL: the entry is logged in full */
+    uint64_t offset;     /* in the run's file */
 };
 
 struct wal_run {
     struct partition_id group;
     struct bypass_run run;
+    uint32_t crc;   /* of its bytes, once they are written */
+    bool described; /* the image has its run check */
     struct wal_run *next;
 };
 
@@ -58,7 +66,10 @@ struct wal_round {
     uint32_t n_entries;
     uint64_t run_bytes_min;
     struct wal_run *runs;
-    uint32_t image_length; /* 0 until the runs are durable */
+    uint32_t n_runs;
+    bool runs_first; /* they are fsynced before the image, and need no check */
+    uint32_t image_length; /* 0 until the runs are written */
+    uint32_t image_crc;
     /* The space that the image saves stays unused. That bounds the payload to
      * which one file refers, and so the memory that recovery can need. */
     bool leaves_gap;
@@ -109,15 +120,25 @@ void wal_bypass_cancel(struct wal *wal);
 void wal_bypass_retire(struct wal *wal, uint64_t position);
 void wal_bypass_free(struct wal_bypass *bypass);
 
-/* ---- writing, on the WAL's thread (wal_bypass_write.c) ------------------- */
-/* Makes the runs durable. Returns the image, and adapts the first flush's
- * header to it. After an error the flushes must be written in full. */
-MUST_USE enum err wal_bypass_write(struct wal *wal,
-                                   const struct wal_flush *first,
-                                   struct wal_flush_header *header,
-                                   struct iovec *image);
+/* ---- writing, on the WAL's thread (bypass/write.c) ----------------------- */
+struct wal_round_result {
+    enum err runs;  /* after an error, the flushes must be written in full */
+    enum err image; /* ERR_OK also if it was not written */
+    uint32_t crc;   /* of the image */
+};
+/* Makes the planned round durable. `header` is that of its first flush. */
+struct wal_round_result wal_bypass_write(struct wal *wal,
+                                         const struct wal_flush *first,
+                                         struct wal_flush_header header);
 
-/* ---- recovery (wal_bypass_replay.c) -------------------------------------- */
+/* ---- recovery (bypass/replay.c, bypass/last_round.c) --------------------- */
+/* The path of the reference's file. False: it is too long. */
+bool wal_bypass_path(const struct wal *wal, const struct wal_reference *r,
+                     char path[LIMIT_PATH]);
+/* Makes the runs of the last valid flush durable. *torn: one is incomplete. */
+MUST_USE enum err wal_bypass_recover_last(struct wal *wal,
+                                          const struct wal_flush_header *header,
+                                          const uint8_t *flush, bool *torn);
 /* Replays an intact frame, reading a bypassed payload from its segment. */
 MUST_USE enum err wal_bypass_replay(struct replay *replay,
                                     struct wal_file *file,

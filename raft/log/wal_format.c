@@ -156,11 +156,28 @@ void wal_reference_encode(const struct wal_reference *r, uint8_t *out)
     le_put16(out + 16, r->path_bytes);
     le_put16(out + 18, r->head_bytes);
     le_put16(out + 20, r->tail_bytes);
-    le_put16(out + 22, 0);
+    le_put16(out + 22, r->has_run);
     out += WAL_REFERENCE_HEADER;
     memcpy(out, r->path, r->path_bytes);
     memcpy(out + r->path_bytes, r->head, r->head_bytes);
     memcpy(out + r->path_bytes + r->head_bytes, r->tail, r->tail_bytes);
+    if (r->has_run) {
+        out += r->path_bytes + r->head_bytes + r->tail_bytes;
+        le_put64(out, r->run.from);
+        le_put64(out + 8, r->run.to);
+        le_put64(out + 16, r->run.durable_size);
+        le_put32(out + 24, r->run.crc);
+    }
+}
+
+static bool run_check_decode(const uint8_t *data, struct wal_run_check *out)
+{
+    *out = (struct wal_run_check){.from = le_get64(data),
+                                  .to = le_get64(data + 8),
+                                  .durable_size = le_get64(data + 16),
+                                  .crc = le_get32(data + 24)};
+    return out->from < out->to && out->from % WAL_BLOCK == 0 &&
+           out->to % WAL_BLOCK == 0;
 }
 
 bool wal_reference_decode(const uint8_t *data, uint32_t size,
@@ -174,7 +191,8 @@ bool wal_reference_decode(const uint8_t *data, uint32_t size,
                                   .offset = le_get64(data + 8),
                                   .path_bytes = le_get16(data + 16),
                                   .head_bytes = le_get16(data + 18),
-                                  .tail_bytes = le_get16(data + 20)};
+                                  .tail_bytes = le_get16(data + 20),
+                                  .has_run = le_get16(data + 22) == 1};
     if (size != wal_reference_bytes(out) || out->size > LIMIT_ENTRY_BYTES ||
         out->size < (uint32_t)out->head_bytes + out->tail_bytes) {
         return false;
@@ -182,7 +200,8 @@ bool wal_reference_decode(const uint8_t *data, uint32_t size,
     out->path = (const char *)data + WAL_REFERENCE_HEADER;
     out->head = data + WAL_REFERENCE_HEADER + out->path_bytes;
     out->tail = out->head + out->head_bytes;
-    return true;
+    return !out->has_run ||
+           run_check_decode(out->tail + out->tail_bytes, &out->run);
 }
 
 uint32_t wal_create_encode(const struct group_creation *creation,

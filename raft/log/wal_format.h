@@ -49,10 +49,17 @@
  *   16  u16  bytes of the file's path, from the log's parent directory on
  *   18  u16  bytes at the start of the payload that are not in the file
  *   20  u16  bytes at its end that are not in the file
- *   22  u16  zero
- *   24       the path, then those bytes
+ *   22  u16  1 if a run check follows, else zero
+ *   24       the path, then those bytes, then the run check
  * Before LEVEL_WRITE_ONCE, they are exactly the bytes that share a block of the
- * file with another entry.
+ * file with another entry, and there are no run checks.
+ *
+ * If a run of such entries was fsynced together with this flush, not before it,
+ * its first frame has a *run check*:
+ *    0  u64  where the run begins in the file, at a block boundary
+ *    8  u64  where it ends, at a block boundary
+ *   16  u64  a size that the file durably had before
+ *   24  u32  CRC-32C of the run
  *
  * A position is never used twice: after a restart, positions go on at the next
  * multiple of 2^32, so a frame of a discarded flush is never mistaken.
@@ -205,17 +212,24 @@ bool wal_create_decode(const uint8_t *data, uint32_t size,
 
 /* The payload of a WAL_FRAME_BYPASS. */
 #define WAL_REFERENCE_HEADER 24
+#define WAL_RUN_CHECK_BYTES 28u
+struct wal_run_check {
+    uint64_t from, to, durable_size;
+    uint32_t crc;
+};
 struct wal_reference {
     uint32_t size, crc; /* of the entry's payload */
     uint64_t offset;
     uint16_t path_bytes, head_bytes, tail_bytes;
     const char *path; /* not terminated */
     const uint8_t *head, *tail;
+    bool has_run;
+    struct wal_run_check run;
 };
 static inline uint32_t wal_reference_bytes(const struct wal_reference *r)
 {
     return (uint32_t)WAL_REFERENCE_HEADER + r->path_bytes + r->head_bytes +
-           r->tail_bytes;
+           r->tail_bytes + (r->has_run ? WAL_RUN_CHECK_BYTES : 0);
 }
 void wal_reference_encode(const struct wal_reference *r, uint8_t *out);
 bool wal_reference_decode(const uint8_t *data, uint32_t size,

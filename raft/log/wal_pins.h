@@ -16,7 +16,8 @@ struct wal_file;
 struct wal_group {
     struct partition_id id;
     log_index settled;
-    log_index bypassed; /* no later entry has bypassed the WAL */
+    log_index bypassed;         /* no later entry has bypassed the WAL */
+    uint64_t bypassed_position; /* in the WAL, of the newest one that has */
     /* Where its pin is in the newest chunk and file it wrote to. */
     uint64_t chunk_id, file_generation;
     uint32_t chunk_slot, file_slot;
@@ -28,8 +29,10 @@ struct wal_group {
     UT_hash_handle hh;
 };
 
-static inline void wal_group_bypassed(struct wal_group *group, log_index index)
+static inline void wal_group_bypassed(struct wal_group *group, log_index index,
+                                      uint64_t position)
 {
+    group->bypassed_position = position;
     if (index.v > group->bypassed.v) {
         group->bypassed = index;
     }

@@ -6,7 +6,8 @@
  *      the newest file says how far back recovery must go.
  *   3. From there on, file by file, each flush must name the one before it.
  *   4. What follows the last valid flush is torn only if no valid flush lies
- *      behind it. */
+ *      behind it.
+ *   5. The last valid flush is torn too if it refers to torn runs. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -44,7 +45,8 @@ struct recover {
     struct wal *wal;
     struct reader reader;
     struct replay replay;
-    struct last_flush last;
+    struct last_flush last, before_last;
+    uint64_t torn_position; /* of a valid flush with torn runs; or 0 */
     uint32_t n_names;
     bool meta_found;
     bool meta_lost; /* it is there and cannot be read */
@@ -353,6 +355,9 @@ static enum err walk_file(struct recover *r, struct wal_file *before,
             gap = true;
             continue;
         }
+        if (r->torn_position != 0 && header.position == r->torn_position) {
+            break;
+        }
         why = chain_fault(&r->last, &header);
         if (why != NULL && at == 0 && follows_damage(&r->last, &header)) {
             e = salvage_end(r, before, &header, replay);
@@ -379,6 +384,7 @@ static enum err walk_file(struct recover *r, struct wal_file *before,
             }
         }
         at += (uint64_t)header.length + header.free;
+        r->before_last = r->last;
         r->last = (struct last_flush){true, header, at};
     }
     return ERR_OK;
@@ -661,15 +667,46 @@ static enum err check_expected(struct recover *r)
 }
 
 /* ---- the chain ----------------------------------------------------------- */
+/* Discards the last flush if its runs are torn; the attestation overwrites it.
+ * After corruption it is kept, so that replay reports what is missing. */
+static enum err check_last_round(struct recover *r, struct wal_file *file)
+{
+    const struct wal_expect *expect = &r->wal->options.expect;
+    const struct wal_flush_header *last = &r->last.header;
+    uint64_t at = r->last.end - last->free - last->length;
+    const uint8_t *data;
+    bool torn = false;
+    if (last->position <= expect->position) {
+        return ERR_OK;
+    }
+    enum err e = read_at(r, file, at, last->length, &data);
+    if (e == ERR_OK) {
+        e = wal_bypass_recover_last(r->wal, last, data, &torn);
+    }
+    bool follows = r->before_last.any && r->before_last.end == at;
+    if (e == ERR_OK && torn && follows && !expect->lost) {
+        log_info("wal",
+                 "WAL recovery discards the last write, because its batches "
+                 "are incomplete in their segments position=%llu dir=%s",
+                 (unsigned long long)last->position, LOG_VALUE(r->wal->dir));
+        r->torn_position = last->position;
+        r->last = r->before_last;
+    }
+    return e;
+}
+
 /* The files recovery needs: v[*from] .. v[n - 1]. */
 static enum err find_oldest(struct recover *r, struct wal_file **v, uint32_t n,
                             uint32_t *from)
 {
     enum err e = walk_file(r, NULL, v[n - 1], false);
+    if (e == ERR_OK) {
+        ASSERT(r->last.any);
+        e = check_last_round(r, v[n - 1]);
+    }
     if (e != ERR_OK) {
         return e;
     }
-    ASSERT(r->last.any);
     uint64_t oldest = r->last.header.oldest;
     e = check_expected(r);
     for (*from = 0; *from < n && v[*from]->generation < oldest;) {

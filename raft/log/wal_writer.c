@@ -178,20 +178,16 @@ static enum err flush_write(const struct wal_flush *flush)
                             true);
 }
 
-/* Writes the planned round. False: its runs could not be written. */
+/* Writes the planned round. False: only its runs failed. */
 static bool round_write(struct wal *wal, const struct wal_flush *first)
 {
     struct wal_writer *w = &wal->writer;
-    struct wal_flush_header header = w->work_header;
-    struct iovec image;
-    w->work_bypass_status = wal_bypass_write(wal, first, &header, &image);
-    if (w->work_bypass_status != ERR_OK) {
-        return false;
-    }
-    w->work_crc = wal_flush_seal(image.iov_base, &header);
-    w->work_status = env_file_pwritev(first->file->file, &image, 1,
-                                      first->file_offset, true);
-    return true;
+    struct wal_round_result result =
+        wal_bypass_write(wal, first, w->work_header);
+    w->work_bypass_status = result.runs;
+    w->work_status = result.image;
+    w->work_crc = result.crc;
+    return result.runs == ERR_OK || result.image != ERR_OK;
 }
 
 static void flush_run(struct env_work *work)

@@ -61,6 +61,12 @@ static inline uint64_t wal_writer_position(const struct wal_writer *w)
     return w->next_position - 1;
 }
 
+/* The position at which the last durable flush starts. */
+static inline uint64_t wal_writer_last_flush(const struct wal_writer *w)
+{
+    return w->prev_position;
+}
+
 /* NULL if no flush is open. */
 static inline struct wal_flush *wal_writer_open_flush(
     const struct wal_writer *w)

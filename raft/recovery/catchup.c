@@ -566,9 +566,8 @@ static void transfer_settle(struct transfer *t)
 
 /* The transfer overwrites the segment beyond its settled end, so entries that
  * bypassed the WAL are logged in full first. False until that is durable. If
- * the WAL has no space, a crash makes the replica non-voting until it has
- * caught up.
- */
+ * the WAL has no space, the replica cannot lead after a crash until it has
+ * caught up. */
 static bool log_is_independent(struct transfer *t)
 {
     struct group *g = t->g;
@@ -582,7 +581,9 @@ static bool log_is_independent(struct transfer *t)
                               (raft_term_t){slot->term}, &slot->place) > 0)
             t->copied_position = wal_position(g->host->wal);
     }
-    return t->copied_position <= g->host->durable;
+    return t->copied_position <= g->host->durable &&
+           (g->host->wal == NULL ||
+            wal_runs_are_attested(g->host->wal, &g->creation.id));
 }
 
 static void manifest_arrived(struct transfer *t, const uint8_t *body,

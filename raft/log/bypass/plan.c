@@ -15,6 +15,9 @@
  * off. */
 #define ROUND_GROUPS_FEW 32
 #define RUN_BYTES_ALWAYS ((uint64_t)128 << 10)
+/* With an entry of this size, a second sync costs little. It lets recovery
+ * distinguish corruption of the last round's runs from a torn write. */
+#define RUNS_FIRST_ENTRY_BYTES ((uint32_t)128 << 10)
 
 size_t wal_bypass_root_bytes(const struct wal *wal)
 {
@@ -111,6 +114,13 @@ uint64_t wal_copy_bypassed(struct wal *wal, const struct partition_id *group,
     return wal_position(wal);
 }
 
+bool wal_runs_are_attested(struct wal *wal, const struct partition_id *group)
+{
+    const struct wal_group *known = wal_group_find(wal, group);
+    return known == NULL ||
+           known->bypassed_position < wal_writer_last_flush(&wal->writer);
+}
+
 /* ---- runs ---------------------------------------------------------------- */
 static void run_free(struct wal_run *r)
 {
@@ -141,6 +151,7 @@ static bool owner_places(struct wal *wal, struct wal_run *r)
 /* Requests a run for the `n` entries of one Raft group. */
 static void run_add(struct wal *wal, struct wal_candidate *entries, uint32_t n)
 {
+    struct wal_round *round = &wal->bypass.round;
     struct wal_run *r = mem_zalloc(sizeof *r);
     r->group = entries[0].group;
     r->run.entries = mem_zalloc(n * sizeof *r->run.entries);
@@ -154,12 +165,15 @@ static void run_add(struct wal *wal, struct wal_candidate *entries, uint32_t n)
         return;
     }
     for (uint32_t k = 0; k < n; k++) {
-        entries[k].run = &r->run;
+        entries[k].run = r;
+        round->runs_first |= entries[k].size >= RUNS_FIRST_ENTRY_BYTES;
         entries[k].offset = r->run.entries[k].offset;
     }
-    wal_group_bypassed(wal_group_get(wal, &r->group), entries[n - 1].index);
-    r->next = wal->bypass.round.runs;
-    wal->bypass.round.runs = r;
+    wal_group_bypassed(wal_group_get(wal, &r->group), entries[n - 1].index,
+                       entries[n - 1].position);
+    r->next = round->runs;
+    round->runs = r;
+    round->n_runs++;
 }
 
 /* ---- rounds -------------------------------------------------------------- */
@@ -260,7 +274,7 @@ static void round_add_runs(struct wal *wal)
     for (uint32_t at = 0; at < round->n_entries;) {
         uint64_t bytes;
         uint32_t n = group_at(wal, at, &bytes);
-        if (bytes > 0) {
+        if (bytes > 0 && round->n_runs < WAL_BYPASS_RUNS_MAX) {
             run_add(wal, &round->entries[at], n);
         }
         at += n;
@@ -285,6 +299,8 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
         }
         round->leaves_gap =
             first->file->reclaimed >= wal->options.buffer_bytes_max;
+        /* Recovery would not overwrite a torn image that starts a file. */
+        round->runs_first = first->file_offset == 0;
         round_add_runs(wal);
     }
     if (round->runs == NULL) {

@@ -28,8 +28,8 @@ static enum err payload_read(struct env *env, const char *path,
     return err_is_shortage(status) ? status : ERR_CORRUPT;
 }
 
-static bool path_of(const struct wal *wal, const struct wal_reference *r,
-                    char path[LIMIT_PATH])
+bool wal_bypass_path(const struct wal *wal, const struct wal_reference *r,
+                     char path[LIMIT_PATH])
 {
     return snprintf(path, LIMIT_PATH, "%.*s%.*s",
                     (int)wal_bypass_root_bytes(wal), wal->dir,
@@ -51,7 +51,7 @@ enum err wal_bypass_replay(struct replay *replay, struct wal_file *file,
     }
     whole.type = WAL_FRAME_ENTRY;
     if (!wal_reference_decode(frame->payload, frame->size, &entry) ||
-        !path_of(replay->wal, &entry, path)) {
+        !wal_bypass_path(replay->wal, &entry, path)) {
         snprintf(replay->why, sizeof replay->why,
                  "a malformed reference to an entry that bypassed the WAL");
         return ERR_CORRUPT;
@@ -66,7 +66,7 @@ enum err wal_bypass_replay(struct replay *replay, struct wal_file *file,
         wal_frame_write(data, &whole, file->generation, position);
         e = replay_frame(replay, file, &whole, data, position);
         wal_group_bypassed(wal_group_get(replay->wal, &frame->group),
-                           (log_index){frame->index});
+                           (log_index){frame->index}, position);
     } else if (e == ERR_CORRUPT) {
         /* Truncated since then, deleted with its group, or damaged. */
         log_info("wal",

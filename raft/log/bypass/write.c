@@ -1,4 +1,4 @@
-/* Writes the runs of a planned round and builds its image (wal_bypass.h). Runs
+/* Writes the runs of a planned round and its image (wal_bypass.h). Runs
  * on the WAL's thread. */
 #include "base/assert.h"
 #include "base/crc32c.h"
@@ -8,13 +8,15 @@
 #define STAGE_BYTES ((uint32_t)MEM_HUGE_PAGE)
 
 /* ---- the runs ------------------------------------------------------------ */
-/* Up to ENV_BATCH_MAX runs whose files are open. Direct I/O needs aligned
+/* The runs whose files are open. Direct I/O needs aligned
  * memory, so their bytes pass through the stage. */
 struct batch {
     struct env *env;
     uint8_t *stage;
     uint32_t staged;
-    struct env_file_op writes[ENV_BATCH_MAX], syncs[ENV_BATCH_MAX];
+    struct env_file_op writes[WAL_BYPASS_RUNS_MAX];
+    /* the image's write, and then an fsync for each file */
+    struct env_file_op syncs[1 + WAL_BYPASS_RUNS_MAX];
     unsigned n_writes, n_files;
 };
 
@@ -59,7 +61,7 @@ static enum err batch_add(struct batch *b, const struct bypass_run *run)
     if (e != ERR_OK) {
         return e;
     }
-    b->syncs[b->n_files++] = (struct env_file_op){.file = file};
+    b->syncs[++b->n_files] = (struct env_file_op){.file = file};
     if (run->allocate_to > 0) {
         env_file_allocate(file, run->from, run->allocate_to - run->from);
     }
@@ -71,25 +73,36 @@ static enum err batch_add(struct batch *b, const struct bypass_run *run)
     return e;
 }
 
-/* Makes one batch of runs durable, and advances *next. The fsyncs start
- * together, so that the kernel merges their journal commits and cache flushes.
- */
-static enum err runs_write(struct wal *wal, const struct wal_run **next)
+static uint32_t run_crc(const struct bypass_run *run)
 {
-    struct batch b = {.env = wal->env, .stage = wal->bypass.stage};
+    uint32_t crc = 0;
+    for (uint32_t k = 0; k < run->n_pieces; k++) {
+        const struct bypass_piece *piece = &run->pieces[k];
+        crc = piece->crc != 0 && piece->size >= CRC32C_JOIN_MIN
+                  ? crc32c_join(crc, piece->crc, piece->size)
+                  : crc32c(crc, piece->data, piece->size);
+    }
+    return crc;
+}
+
+static enum err runs_write(struct batch *b, const struct wal_round *round)
+{
     enum err e = ERR_OK;
-    while (*next != NULL && b.n_files < ENV_BATCH_MAX && e == ERR_OK) {
-        e = batch_add(&b, &(*next)->run);
-        *next = (*next)->next;
+    for (struct wal_run *r = round->runs; r != NULL && e == ERR_OK;
+         r = r->next) {
+        e = batch_add(b, &r->run);
+        r->crc = round->runs_first ? 0 : run_crc(&r->run);
     }
-    if (e == ERR_OK) {
-        e = batch_write(&b);
-    }
-    if (e == ERR_OK) {
-        e = env_file_batch(b.env, b.syncs, b.n_files);
-    }
-    for (unsigned k = 0; k < b.n_files; k++) {
-        env_file_close(b.syncs[k].file);
+    return e == ERR_OK ? batch_write(b) : e;
+}
+
+/* Returns the first error of the fsyncs. */
+static enum err batch_close(struct batch *b)
+{
+    enum err e = ERR_OK;
+    for (unsigned k = 1; k <= b->n_files; k++) {
+        e = e == ERR_OK ? b->syncs[k].status : e;
+        env_file_close(b->syncs[k].file);
     }
     return e;
 }
@@ -106,29 +119,34 @@ static void stage_prepare(struct wal_bypass *b)
 }
 
 /* ---- the image ----------------------------------------------------------- */
-/* Sets the sizes, offset and path of the entry's reference. False: the entry is
- * logged in full. */
+/* Sets the entry's reference, except for its bytes and their checksum. False:
+ * the entry is logged in full. */
 static bool reference_of(const struct wal *wal, const struct wal_candidate *e,
                          struct wal_reference *out)
 {
     if (e->run == NULL) {
         return false;
     }
+    const struct bypass_run *run = &e->run->run;
     uint64_t end = e->offset + e->size;
-    uint64_t from = e->offset > e->run->from ? e->offset : e->run->from;
+    uint64_t from = e->offset > run->from ? e->offset : run->from;
     uint64_t to = e->size >= WAL_BYPASS_LARGE ? end - end % WAL_BLOCK
-                                              : wal_min(end, e->run->to);
-    const char *path = e->run->path + wal_bypass_root_bytes(wal);
+                                              : wal_min(end, run->to);
+    const char *path = run->path + wal_bypass_root_bytes(wal);
     ASSERT(from - e->offset < WAL_BLOCK && end - to < WAL_BLOCK);
-    *out = (struct wal_reference){.size = e->size,
-                                  .offset = e->offset,
-                                  .path = path,
-                                  .path_bytes = (uint16_t)strlen(path),
-                                  .head_bytes = (uint16_t)(from - e->offset),
-                                  .tail_bytes = (uint16_t)(end - to)};
+    *out = (struct wal_reference){
+        .size = e->size,
+        .offset = e->offset,
+        .path = path,
+        .path_bytes = (uint16_t)strlen(path),
+        .head_bytes = (uint16_t)(from - e->offset),
+        .tail_bytes = (uint16_t)(end - to),
+        .has_run = !wal->bypass.round.runs_first && !e->run->described,
+        .run = {run->from, run->to, run->durable_size, e->run->crc}};
     return wal_reference_bytes(out) < e->size;
 }
 
+/* An upper bound, because no run is described yet. */
 static void image_reserve(struct wal *wal)
 {
     struct wal_bypass *b = &wal->bypass;
@@ -175,6 +193,7 @@ static uint8_t *image_add(const struct wal *wal, const struct wal_flush *flush,
         bool listed = *next < round->n_entries &&
                       round->entries[*next].position == position;
         if (listed && reference_of(wal, &round->entries[*next], &r)) {
+            round->entries[*next].run->described = true;
             frame_replace(&frame, &r, to + WAL_FRAME_HEADER);
             wal_frame_write(to, &frame, flush->file->generation, position);
         } else {
@@ -206,23 +225,53 @@ static void image_build(struct wal *wal, const struct wal_flush *flush)
     memset(end, 0, b->round.image_length - used);
 }
 
-enum err wal_bypass_write(struct wal *wal, const struct wal_flush *first,
-                          struct wal_flush_header *header, struct iovec *image)
+/* Returns the image's write. */
+static struct env_file_op image_seal(struct wal_bypass *b,
+                                     const struct wal_flush *first,
+                                     struct wal_flush_header header)
+{
+    header.n_frames = b->round.n_frames;
+    header.length = b->round.image_length;
+    header.free = wal_bypass_gap_bytes(b);
+    b->round.image_crc = wal_flush_seal(b->image, &header);
+    return (struct env_file_op){.file = first->file->file,
+                                .data = b->image,
+                                .size = b->round.image_length,
+                                .offset = first->file_offset,
+                                .durable = true};
+}
+
+/* ---- the round ----------------------------------------------------------- */
+/* The fsyncs start together, so that the kernel merges their journal commits
+ * and cache flushes. Each operation keeps its own result. */
+static void batch_sync(struct batch *b, bool runs_first)
+{
+    if (!runs_first) {
+        (void)!env_file_batch(b->env, b->syncs, 1 + b->n_files);
+    } else if (env_file_batch(b->env, b->syncs + 1, b->n_files) == ERR_OK) {
+        (void)!env_file_batch(b->env, b->syncs, 1);
+    }
+}
+
+struct wal_round_result wal_bypass_write(struct wal *wal,
+                                         const struct wal_flush *first,
+                                         struct wal_flush_header header)
 {
     struct wal_bypass *b = &wal->bypass;
+    enum err written = ERR_OK;
+    stage_prepare(b);
+    struct batch batch = {.env = wal->env, .stage = b->stage};
     if (b->round.image_length == 0) { /* else only the image's write failed */
-        stage_prepare(b);
-        for (const struct wal_run *next = b->round.runs; next != NULL;) {
-            enum err e = runs_write(wal, &next);
-            if (e != ERR_OK) {
-                return e;
-            }
-        }
+        written = runs_write(&batch, &b->round);
         image_build(wal, first);
     }
-    header->n_frames = b->round.n_frames;
-    header->length = b->round.image_length;
-    header->free = wal_bypass_gap_bytes(b);
-    *image = (struct iovec){b->image, b->round.image_length};
-    return ERR_OK;
+    if (written == ERR_OK) {
+        batch.syncs[0] = image_seal(b, first, header);
+        batch_sync(&batch, b->round.runs_first);
+    }
+    enum err synced = batch_close(&batch);
+    return (struct wal_round_result){
+        .runs = written == ERR_OK ? synced : written,
+        .image = batch.syncs[0].status,
+        .crc = b->round.image_crc};
 }

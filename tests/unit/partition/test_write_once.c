@@ -297,6 +297,133 @@ START_TEST(test_write_once__corruption_is_repaired)
 }
 END_TEST
 
+/* ---- one sync for the runs and the WAL ----------------------------------- */
+/* The process is killed or power fails within a round. Power fails again before
+ * anything else fsyncs the segment. */
+START_TEST(test_last_round__crash_within_the_sync)
+{
+    static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_TORN};
+    begin((uint64_t)_i + 1, 10000, 1 << 30);
+    for (int round = 0; round < 20; round++) {
+        struct node *n = leader();
+        send_to(n, 1);
+        sim_run_for(sim, prng_below(sim_prng(sim), SIM_MS));
+        crash(n, how[_i]);
+        ck_assert(restart(n));
+        uint64_t last = group_last(n->p->group);
+        crash(n, SIM_DROP_ALL);
+        ck_assert(restart(n));
+        ck_assert_uint_ge(group_last(n->p->group), last);
+        ck_assert(produce_until(producer.n + 2, 30));
+        sim_run_for(sim, 7 * SIM_S);
+    }
+    end();
+}
+END_TEST
+
+/* A round with one batch, which nothing follows in the WAL. */
+struct last_round {
+    struct node *node;
+    char path[LIMIT_PATH];
+    uint64_t position, index; /* of the batch */
+};
+
+static bool round_has_ended(void *node)
+{
+    return !wal_is_bypassing(((struct node *)node)->host->wal);
+}
+
+static struct last_round write_last_round(size_t value_bytes)
+{
+    begin(1, value_bytes, 1 << 30);
+    struct node *n = leader();
+    struct last_round r = {.node = n,
+                           .position = flush_state(&n->p->flush)->position,
+                           .index = group_last(n->p->group) + 1};
+    segment_path(r.path, n->p->dir, 0, "log");
+    sim_net_cut(sim, n->sim_node, NULL);
+    send_to(n, 1);
+    ck_assert(!round_has_ended(n));
+    ck_assert(sim_run_while_not(sim, round_has_ended, n, SIM_S));
+    return r;
+}
+
+static void heal_and_end(void)
+{
+    sim_net_heal_all(sim);
+    end();
+}
+
+START_TEST(test_last_round__is_kept_unless_a_run_is_torn)
+{
+    struct last_round r = write_last_round(10000);
+    bool torn = _i == 1;
+    crash(r.node, SIM_DROP_ALL);
+    ck_assert(!torn ||
+              sim_disk_zero(r.node->sim_node, r.path, r.position + 5000, 512));
+    for (int starts = 0; starts < 2; starts++) {
+        ck_assert(restart(r.node));
+        ck_assert_uint_eq(group_last(r.node->p->group), r.index - torn);
+        crash(r.node, SIM_DROP_ALL);
+    }
+    ck_assert(restart(r.node));
+    heal_and_end();
+}
+END_TEST
+
+static void delete_segment(struct env *env, void *round)
+{
+    const struct last_round *r = round;
+    ck_assert_int_eq(env_file_unlink(env, r->path), ERR_OK);
+}
+
+static void cut_segment(struct env *env, void *round)
+{
+    const struct last_round *r = round;
+    struct env_file *file;
+    ck_assert_int_eq(env_file_open(env, r->path, ENV_FILE_WRITE, &file),
+                     ERR_OK);
+    ck_assert_int_eq(env_file_truncate(file, r->position - 1), ERR_OK);
+    env_file_close(file);
+}
+
+static void check_loss_is_known(const struct last_round *r)
+{
+    ck_assert(!restart(r->node));
+    ck_assert_uint_ge(r->node->p->group->proof.index, r->index);
+    heal_and_end();
+}
+
+START_TEST(test_last_round__a_lost_segment_is_corruption)
+{
+    struct last_round r = write_last_round(10000);
+    sim_node_call(r.node->sim_node, 0, _i == 0 ? delete_segment : cut_segment,
+                  &r);
+    crash(r.node, SIM_KILL);
+    check_loss_is_known(&r);
+}
+END_TEST
+
+START_TEST(test_last_round__a_large_batch_is_never_torn)
+{
+    struct last_round r = write_last_round(140000);
+    crash(r.node, SIM_DROP_ALL);
+    ck_assert(sim_disk_flip(r.node->sim_node, r.path, r.position + 5000, 1));
+    check_loss_is_known(&r);
+}
+END_TEST
+
+START_TEST(test_last_round__is_attested_by_the_next_write)
+{
+    struct last_round r = write_last_round(10000);
+    ck_assert(!wal_runs_are_attested(r.node->host->wal, &r.node->p->id));
+    sim_run_for(sim, 20 * SIM_MS);
+    ck_assert(wal_runs_are_attested(r.node->host->wal, &r.node->p->id));
+    heal_and_end();
+}
+END_TEST
+
+/* ---- stopping ------------------------------------------------------------ */
 static void on_stopped(void *stopped)
 {
     *(bool *)stopped = true;
@@ -346,6 +473,13 @@ int main(void)
     tcase_add_test(tc, test_write_once__no_space_for_a_run);
     tcase_add_test(tc, test_write_once__corruption_is_repaired);
     tcase_add_test(tc, test_write_once__stop_during_a_run_flushes);
+    tcase_add_loop_test(tc, test_last_round__crash_within_the_sync, 0, 3);
+    tcase_add_loop_test(tc, test_last_round__is_kept_unless_a_run_is_torn, 0,
+                        2);
+    tcase_add_loop_test(tc, test_last_round__a_lost_segment_is_corruption, 0,
+                        2);
+    tcase_add_test(tc, test_last_round__a_large_batch_is_never_torn);
+    tcase_add_test(tc, test_last_round__is_attested_by_the_next_write);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
