@@ -35,10 +35,12 @@
  * grows meanwhile. A move between data directories needs a moment without a
  * flush, and polls at this interval. */
 #define ROUND_IDLE_MS 10
-#define ROUND_GROUPS_MAX 256
+/* The longest additional wait for a backlog of WAL writes. */
+#define ROUND_YIELD_MS 100
+#define ROUND_GROUPS_MAX 128
 /* A checkpoint names all groups: where they are many, so are a round's; but
  * it begins in one turn of the loop, and ends in one. */
-#define ROUND_PART 4
+#define ROUND_PART 8
 #define ROUND_GROUPS_TURN 1500
 /* Up to so many files are synced one by one. */
 #define SYNC_EACH_MAX 16
@@ -1019,6 +1021,17 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
 
 /* ---- when ---------------------------------------------------------------- */
 
+/* With more groups due than a round takes, rounds would follow each other at
+ * once and write little for each. A flush costs several writes whatever its
+ * size, so a saturated disk gains from waiting while the log buffer has room.
+ */
+static bool yields_to_wal(const struct raft_host *host)
+{
+    return host->lists[LIST_DUE].n > ROUND_GROUPS_MAX &&
+           env_now_ms(host->env) < host->flush.lane.next_ms + ROUND_YIELD_MS &&
+           wal_has_backlog(host->wal) && !wal_buffer_is_nearly_full(host->wal);
+}
+
 static void lane_poll(struct raft_host *host, struct raft_disk *disk, bool now)
 {
     const struct settle_lane *lane = lane_of(host, disk);
@@ -1032,7 +1045,7 @@ static bool any_lane_is_free(const struct raft_host *host)
     uint64_t now = env_now_ms(host->env);
     const struct settle_lane *lane = &host->flush.lane;
     bool is_free = lane->round == NULL && now >= lane->next_ms &&
-                   !wal_is_bypassing(host->wal);
+                   !wal_is_bypassing(host->wal) && !yields_to_wal(host);
 
     for (const struct raft_disk *d = host->disks; d != NULL && !is_free;
          d = d->next)
@@ -1044,7 +1057,7 @@ static void lanes_poll(struct raft_host *host, bool now)
 {
     gather_due(host);
     /* A job skips the blocks of runs, so their writes must have succeeded. */
-    if (!wal_is_bypassing(host->wal))
+    if (!wal_is_bypassing(host->wal) && (now || !yields_to_wal(host)))
         lane_poll(host, NULL, now);
     for (struct raft_disk *d = host->disks; d != NULL; d = d->next)
         lane_poll(host, d, now);

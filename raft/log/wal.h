@@ -162,6 +162,8 @@ uint64_t wal_file_bytes(const struct wal *wal);
 /* Bound of the log buffer: what was asked for, or less where files are small.
  */
 uint64_t wal_buffer_bytes_max(const struct wal *wal);
+/* Less than a fifth of that bound is free. */
+bool wal_buffer_is_nearly_full(const struct wal *wal);
 /* Largest payload of one entry. */
 uint32_t wal_entry_bytes_max(const struct wal *wal);
 
@@ -223,6 +225,8 @@ uint64_t wal_progress(const struct wal *wal);
  * space. Reserving is refused (`room` follows), but what is appended without
  * asking gathers in memory: the owner should append nothing. */
 bool wal_waits_for_space(const struct wal *wal);
+/* A full flush is queued behind the one that is being written. */
+bool wal_has_backlog(const struct wal *wal);
 /* Runs are being written to segments. Between two such writes, ops->durable is
  * called while this is false. */
 bool wal_is_bypassing(const struct wal *wal);

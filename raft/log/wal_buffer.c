@@ -122,6 +122,12 @@ bool wal_buffer_has_room(struct wal *wal, uint64_t need)
     return true;
 }
 
+bool wal_buffer_is_nearly_full(const struct wal *wal)
+{
+    return wal->buffer.chunks->bytes_count >
+           wal->options.buffer_bytes_max / 5 * 4;
+}
+
 /* ---- growth -------------------------------------------------------------- */
 /* The first touch of a huge page takes milliseconds on a virtual machine, so a
  * worker touches the next one before the event loop needs it. */

@@ -527,6 +527,11 @@ uint64_t wal_durable_position(const struct wal *wal)
     return wal->writer.durable;
 }
 
+bool wal_has_backlog(const struct wal *wal)
+{
+    return wal->writer.queue != NULL && wal->writer.queue->next != NULL;
+}
+
 bool wal_is_bypassing(const struct wal *wal)
 {
     return wal->writer.in_flight && wal_bypass_flushes(&wal->bypass) > 0;
