@@ -19,7 +19,10 @@
 
 /* Descriptors of a shard besides files of segments: its loop and locks, what
  * works have open for a moment, and connections with other brokers. */
-#define SHARD_DESCRIPTORS 64
+#define SHARD_DESCRIPTORS 32
+/* The WAL bypass gets this fraction of open.files.max in addition. */
+#define BYPASS_FILES_PART 8
+#define BYPASS_FILES_MIN 32
 /* Those of the process. */
 #define PROCESS_DESCRIPTORS 32
 /* At least so many streams are let in, whatever becomes of files. */
@@ -124,13 +127,21 @@ static void memory_fit(const struct machine *m, struct broker_config *c,
 }
 
 /* ---- descriptors --------------------------------------------------------- */
+uint32_t resources_bypass_files(const struct broker_config *c)
+{
+    int64_t n = broker_config_int(c, "open.files.max") / BYPASS_FILES_PART;
+    n = n > BYPASS_FILES_MIN ? n : BYPASS_FILES_MIN;
+    return n < ENV_BATCH_MAX ? (uint32_t)n : ENV_BATCH_MAX;
+}
+
 /* All but those of segments and streams. */
 static uint64_t descriptors_fixed(const struct broker_config *c,
                                   unsigned n_shards)
 {
     uint64_t logs = (uint64_t)(broker_config_int(c, "wal.bytes.max") /
                                broker_config_int(c, "wal.file.bytes"));
-    return PROCESS_DESCRIPTORS + n_shards * (SHARD_DESCRIPTORS + logs);
+    return PROCESS_DESCRIPTORS +
+           n_shards * (SHARD_DESCRIPTORS + resources_bypass_files(c) + logs);
 }
 
 /* Segments get a quarter at most. */

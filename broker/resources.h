@@ -30,5 +30,7 @@ uint64_t resources_streams(const struct machine *m,
 /* Of one address at the peer listener, which refuses nobody for lack of room:
  * connections that have not said who they are. */
 uint32_t resources_strangers(uint64_t descriptors);
+/* How many segments the WAL bypass of a shard may have open at once. */
+uint32_t resources_bypass_files(const struct broker_config *config);
 
 #endif

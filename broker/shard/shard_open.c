@@ -1,6 +1,7 @@
 /* A shard's parts made, on its own thread, and freed. */
 #include "base/assert.h"
 #include "base/mem.h"
+#include "broker/resources.h"
 #include "broker/broker_impl.h"
 #include "metadata/image/topic_history.h"
 #include "broker/share/share_host.h"
@@ -179,6 +180,7 @@ enum err shard_open(struct broker_shard *s)
         .log_buffer_bytes = (uint64_t)broker_config_int(c, "log.buffer.bytes"),
         .wal_file_bytes = (uint64_t)broker_config_int(c, "wal.file.bytes"),
         .bypass_bytes = (uint32_t)broker_config_int(c, "wal.apart.bytes"),
+        .bypass_files_max = resources_bypass_files(c),
         .wal_bytes_max = (uint64_t)broker_config_int(c, "wal.bytes.max"),
         .settle_ms = (uint32_t)broker_config_int(c, "settle.interval.ms"),
         .settle_bytes = (uint32_t)broker_config_int(c, "settle.bytes"),

@@ -759,7 +759,7 @@ static const struct guard_rule rules[] = {
                "lost its vote (clip_end)",
      .after = change_after},
     {.id = GUARD_PROOF,
-     .name = "G14 no vote without proof",
+     .name = "G14 votes after corruption",
      .bugs = "none: corruption",
      .reason = "a replica that lost entries it acknowledged would elect a "
                "leader without them",

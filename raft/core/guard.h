@@ -90,9 +90,10 @@ static inline bool guard_role_is_flipped(const struct group_guard *guard)
     return guard->voter.id != 0;
 }
 
-static inline bool guard_delays_promotion(const struct group_guard *guard)
+/* The voter that libraft still has as a learner (G13); or 0. */
+static inline replica_id guard_delayed_voter(const struct group_guard *guard)
 {
-    return guard->promoted != 0;
+    return guard->promoted;
 }
 
 /* The leader has appended `next`, and libraft is about to use it. */

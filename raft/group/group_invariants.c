@@ -106,7 +106,7 @@ static void check_whole(const struct group *g)
 
     group_config_at(g, UINT64_MAX, &newest);
     ASSERT(g->members.index == newest.index && g->members.term == newest.term);
-    ASSERT(members_are_in_core(g) || guard_delays_promotion(&g->guard));
+    ASSERT(members_are_in_core(g, guard_delayed_voter(&g->guard)));
     check_peers(g);
     check_window(g);
     receiver_check_queue(g);

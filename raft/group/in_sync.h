@@ -2,7 +2,7 @@
  * from when it reaches the high watermark until it has not been at the end
  * of the log for replica.lag.time.max.ms, or its broker is down. Each
  * replica must reach the high watermark again under a new leader. A replica
- * that is non-voting after corruption (proof.h) is never in sync: an
+ * that has lost entries to corruption (proof.h) is never in sync: an
  * operator who sees a full ISR may stop a broker, and then its vote is
  * needed.
  *

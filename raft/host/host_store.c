@@ -58,6 +58,14 @@ static void protect_last_block(const struct group *g, uint64_t first)
     }
 }
 
+uint64_t host_store_truncate_lost(const struct group *g)
+{
+    log_index hole = {group_last(g) + 1};
+
+    protect_last_block(g, hole.v);
+    return wal_truncate_lost(g->host->wal, &g->creation.id, hole);
+}
+
 static uint64_t log_append_truncate(void *arg, const struct partition_id *group,
                                     log_index first)
 {
@@ -447,6 +455,7 @@ static enum err open_log(struct raft_host *host, struct recovery *r)
         .space = host->options.space,
         .buffer_bytes_max = host->options.log_buffer_bytes,
         .bypass_bytes = host->options.bypass_bytes,
+        .bypass_files_max = host->options.bypass_files_max,
     };
     enum err e = checkpoint_load(host->env, host->dir, &r->checkpoint);
 

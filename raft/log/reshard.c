@@ -235,7 +235,7 @@ static enum err move_logged(struct reshard *job, const struct source *from,
         m->state.settled.v = 1;
         m->state.settled_term.v = 1;
     }
-    /* Part of its log is lost: it must not vote in its new place either. */
+    /* Part of its log is lost: it must not lead in its new place either. */
     m->state.unproven = m->state.unproven || w->lost_index > 0;
     if (w->term.v >= m->state.term.v) {
         m->state.term = w->term;

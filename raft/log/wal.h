@@ -35,6 +35,8 @@ struct wal_options {
     /* A Raft group bypasses the WAL when it has this many bytes to write at
      * once; at least two blocks. 0: never. */
     uint32_t bypass_bytes;
+    /* Segments that the bypass may have open at once; 0: no such limit. */
+    uint32_t bypass_files_max;
     /* What the newest readable checkpoint says of this log; all zero when
      * there is none. A log that does not fit it is ERR_CORRUPT. */
     struct wal_expect {

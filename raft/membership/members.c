@@ -239,7 +239,7 @@ void members_configuration(const struct raft_member *list, int n,
     }
 }
 
-bool members_are_in_core(const struct group *g)
+bool members_are_in_core(const struct group *g, replica_id any_role)
 {
     const struct raft_configuration *c = &g->raft.configuration;
 
@@ -247,7 +247,8 @@ bool members_are_in_core(const struct group *g)
         return false;
     for (unsigned i = 0; i < c->n; i++)
         if (c->servers[i].id != g->members.list[i].id ||
-            c->servers[i].role != (int)g->members.list[i].role)
+            (c->servers[i].role != (int)g->members.list[i].role &&
+             c->servers[i].id != any_role))
             return false;
     return true;
 }
@@ -257,7 +258,7 @@ void members_to_core(struct group *g)
     struct raft *r = &g->raft;
 
     ASSERT(r->state == RAFT_FOLLOWER && !guard_role_is_flipped(&g->guard));
-    if (members_are_in_core(g))
+    if (members_are_in_core(g, 0))
         return;
     raft_configuration_close(&r->configuration);
     members_configuration(g->members.list, g->members.n, &r->configuration);

@@ -68,8 +68,8 @@ bool members_is_nobody(const uint8_t *data, size_t size);
 void members_follow(struct group *group);
 void members_free(struct group *group);
 /* Has the core the same list? Where it has not, it gets this one, unless the
- * group leads or campaigns. */
-bool members_are_in_core(const struct group *group);
+ * group leads or campaigns. The role of `any_role` (or 0) is not compared. */
+bool members_are_in_core(const struct group *group, replica_id any_role);
 void members_to_core(struct group *group);
 /* What is known of another replica when this one begins to lead. */
 struct group_peer;

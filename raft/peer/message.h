@@ -35,7 +35,7 @@ enum message_flag {
     MESSAGE_GRANTED = 4,  /* vote result */
     MESSAGE_QUIET = 8,    /* append: success needs no result */
     MESSAGE_REST = 16,    /* append: rest; its result: it does (rest.h) */
-    MESSAGE_UNPROVEN = 32 /* append result: it could not vote (proof.h) */
+    MESSAGE_UNPROVEN = 32 /* append result: it has lost entries (proof.h) */
 };
 
 /* One entry of an append; the payload lies in the received body. */

@@ -6,6 +6,7 @@
 #include "raft/recovery/replica_poll.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
+#include "raft/host/host_store.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal.h"
 #include "raft/log/wal_format.h"
@@ -16,10 +17,11 @@
     24 /* u64 term, u64 term and u64 index of the last entry \
         */
 
-static bool reaches(uint64_t term, uint64_t index, uint64_t other_term,
-                    uint64_t other_index)
+static bool reaches_target(const struct group_proof *p, uint64_t term,
+                           uint64_t index)
 {
-    return term > other_term || (term == other_term && index >= other_index);
+    return log_end_reaches((struct log_end){term, index},
+                           (struct log_end){p->term, p->index});
 }
 
 static void say(const struct group *g, const char *what)
@@ -43,7 +45,7 @@ void proof_withhold(struct group *g, uint64_t term, uint64_t index)
         p->own_term = g->term;
         p->has_tail = g->host->wal != NULL;
     }
-    if (reaches(term, index, p->term, p->index)) {
+    if (reaches_target(p, term, index)) {
         p->term = term;
         p->index = index;
     }
@@ -59,8 +61,7 @@ uint64_t proof_drop_tail(struct group *g)
     struct group_proof *p = &g->proof;
 
     if (p->has_tail)
-        p->tail_position = wal_truncate_lost(g->host->wal, &g->creation.id,
-                                             (log_index){group_last(g) + 1});
+        p->tail_position = host_store_truncate_lost(g);
     p->has_tail = false;
     return p->tail_position;
 }
@@ -74,7 +75,7 @@ void proof_check(struct group *g)
         return;
     term = g->durable == g->settled ? g->settled_term
                                     : group_term_at(g, g->durable);
-    if (!reaches(term, g->durable, p->term, p->index))
+    if (!reaches_target(p, term, g->durable))
         return;
     if (proof_drop_tail(g) > g->host->durable)
         return; /* a checkpoint must not call a log with a hole intact */
@@ -118,7 +119,7 @@ bool proof_admits(struct group *g, const struct message *m)
         return m->type != MESSAGE_TIMEOUT_NOW;
     p->candidate = m->from;
     return p->state == PROOF_MISSING &&
-           reaches(m->last_term, m->last_index, p->term, p->index);
+           reaches_target(p, m->last_term, m->last_index);
 }
 
 static void poll_done(struct group *g, const struct poll_result *result)
@@ -130,8 +131,7 @@ static void poll_done(struct group *g, const struct poll_result *result)
      * that they lack may have made this replica one. */
     if (!result->conclusive || end.index == 0 || end.index < p->lost_config)
         return;
-    if (p->state == PROOF_MISSING &&
-        reaches(end.term, end.index, p->term, p->index))
+    if (p->state == PROOF_MISSING && reaches_target(p, end.term, end.index))
         return;
     p->state = PROOF_MISSING;
     p->term = end.term;

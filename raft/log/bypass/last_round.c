@@ -17,6 +17,7 @@ static enum err run_compare(struct env_file *file,
     uint32_t crc = 0;
     uint8_t *data = mem_alloc_aligned(WAL_BLOCK, READ_BYTES);
     enum err e = env_file_size(file, &size);
+    env_file_evict(file, 0, size); /* a failed fsync leaves its pages cached */
     while (e == ERR_OK && at < run->to && run->to <= size) {
         size_t wanted = (size_t)wal_min(run->to - at, READ_BYTES), got = 0;
         e = env_file_pread(file, data, wanted, at, &got);
@@ -45,12 +46,17 @@ static enum err run_recover(struct wal *wal, const struct wal_reference *r,
         if (e == ERR_OK) {
             e = run_compare(file, &r->run, torn);
         }
+        if (e == ERR_OK && *torn) { /* one bad read must not discard a round */
+            e = run_compare(file, &r->run, torn);
+        }
         env_file_close(file);
     } else if (!err_is_shortage(e)) {
         return ERR_OK; /* deleted or corrupt */
     }
     if (e != ERR_OK) {
-        log_error("wal", "cannot recover the last write to segment %s: %s",
+        log_error("wal",
+                  "cannot recover the last write to segment %s: %s; check the "
+                  "disk and its free space, and start the broker again",
                   path, err_text(e));
     }
     return e;

@@ -7,8 +7,8 @@
 #include "raft/limits.h"
 #include "raft/log/wal_internal.h"
 
-/* A round costs a second wait for the disk, so its runs must take at least this
- * fraction of its bytes. */
+/* A round waits for its runs' writes before it syncs, so they must take at
+ * least this fraction of its bytes. */
 #define ROUND_PART_MIN 4
 /* Each run also costs an fsync of its file. With more Raft groups than this in
  * a round, the smallest run grows in proportion, up to a size that always pays
@@ -268,13 +268,20 @@ static bool round_collect(struct wal *wal, uint64_t last_position)
     return sum >= round->length / ROUND_PART_MIN;
 }
 
+static uint32_t runs_max(const struct wal *wal)
+{
+    uint32_t files = wal->options.bypass_files_max;
+    return files > 0 && files < WAL_BYPASS_RUNS_MAX ? files
+                                                    : WAL_BYPASS_RUNS_MAX;
+}
+
 static void round_add_runs(struct wal *wal)
 {
     struct wal_round *round = &wal->bypass.round;
     for (uint32_t at = 0; at < round->n_entries;) {
         uint64_t bytes;
         uint32_t n = group_at(wal, at, &bytes);
-        if (bytes > 0 && round->n_runs < WAL_BYPASS_RUNS_MAX) {
+        if (bytes > 0 && round->n_runs < runs_max(wal)) {
             run_add(wal, &round->entries[at], n);
         }
         at += n;

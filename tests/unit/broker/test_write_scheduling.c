@@ -47,11 +47,9 @@ static bool is_acknowledged(void *arg)
     return unacknowledged == 0;
 }
 
-/* One batch for each partition, all at once. Returns the bytes that bypassed
- * the WAL. */
-static uint64_t produce(int partitions, int32_t bytes)
+/* One batch for each partition, all at once. */
+static void send_batches(int partitions, int32_t bytes)
 {
-    struct wal_stats before, after;
     struct batch_builder b;
     const uint8_t *batch;
     size_t size;
@@ -66,9 +64,16 @@ static uint64_t produce(int partitions, int32_t bytes)
         .api_version = 9,
         .cb = on_produced};
     batch_builder_free(&b);
-    wal_stats(host()->wal, &before);
     unacknowledged = partitions;
     sim_node_call(broker.node, 0, send_all, &request);
+}
+
+/* Returns the bytes that bypassed the WAL. */
+static uint64_t produce(int partitions, int32_t bytes)
+{
+    struct wal_stats before, after;
+    wal_stats(host()->wal, &before);
+    send_batches(partitions, bytes);
     ck_assert(sim_run_while_not(sim, is_acknowledged, NULL, 10 * SIM_S));
     wal_stats(host()->wal, &after);
     return after.bytes_bypassed - before.bytes_bypassed;
@@ -197,6 +202,39 @@ START_TEST(test_scheduling__the_gap_is_short_after_a_long_flush)
 }
 END_TEST
 
+/* Each run holds a file open, and the others' batches are logged in full. */
+START_TEST(test_scheduling__a_round_has_a_limited_number_of_runs)
+{
+    uint64_t runs = _i == 0 ? 95 : 32;
+    begin(120, _i == 0 ? "wal.apart.bytes=8192"
+                       : "wal.apart.bytes=8192\nopen.files.max=256");
+    uint64_t bypassed = produce(120, 32000);
+    ck_assert_uint_gt(bypassed, runs * 24000);
+    ck_assert_uint_lt(bypassed, runs * 32000);
+}
+END_TEST
+
+static bool has_many_due(void *arg)
+{
+    (void)arg;
+    return host()->lists[LIST_DUE].n > 128 && !settle_busy(host());
+}
+
+/* The WAL has one write in flight, or a backlog. */
+START_TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal)
+{
+    begin(300, "wal.apart.bytes=1000000");
+    produce(300, 100);
+    ck_assert(sim_run_while_not(sim, is_flushing, NULL, 10 * SIM_S));
+    ck_assert(sim_run_while_not(sim, has_many_due, NULL, 10 * SIM_S));
+    sim_disk_stall(broker.node, sim_now_ns(sim) + SIM_S);
+    send_batches(_i == 0 ? 1 : 8, 500000);
+    ck_assert(sim_run_while_not(sim, is_flushing, NULL, 105 * SIM_MS) ==
+              (_i == 0));
+    ck_assert(sim_run_while_not(sim, is_flushing, NULL, 200 * SIM_MS));
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("write_scheduling");
@@ -208,6 +246,10 @@ int main(void)
         c, test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time);
     tcase_add_test(c, test_scheduling__a_stop_ends_the_pauses);
     tcase_add_test(c, test_scheduling__the_gap_is_short_after_a_long_flush);
+    tcase_add_loop_test(
+        c, test_scheduling__a_round_has_a_limited_number_of_runs, 0, 2);
+    tcase_add_loop_test(
+        c, test_scheduling__a_flush_of_many_partitions_yields_to_the_wal, 0, 2);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -297,6 +297,32 @@ START_TEST(test_write_once__corruption_is_repaired)
 }
 END_TEST
 
+/* Repair rewrites the block that the last intact batch shares with the next. */
+START_TEST(test_write_once__the_batch_before_a_hole_is_logged_in_full)
+{
+    char path[LIMIT_PATH];
+    begin(1, 10000, 1 << 30);
+    struct node *n = leader();
+    uint64_t position = flush_state(&n->p->flush)->position;
+    segment_path(path, n->p->dir, 0, "log");
+    send_to(n, 3);
+    sim_run_for(sim, 20 * SIM_MS);
+    crash(n, SIM_KILL);
+    ck_assert(sim_disk_flip(n->sim_node, path, position + 25000, 1));
+    ck_assert(!restart(n));
+    uint64_t last_intact = group_last(n->p->group);
+    n->host->options.settle_ms = 60000;
+    n->host->options.settle_bytes = 1 << 20;
+    ck_assert(sim_run_while_not(sim, all_equal, NULL, 60 * SIM_S));
+    ck_assert_uint_eq(flush_state(&n->p->flush)->position, position);
+    crash(n, SIM_KILL);
+    ck_assert(sim_disk_flip(n->sim_node, path, position + 15000, 1));
+    (void)restart(n);
+    ck_assert_uint_ge(group_last(n->p->group), last_intact);
+    end();
+}
+END_TEST
+
 /* ---- one sync for the runs and the WAL ----------------------------------- */
 /* The process is killed or power fails within a round. Power fails again before
  * anything else fsyncs the segment. */
@@ -354,6 +380,7 @@ static void heal_and_end(void)
     end();
 }
 
+/* The run is intact, torn, or read wrongly once. */
 START_TEST(test_last_round__is_kept_unless_a_run_is_torn)
 {
     struct last_round r = write_last_round(10000);
@@ -361,6 +388,7 @@ START_TEST(test_last_round__is_kept_unless_a_run_is_torn)
     crash(r.node, SIM_DROP_ALL);
     ck_assert(!torn ||
               sim_disk_zero(r.node->sim_node, r.path, r.position + 5000, 512));
+    ck_assert(_i != 2 || sim_disk_rot_read(r.node->sim_node, r.path, 1));
     for (int starts = 0; starts < 2; starts++) {
         ck_assert(restart(r.node));
         ck_assert_uint_eq(group_last(r.node->p->group), r.index - torn);
@@ -472,10 +500,12 @@ int main(void)
     tcase_add_test(tc, test_write_once__a_shelved_log_needs_no_run);
     tcase_add_test(tc, test_write_once__no_space_for_a_run);
     tcase_add_test(tc, test_write_once__corruption_is_repaired);
+    tcase_add_test(tc,
+                   test_write_once__the_batch_before_a_hole_is_logged_in_full);
     tcase_add_test(tc, test_write_once__stop_during_a_run_flushes);
     tcase_add_loop_test(tc, test_last_round__crash_within_the_sync, 0, 3);
     tcase_add_loop_test(tc, test_last_round__is_kept_unless_a_run_is_torn, 0,
-                        2);
+                        3);
     tcase_add_loop_test(tc, test_last_round__a_lost_segment_is_corruption, 0,
                         2);
     tcase_add_test(tc, test_last_round__a_large_batch_is_never_torn);

@@ -782,6 +782,40 @@ START_TEST(test_wal__damage_of_what_lies_apart_is_one_groups)
 }
 END_TEST
 
+/* Writes rounds until one has a run, and stops before its attestation. Returns
+ * whether that round starts a file. */
+static bool write_last_round(void)
+{
+    uint64_t apart, files;
+    do {
+        model_settle(&m, 0);
+        model_run_us(&m, 50000);
+        apart = m.apart;
+        files = model_files_begun(&m);
+        in_node(wide_entry, NULL);
+        while (m.durable < wal_position(m.wal)) {
+            ck_assert(sim_step(m.sim));
+        }
+    } while (m.apart == apart);
+    return model_files_begun(&m) > files;
+}
+
+/* A checkpoint proves that the last round was durable, so its run may change.
+ */
+START_TEST(test_wal__a_checkpoint_attests_the_last_round)
+{
+    m.options.bypass_bytes = 2 * WAL_BLOCK;
+    ck_assert_int_eq(reopen(), ERR_OK);
+    in_node(write_some, NULL);
+    while (write_last_round()) {
+    }
+    model_settle(&m, 0);
+    model_crash(&m, SIM_DROP_ALL);
+    flip("/data/apart", m.apart_at - 1, 0);
+    ck_assert_int_eq(model_open(&m), ERR_OK);
+}
+END_TEST
+
 /* A group can do without its creation, unless a vote of it may be gone too. */
 START_TEST(test_wal__creation_is_damaged)
 {
@@ -1335,6 +1369,7 @@ int main(void)
     tcase_add_test(tcase, test_wal__every_flipped_byte_of_what_lies_apart);
     tcase_add_test(tcase, test_wal__damage_of_what_lies_apart_is_one_groups);
     tcase_add_test(tcase, test_wal__larger_than_the_files_of_now);
+    tcase_add_test(tcase, test_wal__a_checkpoint_attests_the_last_round);
     tcase_add_test(tcase, test_wal__creation_is_damaged);
     tcase_add_test(tcase, test_wal__last_flush_without_attestation_is_torn);
     tcase_add_test(tcase, test_wal__flush_in_the_wrong_place);

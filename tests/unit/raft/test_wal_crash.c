@@ -138,6 +138,40 @@ START_TEST(test_wal_crash__while_logging_again)
 }
 END_TEST
 
+static void large_entry(struct env *env, void *arg)
+{
+    (void)env, (void)arg;
+    model_settle(&m, 0);
+    model_entry(&m, 0, 20000);
+}
+
+/* Power fails within a round of the WAL bypass that starts a file. */
+START_TEST(test_wal_crash__in_the_first_round_of_a_file)
+{
+    int group = 0, in_round = 0;
+    for (uint64_t seed = 1; seed <= 60; seed++) {
+        model_begin(&m, seed);
+        m.calm = true;
+        m.options.file_bytes = 128 << 10;
+        m.options.bytes_max = 1 << 20;
+        m.options.buffer_bytes_max = 256 << 10;
+        m.options.bypass_bytes = 2 * ENV_BLOCK_SIZE;
+        ck_assert_int_eq(model_open(&m), ERR_OK);
+        sim_node_call(m.node, 0, begin_group, &group);
+        for (int k = 0; k < 100 && model_files_begun(&m) == 0; k++) {
+            model_run_us(&m, 50000);
+            sim_node_call(m.node, 0, large_entry, NULL);
+        }
+        model_run_us(&m, prng_below(&m.prng, 200));
+        in_round += model_files_begun(&m) > 0 && wal_is_bypassing(m.wal);
+        model_crash(&m, SIM_DROP_ALL);
+        ck_assert_int_eq(model_open(&m), ERR_OK);
+        model_end(&m);
+    }
+    ck_assert_int_gt(in_round, 20);
+}
+END_TEST
+
 /* Opening, for the first time and again, is cut off at its n-th operation. */
 START_TEST(test_wal_crash__while_it_opens)
 {
@@ -181,6 +215,7 @@ int main(void)
     tcase_add_test(tcase, test_wal_crash__seeds);
     tcase_add_test(tcase, test_wal_crash__while_logging_again);
     tcase_add_test(tcase, test_wal_crash__while_it_opens);
+    tcase_add_test(tcase, test_wal_crash__in_the_first_round_of_a_file);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

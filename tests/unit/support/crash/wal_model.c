@@ -593,6 +593,11 @@ static void open_inside(struct env *env, void *arg)
         wal_recovered_free(v, n);
         return;
     }
+    for (size_t k = 0; k < n; k++) {
+        if (v[k].lost_index != 0) {
+            sim_fail(m->sim, "recovery reports corruption after a crash");
+        }
+    }
     uint32_t next = 0;
     while (!state_fits(m, &m->base, v, n)) {
         if (next == m->n_ops) {
@@ -681,6 +686,13 @@ void model_begin(struct model *m, uint64_t seed)
                                       .bytes_max = 4 * 64 << 10,
                                       .buffer_bytes_max = 32 << 10};
     sim_node_start(m->node, NULL, NULL);
+}
+
+uint64_t model_files_begun(const struct model *m)
+{
+    struct wal_stats stats;
+    wal_stats(m->wal, &stats);
+    return stats.files_begun;
 }
 
 void model_end(struct model *m)
