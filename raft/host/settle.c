@@ -52,7 +52,8 @@
 #define ROUND_GENTLE_BYTES ((uint64_t)48 << 20)
 /* Such a round also pauses after each large job, because the WAL's next fsync
  * waits for everything in the disk's cache. The pauses take at most a fraction
- * of the time since the previous round, so they vanish under a heavy load. */
+ * of the time since the previous round, so they vanish under a heavy load. They
+ * also end once a burst has logged half as much as the round flushes. */
 #define PAUSE_JOB_BYTES ((uint64_t)256 << 10)
 #define PAUSE_MS_MAX 20
 #define PAUSE_PART 4
@@ -86,6 +87,7 @@ struct settle_round {
     uint64_t bytes; /* of its groups' entries */
     uint32_t width; /* jobs that run side by side */
     uint64_t pause_ms;
+    uint64_t pause_until; /* in logged_bytes */
     struct env_timer pause;
     enum round_stage stage;
     bool whole_fs;
@@ -441,6 +443,14 @@ static void pause_ended(struct env_timer *timer)
     round_next(timer->arg);
 }
 
+static uint64_t logged_bytes(const struct raft_host *host)
+{
+    struct wal_stats stats;
+
+    wal_stats(host->wal, &stats);
+    return stats.bytes_written + stats.bytes_bypassed;
+}
+
 static bool pauses_after(const struct settle_item *item)
 {
     const struct settle_round *round = item->round;
@@ -448,6 +458,7 @@ static bool pauses_after(const struct settle_item *item)
     return round->pause_ms > 0 && round->stage == ROUND_RUNS &&
            round->next < round->n && item->job.bytes >= PAUSE_JOB_BYTES &&
            round->host->life == HOST_RUNNING &&
+           logged_bytes(round->host) < round->pause_until &&
            !round->items[round->next].group->flush.wanted;
 }
 
@@ -984,6 +995,7 @@ static void round_plan_pauses(struct settle_round *round,
         return;
     ms = (round->begun_ms - lane->next_ms) / PAUSE_PART / round->n;
     round->pause_ms = ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
+    round->pause_until = logged_bytes(round->host) + round->bytes / 2;
     env_timer_init(round->host->env, &round->pause, pause_ended, round);
 }
 

@@ -169,6 +169,16 @@ START_TEST(test_scheduling__a_stop_ends_the_pauses)
 }
 END_TEST
 
+START_TEST(test_scheduling__a_burst_ends_the_pauses)
+{
+    begin(8, "wal.apart.bytes=1000000");
+    sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
+    begin_flush(300000);
+    send_batches(8, 200000);
+    ck_assert(sim_run_while_not(sim, is_flushed, NULL, 60 * SIM_MS));
+}
+END_TEST
+
 static bool produce_starts_a_flush(void)
 {
     produce(1, 10000);
@@ -245,6 +255,7 @@ int main(void)
     tcase_add_test(
         c, test_scheduling__a_flush_pauses_only_if_it_is_large_and_has_time);
     tcase_add_test(c, test_scheduling__a_stop_ends_the_pauses);
+    tcase_add_test(c, test_scheduling__a_burst_ends_the_pauses);
     tcase_add_test(c, test_scheduling__the_gap_is_short_after_a_long_flush);
     tcase_add_loop_test(
         c, test_scheduling__a_round_has_a_limited_number_of_runs, 0, 2);
