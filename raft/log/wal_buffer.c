@@ -27,6 +27,7 @@ static void chunk_released(void *arg)
 static void trim_due(struct env_timer *timer)
 {
     struct wal *wal = timer->arg;
+    wal_bypass_trim(&wal->bypass);
     log_buffer_trim(wal->buffer.chunks, LIMIT_LOG_CHUNKS_FREE);
     if (wal->buffer.chunks->n_free > LIMIT_LOG_CHUNKS_FREE) {
         env_timer_start(&wal->buffer.trim_timer, TRIM_MS);

@@ -83,6 +83,7 @@ struct wal_bypass {
     uint32_t image_capacity;
     uint8_t *stage; /* MEM_HUGE_PAGE bytes, in which runs are aligned */
     bool stage_is_huge;
+    bool used; /* a round has ended since wal_bypass_trim */
 };
 
 /* How many queued flushes the planned round covers; 0: there is no round. */
@@ -118,6 +119,8 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first);
 void wal_bypass_cancel(struct wal *wal);
 /* The WAL is durable up to `position`, which ends the round if there is one. */
 void wal_bypass_retire(struct wal *wal, uint64_t position);
+/* Frees the image and the stage if they were not used since the last call. */
+void wal_bypass_trim(struct wal_bypass *bypass);
 void wal_bypass_free(struct wal_bypass *bypass);
 
 /* ---- writing, on the WAL's thread (bypass/write.c) ----------------------- */

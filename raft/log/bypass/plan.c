@@ -328,6 +328,7 @@ void wal_bypass_retire(struct wal *wal, uint64_t position)
 {
     struct wal_bypass *b = &wal->bypass;
     uint32_t n = pending_up_to(b, position);
+    b->used = b->used || b->round.n_flushes > 0;
     round_free(&b->round);
     if (n > 0) {
         b->n_pending -= n;
@@ -335,15 +336,32 @@ void wal_bypass_retire(struct wal *wal, uint64_t position)
     }
 }
 
+static void buffers_free(struct wal_bypass *b)
+{
+    mem_discard(b->image);
+    mem_free_aligned(b->image);
+    if (b->stage_is_huge) {
+        mem_free_huge(b->stage, MEM_HUGE_PAGE);
+    } else {
+        mem_free_aligned(b->stage);
+    }
+    b->image = b->stage = NULL;
+    b->image_capacity = 0;
+    b->stage_is_huge = false;
+}
+
+void wal_bypass_trim(struct wal_bypass *bypass)
+{
+    if (!bypass->used && bypass->round.n_flushes == 0) {
+        buffers_free(bypass);
+    }
+    bypass->used = false;
+}
+
 void wal_bypass_free(struct wal_bypass *bypass)
 {
     round_free(&bypass->round);
     mem_free(bypass->pending);
-    mem_free_aligned(bypass->image);
-    if (bypass->stage_is_huge) {
-        mem_free_huge(bypass->stage, MEM_HUGE_PAGE);
-    } else {
-        mem_free_aligned(bypass->stage);
-    }
+    buffers_free(bypass);
     *bypass = (struct wal_bypass){0};
 }

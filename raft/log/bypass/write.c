@@ -159,6 +159,7 @@ static void image_reserve(struct wal *wal)
         }
     }
     if (b->image_capacity < bytes) {
+        mem_discard(b->image);
         mem_free_aligned(b->image);
         b->image_capacity = (uint32_t)wal_align(bytes, WAL_BYPASS_LARGE);
         b->image = mem_alloc_aligned(WAL_BLOCK, b->image_capacity);

@@ -5,6 +5,7 @@
 #include "raft/group/group_impl.h"
 #include "schema/apis.h"
 #include "schema/create_topics.h"
+#include "raft/log/wal_internal.h"
 #include "tests/unit/support/unit_broker.h"
 #include "tests/unit/support/unit_client.h"
 
@@ -224,6 +225,19 @@ START_TEST(test_scheduling__a_round_has_a_limited_number_of_runs)
 }
 END_TEST
 
+START_TEST(test_scheduling__the_bypass_frees_its_buffers_after_a_load)
+{
+    begin(64, "");
+    for (int load = 0; load < 2; load++) {
+        ck_assert_uint_gt(produce(64, 600000), 0);
+        ck_assert_ptr_nonnull(host()->wal->bypass.stage);
+        sim_run_for(sim, 10 * SIM_S);
+        ck_assert_ptr_null(host()->wal->bypass.stage);
+        ck_assert_ptr_null(host()->wal->bypass.image);
+    }
+}
+END_TEST
+
 static bool has_many_due(void *arg)
 {
     (void)arg;
@@ -261,6 +275,8 @@ int main(void)
         c, test_scheduling__a_round_has_a_limited_number_of_runs, 0, 2);
     tcase_add_loop_test(
         c, test_scheduling__a_flush_of_many_partitions_yields_to_the_wal, 0, 2);
+    tcase_add_test(c,
+                   test_scheduling__the_bypass_frees_its_buffers_after_a_load);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
