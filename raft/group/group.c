@@ -306,6 +306,22 @@ uint64_t group_cut(struct group *g, uint64_t first)
     return position;
 }
 
+void group_protect_last_block(const struct group *g, uint64_t first)
+{
+    uint64_t distance = 0;
+
+    for (uint64_t i = first - 1; i > g->settled && distance < ENV_BLOCK_SIZE;
+         i--) {
+        const struct entry_slot *slot = entry_table_at(&g->table, i);
+
+        if (slot == NULL || slot->type != ENTRY_DATA)
+            continue;
+        wal_protect_entry(g->host->wal, &g->creation.id, (log_index){i},
+                          (raft_term_t){slot->term}, &slot->place);
+        distance += slot->place.size;
+    }
+}
+
 /* ---- what others ask ----------------------------------------------------- */
 
 const struct partition_id *group_id(const struct group *g)

@@ -193,6 +193,9 @@ void group_start(struct group *group);
  * and starts the core again without them. No append may be under way. Gives the
  * position of the record. */
 uint64_t group_cut(struct group *group, uint64_t first);
+/* Call before truncating the WAL: the entries that replace those from `first`
+ * on will rewrite the segment block in which the remaining entries end. */
+void group_protect_last_block(const struct group *group, uint64_t first);
 /* Closes the core at once. */
 void group_stop(struct group *group);
 struct group_peer *group_peer(struct group *group, replica_id id);

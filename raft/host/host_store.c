@@ -40,32 +40,6 @@ static uint64_t log_append_entry(void *arg, const struct partition_id *group,
     return position;
 }
 
-/* The entries that replace those from `first` on will rewrite the segment block
- * in which the last remaining entries end. */
-static void protect_last_block(const struct group *g, uint64_t first)
-{
-    uint64_t distance = 0;
-
-    for (uint64_t i = first - 1; i > g->settled && distance < ENV_BLOCK_SIZE;
-         i--) {
-        const struct entry_slot *slot = entry_table_at(&g->table, i);
-
-        if (slot == NULL || slot->type != ENTRY_DATA)
-            continue;
-        wal_protect_entry(g->host->wal, &g->creation.id, (log_index){i},
-                          (raft_term_t){slot->term}, &slot->place);
-        distance += slot->place.size;
-    }
-}
-
-uint64_t host_store_truncate_lost(const struct group *g)
-{
-    log_index hole = {group_last(g) + 1};
-
-    protect_last_block(g, hole.v);
-    return wal_truncate_lost(g->host->wal, &g->creation.id, hole);
-}
-
 static uint64_t log_append_truncate(void *arg, const struct partition_id *group,
                                     log_index first)
 {
@@ -73,7 +47,7 @@ static uint64_t log_append_truncate(void *arg, const struct partition_id *group,
     const struct group *g = raft_host_find(host, group);
 
     if (g != NULL)
-        protect_last_block(g, first.v);
+        group_protect_last_block(g, first.v);
     return wal_append_truncate(host->wal, group, first);
 }
 

@@ -54,9 +54,6 @@ static inline uint64_t host_store_deleted_position(
 void host_store_turn(struct raft_host *host);
 /* Bytes of all groups that may be under way before its leaders take no more. */
 uint64_t host_store_uncommitted_max(const struct raft_host *host);
-/* Discards the WAL's entries after a hole. Returns the truncation's position.
- */
-uint64_t host_store_truncate_lost(const struct group *group);
 /* A group was deleted: remembered until a checkpoint without it is durable. */
 void host_store_deleted(struct raft_host *host, const struct partition_id *id);
 /* The log has all of this group but the record of its creation? */

@@ -37,10 +37,10 @@
 #define ROUND_IDLE_MS 10
 /* The longest additional wait for a backlog of WAL writes. */
 #define ROUND_YIELD_MS 100
-#define ROUND_GROUPS_MAX 128
+#define ROUND_GROUPS_MAX 256
 /* A checkpoint names all groups: where they are many, so are a round's; but
  * it begins in one turn of the loop, and ends in one. */
-#define ROUND_PART 8
+#define ROUND_PART 4
 #define ROUND_GROUPS_TURN 1500
 /* Up to so many files are synced one by one. */
 #define SYNC_EACH_MAX 16
@@ -53,10 +53,11 @@
 /* Such a round also pauses after each large job, because the WAL's next fsync
  * waits for everything in the disk's cache. The pauses take at most a fraction
  * of the time since the previous round, so they vanish under a heavy load. They
- * also end once a burst has logged half as much as the round flushes. */
+ * also end once a burst has logged PAUSE_BURST_BYTES. */
 #define PAUSE_JOB_BYTES ((uint64_t)256 << 10)
 #define PAUSE_MS_MAX 20
 #define PAUSE_PART 4
+#define PAUSE_BURST_BYTES ((uint64_t)8 << 20)
 
 struct settle_item {
     struct settle_round *round;
@@ -995,8 +996,19 @@ static void round_plan_pauses(struct settle_round *round,
         return;
     ms = (round->begun_ms - lane->next_ms) / PAUSE_PART / round->n;
     round->pause_ms = ms < PAUSE_MS_MAX ? ms : PAUSE_MS_MAX;
-    round->pause_until = logged_bytes(round->host) + round->bytes / 2;
+    round->pause_until = logged_bytes(round->host) + PAUSE_BURST_BYTES;
     env_timer_init(round->host->env, &round->pause, pause_ended, round);
+}
+
+/* The log buffer grows until a round ends, so a busy WAL halves the rounds. */
+static uint32_t round_groups_max(const struct raft_host *host)
+{
+    uint32_t max = host->n_groups / ROUND_PART;
+
+    max = max > ROUND_GROUPS_MAX ? max : ROUND_GROUPS_MAX;
+    if (host->life == HOST_RUNNING && wal_has_backlog(host->wal))
+        max /= 2;
+    return max < ROUND_GROUPS_TURN ? max : ROUND_GROUPS_TURN;
 }
 
 static void round_begin(struct raft_host *host, struct raft_disk *disk)
@@ -1004,7 +1016,7 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
     struct settle_lane *lane = lane_of(host, disk);
     struct settle_round *round;
     uint32_t due = n_due_on(host, disk);
-    uint32_t max = host->n_groups / ROUND_PART;
+    uint32_t max = round_groups_max(host);
 
     ASSERT(lane->round == NULL && host->life < HOST_CLOSING);
     if (due == 0 && (disk != NULL || !needs_checkpoint(host))) {
@@ -1012,8 +1024,6 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
         return; /* what is due is on other disks */
     }
     round = mem_zalloc(sizeof *round);
-    max = max > ROUND_GROUPS_MAX ? max : ROUND_GROUPS_MAX;
-    max = max < ROUND_GROUPS_TURN ? max : ROUND_GROUPS_TURN;
     max = due < max ? due : max;
     round->host = host;
     round->disk = disk;
@@ -1033,15 +1043,27 @@ static void round_begin(struct raft_host *host, struct raft_disk *disk)
 
 /* ---- when ---------------------------------------------------------------- */
 
+static bool any_is_urgent(const struct raft_host *host)
+{
+    const struct group_list *due = &host->lists[LIST_DUE];
+
+    for (uint32_t i = 0; i < due->n; i++)
+        if (due->groups[i]->flush.wanted || catchup_ready(due->groups[i]))
+            return true;
+    return false;
+}
+
 /* With more groups due than a round takes, rounds would follow each other at
  * once and write little for each. A flush costs several writes whatever its
  * size, so a saturated disk gains from waiting while the log buffer has room.
  */
 static bool yields_to_wal(const struct raft_host *host)
 {
-    return host->lists[LIST_DUE].n > ROUND_GROUPS_MAX &&
-           env_now_ms(host->env) < host->flush.lane.next_ms + ROUND_YIELD_MS &&
-           wal_has_backlog(host->wal) && !wal_buffer_is_nearly_full(host->wal);
+    return env_now_ms(host->env) < host->flush.lane.next_ms + ROUND_YIELD_MS &&
+           wal_has_backlog(host->wal) &&
+           !wal_buffer_is_nearly_full(host->wal) &&
+           n_due_on(host, NULL) > round_groups_max(host) &&
+           !any_is_urgent(host);
 }
 
 static void lane_poll(struct raft_host *host, struct raft_disk *disk, bool now)

@@ -5,7 +5,7 @@
  * it gets one *run*: consecutive whole blocks of its segment. All runs are
  * written in parallel. Then one flush, the *image*, replaces the round's
  * flushes in the WAL file. The runs and the image are fsynced together, so a
- * round waits for one sync.
+ * round waits for one fsync, unless it has `runs_first`.
  *
  * Invariants:
  * - A later flush or a checkpoint proves that a round was durable. If recovery

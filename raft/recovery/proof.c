@@ -6,7 +6,6 @@
 #include "raft/recovery/replica_poll.h"
 #include "raft/core/io.h"
 #include "raft/group/group_impl.h"
-#include "raft/host/host_store.h"
 #include "raft/peer/peer_frame.h"
 #include "raft/log/wal.h"
 #include "raft/log/wal_format.h"
@@ -59,9 +58,13 @@ void proof_withhold(struct group *g, uint64_t term, uint64_t index)
 uint64_t proof_drop_tail(struct group *g)
 {
     struct group_proof *p = &g->proof;
+    log_index hole = {group_last(g) + 1};
 
-    if (p->has_tail)
-        p->tail_position = host_store_truncate_lost(g);
+    if (p->has_tail) {
+        group_protect_last_block(g, hole.v);
+        p->tail_position =
+            wal_truncate_lost(g->host->wal, &g->creation.id, hole);
+    }
     p->has_tail = false;
     return p->tail_position;
 }

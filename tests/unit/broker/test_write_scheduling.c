@@ -175,7 +175,8 @@ START_TEST(test_scheduling__a_burst_ends_the_pauses)
     begin(8, "wal.apart.bytes=1000000");
     sim_disk_latency(broker.node, SIM_US, SIM_US, SIM_US);
     begin_flush(300000);
-    send_batches(8, 200000);
+    produce(8, 600000);
+    produce(8, 600000);
     ck_assert(sim_run_while_not(sim, is_flushed, NULL, 60 * SIM_MS));
 }
 END_TEST
@@ -238,23 +239,21 @@ START_TEST(test_scheduling__the_bypass_frees_its_buffers_after_a_load)
 }
 END_TEST
 
-static bool has_many_due(void *arg)
-{
-    (void)arg;
-    return host()->lists[LIST_DUE].n > 128 && !settle_busy(host());
-}
-
-/* The WAL has one write in flight, or a backlog. */
+/* Only the first case has a backlog, many due partitions and no urgent one. */
 START_TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal)
 {
-    begin(300, "wal.apart.bytes=1000000");
-    produce(300, 100);
+    int partitions = _i == 1 ? 300 : 420;
+    begin(partitions, "wal.apart.bytes=1000000");
+    produce(partitions, 100);
     ck_assert(sim_run_while_not(sim, is_flushing, NULL, 10 * SIM_S));
-    ck_assert(sim_run_while_not(sim, has_many_due, NULL, 10 * SIM_S));
+    ck_assert(sim_run_while_not(sim, is_flushed, NULL, 10 * SIM_S));
     sim_disk_stall(broker.node, sim_now_ns(sim) + SIM_S);
-    send_batches(_i == 0 ? 1 : 8, 500000);
+    send_batches(_i == 2 ? 1 : 8, 500000);
+    if (_i == 3) {
+        flush_for_window(host()->lists[LIST_DUE].groups[0]);
+    }
     ck_assert(sim_run_while_not(sim, is_flushing, NULL, 105 * SIM_MS) ==
-              (_i == 0));
+              (_i > 0));
     ck_assert(sim_run_while_not(sim, is_flushing, NULL, 200 * SIM_MS));
 }
 END_TEST
@@ -274,7 +273,7 @@ int main(void)
     tcase_add_loop_test(
         c, test_scheduling__a_round_has_a_limited_number_of_runs, 0, 2);
     tcase_add_loop_test(
-        c, test_scheduling__a_flush_of_many_partitions_yields_to_the_wal, 0, 2);
+        c, test_scheduling__a_flush_of_many_partitions_yields_to_the_wal, 0, 4);
     tcase_add_test(c,
                    test_scheduling__the_bypass_frees_its_buffers_after_a_load);
     suite_add_tcase(suite, c);
