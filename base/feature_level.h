@@ -39,6 +39,7 @@ enum level {
     LEVEL_LINKS,   /* cluster links, restores from backups, undelete */
     /* the WAL bypass writes runs of entries (raft/log/wal_bypass.h) */
     LEVEL_WRITE_ONCE = LEVEL_LINKS,
+    LEVEL_RECOVERY, /* durable records of faults and of uncertain writes */
     LEVEL_END
 };
 #define LEVEL_OLDEST LEVEL_NONE

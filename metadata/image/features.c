@@ -13,26 +13,27 @@ static const struct feature features[] = {
             LEVEL_SECURITY, LEVEL_TRANSACTIONS, LEVEL_DISKS, LEVEL_ACLS,
             LEVEL_GROUPS, LEVEL_AUDIT, LEVEL_DIRECTORIES, LEVEL_APART,
             LEVEL_HISTORY, LEVEL_ROLES, LEVEL_ROUTING, LEVEL_QUEUES,
-            LEVEL_LINKS},
+            LEVEL_LINKS, LEVEL_RECOVERY},
      .rises_only = true},
     /* 1: groups may have the newer protocol (KIP-848). */
     {.name = FEATURE_GROUPS,
      .max = 1,
-     .at = {[LEVEL_GROUPS] = 1, 1, 1, 1, 1, 1, 1, 1, 1}},
+     .at = {[LEVEL_GROUPS] = 1, 1, 1, 1, 1, 1, 1, 1, 1, 1}},
     /* What Kafka 4.3 calls the newest of its metadata. */
     {.name = FEATURE_METADATA,
      .min = 7,
      .max = 30,
-     .at = {30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30},
+     .at = {30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30, 30,
+            30},
      .rises_only = true},
     /* 1: share groups (KIP-932). */
-    {.name = FEATURE_SHARE, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1}},
+    {.name = FEATURE_SHARE, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1}},
     /* 1: streams groups (KIP-1071). */
-    {.name = FEATURE_STREAMS, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1}},
+    {.name = FEATURE_STREAMS, .max = 1, .at = {[LEVEL_QUEUES] = 1, 1, 1}},
     /* 2: producers have another epoch after each transaction (KIP-890). */
     {.name = "transaction.version",
      .max = 2,
-     .at = {0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
+     .at = {0, 0, 0, 0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
 };
 #define N_FEATURES ((int)(sizeof features / sizeof *features))
 

@@ -115,7 +115,7 @@ START_TEST(test_level__rises_when_all_support_it)
     ck_assert_int_eq(r.error, KAFKA_INVALID_UPDATE_VERSION);
     ck_assert_str_eq(
         r.message,
-        "The cluster cannot be upgraded to feature level 16 yet: broker 1 "
+        "The cluster cannot be upgraded to feature level 17 yet: broker 1 "
         "runs an older release, broker 2 is down, broker 3 "
         "supports levels 0 to 0.");
     ck_assert_uint_eq(image_level(image), LEVEL_NONE);
