@@ -96,7 +96,8 @@ symbols() {
     local object=${2:-net/x}
     tree
     mkdir -p "$work/tree/partition" "$work/tree/base/env"
-    printf 'int other(void);\nint other(void) { return 1; }\n' \
+    # This static function must not excuse calls to the C library's write().
+    printf 'static int write(void) { return 1; }\nint other(void) { return write(); }\n' \
         >"$work/tree/base/other.c"
     printf '%s\n' "$1" >"$work/tree/$object.c"
     for o in base/other "$object"; do

@@ -11,9 +11,11 @@ shift 2
 defined=$(mktemp) wanted=$(mktemp)
 trap 'rm -f "$defined" "$wanted"' EXIT
 
-LC_ALL=C nm --defined-only -A "$@" 2>/dev/null |
-    awk '{ print $NF }' | LC_ALL=C sort -u >"$defined"
-LC_ALL=C nm -u -A "$@" 2>/dev/null |
+# A static function does not satisfy another object's reference to its name.
+set -o pipefail
+LC_ALL=C nm --defined-only --extern-only -A "$@" |
+    awk '{ print $NF }' | LC_ALL=C sort -u >"$defined" || exit 2
+LC_ALL=C nm -u -A "$@" |
     awk -v dir="$dir/" '{ sub(/:.*/, "", $1); sub(dir, "", $1)
                           sub(/@.*/, "", $NF); print $NF, $1 }' |
     LC_ALL=C sort -u | LC_ALL=C join -v 1 - "$defined" >"$wanted"
