@@ -12,14 +12,15 @@ turn-test: PARTITIONS = 20000
 turn-test: deps
 	@$(MAKE) --no-print-directory all
 	@python3 tests/fault/turns.py --build $(B) --partitions $(PARTITIONS)
-# `make mutants [ONLY=part of a name,...] [MATRIX=1 [KINDS=unit,crash,sim,chaos]
+# `make mutants [ONLY=part of a name,...] [MATRIX=1 [KINDS=unit,crash,sim,chaos,real]
 # [MUTANT_ARGS=...]]`: builds with one defect each, and what kills them first, or
 # with MATRIX which kinds of checks do, within a budget each; fails below 90 %.
 # WRITE=1 records the results in tests/fault/mutants.md. Uses ccache where it is installed.
 ONLY ?=
 .PHONY: mutants
 mutants: deps
-	@PATH="/usr/lib/ccache:$$PATH" python3 tests/fault/mutants.py $(if $(ONLY),--only $(ONLY)) \
+	@$(MAKE) --no-print-directory $(B)/venv/.requirements
+	@PATH="/usr/lib/ccache:$$PATH" $(TEST_PYTHON) tests/fault/mutants.py $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(WRITE),--update-page) \
 	  $(if $(MATRIX),--matrix --write build-mutants/matrix.md) \
 	  $(if $(KINDS),--kinds $(KINDS)) $(MUTANT_ARGS)

@@ -41,7 +41,8 @@ LIST = os.path.join(ROOT, "tests", "fault", "mutants.txt")
 PAGE = os.path.join(ROOT, "tests", "fault", "mutants.md")
 PAGE_TABLE = "| defect | detected by | first failure |\n| --- | --- | --- |\n"
 PERCENT = 90
-KINDS = ("unit", "crash", "sim", "chaos")
+FIRST_PORT = int(os.environ.get("FLOTILLA_TEST_PORT", 21000))
+KINDS = ("unit", "crash", "sim", "chaos", "real")
 # What a kind of check does where the defect names none of it.
 USUAL = {"crash": ["crash:1000"], "sim": ["raft:10", "whole:2"]}
 # What each kind may do about a defect in a matrix; unit tests: those it names.
@@ -141,7 +142,8 @@ def copy_tree(to):
                                 ignore=shutil.ignore_patterns("corpus", "node_modules"))
     for folder in FOLDERS:
         copy_folder(os.path.join(ROOT, folder), os.path.join(to, folder))
-    copy_file(os.path.join(ROOT, "Makefile"), os.path.join(to, "Makefile"))
+    for name in ("Makefile", "pytest.ini"):
+        copy_file(os.path.join(ROOT, name), os.path.join(to, name))
 
 
 def copy_folder(source, target):
@@ -176,13 +178,15 @@ def copy_file(source, target):
 def kind_of(check):
     name = check.split(":")[0]
     return {"raft": "sim", "members": "sim", "whole": "sim", "crash": "crash",
-            "chaos": "chaos"}.get(name, "unit")
+            "chaos": "chaos", "pytest": "real", "access": "real"}.get(name, "unit")
 
 
 def programs_of(check):
     kind = kind_of(check)
     if kind == "sim":
         return ["build/sim_main"]
+    if kind == "real":
+        return ["build/flotilla"]
     if kind == "chaos":
         return ["build/flotilla", "build/jepsen-worker", "build/jepsen-check",
                 "build/jepsen-nosync.so"]
@@ -190,7 +194,7 @@ def programs_of(check):
                              else check)]
 
 
-def command_of(check):
+def command_of(check, port):
     name, _, n = check.partition(":")
     # A slow machine must not count as a detection: run() limits CPU time instead.
     env = dict(os.environ, CK_FORK="yes", CK_TIMEOUT_MULTIPLIER="1000",
@@ -202,6 +206,12 @@ def command_of(check):
     if name == "chaos":
         return [sys.executable, "jepsen/run.py", "--time", "30", "--seed", "1",
                 "--pace", "fast", "--nemesis", n], env
+    if name == "pytest":
+        env["FLOTILLA_TEST_PORT"] = str(port)
+        return [sys.executable, "-m", "pytest", "-qx", "tests/integration/" + n], env
+    if name == "access":
+        return [sys.executable, "tests/protocol/access_table.py", "--port", str(port),
+                "--only", n], env
     if name == "crash":
         env["N"] = n
     return [programs_of(check)[0]], env
@@ -221,6 +231,7 @@ def build(tree, *checks):
 def how_of(text):
     """What a check that fails says first."""
     for pattern in (r"^\S+:[FE]:[^:]*:(\w+):", r"VIOLATION (.*)",
+                    r"^(?:FAILED|ERROR) \S+::(\w+)", r"^FAIL access: (.*) \(",
                     r"(assertion failed.*)", r"^PROBLEM +(.*)",
                     r"^  ([\w-]+: \d+) - "):
         found = re.search(pattern, text, re.M)
@@ -232,7 +243,7 @@ def how_of(text):
 def run(tree, check, cpu_max):
     """A check against what is built in the tree: a Verdict. Too much of the
     processor's time, or of real time with nothing done, is a hang."""
-    command, env = command_of(check)
+    command, env = command_of(check, FIRST_PORT + 100 * int(os.path.basename(tree)))
     wall_max = CHAOS_S if kind_of(check) == "chaos" else 300 + 20 * cpu_max
 
     def limit():
