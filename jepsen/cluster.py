@@ -143,6 +143,10 @@ class Broker:
             self.cluster.mark(self.number, "down", True)
             if not getattr(process, "meant_to_end", False):
                 self.cluster.unexpected_end(self, status)
+                return
+        if status < 0 and -status not in (signal.SIGKILL, signal.SIGTERM):
+            self.cluster.problem("broker %d crashed on signal %d" %
+                                 (self.number, -status))
 
     def wait_ready(self, seconds=START_S):
         until = time.monotonic() + seconds

@@ -625,7 +625,8 @@ class Clone(Copying):
             done = subprocess.run(in_namespace(hit.number, args), stdin=subprocess.DEVNULL,
                                   capture_output=True, timeout=START_S)
             # flipped bits may keep the copy from starting at all
-            if b"is already running" not in done.stderr and hit not in self.minority():
+            if done.returncode < 0 or (
+                    b"is already running" not in done.stderr and hit not in self.minority()):
                 self.cluster.problem("the clone of broker %d exited with %d: %r" % (
                     hit.number, done.returncode, done.stderr[-300:]))
         except subprocess.TimeoutExpired:

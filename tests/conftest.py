@@ -1,7 +1,9 @@
 """Fixtures for the tests that run real brokers."""
 
+import contextlib
 import os
 
+import crashes
 import pytest
 from harness import ROOT, free_ports
 from members import Members
@@ -9,6 +11,19 @@ from members import Members
 
 def pytest_addoption(parser):
     parser.addoption("--build", default="build", help="the folder that holds the binary")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call():
+    """A test fails if a broker crashed while it ran, or while its fixtures were stopped."""
+    try:
+        return (yield)
+    finally:
+        if crashed := crashes.take():
+            pytest.fail(crashed, pytrace=False)
+
+
+pytest_runtest_teardown = pytest_runtest_call
 
 
 @pytest.fixture(scope="session")
@@ -38,14 +53,13 @@ def port(first_port):
 @pytest.fixture
 def start_cluster(build, port):
     """start_cluster(n, "key=value", ...) starts n brokers and stops them after the test."""
-    clusters = []
+    clusters = contextlib.ExitStack()
 
     def start(n=3, *settings):
         cluster = Members(build, n, port, settings)
-        clusters.append(cluster)
+        clusters.callback(cluster.close, failed=True)  # pytest shows the logs only on a failure
         cluster.start()
         return cluster
 
-    yield start
-    for cluster in clusters:
-        cluster.close(failed=True)  # pytest shows the broker logs only for a failed test
+    with clusters:
+        yield start

@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
+from crashes import BrokerProcess
 from harness import ROOT, die_with_parent, run, until
 
 REGIONS = (1, 2, 3)
@@ -60,8 +61,8 @@ class Regions(contextlib.ExitStack):
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="flotilla-")))
         self.inside = {}
 
-    def spawn(self, words, stdout=subprocess.DEVNULL):
-        process = subprocess.Popen(
+    def spawn(self, words, stdout=subprocess.DEVNULL, kind=subprocess.Popen):
+        process = kind(
             words,
             stdin=subprocess.PIPE,
             stdout=stdout,
@@ -114,7 +115,7 @@ class Regions(contextlib.ExitStack):
             "log.dirs": self.folder / f"data{region}",
         }
         defines = [word for key, value in settings.items() for word in ("-D", f"{key}={value}")]
-        self.spawn([*self.inside[region], binary, "server", *defines])
+        self.spawn([*self.inside[region], binary, "server", *defines], kind=BrokerProcess)
 
 
 def measure(regions, options):

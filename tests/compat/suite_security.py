@@ -15,6 +15,7 @@ import time
 import urllib.request
 
 import access_table
+from crashes import BrokerProcess, DevProcess
 from harness import (
     LEARNT_S,
     Failed,
@@ -167,7 +168,7 @@ class Brokers:
         return os.path.join(self.folder, str(i), "server.properties")
 
     def begin(self, i):
-        self.processes[i] = subprocess.Popen(
+        self.processes[i] = BrokerProcess(
             [self.flotilla, "server", "--config", self.properties(i)],
             stdout=subprocess.PIPE,
             stderr=open(os.path.join(self.folder, str(i), "log"), "ab"),
@@ -882,7 +883,7 @@ class Security:
         port = free_ports(self.port + 200, 6)
         java, kcat = (os.path.join(data, name) for name in ("client.properties", "kcat.conf"))
         for topic in ("first", "second"):  # it starts twice
-            dev = subprocess.Popen(
+            dev = DevProcess(
                 [self.flotilla, "dev", "--secure", "--port", str(port), "--data", data]
                 + ["-D", "admin.listener="],
                 stdout=subprocess.PIPE,

@@ -19,6 +19,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 "..", "harness"))
 from confluent import ck, ka, need_confluent  # noqa: E402
+import crashes
 from harness import Cluster, Failed, Report, expect, run, until  # noqa: E402
 
 TOPIC = "damage"
@@ -154,6 +155,8 @@ class Rounds:
             expect(re.search("vote|term", words),
                    "broker %d ended without a good reason:\n%s" % (
                        node, words[-2000:]))
+            crashed = crashes.take(excused=crashes.FATAL_EXIT)
+            expect(not crashed, crashed)
             self.halts += 1
             return "halted"
         read_all(c, self.values)

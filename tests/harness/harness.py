@@ -16,6 +16,7 @@ import threading
 import time
 import traceback
 
+import crashes
 from kept import judge
 
 # A shell that starts us in the background has it ignored, and so would have all
@@ -131,6 +132,7 @@ class Report:
             error = str(e) or "nothing was said"
         except Exception:  # a bug of the test counts as a failure
             error = traceback.format_exc()
+        error = "\n".join(filter(None, (error, crashes.take()))) or None
         seconds = time.monotonic() - begun
         self._count(suite, name, "failed" if error else "passed",
                     error or note, seconds)
@@ -186,6 +188,8 @@ class Report:
     def finish(self):
         """Prints the table, what does not apply and what failed as expected,
         each with its reason, and the closing line; gives the exit status."""
+        if crashed := crashes.take():
+            self.result("brokers", "no broker crashed", False, crashed)
         for head, key in (("NOT APPLICABLE", "not_applicable"),
                           ("FAILED, AS EXPECTED", "expected"),
                           ("LATE, AND RUN A SECOND TIME", "second")):
@@ -288,11 +292,10 @@ class Cluster:
         for d in self.defines:
             args += ["-D", d]
         begun = time.monotonic()
-        self.dev = subprocess.Popen(args, stdout=subprocess.PIPE,
-                                    stderr=subprocess.PIPE,
-                                    start_new_session=True,
-                                    preexec_fn=die_with_parent)
-        self.err = Lines(self.dev.stderr)
+        self.dev = crashes.DevProcess(args, stdout=subprocess.PIPE,
+                                      start_new_session=True,
+                                      preexec_fn=die_with_parent)
+        self.err = Lines(self.dev.stderr_lines())
         line = Lines(self.dev.stdout).next(timeout)
         if line is None or not line.startswith("ready: "):
             self.stop()
@@ -358,7 +361,7 @@ class Cluster:
         """`flotilla server` on what dev wrote, as a user would; `defines` are
         settings that win over it."""
         log = open(self.path(node, "broker.log"), "ab")
-        self.started_by_hand[node] = subprocess.Popen(
+        self.started_by_hand[node] = crashes.BrokerProcess(
             [self.binary, "server", "--config",
              self.path(node, "server.properties"),
              *[a for d in defines for a in ("-D", d)]],

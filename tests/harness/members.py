@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 
+import crashes
 from harness import Cluster, expect, free_ports, run, until
 
 # A busy machine must not look like a dead broker. A kill closes connections at once.
@@ -108,3 +109,5 @@ class Members(Cluster):
         if failed:
             print(self.logs())
         self.remove()
+        crashed = crashes.take()
+        expect(not crashed, crashed)

@@ -6,6 +6,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
+from crashes import BrokerProcess
 from harness import ROOT, die_with_parent, until
 
 ENTRY = os.path.join(ROOT, "deploy/image/root/etc/kafka/docker/run")
@@ -36,7 +37,7 @@ class Containers:
             **variables,
         }
         with open(home / "log", "wb") as log:
-            self.processes[node] = subprocess.Popen(
+            self.processes[node] = BrokerProcess(
                 ["bash", ENTRY],
                 env={name: str(value) for name, value in environment.items()},
                 stdout=log,

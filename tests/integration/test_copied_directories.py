@@ -7,6 +7,7 @@ import signal
 import subprocess
 
 import pytest
+from crashes import BrokerProcess
 from harness import die_with_parent, until
 
 ORIGINALS = (1, 2, 3)
@@ -41,7 +42,7 @@ class Machines:
                 "default.replication.factor": len(seeds),
             }
             with open(self.folder / f"{n}.log", "w") as log:
-                self.processes[n] = subprocess.Popen(
+                self.processes[n] = BrokerProcess(
                     [self.flotilla, "server", *(f"-D{k}={v}" for k, v in settings.items())],
                     stdout=log, stderr=log, preexec_fn=die_with_parent)
 

@@ -30,6 +30,7 @@ import zlib
 from pathlib import Path
 
 import pytest
+from crashes import record_shell_exit
 from fetch import once
 from harness import die_with_parent, run, until
 from manual import REPOSITORY, blocks, files, prose, user_pages
@@ -90,6 +91,8 @@ class Reader:
         return text
 
     def shell(self, code):
+        # No process waits for a background broker, so it records its own exit status.
+        code = re.sub(r"(?m)^(flotilla server .*)&$", r"{ \1|| echo $? >>server.exit; } &", code)
         keyboard, terminal = pty.openpty()
         os.write(keyboard, b"y\n" * 10)
         # A file, not a pipe: a broker started in the background keeps it open.
@@ -160,6 +163,9 @@ class Reader:
                 self.shell(block.code)
 
     def close(self):
+        with contextlib.suppress(FileNotFoundError):
+            for status in (self.folder / "server.exit").read_text().split():
+                record_shell_exit("a background broker", int(status))
         if self.destination:
             self.destination.close(failed=True)
         for group in self.background:

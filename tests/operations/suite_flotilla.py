@@ -16,6 +16,7 @@ import threading
 import time
 
 import messages
+from crashes import BrokerProcess, DevProcess
 from harness import (
     LEARNT_S,
     ROOT,
@@ -1549,7 +1550,7 @@ class Starting:
         data = "log.dirs=%s/data" % self.scratch()
         with open(self.cluster.path(1, "broker.log"), "rb") as theirs:
             theirs.seek(0, os.SEEK_END)
-            server = subprocess.Popen(
+            server = BrokerProcess(
                 [self.flotilla, "server", "-D", "node.id=77", "-D", "admin.listener=",
                  "-D", data,
                  "-D", "seeds=127.0.0.1:%d 127.0.0.1:%d" % (self.cluster.port, PORT + 98)]
@@ -1671,8 +1672,8 @@ class Starting:
                     "-D", "admin.listener="] + self.ports()
 
         for names in "ab", "cd":
-            with subprocess.Popen([self.flotilla, "server"] + args(names),
-                                  stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as server:
+            with BrokerProcess([self.flotilla, "server"] + args(names),
+                               stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as server:
                 line_with(server, b'msg="ready')
                 server.terminate()
                 server.communicate()
@@ -1720,8 +1721,8 @@ class Starting:
         at = ["-b", "127.0.0.1:%d" % (PORT + 97)]
         args = [self.flotilla, "server", "-D", "log.dirs=%s/data" % d]
         with open(d + ".log", "wb") as log:
-            server = subprocess.Popen(args + self.ports(), stderr=log,
-                                      stdout=subprocess.PIPE)
+            server = BrokerProcess(args + self.ports(), stderr=log,
+                                   stdout=subprocess.PIPE)
         try:
             expect(server.stdout.readline().startswith(b"ready: "), "ready")
             run([self.flotilla, "topic", "create", "full"] + at)
@@ -1758,7 +1759,7 @@ class Starting:
                           stderr=subprocess.DEVNULL).returncode != 0:
             return "not tried: no tmpfs may be mounted here"
         at = ["-b", "127.0.0.1:%d" % (PORT + 97)]
-        server = subprocess.Popen(
+        server = BrokerProcess(
             [self.flotilla, "server", "-D", "log.dirs=%s/data" % d, "-D",
              "settle.interval.ms=100"] + self.ports(),
             stderr=subprocess.DEVNULL, stdout=subprocess.PIPE)
@@ -1855,7 +1856,7 @@ class Starting:
         node = self.cluster.n
         pid = self.cluster.kill(node, 15)
         self.cluster.wait_dead(node, pid)
-        server = subprocess.Popen(
+        server = BrokerProcess(
             [self.flotilla, "server", "--config",
              self.cluster.path(node, "server.properties"),
              "-D", "log.dirs=%s/data" % self.scratch()],
@@ -1881,7 +1882,7 @@ class Starting:
                    FLOTILLA_PEER_LISTENER="127.0.0.1:%d" % (port + 1),
                    KAFKA_LOG_DIRS="/nonexistent/data",
                    KAFKA_HEAP_OPTS="-Xmx1G")
-        server = subprocess.Popen(
+        server = BrokerProcess(
             [self.flotilla, "server", "-D", "log.dirs=data"], env=env,
             cwd=d, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         try:
@@ -2117,7 +2118,7 @@ class Dev:
     def ephemeral(self):
         d = tempfile.mkdtemp(prefix="flotilla-ephemeral-")
         port = free_ports(PORT, 2)
-        dev = subprocess.Popen(
+        dev = DevProcess(
             [self.flotilla, "dev", "-n", "1", "--port", str(port),
              "--ephemeral"], env=dict(os.environ, TMPDIR=d),
             stdout=subprocess.PIPE)
@@ -2181,7 +2182,7 @@ class Dev:
 
     def alone(self, c):
         """One of three cannot serve, and says what it waits for."""
-        server = subprocess.Popen(
+        server = BrokerProcess(
             [self.flotilla, "server", "--config",
              c.path(1, "server.properties")], stdout=subprocess.PIPE,
             stderr=subprocess.PIPE)

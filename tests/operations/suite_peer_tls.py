@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 
+from crashes import BrokerProcess
 from harness import die_with_parent, expect, run, until
 from suite_security import Authority, Brokers, N
 
@@ -180,7 +181,7 @@ class PeerTls:
         node = 9
         b.write(0, tls, own, node)
         log = os.path.join(b.folder, str(node), "log")
-        process = subprocess.Popen(
+        process = BrokerProcess(
             [self.flotilla, "server", "--config", b.properties(node)],
             stdout=subprocess.DEVNULL,
             stderr=open(log, "wb"),

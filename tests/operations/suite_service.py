@@ -9,6 +9,7 @@ import subprocess
 import tarfile
 import tempfile
 
+from crashes import BrokerProcess
 from harness import Lines, die_with_parent, expect, free_ports, run
 
 LIMIT_S = 30
@@ -38,7 +39,7 @@ class Service:
 
     def __enter__(self):
         self.write()
-        self.process = subprocess.Popen(
+        self.process = BrokerProcess(
             [*self.before, self.flotilla, "server", "--config", self.file],
             env=dict(os.environ, NOTIFY_SOCKET=os.path.join(self.data, "notify")),
             stdout=subprocess.DEVNULL,

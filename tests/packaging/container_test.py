@@ -148,8 +148,17 @@ class Containers(Cluster):
         self.compose("up", "-d")
         self.wait_all(timeout)
 
+    def check_not_restarted(self, container):
+        """The restart policy would hide a crash."""
+        restarts = int(docker("inspect", "-f", "{{.RestartCount}}", container))
+        expect(restarts == 0, "container %s crashed %d times" % (container, restarts))
+
     def stop(self):
-        self.compose("down", "-v", "-t", "30")
+        try:
+            for container in self.compose("ps", "-q").decode().split():
+                self.check_not_restarted(container)
+        finally:
+            self.compose("down", "-v", "-t", "30")
 
     def remove(self):
         """Went with stop."""
@@ -164,6 +173,7 @@ class Containers(Cluster):
     def kill(self, node, signo=9):
         container = self.pid(node)
         expect(container, "broker %d has no container" % node)
+        self.check_not_restarted(container)
         docker("kill", "-s", str(int(signo)), container)
         return container
 

@@ -11,6 +11,7 @@ import signal
 import subprocess
 import tempfile
 
+from crashes import record_shell_exit
 from engine import docker
 from harness import die_with_parent, run, until
 
@@ -49,6 +50,8 @@ class Pods:
 
     def close(self):
         for container in docker("ps", "-aq", "--filter", "label=" + NETWORK).split():
+            status = docker("inspect", "-f", "{{.State.ExitCode}}", container, status=None)
+            record_shell_exit("a pod", int(status.strip() or 0))
             docker("rm", "-f", "-v", container, status=None)
         if self.name_server is not None:
             self.name_server.kill()
@@ -144,6 +147,7 @@ class Pods:
         grace = 0 if force else self.spec["terminationGracePeriodSeconds"]
         docker("stop", "-t", str(grace), self.name(ordinal), timeout=grace + 60)
         status = int(docker("wait", self.name(ordinal)))
+        record_shell_exit(self.name(ordinal), status)
         docker("rm", self.name(ordinal))
         del self.addresses[ordinal]
         return status

@@ -23,6 +23,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import messages
 from access_cases import CASES, OWN_CASES, USERS
 from bad_requests import first_code, wait
+from crashes import BrokerProcess
 from harness import ROOT, Failed, Lines, Report, die_with_parent, expect, free_ports
 from kafka_peer import KafkaPeer
 from rosters import KAFKA_SETTINGS
@@ -104,7 +105,7 @@ class Ours:
                 % (self.port, self.known, self.port + 1, self.port + 3, self.dir, SETTINGS)
             )
         with open(os.path.join(self.dir, "log"), "wb") as log:
-            self.process = subprocess.Popen(
+            self.process = BrokerProcess(
                 [self.binary, "server", "--config", file],
                 stdout=subprocess.PIPE,
                 stderr=log,

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import yaml
 from confluent_kafka import Consumer, Producer, TopicPartition
+from crashes import DevProcess
 from harness import ROOT, comes_to, die_with_parent
 from rest_cluster import (
     RestCluster,
@@ -367,7 +368,7 @@ def test_dev_prints_the_console_url(flotilla, port, taken):
     command = [flotilla, "dev", "-n", "1", "--ephemeral", "--port", str(port)]
     command += ["-D", "admin.listener=", "-D", f"http.listener=127.0.0.1:{port + 5}"]
     with socket.create_server(("127.0.0.1", port + (5 if taken else 6))):
-        dev = subprocess.Popen(command, stdout=subprocess.PIPE, preexec_fn=die_with_parent)
+        dev = DevProcess(command, stdout=subprocess.PIPE, preexec_fn=die_with_parent)
         ready = dev.stdout.readline()
         dev.terminate()
         rest = dev.stdout.read().decode()

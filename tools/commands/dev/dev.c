@@ -341,15 +341,33 @@ static void report_death(struct dev *dev, struct dev_broker *b)
     }
 }
 
+/* Neither an exit of the broker's own, nor a signal that is sent to stop it. */
+static bool is_crash(int status)
+{
+    if (!WIFSIGNALED(status)) {
+        return WEXITSTATUS(status) > EXIT_USAGE;
+    }
+    int signo = WTERMSIG(status);
+    return signo != SIGKILL && signo != SIGTERM && signo != SIGINT &&
+           signo != SIGHUP;
+}
+
+/* Reports a crash at once, so that one during shutdown is not missed. */
 static void reap(struct dev *dev)
 {
     int status;
     pid_t pid;
     while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
         for (int i = 0; i < dev->n; i++) {
-            if (dev->brokers[i].child == pid) {
-                dev->brokers[i].child = 0;
-                dev->brokers[i].status = status;
+            struct dev_broker *b = &dev->brokers[i];
+            if (b->child != pid) {
+                continue;
+            }
+            b->child = 0;
+            b->status = status;
+            if (is_crash(status)) {
+                report_death(dev, b);
+                b->dead = true;
             }
         }
     }

@@ -1,0 +1,75 @@
+"""A broker that crashes fails its test, however it was started and whatever runs the test."""
+
+import os
+import re
+import resource
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from harness import ROOT, Failed, until
+
+ABORT = """
+import crashes, harness, sys
+def test_abort():
+    crashes.BrokerProcess(["sh", "-c", "ulimit -c 0; kill -ABRT $$"]).wait()
+"""
+REPORT = "r = harness.Report(); r.suite('s'); r.check('c', test_abort); sys.exit(r.failed())"
+
+
+def abort(cluster):
+    pid = until(lambda: cluster.pid(1), lambda: cluster.log(1))
+    resource.prlimit(pid, resource.RLIMIT_CORE, (0, 0))
+    cluster.end(1, signal.SIGABRT)
+
+
+def test_crash_while_dev_shuts_down(start_cluster):
+    cluster = start_cluster(1)
+    cluster.dev.send_signal(signal.SIGSTOP)
+    os.waitpid(cluster.dev.pid, os.WUNTRACED)
+    abort(cluster)
+    cluster.dev.terminate()
+    cluster.dev.send_signal(signal.SIGCONT)
+    with pytest.raises(Failed, match="broker 1 crashed: Aborted"):
+        cluster.close(failed=False)
+
+
+def test_restart_does_not_hide_a_crash(start_cluster):
+    cluster = start_cluster(1)
+    cluster.stop()
+    cluster.restart(1)
+    abort(cluster)
+    cluster.restart(1)
+    with pytest.raises(Failed, match="server.properties crashed: Aborted"):
+        cluster.close(failed=False)
+
+
+@pytest.mark.parametrize(
+    ("runner", "code", "expected"),
+    [
+        ([], "test_abort()", "FAIL sh"),
+        ([], REPORT, "FAIL s: c"),
+        (["-m", "pytest", "-p", "conftest"], "", "1 failed"),
+    ],
+    ids=["script", "suite", "pytest"],
+)
+def test_every_runner_fails(tmp_path, runner, code, expected):
+    (tmp_path / "test_it.py").write_text(ABORT + code)
+    done = subprocess.run(
+        [sys.executable, *runner, "test_it.py"],
+        cwd=tmp_path,
+        env={**os.environ, "PYTHONPATH": f"{ROOT}/tests:{ROOT}/tests/harness"},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=120,
+    )
+    assert done.returncode == 1 and expected in done.stdout and "crashed: Aborted" in done.stdout
+
+
+def test_no_broker_is_started_with_plain_popen():
+    launch = re.compile(r'Popen\(\s*\[[^\]]*"(server|dev)"')
+    sources = Path(ROOT, "tests").rglob("*.py")
+    assert not [path for path in sources if launch.search(path.read_text())]
