@@ -36,6 +36,10 @@ sim-queues: $(B)/sim_main
 sim-links: $(B)/sim_main
 	@$(B)/sim_main links 711 1 >/dev/null # an isolated leader misses the failover
 	@$(B)/sim_main links $(SEED) $(N)
+# sim-liveness: N seeds that require service while a minority stays faulty.
+.PHONY: sim-liveness
+sim-liveness: $(B)/sim_main
+	@$(B)/sim_main liveness $(SEED) $(N)
 sim-ci: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main 1 $(SIM_SEEDS) seeds=$(SIM_SEEDS) \
 	  days=$$(($(SIM_SEEDS) * 94))e-4 \

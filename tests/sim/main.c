@@ -6,6 +6,8 @@
  *       transactions=0 without=FAULT,... brief gateway queues
  *   sim_main links SEED [COUNT]
  *       of two linked clusters (tests/sim/links)
+ *   sim_main liveness SEED [COUNT]
+ *       of availability during permanent faults (tests/sim/whole/liveness)
  *   sim_main raft SEED [COUNT [WITHOUT]]
  *       of Raft groups alone, which is faster; without one of the guards of
  *       raft/core/guard.h when it is named by its number
@@ -27,6 +29,7 @@
 #include "tests/sim/links/links.h"
 #include "tests/sim/raft_cluster.h"
 #include "tests/sim/raft_random_impl.h"
+#include "tests/sim/whole/liveness/liveness.h"
 #include "tests/sim/whole/whole.h"
 
 /* ---- Raft groups --------------------------------------------------------- */
@@ -276,5 +279,8 @@ int main(int argc, char **argv)
     if (argc > 2 && strcmp(argv[1], "links") == 0)
         return links_run(strtoull(argv[2], NULL, 10),
                          argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
+    if (argc > 2 && strcmp(argv[1], "liveness") == 0)
+        return liveness_run(strtoull(argv[2], NULL, 10),
+                            argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
     return run_whole(argc, argv);
 }

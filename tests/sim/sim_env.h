@@ -141,6 +141,11 @@ void sim_net_cut(struct sim *sim, struct sim_node *from, struct sim_node *to);
 void sim_net_heal(struct sim *sim, struct sim_node *from, struct sim_node *to);
 void sim_net_cut_both(struct sim *sim, struct sim_node *a, struct sim_node *b);
 void sim_net_heal_all(struct sim *sim);
+/* Drops `percent` of the packets from -> to, which TCP retransmits with its
+ * backoff. Also drops every packet above `packet_max` bytes, which stalls its
+ * connection as a cut does. 0 turns either off. */
+void sim_net_drop(struct sim *sim, struct sim_node *from, struct sim_node *to,
+                  uint64_t percent, uint64_t packet_max);
 /* Resets every connection between the two; bytes under way are lost. */
 void sim_net_reset(struct sim *sim, struct sim_node *a, struct sim_node *b);
 unsigned sim_net_connections(const struct sim *sim, const struct sim_node *a,

@@ -20,6 +20,7 @@
 /* What a pipe holds before its writers wait, as socket buffers do. */
 #define PIPE_WINDOW (256 << 10)
 #define FIRST_FREE_PORT 40000
+#define RETRANSMIT_NS (200 * SIM_MS) /* the minimum of Linux */
 
 struct sim_stream {
     struct env_stream base;
@@ -266,6 +267,21 @@ static void reset_send(struct sim_conn *conn, int from)
     }
 }
 
+/* The delay that packet loss adds to a segment. Segments that queue behind a
+ * lost one travel with its retransmission. */
+static uint64_t loss_delay(struct sim_conn *conn, int from, uint64_t at_ns)
+{
+    uint64_t percent = link_of(conn, from)->loss_percent, delay = 0;
+    if (percent == 0 || conn->ends[from].out.last_arrival_ns > at_ns) {
+        return 0;
+    }
+    while (delay < SIM_TCP_TIMEOUT_NS &&
+           prng_below(&conn->sim->net_prng, 100) < percent) {
+        delay = 2 * delay + RETRANSMIT_NS;
+    }
+    return delay;
+}
+
 /* Puts a segment into the pipe of side `from`. */
 static void pipe_put(struct sim_conn *conn, int from, uint8_t *data,
                      size_t size, bool end)
@@ -274,6 +290,7 @@ static void pipe_put(struct sim_conn *conn, int from, uint8_t *data,
     struct pipe *pipe = &conn->ends[from].out;
     struct segment *segment = sim_zalloc(sizeof *segment);
     uint64_t at = sim->now_ns + link_delay(conn, from);
+    at += loss_delay(conn, from, at);
     if (sim->bandwidth > 0) {
         uint64_t starts = pipe->last_arrival_ns > sim->now_ns
                               ? pipe->last_arrival_ns
@@ -379,6 +396,12 @@ static size_t segments_arrived(const struct sim_conn *conn, int from)
     return size;
 }
 
+static bool packet_too_large(const struct sim_conn *conn, int from)
+{
+    uint64_t max = link_of(conn, from)->packet_max;
+    return max > 0 && segments_arrived(conn, from) > max;
+}
+
 static void call_deliver(void *ctx)
 {
     struct delivery *d = ctx;
@@ -443,7 +466,7 @@ static void fire_deliver(struct sim_event *event)
     }
     if (pipe->first == NULL || pipe->first->arrives_ns > conn->sim->now_ns) {
         /* taken or lost already */
-    } else if (link_cut(conn, 1 - side)) {
+    } else if (link_cut(conn, 1 - side) || packet_too_large(conn, 1 - side)) {
         pipe_hold(conn, 1 - side);
     } else if (end->gone) {
         deliver_to_nobody(conn, side);
@@ -1047,6 +1070,21 @@ void sim_net_retry(struct sim *sim)
 void sim_net_heal(struct sim *sim, struct sim_node *from, struct sim_node *to)
 {
     links_each(sim, from, to, link_set_cut, false, 0);
+    sim_net_retry(sim);
+}
+
+static void link_set_drop(struct sim *sim, struct sim_link *link,
+                          uint64_t percent, uint64_t packet_max)
+{
+    (void)sim;
+    link->loss_percent = percent;
+    link->packet_max = packet_max;
+}
+
+void sim_net_drop(struct sim *sim, struct sim_node *from, struct sim_node *to,
+                  uint64_t percent, uint64_t packet_max)
+{
+    links_each(sim, from, to, link_set_drop, percent, packet_max);
     sim_net_retry(sim);
 }
 

@@ -376,23 +376,27 @@ static void learn_partition(struct client *c, int topic,
     part->leader = client_broker_of(in->leader_id);
 }
 
+void client_learn(struct client *c, const struct metadata_response *in)
+{
+    c->controller = client_broker_of(in->controller_id);
+    for (int i = 0; i < in->n_topics; i++) {
+        int topic = topic_find(in->topics[i].name);
+        if (topic < 0 || in->topics[i].error_code != KAFKA_NONE) {
+            continue;
+        }
+        c->topic_ids[topic] = in->topics[i].topic_id;
+        for (int k = 0; k < in->topics[i].n_partitions; k++) {
+            learn_partition(c, topic, &in->topics[i].partitions[k]);
+        }
+    }
+}
+
 static void refresh_done(void *arg, const struct answer *a)
 {
     struct client *c = arg;
     c->refreshing = false;
     if (a->fate == FATE_ANSWERED) {
-        const struct metadata_response *in = a->response;
-        c->controller = client_broker_of(in->controller_id);
-        for (int i = 0; i < in->n_topics; i++) {
-            int topic = topic_find(in->topics[i].name);
-            if (topic < 0 || in->topics[i].error_code != KAFKA_NONE) {
-                continue;
-            }
-            c->topic_ids[topic] = in->topics[i].topic_id;
-            for (int k = 0; k < in->topics[i].n_partitions; k++) {
-                learn_partition(c, topic, &in->topics[i].partitions[k]);
-            }
-        }
+        client_learn(c, a->response);
     } else {
         c->refresh_again = true;
     }

@@ -314,6 +314,9 @@ void client_ask(struct client *c, int broker, int16_t api_key,
                 const void *request, answer_cb cb, void *arg);
 /* Asks for metadata soon; many calls are one. */
 void client_refresh(struct client *c);
+/* Takes the leaders and the controller from a Metadata response. */
+struct metadata_response;
+void client_learn(struct client *c, const struct metadata_response *in);
 /* An error of a fetch that passes: its client tries again. */
 bool fetch_again_later(enum kafka_error e);
 /* Where brokers have a gateway listener, three clients in four use it. */

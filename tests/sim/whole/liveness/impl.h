@@ -1,0 +1,101 @@
+/* What the files of this folder share. */
+#ifndef TESTS_SIM_WHOLE_LIVENESS_IMPL_H
+#define TESTS_SIM_WHOLE_LIVENESS_IMPL_H
+
+#include "jepsen/support/random.h"
+#include "tests/sim/whole/impl.h"
+
+#define PARTITIONS 6   /* of the topic */
+#define COORDINATORS 3 /* partitions of each internal topic */
+#define TOPIC "t0"
+#define CANARIES_MAX (2 * PARTITIONS + 2 * COORDINATORS + 1 + BROKERS_MAX)
+#define VICTIMS_MAX 2
+/* An operation that takes longer is slow. */
+#define SLOW_NS (100 * SIM_MS)
+
+/* ---- faults.c ------------------------------------------------------------ */
+struct victim {
+    struct trial *trial;
+    struct whole_broker *broker;
+};
+
+struct fault {
+    const char *name;
+    void (*inject)(struct victim *v);
+    /* Operations may be slow for so long after the fault begins. */
+    uint64_t recovery_s;
+    bool silent;  /* only a timeout frees a client from this broker */
+    bool uniform; /* it hits all brokers alike, so no leader may move */
+};
+#define FAULTS 15
+extern const struct fault faults[FAULTS];
+void faults_heal(struct trial *t);
+
+/* ---- canary.c, requests.c ------------------------------------------------ */
+enum role {
+    ROLE_PRODUCE,
+    ROLE_FETCH,
+    ROLE_COMMIT,
+    ROLE_TRANSACT,
+    ROLE_CREATE,
+    ROLE_BOOTSTRAP,
+    ROLES
+};
+
+/* A client that repeats one operation, and times it with its retries. */
+struct canary {
+    struct client client;
+    struct trial *trial;
+    enum role role;
+    int index; /* its partition, group, transactional id or bootstrap broker */
+    struct env_timer timer;
+
+    /* Routing. Brokers are indexes, and -1 is unknown. */
+    int source;      /* receives the requests that any broker can serve */
+    unsigned listed; /* a bit for each broker in the last Metadata response */
+    int coordinator;
+    bool stale;     /* Metadata is the next request */
+    bool refreshes; /* also without an error */
+
+    /* The operation in progress. */
+    uint64_t began_ns; /* 0: none */
+    int partition;
+    bool produced;
+    int64_t fetch_offset; /* a consumer must read past it */
+    char state[96]; /* the last request and its result */
+
+    int64_t n_done;
+    int64_t position; /* of a consumer */
+    int64_t producer_id; /* -1: none */
+    int16_t producer_epoch;
+    int32_t sequence;
+};
+void canary_add(struct trial *t, enum role role, int index);
+/* Sends a request, or retries later if Metadata does not list the broker. */
+void canary_send(struct canary *c, int broker, int16_t api, const void *request,
+                 answer_cb cb);
+/* False: the request has failed, and a retry is scheduled. */
+bool canary_accept(struct canary *c, const struct answer *a, int16_t error);
+/* Sends the operation's next request. */
+void canary_continue(struct canary *c);
+void canary_finish(struct canary *c);
+
+/* ---- liveness.c ---------------------------------------------------------- */
+struct trial {
+    struct world world;
+    int16_t replication;
+    struct canary canaries[CANARIES_MAX];
+    int n_canaries;
+    struct victim victims[VICTIMS_MAX];
+    int n_victims;
+    int64_t acked[PARTITIONS]; /* the highest acknowledged offset */
+    bool healed;
+    uint64_t recovered_ns; /* operations must be fast from then on */
+    uint64_t pause_ns;     /* the longest operation */
+    uint64_t slow_ns;      /* the sum of the slow ones since recovered_ns */
+    char description[192];
+};
+/* Accounts for the canary's operation up to now. */
+void trial_measure(struct trial *t, const struct canary *c);
+
+#endif
