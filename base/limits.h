@@ -39,11 +39,11 @@
 #define LIMIT_TURN_MS 100
 /* Threads that wait for name servers (half of them at most for names that were
  * slow), and names whose last address is kept: as many as there can be peers. A
- * name not answered in this time has its last address: an answer takes some ms,
- * a dead name server many seconds. */
+ * lookup that takes longer than LIMIT_LOOKUP_MS is slow, and the last address
+ * is used. This must leave time to connect within a peer's dial timeout. */
 #define LIMIT_LOOKUP_THREADS 32
 #define LIMIT_LOOKUP_NAMES 512
-#define LIMIT_LOOKUP_MS 1000
+#define LIMIT_LOOKUP_MS 200
 /* Time from a connection to the end of its handshake: a slow client on a slow
  * network takes a second. */
 #define LIMIT_HANDSHAKE_MS 10000

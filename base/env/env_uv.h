@@ -54,6 +54,12 @@ void env_uv_streams_max(uint64_t n, const char *why);
 /* Asks for the address of a host, if it is a name: a later env_listen on it
  * does not block for as long as name servers may take. */
 void env_uv_know(const char *host);
+/* Sets the address that a host had in an earlier run. It is used only while the
+ * name server is slow or fails. */
+void env_uv_host_restore(const char *host, const char *ip);
+/* From now on, calls `cb` on a lookup thread after an address has changed, with
+ * a line "IP HOST" for each known host. Calls do not overlap. */
+void env_uv_hosts_watch(void (*cb)(const char *text));
 
 /* A log sink for log_set_sink: logfmt with UTC time on stderr, one write a
  * line. From env_uv_log_begin on a thread writes: nobody waits for who reads,

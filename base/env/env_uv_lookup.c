@@ -13,9 +13,11 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include <utlist.h>
 
 #include "base/assert.h"
+#include "base/buffer.h"
 #include "base/env/env_uv_impl.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -27,7 +29,9 @@ struct host_name {
     char host[LIMIT_ADDRESS];        /* "": free */
     struct sockaddr_storage address; /* the last one */
     bool known;                      /* that there is one */
+    bool restored; /* by env_uv_host_restore, and not confirmed since */
     bool queued, running, slow;
+    uint64_t queued_ms;
     uint64_t asked; /* in their order */
     struct uv_lookup *waiting;
 };
@@ -50,6 +54,9 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct host_name names[LIMIT_LOOKUP_NAMES];
 static uint64_t n_asked;
 static int n_threads, n_slow;
+static pthread_cond_t answered = PTHREAD_COND_INITIALIZER;
+static void (*save)(const char *text);
+static bool unsaved, saving;
 
 /* ---- names --------------------------------------------------------------- */
 static bool is_idle(const struct host_name *n)
@@ -76,6 +83,36 @@ static struct host_name *name_find(const char *host)
         oldest->asked = ++n_asked;
     }
     return oldest;
+}
+
+/* Requests a lookup, unless one is in progress. Returns how much longer its
+ * result is worth waiting for, in ms. */
+static uint64_t name_queue(struct host_name *n)
+{
+    uint64_t now = uv_hrtime() / 1000000;
+    if (!n->queued && !n->running) {
+        n->asked = ++n_asked;
+        n->queued = true;
+        n->queued_ms = now;
+    }
+    uint64_t due = n->queued_ms + LIMIT_LOOKUP_MS;
+    return due > now ? due - now : 0;
+}
+
+static bool is_worth_saving(const struct host_name *n)
+{
+    return n->known && strcmp(n->host, "localhost") != 0;
+}
+
+static void name_set(struct host_name *n,
+                     const struct sockaddr_storage *address)
+{
+    bool changed =
+        !n->known || memcmp(&n->address, address, sizeof *address) != 0;
+    n->known = true;
+    n->restored = false;
+    n->address = *address;
+    unsaved = unsaved || (changed && is_worth_saving(n));
 }
 
 /* Which is looked up next. */
@@ -143,17 +180,20 @@ static void on_late(struct env_timer *timer)
 }
 
 /* ---- the threads --------------------------------------------------------- */
-static bool ask(const char *host, struct sockaddr_storage *address)
+/* Returns the result of getaddrinfo. */
+static int ask(const char *host, struct sockaddr_storage *address)
 {
     struct addrinfo *list = NULL;
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    if (getaddrinfo(host, NULL, &hints, &list) != 0 || list == NULL) {
-        return false;
+    int error = getaddrinfo(host, NULL, &hints, &list);
+    if (error != 0 || list == NULL) {
+        return error != 0 ? error : EAI_NONAME;
     }
+    memset(address, 0, sizeof *address);
     const struct addrinfo *found = uv_address_choose(list);
     memcpy(address, found->ai_addr, found->ai_addrlen);
     freeaddrinfo(list);
-    return true;
+    return 0;
 }
 
 /* With the mutex, which is given up while the name server is waited for. */
@@ -168,15 +208,18 @@ static void name_ask(struct host_name *n)
     n->running = true;
     n_slow += slow;
     pthread_mutex_unlock(&mutex);
-    bool found = ask(host, &address);
+    int error = ask(host, &address);
     pthread_mutex_lock(&mutex);
     n_slow -= slow;
     n->running = false;
     n->slow = (uv_hrtime() - from) / 1000000 > LIMIT_LOOKUP_MS;
-    if (found) {
-        n->known = true;
-        n->address = address;
+    if (error == 0) {
+        name_set(n, &address);
+    } else if (error == EAI_NONAME && n->restored) {
+        /* The data directory may have been copied to another network. */
+        n->known = n->restored = false;
     }
+    pthread_cond_broadcast(&answered);
     while (n->waiting != NULL) {
         struct uv_lookup *l = n->waiting;
         address_take(l);
@@ -184,12 +227,41 @@ static void name_ask(struct host_name *n)
     }
 }
 
+/* Releases the mutex while it saves. A disk that hangs holds only one thread.
+ */
+static void names_save(void)
+{
+    while (unsaved && save != NULL && !saving) {
+        struct buffer text = {0};
+        for (struct host_name *n = names; n < names + LIMIT_LOOKUP_NAMES; n++) {
+            char ip[INET6_ADDRSTRLEN], line[sizeof ip + LIMIT_ADDRESS + 2];
+            if (is_worth_saving(n) &&
+                getnameinfo((struct sockaddr *)&n->address, sizeof n->address,
+                            ip, sizeof ip, NULL, 0, NI_NUMERICHOST) == 0) {
+                snprintf(line, sizeof line, "%s %.*s\n", ip, LIMIT_ADDRESS,
+                         n->host);
+                buffer_append(&text, line, strlen(line));
+            }
+        }
+        buffer_append(&text, "", 1);
+        unsaved = false;
+        saving = true;
+        pthread_mutex_unlock(&mutex);
+        save((const char *)text.data);
+        buffer_free(&text);
+        pthread_mutex_lock(&mutex);
+        saving = false;
+    }
+}
+
 static void *thread_main(void *arg)
 {
     struct host_name *n;
     pthread_mutex_lock(&mutex);
+    names_save();
     while ((n = name_next()) != NULL) {
         name_ask(n);
+        names_save();
     }
     n_threads--;
     pthread_mutex_unlock(&mutex);
@@ -224,14 +296,10 @@ struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
     l->arg = arg;
     l->post = (struct env_post){.cb = on_answer, .arg = l};
     env_timer_init(&env->base, &l->late, on_late, l);
-    env_timer_start(&l->late, LIMIT_LOOKUP_MS);
     pthread_mutex_lock(&mutex);
     struct host_name *n = name_find(host);
     if (n != NULL) {
-        if (!n->queued && !n->running) {
-            n->asked = ++n_asked;
-            n->queued = true;
-        }
+        env_timer_start(&l->late, name_queue(n));
         l->name = n;
         DL_APPEND(n->waiting, l);
         thread_begin();
@@ -247,23 +315,54 @@ struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
     return l;
 }
 
+static bool is_local(const struct sockaddr_storage *address)
+{
+    int fd = socket(address->ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    bool local =
+        bind(fd, (const struct sockaddr *)address, sizeof *address) == 0;
+    close(fd);
+    return local;
+}
+
+/* Gives the name server LIMIT_LOOKUP_MS to correct a restored address. */
+static void name_confirm(struct host_name *n)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    uint64_t ns = (uint64_t)until.tv_nsec + name_queue(n) * 1000000;
+    until.tv_sec += (time_t)(ns / 1000000000);
+    until.tv_nsec = (long)(ns % 1000000000);
+    thread_begin();
+    while ((n->queued || n->running) &&
+           pthread_cond_timedwait(&answered, &mutex, &until) == 0) {
+    }
+}
+
 bool uv_lookup_wait(const char *host, uint16_t port,
                     struct sockaddr_storage *sa)
 {
     pthread_mutex_lock(&mutex);
     struct host_name *n = name_find(host);
-    bool found = n != NULL && n->known;
+    if (n != NULL && n->restored) {
+        name_confirm(n);
+        n = name_find(host);
+    }
+    /* A container can have a new address at each start. */
+    bool found =
+        n != NULL && n->known && (!n->restored || is_local(&n->address));
     if (found) {
         *sa = n->address;
     }
     pthread_mutex_unlock(&mutex);
-    if (!found && ask(host, sa)) {
+    if (!found && ask(host, sa) == 0) {
         found = true;
         pthread_mutex_lock(&mutex);
         n = name_find(host);
         if (n != NULL) {
-            n->known = true;
-            n->address = *sa;
+            name_set(n, sa);
         }
         pthread_mutex_unlock(&mutex);
     }
@@ -277,6 +376,27 @@ void env_uv_know(const char *host)
     if (host[0] != '\0' && !uv_address_literal(host, 0, &sa)) {
         uv_lookup_wait(host, 0, &sa);
     }
+}
+
+void env_uv_host_restore(const char *host, const char *ip)
+{
+    pthread_mutex_lock(&mutex);
+    struct host_name *n = name_find(host);
+    if (n != NULL && !n->known) {
+        n->known = n->restored = uv_address_literal(ip, 0, &n->address);
+    }
+    pthread_mutex_unlock(&mutex);
+}
+
+void env_uv_hosts_watch(void (*cb)(const char *text))
+{
+    pthread_mutex_lock(&mutex);
+    ASSERT(save == NULL);
+    save = cb;
+    if (unsaved) {
+        thread_begin();
+    }
+    pthread_mutex_unlock(&mutex);
 }
 
 void uv_lookup_cancel(struct uv_lookup *l)

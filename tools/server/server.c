@@ -24,6 +24,7 @@
 #include "broker/shard/shard.h"
 #include "http/front.h"
 #include "tools/server/config_load.h"
+#include "tools/server/known_hosts.h"
 #include "tools/server/notify.h"
 #include "tools/server/reload.h"
 #include "tools/server/server_check.h"
@@ -230,6 +231,7 @@ static void on_started(struct env_deferred *d)
                  strerror(errno));
     }
     start_admin(s);
+    known_hosts_keep();
 }
 
 static void on_signal(void *arg, int signo)
@@ -348,6 +350,7 @@ static void serve(struct server *s)
     bool io_uring = broker_config_bool(s->config, "io.uring.enable");
     struct env_uv_options shard0 = {
         .on_signal = on_signal, .arg = s, .io_uring = io_uring};
+    known_hosts_load(s->config);
     know_own_names(s->config);
     s->envs[0] = env_uv_new(&shard0);
     s->n_shards = server_fit(s->envs[0], s->config);

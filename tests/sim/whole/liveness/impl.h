@@ -62,10 +62,10 @@ struct canary {
     int partition;
     bool produced;
     int64_t fetch_offset; /* a consumer must read past it */
-    char state[96]; /* the last request and its result */
+    char state[96];       /* the last request and its result */
 
     int64_t n_done;
-    int64_t position; /* of a consumer */
+    int64_t position;    /* of a consumer */
     int64_t producer_id; /* -1: none */
     int16_t producer_epoch;
     int32_t sequence;
