@@ -468,6 +468,11 @@ enum err env_fs_sync(struct env *env, const char *path)
     return env->ops->fs_sync(env, path);
 }
 
+bool env_fs_sync_covers(const char *path, struct env_file *file)
+{
+    return file->env->ops->fs_sync_covers(path, file);
+}
+
 enum err env_dir_remove(struct env *env, const char *path)
 {
     return env->ops->dir_remove(env, path);

@@ -178,8 +178,12 @@ MUST_USE enum err env_file_unlink(struct env *env, const char *path);
 MUST_USE enum err env_dir_make(struct env *env, const char *path);
 /* Makes names created, renamed or unlinked in the directory durable. */
 MUST_USE enum err env_dir_sync(struct env *env, const char *path);
-/* Syncs everything un-synced of the file system that holds `path`. */
+/* Syncs everything un-synced of the file system that holds `path`, which must
+ * have a locked directory. ERR_UNSUPPORTED: that is not reliable there, and
+ * each file must be fsynced. */
 MUST_USE enum err env_fs_sync(struct env *env, const char *path);
+/* Whether a successful env_fs_sync of `path` makes this file durable. */
+bool env_fs_sync_covers(const char *path, struct env_file *file);
 /* Removes the directory with all in it; not synced. ERR_NOT_FOUND. */
 MUST_USE enum err env_dir_remove(struct env *env, const char *path);
 /* Calls `each` for every name in the directory, sorted by bytes. */

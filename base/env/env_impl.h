@@ -50,6 +50,7 @@ struct env_ops {
     enum err (*dir_make_one)(struct env *env, const char *path);
     enum err (*dir_sync)(struct env *env, const char *path);
     enum err (*fs_sync)(struct env *env, const char *path);
+    bool (*fs_sync_covers)(const char *path, struct env_file *file);
     enum err (*dir_remove)(struct env *env, const char *path);
     enum err (*dir_list)(struct env *env, const char *path,
                          void (*each)(void *arg, const char *name), void *arg);

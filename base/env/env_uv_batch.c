@@ -191,13 +191,23 @@ static struct uv_batch *batch_new(const struct env_uv_options *options)
     return b;
 }
 
+/* The ring would make durable writes one after the other (ring_start). */
+static bool has_several_durable(const struct env_file_op *ops, unsigned n)
+{
+    unsigned n_durable = 0;
+    for (unsigned i = 0; i < n; i++) {
+        n_durable += ops[i].durable;
+    }
+    return n_durable > 1;
+}
+
 void uv_file_batch(struct env *base, struct env_file_op *ops, unsigned n)
 {
     struct uv_env *env = uv_env_of(base);
     if (env->batch == NULL) {
         env->batch = batch_new(&env->options);
     }
-    if (env->batch->has_ring) {
+    if (env->batch->has_ring && !has_several_durable(ops, n)) {
         ring_run(base, &env->batch->ring, ops, n);
     } else {
         threads_run(env->batch, ops, n);

@@ -6,7 +6,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -359,66 +358,6 @@ enum err uv_dir_sync(struct env *env, const char *path)
     return sync_path(path, fsync);
 }
 
-/* The file systems that are synced as a whole, each by a descriptor kept open
- * from before anything was written: the kernel tells each descriptor once of a
- * write-back that failed, but a new one nothing that somebody else has heard.
- * By its path it is still the one that was written to when another, or none, is
- * mounted there since. */
-enum { KEPT_MAX = 2 * LIMIT_DATA_DIRS };
-static struct {
-    pthread_mutex_t mutex;
-    struct kept_file_system {
-        char path[LIMIT_PATH];
-        dev_t device;
-        int fd;
-    } all[KEPT_MAX];
-    int n;
-} kept = {.mutex = PTHREAD_MUTEX_INITIALIZER};
-
-static int kept_find(const char *path)
-{
-    struct stat st;
-    for (int i = 0; i < kept.n; i++) {
-        if (strcmp(kept.all[i].path, path) == 0) {
-            return kept.all[i].fd;
-        }
-    }
-    if (stat(path, &st) != 0) {
-        return -1;
-    }
-    for (int i = 0; i < kept.n; i++) {
-        if (kept.all[i].device == st.st_dev) {
-            return kept.all[i].fd;
-        }
-    }
-    int fd = kept.n == KEPT_MAX || strlen(path) >= LIMIT_PATH
-                 ? -1
-                 : open_retry(path, O_RDONLY);
-    if (fd >= 0) {
-        struct kept_file_system *one = &kept.all[kept.n++];
-        strcpy(one->path, path);
-        one->device = st.st_dev;
-        one->fd = fd;
-    }
-    return fd;
-}
-
-/* -1: there is none, and none could be opened. */
-static int kept_fd(const char *path)
-{
-    pthread_mutex_lock(&kept.mutex);
-    int fd = kept_find(path);
-    pthread_mutex_unlock(&kept.mutex);
-    return fd;
-}
-
-enum err uv_fs_sync_all(struct env *env, const char *path)
-{
-    (void)env;
-    int fd = kept_fd(path);
-    return fd < 0 ? sync_path(path, syncfs) : sync_fd(fd, syncfs);
-}
-
 /* Names of a directory, sorted. */
 struct name_list {
     char **names;
@@ -577,7 +516,7 @@ enum err uv_dir_lock(struct env *env, const char *path)
     }
     struct dir_lock *lock = mem_alloc(sizeof *lock);
     lock->fd = fd;
-    kept_fd(path);
+    uv_syncfs_register(path);
     lock->next = uv_env_of(env)->locks;
     uv_env_of(env)->locks = lock;
     return ERR_OK;

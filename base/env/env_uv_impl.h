@@ -112,7 +112,10 @@ enum err uv_file_unlink(struct env *env, const char *path);
 enum err uv_file_replace(struct env *env, const char *from, const char *to);
 enum err uv_dir_make_one(struct env *env, const char *path);
 enum err uv_dir_sync(struct env *env, const char *path);
-enum err uv_fs_sync_all(struct env *env, const char *path);
+/* Call before anything is written to the file system of `path`. */
+void uv_syncfs_register(const char *path);
+bool uv_syncfs_covers(const char *path, struct env_file *file);
+enum err uv_syncfs(struct env *env, const char *path);
 enum err uv_dir_remove(struct env *env, const char *path);
 enum err uv_dir_list(struct env *env, const char *path,
                      void (*each)(void *arg, const char *name), void *arg);

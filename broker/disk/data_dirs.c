@@ -488,7 +488,7 @@ static void list_replicas(struct env *env, struct data_dirs *dirs)
         enum err e =
             env_dir_list(env, dirs->all[i].partitions, note_replica, &l);
         if (e == ERR_OK && l.removed) {
-            e = env_fs_sync(env, dirs->all[i].path);
+            e = env_dir_sync(env, dirs->all[i].partitions);
         }
         if (e != ERR_OK && e != ERR_NOT_FOUND) {
             log_error("disk", "cannot list the replicas in %s: %s",

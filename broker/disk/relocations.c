@@ -196,7 +196,6 @@ static void plan(struct relocating *m, const struct shard_partition *sp)
         m->files->env = m->shard->env;
         m->files->from = mem_strdup(dir);
         m->files->to = mem_strdup(path);
-        m->files->root = mem_strdup(data_dir(dirs, m->to)->path);
     }
     uint64_t left = relocation_plan(m->files, sp->partition);
     if (!disk_space_fits(data_dir(dirs, m->to)->space, left)) {

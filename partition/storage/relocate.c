@@ -156,6 +156,9 @@ enum err relocation_copy(struct relocation *r, uint64_t most)
             if (e == ERR_OK) {
                 e = copy_bytes(r, &c, at, end);
             }
+            if (e == ERR_OK) { /* a later descriptor could miss the error */
+                e = env_file_sync(c.to);
+            }
             copy_close(&c);
             if (e != ERR_OK && e != ERR_NOT_FOUND) { /* removed since */
                 return e;
@@ -264,6 +267,9 @@ static void finish_one(void *arg, const char *name)
     if (e == ERR_OK) {
         e = env_file_set_time(c.to, ms);
     }
+    if (e == ERR_OK) {
+        e = env_file_sync(c.to);
+    }
     copy_close(&c);
     f->status = e;
 }
@@ -275,7 +281,7 @@ enum err relocation_finish(struct relocation *r)
     bool empty = e == ERR_NOT_FOUND; /* nothing was ever settled */
     e = e == ERR_OK || empty ? f.status : e;
     if (e == ERR_OK) {
-        e = env_fs_sync(r->env, r->root);
+        e = env_dir_sync(r->env, r->to);
     }
     if (e == ERR_OK && !empty) {
         e = mark(r->env, r->from, MOVED_AWAY);
@@ -306,7 +312,6 @@ void relocation_free(struct relocation *r)
 {
     mem_free(r->from);
     mem_free(r->to);
-    mem_free(r->root);
     mem_free(r->files);
     mem_free(r->done);
     mem_free(r);

@@ -22,8 +22,7 @@ struct stable_file {
 
 struct relocation {
     struct env *env;
-    char *from, *to; /* directories of this replica alone */
-    char *root;      /* of the disk of `to`, to be synced as a whole */
+    char *from, *to;           /* directories of this replica alone */
     struct stable_file *files; /* to be copied now, oldest first */
     size_t n_files, at;
     struct stable_file *done; /* copied so far, sorted by name */

@@ -5,7 +5,8 @@
  *   run         the jobs run on workers, a few at a time
  *   sync        their files, when all are written, so that the first sync
  *               commits the file system's journal for all: each by itself when
- *               they are few, else the file system as a whole
+ *               they are few, else the file system as a whole where that is
+ *               reliable
  *   checkpoint  one file for the whole shard, durable, with what the rounds of
  *               all disks have synced by then
  *   over        settled moves, the log may be recycled, ops->settled
@@ -66,6 +67,7 @@ struct settle_item {
     struct env_work work;
     enum err status;
     bool transferred; /* a finished transfer, not settle_begin's */
+    bool fs_synced;   /* with its whole file system */
     uint32_t slot;    /* which piece of scratch it has, while it runs */
     /* of the group at job.upto, taken when the job began */
     uint64_t term;
@@ -758,14 +760,31 @@ static void round_synced(struct settle_round *round)
     checkpoint_next(round->host);
 }
 
+/* A job's directories are those of its files. */
+static bool fs_sync_covers(const char *dir, const struct settle_job *job)
+{
+    for (int i = 0; i < job->n_files; i++)
+        if (!env_fs_sync_covers(dir, job->files[i]))
+            return false;
+    return job->n_files > 0 || job->n_dirs == 0;
+}
+
 static void sync_run(struct env_work *work)
 {
     struct settle_round *round = work->arg;
     const struct raft_host *host = round->host;
+    const char *dir = round->disk != NULL ? round->disk->dir : host->dir;
 
     atomic_fetch_add(&round->taken, 1);
-    round->sync_status = env_fs_sync(
-        host->env, round->disk != NULL ? round->disk->dir : host->dir);
+    enum err e = env_fs_sync(host->env, dir);
+
+    for (uint32_t i = 0; i < round->n && e == ERR_OK; i++) {
+        struct settle_item *item = &round->items[i];
+
+        item->fs_synced =
+            item->status == ERR_OK && fs_sync_covers(dir, &item->job);
+    }
+    round->sync_status = e == ERR_UNSUPPORTED ? ERR_OK : e;
 }
 
 static void sync_done(struct env_work *work)
@@ -780,7 +799,7 @@ static void sync_done(struct env_work *work)
     if (status != ERR_OK && !err_is_shortage(status))
         disk_failed(round->host, round->disk,
                     "cannot fsync the files flushed from the WAL in", status);
-    round_synced(round);
+    round_next(round); /* fsyncs the files that it did not cover */
 }
 
 static bool has_written(const struct settle_round *round)
@@ -825,7 +844,8 @@ static void round_next(struct settle_round *round)
     while (round->next < round->n && round->running < round->width) {
         struct settle_item *item = &round->items[round->next++];
 
-        if (round->stage == ROUND_SYNCS && item->status != ERR_OK)
+        if (round->stage == ROUND_SYNCS &&
+            (item->status != ERR_OK || item->fs_synced))
             continue;
         round->running++;
         item_submit(round, item);
@@ -837,12 +857,11 @@ static void round_next(struct settle_round *round)
         return;
     }
     round->stage = ROUND_SYNCS;
-    if (round->whole_fs) {
-        sync_whole(round);
-        return;
-    }
     round->next = 0;
-    round_next(round);
+    if (round->whole_fs)
+        sync_whole(round);
+    else
+        round_next(round);
 }
 
 static void item_config(struct settle_item *item,

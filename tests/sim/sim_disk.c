@@ -96,6 +96,8 @@ struct sim_disk {
     char *mount;             /* another file system, or NULL */
     bool broken;             /* that one */
     uint64_t hangs_until_ns; /* that one */
+    bool no_fs_sync;
+    uint64_t n_batches;
     char **locks;
     size_t n_locks;
     void (*on_op)(void *arg, enum sim_disk_kind kind);
@@ -943,6 +945,11 @@ void sim_disk_mount(struct sim_node *node, const char *path)
     node->disk->mount = sim_strdup(path);
 }
 
+void sim_disk_no_fs_sync(struct sim_node *node)
+{
+    node->disk->no_fs_sync = true;
+}
+
 void sim_disk_break(struct sim_node *node, bool broken)
 {
     ASSERT(node->disk->mount != NULL);
@@ -1556,7 +1563,27 @@ enum err sim_fs_sync(struct env *env, const char *path)
 {
     char clean[LIMIT_PATH];
     path_clean(path, clean);
-    return sync_op(disk_of(env), OP_SYNC_ALL, NULL, clean);
+    return disk_of(env)->no_fs_sync
+               ? ERR_UNSUPPORTED
+               : sync_op(disk_of(env), OP_SYNC_ALL, NULL, clean);
+}
+
+bool sim_fs_sync_covers(const char *path, struct env_file *file)
+{
+    char clean[LIMIT_PATH];
+    path_clean(path, clean);
+    return ((struct sim_file *)file)->inode->mounted ==
+           is_mounted(disk_of(file->env), clean);
+}
+
+/* A crash can find either of two durable writes complete. Other batches keep
+ * their order, which has the durable write before the fsyncs. */
+void sim_file_batch(struct env *env, struct env_file_op *ops, unsigned n)
+{
+    bool reversed = ops[n - 1].durable && disk_of(env)->n_batches++ % 3 == 0;
+    for (unsigned i = 0; i < n; i++) {
+        env_file_op_run(&ops[reversed ? n - 1 - i : i]);
+    }
 }
 
 enum err sim_dir_remove(struct env *env, const char *path)

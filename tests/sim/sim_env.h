@@ -179,6 +179,8 @@ void sim_disk_mount(struct sim_node *node, const char *path);
 void sim_disk_break(struct sim_node *node, bool broken);
 /* No work that was there, or comes there, ends before then. */
 void sim_disk_hang(struct sim_node *node, uint64_t until_ns);
+/* env_fs_sync returns ERR_UNSUPPORTED, as it does on FUSE. */
+void sim_disk_no_fs_sync(struct sim_node *node);
 /* One in so many openings, of files and of directories for a moment, fails with
  * ERR_NO_FILES from now on; 0: none. And how many did so far. */
 void sim_disk_short_files(struct sim_node *node, uint64_t one_in);

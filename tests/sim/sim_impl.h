@@ -199,6 +199,8 @@ enum err sim_file_replace(struct env *env, const char *from, const char *to);
 enum err sim_dir_make_one(struct env *env, const char *path);
 enum err sim_dir_sync(struct env *env, const char *path);
 enum err sim_fs_sync(struct env *env, const char *path);
+bool sim_fs_sync_covers(const char *path, struct env_file *file);
+void sim_file_batch(struct env *env, struct env_file_op *ops, unsigned n);
 enum err sim_dir_remove(struct env *env, const char *path);
 enum err sim_dir_list(struct env *env, const char *path,
                       void (*each)(void *arg, const char *name), void *arg);

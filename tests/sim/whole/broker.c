@@ -115,6 +115,9 @@ void broker_add(struct world *w, int at)
     if (w->plan.spread) {
         sim_disk_mount(b->node, SECOND_DISK);
     }
+    if (w->options.seed % 4 == 3) {
+        sim_disk_no_fs_sync(b->node);
+    }
     b->held = at >= w->plan.n_first;
     if (!b->held) {
         sim_node_start(b->node, boot, b);

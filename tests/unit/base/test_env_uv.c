@@ -512,7 +512,6 @@ START_TEST(test_dir__make_list_remove_lock)
     other = env_uv_new(NULL);
     ck_assert_int_eq(env_dir_lock(other, path_of("x")), ERR_BUSY);
     env_uv_free(other);
-    ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
     ck_assert_int_eq(env_fs_space(env, dir, &total, &bytes), ERR_OK);
     ck_assert_uint_ge(total, bytes);
     ck_assert_uint_gt(bytes, 0);

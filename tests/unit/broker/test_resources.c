@@ -343,34 +343,6 @@ START_TEST(test_descriptors__the_soft_limit_becomes_the_hard_one)
 END_TEST
 
 /* ---- disks --------------------------------------------------------------- */
-static int synced = -1;
-
-int syncfs(int fd)
-{
-    synced = fd;
-    return 0;
-}
-
-/* What failed to be written is told once to each descriptor that was open, and
- * to a new one perhaps not at all. */
-START_TEST(test_sync__is_asked_on_a_descriptor_kept_open)
-{
-    char dir[] = "/tmp/flotilla-test-XXXXXX";
-    ck_assert_ptr_nonnull(mkdtemp(dir));
-    int next = dup(0);
-    close(next);
-    ck_assert_int_eq(env_dir_lock(env, dir), ERR_OK);
-    int later = dup(0);
-    ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
-    ck_assert(synced >= next && synced < later);
-    int first = synced;
-    dup(0);
-    ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
-    ck_assert_int_eq(synced, first);
-    ck_assert_int_eq(env_dir_remove(env, dir), ERR_OK);
-}
-END_TEST
-
 /* A disk with blocks of 8 KiB, as direct I/O meets it. */
 static int n_refused;
 
@@ -696,7 +668,6 @@ int main(void)
     tcase_add_test(tc, test_accept__never_spins);
     tcase_add_test(tc, test_accept__who_yields_leaves_the_rest);
     tcase_add_test(tc, test_descriptors__the_soft_limit_becomes_the_hard_one);
-    tcase_add_test(tc, test_sync__is_asked_on_a_descriptor_kept_open);
     tcase_add_test(tc,
                    test_disk__with_large_blocks_is_written_through_the_cache);
     tcase_add_test(tc, test_machine__nested_groups_of_version_2);

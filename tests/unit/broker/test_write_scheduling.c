@@ -13,6 +13,7 @@ static struct sim *sim;
 static struct unit_broker broker;
 static struct arena arena;
 static int unacknowledged;
+static void (*prepare_disk)(struct sim_node *node);
 
 static struct partition *replica(int32_t partition)
 {
@@ -96,6 +97,9 @@ static void begin(int partitions, const char *settings)
                      "peer.listener=b:9093\nseeds=b:9093\n%s",
                      settings);
     unit_broker_start(sim, "b", &broker);
+    if (prepare_disk != NULL) {
+        prepare_disk(broker.node);
+    }
     struct sim_node *node = sim_node_add(sim, "client", 1);
     sim_node_start(node, NULL, NULL);
     ck_assert(sim_run_while_not(sim, unit_broker_is_ready, &broker, 9 * SIM_S));
@@ -258,6 +262,33 @@ START_TEST(test_scheduling__a_flush_of_many_partitions_yields_to_the_wal)
 }
 END_TEST
 
+static void mount_partitions(struct sim_node *node)
+{
+    sim_disk_mount(node, "/data/partitions");
+}
+
+static void check_is_durable(void *count, const char *path, uint64_t size)
+{
+    if (strstr(path, "/partitions/t-") != NULL) {
+        ck_assert_int_eq(sim_disk_durable(broker.node, path, NULL),
+                         (int64_t)size);
+        ++*(int *)count;
+    }
+}
+
+/* syncfs works, is not reliable, or covers another file system. */
+START_TEST(test_flush__of_many_partitions_is_durable)
+{
+    int n_files = 0;
+    prepare_disk = _i == 1   ? sim_disk_no_fs_sync
+                   : _i == 2 ? mount_partitions
+                             : NULL;
+    begin(40, "");
+    sim_disk_list(broker.node, check_is_durable, &n_files);
+    ck_assert_int_ge(n_files, 2 * 40);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("write_scheduling");
@@ -276,6 +307,7 @@ int main(void)
         c, test_scheduling__a_flush_of_many_partitions_yields_to_the_wal, 0, 4);
     tcase_add_test(c,
                    test_scheduling__the_bypass_frees_its_buffers_after_a_load);
+    tcase_add_loop_test(c, test_flush__of_many_partitions_is_durable, 0, 3);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -1,0 +1,137 @@
+/* Where env_fs_sync may use syncfs. The kernel's responses are replaced, so the
+ * results do not depend on the machine. */
+#include <check.h>
+#include <errno.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/utsname.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "base/env/env.h"
+#include "base/env/env_uv.h"
+#include "base/limits.h"
+
+static const struct system {
+    const char *kernel;
+    long type;
+    bool trusted;
+} systems[] = {
+    {"6.1.0-13-amd64", EXT4_SUPER_MAGIC, true},
+    {"5.17.0", XFS_SUPER_MAGIC, true},
+    {"10.0", BTRFS_SUPER_MAGIC, true},
+    {"5.16.20", EXT4_SUPER_MAGIC, false},
+    {"5.4.0", XFS_SUPER_MAGIC, false},
+    {"4.19.0", EXT4_SUPER_MAGIC, false},
+    {"6.1.0", FUSE_SUPER_MAGIC, false},
+    {"6.1.0", NFS_SUPER_MAGIC, false},
+    {"6.1.0", OVERLAYFS_SUPER_MAGIC, false},
+    {"6.1.0", V9FS_MAGIC, false},
+};
+
+static const struct system *current = systems;
+static int synced = -1, next_error;
+static char dir[] = "/tmp/flotilla-test-XXXXXX";
+static struct env *env;
+
+int syncfs(int fd)
+{
+    synced = fd;
+    errno = next_error;
+    next_error = 0;
+    return errno == 0 ? 0 : -1;
+}
+
+int uname(struct utsname *name)
+{
+    snprintf(name->release, sizeof name->release, "%s", current->kernel);
+    return 0;
+}
+
+int fstatfs(int fd, struct statfs *buf)
+{
+    (void)fd;
+    *buf = (struct statfs){.f_type = current->type};
+    return 0;
+}
+
+static void setup(void)
+{
+    env = env_uv_new(NULL);
+    ck_assert_ptr_nonnull(mkdtemp(dir));
+}
+
+static void teardown(void)
+{
+    ck_assert_int_eq(env_dir_remove(env, dir), ERR_OK);
+    env_uv_free(env);
+}
+
+static bool covers(const char *path)
+{
+    struct env_file *file;
+    ck_assert_int_eq(env_file_open(env, path, ENV_FILE_READ, &file), ERR_OK);
+    bool result = env_fs_sync_covers(dir, file);
+    env_file_close(file);
+    return result;
+}
+
+START_TEST(test_syncfs__is_used_only_where_it_is_reliable)
+{
+    char lock[LIMIT_PATH];
+    current = &systems[_i];
+    snprintf(lock, sizeof lock, "%s/lock", dir);
+    ck_assert_int_eq(env_dir_lock(env, dir), ERR_OK);
+    ck_assert_int_eq(env_fs_sync(env, dir),
+                     current->trusted ? ERR_OK : ERR_UNSUPPORTED);
+    ck_assert_int_eq(synced >= 0, current->trusted);
+    ck_assert_int_eq(covers(lock), current->trusted);
+    ck_assert(!covers("/proc/self/stat"));
+}
+END_TEST
+
+/* A newer descriptor would not report earlier write-back errors. */
+START_TEST(test_syncfs__uses_a_descriptor_opened_with_the_lock)
+{
+    int next = dup(0);
+    close(next);
+    ck_assert_int_eq(env_fs_sync(env, dir), ERR_UNSUPPORTED);
+    ck_assert_int_eq(env_dir_lock(env, dir), ERR_OK);
+    int later = dup(0);
+    ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
+    ck_assert(synced >= next && synced < later);
+    int first = synced;
+    ck_assert_int_eq(env_fs_sync(env, dir), ERR_OK);
+    ck_assert_int_eq(synced, first);
+}
+END_TEST
+
+START_TEST(test_syncfs__does_not_succeed_after_another_caller_got_the_error)
+{
+    ck_assert_int_eq(env_dir_lock(env, dir), ERR_OK);
+    next_error = _i == 0 ? ENOSPC : EIO;
+    ck_assert_int_eq(env_fs_sync(env, dir), _i == 0 ? ERR_NOSPACE : ERR_IO);
+    ck_assert_int_eq(env_fs_sync(env, dir), ERR_UNSUPPORTED);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("syncfs");
+    TCase *tc = tcase_create("syncfs");
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_set_timeout(tc, 60);
+    tcase_add_loop_test(tc, test_syncfs__is_used_only_where_it_is_reliable, 0,
+                        sizeof systems / sizeof *systems);
+    tcase_add_test(tc, test_syncfs__uses_a_descriptor_opened_with_the_lock);
+    tcase_add_loop_test(
+        tc, test_syncfs__does_not_succeed_after_another_caller_got_the_error, 0,
+        2);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
