@@ -23,7 +23,7 @@
  * a system call here and a wake-up there. */
 #define LIMIT_RAFT_TELL_MS 5
 /* The log falls idle: its last flush is attested this many ms later. */
-#define LIMIT_WAL_ATTEST_MS 4
+#define LIMIT_WAL_ATTEST_MS 100
 /* A checkpoint file: about 300 bytes for each of 100,000 groups, and blobs. */
 #define LIMIT_CHECKPOINT_BYTES ((size_t)256 << 20)
 /* Bytes of one block of copied bytes queued for a peer: some hundred small

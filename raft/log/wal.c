@@ -311,7 +311,8 @@ enum err wal_open(const struct wal_options *options, const struct wal_ops *ops,
     if (e == ERR_OK) {
         /* Names the last flush found, so that what was read is durable and
          * what was discarded never comes back. */
-        e = wal_attest_blocking(wal);
+        e = wal_receipts_prepare(wal);
+        e = e == ERR_OK ? wal_attest_blocking(wal) : e;
         if (e != ERR_OK) {
             log_error("wal", "cannot write the WAL in %s: %s", wal->dir,
                       err_text(e));
@@ -364,6 +365,7 @@ void wal_free(struct wal *wal)
     wal_bypass_free(&wal->bypass);
     log_buffer_close(wal_buffer_chunks(&wal->buffer));
     wal_files_close(wal);
+    wal_receipts_close(&wal->receipts);
     wal_groups_free(wal);
     wal_writer_free(wal);
     mem_free(wal);

@@ -140,9 +140,9 @@ typedef log_index (*wal_settled_fn)(void *arg, const struct partition_id *group,
                                     replica_id *self);
 
 /* Opens or makes the log in `dir` and recovers it (blocking). A torn last
- * flush is discarded whole unless it was attested; any other damage is
- * ERR_CORRUPT with a log line naming file and position, and nothing is
- * changed. */
+ * flush is discarded whole unless it has a receipt (wal_receipt.h). Corruption
+ * that cannot be salvaged is ERR_CORRUPT, with a log line naming file and
+ * position. */
 MUST_USE enum err wal_open(const struct wal_options *options,
                            const struct wal_ops *ops, void *arg,
                            wal_settled_fn settled, struct wal **out);

@@ -4,14 +4,16 @@
  * A *round* covers several queued flushes. Each Raft group with enough data in
  * it gets one *run*: consecutive whole blocks of its segment. All runs are
  * written in parallel. Then one flush, the *image*, replaces the round's
- * flushes in the WAL file. The runs and the image are fsynced together, so a
- * round waits for one fsync, unless it has `runs_first`.
+ * flushes in the WAL file. The runs and the image are fsynced together, unless
+ * the round has `runs_first`. Its receipt (wal_receipt.h) follows.
  *
  * Invariants:
- * - A later flush or a checkpoint proves that a round was durable. If recovery
- *   then finds other bytes in a segment, they were truncated, deleted or
- *   corrupted later. Without that proof the round was torn, and is discarded.
- * - So no run is overwritten or cut before that proof is durable.
+ * - A receipt, a later flush or a checkpoint proves that a round was durable.
+ *   If recovery then finds other bytes in a segment, they were truncated,
+ *   deleted or corrupted later. Without that proof, other bytes mean that the
+ *   round was torn and never acknowledged, so it is discarded.
+ * - A receipt can be corrupt, so no run is overwritten or cut before a later
+ *   flush is durable.
  * - A round is one flush on disk, so a crash keeps all of a run's entries or
  *   none.
  * - A block that holds the only copy of an entry's bytes is not rewritten. A

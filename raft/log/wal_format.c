@@ -148,6 +148,17 @@ uint64_t wal_frame_read(const uint8_t *data, uint64_t size, uint64_t generation,
     return length;
 }
 
+void wal_attestation_write(uint8_t *block, const struct wal_flush_header *h)
+{
+    struct wal_frame frame = {.type = WAL_FRAME_ATTEST,
+                              .index = h->prev_position,
+                              .term = h->prev_crc,
+                              .payload_crc = crc32c(0, "", 0)};
+    memset(block, 0, WAL_BLOCK);
+    wal_frame_write(block + WAL_FLUSH_HEADER, &frame, h->generation,
+                    h->position);
+}
+
 void wal_reference_encode(const struct wal_reference *r, uint8_t *out)
 {
     le_put32(out, r->size);

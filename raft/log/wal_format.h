@@ -67,8 +67,8 @@
  * A flush is submitted only when the one before it is durable. So a valid
  * flush proves that all before it were whole, and only the last one can be
  * torn. An *attestation* is a flush of its own holding one frame that names
- * the flush before it, written when the log falls idle: it makes damage in
- * what was last told from a torn write. */
+ * the flush before it, written when the log falls idle. Until a flush has a
+ * successor, its receipt (wal_receipt.h) shows that it was complete. */
 #ifndef RAFT_LOG_WAL_FORMAT_H
 #define RAFT_LOG_WAL_FORMAT_H
 
@@ -203,6 +203,11 @@ bool wal_frame_head_read(const uint8_t *data, uint64_t generation,
                          uint64_t position, struct wal_frame *out);
 /* Reads a frame from memory that is known to be good. */
 uint64_t wal_frame_peek(const uint8_t *data, struct wal_frame *out);
+
+/* Fills a block with the frame of the attestation that `header` describes. The
+ * caller seals it. */
+void wal_attestation_write(uint8_t *block,
+                           const struct wal_flush_header *header);
 
 uint32_t wal_create_encode(const struct group_creation *creation,
                            uint8_t out[WAL_CREATE_BYTES_MAX]);

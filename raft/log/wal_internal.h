@@ -11,6 +11,7 @@
 #include "raft/log/wal_bypass.h"
 #include "raft/log/wal_file.h"
 #include "raft/log/wal_pins.h"
+#include "raft/log/wal_receipt.h"
 #include "raft/log/wal_relog.h"
 #include "raft/log/wal_reserve.h"
 #include "raft/log/wal_writer.h"
@@ -43,6 +44,7 @@ struct wal {
     struct wal_relog relog;
     struct wal_writer writer;
     struct wal_bypass bypass;
+    struct wal_receipts receipts;
 
     struct env_deferred turn;
     struct wal_recovered_group *recovered;

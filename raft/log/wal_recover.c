@@ -1,5 +1,5 @@
-/* Finds out what the log's files hold. Reads only; nothing is changed unless
- * all of it is understood.
+/* Finds out what the log's files hold. Apart from step 6, nothing is changed
+ * unless all of it is understood.
  *
  *   1. wal.meta says which files there must be.
  *   2. The first flush of each file gives its generation; the last flush of
@@ -7,7 +7,8 @@
  *   3. From there on, file by file, each flush must name the one before it.
  *   4. What follows the last valid flush is torn only if no valid flush lies
  *      behind it.
- *   5. The last valid flush is torn too if it refers to torn runs. */
+ *   5. The last valid flush is torn too if it refers to torn runs.
+ *   6. A flush with a receipt is never torn: it is restored, or is corrupt. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -25,6 +26,8 @@
 
 /* Damage is looked through as far as that. */
 #define SALVAGE_BYTES_MAX (4 * FLUSH_BYTES_MAX)
+
+#define READS_DIFFER "two reads of the same write returned different bytes"
 
 /* A window of one file. */
 struct reader {
@@ -646,12 +649,14 @@ static enum err check_expected(struct recover *r)
                   r->wal->dir);
         return ERR_CORRUPT;
     }
-    if (position < expect->position) {
+    uint64_t synced = wal_receipts_position(&r->wal->receipts);
+    synced = synced > expect->position ? synced : expect->position;
+    if (position < synced) {
         log_error("wal",
                   "the WAL in %s is truncated: it ends at position %llu, but "
                   "position %llu had been fsynced",
                   r->wal->dir, (unsigned long long)position,
-                  (unsigned long long)expect->position);
+                  (unsigned long long)synced);
         return ERR_CORRUPT;
     }
     if (r->last.any && last->checkpoint > expect->checkpoint_seq &&
@@ -676,7 +681,8 @@ static enum err check_last_round(struct recover *r, struct wal_file *file)
     uint64_t at = r->last.end - last->free - last->length;
     const uint8_t *data;
     bool torn = false;
-    if (last->position <= expect->position) {
+    if (last->position <= expect->position ||
+        wal_receipts_confirm(&r->wal->receipts, last)) {
         return ERR_OK;
     }
     enum err e = read_at(r, file, at, last->length, &data);
@@ -695,20 +701,41 @@ static enum err check_last_round(struct recover *r, struct wal_file *file)
     return e;
 }
 
+/* Orders the files, and finds the last valid flush. */
+static enum err scan_end(struct recover *r, struct wal_file **v, uint32_t *n)
+{
+    r->last = (struct last_flush){.any = false};
+    r->torn_position = 0;
+    r->end_file = r->reader.file = NULL;
+    enum err e = files_order(r, v, n);
+    if (e != ERR_OK || *n == 0) {
+        return e;
+    }
+    e = walk_file(r, NULL, v[*n - 1], false);
+    if (e == ERR_OK && !r->last.any) {
+        e = damaged(r, v[*n - 1], 0, READS_DIFFER);
+    }
+    return e == ERR_OK ? check_last_round(r, v[*n - 1]) : e;
+}
+
+/* The same, including the flushes that only their receipts show. */
+static enum err find_end(struct recover *r, struct wal_file **v, uint32_t *n)
+{
+    enum err e = scan_end(r, v, n);
+    if (e != ERR_OK ||
+        wal_receipts_position(&r->wal->receipts) <= r->last.header.position) {
+        return e;
+    }
+    e = wal_receipts_restore(r->wal, &r->last.header);
+    return e == ERR_OK ? scan_end(r, v, n) : e;
+}
+
 /* The files recovery needs: v[*from] .. v[n - 1]. */
 static enum err find_oldest(struct recover *r, struct wal_file **v, uint32_t n,
                             uint32_t *from)
 {
-    enum err e = walk_file(r, NULL, v[n - 1], false);
-    if (e == ERR_OK) {
-        ASSERT(r->last.any);
-        e = check_last_round(r, v[n - 1]);
-    }
-    if (e != ERR_OK) {
-        return e;
-    }
     uint64_t oldest = r->last.header.oldest;
-    e = check_expected(r);
+    enum err e = check_expected(r);
     for (*from = 0; *from < n && v[*from]->generation < oldest;) {
         (*from)++;
     }
@@ -725,6 +752,7 @@ static enum err find_oldest(struct recover *r, struct wal_file **v, uint32_t n,
 static enum err walk_chain(struct recover *r, struct wal_file **v, uint32_t n)
 {
     struct wal *wal = r->wal;
+    uint64_t expected = r->last.header.position;
     r->last = (struct last_flush){.any = false};
     for (uint32_t k = 0; k < n; k++) {
         wal_file_use(wal, v[k], v[k]->generation);
@@ -735,6 +763,9 @@ static enum err walk_chain(struct recover *r, struct wal_file **v, uint32_t n)
         if (e != ERR_OK) {
             return e;
         }
+    }
+    if (r->last.header.position != expected) {
+        return damaged(r, v[n - 1], r->last.end, READS_DIFFER);
     }
     return ERR_OK;
 }
@@ -761,7 +792,7 @@ static enum err recover_files(struct recover *r)
     struct wal_file **v = mem_alloc(sizeof(struct wal_file *) *
                                     (wal_files_count(&wal->files) + (size_t)1));
     /* What was made just now holds nothing that could be found. */
-    enum err e = wal->is_new ? ERR_OK : files_order(r, v, &n);
+    enum err e = wal->is_new ? ERR_OK : find_end(r, v, &n);
     if (e == ERR_OK && n == 0) {
         e = check_expected(r);
         if (e == ERR_OK) {
@@ -872,6 +903,9 @@ enum err wal_recover(struct wal *wal, wal_settled_fn settled)
         wal_files_close(wal);
         r.meta_lost = r.unmade = false;
         e = make_log(&r);
+    }
+    if (e == ERR_OK) {
+        e = wal_receipts_load(wal);
     }
     if (e == ERR_OK) {
         e = recover_files(&r);

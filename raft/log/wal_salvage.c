@@ -113,6 +113,25 @@ static enum err take_frame(struct salvage *s, const struct wal_frame *frame,
                 : replay_faulty(s->replay, s->file, frame, position);
 }
 
+/* The position after the region's last record. Positions jump at a restart, so
+ * then only the header of the last corrupt flush has it. If that is unreadable
+ * too, the flush had at least one record. */
+static uint64_t end_position(const struct salvage *s)
+{
+    if (s->next->position % WAL_POSITION_STEP != 0) {
+        return s->next->position;
+    }
+    for (uint64_t at = 0; at < s->size; at += WAL_BLOCK) {
+        struct wal_flush_header h;
+        if (wal_flush_read(s->data + at, &h) &&
+            h.position == s->next->prev_position &&
+            h.crc == s->next->prev_crc) {
+            return wal_min(h.position + h.n_frames, s->next->position);
+        }
+    }
+    return s->next->prev_position + 1;
+}
+
 enum err wal_salvage(struct salvage *s)
 {
     uint64_t at = 0;
@@ -128,11 +147,11 @@ enum err wal_salvage(struct salvage *s)
         at += wal_frame_bytes(frame.size);
         s->position++;
     }
-    if (s->next->position % WAL_POSITION_STEP != 0) {
-        if (s->next->position > s->position) {
-            lose(s, s->position, s->next->position - s->position, 0);
-        }
-    } else if (!all_zero(s->data + at, s->size - at)) {
+    uint64_t end = end_position(s);
+    if (end > s->position) {
+        lose(s, s->position, end - s->position, 0);
+    } else if (s->next->position % WAL_POSITION_STEP == 0 &&
+               !all_zero(s->data + at, s->size - at)) {
         lose(s, s->position, 1, 0);
     }
     return e;

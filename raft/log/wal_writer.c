@@ -171,11 +171,18 @@ static struct wal_flush_header flush_header(struct wal *wal,
 }
 
 /* On the log's thread, or blocking while the log opens. */
-static enum err flush_write(const struct wal_flush *flush)
+static enum err flush_write(struct wal *wal, const struct wal_flush *flush)
 {
+    if (flush->with_copy) {
+        return wal_receipt_write_with(wal, flush->file, flush->file_offset,
+                                      flush->data);
+    }
     struct iovec iov = {flush->data, flush->length};
-    return env_file_pwritev(flush->file->file, &iov, 1, flush->file_offset,
-                            true);
+    enum err e =
+        env_file_pwritev(flush->file->file, &iov, 1, flush->file_offset, true);
+    return e == ERR_OK ? wal_receipt_write_after(
+                             wal, flush->file, flush->file_offset, flush->data)
+                       : e;
 }
 
 /* Writes the planned round. False: only its runs failed. */
@@ -203,7 +210,7 @@ static void flush_run(struct env_work *work)
             ? wal_flush_seal(flush->data, &wal->writer.work_header)
             : wal_flush_seal_known(flush->data, &wal->writer.work_header,
                                    flush->crc);
-    wal->writer.work_status = flush_write(wal->writer.queue);
+    wal->writer.work_status = flush_write(wal, flush);
 }
 
 static void flush_done(struct env_work *work);
@@ -219,6 +226,9 @@ static void flush_submit(struct wal *wal)
     if (!wal->writer.no_space) { /* a repeated write keeps its plan */
         wal_bypass_plan(wal, flush);
     }
+    /* Restoring a flush that failed must not need free space. */
+    flush->with_copy = wal_receipt_fits_copy(flush->length) &&
+                       flush->file_offset + flush->length <= flush->file->made;
     wal->writer.work_header = flush_header(wal, flush);
     env_timer_stop(&wal->writer.attest_timer);
     wal->writer.work = (struct env_work){
@@ -403,13 +413,12 @@ static void attest_queue(struct wal *wal)
     if (wal_files_offset(&wal->files) + WAL_BLOCK > file->bytes) {
         wal_file_grow(wal, file, WAL_BLOCK);
     }
-    memset(wal->writer.attest_block, 0, WAL_BLOCK);
-    struct wal_frame frame = {.type = WAL_FRAME_ATTEST,
-                              .index = wal->writer.prev_position,
-                              .term = wal->writer.prev_crc,
-                              .payload_crc = crc32c(0, "", 0)};
-    wal_frame_write(wal->writer.attest_block + WAL_FLUSH_HEADER, &frame,
-                    file->generation, wal->writer.next_position);
+    wal_attestation_write(
+        wal->writer.attest_block,
+        &(struct wal_flush_header){.generation = file->generation,
+                                   .position = wal->writer.next_position,
+                                   .prev_position = wal->writer.prev_position,
+                                   .prev_crc = wal->writer.prev_crc});
     struct wal_flush *flush = mem_zalloc(sizeof *flush);
     flush->data = wal->writer.attest_block;
     flush->length = WAL_BLOCK;
@@ -438,7 +447,7 @@ enum err wal_attest_blocking(struct wal *wal)
     struct wal_flush_header header = flush_header(wal, flush);
     wal->writer.prev_crc = wal_flush_seal(flush->data, &header);
     wal->writer.prev_position = flush->position;
-    enum err e = flush_write(flush);
+    enum err e = flush_write(wal, flush);
     write_retire(wal);
     return e;
 }

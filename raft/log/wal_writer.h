@@ -26,6 +26,7 @@ struct wal_flush {
     struct wal_file *file;
     uint64_t file_offset;
     uint64_t oldest;
+    bool with_copy; /* its receipt is written in parallel (wal_receipt.h) */
     struct wal_flush *next;
 };
 

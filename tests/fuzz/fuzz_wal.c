@@ -9,10 +9,13 @@
 #include "raft/log/wal.h"
 #include "tests/fuzz/fuzz.h"
 
-static const char *const paths[] = {
-    "/data/wal.meta",         "/data/wal-00000001.log",
-    "/data/wal-00000002.log", "/data/wal-00000003.log",
-    "/data/wal-00000004.log", NULL};
+static const char *const paths[] = {"/data/wal.meta",
+                                    "/data/wal-00000001.log",
+                                    "/data/wal-00000002.log",
+                                    "/data/wal-00000003.log",
+                                    "/data/wal-00000004.log",
+                                    "/data/wal.receipts",
+                                    NULL};
 
 struct recovered {
     enum err status;

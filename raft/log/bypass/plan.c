@@ -15,9 +15,6 @@
  * off. */
 #define ROUND_GROUPS_FEW 32
 #define RUN_BYTES_ALWAYS ((uint64_t)128 << 10)
-/* With an entry of this size, a second sync costs little. It lets recovery
- * distinguish corruption of the last round's runs from a torn write. */
-#define RUNS_FIRST_ENTRY_BYTES ((uint32_t)128 << 10)
 
 size_t wal_bypass_root_bytes(const struct wal *wal)
 {
@@ -166,7 +163,6 @@ static void run_add(struct wal *wal, struct wal_candidate *entries, uint32_t n)
     }
     for (uint32_t k = 0; k < n; k++) {
         entries[k].run = r;
-        round->runs_first |= entries[k].size >= RUNS_FIRST_ENTRY_BYTES;
         entries[k].offset = r->run.entries[k].offset;
     }
     wal_group_bypassed(wal_group_get(wal, &r->group), entries[n - 1].index,

@@ -270,9 +270,13 @@ struct wal_round_result wal_bypass_write(struct wal *wal,
         batch.syncs[0] = image_seal(b, first, header);
         batch_sync(&batch, b->round.runs_first);
     }
-    enum err synced = batch_close(&batch);
+    enum err synced = batch_close(&batch), image = batch.syncs[0].status;
+    if (written == ERR_OK && synced == ERR_OK && image == ERR_OK) {
+        image = wal_receipt_write_after(wal, first->file, first->file_offset,
+                                        b->image);
+    }
     return (struct wal_round_result){
         .runs = written == ERR_OK ? synced : written,
-        .image = batch.syncs[0].status,
+        .image = image,
         .crc = b->round.image_crc};
 }

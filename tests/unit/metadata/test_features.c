@@ -17,11 +17,11 @@ static const struct feature later[] = {
             LEVEL_SECURITY, LEVEL_TRANSACTIONS, LEVEL_DISKS, LEVEL_ACLS,
             LEVEL_GROUPS, LEVEL_AUDIT, LEVEL_DIRECTORIES, LEVEL_APART,
             LEVEL_HISTORY, LEVEL_ROLES, LEVEL_ROUTING, LEVEL_QUEUES,
-            LEVEL_LINKS},
+            LEVEL_LINKS, LEVEL_RECOVERY},
      .rises_only = true},
     {.name = "tea.version",
      .max = 3,
-     .at = {0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
+     .at = {0, 0, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2}},
 };
 
 static struct image *image;

@@ -111,7 +111,7 @@ START_TEST(test_write_once__power_loss)
 {
     static const enum sim_crash how[] = {SIM_KILL, SIM_DROP_ALL, SIM_RANDOM,
                                          SIM_TORN};
-    static const size_t sizes[] = {1500, 5000, 23000};
+    static const size_t sizes[] = {2100, 5000, 23000};
     uint64_t bypassed = 0;
     begin((uint64_t)_i + 1, sizes[_i % 3], _i % 2 == 0 ? 1 << 30 : 1 << 20);
     struct prng *prng = sim_prng(sim);
@@ -380,11 +380,21 @@ static void heal_and_end(void)
     end();
 }
 
-/* The run is intact, torn, or read wrongly once. */
+static void delete_receipts(struct env *env, void *node)
+{
+    char path[LIMIT_PATH];
+    snprintf(path, sizeof path, "%s/wal.receipts",
+             ((struct node *)node)->host->dir);
+    ck_assert_int_eq(env_file_unlink(env, path), ERR_OK);
+    ck_assert_int_eq(env_fs_sync(env, path), ERR_OK);
+}
+
+/* The round has no receipt. Its run is intact, torn, or read wrongly once. */
 START_TEST(test_last_round__is_kept_unless_a_run_is_torn)
 {
     struct last_round r = write_last_round(10000);
     bool torn = _i == 1;
+    sim_node_call(r.node->sim_node, 0, delete_receipts, r.node);
     crash(r.node, SIM_DROP_ALL);
     ck_assert(!torn ||
               sim_disk_zero(r.node->sim_node, r.path, r.position + 5000, 512));
@@ -432,9 +442,9 @@ START_TEST(test_last_round__a_lost_segment_is_corruption)
 }
 END_TEST
 
-START_TEST(test_last_round__a_large_batch_is_never_torn)
+START_TEST(test_last_round__with_a_receipt_is_never_torn)
 {
-    struct last_round r = write_last_round(140000);
+    struct last_round r = write_last_round(_i == 0 ? 10000 : 140000);
     crash(r.node, SIM_DROP_ALL);
     ck_assert(sim_disk_flip(r.node->sim_node, r.path, r.position + 5000, 1));
     check_loss_is_known(&r);
@@ -445,7 +455,7 @@ START_TEST(test_last_round__is_attested_by_the_next_write)
 {
     struct last_round r = write_last_round(10000);
     ck_assert(!wal_runs_are_attested(r.node->host->wal, &r.node->p->id));
-    sim_run_for(sim, 20 * SIM_MS);
+    sim_run_for(sim, (LIMIT_WAL_ATTEST_MS + 16) * SIM_MS);
     ck_assert(wal_runs_are_attested(r.node->host->wal, &r.node->p->id));
     heal_and_end();
 }
@@ -508,7 +518,8 @@ int main(void)
                         3);
     tcase_add_loop_test(tc, test_last_round__a_lost_segment_is_corruption, 0,
                         2);
-    tcase_add_test(tc, test_last_round__a_large_batch_is_never_torn);
+    tcase_add_loop_test(tc, test_last_round__with_a_receipt_is_never_torn, 0,
+                        2);
     tcase_add_test(tc, test_last_round__is_attested_by_the_next_write);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);

@@ -10,8 +10,12 @@
 #include "base/crc32c.h"
 #include "base/env/disk_space.h"
 #include "base/mem.h"
+#include "raft/limits.h"
 #include "raft/log/wal_format.h"
 #include "tests/unit/support/crash/wal_model.h"
+
+/* By then an idle WAL has attested its last flush. */
+#define ATTESTED_US ((LIMIT_WAL_ATTEST_MS + 16) * UINT64_C(1000))
 
 static struct model m;
 
@@ -172,7 +176,7 @@ START_TEST(test_wal__is_attested_once_when_idle)
     model_run_us(&m, 3000);
     wal_stats(m.wal, &stats);
     uint64_t flushes = stats.flushes, position = wal_position(m.wal);
-    model_run_us(&m, 8000);
+    model_run_us(&m, ATTESTED_US);
     wal_stats(m.wal, &stats);
     ck_assert_uint_eq(stats.flushes, flushes + 1);
     ck_assert_uint_eq(wal_position(m.wal), position + 1);
@@ -315,7 +319,7 @@ START_TEST(test_wal__goes_on_past_what_does_not_settle)
             in_node(one_stuck, NULL);
         }
         in_node(large_ones, NULL);
-        model_run_us(&m, 20000);
+        model_run_us(&m, ATTESTED_US);
         in_node(settle_all, NULL);
         for (int wait = 0; wait < 30 && m.now.groups[0].last == last; wait++) {
             model_run_us(&m, 100000);
@@ -331,7 +335,7 @@ END_TEST
 
 START_TEST(test_wal__no_space_for_files_is_no_error)
 {
-    sim_disk_capacity(m.node, 280 << 10); /* two files */
+    sim_disk_capacity(m.node, 408 << 10); /* two files and the receipts */
     in_node(write_some, NULL);
     for (int k = 0; k < 300; k++) {
         in_node(fill_up, NULL);
@@ -634,7 +638,7 @@ START_TEST(test_wal__every_flipped_byte_is_noticed)
     in_node(write_some, NULL);
     model_run_us(&m, 3000);
     in_node(write_some, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
     uint64_t end = log_end(&last);
     ck_assert_uint_eq(end, last + WAL_BLOCK);  /* the attestation */
@@ -660,7 +664,7 @@ START_TEST(test_wal__every_flipped_byte_is_noticed)
     ck_assert_uint_gt(counts[MODEL_LACKS], 0);
     for (uint64_t k = 0; k < 16; k++) {
         /* The attestation itself, or nothing: all else is there. */
-        flip(FILE1, last + k * 1397 % (2 * WAL_BLOCK), 3);
+        flip(FILE1, last + k * 1397 % (k < 6 ? 2 * WAL_BLOCK : WAL_BLOCK), 3);
         ck_assert_int_eq(model_open(&m), ERR_OK);
         model_crash(&m, SIM_DROP_ALL);
         ck_assert_uint_eq(log_end(&last), last + WAL_BLOCK);
@@ -686,7 +690,7 @@ START_TEST(test_wal__every_flipped_byte_of_what_lies_apart)
     m.options.bypass_bytes = 2 * WAL_BLOCK;
     ck_assert_int_eq(reopen(), ERR_OK);
     in_node(write_large, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     ck_assert_uint_gt(m.apart, 0);
     model_crash(&m, SIM_DROP_ALL);
     log_end(&last);
@@ -773,7 +777,7 @@ START_TEST(test_wal__damage_of_what_lies_apart_is_one_groups)
     m.options.bypass_bytes = 2 * WAL_BLOCK;
     ck_assert_int_eq(reopen(), ERR_OK);
     in_node(write_large, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
     ck_assert_int_eq(frames_find(WAL_FRAME_BYPASS, at, 1), 1);
     flip(FILE1, at[0] + WAL_FRAME_HEADER, 0);
@@ -825,7 +829,7 @@ START_TEST(test_wal__creation_is_damaged)
         in_node(write_some, NULL);
         model_run_us(&m, i < 2 ? 3000 : 20000);
     }
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
     int n = frames_find(WAL_FRAME_CREATE, creations, 4);
     int n_terms = frames_find(WAL_FRAME_TERM, terms, 40);
@@ -845,27 +849,6 @@ START_TEST(test_wal__creation_is_damaged)
         flip(FILE1, creations[i] + WAL_FRAME_HEADER + 2, 1);
     }
     ck_assert_int_gt(unmade, 0);
-}
-END_TEST
-
-START_TEST(test_wal__last_flush_without_attestation_is_torn)
-{
-    uint64_t last = 0;
-    in_node(write_some, NULL);
-    model_run_us(&m, 2000);
-    uint64_t held = m.base.groups[0].last;
-    struct model_state *kept = mem_alloc(sizeof *kept);
-    memcpy(kept, &m.base, sizeof *kept);
-    in_node(write_some, NULL);
-    model_run_us(&m, 1500);
-    ck_assert_uint_eq(m.n_ops, 0);
-    model_crash(&m, SIM_DROP_ALL);
-    log_end(&last);
-    flip(FILE1, last + 200, 0);
-    memcpy(&m.base, kept, sizeof *kept); /* the model knows no damage */
-    mem_free(kept);
-    ck_assert_int_eq(model_open(&m), ERR_OK);
-    ck_assert_uint_eq(m.now.groups[0].last, held);
 }
 END_TEST
 
@@ -891,7 +874,7 @@ START_TEST(test_wal__flush_in_the_wrong_place)
     uint64_t last = 0;
     for (int k = 0; k < 4; k++) { /* all of one block */
         in_node(create_group, &(int){k});
-        model_run_us(&m, 20000);
+        model_run_us(&m, ATTESTED_US);
     }
     model_crash(&m, SIM_DROP_ALL);
     uint64_t end = log_end(&last);
@@ -923,10 +906,10 @@ static void append_twice(struct env *env, void *arg)
 START_TEST(test_wal__two_terms_at_an_index)
 {
     in_node(write_some, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     ck_assert_int_eq(reopen(), ERR_OK);
     in_node(append_twice, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     ck_assert_int_eq(reopen(), ERR_CORRUPT);
 }
 END_TEST
@@ -1002,9 +985,9 @@ START_TEST(test_wal__begun_anew)
 {
     for (int i = 0; i < 2; i++) {
         in_node(write_some, NULL);
-        model_run_us(&m, 20000);
+        model_run_us(&m, ATTESTED_US);
         in_node(begin_anew, NULL);
-        model_run_us(&m, 20000);
+        model_run_us(&m, ATTESTED_US);
         uint64_t known = i == 0 ? 0 : wal_durable_position(m.wal);
         model_crash(&m, SIM_DROP_ALL);
         in_node(look_anew, &known);
@@ -1063,7 +1046,7 @@ START_TEST(test_wal__entries_of_a_deleted_group_without_creation)
         enum err e = ERR_OK;
         in_node(write_some, NULL);
         in_node(entry_then_creation, &deleted);
-        model_run_us(&m, 20000);
+        model_run_us(&m, ATTESTED_US);
         model_crash(&m, SIM_DROP_ALL);
         in_node(open_unsettled, &e);
         ck_assert_int_eq(e, deleted ? ERR_OK : ERR_CORRUPT);
@@ -1153,7 +1136,7 @@ START_TEST(test_wal__meta_older_than_the_log)
         model_run_us(&m, 3000);
     }
     in_node(write_some, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
     copy_file("/data/aside", "/data/log/wal.meta");
     ck_assert_int_eq(model_open(&m), ERR_OK);
@@ -1187,7 +1170,7 @@ START_TEST(test_wal__empty_meta)
     empty_meta(env, NULL);
     ck_assert_int_eq(model_open(&m), ERR_OK);
     in_node(write_some, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     for (int i = 0; i < 30; i++) {
         in_node(fill_up, NULL);
         model_run_us(&m, 100 + (uint64_t)i * 37 % 3000);
@@ -1199,7 +1182,7 @@ START_TEST(test_wal__empty_meta)
         }
         ck_assert_int_eq(model_open(&m), ERR_OK);
         in_node(settle_all, NULL);
-        model_run_us(&m, 20000);
+        model_run_us(&m, ATTESTED_US);
     }
 }
 END_TEST
@@ -1213,7 +1196,7 @@ START_TEST(test_wal__meta_made_again_names_durable_files)
     struct env_file *file;
     enum err e = ERR_OK;
     in_node(write_some, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_KILL);
     struct env *env = sim_env(m.node, 0);
     for (int k = 1; e == ERR_OK; k++) {
@@ -1242,7 +1225,7 @@ END_TEST
 START_TEST(test_wal__file_that_was_there_before)
 {
     in_node(create_group, &(int){0});
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
     struct env *env = sim_env(m.node, 0);
     void *data;
@@ -1319,7 +1302,7 @@ START_TEST(test_wal__damage_between_files)
         model_run_us(&m, 30000);
     }
     in_node(write_some, NULL);
-    model_run_us(&m, 20000);
+    model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
     uint64_t last = 0;
     log_end(&last);
@@ -1371,7 +1354,6 @@ int main(void)
     tcase_add_test(tcase, test_wal__larger_than_the_files_of_now);
     tcase_add_test(tcase, test_wal__a_checkpoint_attests_the_last_round);
     tcase_add_test(tcase, test_wal__creation_is_damaged);
-    tcase_add_test(tcase, test_wal__last_flush_without_attestation_is_torn);
     tcase_add_test(tcase, test_wal__flush_in_the_wrong_place);
     tcase_add_test(tcase, test_wal__two_terms_at_an_index);
     tcase_add_test(tcase, test_wal__names_are_durable_before_meta);

@@ -1,0 +1,85 @@
+/* Receipts, by which recovery distinguishes a corrupt last flush from a torn
+ * one. Both fail their checksum, but only the corrupt one was acknowledged.
+ *
+ * Invariant: a flush is reported as durable only when its receipt is durable
+ * too, in a separate file. A receipt is written in one of two ways:
+ * - With the flush, if it holds a complete copy. Recovery restores the flush
+ *   from it, so the cause of a bad checksum does not matter.
+ * - After the flush and its runs (wal_bypass.h) are durable. A bad checksum
+ *   then means corruption, and the entries are fetched from other replicas.
+ * An invalid flush without a receipt was never acknowledged.
+ *
+ * The file wal.receipts has two slots that are used in turn, so a torn receipt
+ * leaves the previous one intact. A slot, little-endian:
+ *    0  u32  magic "FLWR"
+ *    4  u32  CRC-32C of the following fields and bytes
+ *    8  u32  number of the flush's WAL file
+ *   12  u32  bytes of the flush that follow: only its header, or all but its
+ *            trailing zeros
+ *   16  u64  offset of the flush in its file
+ *   24       those bytes
+ *
+ * Receipts need no feature level. Earlier releases ignore the file, and a
+ * receipt counts only if the WAL does not continue beyond it.
+ *
+ * Receipts are written on the WAL's thread, or while the WAL opens. */
+#ifndef RAFT_LOG_WAL_RECEIPT_H
+#define RAFT_LOG_WAL_RECEIPT_H
+
+#include "raft/log/wal_format.h"
+
+struct wal;
+struct wal_file;
+
+#define WAL_RECEIPT_SLOTS 2u
+#define WAL_RECEIPT_SLOT_BYTES ((size_t)64 << 10)
+
+struct wal_receipt {
+    struct wal_flush_header header;
+    uint32_t file_number;
+    uint64_t offset;
+    const uint8_t *copy; /* NULL: the receipt has only the header */
+    uint32_t copy_bytes;
+};
+
+struct wal_receipts {
+    struct env_file *file;
+    uint8_t *slots;
+    unsigned next_slot;
+    /* What recovery found, oldest first. Valid until the first write. */
+    struct wal_receipt found[WAL_RECEIPT_SLOTS];
+    unsigned n_found;
+};
+
+/* ---- writing ------------------------------------------------------------- */
+/* Creates the file if it is missing. Call once recovery has succeeded. */
+MUST_USE enum err wal_receipts_prepare(struct wal *wal);
+/* Whether a receipt can hold a copy of a flush of this length. */
+bool wal_receipt_fits_copy(uint32_t length);
+/* Writes a sealed flush and a copy of it in parallel. */
+MUST_USE enum err wal_receipt_write_with(struct wal *wal,
+                                         const struct wal_file *file,
+                                         uint64_t offset, uint8_t *flush);
+/* Writes the receipt of a flush that is durable. */
+MUST_USE enum err wal_receipt_write_after(struct wal *wal,
+                                          const struct wal_file *file,
+                                          uint64_t offset,
+                                          const uint8_t *flush);
+void wal_receipts_close(struct wal_receipts *receipts);
+
+/* ---- recovery ------------------------------------------------------------ */
+/* Reads the file, if it exists. The WAL's id must be known. */
+MUST_USE enum err wal_receipts_load(struct wal *wal);
+/* Whether a receipt names this flush, or a later one that follows it. */
+bool wal_receipts_confirm(const struct wal_receipts *receipts,
+                          const struct wal_flush_header *flush);
+/* The position of the newest flush that has a receipt; 0 if there is none. */
+uint64_t wal_receipts_position(const struct wal_receipts *receipts);
+/* Restores the flushes after `last`, the last valid one, from their copies. One
+ * without a copy gets a valid successor, so that every later recovery treats it
+ * as corrupt. Writes nothing unless the receipts directly follow `last`, which
+ * is all zeros in an empty WAL. */
+MUST_USE enum err wal_receipts_restore(struct wal *wal,
+                                       const struct wal_flush_header *last);
+
+#endif

@@ -1,0 +1,244 @@
+/* Corruption of the last WAL write, which was reported as durable: recovery
+ * restores it, reports what is missing, or fails. It never discards it. */
+#include <check.h>
+
+#include "raft/log/wal_internal.h"
+#include "tests/unit/support/crash/wal_model.h"
+#include "tests/unit/support/in_child.h"
+
+#define RECEIPTS "/data/log/wal.receipts"
+enum { SMALL = 900, LARGE = 70000, SECTOR = 512 };
+
+static struct model m;
+
+struct written {
+    char path[512];
+    uint64_t from, to;
+};
+
+static void setup(void)
+{
+    model_begin(&m, 5);
+    m.calm = true;
+    m.options.file_bytes = 1 << 20;
+    m.options.bytes_max = 32 << 20;
+    m.options.buffer_bytes_max = 8 << 20;
+    m.options.bypass_bytes = 0;
+    ck_assert_int_eq(model_open(&m), ERR_OK);
+    model_run_us(&m, 3000000); /* the second file is ready by then */
+}
+
+static void teardown(void)
+{
+    model_end(&m);
+}
+
+/* A vote and an entry in each of two Raft groups. */
+static void append(struct env *env, void *size)
+{
+    (void)env;
+    for (int g = 0; g < 2; g++) {
+        if (!m.now.groups[g].exists) {
+            model_create(&m, g);
+        }
+        model_term(&m, g, m.now.groups[g].term + 1, 1);
+        model_entry(&m, g, g == 0 ? *(uint32_t *)size : 100);
+    }
+}
+
+/* Returns as soon as the flush is durable, before any attestation. */
+static struct written write_flush(uint32_t size)
+{
+    uint64_t files = model_files_begun(&m);
+    struct written w = {.from = wal_file_end(m.wal)};
+    sim_node_call(m.node, 0, append, &size);
+    while (m.durable < wal_position(m.wal)) {
+        ck_assert(sim_step(m.sim));
+    }
+    w.from = model_files_begun(&m) > files ? 0 : w.from;
+    w.to = wal_file_end(m.wal);
+    wal_file_path(m.wal->dir, wal_file_current(m.wal)->number, w.path);
+    return w;
+}
+
+/* Recovers three times, because each recovery replaces one of the receipts. */
+static enum model_verdict recover(void)
+{
+    enum model_verdict first = model_open_damaged(&m);
+    for (int again = 0; again < 2; again++) {
+        model_crash(&m, SIM_DROP_ALL);
+        if (model_open_damaged(&m) != first) {
+            return MODEL_WRONG;
+        }
+    }
+    return first;
+}
+
+static void erase(const struct written *w)
+{
+    for (uint64_t at = w->from; at < w->to; at += WAL_BLOCK) {
+        (void)sim_disk_zero(m.node, w->path, at, WAL_BLOCK);
+    }
+}
+
+struct corruption {
+    const char *path;
+    uint64_t at;
+    size_t zeros; /* 0: a bit flips instead */
+};
+
+static int corrupt_and_recover(void *arg)
+{
+    const struct corruption *c = arg;
+    (void)(c->zeros > 0 ? sim_disk_zero(m.node, c->path, c->at, c->zeros)
+                        : sim_disk_flip(m.node, c->path, c->at, c->at % 8));
+    return (int)recover();
+}
+
+/* Leaves the disk unchanged. */
+static int verdict_after(const char *path, uint64_t at, size_t zeros)
+{
+    int verdict =
+        in_child(corrupt_and_recover, &(struct corruption){path, at, zeros});
+    ck_assert_int_ge(verdict, 0);
+    return verdict;
+}
+
+/* Writes flushes of this size, the last of which may start a file. */
+static struct written write_and_crash(uint32_t size, bool starts_file)
+{
+    struct written w = write_flush(SMALL);
+    for (int n = 0; n == 0 || (starts_file && w.from > 0); n++) {
+        ck_assert_int_lt(n, 1000);
+        w = write_flush(size);
+    }
+    model_crash(&m, SIM_DROP_ALL);
+    return w;
+}
+
+START_TEST(test_receipt__a_small_flush_is_restored)
+{
+    struct written w = write_and_crash(SMALL, _i == 1);
+    for (uint64_t at = w.from; at < w.from + 1500; at += 37) {
+        ck_assert_int_eq(verdict_after(w.path, at, 0), MODEL_WHOLE);
+    }
+    erase(&w);
+    ck_assert_int_eq(recover(), MODEL_WHOLE);
+}
+END_TEST
+
+START_TEST(test_receipt__a_large_flush_is_salvaged)
+{
+    struct written w = write_and_crash(LARGE, _i == 1);
+    ck_assert(!wal_receipt_fits_copy((uint32_t)(w.to - w.from)));
+    for (uint64_t at = w.from; at < w.from + 400; at += 17) {
+        ck_assert_int_ne(verdict_after(w.path, at, 0), MODEL_WRONG);
+    }
+    for (uint64_t at = w.from; at < w.to; at += WAL_BLOCK) {
+        ck_assert_int_ne(verdict_after(w.path, at, WAL_BLOCK), MODEL_WRONG);
+    }
+    ck_assert(sim_disk_flip(m.node, w.path, w.from + LARGE / 2, 0));
+    ck_assert_int_eq(model_open_damaged(&m), MODEL_LACKS);
+    ck_assert_int_eq(m.lacking, 1);
+}
+END_TEST
+
+START_TEST(test_receipt__several_flushes_are_lost)
+{
+    write_flush(SMALL);
+    struct written w = write_flush(_i == 1 ? LARGE : SMALL);
+    for (int n = _i == 2 ? 2 : 1; n > 0; n--) {
+        w.to = write_flush(SMALL).to;
+    }
+    model_crash(&m, SIM_DROP_ALL);
+    erase(&w);
+    const enum model_verdict expected[] = {MODEL_WHOLE, MODEL_LACKS,
+                                           MODEL_REFUSED};
+    ck_assert_int_eq(recover(), expected[_i]);
+}
+END_TEST
+
+/* The next write and its receipt are torn. */
+START_TEST(test_receipt__survives_a_power_failure_in_the_next_write)
+{
+    for (int round = 0; round < 40; round++) {
+        struct written w = write_flush(SMALL);
+        uint64_t last = m.now.groups[0].last;
+        sim_node_call(m.node, 0, append, &(uint32_t){SMALL});
+        model_run_us(&m, 30 + (uint64_t)round);
+        model_crash(&m, SIM_TORN);
+        w.to += WAL_BLOCK;
+        erase(&w);
+        ck_assert_int_eq(model_open(&m), ERR_OK);
+        ck_assert_uint_ge(m.now.groups[0].last, last);
+    }
+}
+END_TEST
+
+START_TEST(test_receipt__is_not_needed_for_an_intact_flush)
+{
+    write_and_crash(_i == 0 ? SMALL : LARGE, false);
+    for (uint64_t at = 0; at < 120; at += 9) {
+        for (unsigned slot = 0; slot < WAL_RECEIPT_SLOTS; slot++) {
+            ck_assert_int_eq(
+                verdict_after(RECEIPTS, slot * WAL_RECEIPT_SLOT_BYTES + at, 0),
+                MODEL_WHOLE);
+        }
+    }
+    ck_assert_int_eq(env_file_unlink(sim_env(m.node, 0), RECEIPTS), ERR_OK);
+    ck_assert_int_eq(recover(), MODEL_WHOLE);
+}
+END_TEST
+
+/* Positions jump at a restart, so the next flush does not show how many records
+ * the zeros have replaced. */
+START_TEST(test_recovery__zeros_before_a_restart_are_corruption)
+{
+    struct written w = write_and_crash(SMALL, false);
+    ck_assert_int_eq(model_open(&m), ERR_OK);
+    model_crash(&m, SIM_DROP_ALL);
+    ck_assert_int_eq(verdict_after(w.path, w.from, WAL_BLOCK), MODEL_REFUSED);
+    ck_assert_int_eq(verdict_after(w.path, w.from + 2 * SECTOR, SECTOR),
+                     MODEL_REFUSED);
+}
+END_TEST
+
+/* Recovery reads the newest file more than once. */
+START_TEST(test_recovery__one_bad_read_discards_nothing)
+{
+    struct written w = write_flush(SMALL);
+    while (w.from > 0) {
+        w = write_flush(400000);
+    }
+    model_crash(&m, SIM_DROP_ALL);
+    for (int draw = 0; draw < _i / 3; draw++) {
+        (void)prng_next(sim_prng(m.sim));
+    }
+    ck_assert(sim_disk_rot_read(m.node, w.path, 1 + (uint64_t)_i % 3));
+    ck_assert_int_ne(model_open_damaged(&m), MODEL_WRONG);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("wal_receipt");
+    TCase *tc = tcase_create("wal_receipt");
+    tcase_add_checked_fixture(tc, setup, teardown);
+    tcase_set_timeout(tc, 120);
+    tcase_add_loop_test(tc, test_receipt__a_small_flush_is_restored, 0, 2);
+    tcase_add_loop_test(tc, test_receipt__a_large_flush_is_salvaged, 0, 2);
+    tcase_add_loop_test(tc, test_receipt__several_flushes_are_lost, 0, 3);
+    tcase_add_test(tc,
+                   test_receipt__survives_a_power_failure_in_the_next_write);
+    tcase_add_loop_test(tc, test_receipt__is_not_needed_for_an_intact_flush, 0,
+                        2);
+    tcase_add_test(tc, test_recovery__zeros_before_a_restart_are_corruption);
+    tcase_add_loop_test(tc, test_recovery__one_bad_read_discards_nothing, 0,
+                        24);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
