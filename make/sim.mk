@@ -31,6 +31,11 @@ sim-queues: $(B)/sim_main
 	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief queues \
 	  deliveries=$$(($(N) * 500)) dead=$$(($(N) * 20))
 	@tests/sim/seeds.py $(B)/sim_main $$(($(SEED) + $(N))) $$(($(N) / 3)) brief gateway queues
+# Brief seeds in which files are corrupted at crashes.
+.PHONY: sim-corrupt
+sim-corrupt: $(B)/sim_main
+	@tests/sim/seeds.py $(B)/sim_main $(SEED) $(N) brief corrupt \
+	  rotten=$$(($(N) * 2)) forced=$$(($(N) / 5))
 # Two linked clusters: N seeds from SEED on.
 .PHONY: sim-links
 sim-links: $(B)/sim_main

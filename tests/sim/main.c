@@ -3,7 +3,7 @@
  *   sim_main SEED [COUNT] [CUT...]
  *       of whole brokers (tests/sim/whole), cut down in what they do:
  *       chaos=SECONDS clients=NUMBER groups=0 admins=0 moves=0 keys=0
- *       transactions=0 without=FAULT,... brief gateway queues
+ *       transactions=0 without=FAULT,... brief gateway queues corrupt
  *   sim_main links SEED [COUNT]
  *       of two linked clusters (tests/sim/links)
  *   sim_main liveness SEED [COUNT]
@@ -225,6 +225,8 @@ static void cut_down(struct whole_options *o, int argc, char **argv)
             o->gateway = true;
         else if (strcmp(argv[i], "queues") == 0)
             o->queues = true;
+        else if (strcmp(argv[i], "corrupt") == 0)
+            o->corrupt = o->no_moves = true;
         else if (strcmp(argv[i], "groups=0") == 0)
             o->no_groups = true;
         else if (strcmp(argv[i], "admins=0") == 0)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""seeds.py PROGRAM FIRST COUNT [brief] [gateway] [queues] [no-regressions] [AIM=NUMBER ...]:
+"""seeds.py PROGRAM FIRST COUNT [brief] [gateway] [queues] [corrupt] [no-regressions] [AIM=NUMBER ...]:
 runs seeds of whole brokers, one for each core at a time, and prints the totals. Those that once
 failed (seeds.txt) come first, unless no-regressions leaves them out.
 Every twentieth runs a second time and must have the same event hash. A seed
@@ -157,7 +157,7 @@ class Runs:
 def main():
     program, first, count = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
     aims = dict(a.split("=") for a in sys.argv[4:] if "=" in a)
-    form = [word for word in ("brief", "gateway", "queues") if word in sys.argv[4:]]
+    form = [word for word in ("brief", "gateway", "queues", "corrupt") if word in sys.argv[4:]]
     seeds = [] if "no-regressions" in sys.argv[4:] else listed(form)
     seeds += [s for s in range(first, first + count) if s not in seeds]
     runs = Runs(program, form)

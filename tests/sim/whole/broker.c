@@ -26,7 +26,8 @@ static void on_failed(void *arg, const char *sentence)
     struct whole_broker *b = arg;
     bool removed =
         drainer_has(b->world, b->at) && strstr(sentence, "was removed") != NULL;
-    if (!b->may_fail && !removed && !copies_excuse(b, sentence)) {
+    if (!b->may_fail && !removed && !copies_excuse(b, sentence) &&
+        !corruption_excuses(b)) {
         sim_fail(b->world->sim, "b%d cannot run: %s", b->at, sentence);
     }
     sim_note(b->world->sim, "cannot run: %s", sentence);

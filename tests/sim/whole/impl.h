@@ -449,6 +449,8 @@ void wiper_add(struct world *w);
 struct sim_node *wiper_node(const struct wiper *w);
 /* The cluster knows which disks are lost, and no group needs them. */
 bool wiper_done(const struct wiper *w);
+/* Empties the disks of these brokers, a bit each, and confirms their loss. */
+void wiper_replace(struct wiper *w, unsigned lost);
 void wiper_free(struct wiper *w);
 
 /* ---- what is true of a group: group.c ------------------------------------ */
@@ -490,6 +492,9 @@ int actors(const struct world *w);
 struct sim_node *actor_node(const struct world *w, int n);
 void nemesis_start(struct world *w);
 void nemesis_heal(struct world *w);
+enum sim_crash nemesis_any_crash(struct world *w);
+/* Cuts the broker's links to all other brokers. */
+void nemesis_isolate(struct world *w, struct whole_broker *b);
 /* In any way, for a while. False: it is down. */
 bool nemesis_crash(struct world *w, struct whole_broker *b);
 /* After each event of a broker: it is hit while it compacts. */
@@ -529,6 +534,23 @@ bool copies_event(struct world *w, struct sim_node *node);
 /* A clone may have been connected in this broker's place when it started. */
 bool copies_excuse(const struct whole_broker *b, const char *sentence);
 void copies_free(struct world *w);
+
+/* ---- corruption at a crash: corruption.c --------------------------------- */
+struct corruption {
+    int lagging;                 /* the isolated broker */
+    unsigned shard;              /* of the victim, whose WAL is watched */
+    bool armed;                  /* the crash follows that WAL's next write */
+    uint64_t progress;           /* of that WAL before the write */
+    uint64_t log_id, last_flush; /* of that WAL at the crash */
+    uint64_t rot_replaced; /* result.rot when the victim's disk was replaced */
+};
+void corruption_start(struct world *w);
+/* After each event. */
+void corruption_event(struct world *w);
+/* Corrupts files that can be rebuilt from the segments. The broker is down. */
+void corruption_hit_survivor(struct whole_broker *b);
+/* The broker cannot run. True: its disk is corrupt, and will be replaced. */
+bool corruption_excuses(struct whole_broker *b);
 
 /* ---- looking inside: probe.c --------------------------------------------- */
 struct probe;
@@ -611,6 +633,7 @@ struct world {
     struct drainer *drainer; /* the same */
     struct wiper *wiper;     /* the same */
     struct copies copies;
+    struct corruption corruption;
     struct transactor *transactors[TRANSACTORS_MAX];
     int n_transactors;
     struct txn_reader *txn_reader; /* NULL: none */

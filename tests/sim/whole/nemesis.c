@@ -26,7 +26,7 @@ static struct sim_node *any_node(struct world *w)
     return actor_node(w, (int)n);
 }
 
-static enum sim_crash any_crash(struct world *w)
+enum sim_crash nemesis_any_crash(struct world *w)
 {
     static const enum sim_crash kinds[] = {SIM_KILL, SIM_DROP_ALL, SIM_KEEP_ALL,
                                            SIM_RANDOM, SIM_TORN};
@@ -43,7 +43,7 @@ bool nemesis_crash(struct world *w, struct whole_broker *b)
     if (!sim_node_up(b->node)) {
         return false;
     }
-    broker_crash(b, any_crash(w));
+    broker_crash(b, nemesis_any_crash(w));
     broker_restart_later(b, prng_chance(&w->prng, 1, 6)
                                 ? some_ns(w, 5000, 20000)
                                 : some_ns(w, 10, 4000));
@@ -71,7 +71,7 @@ static void ambushed(void *arg)
     }
     w->storm.struck_ns = sim_now_ns(w->sim);
     w->result.faults++;
-    broker_crash(b, any_crash(w));
+    broker_crash(b, nemesis_any_crash(w));
     broker_restart_later(b, prng_chance(&w->prng, 1, 2)
                                 ? some_ns(w, 10000, 40000)
                                 : some_ns(w, 10, 4000));
@@ -107,19 +107,20 @@ static bool reshard(struct world *w, struct whole_broker *b)
 
 static bool crash_all(struct world *w)
 {
-    enum sim_crash how = any_crash(w);
+    enum sim_crash how = nemesis_any_crash(w);
     if (!prng_chance(&w->prng, 1, 3)) {
         return false;
     }
     for (int i = 0; i < w->plan.n_brokers; i++) {
         struct whole_broker *b = &w->brokers[i];
-        broker_crash(b, prng_chance(&w->prng, 1, 2) ? how : any_crash(w));
+        broker_crash(b,
+                     prng_chance(&w->prng, 1, 2) ? how : nemesis_any_crash(w));
         broker_restart_later(b, some_ns(w, 10, 3000));
     }
     return true;
 }
 
-static void isolate(struct world *w, struct whole_broker *b)
+void nemesis_isolate(struct world *w, struct whole_broker *b)
 {
     for (int i = 0; i < w->plan.n_brokers; i++) {
         if (i != b->at) {
@@ -147,7 +148,7 @@ static void depose(void *arg)
     struct world *w = b->world;
     if (w->phase == PHASE_CHAOS) {
         w->result.faults++;
-        isolate(w, b);
+        nemesis_isolate(w, b);
         sim_at(w->sim, sim_now_ns(w->sim) + some_ns(w, 700, 4000), rejoin, b);
     }
 }
@@ -295,32 +296,10 @@ static bool strike_directory(struct world *w, struct whole_broker *b)
 /* ---- rot ----------------------------------------------------------------- */
 struct rot_choice {
     struct world *w;
-    struct whole_broker *b;
     unsigned n; /* files seen that may be taken */
     char path[LIMIT_PATH];
     uint64_t size;
 };
-
-/* The number of a log's file; 0: it is none. */
-static unsigned wal_number(const char *path)
-{
-    const char *name = strstr(path, "/wal-");
-    return name == NULL ? 0 : (unsigned)strtoul(name + 5, NULL, 10);
-}
-
-struct wal_newer {
-    const char *path;
-    unsigned n; /* files of the same log that are newer */
-};
-
-static void count_newer(void *arg, const char *path, uint64_t size)
-{
-    struct wal_newer *c = arg;
-    size_t dir = (size_t)(strrchr(c->path, '/') - c->path);
-    (void)size;
-    c->n += strncmp(path, c->path, dir) == 0 &&
-            wal_number(path) > wal_number(c->path);
-}
 
 /* Each file that may be taken is the one with the same chance. */
 static void choose(struct rot_choice *c, const char *path, uint64_t size)
@@ -347,24 +326,16 @@ static void choose_keyed(void *arg, const char *path, uint64_t size)
     }
 }
 
-/* Of the log's end nothing may be known yet that was written after its sync:
- * only what is before can be told from a flush that was torn. The newest file
- * may be one that was made in advance. */
 static void choose_log(void *arg, const char *path, uint64_t size)
 {
-    struct rot_choice *c = arg;
-    struct wal_newer newer = {.path = path};
-    if (wal_number(path) > 0) {
-        sim_disk_list(c->b->node, count_newer, &newer);
-    }
-    if (strstr(path, "/checkpoint-") != NULL || newer.n >= 2) {
-        choose(c, path, size);
+    if (strstr(path, "/checkpoint-") != NULL || strstr(path, "/wal-") != NULL) {
+        choose(arg, path, size);
     }
 }
 
 static bool rot_partitions(struct world *w, struct whole_broker *b)
 {
-    struct rot_choice c = {.w = w, .b = b};
+    struct rot_choice c = {.w = w};
     bool keyed = w->plan.keyed.n_partitions > 0 && prng_chance(&w->prng, 1, 2);
     sim_disk_list(b->node, keyed ? choose_keyed : choose_partitions, &c);
     if (c.n == 0) {
@@ -385,7 +356,7 @@ static bool rot_partitions(struct world *w, struct whole_broker *b)
 /* Its next start reads one of its own files wrong, once. */
 static bool rot_log(struct world *w, struct whole_broker *b)
 {
-    struct rot_choice c = {.w = w, .b = b};
+    struct rot_choice c = {.w = w};
     if (!nemesis_crash(w, b)) {
         return false;
     }
@@ -406,7 +377,7 @@ static bool rot(struct world *w)
 
 bool nemesis_rots(const struct world *w, int broker)
 {
-    return w->plan.faults & UINT32_C(1) << FAULT_ROT &&
+    return (w->options.corrupt || w->plan.faults & UINT32_C(1) << FAULT_ROT) &&
            broker == w->plan.rotten;
 }
 
@@ -432,7 +403,7 @@ static bool strike_with(struct world *w, enum fault_kind kind)
             sim_net_cut_both(w->sim, other, b->node);
             return other != b->node;
         case FAULT_ISOLATE:
-            isolate(w, b);
+            nemesis_isolate(w, b);
             return true;
         case FAULT_RESET:
             other = any_node(w);

@@ -342,6 +342,20 @@ static void make_brief(struct plan *p)
     p->change_ms_max /= 4;
 }
 
+/* Only corruption.c takes data away. In one seed of four, it corrupts the
+ * survivor of two lost disks instead. Few other faults leave time to commit. */
+static void make_corrupt(struct plan *p, uint64_t seed)
+{
+    draw_rot(p);
+    p->faults &= 1u << FAULT_HEAL | 1u << FAULT_DELAY | 1u << FAULT_SLOW_DISK |
+                 1u << FAULT_STALL | (seed % 3 == 0 ? 1u << FAULT_CRASH : 0) |
+                 (seed % 5 == 0 ? 1u << FAULT_RESHARD : 0);
+    p->faults |= 1u << FAULT_RESET;
+    p->wipes = seed % 4 == 0 ? 2 : 0;
+    p->n_admins = 0; /* their topics can have one replica */
+    p->drizzle = true;
+}
+
 void plan_make(struct plan *p, const struct whole_options *o)
 {
     struct prng rng;
@@ -351,6 +365,7 @@ void plan_make(struct plan *p, const struct whole_options *o)
     if (p->n_brokers == 5 && o->seed % 2 == 1) {
         p->n_brokers += 1 + (int)(o->seed / 2 % 2);
     }
+    p->n_brokers = o->corrupt ? 3 : p->n_brokers;
     p->n_shards = (unsigned)ONE_OF(&rng, 1, 1, 2, 3);
     draw_topics(p, &rng);
     p->n_idempotent = (int)prng_between(&rng, 1, 3);
@@ -396,6 +411,9 @@ void plan_make(struct plan *p, const struct whole_options *o)
     }
     if (!o->no_transactions) {
         draw_transactions(p, o->seed);
+    }
+    if (o->corrupt) {
+        make_corrupt(p, o->seed);
     }
     p->faults &= ~o->faults_off;
     p->n_groups = o->no_groups ? 0 : p->n_groups;

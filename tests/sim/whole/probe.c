@@ -409,12 +409,12 @@ static void check_recovered(struct probe *p, struct seen_group *g, int b,
 {
     bool withholds =
         nemesis_rots(p->world, b) && group->proof.state != PROOF_HELD;
-    if (s->starts != 0 && !withholds) {
+    if (s->starts != 0) {
         uint64_t last = group_last_index(group).v;
         uint64_t at = s->durable;
         bool gone = last < at || (at >= group->table.first &&
                                   group_term_at(group, at) != s->durable_term);
-        if (gone && !was_replaced(g, group, s)) {
+        if (gone && !withholds && !was_replaced(g, group, s)) {
             fail(p, g, b,
                  "what was durable is gone: index %llu term %llu, last %llu",
                  (unsigned long long)at, (unsigned long long)s->durable_term,

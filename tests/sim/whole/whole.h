@@ -15,6 +15,7 @@ struct whole_options {
     bool brief;   /* one minute of faults and changes, without calm */
     bool gateway; /* most clients use a gateway listener */
     bool queues;  /* a share group consumes the topics too */
+    bool corrupt; /* files are corrupted at crashes (corruption.c) */
     /* Shrinking: what a seed decided is cut down further. -1 / 0: as decided */
     int clients_max; /* of each kind */
     bool no_groups, no_admins, no_keys;

@@ -110,6 +110,23 @@ static void restart(struct whole_broker *b)
     broker_restart_later(b, prng_between(&b->world->prng, 10, 8000) * SIM_MS);
 }
 
+void wiper_replace(struct wiper *w, unsigned lost)
+{
+    struct world *world = w->client.world;
+    for (int i = 0; i < world->plan.n_brokers; i++) {
+        if ((lost & 1u << i) != 0) {
+            sim_note(world->sim, "b%d loses its disk", i);
+            restart(&world->brokers[i]);
+            sim_disk_wipe(world->brokers[i].node);
+            probe_wiped(world, i);
+            world->result.faults++;
+            world->result.wiped++;
+        }
+    }
+    w->untold = lost;
+    w->state = WIPER_REPLACES;
+}
+
 /* In an event of its own: a node is not ended from within another. */
 static void wipe(void *arg)
 {
@@ -121,22 +138,15 @@ static void wipe(void *arg)
         return;
     }
     world->result.forced += probe_lacks_majority(world, lost);
-    for (int i = 0; i < world->plan.n_brokers; i++) {
-        if ((lost & 1u << i) != 0) {
-            sim_note(world->sim, "b%d loses its disk", i);
-            restart(&world->brokers[i]);
-            sim_disk_wipe(world->brokers[i].node);
-            probe_wiped(world, i);
-            world->result.faults++;
-            world->result.wiped++;
-        }
-    }
+    wiper_replace(w, lost);
     if (alone >= 0) {
         restart(&world->brokers[alone]);
         world->brokers[alone].goes_alone = true;
     }
-    w->untold = lost;
-    w->state = WIPER_REPLACES;
+    if (alone >= 0 && world->options.corrupt) {
+        world->plan.rotten = alone;
+        corruption_hit_survivor(&world->brokers[alone]);
+    }
 }
 
 /* A heartbeat of the old broker that came late takes the permission back, and
@@ -174,10 +184,11 @@ static void tick(struct env_timer *timer)
             timer, prng_between(&w->client.prng, 1, world->plan.change_ms_max));
     } else if (w->state == WIPER_REPLACES) {
         replace(w);
-    } else if (probe_misses_disks(world)) {
+    } else if (w->state == WIPER_RECOVERS && probe_misses_disks(world)) {
         recover(w);
     } else {
         w->state = WIPER_DONE;
+        again(w); /* wiper_replace may follow */
     }
 }
 
@@ -188,6 +199,10 @@ static void boot(struct env *env, void *arg)
     struct wiper *w = c->actor;
     uint64_t ms = c->world->plan.stop_ns / SIM_MS;
     env_timer_init(env, &w->timer, tick, w);
+    if (c->world->plan.wipes == 0) {
+        w->state = WIPER_DONE;
+        ms = 0;
+    }
     env_timer_start(&w->timer, prng_between(&c->prng, ms / 10, ms));
 }
 

@@ -381,7 +381,7 @@ static void begin(struct world *w)
     if (w->plan.drains) {
         drainer_add(w);
     }
-    if (w->plan.wipes) {
+    if (w->plan.wipes || w->options.corrupt) {
         wiper_add(w);
     }
 }
@@ -461,6 +461,7 @@ static void on_event(void *arg, struct sim_node *node)
         probe_event(arg, node);
     }
     nemesis_ambush(arg, node);
+    corruption_event(arg);
 }
 
 struct whole_result whole_run(const struct whole_options *options)
@@ -483,6 +484,7 @@ struct whole_result whole_run(const struct whole_options *options)
     begin(w);
     w->phase = PHASE_CHAOS;
     nemesis_start(w);
+    corruption_start(w);
     sim_run_for(w->sim, w->plan.stop_ns);
     finish(w);
     uint64_t rotten = sim_disk_rotten(w->brokers[w->plan.rotten].node);
