@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from harness import ROOT, Failed, until
+from harness import ROOT, Failed, comes_to, until
 
 ABORT = """
 import crashes, harness, sys
@@ -22,16 +22,18 @@ REPORT = "r = harness.Report(); r.suite('s'); r.check('c', test_abort); sys.exit
 def abort(cluster):
     pid = until(lambda: cluster.pid(1), lambda: cluster.log(1))
     resource.prlimit(pid, resource.RLIMIT_CORE, (0, 0))
-    cluster.end(1, signal.SIGABRT)
+    os.kill(pid, signal.SIGABRT)
+    os.kill(pid, signal.SIGCONT)
+    cluster.wait_dead(1, pid)
 
 
 def test_crash_while_dev_shuts_down(start_cluster):
     cluster = start_cluster(1)
-    cluster.dev.send_signal(signal.SIGSTOP)
-    os.waitpid(cluster.dev.pid, os.WUNTRACED)
-    abort(cluster)
+    status = Path(f"/proc/{cluster.kill(1, signal.SIGSTOP)}/status")
+    comes_to(status.read_text, lambda text: "(stopped)" in text)
     cluster.dev.terminate()
-    cluster.dev.send_signal(signal.SIGCONT)
+    comes_to(status.read_text, lambda text: f"ShdPnd:\t{1 << signal.SIGTERM - 1:016x}" in text)
+    abort(cluster)
     with pytest.raises(Failed, match="broker 1 crashed: Aborted"):
         cluster.close(failed=False)
 
