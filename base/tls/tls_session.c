@@ -1,5 +1,6 @@
 #include "base/tls/tls_session.h"
 
+#include <arpa/inet.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -127,7 +128,16 @@ static void expect_host(const struct tls_session *s, const char *host)
     X509_VERIFY_PARAM_set_hostflags(param, HOST_FLAGS);
     int set = X509_VERIFY_PARAM_set1_host(param, host, 0);
     ASSERT(set == 1);
-    /* one address may be that of many hosts */
+}
+
+/* SNI, by which a proxy routes. It never carries an address (RFC 6066). */
+static void announce_host(const struct tls_session *s, const char *host)
+{
+    struct in6_addr address;
+    if (inet_pton(AF_INET, host, &address) == 1 ||
+        inet_pton(AF_INET6, host, &address) == 1) {
+        return;
+    }
     (void)SSL_ctrl(s->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME,
                    TLSEXT_NAMETYPE_host_name, (void *)(uintptr_t)host);
 }
@@ -139,6 +149,7 @@ struct tls_session *tls_session_call(struct tls_context *context,
     s->failure.broker = true;
     SSL_set_connect_state(s->ssl);
     SSL_set_verify(s->ssl, SSL_VERIFY_PEER, NULL);
+    announce_host(s, host);
     if (!context->any_host) {
         expect_host(s, host);
     }
