@@ -340,13 +340,16 @@ bool decide_set_aside(struct decide *d, const struct image_topic *topic,
                       struct metadata_topic_result *result)
 {
     char name[TOPIC_NAME_MAX + 1];
-    const int room = (int)(sizeof name - sizeof ".diverged-4294967295");
+    const int room = DIVERGED_STEM_MAX;
+    _Static_assert(
+        DIVERGED_STEM_MAX + sizeof DIVERGED_INFIX "4294967295" == sizeof name,
+        "the longest name fits");
     /* Names that are cut short must still differ within one entry. */
     uint32_t number =
         strlen(topic->name) > (size_t)room ? get_u32(topic->id.b) : 1;
     do {
-        snprintf(name, sizeof name, "%.*s.diverged-%u", room, topic->name,
-                 number++);
+        snprintf(name, sizeof name, "%.*s" DIVERGED_INFIX "%u", room,
+                 topic->name, number++);
     } while (image_topic(d->image, name, strlen(name)) != NULL);
     if (!decide_rename_topic(d, topic, name, result)) {
         return false;

@@ -356,6 +356,57 @@ static void weigh_prefixed(struct asking *a)
     }
 }
 
+/* Turns NAME.diverged-N into NAME. False: it has another form. */
+static bool strip_diverged(struct wire_str *name)
+{
+    const int32_t infix = sizeof DIVERGED_INFIX - 1;
+    int32_t n = name->n;
+    while (n > 0 && name->p[n - 1] >= '0' && name->p[n - 1] <= '9') {
+        n--;
+    }
+    if (n == name->n || n <= infix || n - infix > DIVERGED_STEM_MAX ||
+        memcmp(name->p + n - infix, DIVERGED_INFIX, (size_t)infix) != 0) {
+        return false;
+    }
+    name->n = n - infix;
+    return true;
+}
+
+/* A name that was cut could be any name that begins with `stem`. */
+static void weigh_longer_names(struct asking *a, enum acl_pattern pattern,
+                               struct wire_str stem)
+{
+    struct section s = {ACL_TOPIC, (uint8_t)pattern, stem};
+    for (int at = section_end(a->acls, &s); at < a->acls->n;) {
+        const struct acl *next = &a->acls->list[at];
+        if (next->resource != ACL_TOPIC || next->pattern != pattern ||
+            common(next->name, stem) < stem.n) {
+            return;
+        }
+        s.name = wire_str_of(next->name);
+        at = section_end(a->acls, &s);
+        weigh_section(a, &s, at);
+    }
+}
+
+/* The ACLs of a diverged topic's former name only ever restrict it: their
+ * denials apply, and they replace allow.everyone.if.no.acl.found. */
+static void weigh_former_names(struct asking *a)
+{
+    struct wire_str name = a->q->name;
+    while (!a->denied && strip_diverged(&name)) {
+        struct asking former = asking_begin(a->acls, a->q);
+        weigh_literal(&former, name);
+        if (name.n == DIVERGED_STEM_MAX) {
+            weigh_longer_names(&former, ACL_LITERAL, name);
+            weigh_longer_names(&former, ACL_PREFIXED, name);
+        }
+        if (former.denied || (!a->out.about && a->q->allow_without)) {
+            *a = former;
+        }
+    }
+}
+
 struct acl_decision acls_decide(const struct acls *acls,
                                 const struct acl_question *q)
 {
@@ -365,6 +416,9 @@ struct acl_decision acls_decide(const struct acls *acls,
         weigh_prefixed(&a);
         if (!wire_str_is(q->name, "*")) {
             weigh_literal(&a, WIRE_STR("*"));
+        }
+        if (q->resource == ACL_TOPIC) {
+            weigh_former_names(&a);
         }
     }
     ASSERT(IMPLIES(a.denied, a.out.by != NULL && a.out.about));

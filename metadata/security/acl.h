@@ -106,6 +106,10 @@ struct acl_decision {
     const struct acl *by; /* the one that decided; NULL: none did */
     bool about;           /* some ACL is about the resource */
 };
+/* A link sets a topic aside as NAME.diverged-N, with NAME cut to this length.
+ * The ACLs that deny access to NAME also deny access to that topic. */
+#define DIVERGED_INFIX ".diverged-"
+#define DIVERGED_STEM_MAX 229
 struct acl_decision acls_decide(const struct acls *acls,
                                 const struct acl_question *q);
 /* May somebody do it to any resource of the kind? `name` is not looked at. */

@@ -226,6 +226,41 @@ START_TEST(test_decision__without_acls)
 }
 END_TEST
 
+static bool bob_reads(const char *topic, bool allow_without)
+{
+    const struct acl_question q = {WIRE_STR("bob"),    "::1",
+                                   ACL_READ,           ACL_TOPIC,
+                                   wire_str_of(topic), allow_without};
+    return acls_decide(&acls, &q).allowed;
+}
+
+START_TEST(test_diverged_topic__is_restricted_like_its_former_name)
+{
+    set((const char *[]){"allow read topic a User:alice",
+                         "allow read topic b User:bob", NULL});
+    ck_assert(!bob_reads("a.diverged-1", true));
+    ck_assert(bob_reads("b.diverged-1", true));
+    ck_assert(!bob_reads("b.diverged-1", false));
+
+    set((const char *[]){"allow read topic * User:bob",
+                         "deny read topic a User:bob", NULL});
+    ck_assert(!bob_reads("a.diverged-12", false));
+    ck_assert(!bob_reads("a.diverged-1.diverged-1", false));
+    ck_assert(bob_reads("ab.diverged-1", false));
+    ck_assert(bob_reads("a.diverged-", false));
+
+    char name[TOPIC_NAME_MAX + 1] = "", cut[sizeof name];
+    memset(name, 'x', TOPIC_NAME_MAX);
+    snprintf(cut, sizeof cut, "%.*s.diverged-77", DIVERGED_STEM_MAX, name);
+    ck_assert(bob_reads(cut, false));
+    struct acl denial = acls.list[1];
+    denial.name = name;
+    ck_assert(acls_add(&acls, &denial));
+    ck_assert(!bob_reads(cut, false));
+    acls_clear(&acls);
+}
+END_TEST
+
 START_TEST(test_any_resource)
 {
     static const struct {
@@ -554,6 +589,7 @@ int main(void)
     tcase_add_test(t, test_decision__as_one_by_one);
     tcase_add_test(t, test_decision__finds_its_user_among_others);
     tcase_add_test(t, test_decision__cost_does_not_grow_with_other_users);
+    tcase_add_test(t, test_diverged_topic__is_restricted_like_its_former_name);
     tcase_add_test(t, test_any_resource);
     tcase_add_test(t, test_super_users);
     tcase_add_test(t, test_networks);
