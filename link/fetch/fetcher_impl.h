@@ -111,6 +111,9 @@ struct feed {
     struct env_timer timer;            /* the next request */
     int32_t session_id, session_epoch; /* KIP-227; epoch 0: a full request */
     bool session_stale;                /* cursors have come or gone */
+    uint32_t quota_bytes; /* a smaller fetch size, under a quota; 0: none */
+    uint64_t
+        withheld_ms; /* since when a quota has emptied every response, or 0 */
     struct feed *next;
 };
 

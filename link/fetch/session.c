@@ -13,6 +13,8 @@
  * requests that bring nothing. */
 #define SHORT_WAIT_MS 10
 #define THROTTLE_MAX_MS 30000
+#define QUOTA_WINDOW_MS 10000 /* Kafka's default */
+#define QUOTA_BYTES_MIN 1024
 
 /* ---- the request --------------------------------------------------------- */
 struct plan {
@@ -132,7 +134,8 @@ void session_build(struct feed *feed, struct exchange *x)
     r->max_wait_ms =
         plan.n_left_out > 0 ? SHORT_WAIT_MS : (int32_t)s->fetch_wait_ms;
     r->min_bytes = 1;
-    r->max_bytes = (int32_t)s->fetch_bytes;
+    r->max_bytes =
+        (int32_t)(feed->quota_bytes > 0 ? feed->quota_bytes : s->fetch_bytes);
     r->session_id = feed->session_id;
     r->session_epoch = feed->session_epoch;
     add_cursors(r, &x->call.arena, feed, &plan);
@@ -201,6 +204,31 @@ static void apply_error(struct feed *feed, int16_t error)
     feed->session_id = feed->session_epoch = 0;
 }
 
+/* Kafka withholds a response that would exceed the quota, and old releases do
+ * not limit its size to what one quota window allows. The same request would
+ * fail forever, so the size shrinks by the excess and then recovers slowly. */
+static void adapt_to_quota(struct feed *feed, const struct exchange *x,
+                           bool withheld)
+{
+    const struct fetch_request *request = x->call.request;
+    const struct fetch_response *r = x->call.response;
+    uint64_t bytes = (uint64_t)request->max_bytes;
+    if (withheld) {
+        bytes = bytes / 2 * QUOTA_WINDOW_MS /
+                (QUOTA_WINDOW_MS + (uint64_t)r->throttle_time_ms);
+        bytes = bytes > QUOTA_BYTES_MIN ? bytes : QUOTA_BYTES_MIN;
+        feed->withheld_ms =
+            feed->withheld_ms > 0 ? feed->withheld_ms : x->sent_ms;
+    } else {
+        bytes += bytes / 4;
+        feed->withheld_ms = 0;
+    }
+    feed->quota_bytes =
+        bytes < source_client_settings(feed->upstream->client)->fetch_bytes
+            ? (uint32_t)bytes
+            : 0;
+}
+
 uint64_t session_apply(struct feed *feed, struct exchange *x)
 {
     const struct fetch_response *r = x->call.response;
@@ -212,7 +240,9 @@ uint64_t session_apply(struct feed *feed, struct exchange *x)
     for (int32_t i = 0; i < r->n_responses; i++) {
         advanced |= apply_topic(feed, x, &r->responses[i]);
     }
-    apply_omissions(feed, r->throttle_time_ms > 0 && r->n_responses == 0);
+    bool withheld = r->throttle_time_ms > 0 && r->n_responses == 0;
+    apply_omissions(feed, withheld);
+    adapt_to_quota(feed, x, withheld);
     feed->session_id = r->session_id;
     feed->session_epoch =
         r->session_id == 0 ? 0 : feed->session_epoch % INT32_MAX + 1;

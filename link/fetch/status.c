@@ -64,6 +64,12 @@ static void describe_cursor(const struct cursor *c, struct fetcher_status *out)
         (c->n_failures == 1 && out->source_age_ms > SILENCE_MS)) {
         out->state = c->faulted ? FETCHER_FAULTED : FETCHER_UNAVAILABLE;
         out->reason = c->problem;
+    } else if (c->at.feed != NULL && c->at.feed->withheld_ms > 0 &&
+               now - c->at.feed->withheld_ms > STALL_MS) {
+        out->state = FETCHER_UNAVAILABLE;
+        out->reason =
+            "The source's quota lets no records through. Raise "
+            "consumer_byte_rate for the link's user.";
     } else if (c->wanted && !responding && c->at.responded &&
                out->source_age_ms > SILENCE_MS) {
         out->state = FETCHER_UNAVAILABLE;

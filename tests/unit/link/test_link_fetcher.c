@@ -226,6 +226,18 @@ START_TEST(test_honors_throttling)
 }
 END_TEST
 
+START_TEST(test_quota_below_the_fetch_size)
+{
+    w.source.old = true;
+    w.source.throttle_ms = 6000;
+    append(log0, 10);
+    linked_mirror(&w, "", "");
+    expect_status(FETCHER_UNAVAILABLE, "quota");
+    w.source.quota_bytes = 50000;
+    expect_mirrored(log0);
+}
+END_TEST
+
 /* ---- trims --------------------------------------------------------------- */
 START_TEST(test_starts_inside_the_first_batch)
 {
@@ -562,6 +574,7 @@ int main(void)
     tcase_add_test(tc, test_fetches_ahead_of_a_stalled_disk_within_a_bound);
     tcase_add_loop_test(tc, test_sessions_are_used_lost_and_denied, 0, 2);
     tcase_add_test(tc, test_honors_throttling);
+    tcase_add_test(tc, test_quota_below_the_fetch_size);
     tcase_add_loop_test(tc, test_starts_inside_the_first_batch, 0, 2);
     tcase_add_loop_test(tc, test_trim_of_an_idle_source_is_followed, 0, 2);
     tcase_add_loop_test(tc, test_trim_after_leader_changes_is_exact, 0, 2);

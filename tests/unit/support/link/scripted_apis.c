@@ -208,8 +208,8 @@ static enum script_outcome fetch(struct script_peer *p,
         return SCRIPT_RESPOND;
     }
     r->session_id = s->no_sessions ? 0 : s->session_id;
-    r->throttle_time_ms = s->throttle_ms;
-    if (s->holds_fetches || s->throttle_ms > 0) {
+    r->throttle_time_ms = q->max_bytes > s->quota_bytes ? s->throttle_ms : 0;
+    if (s->holds_fetches || r->throttle_time_ms > 0) {
         return s->holds_fetches ? SCRIPT_WAIT : SCRIPT_RESPOND;
     }
     bool due = waited_ms >= (uint64_t)q->max_wait_ms;

@@ -35,6 +35,7 @@ struct scripted_source {
     bool lists_topics;
     bool no_sessions, holds_fetches;
     int32_t session_id, throttle_ms;
+    int32_t quota_bytes; /* a Fetch up to this size is not throttled */
     bool needs_login;
     int64_t login_lifetime_ms;
     int scram_iterations;
