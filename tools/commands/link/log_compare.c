@@ -40,6 +40,13 @@ static bool bytes_equal(struct compared_bytes a, struct compared_bytes b)
     return a.size == b.size && memcmp(a.data, b.data, a.size) == 0;
 }
 
+static bool timestamps_equal(const struct compared_record *source,
+                             const struct compared_record *mirror)
+{
+    return source->timestamp == mirror->timestamp ||
+           (source->lacks_timestamp && mirror->timestamp == -1);
+}
+
 /* At most one of the two is NULL. Returns NULL if they do not conflict. */
 static const char *difference_of(const struct compared_record *source,
                                  const struct compared_record *mirror,
@@ -54,8 +61,8 @@ static const char *difference_of(const struct compared_record *source,
            : !bytes_equal(source->value, mirror->value) ? "the values differ"
            : !bytes_equal(source->headers, mirror->headers)
                ? "the headers differ"
-           : source->timestamp != mirror->timestamp ? "the timestamps differ"
-                                                    : NULL;
+           : !timestamps_equal(source, mirror) ? "the timestamps differ"
+                                               : NULL;
 }
 
 static struct key_entry *find_key(struct pass *p,

@@ -24,6 +24,9 @@ struct compared_bytes {
 struct compared_record {
     int64_t offset, timestamp;
     struct compared_bytes key, value, headers;
+    /* librdkafka reports no timestamp for message format 0, which a mirror
+     * stores as -1, and for timestamp 0 in format 1. */
+    bool lacks_timestamp;
 };
 
 #define COMPARE_TO_LOG_END (-1)

@@ -240,10 +240,13 @@ const struct compared_record *log_reader_next(struct log_reader *reader)
         stop(reader);
         return NULL;
     }
+    rd_kafka_timestamp_type_t type;
+    int64_t timestamp = rd_kafka_message_timestamp(m, &type);
     reader->position = m->offset + 1;
     reader->record = (struct compared_record){
         .offset = m->offset,
-        .timestamp = rd_kafka_message_timestamp(m, NULL),
+        .timestamp = timestamp,
+        .lacks_timestamp = type == RD_KAFKA_TIMESTAMP_NOT_AVAILABLE,
         .key = {m->key, m->key_len},
         .value = {m->payload, m->len},
         .headers = encode_headers(reader),
