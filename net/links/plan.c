@@ -69,11 +69,17 @@ const char *plan_config(const char *name, const char *source_value,
 {
     /* These decide which records a topic accepts and keeps, so the defaults of
      * the source's brokers are copied too. */
-    static const char *const essential[] = {
-        "cleanup.policy",         "retention.",
-        "delete.retention.ms",    "min.compaction.lag.ms",
-        "max.compaction.lag.ms",  "max.message.bytes",
-        "message.timestamp.type", NULL};
+    static const char *const essential[] = {"cleanup.policy",
+                                            "retention.",
+                                            "delete.retention.ms",
+                                            "min.compaction.lag.ms",
+                                            "max.compaction.lag.ms",
+                                            "max.message.bytes",
+                                            "message.timestamp.type",
+                                            "message.timestamp.before.max.ms",
+                                            "message.timestamp.after.max.ms",
+                                            "compression.",
+                                            NULL};
     bool differs =
         local_default == NULL || strcmp(source_value, local_default) != 0;
     return source_overrides || (differs && has_prefix(name, essential))

@@ -45,6 +45,11 @@ static const round_stage sync_stages[] = {
     stage_catch_up, /* a failover may have happened meanwhile */
     stage_read_mirrors,
     stage_write_offsets,
+    /* group settings */
+    stage_list_group_configs,
+    stage_select_group_configs,
+    stage_recall_group_configs,
+    stage_sync_group_configs,
     /* promotion */
     stage_read_source_ends,
     stage_check_promotion,

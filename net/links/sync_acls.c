@@ -13,6 +13,7 @@ struct acl_sync {
     int next;           /* within the resource at the stage's cursor */
     struct acls source; /* all of the response */
     int n_local_only;
+    const char *first_local_only;
 };
 
 void acl_sync_free(struct acl_sync *acls)
@@ -217,16 +218,20 @@ bool stage_count_local_acls(struct round *round)
     }
     if (round->cursor < local->n) {
         const struct acl *acl = &local->list[round->cursor++];
-        s->acls->n_local_only +=
-            !acls_have(&s->acls->source, acl) && is_in_scope(s, acl);
+        if (!acls_have(&s->acls->source, acl) && is_in_scope(s, acl) &&
+            s->acls->n_local_only++ == 0) {
+            s->acls->first_local_only =
+                survey_text(s, "%.60s on %s:%.60s", acl->principal,
+                            acl_word(acl_resources, acl->resource), acl->name);
+        }
         return true;
     }
     if (s->acls->n_local_only > 0) {
         survey_notice(
             s, false, "acls", WIRE_NULL_STR,
             "%d ACL(s) on synced resources exist only in this cluster. "
-            "Delete any that were revoked on the source.",
-            s->acls->n_local_only);
+            "Delete any that were revoked on the source. The first is for %s.",
+            s->acls->n_local_only, s->acls->first_local_only);
     }
     acls_clear(&s->acls->source);
     return false;

@@ -11,6 +11,9 @@
 #define TOPICS_PER_ROUND 500
 #define SOURCE_TOPIC_OVERRIDE 1 /* config_source in DescribeConfigs */
 #define VALUE_MAX 256           /* synced settings are numbers and keywords */
+#define BEFORE_KEY "message.timestamp.before.max.ms"
+#define AFTER_KEY "message.timestamp.after.max.ms"
+#define UNLIMITED "9223372036854775807"
 
 /* The changes to one topic. */
 struct comparison {
@@ -74,9 +77,43 @@ static void compare_one(struct comparison *c,
                survey_selects(c->s, &c->s->config_filter, source->name)) {
         c->topic->configs_unsettled = true;
         survey_notice(c->s, false, "topic", wire_str_of(c->topic->name),
-                      "The setting %s is not copied: Flotilla does not support "
-                      "%s. Add it to configs.exclude.",
-                      name, key == NULL ? "it" : "its value");
+                      UNSUPPORTED_SETTING, name,
+                      key == NULL ? "it" : "its value");
+    }
+}
+
+static const struct describe_configs_response_config *find_config(
+    const struct describe_configs_response_result *source, const char *name)
+{
+    for (int i = 0; i < source->n_configs && i < LIMIT_TOPIC_CONFIGS; i++) {
+        if (wire_str_is(source->configs[i].name, name)) {
+            return &source->configs[i];
+        }
+    }
+    return NULL;
+}
+
+/* Before Kafka 4, message.timestamp.difference.max.ms applies in place of a
+ * limit that is unknown (before 3.6) or unlimited. Flotilla ignores that key,
+ * and lists the keys that Kafka 4 removed only where a topic sets them. */
+static void compare_timestamp_limit(
+    struct comparison *c, const struct describe_configs_response_result *source,
+    const char *name)
+{
+    const struct describe_configs_response_config *limit =
+        find_config(source, name);
+    const struct describe_configs_response_config *old =
+        find_config(source, "message.timestamp.difference.max.ms");
+    bool is_old_kafka =
+        old != NULL && find_config(source, "message.format.version") != NULL &&
+        find_config(source, "message.downconversion.enable") != NULL;
+    if (is_old_kafka &&
+        (limit == NULL || wire_str_is(limit->value, UNLIMITED))) {
+        struct describe_configs_response_config renamed = *old;
+        renamed.name = wire_str_of(name);
+        compare_one(c, &renamed);
+    } else if (limit != NULL) {
+        compare_one(c, limit);
     }
 }
 
@@ -88,21 +125,28 @@ static void compare(struct round_call *call, struct sync_topic *t,
     struct comparison c = {.s = s, .topic = t, .scratch = &call->arena};
     c.local = t->role == TOPIC_NEW ? &plain
                                    : image_topic_by_id(survey_image(s), &t->id);
-    for (int i = 0;
-         c.local != NULL && i < source->n_configs && i < LIMIT_TOPIC_CONFIGS;
-         i++) {
-        compare_one(&c, &source->configs[i]);
+    if (c.local == NULL) {
+        return;
+    }
+    compare_timestamp_limit(&c, source, BEFORE_KEY);
+    compare_timestamp_limit(&c, source, AFTER_KEY);
+    for (int i = 0; i < source->n_configs && i < LIMIT_TOPIC_CONFIGS; i++) {
+        struct wire_str name = source->configs[i].name;
+        if (!wire_str_is(name, BEFORE_KEY) && !wire_str_is(name, AFTER_KEY)) {
+            compare_one(&c, &source->configs[i]);
+        }
     }
     t->n_configs = c.n;
     t->configs =
         arena_copy(&s->round.arena, c.changes, (size_t)c.n * sizeof *c.changes);
 }
 
-static const struct describe_configs_response_result *find_result(
-    const struct describe_configs_response *r, const char *topic)
+const struct describe_configs_response_result *find_config_result(
+    const struct round_call *call, const char *name)
 {
-    for (int i = 0; r != NULL && i < r->n_results && i < BATCH_TOPICS; i++) {
-        if (wire_str_is(r->results[i].resource_name, topic)) {
+    const struct describe_configs_response *r = call->response;
+    for (int i = 0; r != NULL && i < r->n_results && i < call->n_items; i++) {
+        if (wire_str_is(r->results[i].resource_name, name)) {
             return &r->results[i];
         }
     }
@@ -120,7 +164,7 @@ static void on_configs(struct round_call *call)
     for (int i = 0; i < call->n_items; i++) {
         struct sync_topic *t = topics[i];
         const struct describe_configs_response_result *result =
-            find_result(call->response, t->name);
+            find_config_result(call, t->name);
         if (result != NULL && result->error_code == KAFKA_NONE) {
             compare(call, t, result);
             continue;
@@ -151,6 +195,21 @@ static int needs_configs(const struct survey *s, const struct sync_topic *t)
                s->task->n_rounds % turns;
 }
 
+void request_source_configs(struct round_call *call, int8_t resource_type,
+                            const char *const *names)
+{
+    struct describe_configs_request *r = arena_zalloc(&call->arena, sizeof *r);
+    r->n_resources = call->n_items;
+    r->resources =
+        arena_array(&call->arena, (size_t)r->n_resources, sizeof *r->resources);
+    for (int i = 0; i < call->n_items; i++) {
+        r->resources[i].resource_type = resource_type;
+        r->resources[i].resource_name = wire_str_of(names[i]);
+        r->resources[i].n_configuration_keys = -1;
+    }
+    round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_CONFIGS, 1, 4, r);
+}
+
 bool stage_read_configs(struct round *round)
 {
     struct round_call *call =
@@ -159,16 +218,11 @@ bool stage_read_configs(struct round *round)
         return false;
     }
     struct sync_topic **topics = call->item;
-    struct describe_configs_request *r = arena_zalloc(&call->arena, sizeof *r);
-    r->n_resources = call->n_items;
-    r->resources =
-        arena_array(&call->arena, (size_t)r->n_resources, sizeof *r->resources);
+    const char *names[BATCH_TOPICS];
     for (int i = 0; i < call->n_items; i++) {
-        r->resources[i].resource_type = API_RESOURCE_TOPIC;
-        r->resources[i].resource_name = wire_str_of(topics[i]->name);
-        r->resources[i].n_configuration_keys = -1;
+        names[i] = topics[i]->name;
     }
-    round_ask_source(call, SOURCE_ANY_BROKER, API_DESCRIBE_CONFIGS, 1, 4, r);
+    request_source_configs(call, API_RESOURCE_TOPIC, names);
     return true;
 }
 

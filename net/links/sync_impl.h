@@ -77,6 +77,11 @@ struct survey {
     struct describe_links_response_clamped_offset *clamped;
     int n_clamped;
     struct acl_sync *acls;
+    struct {
+        const struct list_config_resources_response *listed;
+        struct configured_group *groups; /* uthash */
+        struct configured_group *next;   /* the stage's position */
+    } group_configs;
 
     bool promotes, promotes_link;
     const char *obstacle; /* the first one to the promotion, or NULL */
@@ -216,6 +221,22 @@ bool stage_add_partitions(struct round *round);
 /* ---- sync_configs.c ---- */
 bool stage_read_configs(struct round *round);
 bool stage_write_configs(struct round *round);
+/* DescribeConfigs for the call's items, and one item's result or NULL. */
+void request_source_configs(struct round_call *call, int8_t resource_type,
+                            const char *const *names);
+const struct describe_configs_response_result *find_config_result(
+    const struct round_call *call, const char *name);
+#define UNSUPPORTED_SETTING                                                  \
+    "The setting %s is not copied: Flotilla does not support %s. Add it to " \
+    "configs.exclude."
+
+/* ---- sync_group_configs.c ---- */
+bool stage_list_group_configs(struct round *round);
+bool stage_select_group_configs(struct round *round);
+bool stage_recall_group_configs(struct round *round);
+bool stage_sync_group_configs(struct round *round);
+void group_configs_add_share_group(struct survey *s, struct wire_str id);
+void group_configs_free(struct survey *s);
 
 /* ---- sync_offsets.c ---- */
 bool stage_check_permissions(struct round *round);

@@ -306,6 +306,7 @@ static bool selects_group(struct survey *s, const struct sync_group *g)
         return false;
     }
     if (g->is_share) {
+        group_configs_add_share_group(s, g->id);
         survey_notice(s, false, "group", g->id,
                       "The positions of share groups are not synced. Set them "
                       "before its consumers move.");

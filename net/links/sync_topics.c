@@ -224,6 +224,47 @@ bool stage_select_topics(struct round *round)
     return true;
 }
 
+static void on_unlisted(struct round_call *call)
+{
+    struct survey *s = survey_of(call->round);
+    struct sync_topic *t = call->item;
+    const struct metadata_response *r = call->response;
+    if (r == NULL || r->n_topics != 1) {
+        survey_fail(s, "%s",
+                    r == NULL
+                        ? call->why
+                        : "The source's Metadata response omitted a topic.");
+    } else if (r->topics->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION) {
+        follow_source(s, t, NULL);
+    } else {
+        follow_source(s, t, &t->mirror.source_topic);
+        t->role = TOPIC_IGNORED;
+        s->incomplete = true;
+        topic_notice(s, t,
+                     "Not synced: the source does not list it (%s). The link's "
+                     "user needs Describe on it.",
+                     kafka_error_name(r->topics->error_code));
+    }
+}
+
+/* The source also omits the topics that the link's user may not describe.
+ * Without a topic id, one that returned would look recreated, so it is
+ * requested by name, which tells the two cases apart. */
+static void follow_unlisted(struct survey *s, struct sync_topic *t)
+{
+    if (!uuid_is_zero(&t->mirror.source_topic) ||
+        mirror_is_faulted(&t->mirror)) {
+        follow_source(s, t, NULL);
+        return;
+    }
+    struct round_call *call = round_call_new(&s->round, on_unlisted, t);
+    struct metadata_request *r = arena_zalloc(&call->arena, sizeof *r);
+    r->n_topics = 1;
+    r->topics = arena_zalloc(&call->arena, sizeof *r->topics);
+    r->topics->name = wire_str_of(t->name);
+    round_ask_source(call, SOURCE_ANY_BROKER, API_METADATA, 4, 12, r);
+}
+
 bool stage_find_deleted(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -234,7 +275,7 @@ bool stage_find_deleted(struct round *round)
     }
     s->n_mirrored += local->n_partitions;
     if (survey_find(s, wire_str_of(local->name)) == NULL) {
-        follow_source(s, survey_add(s, local->name, local, 0), NULL);
+        follow_unlisted(s, survey_add(s, local->name, local, 0));
     }
     return true;
 }

@@ -4,7 +4,7 @@
 #   tests/harness/kafka_jars.sh DIR [ARTIFACT[:CLASSIFIER]...]
 # The jars are then in DIR/jars; java -cp 'DIR/jars/*' MAIN-CLASS runs one.
 set -eu
-version=4.3.1
+version=${KAFKA_JARS_VERSION:-4.3.1}
 dir=$(realpath -m "$1") # Maven would begin at the folder of its pom.xml
 shift
 [ $# != 0 ] || set -- kafka_2.13 kafka-tools

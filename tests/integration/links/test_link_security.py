@@ -1,11 +1,12 @@
 """Links over TLS and SASL: client properties files, secrets, and permissions on both clusters."""
 
 import base64
+import socket
 import tarfile
 
 import pytest
 from harness import comes_to, free_ports
-from link_clusters import Link, Site, numbered
+from link_clusters import PATIENCE, Link, Site, numbered
 from stores import KEY_PASSWORD, STORE_PASSWORD, Authority, openssl
 from wire_client import WireClient
 
@@ -50,7 +51,9 @@ def source(build, first_port, authority):
             "read topic:*",
             "describe-configs topic:*",
             "describe group:*",
+            "describe-configs group:*",
             "describe cluster",
+            "describe-configs cluster",
         ):
             site.run(f"acl allow link {permission}")
         yield site
@@ -224,3 +227,48 @@ def test_permissions_on_the_source_and_synced_acls(source, destination, authorit
     comes_to(lambda: destination.run("acl list").stdout, lambda text: "billing" in text)
     link.run("promote --yes")
     assert destination.values("denied") == numbered(0, 3)
+
+
+@pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
+def test_server_name_is_sent_without_host_name_verification(destination, authority, host):
+    with socket.create_server(("127.0.0.1", 0)) as proxy:
+        file = authority.folder / "proxy.properties"
+        file.write_text(
+            f"bootstrap.servers={host}:{proxy.getsockname()[1]}\nsecurity.protocol=SSL\n"
+            f"ssl.ca.location={authority.pem}\nssl.endpoint.identification.algorithm=\n"
+        )
+        destination.call(f"link create {host} --topics a --source-config {file} --wait 2", None)
+        proxy.settimeout(PATIENCE)
+        with proxy.accept()[0] as connection:
+            client_hello = connection.recv(4096)
+    destination.run(f"link delete {host} --yes")
+    assert client_hello and (host.encode() in client_hello) == (host == "localhost")
+
+
+def test_denial_covers_a_diverged_topic(source, destination, authority):
+    source.topic("salaries", numbered(0, 3))
+    link = Link("salaries", source, destination)
+    link.create()
+    link.catch_up("salaries")
+    link.run("rebuild -t salaries --yes")
+    link.run("pause")
+    destination.call("user create analyst", stdin=PASSWORD.encode())
+    destination.run("acl allow analyst read topic:*")
+    file = properties(destination, authority, "analyst")
+    read = f"consume salaries.diverged-1 -e -b 127.0.0.1:{destination.port + 2}"
+    assert destination.run(f"{read} --command-config {file}").stdout == "0\n1\n2\n"
+    destination.run("acl deny analyst read topic:salaries")
+    assert destination.run(f"{read} --command-config {file}", 1).stdout == ""
+
+
+def test_unreadable_group_settings_hold_a_promotion(source, destination, authority):
+    source.topic("hidden")
+    source.run("config set --group hidden share.isolation.level=read_committed")
+    source.run("acl deny link describe-configs group:hidden")
+    link = Link("hidden", source, destination)
+    link.create(f"--source-config {properties(source, authority)}")
+    link.catch_up("hidden")
+    link.run("promote --yes --wait 4", 124)
+    link.wait(lambda status: "needs DescribeConfigs" in str(status))
+    source.run("acl remove link describe-configs group:hidden")
+    link.wait_topic("hidden", lambda t: t["state"] == "promoted")

@@ -1,0 +1,102 @@
+"""Producers and queues behave after a cutover as they did on the source."""
+
+import time
+
+import pytest
+from confluent_kafka import Producer
+from harness import comes_to
+from link_clusters import PATIENCE, Link, Site
+from wire_client import WireClient
+
+DAY_MS = 86_400_000
+GROUP, GROUP_OVERRIDE = 32, 8  # in DescribeConfigs
+DLQ = "errors.deadletterqueue."
+
+
+@pytest.fixture(scope="module")
+def east(build, first_port):
+    defaults = [
+        f"log.message.timestamp.after.max.ms={2 * DAY_MS}",
+        "compression.type=zstd",
+        "group.share.delivery.count.limit=3",
+        "group.share.max.record.lock.duration.ms=90000",
+    ]
+    with Site(build, 1, first_port + 640, *defaults) as site:
+        yield site
+
+
+@pytest.fixture(scope="module")
+def west(build, first_port):
+    with Site(build, 1, first_port + 660) as site:
+        yield site
+
+
+def overrides(site, group):
+    resource = {"resource_type": GROUP, "resource_name": group, "configuration_keys": None}
+    (result,) = WireClient(site).request("describe_configs", 4, resources=[resource])["results"]
+    configs = result["configs"]
+    return {c["name"]: c["value"] for c in configs if c["config_source"] == GROUP_OVERRIDE}
+
+
+def tomorrow():
+    return int(time.time() * 1000) + DAY_MS
+
+
+def test_source_defaults_for_timestamps_and_compression(east, west):
+    forecast = [{"value": b"rain", "timestamp": tomorrow()}]
+    east.topic("weather", forecast)
+    link = Link("weather", east, west)
+    link.create()
+    link.catch_up("weather")
+    link.run("promote --yes")
+    west.write("weather", forecast)
+    assert "zstd" in west.run("topic describe weather").stdout
+
+
+def test_queue_keeps_its_settings(east, west):
+    east.topic("jobs", [b"done"])
+    east.topic("dlq.jobs", options=f"-p 1 --config {DLQ}group.enable=true")
+    east.run(
+        "config set --group jobs share.auto.offset.reset=earliest"
+        " share.isolation.level=read_committed share.delivery.time.header=at"
+        f" {DLQ}topic.name=dlq.jobs {DLQ}copy.record.enable=true"
+    )
+    east.run("consume jobs --group jobs --share --count 1")
+    producer = east.client(Producer, transactional_id="jobs")
+    producer.init_transactions(PATIENCE)
+    producer.begin_transaction()
+    east.write("jobs", [b"aborted"], producer)
+    producer.abort_transaction(PATIENCE)
+    east.write("jobs", [{"value": b"scheduled", "headers": {"at": str(tomorrow())}}])
+    east.write("jobs", [b"due"])
+
+    link = Link("jobs", east, west)
+    link.create()
+    link.wait(lambda status: "dead-letter topic dlq.jobs does not exist" in str(status))
+    link.run("update --topics jobs|dlq.jobs")
+    link.catch_up("dlq.jobs")
+    link.run("promote --yes")
+    delivered = west.run("consume jobs --group jobs --share --count 2 --ack reject").stdout
+    assert delivered.split() == ["done", "due"]  # positions are not copied
+    comes_to(lambda: sorted(west.values("dlq.jobs")), lambda found: found == [b"done", b"due"])
+    assert overrides(west, "jobs")["share.delivery.count.limit"] == "3"
+
+
+def test_group_settings_follow_and_local_ones_stay(east, west):
+    delay, backoff = "share.delivery.delay.ms", "share.retry.backoff.ms"
+    lock, excluded = "share.record.lock.duration.ms", "share.retry.backoff.max.ms"
+
+    def becomes(expected):
+        comes_to(lambda: overrides(west, "mail"), lambda found: found == expected)
+
+    east.topic("mail")
+    east.run(f"config set --group mail {delay}=1 {lock}=90000 {excluded}=9")
+    east.run(f"config set --group unselected {delay}=1")
+    west.run(f"config set --group mail {delay}=2 {backoff}=7")
+    link = Link("mail", east, west)
+    link.create(f"-c configs.exclude={excluded}")
+    becomes({delay: "1", backoff: "7"})
+    link.wait(lambda s: "at most 60000" in str(s) and f"{backoff} is set only" in str(s))
+    east.run(f"config set --group mail -u {delay} -u {lock} -u {excluded}")
+    becomes({backoff: "7"})
+    assert overrides(west, "unselected") == {}
