@@ -36,9 +36,10 @@ def create(*topics, **more):
     return dict({"topics": list(topics), "timeout_ms": 10000}, **more)
 
 
-def with_config(name, value, **more):
-    return new_topic("bad-config-{v}",
-                     configs=[{"name": name, "value": value}], **more)
+def with_config(name, value, topic="bad-setting-{v}"):
+    """A row that creates its topic needs a name of its own, or it hides the
+    later rows behind TOPIC_ALREADY_EXISTS."""
+    return new_topic(topic, configs=[{"name": name, "value": value}])
 
 
 def assigned(*lists, **more):
@@ -71,14 +72,15 @@ CREATE_TOPICS = [
     ("too large a number", create(with_config("segment.bytes", "2147483648"))),
     ("small segments", create(with_config("segment.bytes", "13"))),
     ("unknown policy", create(with_config("cleanup.policy", "shred"))),
-    ("empty policy", create(with_config("cleanup.policy", ""))),
+    ("empty policy", create(with_config("cleanup.policy", "",
+                                        "bad-config-{v}"))),
     ("unknown codec", create(with_config("compression.type", "rar"))),
     ("bad boolean", create(with_config("preallocate", "maybe"))),
     ("bad ratio", create(with_config("min.cleanable.dirty.ratio", "1.5"))),
     ("no replicas in sync", create(with_config("min.insync.replicas", "0"))),
     ("tiered storage", create(with_config("remote.storage.enable", "true"))),
     ("keys that are gone", create(with_config("message.format.version",
-                                              "3.0"))),
+                                              "3.0"), validate_only=True)),
     ("assigned to an unknown broker", create(assigned((0, [7])))),
     ("assigned twice", create(assigned((0, [1, 1])))),
     ("assigned to nobody", create(assigned((0, [])))),
