@@ -44,6 +44,33 @@ const struct alert alerts[] = {
      "humanizeDuration }}",
      "Producers wait for these writes. Look for other users of the disk, an "
      "IOPS limit or failing hardware."},
+    {"FlotillaDirectoryOffline", "flotilla_offline_directories > 0", "1m",
+     "critical", "{{ $labels.instance }} has an offline data directory",
+     "`flotilla cluster health` names it. Repair or replace the disk, and "
+     "restart the broker."},
+    {"FlotillaCorruptionFound",
+     "flotilla_corruptions_found_total > 0 unless "
+     "flotilla_corruptions_found_total == "
+     "flotilla_corruptions_found_total offset 1h", "1m", "warning",
+     "{{ $labels.instance }} found a corrupt {{ $labels.file }} file",
+     "The broker repairs it from other replicas, and its log names the file. "
+     "Replace a disk that corrupts data repeatedly."},
+    {"FlotillaCorruptionNotRepaired", "flotilla_corrupt_replicas > 0", "10m",
+     "critical",
+     "{{ $labels.instance }} cannot repair {{ $value }} corrupt replicas",
+     "The corrupt records are not served. The broker's log names the "
+     "partitions; check that their other replicas are up."},
+    {"FlotillaCompactionBehind",
+     "flotilla_topic_compaction_backlog_bytes > 2 ^ 30", "60m", "warning",
+     "{{ $labels.instance }} has {{ $value | humanize1024 }}B of "
+     "{{ $labels.topic }} to compact",
+     "Compaction is disabled, fails or cannot keep up, so the topic grows. "
+     "Check log.cleaner.enable, free disk space and the broker's log."},
+    {"FlotillaLoginsFail", "rate(flotilla_failed_logins_total[5m]) > 0.1",
+     "10m", "warning",
+     "{{ $labels.instance }} rejects {{ $value | humanize }} logins per second",
+     "A client has outdated credentials or is guessing passwords. The "
+     "broker's log has its address."},
     {"FlotillaMemoryUsedUp",
      "flotilla_memory_bytes / flotilla_memory_max_bytes > 0.95", "10m",
      "warning",

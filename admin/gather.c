@@ -165,6 +165,10 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     for (uint32_t i = 0; i < n->brokers; i++) {
         n->brokers_up += shard_broker_is_up(s, brokers[i]->node);
     }
+    struct data_dirs *dirs = broker_data_dirs(s->broker);
+    for (int i = 0; i < data_dirs_count(dirs); i++) {
+        n->offline_dirs += atomic_load(&data_dir(dirs, i)->failed);
+    }
     n->node = broker_node(s->broker);
     for (int i = 0; i < CONFIG_LISTENERS_MAX; i++) {
         n->certificates[i] =

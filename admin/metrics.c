@@ -83,6 +83,11 @@ static void faults(struct page *p, const struct broker_stats *n)
     tell_count(p, n->net->faults);
 }
 
+static void failed_logins(struct page *p, const struct broker_stats *n)
+{
+    tell_count(p, n->net->failed_logins);
+}
+
 static void client_bytes(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->net->bytes_in, "in");
@@ -182,6 +187,36 @@ static void topic_open_transaction(struct page *p, const struct broker_stats *n)
     {
         tell_number(p, SECONDS(row->open_transaction_ms), row->name);
     }
+}
+
+static void compaction_backlog(struct page *p, const struct broker_stats *n)
+{
+    EACH_TOPIC(row, n)
+    {
+        tell_count(p, row->compaction_backlog, row->name);
+    }
+}
+
+/* ---- corruption ---------------------------------------------------------- */
+static void corruptions_found(struct page *p, const struct broker_stats *n)
+{
+    tell_count(p, n->partitions.corruptions_found, "segment");
+    tell_count(p, n->raft.corrupt_logs, "wal");
+}
+
+static void corruptions_repaired(struct page *p, const struct broker_stats *n)
+{
+    tell_count(p, n->partitions.corruptions_repaired);
+}
+
+static void corrupt_replicas(struct page *p, const struct broker_stats *n)
+{
+    uint64_t sum = 0;
+    EACH_TOPIC(row, n)
+    {
+        sum += row->corrupt_replicas;
+    }
+    tell_count(p, sum);
 }
 
 /* ---- memory -------------------------------------------------------------- */
@@ -360,6 +395,11 @@ static void disk_available(struct page *p, const struct broker_stats *n)
     tell_count(p, n->disk_available);
 }
 
+static void offline_dirs(struct page *p, const struct broker_stats *n)
+{
+    tell_count(p, n->offline_dirs);
+}
+
 static void process_memory(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->process.memory_bytes);
@@ -442,6 +482,10 @@ const struct metric metrics[] = {
      "Age of the oldest open transaction in partitions led by this broker, "
      "capped at its uptime. It blocks read_committed consumers.",
      topic_open_transaction},
+    {"flotilla_topic_compaction_backlog_bytes", GAUGE, {"topic"}, "max",
+     "Compaction backlog",
+     "Uncompacted bytes in the replicas on this broker that are due for "
+     "compaction.", compaction_backlog},
     {"flotilla_request_seconds", HISTOGRAM, {"api"}, "sum",
      "Request latency",
      "Time from receiving a request until its response is ready. For Fetch, "
@@ -453,6 +497,9 @@ const struct metric metrics[] = {
      "Connections closed for client errors",
      "Connections closed because of a malformed request, an unsupported API "
      "or version, or a response that the client did not read.", faults},
+    {"flotilla_failed_logins_total", COUNTER, {0}, EACH, "Failed logins",
+     "SASL and HTTP authentications of clients that were rejected.",
+     failed_logins},
     {"flotilla_connections", GAUGE, {0}, EACH, "Connections of clients",
      "Open client connections.", connections},
     {"flotilla_connections_opened_total", COUNTER, {0}, EACH,
@@ -576,6 +623,18 @@ const struct metric metrics[] = {
     {"flotilla_disk_available_bytes", GAUGE, {0}, EACH, "Free disk space",
      "Free space on that file system.",
      disk_available},
+    {"flotilla_offline_directories", GAUGE, {0}, EACH, NULL,
+     "Directories in log.dirs that have failed.", offline_dirs},
+    {"flotilla_corruptions_found_total", COUNTER, {"file"}, EACH,
+     "Corruption found",
+     "Times that corruption was found in a segment, or in a shard's WAL at "
+     "startup. A replica counts once until it is repaired.", corruptions_found},
+    {"flotilla_corruptions_repaired_total", COUNTER, {0}, EACH, NULL,
+     "Corrupt segments that were repaired from another replica.",
+     corruptions_repaired},
+    {"flotilla_corrupt_replicas", GAUGE, {0}, EACH, NULL,
+     "Replicas on this broker with a corrupt segment that is not repaired yet.",
+     corrupt_replicas},
     {"flotilla_memory_bytes", GAUGE, {"use"}, EACH, "Memory by use",
      "Memory used by requests and responses, the log buffer, and reads from "
      "disk.", memory},

@@ -32,6 +32,7 @@ struct broker_stats {
     uint64_t leaderless; /* of the whole cluster, as this broker knows */
     /* the file system of the data */
     uint64_t disk_bytes, disk_available;
+    uint32_t offline_dirs;
     struct env_usage process;
 };
 struct broker_stats *broker_stats_new(void);

@@ -130,6 +130,8 @@ static void partition_add(struct topics *t, struct broker_shard *s,
     at->is_here = true;
     traffic_add(&at->sum, &went);
     at->sum.bytes += (uint64_t)partition_size_bytes(p);
+    at->sum.compaction_backlog += partition_compaction_backlog(p);
+    at->sum.corrupt_replicas += partition_awaits_repair(p);
     if (!partition_role(p).ready) {
         return;
     }
@@ -155,6 +157,8 @@ static void topic_end(struct topics *t, struct topics_place *at)
     row->bytes_in += at->sum.bytes_in;
     row->bytes_out += at->sum.bytes_out;
     row->bytes += at->sum.bytes;
+    row->compaction_backlog += at->sum.compaction_backlog;
+    row->corrupt_replicas += at->sum.corrupt_replicas;
     if (at->sum.open_transaction_ms > row->open_transaction_ms) {
         row->open_transaction_ms = at->sum.open_transaction_ms;
     }

@@ -12,6 +12,7 @@ struct topic_row {
     char *name; /* TOPICS_OTHERS: all that have no row of their own */
     uint64_t records_in, bytes_in, bytes_out, bytes; /* bytes: in its logs */
     uint64_t open_transaction_ms; /* the oldest, in partitions led here */
+    uint64_t compaction_backlog, corrupt_replicas;
     UT_hash_handle hh;
 };
 /* No topic can have this name. */

@@ -17,9 +17,18 @@ uint64_t partition_open_transaction_ms(const struct partition *p)
     return producers_open_for_ms(p->producers, env_now_ms(p->env));
 }
 
+bool partition_awaits_repair(const struct partition *p)
+{
+    return p->repair.corrupt &&
+           (p->repair.wanted || repair_is_running(&p->repair) ||
+            refetch_is_running(&p->refetch));
+}
+
 void partition_shard_add_stats(const struct partition_shard *shard,
                                struct partition_shard_stats *sum)
 {
+    sum->corruptions_found += shard->scrub.n_found;
+    sum->corruptions_repaired += shard->scrub.n_repaired;
     sum->read_bytes += fetch_read_bytes(&shard->fetch);
     sum->read_bytes_max += 2 * shard->options.read_bytes_max;
 }

@@ -6,6 +6,7 @@
 
 struct partition_shard_stats {
     uint64_t read_bytes, read_bytes_max; /* memory of fetches from files */
+    uint64_t corruptions_found, corruptions_repaired; /* in segments */
 };
 /* What clients wrote and read of one partition since it was opened here. */
 struct partition_traffic {
@@ -28,6 +29,10 @@ struct partition_waits {
 struct partition_waits partition_waits(const struct partition *p);
 /* For how long this replica has known its oldest open transaction; 0: none. */
 uint64_t partition_open_transaction_ms(const struct partition *p);
+/* It has a corrupt segment that is not repaired yet. */
+bool partition_awaits_repair(const struct partition *p);
+/* Uncompacted bytes, if the topic's settings call for a compaction; else 0. */
+uint64_t partition_compaction_backlog(const struct partition *p);
 /* Adds this shard's. */
 void partition_shard_add_stats(const struct partition_shard *shard,
                                struct partition_shard_stats *sum);

@@ -96,6 +96,7 @@ static void deny(struct rest_call *call, const char *why)
     struct call *c = call_of(call);
     const char *detail = c->login->sasl.refusal;
     c->login->why = why;
+    connections_count_failed_login(call->shard->clients->connections);
     if (connections_may_complain(call->shard->clients->connections)) {
         log_warn("http", "authentication failed client=%s reason=%s",
                  c->identity.host, LOG_VALUE(detail != NULL ? detail : why));

@@ -954,6 +954,11 @@ void connections_free(struct connections *all)
     mem_free(all);
 }
 
+void connections_count_failed_login(struct connections *c)
+{
+    c->numbers->failed_logins++;
+}
+
 const struct net_stats *connections_stats(struct connections *all)
 {
     all->numbers->memory = all->memory;

@@ -89,5 +89,6 @@ void connections_return_memory(struct connections *all, size_t size);
 /* What was counted up to now (net/wire/stats.h). */
 struct net_stats;
 const struct net_stats *connections_stats(struct connections *c);
+void connections_count_failed_login(struct connections *c);
 
 #endif

@@ -49,6 +49,7 @@ void net_stats_sum(struct net_stats *n, const struct net_stats *more)
     n->memory_max += more->memory_max;
     n->throttled += more->throttled;
     n->throttled_ms += more->throttled_ms;
+    n->failed_logins += more->failed_logins;
     n->faults += more->faults;
     for (int i = 0; i < codec_n_apis; i++) {
         if (more->apis[i] != NULL) {

@@ -19,6 +19,7 @@ struct net_stats {
     uint64_t bytes_in, bytes_out;
     uint64_t memory, memory_max; /* of requests and their answers */
     uint64_t throttled, throttled_ms;
+    uint64_t failed_logins;
     uint64_t faults;          /* connections closed for what clients did */
     struct api_stats *apis[]; /* as codec_apis; NULL: never asked for */
 };

@@ -131,6 +131,20 @@ static bool wants_compaction(const struct partition *p)
     return p->config.cleanup_compact && !p->config.compaction_off;
 }
 
+uint64_t partition_compaction_backlog(const struct partition *p)
+{
+    int64_t now_ms = env_wall_ms(p->env);
+    uint64_t bytes = 0;
+    if (!p->config.cleanup_compact || need(p, now_ms) == 0) {
+        return 0;
+    }
+    for (size_t i = compactable(p, now_ms); i-- > 0;) {
+        const struct segment *s = &segments_closed(&p->segments)[i];
+        bytes += s->end.v > segments_compacted(&p->segments).v ? s->bytes : 0;
+    }
+    return bytes;
+}
+
 /* Are there segments whose frames were not looked at? */
 static bool wants_frames(struct partition *p)
 {

@@ -338,8 +338,17 @@ void repair_again(struct partition *p, kafka_offset offset)
     set_wanted(p, true);
 }
 
+static void count_corruption(struct partition *p)
+{
+    p->shard->scrub.n_found += !p->repair.corrupt;
+    p->repair.corrupt = true;
+}
+
 void repair_succeeded(struct partition *p)
 {
+    count_corruption(p);
+    p->shard->scrub.n_repaired++;
+    p->repair.corrupt = false;
     p->repair.failures = 0;
     p->repair.corruption_logged = false;
 }
@@ -347,6 +356,9 @@ void repair_succeeded(struct partition *p)
 static void repair_end(struct repair *r)
 {
     struct partition *p = r->partition;
+    if (r->failed > 0 || (r->status != ERR_OK && !err_is_shortage(r->status))) {
+        count_corruption(p);
+    }
     if (r->failed > 0 && r->status == ERR_OK &&
         refetch_begin(p, &r->view.segment)) {
         /* it tells */
@@ -370,6 +382,8 @@ static void repair_end(struct repair *r)
                  "other replicas",
                  p->name, (long long)r->view.segment.base.v,
                  (unsigned long long)r->repaired);
+    } else if (!p->repair.wanted) {
+        p->repair.corrupt = false; /* a bad read, or the segment is gone */
     }
     repair_free(r);
 }
@@ -749,6 +763,7 @@ void repair_found(struct partition *p, kafka_offset offset)
 
 void partition_tell_damage(struct partition *p, kafka_offset offset)
 {
+    count_corruption(p);
     if (!p->repair.corruption_logged) {
         p->repair.corruption_logged = true;
         log_error(

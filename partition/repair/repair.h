@@ -18,15 +18,17 @@ struct partition_repair {
     uint64_t not_before_ms;  /* backoff after a failure */
     uint32_t failures;       /* consecutive */
     bool wanted;
+    bool corrupt;           /* counted as found, and not yet as repaired */
     bool corruption_logged; /* since the last successful repair */
 };
 
 struct shard_scrub {
     struct env_timer timer;
-    struct partition_link *next; /* to be scrubbed; NULL: the first */
-    struct partition *current;   /* being scrubbed, or NULL */
-    uint64_t debt;               /* bytes read beyond the rate limit */
-    uint32_t repairs_wanted;     /* partitions that want a repair */
+    struct partition_link *next;  /* to be scrubbed; NULL: the first */
+    struct partition *current;    /* being scrubbed, or NULL */
+    uint64_t debt;                /* bytes read beyond the rate limit */
+    uint32_t repairs_wanted;      /* partitions that want a repair */
+    uint64_t n_found, n_repaired; /* for metrics */
 };
 
 static inline bool repair_is_running(const struct partition_repair *r)

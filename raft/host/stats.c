@@ -78,6 +78,7 @@ void raft_host_stats(const struct raft_host *host, struct raft_stats *sum)
     histogram_sum(&sum->flush, &log.flush);
     sum->log_written += log.bytes_written;
     sum->log_bypassed += log.bytes_bypassed;
+    sum->corrupt_logs += !wal_was_whole(host->wal);
     sum->log_files += log.files;
     sum->log_bytes += log.file_bytes;
     sum->log_bytes_max += log_bytes_max(host, log.file_bytes);

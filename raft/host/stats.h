@@ -15,6 +15,7 @@ struct raft_stats {
     /* the write-ahead log */
     struct histogram flush; /* from the write's beginning until it is durable */
     uint64_t log_written, log_bypassed, log_files, log_bytes, log_bytes_max;
+    uint64_t corrupt_logs; /* as found at startup */
     uint64_t buffer_bytes, buffer_bytes_max;
     /* other brokers */
     int n_peers;

@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import resource
+import signal
 import time
 
 import delayed_end
@@ -60,6 +61,9 @@ class Metrics(Monitoring):
                 check("the age of an open transaction", self.transaction)
                 check("HTTP requests", self.rest)
                 check("a cluster link", self.mirror)
+                check("corruption, before and after its repair", self.corruption)
+                check("the compaction backlog", self.compaction)
+                check("failed logins and an offline directory", self.failures)
                 check("no metric is left out", self.complete)
         finally:
             self.cluster.stop()
@@ -396,6 +400,70 @@ class Metrics(Monitoring):
             source.call("topic delete mirrored --yes")
             self.tool("link", "update", "east", "--unset", "client.id")
             agree(lambda: {series("partitions", "faulted"): 1})
+
+    def restart(self, node, *settings):
+        self.cluster.wait_dead(node, self.cluster.kill(node, signal.SIGTERM))
+        self.cluster.restart(node, *settings)
+        self.tool("cluster", "health", "--until-healthy", "--wait", "60")
+
+    def segments(self, node, topic):
+        return sorted(glob.glob(self.cluster.path(node, "data/partitions/%s-0.*/*.log" % topic)))
+
+    def fill_segments(self, topic, replicas, *settings):
+        """Returns the first replica's two closed segments."""
+        self.create(topic, replicas)
+        self.tool("config", "set", "-t", topic, "segment.bytes=%d" % MIB, *settings)
+        for _ in range(3):
+            self.tool("produce", topic, "-k", "key", stdin=os.urandom(400000).hex().encode())
+        return comes_to(lambda: self.segments(replicas[0], topic), lambda s: len(s) == 3)[:2]
+
+    def corruption(self):
+        """The scrub finds both. The topic with one replica cannot be repaired."""
+
+        def counts(found, repaired):
+            return {
+                ("flotilla_corruptions_found_total", "segment"): found,
+                ("flotilla_corruptions_found_total", "wal"): 0,
+                "flotilla_corruptions_repaired_total": repaired,
+                "flotilla_corrupt_replicas": found - repaired,
+            }
+
+        paths = [self.fill_segments("copies-%d" % len(r), r)[0] for r in ([2, 1, 3], [2])]
+        self.restart(2, "log.scrub.max.bytes.per.second=%d" % (100 * MIB))
+        self.agree(2, lambda: counts(0, 0))
+        for path in paths:
+            with open(path, "r+b") as f:
+                f.seek(5000)
+                f.write(b"corrupt")
+        self.agree(2, lambda: counts(2, 1))
+        self.tool("topic", "delete", "copies-1", "--yes")
+        self.agree(2, lambda: {"flotilla_corrupt_replicas": 0})
+
+    def compaction(self):
+        series = ("flotilla_topic_compaction_backlog_bytes", "table")
+        self.restart(2, "log.cleaner.enable=false")
+        closed = self.fill_segments("table", [2], "cleanup.policy=compact")
+        self.agree(2, lambda: {series: sum(map(os.path.getsize, closed))})
+        self.restart(2)
+        self.agree(2, lambda: {series: 0})
+
+    def failures(self):
+        second, secured = self.cluster.path(2, "second"), "127.0.0.1:%d" % (self.port + 4)
+        at = "PLAINTEXT://127.0.0.1:%d,SASL_PLAINTEXT://%s" % (self.cluster.port + 1, secured)
+        settings = ("listeners=" + at, "advertised.listeners=" + at, "http.listener=",
+                    "sasl.enabled.mechanisms=PLAIN",
+                    "log.dirs=%s,%s" % (self.cluster.path(2, "data"), second))  # fmt: skip
+        self.restart(2, *settings)
+        for _ in range(3):
+            c = messages.Connection("127.0.0.1", self.port + 4, self.apis, "metrics")
+            c.ask("sasl_handshake", 1, {"mechanism": "PLAIN"})
+            c.ask("sasl_authenticate", 1, {"auth_bytes": b"\0alice\0wrong"})
+            c.close()
+        self.agree(2, {"flotilla_failed_logins_total": 3, "flotilla_offline_directories": 0}.copy)
+        os.rename(second, second + ".gone")
+        os.symlink(os.devnull, second)
+        self.restart(2, *settings)
+        self.agree(2, lambda: {"flotilla_offline_directories": 1})
 
     def complete(self):
         lines = [line for n in NODES for line in self.get(n, "/metrics")[1].splitlines()]

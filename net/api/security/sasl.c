@@ -42,6 +42,7 @@ void api_sasl_handshake(struct request *rq)
     if (!sasl_choose(sasl, in.mechanism.p, (size_t)in.mechanism.n)) {
         out.error_code = KAFKA_UNSUPPORTED_SASL_MECHANISM;
         rq->closes = refused;
+        connections_count_failed_login(rq->shard->clients->connections);
     }
     sasl->raw = rq->api_version == 0;
     request_respond(rq, &sasl_handshake_response_message, &out);
@@ -165,6 +166,7 @@ static void refuse_now(struct env_timer *timer)
 static void refuse(struct request *rq, enum kafka_error error, const char *why)
 {
     struct refusal *r = api_alloc(rq, 1, sizeof *r);
+    connections_count_failed_login(rq->shard->clients->connections);
     r->rq = rq;
     sasl_authenticate_response_init(&r->out);
     r->out.error_code = (int16_t)error;

@@ -113,7 +113,8 @@ static struct broker_stats *some_numbers(void)
     add_queue(&n->lags.queues);
     add_link(&n->links);
     struct topic_row *topic = mem_zalloc(sizeof *topic);
-    *topic = (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, .hh = {0}};
+    *topic =
+        (struct topic_row){mem_strdup("t"), 1, 2, 3, 4, 5, 6, 7, .hh = {0}};
     HASH_ADD_KEYPTR(hh, n->topics.rows, topic->name, 1, topic);
     n->node = 1;
     n->topics.led = mem_alloc(sizeof *n->topics.led);
@@ -124,6 +125,8 @@ static struct broker_stats *some_numbers(void)
     r->groups = r->leaders = r->elections = r->terms = r->lagging = 15;
     r->log_written = r->log_files = r->log_bytes = r->log_bytes_max = 16;
     r->log_bypassed = 16;
+    r->corrupt_logs = n->net->failed_logins = n->offline_dirs = 1;
+    n->partitions.corruptions_found = n->partitions.corruptions_repaired = 2;
     r->buffer_bytes = r->buffer_bytes_max = 17;
     histogram_add(&r->flush, 1);
     r->n_peers = 2;
