@@ -62,13 +62,28 @@ void decide_unregister(struct decide *d, const struct change *change)
     }
 }
 
+/* The minimum passes the ids that the previous controller may have issued after
+ * a backup. The random part avoids those of later controllers, and of other
+ * clusters. Ids stay below 2^53, where JSON is exact, for some 30,000 skips. */
+#define SKIP_UNIT 1000
+#define SKIP_UNITS_MIN (1u << 22)
+#define SKIP_UNITS_RANDOM (1u << 28)
+
+static int64_t random_skip(struct prng *random)
+{
+    return SKIP_UNIT *
+           (int64_t)(SKIP_UNITS_MIN + prng_next(random) % SKIP_UNITS_RANDOM);
+}
+
 void decide_producer_ids(struct decide *d, const struct change *change)
 {
     int64_t first = image_next_producer_id(d->image);
-    if (first > INT64_MAX - change->u.producer_ids) {
+    int64_t skip = d->skips_producer_ids ? random_skip(d->random) : 0;
+    if (first > INT64_MAX - change->u.producer_ids - skip) {
         d->answer.error = KAFKA_UNKNOWN_SERVER_ERROR;
         return;
     }
+    first += skip;
     d->answer.first_id = first;
     record_put_counters(decide_records(d), 0,
                         (uint64_t)(first + change->u.producer_ids));

@@ -312,7 +312,13 @@ static bool work_decide(struct work *w)
     d.config = m->ops->config != NULL ? m->ops->config(m->arg) : NULL;
     d.rises_ms = auto_finalize_due_in_ms(m);
     d.wall_ms = env_wall_ms(m->env);
+    int64_t *ids_end = &m->controller.changes.producer_ids_end;
+    d.skips_producer_ids =
+        *ids_end == 0 || *ids_end != image_next_producer_id(m->image);
     decide_change(&d, &w->change);
+    if (w->change.kind == CHANGE_PRODUCER_IDS && d.records.size > 0) {
+        *ids_end = d.answer.first_id + w->change.u.producer_ids;
+    }
     decide_audit(&d, &w->change);
     bool done = true;
     if (d.records.size == 0) {

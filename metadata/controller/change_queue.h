@@ -15,8 +15,9 @@
 struct metadata;
 
 struct change_queue {
-    struct work *works;    /* in order of arrival */
-    struct work *proposed; /* in the log and not applied yet; or NULL */
+    int64_t producer_ids_end; /* of the last block decided here; 0: none */
+    struct work *works;       /* in order of arrival */
+    struct work *proposed;    /* in the log and not applied yet; or NULL */
     int n_works;
 };
 

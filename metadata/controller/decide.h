@@ -37,6 +37,9 @@ struct decide {
     bool evens;       /* balance.h, without being asked */
     /* broker.disk.replace=auto in the controller's own configuration. */
     bool replaces_disks;
+    /* This process did not issue the latest producer ids. The metadata may have
+     * been restored since, and producers may hold the ids that follow. */
+    bool skips_producer_ids;
     /* The newest level that who sent the change supports. */
     unsigned sender_level;
     int64_t wall_ms;  /* for who reads of the change */

@@ -9,7 +9,7 @@
 #include "metadata/limits.h"
 #include "metadata/links/link_settings.h"
 
-/* Every cluster counts producer ids from 0. The counter moves to one of 2^20
+/* A source may count producer ids from 0. The counter moves to one of 2^20
  * ranges of 2^32 ids, which keeps ids exact in JSON. */
 #define PRODUCER_RANGE_BITS 32
 #define PRODUCER_RANGES (1u << 20)

@@ -13,7 +13,7 @@
 
 /* Beyond any term that the others can have had. */
 #define TERMS_LATER 1000
-/* Beyond any id that they can have given to producers, a thousand at a time. */
+/* Beyond the producer ids that follow on from this copy's counter. */
 #define PRODUCERS_LATER 1000000000
 #define TEXT_MAX 32
 /* A majority that is there has somebody lead, whom we hear within this time. */

@@ -464,9 +464,10 @@ static int64_t new_producer_id(void)
 START_TEST(test_cached_producer_ids__are_dropped_with_the_first_link)
 {
     begin_with("", "");
-    ck_assert_int_eq(new_producer_id(), 1);
+    int64_t first = new_producer_id();
+    ck_assert_int_eq(new_producer_id(), first + 1);
     link_up(FROM_A);
-    ck_assert_int_gt(new_producer_id(), UINT32_MAX);
+    ck_assert_int_gt(new_producer_id(), first + UINT32_MAX);
 }
 END_TEST
 

@@ -1841,11 +1841,13 @@ START_TEST(test_away_for_long__gets_the_snapshot)
     begin(&a, &brokers[1], ask_delete);
     finish(&a);
     create(&a, &brokers[0], "after", 2, 3);
+    int64_t first_id = 0;
     for (int i = 0; i < AWAY_CHANGES; i++) {
         struct asked ids = {0};
         begin(&ids, &brokers[i % 2], ask_ids);
         finish(&ids);
         ck_assert_int_eq(ids.error, KAFKA_NONE);
+        first_id = i == 0 ? ids.call.first_id : first_id;
     }
     sim_run_for(sim, 3 * SIM_S);
     sim_node_restart(brokers[2].node);
@@ -1857,7 +1859,7 @@ START_TEST(test_away_for_long__gets_the_snapshot)
     for (int i = 0; i < 3; i++) {
         const struct image *image = metadata_image(brokers[i].m);
         ck_assert_ptr_null(image_topic(image, "gone", 4));
-        ck_assert_int_eq((int)image_next_producer_id(image),
+        ck_assert_int_eq((int)(image_next_producer_id(image) - first_id),
                          AWAY_CHANGES * 1000);
     }
     /* and it takes part again */
