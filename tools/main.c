@@ -104,7 +104,7 @@ static const struct command commands[] = {
     {"backup restore", "DIR", 1, "Restore a cluster or topics from a backup.",
      backup_restore_more, backup_restore_options, backup_restore_run},
     {"backup prune", "DIR", 1, "Delete the older snapshots of a backup.",
-     NULL, backup_prune_options, backup_prune_run},
+     backup_prune_more, backup_prune_options, backup_prune_run},
     {"cluster status", "", 0, "Show brokers and the state of partitions.",
      NULL, cluster_status_options, cluster_status_run},
     {"cluster health", "", 0, "Check the health of the cluster or a broker.",

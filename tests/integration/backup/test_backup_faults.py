@@ -10,6 +10,7 @@ from backup_cluster import (
     FETCH,
     OFFSET_COMMIT,
     RESTORE_RECORDS,
+    TIMEOUT,
     Once,
     backup,
     commit,
@@ -111,6 +112,53 @@ def test_corruption_is_found_and_never_restored(cluster, tmp_path):
         file.write_bytes(flipped(file.read_bytes(), 70))
     backup(cluster, "create", tmp_path, "--full")
     backup(cluster, "verify", tmp_path, "--snapshot", 3)
+
+
+def test_prune_deletes_nothing_while_a_kept_snapshot_is_corrupt(cluster, tmp_path):
+    def assert_rejected(keep):
+        before = sorted(tmp_path.rglob("*"))
+        for option in ("--dry-run", "--yes"):
+            messages = backup(cluster, "prune", tmp_path, "--keep", keep, option, status=1)
+            assert "Nothing was deleted, because snapshot 2" in messages
+        assert sorted(tmp_path.rglob("*")) == before
+
+    fill(cluster, 1)
+    for _ in range(2):
+        backup(cluster, "create", tmp_path, "--full")
+    newest = max(tmp_path.glob("data/*/*"))
+    newest.write_bytes(flipped(newest.read_bytes(), 70))
+    assert_rejected(keep=1)
+    newest.unlink()
+    assert_rejected(keep=1)
+    backup(cluster, "create", tmp_path, "--full")
+    assert_rejected(keep=2)
+    backup(cluster, "prune", tmp_path, "--keep", 1, "--yes")
+    assert [row["snapshot"] for row in backup(cluster, "verify", tmp_path)] == [3]
+
+
+def test_file_systems_that_cannot_append_or_rename(cluster, tmp_path):
+    def create(calls, error):
+        return subprocess.run(
+            ["strace", f"-o{trace}", f"-etrace={calls}", f"-einject={calls}:error={error}"]
+            + cluster.command(f"backup create {folder} --wait {TIMEOUT}"),
+            env=os.environ | {"LSAN_OPTIONS": "detect_leaks=0"},  # it fails under ptrace
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+
+    folder, trace = tmp_path / "backup", tmp_path / "trace"
+    cluster.call("topic create data -p 1 -r 3")
+    cluster.fill("data", 10)  # more than one fetch
+    messages = create("/^rename", "ENOSYS").stderr
+    assert "file system does not support" in messages
+    assert "same command again" not in messages
+
+    done = create("pwrite64", "ESPIPE")
+    assert (done.returncode, done.stderr) == (0, "")
+    assert trace.read_text().count("INJECTED") == 1
+    backup(cluster, "restore", folder, *AS_COPY)
+    assert read(cluster, "copy") == read(cluster, "data")
 
 
 @pytest.fixture

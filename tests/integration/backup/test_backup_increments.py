@@ -16,7 +16,9 @@ from backup_cluster import (
     table,
     write,
 )
+from command_line import tool
 from harness import comes_to
+from wire_client import heartbeat
 
 COMPACTED = (
     "-c cleanup.policy=compact -c segment.ms=50 -c delete.retention.ms=0"
@@ -102,8 +104,32 @@ def test_a_group_with_members_is_reported_and_left_alone(cluster, tmp_path):
     with consumer(cluster, "busy") as member:
         member.subscribe(["other"])
         assert member.poll(TIMEOUT) is not None
-        assert "0=3" in backup(cluster, "restore", tmp_path, "-t", "lost", status=5)
+        for _ in range(2):
+            assert "0=3" in backup(cluster, "restore", tmp_path, "-t", "lost", status=5)
     assert len(read(cluster, "lost")) == 5
+    assert backup(cluster, "restore", tmp_path, "-t", "lost")["groups"] == 1
+    assert committed(cluster, "busy", "lost").offset == 3
+
+
+def test_a_repeated_restore_adds_the_offsets_of_a_share_group(cluster, tmp_path):
+    def move_to(offset):
+        cluster.call(f"group reset-offsets workers --share -t jobs --to {offset} --yes")
+
+    cluster.call("topic create jobs -p 1 -r 3")
+    write(producer(cluster), "jobs", numbered(5))
+    move_to(3)
+    backup(cluster, "create", tmp_path)
+    cluster.call("topic delete jobs --yes")
+    member = {"group_id": "workers", "member_id": "a" * 22}
+    heartbeat(cluster, "share", member | {"subscribed_topic_names": ["other"]})
+    for _ in range(2):
+        assert "0=3" in backup(cluster, "restore", tmp_path, status=5)
+    heartbeat(cluster, "share", member | {"member_epoch": -1})
+    assert backup(cluster, "restore", tmp_path)["groups"] == 1
+    assert tool(cluster, f"backup restore {tmp_path}").stderr == ""
+    move_to(4)
+    for _ in range(2):
+        assert "keeps its own offsets" in tool(cluster, f"backup restore {tmp_path}").stderr
 
 
 def compact_away(cluster, client, unwanted):
@@ -115,15 +141,21 @@ def compact_away(cluster, client, unwanted):
 
 
 @pytest.mark.slow
-def test_a_tombstone_that_no_backup_saw(cluster, tmp_path):
+@pytest.mark.parametrize("policy_at_backups", ["compact", "delete"])
+def test_a_tombstone_that_no_backup_saw(cluster, tmp_path, policy_at_backups):
+    def back_up():
+        cluster.call(f"topic alter state -c cleanup.policy={policy_at_backups}")
+        backup(cluster, "create", tmp_path)
+        cluster.call("topic alter state -c cleanup.policy=compact")
+
     cluster.call(f"topic create state -p 1 -r 3 {COMPACTED}")
     client = producer(cluster)
     write(client, "state", [("deleted", "1")])
     write(client, "state", [("kept", "1")])
-    backup(cluster, "create", tmp_path)
+    back_up()
     write(client, "state", [("deleted", None)])
     compact_away(cluster, client, (b"deleted", None))
-    backup(cluster, "create", tmp_path)
+    back_up()
     assert b"deleted" in table(cluster, restored(cluster, tmp_path, "state", 1))
     assert table(cluster, restored(cluster, tmp_path, "state", 2)) == table(cluster, "state")
 

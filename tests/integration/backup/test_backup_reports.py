@@ -29,9 +29,12 @@ def test_a_topic_is_left_out_until_its_restore_is_finished(cluster, tmp_path):
     backup(cluster, "verify", tmp_path)
     again = ("restore", tmp_path, "--topic", "copy", "--as", "again")
     backup(cluster, *again, status=3)
+    prune = ("prune", tmp_path, "--keep", 1, "--yes")
+    assert "were being restored" in backup(cluster, *prune, status=4)
 
     backup(cluster, *restore)
     assert backup(cluster, "create", tmp_path)["skipped_topics"] == []
+    backup(cluster, *prune)
     backup(cluster, *again)
     assert read(cluster, "again") == read(cluster, "data") != {}
 

@@ -26,6 +26,8 @@ struct entry {
 static struct {
     struct prng prng;
     bool compacted;
+    bool policy_reverted; /* to `delete`, whenever the backup reads it */
+    bool cannot_append;
     struct entry log[OFFSETS];
     int64_t start, end, generation, open[PRODUCERS];
     int64_t timestamp;
@@ -176,20 +178,23 @@ static void aim(bool is_cut)
                     .producer_id = i, .first_offset = w.open[i]};
         }
     }
-    w.copy.tombstone_ms = w.compacted ? 0 : -1;
+    w.copy.compacted = w.compacted && !w.policy_reverted;
     log_copy_aim(&w.copy, &now, is_cut, 1);
 }
 
 /* ---- the command's side -------------------------------------------------- */
-static bool write_file(void *arg, int64_t file, int64_t position)
+static enum write_result write_file(void *arg, int64_t file, int64_t position)
 {
     ck_assert_int_lt(file, FILES);
     if (arg != NULL && below(30) == 0) {
-        return false;
+        return WRITE_FAILED;
+    }
+    if (w.cannot_append && position > 0) {
+        return WRITE_CANNOT_APPEND;
     }
     ck_assert_int_eq((int64_t)w.files[file].size, position);
     buffer_append(&w.files[file], w.sink.batches.data, w.sink.batches.size);
-    return true;
+    return WRITE_DONE;
 }
 
 static void encode(struct buffer *out)
@@ -281,6 +286,13 @@ static void end(void)
     log_copy_free(&w.copy);
 }
 
+static void copy_all(bool is_cut)
+{
+    for (aim(is_cut); w.copy.phase != PHASE_DONE;) {
+        ck_assert_int_eq(fetch(), TAKE_ADVANCED);
+    }
+}
+
 /* Returns the number of records copied. */
 static int64_t append_and_back_up(int n)
 {
@@ -289,9 +301,7 @@ static int64_t append_and_back_up(int n)
         append(-1);
     }
     restart_command();
-    for (aim(true); w.copy.phase != PHASE_DONE;) {
-        ck_assert_int_eq(fetch(), TAKE_ADVANCED);
-    }
+    copy_all(true);
     check_snapshot();
     return w.sink.records - before;
 }
@@ -302,6 +312,8 @@ START_TEST(test_backup__each_snapshot_has_what_was_committed_at_its_cut)
     int snapshots = 0;
     begin((uint64_t)_i);
     w.compacted = _i % 2 == 0;
+    w.policy_reverted = _i % 4 == 0;
+    w.cannot_append = _i % 5 == 0;
     w.sink.arg = &w; /* some writes fail */
     while (w.end < OFFSETS) {
         if (copy_under_load(false) && copy_under_load(true)) {
@@ -325,6 +337,23 @@ START_TEST(test_backup__only_new_records_are_copied_unless_the_log_went_back)
     ck_assert_int_eq(append_and_back_up(0), 50);
     w.timestamp++; /* other records at the same offsets */
     ck_assert_int_eq(append_and_back_up(10), 60);
+    end();
+}
+END_TEST
+
+START_TEST(test_backup__tombstone_retention_is_lowered_during_the_copy)
+{
+    begin(1);
+    w.compacted = true;
+    w.copy.tombstone_ms = 1000;
+    w.log[w.end++] = (struct entry){.producer = -1};
+    copy_all(false);
+    w.log[w.end++] = (struct entry){.producer = -1, .tombstone = true};
+    compact(w.end);
+    copy_all(false);
+    w.copy.tombstone_ms = 0;
+    copy_all(true);
+    check_snapshot();
     end();
 }
 END_TEST
@@ -375,6 +404,8 @@ int main(void)
         40);
     tcase_add_test(
         tc, test_backup__only_new_records_are_copied_unless_the_log_went_back);
+    tcase_add_test(tc,
+                   test_backup__tombstone_retention_is_lowered_during_the_copy);
     tcase_add_test(tc, test_backup__a_changed_manifest_is_rejected);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);

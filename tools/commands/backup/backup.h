@@ -18,6 +18,7 @@ extern const struct cli_option backup_prune_options[];
 extern const char backup_create_more[];
 extern const char backup_verify_more[];
 extern const char backup_restore_more[];
+extern const char backup_prune_more[];
 int backup_create_run(struct cli *cli);
 int backup_list_run(struct cli *cli);
 int backup_verify_run(struct cli *cli);

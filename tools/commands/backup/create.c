@@ -3,7 +3,6 @@
 #include "tools/commands/backup/create.h"
 
 #include <inttypes.h>
-#include <sys/stat.h>
 
 #include "tools/cli/output.h"
 #include "tools/cli/status_line.h"
@@ -42,9 +41,8 @@ static bool has_files(const struct backup *b,
     for (int32_t i = 0; i < p->n_files; i++) {
         const struct backup_manifest_file *f = &p->files[i];
         char name[DIRECTORY_NAME_SIZE];
-        struct stat st;
         directory_file_name(f->number, name);
-        int64_t size = fstatat(d->fd, name, &st, 0) == 0 ? st.st_size : -1;
+        int64_t size = directory_file_size(d, name);
         if (size != f->size && (size < f->size || f->number < b->first_file ||
                                 !directory_truncate(d, name, f->size))) {
             cli_fail(d->cli, EXIT_DONE,
@@ -71,7 +69,8 @@ static bool sweep_new_files(const struct backup *b,
 static void inherit(struct backup *b, const struct backup_manifest *earlier)
 {
     b->manifest.cluster_id = earlier->cluster_id;
-    b->sink.next_file = earlier->next_file;
+    b->sink.next_file =
+        earlier->next_file > b->first_file ? earlier->next_file : b->first_file;
     for (int32_t t = 0; t < earlier->n_topics; t++) {
         const struct backup_manifest_topic *topic = &earlier->topics[t];
         for (int32_t i = 0; i < topic->n_partitions; i++) {
@@ -214,8 +213,10 @@ static void run(struct backup *b)
         (void)backup_save(b, DIRECTORY_CHECKPOINT);
     }
     cli_fail(cli, EXIT_FAILED,
-             "No snapshot was added, and earlier ones are unchanged. Run the "
-             "same command again to resume.");
+             "No snapshot was added, and earlier ones are unchanged. %s",
+             b->write_failed || b->save_failed
+                 ? "The backup can resume only after this error is resolved."
+                 : "Run the same command again to resume.");
 }
 
 static void backup_free(struct backup *b)

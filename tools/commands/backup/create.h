@@ -37,7 +37,7 @@ struct backup {
     struct copy_sink sink;
     int64_t first_file; /* no snapshot lists this or a later one */
     struct file_set unsynced;
-    bool save_failed;
+    bool write_failed, save_failed;
     int64_t checkpoint_due_ms;
     int attempt;     /* of the cut, from 0 */
     int64_t held_ms; /* how long the last cut delayed commits */

@@ -114,7 +114,8 @@ static void list_topic(struct backup *b,
         struct source_partition *p = backup_partition(b, &t->topic_id, i);
         p->topic = t;
         p->gone = false;
-        p->copy.tombstone_ms = compacted ? tombstone_ms : -1;
+        p->copy.compacted = compacted;
+        p->copy.tombstone_ms = tombstone_ms;
         b->listed[b->n_listed++] = &p->item;
     }
 }

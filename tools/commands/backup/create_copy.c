@@ -1,6 +1,7 @@
 /* Fetches records into data files, and saves checkpoints of the progress. */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "tools/commands/backup/create.h"
 
 #define FETCH_VERSION 13
@@ -13,22 +14,32 @@
 #define CHECKPOINT_SHARE 10
 
 /* ---- files --------------------------------------------------------------- */
-static bool write_batches(void *arg, int64_t file, int64_t position)
+static enum write_result write_batches(void *arg, int64_t file,
+                                       int64_t position)
 {
     struct backup *b = arg;
+    const struct directory *d = &b->directory;
+    char folder[DIRECTORY_NAME_SIZE];
     char name[DIRECTORY_NAME_SIZE];
-    directory_folder_name(file, name);
-    if (position == 0 && !directory_make_folder(&b->directory, name)) {
-        return false;
-    }
+    bool unsupported = false;
+    ASSERT(file >= b->first_file); /* a snapshot's files never change */
+    directory_folder_name(file, folder);
     directory_file_name(file, name);
-    if (!directory_write(&b->directory, name, position, &b->sink.batches)) {
-        /* On a full disk, this may leave the space for a checkpoint. */
-        (void)directory_truncate(&b->directory, name, position);
-        return false;
+    bool ok = position == 0 ? directory_make_folder(d, folder) &&
+                                  directory_write(d, name, &b->sink.batches)
+                            : directory_append(d, name, position,
+                                               &b->sink.batches, &unsupported);
+    if (ok) {
+        file_set_insert(&b->unsynced, file);
+        return WRITE_DONE;
     }
-    file_set_insert(&b->unsynced, file);
-    return true;
+    if (unsupported) {
+        return WRITE_CANNOT_APPEND;
+    }
+    /* On a full disk, this may leave the space for a checkpoint. */
+    (void)directory_truncate(d, name, position);
+    b->write_failed = true;
+    return WRITE_FAILED;
 }
 
 static bool sync_files(struct backup *b)
@@ -55,9 +66,14 @@ bool backup_save(struct backup *b, int64_t number)
     struct backup_manifest *m = &b->manifest;
     for (size_t i = 0; i < b->n_listed; i++) {
         const struct source_partition *p = backup_listed(b, i);
+        /* A snapshot has every partition, copied up to the cut. */
+        ASSERT(number == DIRECTORY_CHECKPOINT ||
+               (p->copy.is_cut && p->copy.phase == PHASE_DONE &&
+                !p->copy.saved.unchecked_gap && !p->gone && !p->overtaken));
         p->topic->partitions[p->item.id.partition] = p->copy.saved;
     }
     m->next_file = b->sink.next_file;
+    m->restore_unfinished = b->restoring.size > 0;
     m->resources = (void *)b->resources.data;
     m->n_resources = (int32_t)(b->resources.size / sizeof *m->resources);
     m->share_offsets = (void *)b->share_offsets.data;

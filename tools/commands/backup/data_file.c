@@ -24,7 +24,8 @@ static void file_open(struct open_file *f, const struct directory *d,
     directory_file_name(entry->number, f->name);
     int fd = openat(d->fd, f->name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     f->stream = fd < 0 ? NULL : fdopen(fd, "r");
-    if (f->stream == NULL || fseeko(f->stream, position, SEEK_SET) != 0) {
+    if (f->stream == NULL ||
+        (position > 0 && fseeko(f->stream, position, SEEK_SET) != 0)) {
         f->problem = strerror(errno);
     }
     if (fd >= 0 && f->stream == NULL) {

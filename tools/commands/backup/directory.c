@@ -9,21 +9,36 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 
 #define LOCK_FILE "flotilla-backup.lock"
 #define NEW_MANIFEST "snapshots/new.tmp"
 #define NUMBER_DIGITS 12
 
+static bool is_unsupported(int error)
+{
+    return error == ESPIPE || error == EOPNOTSUPP || error == ENOSYS ||
+           error == ENOLCK;
+}
+
+static const char *advice_for(int error)
+{
+    if (error == ENOSPC || error == EDQUOT) {
+        return " Free some space, for example with `flotilla backup prune`.";
+    }
+    return is_unsupported(error)
+               ? " This file system does not support the operation. Use a "
+                 "directory on another one, and copy the backup between them."
+               : "";
+}
+
 bool directory_fail(const struct directory *d, const char *action,
                     const char *name)
 {
-    bool full = errno == ENOSPC || errno == EDQUOT;
     cli_fail(d->cli, EXIT_FAILED, "Cannot %s %s%s%s: %s.%s", action, d->path,
              name[0] == '\0' ? "" : "/", name, strerror(errno),
-             full
-                 ? " Free some space, for example with `flotilla backup prune`."
-                 : "");
+             advice_for(errno));
     return false;
 }
 
@@ -94,29 +109,32 @@ bool directory_make_folder(const struct directory *d, const char *name)
 
 static bool remove_file(const struct directory *d, const char *name)
 {
+    ASSERT(d->use != DIRECTORY_READ && d->lock >= 0);
     return unlinkat(d->fd, name, 0) == 0 || errno == ENOENT ||
            directory_fail(d, "delete", name);
 }
 
-bool directory_write(const struct directory *d, const char *name,
+/* Creates the file if `position` is 0. A failure is left in errno. */
+static bool write_at(const struct directory *d, const char *name,
                      int64_t position, const struct buffer *data)
 {
-    if (position == 0 && !remove_file(d, name)) {
-        return false;
-    }
+    ASSERT(d->use == DIRECTORY_CREATE);
     int fd = openat(d->fd, name,
                     O_WRONLY | O_CLOEXEC | O_NOFOLLOW |
                         (position == 0 ? O_CREAT | O_EXCL : 0),
                     0600);
     if (fd < 0) {
-        return directory_fail(d, "write", name);
+        return false;
     }
     for (size_t done = 0; done < data->size;) {
-        ssize_t n = pwrite(fd, data->data + done, data->size - done,
-                           position + (off_t)done);
+        size_t left = data->size - done;
+        ssize_t n = position == 0 ? write(fd, data->data + done, left)
+                                  : pwrite(fd, data->data + done, left,
+                                           position + (off_t)done);
         if (n < 0 && errno != EINTR) {
-            directory_fail(d, "write", name);
+            int error = errno;
             close(fd);
+            errno = error;
             return false;
         }
         done += n < 0 ? 0 : (size_t)n;
@@ -124,7 +142,36 @@ bool directory_write(const struct directory *d, const char *name,
     /* Starts the write to disk, so that the later fsync is short. */
     (void)sync_file_range(fd, position, (off_t)data->size,
                           SYNC_FILE_RANGE_WRITE);
-    return close(fd) == 0 || directory_fail(d, "write", name);
+    return close(fd) == 0;
+}
+
+bool directory_write(const struct directory *d, const char *name,
+                     const struct buffer *data)
+{
+    return remove_file(d, name) &&
+           (write_at(d, name, 0, data) || directory_fail(d, "write", name));
+}
+
+int64_t directory_file_size(const struct directory *d, const char *name)
+{
+    struct stat st;
+    return fstatat(d->fd, name, &st, 0) == 0 ? st.st_size : -1;
+}
+
+bool directory_append(const struct directory *d, const char *name, int64_t size,
+                      const struct buffer *data, bool *unsupported)
+{
+    ASSERT(size > 0);
+    if (write_at(d, name, size, data)) {
+        return true;
+    }
+    /* Mounted object stores differ in the error that they return. */
+    int error = errno;
+    *unsupported = (is_unsupported(error) || error == EPERM ||
+                    error == EACCES || error == EINVAL) &&
+                   directory_file_size(d, name) == size;
+    errno = error;
+    return !*unsupported && directory_fail(d, "append to", name);
 }
 
 bool directory_truncate(const struct directory *d, const char *name,
@@ -219,8 +266,11 @@ int directory_open(struct directory *d, const struct cli *cli,
                    enum directory_use use)
 {
     bool creates = use == DIRECTORY_CREATE;
-    *d = (struct directory){
-        .cli = cli, .path = cli_argument(cli, 0), .fd = -1, .lock = -1};
+    *d = (struct directory){.cli = cli,
+                            .use = use,
+                            .path = cli_argument(cli, 0),
+                            .fd = -1,
+                            .lock = -1};
     int status = open_path(d, creates);
     if (status == EXIT_DONE) {
         status = take_lock(d, use);
@@ -330,6 +380,9 @@ bool directory_save(const struct directory *d, int64_t number,
     struct buffer data = {0};
     struct arena arena = {0};
     struct backup_manifest decoded;
+    /* No snapshot is ever replaced. */
+    ASSERT(number == DIRECTORY_CHECKPOINT || d->n_snapshots == 0 ||
+           number > d->snapshots[d->n_snapshots - 1]);
     manifest_name(number, name);
     manifest_encode(manifest, &data);
     /* A backup that cannot be read must fail now, not at its restore. */
@@ -342,10 +395,10 @@ bool directory_save(const struct directory *d, int64_t number,
                  "Cannot write %s/%s: %s. Try again with --full.", d->path,
                  name, problem);
     }
-    bool ok = problem == NULL && directory_write(d, NEW_MANIFEST, 0, &data) &&
+    bool ok = problem == NULL && directory_write(d, NEW_MANIFEST, &data) &&
               directory_sync(d, NEW_MANIFEST) &&
               (renameat(d->fd, NEW_MANIFEST, d->fd, name) == 0 ||
-               directory_fail(d, "write", name)) &&
+               directory_fail(d, "rename", NEW_MANIFEST)) &&
               directory_sync(d, "snapshots");
     arena_free(&arena);
     buffer_free(&data);

@@ -21,6 +21,7 @@ enum directory_use { DIRECTORY_READ, DIRECTORY_CHANGE, DIRECTORY_CREATE };
 
 struct directory {
     const struct cli *cli;
+    enum directory_use use;
     const char *path;
     int fd, lock;
     int64_t *snapshots; /* their numbers when it was opened, ascending */
@@ -58,9 +59,15 @@ bool directory_sweep(const struct directory *d, int64_t first,
 void directory_folder_name(int64_t file, char name[DIRECTORY_NAME_SIZE]);
 void directory_file_name(int64_t file, char name[DIRECTORY_NAME_SIZE]);
 bool directory_make_folder(const struct directory *d, const char *name);
-/* Writes at `position`. At position 0 the file is created anew. */
+/* Creates or replaces a file, without seeking. */
 bool directory_write(const struct directory *d, const char *name,
-                     int64_t position, const struct buffer *data);
+                     const struct buffer *data);
+/* Extends a file of this size. If the file system cannot append, and has left
+ * the file unchanged, this sets `unsupported` and prints nothing. */
+bool directory_append(const struct directory *d, const char *name, int64_t size,
+                      const struct buffer *data, bool *unsupported);
+/* -1 after an error, which is not printed. */
+int64_t directory_file_size(const struct directory *d, const char *name);
 /* Prints nothing. */
 bool directory_truncate(const struct directory *d, const char *name,
                         int64_t size);

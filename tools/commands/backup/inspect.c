@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <time.h>
 
+#include "base/assert.h"
 #include "tools/cli/output.h"
 #include "tools/cli/progress.h"
 #include "tools/cli/quantity.h"
@@ -22,6 +23,10 @@ const char backup_verify_more[] =
     "Needs no cluster. Names each corrupt or missing file with its partition "
     "and\n"
     "offsets, and then exits with status 1.\n";
+const char backup_prune_more[] =
+    "First verifies the snapshots that it keeps, and deletes nothing unless "
+    "all of\n"
+    "them are intact.\n";
 
 static int with_directory(struct cli *cli, enum directory_use use,
                           int (*run)(const struct directory *d))
@@ -84,6 +89,12 @@ struct verification {
     struct file_set checked;
     json_t *corrupt; /* an object with the files' names as keys */
 };
+
+static void verification_free(struct verification *v)
+{
+    json_decref(v->corrupt);
+    buffer_free(&v->checked.numbers);
+}
 
 static bool verify_files(const struct directory *d,
                          const struct backup_manifest *m,
@@ -165,8 +176,7 @@ static int verify(const struct directory *d)
                  "`flotilla backup create --full` for a snapshot that does not "
                  "need them.");
     }
-    json_decref(v.corrupt);
-    buffer_free(&v.checked.numbers);
+    verification_free(&v);
     return status;
 }
 
@@ -189,10 +199,55 @@ static bool add_used(const struct directory *d, int64_t number,
     return ok;
 }
 
+static int check_kept_snapshot(const struct directory *d,
+                               const struct backup_manifest *m,
+                               struct verification *v)
+{
+    if (m->restore_unfinished &&
+        m->number == d->snapshots[d->n_snapshots - 1]) {
+        return cli_fail(
+            d->cli, EXIT_REFUSED,
+            "Nothing was deleted, because snapshot %" PRId64
+            " lacks topics that were being restored, and an older one may be "
+            "their only copy. Finish that restore or delete those topics, and "
+            "run `flotilla backup create` first.",
+            m->number);
+    }
+    if (!verify_files(d, m, v)) {
+        return cli_fail(
+            d->cli, EXIT_FAILED,
+            "Nothing was deleted, because snapshot %" PRId64
+            " has missing or corrupt files, and an older one may be the only "
+            "intact copy. Replace those files, or run `flotilla backup create "
+            "--full` and delete this snapshot's manifest from %s/snapshots.",
+            m->number, d->path);
+    }
+    return EXIT_DONE;
+}
+
+/* Whether the snapshots after the oldest `n` can replace those. Returns an exit
+ * status. */
+static int check_kept(const struct directory *d, size_t n)
+{
+    struct verification v = {.corrupt = json_object()};
+    int status = EXIT_DONE;
+    for (size_t i = d->n_snapshots; status == EXIT_DONE && i-- > n;) {
+        struct arena arena = {0};
+        struct backup_manifest m;
+        status = directory_load(d, d->snapshots[i], &arena, &m)
+                     ? check_kept_snapshot(d, &m, &v)
+                     : EXIT_FAILED;
+        arena_free(&arena);
+    }
+    verification_free(&v);
+    return status;
+}
+
 /* Manifests go first, so an interruption leaves only unused files behind. */
 static bool delete_oldest(const struct directory *d, size_t n)
 {
     struct file_set used = {0};
+    ASSERT(n < d->n_snapshots);
     bool ok = !directory_has(d, DIRECTORY_CHECKPOINT) ||
               add_used(d, DIRECTORY_CHECKPOINT, &used);
     for (size_t i = n; ok && i < d->n_snapshots; i++) {
@@ -215,6 +270,10 @@ static int prune(const struct directory *d)
     if (n > 0 && !cli_confirmed(cli, "Delete the oldest %zu of %zu snapshots?",
                                 n, d->n_snapshots)) {
         return EXIT_REFUSED;
+    }
+    int status = n > 0 ? check_kept(d, n) : EXIT_DONE;
+    if (status != EXIT_DONE) {
+        return status;
     }
     if (!dry_run && !delete_oldest(d, n)) {
         return EXIT_FAILED;

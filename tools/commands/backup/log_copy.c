@@ -1,5 +1,6 @@
 #include "tools/commands/backup/log_copy.h"
 
+#include "base/assert.h"
 #include "base/crc32c.h"
 #include "base/mem.h"
 
@@ -33,6 +34,21 @@ void log_copy_free(struct log_copy *c)
     txn_filter_clear(&c->tail);
 }
 
+static void check_invariants(const struct log_copy *c)
+{
+    const struct backup_manifest_partition *s = &c->saved;
+    ASSERT(s->start_offset <= s->stable_offset);
+    ASSERT(s->stable_offset <= s->end_offset);
+    ASSERT(IMPLIES(s->n_files > 0,
+                   s->files[s->n_files - 1].end_offset <= s->end_offset));
+    /* Only a cut has a tail. */
+    ASSERT(IMPLIES(s->end_offset > s->stable_offset,
+                   c->is_cut && c->phase != PHASE_STABLE));
+    /* An earlier copy is neither extended nor used before it is compared. */
+    ASSERT(IMPLIES(c->inherited, !c->appendable && c->phase == PHASE_STABLE));
+    ASSERT(IMPLIES(c->appendable, s->n_files > 0));
+}
+
 /* ---- targets ------------------------------------------------------------- */
 static void start_over(struct log_copy *c, int64_t now_ms)
 {
@@ -43,6 +59,7 @@ static void start_over(struct log_copy *c, int64_t now_ms)
     s->unchecked_gap = false;
     c->inherited = c->appendable = false;
     c->began_ms = now_ms;
+    c->early_gap_ms = 0;
     c->phase = PHASE_STABLE;
 }
 
@@ -81,6 +98,12 @@ static void advance_phase(struct log_copy *c)
     }
 }
 
+/* Whether no tombstone for a copied record can have expired by this time. */
+static bool is_early(const struct log_copy *c, int64_t at_ms)
+{
+    return c->began_ms != 0 && at_ms - c->began_ms < c->tombstone_ms / 2;
+}
+
 void log_copy_aim(struct log_copy *c,
                   const struct backup_offsets_response_partition *now,
                   bool is_cut, int64_t now_ms)
@@ -88,8 +111,10 @@ void log_copy_aim(struct log_copy *c,
     struct backup_manifest_partition *s = &c->saved;
     bool went_back = now->log_start_offset < s->start_offset ||
                      now->last_stable_offset < s->stable_offset;
-    bool missed_tombstones =
-        s->unchecked_gap && now->generation != s->generation;
+    bool retention_lowered =
+        c->early_gap_ms != 0 && !is_early(c, c->early_gap_ms);
+    bool missed_tombstones = (s->unchecked_gap || retention_lowered) &&
+                             now->generation != s->generation;
     s->start_offset = now->log_start_offset;
     s->unchecked_gap = false;
     c->stable_target = now->last_stable_offset;
@@ -99,7 +124,7 @@ void log_copy_aim(struct log_copy *c,
     c->gap_after_cut = false;
     c->phase = PHASE_STABLE;
     int64_t size = trim_files(c);
-    bool mostly_garbage = c->inherited && c->tombstone_ms >= 0 &&
+    bool mostly_garbage = c->inherited && c->compacted &&
                           (size - GARBAGE_BYTES_MIN) / 2 > now->size_bytes;
     if (went_back || missed_tombstones || mostly_garbage ||
         s->stable_offset <= s->start_offset) {
@@ -111,6 +136,7 @@ void log_copy_aim(struct log_copy *c,
                            now->open_transactions[i].first_offset);
     }
     advance_phase(c);
+    check_invariants(c);
 }
 
 int64_t log_copy_position(const struct log_copy *c)
@@ -226,14 +252,16 @@ static struct chunk select_batches(
     return chunk;
 }
 
-/* A gap may have held tombstones for records that the copy has. False: that
- * cannot be ruled out. */
+/* A gap may have held tombstones for records that the copy has, whatever the
+ * cleanup policy is now. False: that cannot be ruled out. */
 static bool accept_gap(struct log_copy *c, int64_t now_ms)
 {
     c->gap_after_cut = c->is_cut;
-    if (c->tombstone_ms < 0 || c->saved.n_files == 0 ||
-        c->phase != PHASE_STABLE ||
-        (c->began_ms != 0 && now_ms - c->began_ms < c->tombstone_ms / 2)) {
+    if (c->saved.n_files == 0 || c->phase != PHASE_STABLE) {
+        return true;
+    }
+    if (is_early(c, now_ms)) {
+        c->early_gap_ms = now_ms;
         return true;
     }
     c->saved.unchecked_gap = true;
@@ -247,15 +275,24 @@ static bool store(struct log_copy *c, const struct backup_manifest_file *kept,
     struct backup_manifest_file file = {.number = sink->next_file,
                                         .first_offset = kept->first_offset,
                                         .max_timestamp = -1};
-    if (c->appendable) {
-        file = s->files[s->n_files - 1];
+    enum write_result result = WRITE_CANNOT_APPEND;
+    if (c->appendable && !sink->cannot_append) {
+        const struct backup_manifest_file *last = &s->files[s->n_files - 1];
+        result = sink->write(sink->arg, last->number, last->size);
+        sink->cannot_append = result == WRITE_CANNOT_APPEND;
     }
-    if (!sink->write(sink->arg, file.number, file.size)) {
+    bool is_new = result == WRITE_CANNOT_APPEND;
+    if (is_new) {
+        result = sink->write(sink->arg, file.number, 0);
+    }
+    if (result != WRITE_DONE) {
         return false;
     }
-    if (!c->appendable) {
+    if (is_new) {
         sink->next_file++;
         s->files = mem_realloc(s->files, (size_t)++s->n_files * sizeof file);
+    } else {
+        file = s->files[s->n_files - 1];
     }
     file.end_offset = kept->end_offset;
     file.records += kept->records;
@@ -307,6 +344,7 @@ enum take_result log_copy_take(struct log_copy *c,
 {
     struct batch_header first;
     enum take_result result = TAKE_ADVANCED;
+    ASSERT(c->phase != PHASE_DONE);
     int64_t size = whole_size(&fetched->records);
     if (size <= 0 ||
         batch_header_read(fetched->records.p, (size_t)size, &first) != ERR_OK) {
@@ -323,5 +361,6 @@ enum take_result log_copy_take(struct log_copy *c,
         start_over(c, now_ms); /* the log was compacted, or rolled back */
     }
     advance_phase(c);
+    check_invariants(c);
     return result;
 }

@@ -24,17 +24,18 @@ enum copy_phase {
 
 struct log_copy {
     struct backup_manifest_partition saved; /* owns its list of files */
-    /* The topic's delete.retention.ms; -1 if it is not compacted. */
-    int64_t tombstone_ms;
+    bool compacted;       /* now; any topic may have been in the past */
+    int64_t tombstone_ms; /* the topic's delete.retention.ms */
     enum copy_phase phase;
     /* What the leader last reported. */
     int64_t stable_target, end_target, generation;
     bool is_cut;
     bool gap_after_cut;
     /* private */
-    bool inherited;   /* not yet compared with the cluster's log */
-    bool appendable;  /* the last file */
-    int64_t began_ms; /* of a copy from the start, in this run; or 0 */
+    bool inherited;       /* not yet compared with the cluster's log */
+    bool appendable;      /* the last file */
+    int64_t began_ms;     /* of a copy from the start, in this run; or 0 */
+    int64_t early_gap_ms; /* when a gap last passed as too early; or 0 */
     int64_t scan_offset;
     struct txn_filter tail;
 };
@@ -52,14 +53,20 @@ int64_t log_copy_position(const struct log_copy *c);
 /* Offsets still to be stored. */
 int64_t log_copy_remaining(const struct log_copy *c);
 
+enum write_result {
+    WRITE_DONE,
+    WRITE_FAILED,
+    WRITE_CANNOT_APPEND /* the file is unchanged */
+};
 /* Where the batches of a fetch go. */
 struct copy_sink {
     int64_t next_file;
     struct buffer batches;
     int64_t offsets, records, bytes; /* totals, for progress */
     /* Writes `batches` at this position of this file. */
-    bool (*write)(void *arg, int64_t file, int64_t position);
+    enum write_result (*write)(void *arg, int64_t file, int64_t position);
     void *arg;
+    bool cannot_append; /* so each fetch gets a new file */
 };
 enum take_result {
     TAKE_ADVANCED,

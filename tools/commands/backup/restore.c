@@ -221,8 +221,9 @@ static void print_result(const struct restore *r, bool dry_run)
 }
 
 /* ---- the command --------------------------------------------------------- */
-/* Offsets come before a topic is finished, since a later run leaves a finished
- * topic alone. Quotas and ACLs come last, so that they do not hinder the rest.
+/* Offsets come before a topic is finished, since a later run only adds those
+ * that are missing. Quotas and ACLs come last, so that they do not hinder the
+ * rest.
  */
 static bool run_steps(struct restore *r)
 {

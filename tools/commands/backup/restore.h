@@ -48,4 +48,18 @@ bool restore_await_writable(struct restore *r);
 /* restore_groups.c */
 bool restore_group_offsets(struct restore *r);
 
+/* restore_commit.c */
+struct group_offset {
+    struct wire_str group, metadata;
+    const struct target_topic *topic;
+    int32_t partition;
+    int64_t offset;
+    int64_t
+        current; /* in the cluster; -1 if there is none, or it is not read */
+};
+enum offsets_kind { OFFSETS_CONSUMER, OFFSETS_SHARE };
+/* Frees the list of struct group_offset. */
+bool restore_commit_offsets(struct restore *r, struct buffer *list,
+                            enum offsets_kind kind);
+
 #endif

@@ -1,6 +1,7 @@
 /* Sends each partition's batches to its leader, from where its log ends. */
 #include "schema/restore_records.h"
 
+#include "base/assert.h"
 #include "partition/record/batch.h"
 #include "tools/commands/backup/data_file.h"
 #include "tools/commands/backup/restore.h"
@@ -68,6 +69,8 @@ static bool add_records(struct upload *u, struct target_partition *p,
     if (!p->sent) {
         return true;
     }
+    /* Clients may be writing to a finished topic. */
+    ASSERT(!p->topic->was_finished && !u->until_writable);
     out->log_start_offset = source_of(p)->start_offset;
     out->from_offset = p->reader.next;
     if (!data_reader_read(&p->reader, &u->restore->directory,
@@ -78,6 +81,7 @@ static bool add_records(struct upload *u, struct target_partition *p,
             "backup verify` shows which snapshots are intact.");
     }
     p->sent_records = make_plain(&u->batches, at);
+    ASSERT(p->reader.next <= source_of(p)->end_offset);
     out->to_offset = p->reader.next;
     out->records.n = (int32_t)(u->batches.size - at);
     return true;
