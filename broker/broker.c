@@ -200,11 +200,19 @@ static const struct broker_config *metadata_config(void *arg)
     return broker_current_config(arg);
 }
 
+static bool metadata_out_of_service(void *arg, node_id node)
+{
+    const struct broker *b = arg;
+    struct fitness f = peer_status_fitness(b->shards[0]->peer_status, node);
+    return f.demoted && f.out_of_service;
+}
+
 static const struct metadata_ops metadata_callbacks = {
     .applied = broker_image_apply,
     .ready = metadata_ready,
     .refused = metadata_refused,
     .config = metadata_config,
+    .out_of_service = metadata_out_of_service,
 };
 
 #define LISTENER_TEXT (CONFIG_LISTENER_NAME_MAX + LIMIT_ADDRESS + 16)

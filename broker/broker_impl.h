@@ -35,6 +35,7 @@ struct broker {
     _Atomic uint64_t progress; /* transport_options */
     struct data_dirs *dirs;
     struct peer_status_exchange *peer_status;
+    struct fitness_monitor *fitness;
     _Atomic uint64_t slow, busy; /* a bit for each shard: copy_rate.h */
     void *front_shared;
     struct buffer bootstrap_users; /* metadata_options */

@@ -737,6 +737,10 @@ const struct config_key config_broker_table[] = {
     STATIC("io.uring.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX, NULL,
         "Use io_uring for parallel writes if the kernel allows it. Otherwise "
         "the broker uses threads."),
+    DYNAMIC("leader.demotion.enable", BOOLEAN, "true", INT64_MIN, INT64_MAX,
+        NULL,
+        "Move leadership away from a broker with a stalled or slow disk, "
+        "failing links or repeated failures. Use one value on all brokers."),
     NO_OP("leader.imbalance.check.interval.seconds", LONG, "300", true,
         INT64_MIN, INT64_MAX, NULL,
         "No effect: leadership always returns to the preferred replica once "

@@ -65,6 +65,9 @@ struct metadata_ops {
     void (*refused)(void *arg, const char *sentence);
     /* This broker's own, as it is now. NULL: every key has its default. */
     const struct broker_config *(*config)(void *arg);
+    /* Whether a running broker cannot apply changes, because its disk is
+     * stalled or its links fail. NULL: never. */
+    bool (*out_of_service)(void *arg, node_id node);
 };
 
 /* Reads the identity of the directory (metadata/member/identity.h), opens the

@@ -116,4 +116,11 @@ bool formation_is_alone(const struct metadata *m);
 void formation_serve(void *arg, struct rpc_request *request, node_id from,
                      const uint8_t *body, size_t size);
 
+static inline bool metadata_is_out_of_service(const struct metadata *m,
+                                              node_id node)
+{
+    return m->ops->out_of_service != NULL &&
+           m->ops->out_of_service(m->arg, node);
+}
+
 #endif

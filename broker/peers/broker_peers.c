@@ -4,7 +4,9 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/limits.h"
+#include "broker/peers/fitness_monitor.h"
 #include "broker/peers/peer_status.h"
+#include "raft/host/broker_status.h"
 
 static enum err peer_admit(void *arg, const struct uuid *cluster, node_id node,
                            const struct uuid *directory, char *why,
@@ -53,6 +55,9 @@ static void peer_news_arrived(struct env_post *post)
         news->shard->failover.node = news->node;
         news->shard->failover.until_ms =
             env_now_ms(news->shard->env) + LIMIT_FAILOVER_MS;
+        if (raft_host_is_led_by(host, news->node)) {
+            fitness_lost_leader(news->shard, news->node);
+        }
         raft_host_peer_down(host, news->node);
     }
     mem_free(news);

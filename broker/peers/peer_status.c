@@ -11,9 +11,10 @@
 #include "base/mem.h"
 #include "broker/broker_impl.h"
 #include "broker/health.h"
+#include "broker/peers/fitness_monitor.h"
 #include "broker/shard/copy_rate.h"
 
-#define TICK_MS 100
+#define TICK_MS FITNESS_TICK_MS
 #define ASK_TICKS 2
 #define ASK_TIMEOUT_MS 1000
 /* What a broker said counts on when it is gone, until those that lead instead
@@ -65,6 +66,9 @@ static void take_view(struct broker_shard *s, struct peer_status_view *view)
     if (disks && s->host != NULL && !s->closing) {
         shard_relieve(s);
     }
+    if (s->host != NULL) {
+        fitness_apply(s);
+    }
 }
 
 static void view_arrived(struct env_post *post)
@@ -105,6 +109,10 @@ static void publish_all(struct peer_status_exchange *desk)
             .silent = other->silent,
             .word = other->spoke ? &other->word : NULL};
     }
+    for (int i = 0; i < n; i++) {
+        all[i].fitness =
+            fitness_monitor_verdict(desk->broker->fitness, all[i].node);
+    }
     publish(desk->broker, all, n);
     mem_free(all);
 }
@@ -144,7 +152,6 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
     struct peer_status_exchange *desk = arg;
     struct reader r = codec_reader(body, size);
     struct buffer b = {0};
-    (void)from;
     if (codec_get_u8(&r) != FORMAT) {
         rpc_respond(request, ERR_UNSUPPORTED, NULL, 0);
         return;
@@ -154,6 +161,7 @@ static void serve(void *arg, struct rpc_request *request, node_id from,
         rpc_respond(request, ERR_INVALID, NULL, 0);
         return;
     }
+    fitness_monitor_read(desk->broker->fitness, from, &r);
     peer_report_encode(&desk->own, &b);
     rpc_respond(request, ERR_OK, b.data,
                 known == desk->own.version ? HEAD_BYTES : b.size);
@@ -208,6 +216,7 @@ static void ask(struct neighbour *other)
     }
     codec_put_u8(&b, FORMAT);
     codec_put_u64(&b, other->spoke ? other->word.version : 0);
+    fitness_monitor_write(other->desk->broker->fitness, other->node, &b);
     other->asking = true;
     other->call.cb = answered;
     other->call.arg = other;
@@ -224,6 +233,7 @@ static void neighbour_reached(struct neighbour *other, bool reached)
         return;
     }
     other->reached = reached;
+    fitness_monitor_peer_changed(desk->broker->fitness, other->node, reached);
     other->silent = false;
     other->gone_ms = env_now_ms(desk->broker->env);
     desk->own_changed = true;
@@ -299,6 +309,7 @@ static void desk_tick(struct peer_status_exchange *desk)
         desk->own.slow != copy_rate_is_slow(desk->broker) ||
         desk->own.busy != copy_rate_is_busy(desk->broker);
     desk->ticks++;
+    desk->changed |= fitness_monitor_tick(desk->broker->fitness);
     DL_FOREACH(desk->neighbours, other)
     {
         if (desk->ticks % ASK_TICKS == 0) {
@@ -388,6 +399,7 @@ static void teller_tick(struct env_timer *timer)
         teller->version = version;
         tell(teller);
     }
+    fitness_sample(s);
     if (s->index == 0) {
         desk_tick(s->broker->peer_status);
     }
@@ -410,6 +422,7 @@ void peer_status_start(struct broker_shard *s)
     teller->shard = s;
     s->teller = teller;
     if (s->index == 0) {
+        s->broker->fitness = fitness_monitor_new(s->broker);
         s->broker->peer_status = desk_new(s->broker);
         transport_serve(s->transport, RPC_PEER_STATUS, serve,
                         s->broker->peer_status);
@@ -448,5 +461,7 @@ void peer_status_free(struct broker_shard *s)
     if (s->index == 0 && s->broker->peer_status != NULL) {
         desk_free(s->broker->peer_status);
         s->broker->peer_status = NULL;
+        fitness_monitor_free(s->broker->fitness);
+        s->broker->fitness = NULL;
     }
 }

@@ -6,7 +6,8 @@
  * The reports are combined into an immutable view, which all shards share and
  * which is replaced as a whole.
  *
- * Bytes, in network order. Request: u8 format 1, u64 version known (0: none).
+ * Bytes, in network order. Request: u8 format 1, u64 version known (0: none),
+ * and the sender's fitness report (fitness_report.h).
  * Answer: u8 format 1, u64 version; nothing more follows when that is known.
  * u32 n, n times i32: brokers it reaches. u32 n, n times i32: brokers that lag
  * in partitions which are not named, for they are too many. u32 n, n times: 16
@@ -19,6 +20,7 @@
 #include <stdatomic.h>
 
 #include "base/buffer.h"
+#include "broker/peers/fitness.h"
 #include "raft/group.h"
 
 /* Replicas of a partition that are not in sync. A broker names itself
@@ -64,6 +66,7 @@ struct peer_status_broker {
     bool reached;                   /* by this broker */
     bool silent;                    /* an older release: gives no word */
     const struct peer_report *word; /* NULL: none yet, since it came up */
+    struct fitness fitness;
 };
 
 struct peer_status_view;
@@ -85,6 +88,9 @@ bool peer_status_is_in_sync(const struct peer_status_view *view,
 /* It said that its replica is in a directory that cannot be used. */
 bool peer_status_is_offline(const struct peer_status_view *view,
                             const struct partition_id *id, node_id node);
+/* All zero if `view` is NULL or does not have the broker. */
+struct fitness peer_status_fitness(const struct peer_status_view *view,
+                                   node_id node);
 /* It said that its disk is full. */
 bool peer_status_is_full(const struct peer_status_view *view, node_id node);
 bool peer_status_any_full(const struct peer_status_view *view);

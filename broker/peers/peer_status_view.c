@@ -152,6 +152,7 @@ enum err peer_report_decode(const uint8_t *in, size_t size,
 struct view_broker {
     node_id node;
     bool gone, reached, silent, heard, full;
+    struct fitness fitness;
     struct peer_status_nodes vague;
 };
 
@@ -204,6 +205,7 @@ static void fill_broker(struct view_broker *out,
     out->node = b->node;
     out->reached = b->reached;
     out->silent = b->silent;
+    out->fitness = b->fitness;
     out->heard = b->word != NULL;
     out->full = b->word != NULL && b->word->full;
     out->gone = majority && !anybody_reaches(brokers, n, b->node);
@@ -284,6 +286,13 @@ bool peer_status_is_reached(const struct peer_status_view *view, node_id node)
     return b != NULL && b->reached;
 }
 
+struct fitness peer_status_fitness(const struct peer_status_view *view,
+                                   node_id node)
+{
+    const struct view_broker *b = find(view, node);
+    return b != NULL ? b->fitness : (struct fitness){0};
+}
+
 bool peer_status_is_full(const struct peer_status_view *view, node_id node)
 {
     const struct view_broker *b = find(view, node);
@@ -361,6 +370,10 @@ bool peer_status_is_in_sync(const struct peer_status_view *view,
     }
     if (l == NULL || l->silent || node == leader) {
         return true;
+    }
+    struct fitness fitness = peer_status_fitness(view, node);
+    if (fitness.out_of_service && fitness.cause >= FITNESS_ISOLATED) {
+        return false;
     }
     return l->heard && !peer_status_nodes_have(&l->vague, node) &&
            !lags(view, id, node);

@@ -35,6 +35,11 @@ bool shard_broker_is_up(const struct broker_shard *s, node_id node)
     return b != NULL && b->live && !peer_status_is_gone(s->peer_status, node);
 }
 
+bool shard_broker_is_out_of_service(const struct broker_shard *s, node_id node)
+{
+    return peer_status_fitness(s->peer_status, node).out_of_service;
+}
+
 bool shard_replica_is_in_sync(const struct broker_shard *s,
                               const struct partition_id *id, node_id leader,
                               node_id replica)

@@ -103,6 +103,8 @@ struct partition *shard_find_partition(struct broker_shard *s,
                                        const struct partition_id *id);
 /* Registered, and neither fenced nor certainly gone. */
 bool shard_broker_is_up(const struct broker_shard *s, node_id node);
+/* It runs, but cannot serve clients (broker/peers/fitness.h). */
+bool shard_broker_is_out_of_service(const struct broker_shard *s, node_id node);
 /* Is the replica in sync, as Kafka means it? Its leader says so. */
 bool shard_replica_is_in_sync(const struct broker_shard *s,
                               const struct partition_id *id, node_id leader,

@@ -76,6 +76,25 @@ static bool lacks_majority(const struct broker_shard *s,
     return move->alone == 0 && 2 * n < move->n_origin && 2 * n < move->n_target;
 }
 
+/* The replica here cannot hear this broker, although other brokers can. */
+static bool is_behind_broken_link(const struct broker_shard *s, node_id node)
+{
+    return node != broker_node(s->broker) &&
+           peer_status_fitness(s->peer_status, node).partly_connected &&
+           peer_status_fitness(s->peer_status, broker_node(s->broker))
+               .partly_connected;
+}
+
+/* A demoted broker may be fenced because it has lost track of the controller,
+ * and still lead the partitions that no other broker can. */
+static bool may_lead(const struct broker_shard *s, node_id node)
+{
+    struct fitness f = peer_status_fitness(s->peer_status, node);
+    return shard_broker_is_up(s, node) ||
+           (f.demoted && !f.recovering && f.cause != FITNESS_UNSTABLE &&
+            peer_status_is_reached(s->peer_status, node));
+}
+
 void shard_leader_of(const struct broker_shard *s,
                      const struct image_topic *topic, int32_t partition,
                      node_id *leader, int32_t *epoch)
@@ -86,14 +105,16 @@ void shard_leader_of(const struct broker_shard *s,
     *epoch = recorded->leader_epoch;
     struct partition_id id = {.topic = topic->id, .partition = partition};
     const struct shard_leader *known = shard_leader_find(s, &id);
-    if (known != NULL && known->epoch >= recorded->leader_epoch) {
+    if (known != NULL && known->epoch >= recorded->leader_epoch &&
+        !(known->leader < 0 && known->epoch == recorded->leader_epoch &&
+          is_behind_broken_link(s, recorded->leader))) {
         /* a group at rest takes many seconds to miss its followers */
         bool lost = s->caught_up && lacks_majority(s, recorded, &id);
         *leader = lost ? -1 : known->leader;
         *epoch = known->epoch;
         return;
     }
-    if (!shard_broker_is_up(s, *leader) || led_on_lost_disk(s, recorded, &id) ||
+    if (!may_lead(s, *leader) || led_on_lost_disk(s, recorded, &id) ||
         is_offline(s, recorded, &id) || lacks_majority(s, recorded, &id)) {
         *leader = -1; /* clients ask again until another leads */
     }

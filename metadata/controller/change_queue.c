@@ -90,7 +90,7 @@ static bool leader_can_be(struct metadata *m, const struct image_partition *p)
     for (int k = 0; k < p->n_replicas; k++) {
         const struct image_broker *broker =
             image_broker(m->image, p->replicas[k].node);
-        n += broker != NULL && sessions_broker_usable(m, broker);
+        n += broker != NULL && sessions_broker_serves(m, broker);
     }
     return n > p->n_replicas / 2;
 }
@@ -300,7 +300,7 @@ static bool work_decide(struct work *w)
     decide_init(&d, m->image, &m->random);
     d.num_partitions = m->options.num_partitions;
     d.replication_factor = m->options.default_replication_factor;
-    d.usable = sessions_broker_usable;
+    d.usable = creates(w) ? sessions_broker_serves : sessions_broker_usable;
     d.levels = sessions_levels;
     d.silent = sessions_broker_silent;
     d.usable_arg = m;

@@ -66,6 +66,12 @@ bool sessions_broker_usable(void *arg, const struct image_broker *broker)
            transport_peer_is_up(m->options.transport, broker->node);
 }
 
+bool sessions_broker_serves(void *arg, const struct image_broker *broker)
+{
+    return sessions_broker_usable(arg, broker) &&
+           !metadata_is_out_of_service(arg, broker->node);
+}
+
 /* A connection does not tell: it may be that of another with the same id. */
 bool sessions_broker_silent(void *arg, const struct image_broker *broker)
 {
@@ -94,7 +100,7 @@ log_index sessions_applied_by_all(struct metadata *m)
     int n = image_brokers(m->image, &brokers);
     for (int i = 0; i < n; i++) {
         if (brokers[i]->node == m->options.node ||
-            !sessions_broker_usable(m, brokers[i])) {
+            !sessions_broker_serves(m, brokers[i])) {
             continue;
         }
         log_index applied = session_of(m, brokers[i]->node)->applied;

@@ -32,10 +32,12 @@ void sessions_serve_heartbeat(void *arg, struct rpc_request *request,
 uint64_t sessions_silent_ms(struct metadata *m, node_id node);
 /* It is unfenced and connected. */
 bool sessions_broker_usable(void *arg, const struct image_broker *broker);
+/* It is usable, and not out of service (metadata_ops). */
+bool sessions_broker_serves(void *arg, const struct image_broker *broker);
 /* It has sent no heartbeat for a third of a session. */
 bool sessions_broker_silent(void *arg, const struct image_broker *broker);
 bool sessions_all_usable(struct metadata *m);
-/* The highest index that every usable broker has applied. */
+/* The highest index that every serving broker has applied. */
 log_index sessions_applied_by_all(struct metadata *m);
 
 void sessions_note_levels(struct metadata *m, const struct image_broker *broker,

@@ -153,6 +153,12 @@ static bool waits_for_earlier(const struct call *call)
     return split_change_precedes(call, kind_of(call));
 }
 
+static bool cannot_complete(const struct call *call)
+{
+    const struct metadata *m = call->m;
+    return call->writes && metadata_is_out_of_service(m, m->options.node);
+}
+
 static void call_send(struct call *call)
 {
     struct metadata *m = call->m;
@@ -162,7 +168,8 @@ static void call_send(struct call *call)
         call_finish(call, KAFKA_REQUEST_TIMED_OUT);
         return;
     }
-    if (left == 0 || m->role.leader < 0 || waits_for_earlier(call)) {
+    if (left == 0 || m->role.leader < 0 || waits_for_earlier(call) ||
+        cannot_complete(call)) {
         call_pause(call);
         return;
     }
@@ -187,6 +194,8 @@ static struct call *call_begin(struct metadata *m, const struct change *change,
     struct change full = *change;
     call->m = m;
     call->user = user;
+    call->writes =
+        user != NULL && change->kind != CHANGE_SYNC && !change->validate_only;
     call->order = split_change_order(m, user);
     call->deadline_ms = env_now_ms(m->env) + timeout_ms;
     call->asked = -1;
@@ -246,6 +255,34 @@ void calls_kick(struct metadata *m)
         if (call->state == CALL_PAUSED && m->role.leader >= 0) {
             call_send(call);
         }
+    }
+}
+
+/* After NOT_CONTROLLER, admin clients send these requests to another broker. */
+static bool is_redirected(const struct call *call)
+{
+    enum change_kind kind = kind_of(call);
+    return !call->sent &&
+           (kind == CHANGE_CREATE_TOPICS || kind == CHANGE_DELETE_TOPICS ||
+            kind == CHANGE_CREATE_PARTITIONS);
+}
+
+void calls_tick(struct metadata *m)
+{
+    struct call *call;
+    DL_FOREACH(m->calls.list, call)
+    {
+        if (call->state == CALL_DONE || !cannot_complete(call)) {
+            continue;
+        }
+        call_finish(call, is_redirected(call) ? KAFKA_NOT_CONTROLLER
+                                              : KAFKA_REQUEST_TIMED_OUT);
+        snprintf(
+            call->answer.sentence, sizeof call->answer.sentence,
+            "Broker %d is out of service because of its disk or network. %s",
+            m->options.node,
+            call->sent ? "The change may still take effect."
+                       : "The change was not applied: use another broker.");
     }
 }
 

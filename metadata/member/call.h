@@ -25,6 +25,7 @@ struct call {
     enum call_state state;
     node_id asked; /* to whom it was sent, -1: nobody */
     bool sent;     /* at least once, so it may be in some leader's log */
+    bool writes;   /* it changes something for a client */
     struct rpc_call rpc;
     struct env_timer timer;
     struct change_answer answer;
@@ -49,6 +50,8 @@ void calls_free(struct metadata *m);
 bool changes_may_conflict(enum change_kind a, enum change_kind b);
 /* Something that calls wait for happened: a leader, an entry applied. */
 void calls_kick(struct metadata *m);
+/* Fails the changes of clients if this broker is out of service. */
+void calls_tick(struct metadata *m);
 void calls_applied(struct metadata *m);
 void calls_finish(struct metadata *m); /* at the end of the turn */
 void call_drop(struct call *call);

@@ -238,6 +238,7 @@ static void heartbeat_timer(struct env_timer *timer)
     struct metadata *m = timer->arg;
     env_timer_start(timer, m->options.heartbeat_ms);
     quorum_check_behind(m);
+    calls_tick(m);
     heed_refusals(m);
     quorum_recovery_step(m);
     if (!m->heartbeat.ready_told && !m->refused && seeds_are_ours(m)) {

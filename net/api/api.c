@@ -190,6 +190,25 @@ node_id api_controller_id(const struct broker_shard *s)
     return broker_node(s->broker);
 }
 
+node_id api_shown_controller(const struct request *rq)
+{
+    const struct broker_shard *s = rq->shard;
+    const struct image_broker *const *brokers = NULL;
+    node_id shown = api_controller_id(s);
+    int n = image_brokers(s->image, &brokers);
+    bool avoided = shard_broker_is_out_of_service(
+        s, shown < 0 ? broker_node(s->broker) : shown);
+    for (int i = 0; i < n && avoided; i++) {
+        node_id node = brokers[i]->node;
+        if (!is_dedicated_controller(brokers[i]) &&
+            shard_broker_is_up(s, node) &&
+            !shard_broker_is_out_of_service(s, node)) {
+            return api_shown_id(rq, node);
+        }
+    }
+    return api_shown_id(rq, shown);
+}
+
 bool api_leader_hint(const struct request *rq, const struct partition_id *id,
                      struct api_leader *out)
 {

@@ -180,6 +180,9 @@ bool api_endpoint(const struct broker_shard *s, node_id node,
 /* Where clients send admin requests: the metadata leader or, if that is a
  * dedicated controller, a broker that forwards them. -1: there is no leader. */
 node_id api_controller_id(const struct broker_shard *s);
+/* The same for Metadata, where it tells clients where to send changes. Any
+ * broker accepts them, so another replaces one that is out of service. */
+node_id api_shown_controller(const struct request *rq);
 
 /* Who leads a partition instead, for answers that say so (KIP-951). */
 struct api_leader {

@@ -236,6 +236,8 @@ static void send_append(struct group *g, struct group_peer *peer,
     struct raft_host *host = g->host;
     int n = 1;
     size_t size;
+    /* A connection that does not drain must not pin the log buffer. */
+    bool pins = group_demotion(g, peer->node) < DEMOTION_DEGRADED;
 
     ASSERT(m->n_entries <= LIMIT_RAFT_APPEND_ENTRIES);
     ASSERT(m->commit <= g->raft.commit_index);
@@ -255,12 +257,12 @@ static void send_append(struct group *g, struct group_peer *peer,
         message_encode_entry(&e, host->head + size);
         size += MESSAGE_ENTRY_SIZE;
         if (e.size > 0)
-            host->pieces[n++] =
-                (struct transport_piece){.data = slot->place.payload,
-                                         .size = e.size,
-                                         .chunk = slot->place.chunk,
-                                         .summed = true,
-                                         .crc = e.crc};
+            host->pieces[n++] = (struct transport_piece){
+                .data = slot->place.payload,
+                .size = e.size,
+                .chunk = pins ? slot->place.chunk : NULL,
+                .summed = true,
+                .crc = e.crc};
     }
     host->pieces[0] =
         (struct transport_piece){.data = host->head, .size = size};

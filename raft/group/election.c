@@ -18,7 +18,7 @@
 /* In the order in which replicas are to lead. */
 static unsigned own_rank(const struct group *g)
 {
-    return (unsigned)(raft_host_is_relieved(g->host, g->host->options.node)
+    return (unsigned)(group_leader_penalty(g, g->host->options.node) > 0
                           ? g->members.n
                           : members_rank(g, g->creation.self));
 }
@@ -46,7 +46,9 @@ static unsigned random_timeout_ms(struct group *g)
     int min = (int)g->raft.election_timeout, max = 2 * min;
     uint64_t random = env_random(g->host->env);
     int n = g->members.n > 0 ? g->members.n : 1;
-    int rank = members_rank(g, g->creation.self);
+    int rank = group_demotion(g, g->host->options.node) == DEMOTION_NONE
+                   ? members_rank(g, g->creation.self)
+                   : n;
     int step = (max - min) / n;
 
     if (g->election.urgent_until_ms > group_now(g))
@@ -129,6 +131,15 @@ void group_campaign_in(struct group *g, uint64_t ms)
         group_tick(g);
 }
 
+void election_step_down(struct group *g)
+{
+    ASSERT(g->in_core == 0 && g->raft.state == RAFT_LEADER);
+    rest_wake(g);
+    g->in_core++;
+    convertToFollower(&g->raft);
+    g->in_core--;
+}
+
 /* To Raft this is a leader that has heard of a later term. Its followers grant
  * the pre-vote, because their own leader asks (G9). */
 enum err group_raise_term(struct group *g, raft_term_t term)
@@ -141,10 +152,7 @@ enum err group_raise_term(struct group *g, raft_term_t term)
     if (io_appends_in_flight(&g->io) || r->commit_index < group_last(g) ||
         group_is_handing_over(g))
         return ERR_NOT_READY;
-    rest_wake(g);
-    g->in_core++;
-    convertToFollower(r);
-    g->in_core--;
+    election_step_down(g);
     io_log_term(g, term.v);
     r->current_term = term.v;
     r->voted_for = 0;

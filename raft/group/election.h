@@ -47,6 +47,9 @@ static inline uint64_t election_leader_since_ms(
 void election_draw_timeout(struct group *group);
 /* The replica has become leader. */
 void election_on_elected(struct group *group);
+/* The leader becomes a follower in the same term, which writes nothing. The
+ * caller must call group_run. */
+void election_step_down(struct group *group);
 /* Schedule the first election: of a Raft group that was found on disk, and of
  * all open ones after raft_host_hold. */
 void election_on_open(struct group *group);

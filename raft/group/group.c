@@ -3,6 +3,7 @@
  * group_propose.c, group_read.c, group_tick.c, group_window.c. */
 #include "raft/group/group_impl.h"
 
+#include <limits.h>
 #include <string.h>
 
 #include "base/assert.h"
@@ -25,16 +26,16 @@ uint64_t group_now(const struct group *g)
 const struct raft_member *group_preferred(const struct group *g)
 {
     const struct raft_member *first = NULL;
+    unsigned least = UINT_MAX;
 
-    for (int i = 0; i < g->members.n; i++) {
+    for (int i = 0; i < g->members.n && least > 0; i++) {
         const struct raft_member *m = &g->members.list[i];
+        unsigned penalty = group_leader_penalty(g, m->node);
 
-        if (m->role != MEMBER_VOTER)
-            continue;
-        if (!raft_host_is_relieved(g->host, m->node))
-            return m;
-        if (first == NULL)
+        if (m->role == MEMBER_VOTER && penalty < least) {
             first = m;
+            least = penalty;
+        }
     }
     return first;
 }

@@ -75,6 +75,9 @@ void group_tick(struct group *g)
     proof_tick(g);
     rollback_tick(g);
     in_sync_look(g);
+    if (g->raft.state == RAFT_LEADER &&
+        group_should_depose(g, g->host->options.node))
+        leader_transfer_resign(g);
     /* a follower only looks whether its leader is silent for long */
     slow = g->raft.state == RAFT_FOLLOWER && proof_log_is_intact(&g->proof);
     if (g->raft.state == RAFT_LEADER)

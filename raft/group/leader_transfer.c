@@ -7,8 +7,20 @@
 
 /* The preferred replica is fit for this long before it gets the leadership. */
 #define PREFERRED_MS 3000
+/* A demoted leader transfers at once, and after a failure accepts records for
+ * this long before it tries again. */
+#define RETRY_MS 1000
 #define TRANSFER_MS 2000
 #define TIMEOUT_NOW_MS 100
+
+static bool is_better_target(const struct group *g, const struct group_peer *a,
+                             const struct group_peer *b)
+{
+    enum demotion of_a = group_demotion(g, a->node);
+    enum demotion of_b = group_demotion(g, b->node);
+
+    return of_a != of_b ? of_a < of_b : a->match > b->match;
+}
 
 static struct group_peer *best_target(struct group *g)
 {
@@ -21,7 +33,7 @@ static struct group_peer *best_target(struct group *g)
             peer->heard_ms == 0 || raft_host_is_down(g->host, peer->node) ||
             group_now(g) - peer->heard_ms > GROUP_ALIVE_MS)
             continue;
-        if (best == NULL || peer->match > best->match)
+        if (best == NULL || is_better_target(g, peer, best))
             best = peer;
     }
     return best;
@@ -96,7 +108,8 @@ static bool may_take_over(const struct group *g, const struct group_peer *to)
     return group_is_voter(&g->raft.configuration, to->id) &&
            to->heard_ms != 0 && group_now(g) - to->heard_ms < GROUP_ALIVE_MS &&
            to->match + lag >= group_last(g) &&
-           !raft_host_is_down(g->host, to->node);
+           !raft_host_is_down(g->host, to->node) &&
+           group_demotion(g, to->node) < DEMOTION_ISOLATED;
 }
 
 /* Who is to lead instead of this replica; NULL: nobody. On a broker that is to
@@ -104,7 +117,8 @@ static bool may_take_over(const struct group *g, const struct group_peer *to)
 static struct group_peer *better_leader(struct group *g)
 {
     struct group_peer *first = group_peer(g, group_preferred(g)->id);
-    bool relieved = raft_host_is_relieved(g->host, g->host->options.node);
+    unsigned own = group_leader_penalty(g, g->host->options.node);
+    bool relieved = own > 0;
 
     if (first == NULL || may_take_over(g, first) ||
         !(relieved || g->leader_transfer.in_order))
@@ -114,7 +128,8 @@ static struct group_peer *better_leader(struct group *g)
 
         if (g->members.list[i].id == g->creation.self && !relieved)
             break;
-        if (peer != NULL && !raft_host_is_relieved(g->host, peer->node) &&
+        if (peer != NULL &&
+            group_leader_penalty(g, peer->node) < (relieved ? own : 1) &&
             may_take_over(g, peer))
             return peer;
     }
@@ -124,6 +139,15 @@ static struct group_peer *better_leader(struct group *g)
 void group_lead_in_order(struct group *g, bool in_order)
 {
     g->leader_transfer.in_order = in_order;
+}
+
+static bool is_due(const struct group *g, const struct group_peer *to)
+{
+    const struct leader_transfer *t = &g->leader_transfer;
+
+    if (group_demotion(g, g->host->options.node) > group_demotion(g, to->node))
+        return group_now(g) >= t->until_ms + RETRY_MS;
+    return group_now(g) - t->preferred_since_ms >= PREFERRED_MS;
 }
 
 /* The first replica leads when it can. */
@@ -137,12 +161,9 @@ static void preferred_tick(struct group *g)
         !member_change_keeps(g, to->id))
         return;
     fit = may_take_over(g, to);
-    if (!fit || g->leader_transfer.preferred_since_ms == 0) {
+    if (!fit || g->leader_transfer.preferred_since_ms == 0)
         g->leader_transfer.preferred_since_ms = fit ? now : 0;
-        return;
-    }
-    if (now - g->leader_transfer.preferred_since_ms < PREFERRED_MS ||
-        !g->role.ready ||
+    if (!fit || !is_due(g, to) || !g->role.ready ||
         g->host->leader_transfers.in_progress >= LIMIT_RAFT_HANDOVERS ||
         g->host->life != HOST_RUNNING)
         return;
@@ -151,9 +172,20 @@ static void preferred_tick(struct group *g)
         return; /* later then */
 }
 
+void leader_transfer_resign(struct group *g)
+{
+    struct group_peer *to = better_leader(g);
+
+    if (to != NULL && to->match >= group_last(g))
+        io_send_timeout_now(g, to);
+    election_step_down(g);
+}
+
 void leader_transfer_tick(struct group *g)
 {
-    preferred_tick(g);
+    /* Otherwise it has not resigned because a successor would need its vote. */
+    if (group_demotion(g, g->host->options.node) < DEMOTION_ISOLATED)
+        preferred_tick(g);
     transfer_tick(g);
 }
 

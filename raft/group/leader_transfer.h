@@ -29,6 +29,9 @@ static inline bool leader_transfer_in_progress(
 
 /* At each tick of a leader. */
 void leader_transfer_tick(struct group *group);
+/* Steps down at once, without waiting for the disk or for a follower. A
+ * successor that has the whole log is told to campaign. */
+void leader_transfer_resign(struct group *group);
 void leader_transfer_on_elected(struct group *group);
 /* Ends the transfer, if there is one. */
 void leader_transfer_end(struct group *group);

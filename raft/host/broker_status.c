@@ -59,6 +59,102 @@ static bool follows(const struct group *g, node_id node)
            (g->role.leader < 0 && first != NULL && first->node == node);
 }
 
+bool raft_host_is_led_by(const struct raft_host *host, node_id node)
+{
+    for (uint32_t i = 0; i < host->n_groups; i++)
+        if (host->groups[i]->life == GROUP_OPEN &&
+            host->groups[i]->role.leader == node)
+            return true;
+    return false;
+}
+
+enum demotion group_demotion(const struct group *g, node_id node)
+{
+    const struct broker_status *s = &g->host->brokers;
+
+    for (int i = 0; i < s->n_demoted; i++)
+        if (s->demoted[i].node == node &&
+            (s->demoted[i].how != DEMOTION_CONTROLLER ||
+             partition_id_equal(&g->creation.id, &GROUP_METADATA)))
+            return s->demoted[i].how;
+    return DEMOTION_NONE;
+}
+
+/* A drained broker is about to stop or has a full disk. That is worse than a
+ * degraded one, and better than one that cannot commit. */
+unsigned group_leader_penalty(const struct group *g, node_id node)
+{
+    enum demotion how = group_demotion(g, node);
+
+    if (how >= DEMOTION_ISOLATED)
+        return 2 * DEMOTION_ISOLATED;
+    return how +
+           (raft_host_is_relieved(g->host, node) ? DEMOTION_ISOLATED : 0u);
+}
+
+bool group_should_depose(const struct group *g, node_id node)
+{
+    enum demotion how = group_demotion(g, node);
+    /* To an isolated broker, all others seem to be down. */
+    bool blind = how == DEMOTION_ISOLATED && node == g->host->options.node;
+    int voters = 0, able = 0;
+
+    if (how < DEMOTION_ISOLATED)
+        return false;
+    for (int i = 0; i < g->members.n; i++) {
+        const struct raft_member *m = &g->members.list[i];
+
+        if (m->role != MEMBER_VOTER)
+            continue;
+        voters++;
+        able += group_demotion(g, m->node) < DEMOTION_ISOLATED &&
+                (blind || !raft_host_is_down(g->host, m->node));
+    }
+    return 2 * able > voters;
+}
+
+/* Without a leader, this replica may be waiting for that one to campaign. */
+static bool waits_for_demoted(const struct group *g)
+{
+    return g->members.n > 0 && g->members.list[0].id != g->creation.self &&
+           group_demotion(g, g->members.list[0].node) != DEMOTION_NONE;
+}
+
+static void demotions_changed(struct group *g)
+{
+    if (g->life != GROUP_OPEN)
+        return;
+    if (g->raft.state == RAFT_LEADER) {
+        const struct raft_member *first = group_preferred(g);
+
+        if (first != NULL && first->id != g->creation.self)
+            rest_wake(g);
+        if (group_should_depose(g, g->host->options.node))
+            group_tick(g);
+    } else if (g->role.leader < 0 ? waits_for_demoted(g)
+                                  : group_should_depose(g, g->role.leader)) {
+        rest_wake(g);
+        group_leader_gone(g);
+    }
+}
+
+void raft_host_demote(struct raft_host *host,
+                      const struct demoted_broker *brokers, int n)
+{
+    struct broker_status *s = &host->brokers;
+    size_t size = (size_t)n * sizeof *brokers;
+
+    if (n == s->n_demoted && (n == 0 || memcmp(brokers, s->demoted, size) == 0))
+        return;
+    mem_free(s->demoted);
+    s->demoted = n == 0 ? NULL : mem_alloc(size);
+    s->n_demoted = n;
+    if (n > 0)
+        memcpy(s->demoted, brokers, size);
+    for (uint32_t i = 0; i < host->n_groups && !host->held; i++)
+        demotions_changed(host->groups[i]);
+}
+
 void raft_host_peer_down(struct raft_host *host, node_id node)
 {
     ASSERT(node >= 0 && node != host->options.node);
@@ -83,5 +179,6 @@ void raft_host_peer_down(struct raft_host *host, node_id node)
 void broker_status_free(struct raft_host *host)
 {
     mem_free(host->brokers.down);
+    mem_free(host->brokers.demoted);
     mem_free(host->brokers.drained);
 }

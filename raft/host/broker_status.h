@@ -1,6 +1,6 @@
-/* Which brokers are down, and which are drained and should lead nothing.
- * Changes are passed on to every Raft group, which may then campaign, shrink
- * its ISR or stop quiescing. Safety depends on neither list.
+/* Which brokers are down, and which are drained or demoted and should lead
+ * nothing. Changes are passed on to every Raft group, which may then campaign,
+ * shrink its ISR or stop quiescing. Safety depends on none of the lists.
  *
  * Invariant: a broker is listed as down at most once, and this broker never
  * is. Runs on the shard's thread. */
@@ -9,16 +9,43 @@
 
 #include "raft/group.h"
 
+enum demotion {
+    DEMOTION_NONE,
+    DEMOTION_CONTROLLER, /* it transfers only the metadata group */
+    DEMOTION_DEGRADED,   /* it transfers all its leaderships */
+    /* These cannot commit, so their leaders step down without a transfer. */
+    DEMOTION_ISOLATED, /* peers that seem down to it may be up */
+    DEMOTION_STALLED,
+};
+
+struct demoted_broker {
+    node_id node;
+    enum demotion how;
+};
+
 struct broker_status {
     node_id *down;
     uint32_t n_down, down_size;
     node_id *drained;
     int n_drained;
+    struct demoted_broker *demoted;
+    int n_demoted;
 };
 
 bool raft_host_is_down(const struct raft_host *host, node_id node);
 /* Is this broker to lead nothing? */
 bool raft_host_is_relieved(const struct raft_host *host, node_id node);
+/* Whether this broker leads a Raft group of the host. */
+bool raft_host_is_led_by(const struct raft_host *host, node_id node);
+/* Replaces the list of demoted brokers. */
+void raft_host_demote(struct raft_host *host,
+                      const struct demoted_broker *brokers, int n);
+enum demotion group_demotion(const struct group *g, node_id node);
+/* Of two replicas, the one with the lower penalty should lead. It is 0 unless
+ * the broker is drained or demoted. */
+unsigned group_leader_penalty(const struct group *g, node_id node);
+/* Whether the broker cannot commit, and the other voters are a majority. */
+bool group_should_depose(const struct group *g, node_id node);
 void broker_status_free(struct raft_host *host);
 
 #endif

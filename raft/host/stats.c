@@ -87,6 +87,20 @@ void raft_host_stats(const struct raft_host *host, struct raft_stats *sum)
     add_peers(host->options.transport, sum);
 }
 
+struct wal_sample raft_host_sample_wal(const struct raft_host *host)
+{
+    struct wal_stats log;
+    if (host->life >= HOST_CLOSING) {
+        return (struct wal_sample){0};
+    }
+    wal_stats(host->wal, &log);
+    return (struct wal_sample){
+        .writes = log.flushes,
+        .write_ns = log.flush.sum_ns,
+        .writing = wal_position(host->wal) > wal_durable_position(host->wal) &&
+                   !wal_waits_for_space(host->wal)};
+}
+
 uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
                        struct raft_stats *sum)
 {

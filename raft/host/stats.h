@@ -34,4 +34,10 @@ void raft_host_stats(const struct raft_host *host, struct raft_stats *sum);
 uint32_t raft_host_lag(const struct raft_host *host, uint32_t at,
                        struct raft_stats *sum);
 
+struct wal_sample {
+    uint64_t writes, write_ns; /* completed so far, and their total time */
+    bool writing;              /* waiting for free space does not count */
+};
+struct wal_sample raft_host_sample_wal(const struct raft_host *host);
+
 #endif

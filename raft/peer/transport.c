@@ -251,8 +251,7 @@ static void stats_add(struct transport_peer_stats *stats,
     stats->queued_bytes += peer_conn_queued(conn);
 }
 
-static void peer_stats(const struct peer *peer,
-                       struct transport_peer_stats *out)
+void peer_stats(const struct peer *peer, struct transport_peer_stats *out)
 {
     *out = peer->stats;
     out->up = peer->up;

@@ -312,6 +312,7 @@ static void link_ponged(struct link *link, uint64_t sent_ns)
 static void link_ping(struct link *link)
 {
     link->ping_sent = true;
+    link->pinged_ms = env_now_ms(link->peer->t->env);
     peer_conn_send(link->conn, PEER_PING, env_now_ns(link->peer->t->env), 0,
                    NULL, 0);
 }

@@ -28,6 +28,7 @@ struct link {
     struct env_timer timer; /* backoff; limit of dialling */
     uint32_t backoff_ms;    /* of the next attempt; 0: at once */
     bool ping_sent;         /* and not answered */
+    uint64_t pinged_ms;     /* when */
     uint64_t up_ms;         /* when it was last up */
     uint64_t sent, sent_ms; /* bytes sent, when that last grew */
     uint64_t incarnation;   /* of the newest accepted hello; 0: none */
@@ -94,6 +95,7 @@ struct peer {
     uint64_t logged_ms; /* when `why` was last logged; 0: never */
     struct round_trip round_trip;
     struct transport_peer_stats stats;
+    uint64_t sampled_bytes; /* link_sample.c */
 };
 
 struct seed {
@@ -293,6 +295,7 @@ void tls_complain(struct transport *t, const char *what, const char *who,
                   const char *why);
 
 /* transport.c */
+void peer_stats(const struct peer *peer, struct transport_peer_stats *out);
 /* A Raft frame arrived on this shard. */
 void raft_received(struct transport *t, node_id from, const uint8_t *body,
                    size_t size);

@@ -53,7 +53,7 @@ static void create_back(struct api_metadata_step *step)
         struct wire_str why;
         int16_t error = api_metadata_result(step, i, &why);
         if (error != KAFKA_NONE && error != KAFKA_TOPIC_ALREADY_EXISTS &&
-            error != KAFKA_REQUEST_TIMED_OUT) {
+            error != KAFKA_REQUEST_TIMED_OUT && error != KAFKA_NOT_CONTROLLER) {
             respond_not_created(call, i, error, why);
             return;
         }

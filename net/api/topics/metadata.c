@@ -5,6 +5,7 @@
  * (net/api/walk.h): each is told as it is when its turn comes. */
 #include "base/hash.h"
 #include "metadata/controller/dedicated_controllers.h"
+#include "metadata/limits.h"
 #include "net/api/api.h"
 #include "net/api/walk.h"
 #include "schema/metadata.h"
@@ -47,18 +48,51 @@ struct topics_call {
     /* the topic being answered */
     const struct image_topic *topic;
     struct metadata_response_topic *to;
-    int32_t n_partitions;          /* it may get more meanwhile */
-    uint64_t election_deadline_ms; /* 0: it has not waited for one */
+    int32_t n_partitions;           /* it may get more meanwhile */
+    uint64_t election_deadline_ms;  /* 0: it has not waited for one */
+    node_id leaders[LIMIT_BROKERS]; /* named in the response */
+    int n_leaders;
 };
 
-/* When one answer takes a broker away and names the new leaders of its
- * partitions, librdkafka forgets these until it asks again, a second later. */
+static bool names_leader(const struct topics_call *call, node_id node)
+{
+    for (int i = 0; i < call->n_leaders; i++) {
+        if (call->leaders[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void note_leader(struct topics_call *call, node_id node)
+{
+    if (node >= 0 && call->n_leaders < LIMIT_BROKERS &&
+        !names_leader(call, node)) {
+        call->leaders[call->n_leaders++] = node;
+    }
+}
+
 static bool is_listed(const struct request *rq, node_id node)
 {
     const struct topics_call *call = rq->handler_data;
     const struct broker_shard *s = rq->shard;
-    return rq->client->view == VIEW_GATEWAY || shard_broker_is_up(s, node) ||
-           (!call->all && call->n_asked > 0 && node == s->failover.node &&
+    if (rq->client->view == VIEW_GATEWAY || names_leader(call, node)) {
+        return true;
+    }
+    if (call->all || call->n_asked == 0) {
+        return shard_broker_is_up(s, node);
+    }
+    /* Producers and consumers must not get their next metadata from it. It
+     * stays the controller only if no other broker is in service. */
+    if (shard_broker_is_out_of_service(s, node) &&
+        api_shown_controller(rq) != node) {
+        return false;
+    }
+    /* When one response removes a broker and names the new leaders of its
+     * partitions, librdkafka forgets these until it asks again, a second later.
+     */
+    return shard_broker_is_up(s, node) ||
+           (node == s->failover.node &&
             env_now_ms(s->env) < s->failover.until_ms);
 }
 
@@ -105,6 +139,7 @@ static void answer_partition(struct request *rq,
     api_partition_state(rq, topic, index, &state);
     out->partition_index = index;
     out->leader_id = state.leader;
+    note_leader(rq->handler_data, state.leader);
     out->leader_epoch = state.leader_epoch;
     out->error_code = (int16_t)state.error;
     out->replica_nodes = state.replicas;
@@ -128,7 +163,7 @@ static void respond(struct api_walk *walk)
     answer_brokers(rq, out);
     uuid_format(image_cluster_id(rq->shard->image), id);
     out->cluster_id = api_copy(rq, id);
-    out->controller_id = api_shown_id(rq, api_controller_id(rq->shard));
+    out->controller_id = api_shown_controller(rq);
     if (call->in.include_cluster_authorized_operations) {
         out->cluster_authorized_operations = access_cluster_operations(rq);
     }
@@ -146,6 +181,7 @@ static enum kafka_error unknown_error(const struct asked *asked)
                                           : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
     return m->error == KAFKA_NONE || m->error == KAFKA_REQUEST_TIMED_OUT ||
+                   m->error == KAFKA_NOT_CONTROLLER ||
                    m->error == KAFKA_TOPIC_ALREADY_EXISTS
                ? KAFKA_LEADER_NOT_AVAILABLE
                : m->error;

@@ -9,6 +9,7 @@
 
 #include "base/buffer.h"
 #include "base/mem.h"
+#include "broker/peers/fitness_monitor.h"
 #include "broker/broker_impl.h"
 #include "broker/disk/relocations.h"
 #include "metadata/placement/balance.h"
@@ -477,6 +478,15 @@ static bool relieves_the_broker(const struct config_key *key)
     return relieved && !raft_host_is_relieved(h, 1);
 }
 
+static bool turns_demotion_off(const struct config_key *key)
+{
+    const struct broker_shard *s = broker_shard(unit.broker, 0);
+    set(key, "false");
+    bool off = !fitness_may_demote(s);
+    set(key, NULL);
+    return off && fitness_may_demote(s);
+}
+
 /* Not a later drain, though. */
 static bool ends_the_drain(const struct config_key *key)
 {
@@ -630,6 +640,7 @@ static const struct {
     {"max.connections", limits_connections},
     {"max.connections.per.ip", limits_connections},
     {"max.connections.per.ip.overrides", limits_an_address},
+    {"leader.demotion.enable", turns_demotion_off},
     {"metadata.voter", names_a_voter},
     {"moves.bytes.per.second", limits_newcomers},
     {"moves.paused", holds_newcomers},

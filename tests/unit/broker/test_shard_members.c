@@ -124,7 +124,9 @@ static void begin(void)
         snprintf(properties[i], sizeof properties[i],
                  "node.id=%d\nlisteners=PLAINTEXT://b%d:9092\n"
                  "peer.listener=b%d:9093\nlog.dirs=/data\n"
-                 "seeds=b0:9093,b1:9093,b2:9093,b3:9093,b4:9093\n",
+                 "seeds=b0:9093,b1:9093,b2:9093,b3:9093,b4:9093\n"
+                 /* the controller must stay behind the links that tests cut */
+                 "leader.demotion.enable=false\n",
                  i + 1, i, i);
         units[i] = (struct unit_broker){.properties = properties[i]};
         unit_broker_start(sim, name, &units[i]);

@@ -1,0 +1,339 @@
+#include "broker/peers/fitness_judge.h"
+
+#include "base/assert.h"
+
+/* A measurement counts only above its floor, and only if it is this many times
+ * the median of the other brokers. */
+#define OUTLIER_FACTOR 4
+#define STALLED_MS 2000
+#define SLOW_MS 50
+#define LOSSY_SECONDS 7
+/* One broker alone may see failures because of its own network. */
+#define UNSTABLE_WITNESSES 2
+
+/* When all links of a broker fail, one is first, and its other end may be
+ * blamed until the next reports arrive. */
+#define LINK_DOWN_DELAY_MS 500
+#define HOLD_FIRST_MS 10000
+#define HOLD_MAX_MS 320000
+/* The back-off is reset after a broker has been fit for this long. */
+#define HOLD_RESET_MS 600000
+
+const char *fitness_cause_name(enum fitness_cause cause)
+{
+    static const char *const names[FITNESS_CAUSES] = {
+        [FITNESS_OK] = "ok",
+        [FITNESS_UNSTABLE] = "unstable",
+        [FITNESS_DISK_SLOW] = "disk-slow",
+        [FITNESS_PACKET_LOSS] = "packet-loss",
+        [FITNESS_LINK_DOWN] = "link-down",
+        [FITNESS_ISOLATED] = "isolated",
+        [FITNESS_DISK_STALLED] = "disk-stalled",
+    };
+    ASSERT(cause < FITNESS_CAUSES);
+    return names[cause];
+}
+
+/* Sets of brokers have one bit for each index. */
+_Static_assert(LIMIT_BROKERS <= 64, "a set of brokers is a uint64_t");
+
+static uint64_t bit(int i)
+{
+    return UINT64_C(1) << i;
+}
+
+static int count(uint64_t set)
+{
+    return __builtin_popcountll(set);
+}
+
+/* What broker `by` says about broker `about`; all zero if nothing. */
+static const struct fitness_entry *entry(const struct fitness_cluster *c,
+                                         int by, int about)
+{
+    static const struct fitness_entry nothing;
+    const struct fitness_report *r = c->brokers[by].report;
+    for (int i = 0; r != NULL && i < r->n; i++) {
+        /* Brokers with the same metadata use the same order. */
+        const struct fitness_entry *e = &r->entries[(about + i) % r->n];
+        if (e->node == c->brokers[about].node) {
+            return e;
+        }
+    }
+    return &nothing;
+}
+
+/* A present fault is more severe than any that has ended. */
+static int severity(enum fitness_cause cause, bool recovering)
+{
+    return (int)cause +
+           (cause != FITNESS_OK && !recovering ? FITNESS_CAUSES : 0);
+}
+
+static struct fitness merged_finding(const struct fitness_cluster *c, int x)
+{
+    struct fitness worst = {0};
+    for (int i = 0; i < c->n; i++) {
+        const struct fitness_entry *e = entry(c, i, x);
+        if (severity(e->cause, e->recovering) >
+            severity(worst.cause, worst.recovering)) {
+            worst.cause = e->cause;
+            worst.recovering = e->recovering;
+        }
+    }
+    return worst;
+}
+
+/* ---- comparisons with the other brokers ---------------------------------- */
+struct comparison {
+    int n, n_far_better;
+};
+
+static void compare(struct comparison *c, uint32_t own, uint32_t other)
+{
+    c->n++;
+    c->n_far_better += other <= own / OUTLIER_FACTOR;
+}
+
+static bool is_outlier(struct comparison c)
+{
+    return 2 * c.n_far_better > c.n;
+}
+
+static enum fitness_cause disk_fault(const struct fitness_cluster *c, int x)
+{
+    const struct fitness_report *own = c->brokers[x].report;
+    struct comparison stall = {0}, latency = {0};
+    if (own == NULL) {
+        return FITNESS_OK;
+    }
+    for (int i = 0; i < c->n; i++) {
+        const struct fitness_report *other = c->brokers[i].report;
+        if (i == x || other == NULL) {
+            continue;
+        }
+        compare(&stall, own->disk.pending_ms, other->disk.peak_ms);
+        if (other->disk.typical_ms != 0) {
+            compare(&latency, own->disk.best_ms, other->disk.typical_ms);
+        }
+    }
+    if (own->disk.pending_ms >= STALLED_MS && is_outlier(stall)) {
+        return FITNESS_DISK_STALLED;
+    }
+    return own->disk.best_ms >= SLOW_MS && is_outlier(latency)
+               ? FITNESS_DISK_SLOW
+               : FITNESS_OK;
+}
+
+static uint32_t loss(const struct fitness_cluster *c, int a, int b)
+{
+    uint32_t there = entry(c, a, b)->lossy_seconds;
+    uint32_t back = entry(c, b, a)->lossy_seconds;
+    return there > back ? there : back;
+}
+
+/* A broken link counts too, but not alone. */
+static bool most_links_lose(const struct fitness_cluster *c, int x,
+                            uint32_t seconds)
+{
+    int lossy = 0, broken = 0;
+    for (int i = 0; i < c->n; i++) {
+        if (entry(c, x, i)->link >= QUALITY_SILENT ||
+            entry(c, i, x)->link >= QUALITY_SILENT) {
+            broken++;
+        } else {
+            lossy += loss(c, x, i) >= seconds;
+        }
+    }
+    return lossy > 0 && 2 * (lossy + broken) > c->n - 1;
+}
+
+static bool loses_packets(const struct fitness_cluster *c, int x)
+{
+    struct comparison links = {0};
+    if (!most_links_lose(c, x, LOSSY_SECONDS)) {
+        return false;
+    }
+    for (int a = 0; a < c->n; a++) {
+        for (int b = 0; b < c->n; b++) {
+            if (a != x && b != x && entry(c, a, b)->link == QUALITY_WORKS) {
+                compare(&links, FITNESS_LOSS_SECONDS, loss(c, a, b));
+            }
+        }
+    }
+    return is_outlier(links);
+}
+
+static bool is_unstable(const struct fitness_cluster *c, int x)
+{
+    int witnesses = 0;
+    for (int i = 0; i < c->n; i++) {
+        witnesses += entry(c, i, x)->unstable;
+    }
+    return witnesses >= UNSTABLE_WITNESSES;
+}
+
+/* ---- broken links -------------------------------------------------------- */
+/* For each broker, the running brokers to which its link is broken in either
+ * direction. A broker runs if some link to it has been up for a while. */
+static void find_broken(const struct fitness_cluster *c, uint64_t *broken)
+{
+    uint64_t running = 0;
+    for (int a = 0; a < c->n; a++) {
+        for (int b = 0; b < c->n; b++) {
+            enum link_quality link = entry(c, a, b)->link;
+            if ((link == QUALITY_WORKS || link == QUALITY_STUCK) &&
+                entry(c, b, a)->link < QUALITY_SILENT) {
+                running |= bit(a) | bit(b);
+            }
+            if (link >= QUALITY_STUCK && a != b) {
+                broken[a] |= bit(b);
+                broken[b] |= bit(a);
+            }
+        }
+    }
+    for (int a = 0; a < c->n; a++) {
+        broken[a] &= (running & bit(a)) != 0 ? running : 0;
+    }
+}
+
+/* This broker cannot tell whether silent peers are running, so it assumes that
+ * they are. */
+static bool is_isolated(const struct fitness_cluster *c, int x, uint64_t broken)
+{
+    for (int i = 0; i < c->n && x == c->self; i++) {
+        broken |= entry(c, x, i)->link == QUALITY_SILENT ? bit(i) : 0;
+    }
+    return 2 * count(broken) > c->n;
+}
+
+/* Both ends of a link must reach the same result. */
+static uint64_t blame(const struct fitness_cluster *c, int x, int n_broken)
+{
+    bool faulty = most_links_lose(c, x, FITNESS_SOME_LOSS), blamed = false;
+    for (int i = 0; i < c->n; i++) {
+        const struct fitness_entry *e = entry(c, i, x);
+        blamed = blamed || e->cause == FITNESS_LINK_DOWN;
+        faulty = faulty || e->unstable ||
+                 (e->cause != FITNESS_OK && e->cause != FITNESS_LINK_DOWN);
+    }
+    return (uint64_t)(4 * n_broken + (faulty ? 2 : blamed)) << 32 |
+           (uint32_t)c->brokers[x].node;
+}
+
+/* Leaders must reach each other, for example to write transaction markers. So
+ * one end of each broken link is unfit: the one with more broken links, or with
+ * another fault, or that is already blamed, or with the higher id. */
+static void blame_links(const struct fitness_cluster *c, const uint64_t *broken,
+                        enum fitness_cause *out)
+{
+    uint64_t left = 0;
+    for (int i = 0; i < c->n; i++) {
+        left |= out[i] < FITNESS_LINK_DOWN ? bit(i) : 0;
+    }
+    while (left != 0) {
+        int worst = -1;
+        uint64_t most = 0;
+        for (int i = 0; i < c->n; i++) {
+            int n = (left & bit(i)) != 0 ? count(broken[i] & left) : 0;
+            uint64_t share = n > 0 ? blame(c, i, n) : 0;
+            if (share > most) {
+                most = share;
+                worst = i;
+            }
+        }
+        if (worst < 0) {
+            return;
+        }
+        out[worst] = most_links_lose(c, worst, FITNESS_SOME_LOSS)
+                         ? FITNESS_PACKET_LOSS
+                         : FITNESS_LINK_DOWN;
+        left &= ~bit(worst);
+    }
+}
+
+/* ---- the three steps ----------------------------------------------------- */
+void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out)
+{
+    uint64_t broken[LIMIT_BROKERS] = {0};
+    ASSERT(c->self >= 0 && c->self < c->n && c->n <= LIMIT_BROKERS);
+    find_broken(c, broken);
+    for (int x = 0; x < c->n; x++) {
+        out[x] = disk_fault(c, x);
+        if (out[x] == FITNESS_DISK_STALLED) {
+            continue;
+        }
+        if (is_isolated(c, x, broken[x])) {
+            out[x] = FITNESS_ISOLATED;
+        } else if (loses_packets(c, x)) {
+            out[x] = FITNESS_PACKET_LOSS;
+        } else if (out[x] == FITNESS_OK && is_unstable(c, x)) {
+            out[x] = FITNESS_UNSTABLE;
+        }
+    }
+    blame_links(c, broken, out);
+}
+
+void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
+                          uint64_t now_ms)
+{
+    if (found != FITNESS_LINK_DOWN) {
+        b->links_worked_ms = now_ms;
+    } else if (b->cause == FITNESS_OK &&
+               now_ms - b->links_worked_ms < LINK_DOWN_DELAY_MS) {
+        found = FITNESS_OK;
+    }
+    b->recovering = found == FITNESS_OK && now_ms < b->until_ms;
+    if (found == FITNESS_OK) {
+        b->cause = b->recovering ? b->cause : FITNESS_OK;
+        return;
+    }
+    if (b->hold_ms == 0 || now_ms >= b->until_ms + HOLD_RESET_MS) {
+        b->hold_ms = HOLD_FIRST_MS;
+    } else if (b->cause == FITNESS_OK && b->hold_ms < HOLD_MAX_MS) {
+        b->hold_ms *= 2;
+    }
+    b->cause = found;
+    b->until_ms = now_ms + b->hold_ms;
+}
+
+static int n_worse(const struct fitness_cluster *c, const struct fitness *all,
+                   int x)
+{
+    int own = severity(all[x].cause, all[x].recovering), n = 0;
+    for (int i = 0; i < c->n; i++) {
+        int other = severity(all[i].cause, all[i].recovering);
+        n += other > own ||
+             (other == own && c->brokers[i].node > c->brokers[x].node);
+    }
+    return n;
+}
+
+void fitness_decide(const struct fitness_cluster *c, bool may_demote,
+                    struct fitness *out)
+{
+    uint64_t broken[LIMIT_BROKERS] = {0};
+    uint64_t in_service = 0;
+    int minority = may_demote ? (c->n - 1) / 2 : 0, n_demoted = 0;
+    find_broken(c, broken);
+    for (int x = 0; x < c->n; x++) {
+        out[x] = merged_finding(c, x);
+    }
+    for (int x = 0; x < c->n; x++) {
+        struct fitness *f = &out[x];
+        f->demoted = f->cause != FITNESS_OK && n_worse(c, out, x) < minority;
+        f->out_of_service =
+            f->demoted && !f->recovering &&
+            (f->cause >= FITNESS_ISOLATED || f->cause == FITNESS_PACKET_LOSS);
+        n_demoted += f->demoted;
+        /* The controller does not follow a lossy broker's changing links. */
+        if (!f->out_of_service &&
+            (broken[x] == 0 || !most_links_lose(c, x, FITNESS_SOME_LOSS))) {
+            in_service |= bit(x);
+        }
+    }
+    ASSERT(n_demoted <= minority);
+    for (int x = 0; x < c->n; x++) {
+        out[x].partly_connected = may_demote && (broken[x] & in_service) != 0;
+    }
+}

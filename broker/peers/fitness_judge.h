@@ -1,0 +1,39 @@
+/* Decides which brokers are unfit to lead. Pure. There are three steps:
+ *
+ * 1. fitness_find compares each broker's measurements with its peers'.
+ * 2. fitness_backoff_step keeps a finding for a while after the fault has
+ *    ended. The result goes into this broker's report.
+ * 3. fitness_decide merges the findings in all reports, so that brokers with
+ *    different measurements still agree, and demotes at most a minority.
+ *
+ * A report never repeats another broker's finding, so findings cannot keep each
+ * other alive. */
+#ifndef BROKER_PEERS_FITNESS_JUDGE_H
+#define BROKER_PEERS_FITNESS_JUDGE_H
+
+#include "broker/peers/fitness_report.h"
+
+/* All registered brokers. Results are indexed like `brokers`. */
+struct fitness_cluster {
+    int n, self;
+    struct fitness_broker {
+        node_id node;
+        const struct fitness_report *report; /* NULL: none that is recent */
+    } brokers[LIMIT_BROKERS];
+};
+
+void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out);
+void fitness_decide(const struct fitness_cluster *c, bool may_demote,
+                    struct fitness *out);
+
+/* Starts zeroed. */
+struct fitness_backoff {
+    enum fitness_cause cause;
+    bool recovering;
+    uint32_t hold_ms;
+    uint64_t until_ms, links_worked_ms;
+};
+void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
+                          uint64_t now_ms);
+
+#endif

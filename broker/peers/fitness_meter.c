@@ -1,0 +1,189 @@
+#include "broker/peers/fitness_meter.h"
+
+#include <string.h>
+
+#define SECOND_MS 1000
+/* The latency of a disk is forgotten after this long without a write. */
+#define DISK_IDLE_SECONDS 30
+
+/* All brokers notice a crash within this time of each other, and reconnect to
+ * a broker that is back within the next. Until then it looks like a broken
+ * link. */
+#define DOWN_CERTAIN_MS 1000
+#define UP_CERTAIN_MS 3000
+/* TCP has resent a packet three times by then. */
+#define STUCK_LAG_MS 1500
+/* A stuck connection is replaced, and the new one takes time to get stuck. */
+#define STUCK_KEEP_MS 3000
+/* TCP resends after 200 ms at the earliest; sampling hides up to a tick. */
+#define LATE_LAG_MS 90
+/* Heavy loss does not allow this many bytes a second. On such a link, delays
+ * come from queues. */
+#define BUSY_BYTES ((uint64_t)512 << 10)
+/* A failure after a shorter uptime than this is a repeated one. */
+#define STABLE_MS 60000
+
+static uint64_t count_down(uint64_t ms)
+{
+    return ms > FITNESS_TICK_MS ? ms - FITNESS_TICK_MS : 0;
+}
+
+/* ---- the disk ------------------------------------------------------------ */
+/* The k-th smallest mean, from 0. */
+static uint32_t ranked_mean(const struct disk_meter *m, uint32_t k)
+{
+    uint32_t result = 0;
+    for (uint32_t i = 0; i < m->n_means; i++) {
+        uint32_t smaller = 0;
+        for (uint32_t j = 0; j < m->n_means; j++) {
+            smaller += m->means_ms[j] < m->means_ms[i];
+        }
+        if (smaller <= k && m->means_ms[i] > result) {
+            result = m->means_ms[i];
+        }
+    }
+    return result;
+}
+
+static void disk_end_second(struct disk_meter *m, const struct wal_sample *now)
+{
+    /* A closed WAL reports zeros. */
+    uint64_t writes =
+        now->writes == 0 ? 0 : now->writes - m->second_start.writes;
+    uint64_t ns = now->write_ns - m->second_start.write_ns;
+    m->second_start = *now;
+    if (writes > 0) {
+        memmove(m->means_ms + 1, m->means_ms,
+                sizeof m->means_ms - sizeof *m->means_ms);
+        m->means_ms[0] = (uint32_t)(ns / writes / 1000000) + 1;
+        m->n_means += m->n_means < DISK_METER_SECONDS;
+        m->idle_seconds = 0;
+    } else if (++m->idle_seconds >= DISK_IDLE_SECONDS) {
+        m->n_means = 0;
+    }
+    bool known = m->n_means == DISK_METER_SECONDS;
+    m->timing.best_ms = known ? ranked_mean(m, 0) : 0;
+    m->timing.typical_ms = known ? ranked_mean(m, DISK_METER_SECONDS / 2) : 0;
+}
+
+void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample)
+{
+    struct disk_timing *t = &m->timing;
+    bool same_write = sample->writing && m->previous.writing &&
+                      sample->writes == m->previous.writes;
+    m->previous = *sample;
+    t->pending_ms = same_write ? t->pending_ms + FITNESS_TICK_MS : 0;
+    t->peak_ms = (uint32_t)count_down(t->peak_ms);
+    t->peak_ms = t->pending_ms > t->peak_ms ? t->pending_ms : t->peak_ms;
+    if (++m->ticks % (SECOND_MS / FITNESS_TICK_MS) == 0) {
+        disk_end_second(m, sample);
+    }
+}
+
+/* ---- a link -------------------------------------------------------------- */
+void link_meter_add(struct link_meter *m, const struct link_sample *sample)
+{
+    m->refused = sample->refused;
+    m->bytes += sample->bytes;
+    if (sample->main_lag_ms > m->main.now_ms) {
+        m->main.now_ms = sample->main_lag_ms;
+    }
+    if (sample->bulk_lag_ms > m->bulk.now_ms) {
+        m->bulk.now_ms = sample->bulk_lag_ms;
+    }
+}
+
+/* A connection was held up briefly, and has continued. */
+static bool was_resent(struct lane_lag lag)
+{
+    return lag.previous_ms >= LATE_LAG_MS && lag.previous_ms < STUCK_LAG_MS &&
+           lag.now_ms < lag.previous_ms;
+}
+
+/* After a repeated failure, the peer must outlast its previous uptime. It leads
+ * nothing meanwhile, so then every failure counts. */
+static void link_end_failure(struct link_meter *m)
+{
+    bool repeated = m->has_failed && m->uptime_ms < STABLE_MS;
+    if (!m->blind && (m->led || m->unstable_ms > 0)) {
+        m->unstable_ms = repeated ? m->uptime_ms + UP_CERTAIN_MS : 0;
+        m->has_failed = true;
+        m->uptime_ms = 0;
+    }
+    m->led = m->blind = false;
+}
+
+void link_meter_set_up(struct link_meter *m, bool up)
+{
+    if (up == m->up) {
+        return;
+    }
+    if (up) {
+        link_end_failure(m);
+    }
+    m->up = up;
+    m->state_ms = 0;
+    m->stuck_ms = 0;
+}
+
+void link_meter_resume(struct link_meter *m)
+{
+    if (m->up) {
+        m->state_ms = 0;
+    }
+}
+
+void link_meter_lost_leader(struct link_meter *m)
+{
+    m->led = true;
+}
+
+static void link_tick_up(struct link_meter *m)
+{
+    /* Two ticks, because a peer that resumes does not write to all its
+     * connections at once. */
+    bool stuck = m->main.now_ms >= STUCK_LAG_MS && m->main.previous_ms > 0;
+    m->late = m->late || was_resent(m->main) || was_resent(m->bulk);
+    m->stuck_ms = stuck ? STUCK_KEEP_MS : (uint32_t)count_down(m->stuck_ms);
+    m->unstable_ms = count_down(m->unstable_ms);
+    m->uptime_ms += FITNESS_TICK_MS;
+    if (m->state_ms % SECOND_MS == 0) {
+        m->lossy = m->lossy << 1 | (m->late && m->bytes < BUSY_BYTES);
+        m->lossy &= (1u << FITNESS_LOSS_SECONDS) - 1;
+        m->late = m->led = false;
+        m->bytes = 0;
+    }
+}
+
+static enum link_quality link_quality(const struct link_meter *m)
+{
+    if (m->stuck_ms > 0) {
+        return QUALITY_STUCK;
+    }
+    if (m->state_ms < (m->up ? UP_CERTAIN_MS : DOWN_CERTAIN_MS)) {
+        return QUALITY_UNKNOWN;
+    }
+    if (m->up) {
+        return QUALITY_WORKS;
+    }
+    return m->refused ? QUALITY_REFUSED : QUALITY_SILENT;
+}
+
+void link_meter_tick(struct link_meter *m, bool reaches_majority,
+                     struct fitness_entry *out)
+{
+    m->state_ms += FITNESS_TICK_MS;
+    if (m->up) {
+        link_tick_up(m);
+    } else {
+        m->blind = m->blind || !reaches_majority;
+        if (m->state_ms >= (uint64_t)FITNESS_LOSS_SECONDS * SECOND_MS) {
+            m->lossy = 0;
+        }
+    }
+    m->main = (struct lane_lag){.previous_ms = m->main.now_ms};
+    m->bulk = (struct lane_lag){.previous_ms = m->bulk.now_ms};
+    out->link = link_quality(m);
+    out->lossy_seconds = (uint8_t)__builtin_popcount(m->lossy);
+    out->unstable = m->up && m->unstable_ms > 0;
+}

@@ -1,0 +1,408 @@
+#include "broker/peers/fitness_monitor.h"
+
+#include <strings.h>
+
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "broker/broker_impl.h"
+#include "broker/peers/fitness_judge.h"
+#include "broker/peers/peer_status.h"
+#include "metadata/image/config_effective.h"
+#include "raft/host/broker_status.h"
+
+/* How long a report counts. Old measurements would contradict new ones, while
+ * findings must also reach a broker whose links lose packets. */
+#define MEASUREMENTS_MS 800
+#define FINDINGS_MS 3000
+/* A longer gap between two ticks means that this process was not running. */
+#define PAUSE_MS 500
+/* More than a jumbo frame holds. */
+#define PROBE_BYTES 9000
+
+/* A registered broker, or this one. */
+struct member {
+    node_id node;
+    struct link_meter link;
+    struct fitness_report report;
+    uint64_t report_ms; /* 0: none */
+    struct fitness_backoff backoff;
+    struct fitness verdict;
+    unsigned logged; /* a bit for each cause since it was last fit */
+};
+
+struct fitness_monitor {
+    struct broker *broker;
+    struct disk_meter disks[BROKER_SHARDS_MAX];
+    struct member *members[LIMIT_BROKERS]; /* in the metadata's order */
+    int n;
+    int self; /* -1: not registered, or the feature level is too low */
+    bool had_controller;
+    uint64_t ticked_ms;
+};
+
+static struct member *find(const struct fitness_monitor *m, node_id node)
+{
+    for (int i = 0; m != NULL && i < m->n; i++) {
+        if (m->members[i]->node == node) {
+            return m->members[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- between the shards -------------------------------------------------- */
+struct sample_post {
+    struct env_post post;
+    struct broker_shard *shard;
+    struct wal_sample wal;
+    int n_links;
+    struct link_sample links[LIMIT_BROKERS];
+};
+
+static void sample_arrived(struct env_post *post)
+{
+    struct sample_post *sample = post->arg;
+    struct fitness_monitor *m = sample->shard->broker->fitness;
+    if (m != NULL) {
+        disk_meter_tick(&m->disks[sample->shard->index], &sample->wal);
+    }
+    for (int i = 0; i < sample->n_links; i++) {
+        struct member *peer = find(m, sample->links[i].node);
+        if (peer != NULL) {
+            link_meter_add(&peer->link, &sample->links[i]);
+        }
+    }
+    mem_free(sample);
+}
+
+static bool is_isolated(const struct broker_shard *s, node_id node)
+{
+    struct fitness f = peer_status_fitness(s->peer_status, node);
+    return f.out_of_service && f.cause == FITNESS_ISOLATED;
+}
+
+void fitness_sample(struct broker_shard *s)
+{
+    struct sample_post *sample = mem_alloc(sizeof *sample);
+    sample->post = (struct env_post){.cb = sample_arrived, .arg = sample};
+    sample->shard = s;
+    sample->wal = raft_host_sample_wal(s->host);
+    sample->n_links =
+        transport_sample_links(s->transport, sample->links, LIMIT_BROKERS);
+    bool isolated = is_isolated(s, broker_node(s->broker));
+    for (int i = 0; i < sample->n_links; i++) {
+        if (isolated || is_isolated(s, sample->links[i].node)) {
+            transport_redial_stuck(s->transport, sample->links[i].node);
+        }
+    }
+    if (s->index == 0) {
+        sample_arrived(&sample->post);
+    } else {
+        env_post(s->broker->env, &sample->post);
+    }
+}
+
+struct loss_post {
+    struct env_post post;
+    struct broker *broker;
+    node_id node;
+};
+
+static void loss_arrived(struct env_post *post)
+{
+    struct loss_post *loss = post->arg;
+    struct member *peer = find(loss->broker->fitness, loss->node);
+    if (peer != NULL) {
+        link_meter_lost_leader(&peer->link);
+    }
+    mem_free(loss);
+}
+
+void fitness_lost_leader(struct broker_shard *s, node_id node)
+{
+    struct loss_post *loss = mem_alloc(sizeof *loss);
+    *loss = (struct loss_post){.post = {.cb = loss_arrived, .arg = loss},
+                               .broker = s->broker,
+                               .node = node};
+    env_post(s->broker->env, &loss->post);
+}
+
+static enum demotion demotion_of(struct fitness f)
+{
+    if (!f.demoted) {
+        return f.partly_connected ? DEMOTION_CONTROLLER : DEMOTION_NONE;
+    }
+    if (f.recovering || f.cause < FITNESS_ISOLATED) {
+        return DEMOTION_DEGRADED;
+    }
+    return f.cause == FITNESS_ISOLATED || f.partly_connected ? DEMOTION_ISOLATED
+                                                             : DEMOTION_STALLED;
+}
+
+void fitness_apply(struct broker_shard *s)
+{
+    const struct image_broker *const *brokers = NULL;
+    struct demoted_broker demoted[LIMIT_BROKERS];
+    int n = image_brokers(s->image, &brokers), n_demoted = 0;
+    for (int i = 0; i < n && i < LIMIT_BROKERS; i++) {
+        node_id node = brokers[i]->node;
+        enum demotion how =
+            demotion_of(peer_status_fitness(s->peer_status, node));
+        if (how != DEMOTION_NONE) {
+            demoted[n_demoted++] = (struct demoted_broker){node, how};
+        }
+    }
+    raft_host_demote(s->host, demoted, n_demoted);
+}
+
+/* ---- the tick ------------------------------------------------------------ */
+static void update_members(struct fitness_monitor *m)
+{
+    const struct image *image = m->broker->shards[0]->image;
+    const struct image_broker *const *brokers = NULL;
+    struct member *members[LIMIT_BROKERS];
+    int n = image_level(image) < LEVEL_RECOVERY
+                ? 0
+                : image_brokers(image, &brokers);
+    n = n < LIMIT_BROKERS ? n : LIMIT_BROKERS;
+    m->self = -1;
+    for (int i = 0; i < n; i++) {
+        int at = 0;
+        while (at < m->n && m->members[at]->node != brokers[i]->node) {
+            at++;
+        }
+        if (at < m->n) {
+            members[i] = m->members[at];
+            m->members[at] = m->members[--m->n];
+        } else {
+            members[i] = mem_zalloc(sizeof *members[i]);
+            members[i]->node = brokers[i]->node;
+        }
+        m->self = brokers[i]->node == broker_node(m->broker) ? i : m->self;
+    }
+    while (m->n > 0) {
+        mem_free(m->members[--m->n]);
+    }
+    for (; m->n < n; m->n++) {
+        m->members[m->n] = members[m->n];
+    }
+}
+
+static void raise_to(uint32_t *value, uint32_t other)
+{
+    *value = other > *value ? other : *value;
+}
+
+static void measure(struct fitness_monitor *m, struct fitness_report *own)
+{
+    const struct transport *transport = m->broker->shards[0]->transport;
+    int reached = 0;
+    uint64_t now = env_now_ms(m->broker->env);
+    bool paused = now - m->ticked_ms > PAUSE_MS;
+    m->ticked_ms = now;
+    own->disk = (struct disk_timing){0};
+    for (unsigned i = 0; i < m->broker->options.n_shards; i++) {
+        const struct disk_timing *shard = &m->disks[i].timing;
+        raise_to(&own->disk.pending_ms, shard->pending_ms);
+        raise_to(&own->disk.peak_ms, shard->peak_ms);
+        raise_to(&own->disk.best_ms, shard->best_ms);
+        raise_to(&own->disk.typical_ms, shard->typical_ms);
+    }
+    for (int i = 0; i < m->n; i++) {
+        bool up = transport_peer_is_up(transport, m->members[i]->node);
+        link_meter_set_up(&m->members[i]->link, up);
+        if (paused) {
+            link_meter_resume(&m->members[i]->link);
+        }
+        reached += up;
+    }
+    own->n = m->n;
+    for (int i = 0; i < m->n; i++) {
+        struct member *peer = m->members[i];
+        own->entries[i] = (struct fitness_entry){.node = peer->node,
+                                                 .cause = peer->backoff.cause};
+        if (i != m->self) {
+            link_meter_tick(&peer->link, 2 * reached > m->n, &own->entries[i]);
+        }
+    }
+}
+
+static void gather(const struct fitness_monitor *m, uint64_t max_age_ms,
+                   struct fitness_cluster *out)
+{
+    uint64_t now = env_now_ms(m->broker->env);
+    out->n = m->n;
+    out->self = m->self;
+    for (int i = 0; i < m->n; i++) {
+        const struct member *b = m->members[i];
+        bool recent = i == m->self ||
+                      (b->report_ms != 0 && now - b->report_ms <= max_age_ms);
+        out->brokers[i] =
+            (struct fitness_broker){b->node, recent ? &b->report : NULL};
+    }
+}
+
+static void add_findings(struct fitness_monitor *m, struct fitness_report *own)
+{
+    struct fitness_cluster cluster;
+    enum fitness_cause found[LIMIT_BROKERS];
+    gather(m, MEASUREMENTS_MS, &cluster);
+    fitness_find(&cluster, found);
+    /* An isolated broker starts no back-off: the others may have been down. */
+    bool isolated = found[m->self] == FITNESS_ISOLATED;
+    for (int i = 0; i < m->n; i++) {
+        struct fitness_backoff *backoff = &m->members[i]->backoff;
+        struct fitness_entry *e = &own->entries[i];
+        fitness_backoff_step(backoff, isolated ? FITNESS_OK : found[i],
+                             env_now_ms(m->broker->env));
+        bool cut_off = isolated && found[i] == FITNESS_ISOLATED;
+        e->cause = cut_off ? FITNESS_ISOLATED : backoff->cause;
+        e->recovering = !cut_off && backoff->recovering;
+    }
+}
+
+/* This broker's session has expired while a majority may be running, so its
+ * metadata may be out of date. No report has to show why. */
+static bool is_fenced(struct fitness_monitor *m)
+{
+    const struct fitness_report *own = &m->members[m->self]->report;
+    int n_running = 0;
+    if (m->broker->metadata != NULL && metadata_is_heard(m->broker->metadata)) {
+        m->had_controller = true;
+        return false;
+    }
+    for (int i = 0; i < m->n; i++) {
+        enum link_quality link = own->entries[i].link;
+        n_running += link != QUALITY_UNKNOWN && link != QUALITY_REFUSED;
+    }
+    return m->had_controller && 2 * n_running > m->n;
+}
+
+static void log_verdict(node_id node, struct fitness f)
+{
+    if (f.cause == FITNESS_OK) {
+        log_info("broker", "broker is fit to lead again node=%d", node);
+    } else {
+        log_warn("broker",
+                 "broker is unfit to lead node=%d cause=%s demoted=%s", node,
+                 fitness_cause_name(f.cause), f.demoted ? "yes" : "no");
+    }
+}
+
+static bool set_verdict(struct member *b, struct fitness f)
+{
+    struct fitness old = b->verdict;
+    b->verdict = f;
+    if (f.demoted != old.demoted ||
+        (f.cause != old.cause && (b->logged >> f.cause & 1) == 0)) {
+        log_verdict(b->node, f);
+    }
+    b->logged = f.cause == FITNESS_OK ? 0 : b->logged | 1u << f.cause;
+    return f.cause != old.cause || f.demoted != old.demoted ||
+           f.recovering != old.recovering ||
+           f.out_of_service != old.out_of_service ||
+           f.partly_connected != old.partly_connected;
+}
+
+bool fitness_may_demote(const struct broker_shard *s)
+{
+    const char *setting = config_broker_effective(
+        s->image, broker_current_config(s->broker), broker_node(s->broker),
+        "leader.demotion.enable");
+    return strcasecmp(setting, "true") == 0;
+}
+
+static void judge(struct fitness_monitor *m, struct fitness *out)
+{
+    struct fitness_report *own = &m->members[m->self]->report;
+    struct fitness_cluster cluster;
+    bool enabled = fitness_may_demote(m->broker->shards[0]);
+    measure(m, own);
+    add_findings(m, own);
+    gather(m, FINDINGS_MS, &cluster);
+    fitness_decide(&cluster, enabled, out);
+    if (is_fenced(m) && enabled) {
+        out[m->self].out_of_service = true;
+    }
+}
+
+bool fitness_monitor_tick(struct fitness_monitor *m)
+{
+    struct fitness verdicts[LIMIT_BROKERS] = {0};
+    bool changed = false;
+    update_members(m);
+    if (m->self >= 0) {
+        judge(m, verdicts);
+    }
+    for (int i = 0; i < m->n; i++) {
+        changed |= set_verdict(m->members[i], verdicts[i]);
+    }
+    return changed;
+}
+
+/* ---- for peer status ----------------------------------------------------- */
+struct fitness_monitor *fitness_monitor_new(struct broker *b)
+{
+    struct fitness_monitor *m = mem_zalloc(sizeof *m);
+    m->broker = b;
+    m->self = -1;
+    return m;
+}
+
+void fitness_monitor_free(struct fitness_monitor *m)
+{
+    for (int i = 0; i < m->n; i++) {
+        mem_free(m->members[i]);
+    }
+    mem_free(m);
+}
+
+void fitness_monitor_peer_changed(struct fitness_monitor *m, node_id node,
+                                  bool up)
+{
+    struct member *peer = find(m, node);
+    if (peer != NULL) {
+        link_meter_set_up(&peer->link, up);
+    }
+}
+
+struct fitness fitness_monitor_verdict(const struct fitness_monitor *m,
+                                       node_id node)
+{
+    const struct member *b = find(m, node);
+    return b != NULL ? b->verdict : (struct fitness){0};
+}
+
+static bool has_suspect_links(struct fitness f)
+{
+    return f.cause == FITNESS_LINK_DOWN || f.cause == FITNESS_ISOLATED ||
+           f.partly_connected;
+}
+
+/* A link that drops only large packets works while it is idle, so suspect links
+ * are tested with large reports. A lossy link would only get worse. */
+void fitness_monitor_write(const struct fitness_monitor *m, node_id to,
+                           struct buffer *out)
+{
+    if (m->self < 0) {
+        return;
+    }
+    const struct member *self = m->members[m->self];
+    bool probe = has_suspect_links(self->verdict) ||
+                 has_suspect_links(fitness_monitor_verdict(m, to));
+    for (int i = 0; i < self->report.n && probe; i++) {
+        const struct fitness_entry *e = &self->report.entries[i];
+        probe = e->node != to || e->lossy_seconds < FITNESS_SOME_LOSS;
+    }
+    fitness_report_encode(&self->report, probe ? PROBE_BYTES : 0, out);
+}
+
+void fitness_monitor_read(struct fitness_monitor *m, node_id from,
+                          struct reader *r)
+{
+    struct member *peer = find(m, from);
+    if (peer != NULL && from != broker_node(m->broker)) {
+        bool ok = fitness_report_decode(r, &peer->report);
+        peer->report_ms = ok ? env_now_ms(m->broker->env) : 0;
+    }
+}

@@ -1,0 +1,39 @@
+/* Keeps this broker's fitness verdicts current. Every shard samples its WAL and
+ * its connections; shard 0 runs the meters, keeps the other brokers' reports
+ * and calls the judge. Peer status drives it and distributes the verdicts. */
+#ifndef BROKER_PEERS_FITNESS_MONITOR_H
+#define BROKER_PEERS_FITNESS_MONITOR_H
+
+#include "broker/peers/fitness_meter.h"
+
+struct broker;
+struct broker_shard;
+struct fitness_monitor;
+
+/* ---- on any shard -------------------------------------------------------- */
+/* Every FITNESS_TICK_MS. */
+void fitness_sample(struct broker_shard *s);
+/* This broker went down while it led a Raft group of the shard. */
+void fitness_lost_leader(struct broker_shard *s, node_id node);
+/* leader.demotion.enable */
+bool fitness_may_demote(const struct broker_shard *s);
+/* Passes the verdicts in the shard's peer status to its Raft groups. */
+void fitness_apply(struct broker_shard *s);
+
+/* ---- on shard 0 ---------------------------------------------------------- */
+struct fitness_monitor *fitness_monitor_new(struct broker *b);
+void fitness_monitor_free(struct fitness_monitor *m);
+/* Every FITNESS_TICK_MS. True: a verdict has changed. */
+bool fitness_monitor_tick(struct fitness_monitor *m);
+void fitness_monitor_peer_changed(struct fitness_monitor *m, node_id node,
+                                  bool up);
+struct fitness fitness_monitor_verdict(const struct fitness_monitor *m,
+                                       node_id node);
+/* Appends this broker's report, if the feature level allows it. */
+void fitness_monitor_write(const struct fitness_monitor *m, node_id to,
+                           struct buffer *out);
+/* A missing or malformed report is ignored. */
+void fitness_monitor_read(struct fitness_monitor *m, node_id from,
+                          struct reader *r);
+
+#endif

@@ -1,0 +1,60 @@
+/* What a broker has measured of its own disk and of its links, and which
+ * brokers it considers unfit. From LEVEL_RECOVERY on, it is appended to each
+ * peer status request. Pure.
+ *
+ * Bytes, in network order: the four u32 of struct disk_timing; u32 n; n times
+ * i32 broker, u8 link, u8 lossy seconds, u8 unstable, u8 cause, u8 recovering.
+ * u16 n, n bytes of padding. Later versions may append to it. */
+#ifndef BROKER_PEERS_FITNESS_REPORT_H
+#define BROKER_PEERS_FITNESS_REPORT_H
+
+#include "base/codec/fields.h"
+#include "base/types.h"
+#include "broker/peers/fitness.h"
+#include "metadata/limits.h"
+
+/* Of WAL writes, in milliseconds. */
+struct disk_timing {
+    uint32_t pending_ms; /* the age of the write in flight */
+    uint32_t peak_ms;    /* the highest recent pending_ms */
+    /* The mean in the best and in the median of the last seconds that had
+     * writes; 0: too few writes. */
+    uint32_t best_ms, typical_ms;
+};
+
+enum link_quality {
+    QUALITY_UNKNOWN, /* it has just come up or gone down */
+    QUALITY_WORKS,
+    QUALITY_STUCK,   /* the peer is up, but a connection delivers nothing */
+    QUALITY_SILENT,  /* the peer is down, or the network is */
+    QUALITY_REFUSED, /* the peer's host refuses connections */
+    QUALITY_COUNT
+};
+
+#define FITNESS_LOSS_SECONDS 10
+/* So many lossy seconds explain why a link breaks now and then. */
+#define FITNESS_SOME_LOSS 3
+
+/* What the reporter says about one broker, which may be itself. */
+struct fitness_entry {
+    node_id node;
+    enum link_quality link;
+    uint8_t lossy_seconds; /* of the last FITNESS_LOSS_SECONDS */
+    bool unstable;         /* the reporter has seen it fail repeatedly */
+    /* The reporter's own finding, kept during the back-off. */
+    enum fitness_cause cause;
+    bool recovering;
+};
+
+struct fitness_report {
+    struct disk_timing disk;
+    int n;
+    struct fitness_entry entries[LIMIT_BROKERS];
+};
+
+void fitness_report_encode(const struct fitness_report *report,
+                           uint16_t padding, struct buffer *out);
+/* False: the bytes are malformed, and *out is undefined. */
+bool fitness_report_decode(struct reader *r, struct fitness_report *out);
+
+#endif

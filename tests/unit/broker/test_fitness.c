@@ -1,0 +1,334 @@
+/* The pure parts of the fitness model: the judge, the back-off, the meters and
+ * the report's encoding. Broker i has the node id i + 1. */
+#include <check.h>
+#include <string.h>
+
+#include "broker/peers/fitness_judge.h"
+#include "broker/peers/fitness_meter.h"
+#include "jepsen/support/random.h"
+
+#define BROKERS_MAX 7
+
+static struct fitness_report reports[BROKERS_MAX];
+static struct fitness_cluster cluster;
+static struct fitness verdicts[BROKERS_MAX];
+
+static void healthy(int n)
+{
+    cluster = (struct fitness_cluster){.n = n};
+    for (int a = 0; a < n; a++) {
+        cluster.brokers[a] = (struct fitness_broker){a + 1, &reports[a]};
+        reports[a] = (struct fitness_report){
+            .disk = {.best_ms = 1, .typical_ms = 2}, .n = n};
+        for (int b = 0; b < n; b++) {
+            reports[a].entries[b] = (struct fitness_entry){
+                .node = b + 1,
+                .link = a == b ? QUALITY_UNKNOWN : QUALITY_WORKS};
+        }
+    }
+}
+
+static void latency(int x, uint32_t ms)
+{
+    reports[x].disk.best_ms = reports[x].disk.typical_ms = ms;
+}
+
+static void stall(int x, uint32_t ms)
+{
+    reports[x].disk.pending_ms = reports[x].disk.peak_ms = ms;
+}
+
+static void cut(int a, int b, enum link_quality how)
+{
+    reports[a].entries[b].link = reports[b].entries[a].link = how;
+}
+
+/* The verdict of broker `self`, one letter for each broker: the cause, in upper
+ * case if the broker is demoted. It has no reports from behind a cut. */
+static const char *judge(int self)
+{
+    static char letters[BROKERS_MAX + 1];
+    enum fitness_cause found[BROKERS_MAX];
+    struct fitness_cluster c = cluster;
+    c.self = self;
+    for (int i = 0; i < c.n; i++) {
+        if (i != self && reports[self].entries[i].link >= QUALITY_STUCK) {
+            c.brokers[i].report = NULL;
+        }
+    }
+    fitness_find(&c, found);
+    for (int i = 0; i < c.n; i++) {
+        reports[self].entries[i].cause = found[i];
+    }
+    fitness_decide(&c, true, verdicts);
+    memset(letters, 0, sizeof letters);
+    for (int i = 0; i < c.n; i++) {
+        letters[i] =
+            (verdicts[i].demoted ? "!UDPLIS" : ".udplis")[verdicts[i].cause];
+    }
+    return letters;
+}
+
+START_TEST(test_fitness__a_disk_is_compared_with_its_peers)
+{
+    healthy(3);
+    latency(1, 40);
+    ck_assert_str_eq(judge(0), "...");
+    latency(1, 200);
+    ck_assert_str_eq(judge(0), ".D.");
+    ck_assert(!verdicts[1].out_of_service);
+    latency(2, 100);
+    ck_assert_str_eq(judge(0), "...");
+    latency(0, 0); /* idle peers prove nothing */
+    latency(2, 0);
+    ck_assert_str_eq(judge(0), "...");
+    stall(1, 2000);
+    ck_assert_str_eq(judge(0), ".S.");
+    ck_assert(verdicts[1].out_of_service);
+    reports[2].disk.peak_ms = 1500; /* shared storage, which has just resumed */
+    ck_assert_str_eq(judge(0), "...");
+}
+END_TEST
+
+START_TEST(test_fitness__all_blame_the_same_end_of_a_link)
+{
+    healthy(3);
+    cut(0, 1, QUALITY_SILENT);
+    ck_assert_str_eq(judge(_i), ".L.");
+    ck_assert(verdicts[0].partly_connected && !verdicts[2].partly_connected);
+    healthy(5);
+    cut(0, 3, QUALITY_REFUSED);
+    cut(0, 4, QUALITY_STUCK);
+    ck_assert_str_eq(judge(_i + 2), "L....");
+}
+END_TEST
+
+START_TEST(test_fitness__a_finding_reaches_the_far_end_of_a_cut)
+{
+    healthy(3);
+    cut(0, 1, QUALITY_SILENT);
+    stall(0, 3000);
+    ck_assert_str_eq(judge(2), "S..");
+    ck_assert_str_eq(judge(1), "S..");
+}
+END_TEST
+
+START_TEST(test_fitness__a_dead_broker_is_no_broken_link)
+{
+    healthy(3);
+    cut(0, 1, QUALITY_SILENT);
+    cut(0, 2, QUALITY_SILENT);
+    ck_assert_str_eq(judge(1), "...");
+    ck_assert_str_eq(judge(0), "I..");
+    cut(0, 2, QUALITY_UNKNOWN); /* it is back, and has reconnected to one */
+    ck_assert_str_eq(judge(0), "...");
+    ck_assert_str_eq(judge(2), "...");
+    cut(0, 1, QUALITY_REFUSED); /* the only survivor */
+    cut(0, 2, QUALITY_REFUSED);
+    ck_assert_str_eq(judge(0), "...");
+}
+END_TEST
+
+START_TEST(test_fitness__loss_must_single_out_a_broker)
+{
+    healthy(3);
+    reports[1].entries[0].lossy_seconds = 9;
+    ck_assert_str_eq(judge(0), "...");
+    reports[0].entries[2].lossy_seconds = 9;
+    ck_assert_str_eq(judge(0), "P..");
+    reports[1].entries[2].lossy_seconds = 5;
+    ck_assert_str_eq(judge(0), "...");
+}
+END_TEST
+
+START_TEST(test_fitness__the_worst_minority_is_demoted)
+{
+    healthy(3);
+    reports[0].entries[2].unstable = true;
+    ck_assert_str_eq(judge(0), "...");
+    reports[1].entries[2].unstable = true;
+    ck_assert_str_eq(judge(0), "..U");
+    stall(1, 2000);
+    ck_assert_str_eq(judge(0), ".Su");
+    fitness_decide(&cluster, false, verdicts);
+    ck_assert_int_eq(verdicts[1].cause, FITNESS_DISK_STALLED);
+    ck_assert(!verdicts[1].demoted && !verdicts[1].out_of_service);
+}
+END_TEST
+
+START_TEST(test_fitness__no_reports_demote_half_of_the_brokers)
+{
+    struct prng rng;
+    prng_seed(&rng, 1);
+    for (int round = 0; round < 5000; round++) {
+        int n = 1 + round % BROKERS_MAX, demoted = 0;
+        healthy(n);
+        for (int i = 0; i < n * n; i++) {
+            struct fitness_entry *e = &reports[i / n].entries[i % n];
+            e->link = (enum link_quality)prng_below(&rng, QUALITY_COUNT);
+            e->cause = (enum fitness_cause)prng_below(&rng, FITNESS_CAUSES);
+            e->recovering = prng_chance(&rng, 1, 2);
+        }
+        judge(0);
+        for (int i = 0; i < n; i++) {
+            demoted += verdicts[i].demoted;
+        }
+        ck_assert_int_lt(demoted, n - demoted);
+    }
+}
+END_TEST
+
+/* The seconds for which one finding is kept. */
+static int hold(struct fitness_backoff *b, uint64_t *now_ms)
+{
+    int seconds = 0;
+    fitness_backoff_step(b, FITNESS_DISK_SLOW, *now_ms);
+    for (; b->cause != FITNESS_OK; seconds++) {
+        *now_ms += 1000;
+        fitness_backoff_step(b, FITNESS_OK, *now_ms);
+    }
+    return seconds;
+}
+
+START_TEST(test_fitness__the_backoff_grows_and_is_reset)
+{
+    static const int expected[] = {10, 20, 40, 80, 160, 320, 320};
+    struct fitness_backoff b = {0};
+    uint64_t now_ms = 1;
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++) {
+        ck_assert_int_eq(hold(&b, &now_ms), expected[i]);
+    }
+    now_ms += 600000;
+    ck_assert_int_eq(hold(&b, &now_ms), 10);
+    fitness_backoff_step(&b, FITNESS_LINK_DOWN, now_ms + 400);
+    ck_assert_int_eq(b.cause, FITNESS_OK);
+    fitness_backoff_step(&b, FITNESS_LINK_DOWN, now_ms + 500);
+    ck_assert_int_eq(b.cause, FITNESS_LINK_DOWN);
+}
+END_TEST
+
+/* One write of `ms` in each tick; 0: the write does not complete. */
+static void write_for(struct disk_meter *m, int seconds, uint64_t ms)
+{
+    for (int i = 0; i < 10 * seconds; i++) {
+        struct wal_sample s = {m->previous.writes + (ms > 0),
+                               m->previous.write_ns + ms * 1000000, true};
+        disk_meter_tick(m, &s);
+    }
+}
+
+START_TEST(test_fitness__a_disk_is_slow_only_without_a_fast_second)
+{
+    struct disk_meter m = {0};
+    write_for(&m, 1, 1);
+    write_for(&m, 4, 90);
+    ck_assert(m.timing.best_ms <= 2 && m.timing.typical_ms >= 90);
+    write_for(&m, 1, 90);
+    ck_assert(m.timing.best_ms >= 90 && m.timing.pending_ms == 0);
+    write_for(&m, 3, 0);
+    ck_assert_uint_eq(m.timing.pending_ms, 3000);
+    write_for(&m, 1, 1);
+    ck_assert(m.timing.pending_ms == 0 && m.timing.peak_ms == 2000);
+}
+END_TEST
+
+/* The main lane lags in two of every five ticks. */
+static struct fitness_entry run_link(struct link_meter *m, int seconds,
+                                     uint32_t lag_ms, uint64_t bytes)
+{
+    struct fitness_entry e = {0};
+    link_meter_set_up(m, true);
+    for (int i = 0; i < 10 * seconds; i++) {
+        struct link_sample s = {.main_lag_ms = i % 5 < 2 ? lag_ms : 0,
+                                .bytes = bytes};
+        link_meter_add(m, &s);
+        link_meter_tick(m, true, &e);
+    }
+    return e;
+}
+
+START_TEST(test_fitness__delays_on_a_busy_link_are_not_loss)
+{
+    struct link_meter m = {0};
+    ck_assert_int_eq(run_link(&m, 12, 200, 1000).lossy_seconds, 10);
+    ck_assert_int_eq(run_link(&m, 12, 200, 1 << 20).lossy_seconds, 0);
+    ck_assert_int_eq(run_link(&m, 1, 1600, 0).link, QUALITY_STUCK);
+    ck_assert_int_eq(run_link(&m, 3, 0, 0).link, QUALITY_WORKS);
+}
+END_TEST
+
+static bool fails_after(struct link_meter *m, int seconds, bool led,
+                        bool majority)
+{
+    struct fitness_entry e;
+    run_link(m, seconds, 0, 0);
+    link_meter_set_up(m, false);
+    if (led) {
+        link_meter_lost_leader(m);
+    }
+    link_meter_tick(m, majority, &e);
+    return run_link(m, 1, 0, 0).unstable;
+}
+
+START_TEST(test_fitness__only_repeated_unclean_failures_count)
+{
+    struct link_meter m = {0};
+    ck_assert(!fails_after(&m, 5, true, true));
+    ck_assert(!fails_after(&m, 5, false, true)); /* a clean restart */
+    ck_assert(!fails_after(&m, 5, true, false)); /* our own network */
+    ck_assert(!fails_after(&m, 60, true, true));
+    ck_assert(fails_after(&m, 20, true, true));
+    ck_assert(fails_after(&m, 20, false, true)); /* while it is demoted */
+    ck_assert(!run_link(&m, 40, 0, 0).unstable);
+}
+END_TEST
+
+START_TEST(test_fitness__reports_are_validated)
+{
+    struct buffer b = {0}, again = {0};
+    struct fitness_report out;
+    healthy(3);
+    stall(0, 7);
+    reports[0].entries[2] = (struct fitness_entry){
+        3, QUALITY_STUCK, 4, true, FITNESS_ISOLATED, true};
+    fitness_report_encode(&reports[0], 0, &b);
+    size_t needed = b.size - 2; /* the padding is not read */
+    for (size_t size = 0; size <= b.size; size++) {
+        struct reader r = codec_reader(b.data, size);
+        ck_assert(fitness_report_decode(&r, &out) == (size >= needed));
+    }
+    fitness_report_encode(&out, 0, &again);
+    ck_assert_mem_eq(b.data, again.data, b.size);
+    b.data[needed - 2] = FITNESS_CAUSES;
+    struct reader r = codec_reader(b.data, b.size);
+    ck_assert(!fitness_report_decode(&r, &out));
+    buffer_free(&b);
+    buffer_free(&again);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("fitness");
+    TCase *c = tcase_create("fitness");
+    tcase_set_timeout(c, 300);
+    tcase_add_test(c, test_fitness__a_disk_is_compared_with_its_peers);
+    tcase_add_loop_test(c, test_fitness__all_blame_the_same_end_of_a_link, 0,
+                        3);
+    tcase_add_test(c, test_fitness__a_finding_reaches_the_far_end_of_a_cut);
+    tcase_add_test(c, test_fitness__a_dead_broker_is_no_broken_link);
+    tcase_add_test(c, test_fitness__loss_must_single_out_a_broker);
+    tcase_add_test(c, test_fitness__the_worst_minority_is_demoted);
+    tcase_add_test(c, test_fitness__no_reports_demote_half_of_the_brokers);
+    tcase_add_test(c, test_fitness__the_backoff_grows_and_is_reset);
+    tcase_add_test(c, test_fitness__a_disk_is_slow_only_without_a_fast_second);
+    tcase_add_test(c, test_fitness__delays_on_a_busy_link_are_not_loss);
+    tcase_add_test(c, test_fitness__only_repeated_unclean_failures_count);
+    tcase_add_test(c, test_fitness__reports_are_validated);
+    suite_add_tcase(suite, c);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}
