@@ -7,6 +7,7 @@
 
 #include "tools/client/address.h"
 #include "tools/client/bearer.h"
+#include "base/assert.h"
 #include "base/arena.h"
 #include "base/kafka_error.h"
 #include "base/mem.h"
@@ -66,8 +67,22 @@ static const char *checked(const struct cli *cli, const char *addresses)
     return taken;
 }
 
+static char *extended_addresses; /* kept until the process ends */
+
+void client_add_address(const struct cli *cli, const char *address)
+{
+    const char *given = client_addresses(cli);
+    size_t size = strlen(given) + strlen(address) + 2;
+    ASSERT(extended_addresses == NULL);
+    extended_addresses = mem_alloc(size);
+    snprintf(extended_addresses, size, "%s,%s", address, given);
+}
+
 const char *client_addresses(const struct cli *cli)
 {
+    if (extended_addresses != NULL) {
+        return extended_addresses;
+    }
     const char *env = getenv("FLOTILLA_BOOTSTRAP_SERVER");
     const char *otherwise = property_addresses(cli);
     if (otherwise == NULL) {

@@ -28,6 +28,8 @@ void client_free(rd_kafka_t *rk);
 bool client_is_given_up(void);
 /* The addresses asked: -b, the environment, the default. */
 const char *client_addresses(const struct cli *cli);
+/* Puts a discovered broker before them; at most once. */
+void client_add_address(const struct cli *cli, const char *address);
 /* What is left of --wait since this was first asked, at least 1: whatever a
  * command asks one after the other, it ends in time. */
 int client_timeout_ms(const struct cli *cli);

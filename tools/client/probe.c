@@ -12,6 +12,21 @@
 #define PROBE_VERSION 12
 #define PROBE_DISK_VERSION 5
 
+static void find_controller(const struct metadata_response *response,
+                            struct probe *out)
+{
+    out->controller = response->controller_id;
+    out->controller_address[0] = '\0';
+    for (int i = 0; i < response->n_brokers; i++) {
+        const struct metadata_response_broker *b = &response->brokers[i];
+        if (b->node_id == response->controller_id) {
+            char host[LIMIT_ADDRESS];
+            snprintf(host, sizeof host, "%.*s", (int)b->host.n, b->host.p);
+            address_write(host, b->port, out->controller_address);
+        }
+    }
+}
+
 bool probe_broker(const struct cli *cli, const char *address, int timeout_ms,
                   struct probe *out, char *why, size_t why_size)
 {
@@ -31,7 +46,7 @@ bool probe_broker(const struct cli *cli, const char *address, int timeout_ms,
         wire_call(&call, &request, &arena, &response, &frame, why, why_size);
     if (ok) {
         out->n_brokers = response.n_brokers;
-        out->controller = response.controller_id;
+        find_controller(&response, out);
     }
     mem_free(frame);
     arena_free(&arena);

@@ -7,11 +7,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "tools/client/address.h"
+
 struct cli;
 
 struct probe {
-    int n_brokers;      /* registered and live */
-    int32_t controller; /* -1: not known */
+    int n_brokers;                              /* registered and live */
+    int32_t controller;                         /* -1: not known */
+    char controller_address[ADDRESS_TEXT_SIZE]; /* "": not known */
 };
 /* Asks the broker at "host:port", as -X of `cli` has it (NULL: in plain text);
  * blocks for at most `timeout_ms`. False: no answer, `why` is a phrase. */

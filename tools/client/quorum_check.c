@@ -1,5 +1,6 @@
 #include "tools/client/quorum_check.h"
 
+#include <string.h>
 #include <time.h>
 
 #include "base/kafka_error.h"
@@ -86,11 +87,11 @@ static int at_most(int timeout_ms, int64_t end_ms)
 }
 
 static enum verdict ask_broker(const struct cli *cli, const char *address,
-                               int timeout_ms, int64_t end_ms)
+                               int timeout_ms, int64_t end_ms,
+                               struct probe *probe)
 {
     char why[256];
-    struct probe probe;
-    if (!probe_broker(cli, address, at_most(timeout_ms, end_ms), &probe, why,
+    if (!probe_broker(cli, address, at_most(timeout_ms, end_ms), probe, why,
                       sizeof why)) {
         return NO_RESPONSE;
     }
@@ -106,21 +107,32 @@ static enum verdict ask_broker(const struct cli *cli, const char *address,
     return cli_now_ms() - begun < timeout_ms / 2 ? NO_RESPONSE : NO_QUORUM;
 }
 
-/* Asks every bootstrap broker, since one may be cut off from the majority. */
+/* Asks every bootstrap broker, since one may be cut off from the majority, and
+ * then the controller that they name. */
 static enum verdict ask_each(const struct cli *cli, int timeout_ms,
                              int64_t end_ms)
 {
     enum verdict best = NO_RESPONSE;
     struct address address;
+    struct probe probe, last = {0};
     const char *at = client_addresses(cli);
     while (cli_now_ms() < end_ms && address_next(&at, &address)) {
         enum verdict verdict =
-            ask_broker(cli, address.text, timeout_ms, end_ms);
+            ask_broker(cli, address.text, timeout_ms, end_ms, &probe);
         if (verdict == QUORUM) {
             wire_prefer(address.text);
             return QUORUM;
         }
         best = verdict > best ? verdict : best;
+        last = verdict == NO_QUORUM ? probe : last;
+    }
+    const char *controller = last.controller_address;
+    if (cli_now_ms() < end_ms &&
+        strstr(client_addresses(cli), controller) == NULL &&
+        ask_broker(cli, controller, timeout_ms, end_ms, &probe) == QUORUM) {
+        client_add_address(cli, controller);
+        wire_prefer(controller);
+        return QUORUM;
     }
     return best;
 }
