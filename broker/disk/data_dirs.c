@@ -326,6 +326,11 @@ static enum err open_one(struct env *env, struct data_dirs *dirs,
     if (e == ERR_OK) {
         e = env_dir_lock(env, dir->path);
     }
+    if (e == ERR_OK) { /* repairs the file or its copy */
+        e = identity_load(env, dir->path, first->node, NULL, &own, reason,
+                          sizeof reason);
+        e = err_is_shortage(e) ? ERR_OK : e;
+    }
     if (e == ERR_OK) {
         e = env_dir_make(env, dir->partitions);
     }

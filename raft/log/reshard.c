@@ -161,6 +161,9 @@ static enum err source_open(struct source *from, const char *dir)
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
         return e;
     }
+    if (from->checkpoint.newest_lost) { /* only a normal start repairs that */
+        return ERR_CORRUPT;
+    }
     if (from->has_checkpoint) {
         options.expect.log_id = from->checkpoint.log_id;
         options.expect.checkpoint_seq = from->checkpoint.seq;
@@ -221,6 +224,14 @@ static enum err move_logged(struct reshard *job, const struct source *from,
                   (int)w->id.partition, topic);
         return ERR_CORRUPT;
     }
+    if (w->lost_index > 0) { /* the old WAL may have the last copy of more */
+        log_error(
+            "raft",
+            "cannot change the number of shards: WAL entries of partition "
+            "%d of topic %s are corrupt, and must be repaired first",
+            (int)w->id.partition, topic);
+        return ERR_CORRUPT;
+    }
     if (c != NULL && w->created && c->creation.self != w->creation.self) {
         c = NULL;
     }
@@ -235,8 +246,6 @@ static enum err move_logged(struct reshard *job, const struct source *from,
         m->state.settled.v = 1;
         m->state.settled_term.v = 1;
     }
-    /* Part of its log is lost: it must not lead in its new place either. */
-    m->state.unproven = m->state.unproven || w->lost_index > 0;
     if (w->term.v >= m->state.term.v) {
         m->state.term = w->term;
         m->state.vote = w->vote;

@@ -26,8 +26,12 @@ static void on_failed(void *arg, const char *sentence)
     struct whole_broker *b = arg;
     bool removed =
         drainer_has(b->world, b->at) && strstr(sentence, "was removed") != NULL;
-    if (!b->may_fail && !removed && !copies_excuse(b, sentence) &&
-        !corruption_excuses(b)) {
+    const char *advice = strstr(sentence, "Set shards=");
+    if (advice != NULL && nemesis_rots(b->world, b->at) &&
+        strstr(sentence, "corrupt") != NULL) {
+        b->n_shards = (unsigned)strtoul(strchr(advice, '=') + 1, NULL, 10);
+    } else if (!b->may_fail && !removed && !copies_excuse(b, sentence) &&
+               !corruption_excuses(b)) {
         sim_fail(b->world->sim, "b%d cannot run: %s", b->at, sentence);
     }
     sim_note(b->world->sim, "cannot run: %s", sentence);

@@ -248,6 +248,21 @@ START_TEST(test_data_dirs__replicas_are_spread_and_found_again)
 }
 END_TEST
 
+START_TEST(test_data_dirs__a_corrupt_identity_is_rewritten)
+{
+    static const char *const paths[] = {"/b/meta.properties",
+                                        "/b/meta.properties.copy"};
+    begin(1);
+    for (int k = 0; k < 3; k++) {
+        stop_at_once(0, SIM_KILL);
+        ck_assert(sim_disk_zero(units[0].node, paths[k % 2], 0, 4096));
+        start(0);
+        ck_assert(sim_run_while_not(sim, all_have_all, NULL, 60 * SIM_S));
+    }
+    sim_free(sim);
+}
+END_TEST
+
 /* Replicas of the first broker that are open in this directory. */
 static int n_open(int dir)
 {
@@ -821,6 +836,7 @@ int main(void)
     tcase_add_test(c, test_data_dirs__one_that_hangs_holds_nobody_else);
     tcase_add_test(c, test_data_dirs__a_broker_stops_while_they_move);
     tcase_add_test(c, test_data_dirs__power_fails_while_they_move);
+    tcase_add_test(c, test_data_dirs__a_corrupt_identity_is_rewritten);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -419,6 +419,52 @@ START_TEST(test_layout__a_missing_log_is_not_replaced)
 }
 END_TEST
 
+/* Flips a bit in the second of group 6's six entries. */
+static void flip_entry(void *flips, const char *path, uint64_t size)
+{
+    void *data = NULL;
+    ck_assert_int_eq(sim_disk_durable(node, path, &data), (int64_t)size);
+    const char *text = memmem(data, size, "6:3", 3);
+    text = text != NULL ? text : memmem(data, size, "6;3", 3);
+    if (text != NULL && strstr(path, "/wal-") != NULL) {
+        *(int *)flips +=
+            sim_disk_flip(node, path, (uint64_t)(text + 1 - (char *)data), 0);
+    }
+    mem_free(data);
+}
+
+static void add_corrupt_checkpoint(struct env *env, void *arg)
+{
+    (void)arg;
+    ck_assert_int_eq(checkpoint_save(env, DIR "/shard-1", 5, "corrupt", 7),
+                     ERR_OK);
+}
+
+START_TEST(test_layout__a_corrupt_shard_is_not_replaced)
+{
+    struct move move = {.n_shards = 2};
+    int flips = 0;
+    begin(9);
+    if (_i == 0) {
+        sim_disk_list(node, flip_entry, &flips);
+        ck_assert_int_eq(flips, 1);
+    } else {
+        sim_node_start(node, add_corrupt_checkpoint, NULL);
+        sim_run_for(sim, SIM_S);
+        sim_node_crash(node, SIM_KILL);
+    }
+    sim_node_start(node, move_boot, &move);
+    ck_assert(sim_run_while_not(sim, is_done, &move, 60 * SIM_S));
+    ck_assert(!move.ok);
+    ck_assert_ptr_nonnull(strstr(move.sentence, "shards=3"));
+    if (_i == 0) {
+        sim_disk_list(node, flip_entry, &flips);
+    }
+    ck_assert_uint_eq(audit_disk(), FROM);
+    sim_free(sim);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("layout");
@@ -430,6 +476,8 @@ int main(void)
                         0, 4);
     tcase_add_test(tcase, test_layout__a_failing_disk_loses_nothing);
     tcase_add_test(tcase, test_layout__a_missing_log_is_not_replaced);
+    tcase_add_loop_test(tcase, test_layout__a_corrupt_shard_is_not_replaced, 0,
+                        2);
     suite_add_tcase(suite, tcase);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
