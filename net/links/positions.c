@@ -2,6 +2,7 @@
  * begin and end. A partition whose leader does not respond stays unknown. */
 #include <stdlib.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "net/links/sync_impl.h"
 #include "schema/list_offsets.h"
@@ -48,6 +49,7 @@ static bool ask_next_batch(struct survey *s, enum topic_role role,
     int n = 0;
     while (n < BATCH_PARTITIONS && (t = survey_next(s)) != NULL) {
         for (int32_t i = 0; t->role == role && i < t->n_local; i++) {
+            ASSERT(n < BATCH_PARTITIONS + LIMIT_TOPIC_PARTITIONS);
             list[n++] = &t->partitions[i];
         }
     }

@@ -4,6 +4,7 @@
  * All topics that wait for a promotion proceed together, after a round that
  * found nothing missing. That round reads the source's ends last, after it has
  * synced everything else. */
+#include "base/assert.h"
 #include "net/links/sync_impl.h"
 
 /* For so long, neither the source's ends nor its group offsets may move. */
@@ -54,6 +55,17 @@ static bool has_stood_still(const struct survey *s)
     return survey_now(s) - task->standstill.since_ms >= STANDSTILL_MS;
 }
 
+/* A promotion cannot be undone. */
+static void assert_complete(const struct sync_topic *t)
+{
+    ASSERT(t->obstacle == NULL && !mirror_is_faulted(&t->next));
+    for (int i = 0; i < t->n_local; i++) {
+        const struct sync_partition *p = &t->partitions[i];
+        ASSERT(p->source_end_is_new && p->local != NULL && !p->local->faulted);
+        ASSERT(p->local->end_offset == p->source_end);
+    }
+}
+
 bool stage_promote(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -69,6 +81,7 @@ bool stage_promote(struct round *round)
     }
     for (struct sync_topic *t = survey_next(s); t != NULL; t = survey_next(s)) {
         if (topic_is_promoted(s, t)) {
+            assert_complete(t);
             t->next.state = MIRROR_PROMOTING;
         }
     }

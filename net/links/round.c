@@ -2,6 +2,7 @@
 
 #include <utlist.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "net/limits.h"
 #include "raft/limits.h"
@@ -36,6 +37,7 @@ static void free_call(struct round_call *call)
 static void complete(struct round_call *call)
 {
     struct round *round = call->round;
+    ASSERT(round->n_calls > 0 && call->list == &round->calls);
     round->n_calls--;
     move_call(call, &round->kept);
     if (call->done != NULL) {
@@ -86,6 +88,7 @@ void round_ask_source(struct round_call *call, node_id node, int16_t api,
                       int8_t min_version, int8_t max_version,
                       const void *request)
 {
+    ASSERT(call->state == CALL_QUEUED && call->round->source != NULL);
     call->source = (struct source_call){.api = api,
                                         .min_version = min_version,
                                         .max_version = max_version,
@@ -172,6 +175,7 @@ static void on_change(struct metadata_call *change)
 
 struct metadata_call *round_change(struct round_call *call)
 {
+    ASSERT(call->state == CALL_QUEUED && call->source.request == NULL);
     call->state = CALL_CHANGE;
     call->change = (struct metadata_call){.cb = on_change, .arg = call};
     return &call->change;
@@ -240,6 +244,7 @@ static void run(struct env_timer *timer)
             break;
         }
         if (round->stage_done) {
+            ASSERT(round->n_calls == 0);
             round->stages++;
             round->cursor = 0;
             round->stage_done = false;

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "base/mem.h"
 #include "coordinator/consumer/topic_pattern.h"
 #include "net/links/sync_impl.h"
@@ -206,6 +207,7 @@ struct sync_topic *survey_add(struct survey *s, const char *name,
 {
     struct arena *arena = &s->round.arena;
     struct sync_topic *t = arena_zalloc(arena, sizeof *t);
+    ASSERT(n_source >= 0 && n_source <= LIMIT_TOPIC_PARTITIONS);
     t->name = arena_strdup(arena, name);
     t->index = s->n_topics;
     t->n_source = n_source;
@@ -334,6 +336,23 @@ bool stage_catch_up(struct round *round)
     return false;
 }
 
+/* The transitions that a sync may make. Only a user pauses a mirror, or starts
+ * a promotion or a failover. */
+static bool may_advance(enum mirror_state from, enum mirror_state to)
+{
+    if (from == MIRROR_ACTIVE || from == MIRROR_FAULTED) {
+        return to == MIRROR_ACTIVE || to == MIRROR_FAULTED;
+    }
+    if (from == MIRROR_DRAINING) {
+        return to == MIRROR_DRAINING || to == MIRROR_PROMOTING;
+    }
+    if (mirror_is_ending(from)) {
+        return to == (from == MIRROR_PROMOTING ? MIRROR_PROMOTED
+                                               : MIRROR_FAILED_OVER);
+    }
+    return !mirror_is_read_only(from) && to == MIRROR_ACTIVE; /* a failback */
+}
+
 bool stage_record_states(struct round *round)
 {
     struct survey *s = survey_of(round);
@@ -344,6 +363,8 @@ bool stage_record_states(struct round *round)
            (t = survey_next(s)) != NULL) {
         if (t->next.state != t->mirror.state ||
             t->next.fault != t->mirror.fault) {
+            ASSERT(may_advance(t->mirror.state, t->next.state));
+            ASSERT(uuid_equal(&t->next.link, &s->task->id));
             steps[change.n_steps++] =
                 (struct mirror_step){t->id, t->mirror.state, t->next};
             t->mirror = t->next;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "base/assert.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "link/link.h"
@@ -125,6 +126,7 @@ static void on_synced(struct round *round)
     struct survey *s = survey_of(round);
     struct link_task *task = s->task;
     const struct image_link *link = survey_link(s);
+    ASSERT(task->syncing.running == s);
     task->syncing.running = NULL;
     if (link != NULL) {
         task->syncing.due_ms = survey_now(s) + pause_after(s, link);
@@ -157,6 +159,7 @@ static void on_finished(struct round *round)
 static void begin_sync(struct link_sync *sync, struct link_task *task,
                        const struct image_link *link)
 {
+    ASSERT(task->syncing.running == NULL && is_syncing(link));
     if (task->client == NULL) {
         char why[LIMIT_LINK_REASON];
         struct source_settings *settings =

@@ -2,6 +2,7 @@
  * finds deleted and recreated sources and name collisions, and fails back. */
 #include <stdio.h>
 
+#include "base/assert.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/links/sync_impl.h"
 
@@ -296,6 +297,7 @@ bool stage_plan_failback(struct round *round)
     if (t == NULL || t->role != TOPIC_FAILBACK) {
         return t != NULL;
     }
+    ASSERT(!uuid_is_zero(&t->id) && t->n_local > 0 && t->n_source > 0);
     enum failback_plan plan =
         t->n_local > t->n_source ? FAILBACK_REPLACE : FAILBACK_IN_PLACE;
     for (int i = 0; i < t->n_local && i < t->n_source; i++) {
@@ -411,6 +413,8 @@ bool stage_create_topics(struct round *round)
     int16_t factor = replication_factor(s, link);
     for (int i = 0; i < call->n_items; i++) {
         const struct sync_topic *t = topics[i];
+        /* It replaces a topic only in a failback, and never a mirror. */
+        ASSERT(t->role == TOPIC_NEW && !mirror_is_read_only(t->mirror.state));
         items[i] = (struct metadata_new_topic){.name = t->name,
                                                .n_partitions = t->n_source,
                                                .replication_factor = factor,
