@@ -71,6 +71,7 @@ struct source_call {
     int version;
     const void *response; /* the API's response struct, or NULL */
     size_t response_size; /* on the wire */
+    uint64_t connection;  /* that carried it; unique in the pool, and not 0 */
 
     /* private */
     struct source_call *next;

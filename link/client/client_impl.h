@@ -16,6 +16,7 @@ struct source_pool {
     struct env *env;
     struct env_tls *tls; /* NULL until a client needs it */
     unsigned n_clients;
+    uint64_t n_opened;  /* connections, ever */
     size_t frame_bytes; /* at most LIMIT_SOURCE_MEMORY, plus small frames */
     struct source_connection *starved; /* waiting for that memory, in order */
     void (*closed)(void *arg);
@@ -66,6 +67,7 @@ struct source_login {
 struct source_connection {
     struct source_client *client;
     struct source_broker *broker; /* NULL: closing */
+    uint64_t id;
     unsigned references;
     char address[LIMIT_ADDRESS];
     struct env_stream *stream;

@@ -336,6 +336,7 @@ bool source_connection_send(struct source_connection *c,
         return false;
     }
     c->call = call;
+    call->connection = c->id;
     c->correlation = c->correlation % INT32_MAX + 1;
     c->login.fresh = false;
     write_request(c, api, call);
@@ -374,6 +375,7 @@ struct source_connection *source_connection_open(struct source_broker *broker)
     struct source_connection *c = mem_zalloc(sizeof *c);
     c->client = client;
     c->broker = broker;
+    c->id = ++pool->n_opened;
     c->references = 1;
     client->references++;
     memcpy(c->address, broker->address, sizeof c->address);

@@ -1,98 +1,218 @@
-/* Before Kafka 2.8 topics have no ids, and a recreated topic can reach the
- * mirror's offset and epoch unnoticed. So with such a source, an attachment
- * first fetches the mirror's last committed batch, the anchor, again. */
+/* Checks by content that the source's log still contains the mirror's. Topic
+ * ids and leader epochs cannot show this: a source that was restored from a
+ * copy of its disks uses the same ones again, for other records.
+ *
+ * Before it copies anything, an attachment fetches the batch at the mirror's
+ * last offset, the anchor, and compares it with the local one. If compaction
+ * has removed it, a binary search finds the newest batch that is left. */
 #include <inttypes.h>
 
+#include "base/assert.h"
 #include "link/fetch/fetcher_impl.h"
+#include "partition/record/foreign_batch.h"
 #include "schema/fetch.h"
 
-static struct anchor anchor_of(const uint8_t *data, size_t size)
+/* ---- two batches --------------------------------------------------------- */
+struct sample {
+    struct batch_header header;
+    bool original; /* no compaction can have changed its bytes */
+};
+
+static bool is_dense(const struct batch_header *h)
+{
+    return h->record_count > h->last_offset_delta;
+}
+
+/* Compaction compresses a batch again to remove its transactional flag, or to
+ * replace linked lz4 blocks. */
+static bool may_be_recompressed(const struct batch_header *h,
+                                const uint8_t *data, size_t size)
+{
+    enum batch_codec codec = (enum batch_codec)batch_codec(h);
+    return (codec != CODEC_NONE && h->producer_id >= 0) ||
+           compress_is_linked(codec, data + BATCH_HEADER_SIZE,
+                              size - BATCH_HEADER_SIZE);
+}
+
+static struct sample sample_of(const struct batch_header *h,
+                               const uint8_t *data, size_t size)
+{
+    return (struct sample){
+        .header = *h,
+        .original = is_dense(h) &&
+                    (h->attributes & BATCH_DELETE_HORIZON) == 0 &&
+                    !may_be_recompressed(h, data, size)};
+}
+
+static bool has_newer_record(const struct batch_header *part,
+                             const struct batch_header *whole)
+{
+    return is_dense(whole) && whole->base_offset.v <= part->base_offset.v &&
+           whole->max_timestamp >= 0 &&
+           part->max_timestamp > whole->max_timestamp;
+}
+
+/* Both batches have records, and span a common offset. Compaction on either
+ * side removes records, but keeps the last offset, the epoch and the producer.
+ */
+static bool contradicts(const struct sample *ours, const struct sample *theirs)
+{
+    const struct batch_header *a = &ours->header, *b = &theirs->header;
+    if (batch_last_offset(a).v != batch_last_offset(b).v ||
+        a->leader_epoch != b->leader_epoch ||
+        a->producer_id != b->producer_id ||
+        a->producer_epoch != b->producer_epoch ||
+        ((a->attributes ^ b->attributes) & BATCH_CONTROL) != 0 ||
+        has_newer_record(a, b) || has_newer_record(b, a)) {
+        return true;
+    }
+    return a->base_offset.v == b->base_offset.v &&
+           (a->base_sequence != b->base_sequence ||
+            (ours->original && theirs->original &&
+             a->attributes == b->attributes && a->crc != b->crc));
+}
+
+/* ---- the search ---------------------------------------------------------- */
+struct anchor anchor_begin(const struct partition *p)
+{
+    int64_t end = partition_end(p).v;
+    ASSERT(partition_high_watermark(p).v == end);
+    return (struct anchor){partition_log_start(p).v, end, end - 1, end - 1};
+}
+
+static void bisect(struct anchor *anchor)
+{
+    anchor->middle = anchor->low + (anchor->high - anchor->low) / 2;
+    anchor->probe = anchor->middle;
+}
+
+void anchor_skip_to(struct anchor *anchor, int64_t offset)
+{
+    ASSERT(anchor_is_pending(anchor) && offset > anchor->probe);
+    anchor->low = offset;
+    bisect(anchor);
+}
+
+struct comparison {
+    struct partition_fetch read;
+    struct cursor *cursor;
+    struct sample theirs;
+};
+
+static void compare(struct cursor *c, const struct partition_fetch *read,
+                    const struct sample *theirs)
 {
     struct batch_header h;
-    if (batch_header_read(data, size, &h) != ERR_OK || h.magic != BATCH_MAGIC ||
-        h.record_count <= 0 || h.last_offset_delta < 0 ||
-        h.base_offset.v >= INT64_MAX - INT32_MAX) {
-        return (struct anchor){0};
+    int64_t offset = read->offset.v;
+    if (read->n_iov == 0 ||
+        batch_header_read(read->iov->iov_base, read->iov->iov_len, &h) !=
+            ERR_OK) {
+        cursor_retry(c, "Cannot read offset %" PRId64 " of the mirror: %s.",
+                     offset, kafka_error_name(read->error));
+        return;
     }
-    return (struct anchor){.exists = true,
-                           .dense = h.record_count > h.last_offset_delta,
-                           .first = h.base_offset.v,
-                           .last = batch_last_offset(&h).v,
-                           .max_timestamp = h.max_timestamp};
+    struct sample ours = sample_of(&h, read->iov->iov_base, read->iov->iov_len);
+    if (h.record_count > 0 && h.base_offset.v <= offset &&
+        contradicts(&ours, theirs)) {
+        cursor_fault(c, MIRROR_FAULT_DIVERGED, offset, NULL);
+        return;
+    }
+    anchor_skip_to(&c->at.anchor, offset + 1);
+    c->at.offset_unknown = false;
+    feed_wake(c->at.feed);
 }
 
 static void on_read(struct partition_fetch *read)
 {
-    struct cursor *c = read->arg;
+    struct comparison *comparison = read->arg;
+    struct cursor *c = comparison->cursor;
     c->n_operations--;
     if (c->at.feed != NULL) {
-        if (read->n_iov > 0) {
-            c->at.anchor =
-                anchor_of(read->iov[0].iov_base, read->iov[0].iov_len);
-        }
-        c->at.offset_unknown = false;
-        feed_wake(c->at.feed);
+        compare(c, read, &comparison->theirs);
     }
     partition_fetch_release(read);
-    mem_free(read);
+    mem_free(comparison);
     cursor_free_if_unused(c);
 }
 
-void anchor_read(struct cursor *c, struct partition *p)
+static void read_ours(struct cursor *c, struct sample theirs)
 {
-    kafka_offset last = {partition_high_watermark(p).v - 1};
-    if (!uuid_is_zero(&c->source_id.topic) ||
-        last.v < partition_log_start(p).v) {
-        return;
-    }
-    struct partition_fetch *read = mem_alloc(sizeof *read);
-    *read = (struct partition_fetch){.offset = last,
-                                     .max_bytes = 1,
-                                     .at_least_one = true,
-                                     .current_leader_epoch = -1,
-                                     .last_fetched_epoch = -1,
-                                     .cb = on_read,
-                                     .arg = c};
+    int64_t last = batch_last_offset(&theirs.header).v;
+    struct comparison *comparison = mem_alloc(sizeof *comparison);
+    *comparison = (struct comparison){
+        .read = {.offset = {last < c->at.offset ? last : c->at.offset - 1},
+                 .max_bytes = 1,
+                 .at_least_one = true,
+                 .current_leader_epoch = -1,
+                 .last_fetched_epoch = -1,
+                 .cb = on_read,
+                 .arg = comparison},
+        .cursor = c,
+        .theirs = theirs};
     c->n_operations++;
     c->at.offset_unknown = true;
-    if (partition_fetch(p, read)) {
-        on_read(read);
+    if (partition_fetch(cursor_partition(c), &comparison->read)) {
+        on_read(&comparison->read);
     }
 }
 
-/* Compaction on either side removes records, but keeps a batch's last offset.
- */
-static bool contradicts(const struct anchor *ours, const struct anchor *theirs)
+/* The source has no record from the middle to the end of the range. */
+static void search_earlier(struct cursor *c)
 {
-    if (!theirs->exists || theirs->first > ours->last) {
-        return false;
+    c->notice =
+        "The source has compacted records before they could be compared with "
+        "the mirror's. If it was restored, run `flotilla link verify`.";
+    if (c->at.anchor.high == c->at.offset) {
+        cursor_warn(c, "cannot compare the end of a mirror", c->notice);
     }
-    return theirs->last != ours->last ||
-           (ours->dense && theirs->dense && theirs->first == ours->first &&
-            theirs->max_timestamp != ours->max_timestamp);
+    c->at.anchor.high = c->at.anchor.middle;
+    bisect(&c->at.anchor);
+}
+
+/* Takes the first batch of a response, which is complete. */
+static void take_batch(struct cursor *c, const uint8_t *data, size_t size)
+{
+    struct anchor *anchor = &c->at.anchor;
+    struct batch_header h;
+    if (foreign_batch_check(data, size, &h) != ERR_OK ||
+        batch_last_offset(&h).v < anchor->probe) {
+        cursor_retry(c,
+                     "The source's record batch at offset %" PRId64
+                     " is malformed, or its CRC does not match.",
+                     anchor->probe);
+    } else if (h.record_count > 0 && h.base_offset.v < anchor->high) {
+        read_ours(c, sample_of(&h, data, size));
+    } else if (batch_last_offset(&h).v + 1 < anchor->high) {
+        anchor->probe = batch_last_offset(&h).v + 1;
+    } else {
+        search_earlier(c);
+    }
 }
 
 void anchor_compare(struct cursor *c, const struct fetch_response_partition *r)
 {
-    struct anchor ours = c->at.anchor;
-    if (r->error_code != KAFKA_NONE &&
-        r->error_code != KAFKA_OFFSET_OUT_OF_RANGE) {
-        cursor_retry_error(c, r->error_code);
-        return;
-    }
+    struct anchor *anchor = &c->at.anchor;
+    struct foreign_frame frame;
+    enum err status =
+        r->records.n > 0
+            ? foreign_frame_read(r->records.p, (size_t)r->records.n, &frame)
+            : ERR_NOT_FOUND;
     c->at.feed->session_stale = true; /* so that the next response lists it */
-    if (r->error_code == KAFKA_NONE && r->records.n <= 0 &&
-        r->high_watermark > ours.last) {
+    if (r->high_watermark < c->at.offset) {
+        cursor_retry(c,
+                     "The source's high watermark is %" PRId64
+                     ", but the mirror ends at %" PRId64
+                     ". If this lasts, rebuild the mirror or fail over.",
+                     r->high_watermark, c->at.offset);
+    } else if (status == ERR_NOT_FOUND) {
         return; /* the response was full */
-    }
-    struct anchor theirs =
-        anchor_of(r->records.p, r->records.n > 0 ? (size_t)r->records.n : 0);
-    c->at.anchor.exists = false;
-    if (contradicts(&ours, &theirs)) {
-        cursor_fault(c,
-                     "The source has other records at offset %" PRId64
-                     " than the mirror, so the topic was probably recreated. "
-                     "Rebuild the mirror, or fail over.",
-                     ours.last);
+    } else if (status == ERR_OK && frame.magic < BATCH_MAGIC) {
+        c->notice =
+            "The source uses message format v0 or v1, so a truncation of its "
+            "log may go unnoticed.";
+        anchor_skip_to(anchor, anchor->high);
+    } else {
+        take_batch(c, r->records.p,
+                   status == ERR_OK ? frame.size : (size_t)r->records.n);
     }
 }

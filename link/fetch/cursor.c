@@ -1,5 +1,4 @@
-/* A cursor's transitions: attached, waiting to retry, and faulted. */
-#include <inttypes.h>
+/* A cursor's transitions: attached, and waiting to retry. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <utlist.h>
@@ -28,23 +27,22 @@ struct partition *cursor_partition(const struct cursor *c)
 void cursor_attach(struct cursor *c, struct partition *p, node_id leader,
                    int32_t leader_epoch)
 {
-    ASSERT(c->at.feed == NULL && c->n_operations == 0 && !c->faulted);
+    ASSERT(c->at.feed == NULL && c->n_operations == 0 && !cursor_is_faulted(c));
     struct mirror_position position = partition_mirror_position(p);
     struct feed *feed = feed_of(c->upstream, leader);
-    bool has_epochs = position.last_epoch >= 0 && leader_epoch >= 0;
     c->at = (struct attachment){
         .feed = feed,
-        .step = has_epochs ? STEP_VALIDATE : STEP_FETCH,
+        .step = STEP_RETENTION,
         .term = partition_role(p).term,
         .leader_epoch = leader_epoch,
         .offset = position.end.v,
         .last_epoch = position.last_epoch,
+        .anchor = anchor_begin(p),
         .progress_ms = upstream_now(c->upstream),
     };
     DL_APPEND2(feed->cursors, c, at.prev, at.next);
     HASH_ADD(feed_hh, feed->by_source_id, source_id, sizeof c->source_id, c);
     feed->session_stale = true;
-    anchor_read(c, p);
     feed_wake(feed);
 }
 
@@ -68,6 +66,7 @@ void cursor_free_if_unused(struct cursor *c)
     if (c->upstream == NULL && c->n_operations == 0) {
         mem_free(c->topic);
         mem_free(c->problem);
+        mem_free(c->fault_reason);
         mem_free(c);
     }
 }
@@ -100,26 +99,19 @@ void cursor_clear_problem(struct cursor *c)
     c->problem = NULL;
     c->n_failures = 0;
     c->regressed_ms = 0;
-    c->faulted = false;
-}
-
-__attribute__((format(printf, 2, 0))) static void detach_with_problem(
-    struct cursor *c, const char *format, va_list args)
-{
-    char text[LIMIT_LINK_REASON];
-    vsnprintf(text, sizeof text, format, args);
-    mem_free(c->problem);
-    c->problem = mem_strdup(text);
-    cursor_detach(c);
 }
 
 void cursor_retry(struct cursor *c, const char *format, ...)
 {
     struct upstream *u = c->upstream;
+    char text[LIMIT_LINK_REASON];
     va_list args;
     va_start(args, format);
-    detach_with_problem(c, format, args);
+    vsnprintf(text, sizeof text, format, args);
     va_end(args);
+    mem_free(c->problem);
+    c->problem = mem_strdup(text);
+    cursor_detach(c);
     c->lookup_ms =
         upstream_now(u) + ((uint64_t)RETRY_FIRST_MS << c->n_failures);
     advance_log_window(u);
@@ -142,24 +134,4 @@ void cursor_retry_error(struct cursor *c, int16_t error)
     }
     cursor_retry(c, "The source returned %s (error %d).%s",
                  kafka_error_name(error), error, advice);
-}
-
-void cursor_fault(struct cursor *c, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    detach_with_problem(c, format, args);
-    va_end(args);
-    c->faulted = true;
-    cursor_warn(c, "stopped mirroring a partition", c->problem);
-}
-
-void cursor_fault_diverged(struct cursor *c, int64_t source_end)
-{
-    cursor_fault(
-        c,
-        "The source's log was truncated to offset %" PRId64
-        " or earlier, and has diverged from the mirror, which ends at %" PRId64
-        ". Rebuild the mirror, or fail over.",
-        source_end, c->at.offset);
 }

@@ -1,6 +1,5 @@
 /* The requests to one source broker, one at a time, for all the cursors whose
  * partitions it leads. */
-#include <inttypes.h>
 #include <utlist.h>
 
 #include "base/assert.h"
@@ -33,12 +32,17 @@ static void response_too_large(struct cursor *c, const struct exchange *x)
 {
     c->isolated = x->n_cursors > 1;
     if (!c->isolated) {
-        cursor_fault(c,
-                     "The record batch at offset %" PRId64
-                     " exceeds the limit of %u MiB. Delete it on the source, "
-                     "then pause and resume the mirror.",
-                     c->at.offset, LIMIT_ENTRY_BYTES >> 20);
+        cursor_fault(c, MIRROR_FAULT_TOO_LARGE, c->at.offset, NULL);
     }
+}
+
+/* The source may have restarted with another log between two connections. */
+static void connection_ended(struct feed *feed)
+{
+    while (feed->cursors != NULL) {
+        cursor_detach(feed->cursors);
+    }
+    feed->connection = 0;
 }
 
 static void exchange_failed(struct feed *feed, const struct exchange *x)
@@ -61,8 +65,14 @@ static void on_response(struct source_call *call)
     struct exchange *x = feed->exchange;
     struct cursor *c, *next;
     uint64_t delay_ms = 0;
+    if (feed->connection == 0) {
+        feed->connection = call->connection;
+    }
     if (call->status != ERR_OK) {
         exchange_failed(feed, x);
+        connection_ended(feed);
+    } else if (feed->connection != call->connection) {
+        connection_ended(feed);
     } else if (x->step == STEP_FETCH) {
         delay_ms = session_apply(feed, x);
     } else {
@@ -90,6 +100,7 @@ static void send_next(struct env_timer *timer)
         .references = 1,
         .step = STEP_FETCH,
         .sent_ms = upstream_now(feed->upstream),
+        .sent_wall_ms = env_wall_ms(feed->upstream->shard->env),
     };
     for (const struct cursor *c = feed->cursors; c != NULL; c = c->at.next) {
         x->step = c->at.step < x->step ? c->at.step : x->step;

@@ -145,7 +145,6 @@ static bool cursor_is_obsolete(const struct fetcher *f, const struct cursor *c)
 static void cursor_update(struct cursor *c, bool wanted, struct group_role role)
 {
     if (wanted && !c->wanted) {
-        c->accepts_gaps |= c->faulted;
         cursor_clear_problem(c);
     }
     if (wanted && !role.is_leader && role.leader >= 0) {
@@ -153,7 +152,7 @@ static void cursor_update(struct cursor *c, bool wanted, struct group_role role)
         c->source.complete_ms = upstream_now(c->upstream);
         c->source.goal = -1;
         c->source.measured = false;
-        c->empty_ms = 0;
+        c->empty_ms = c->first_copy_ms = 0;
     }
     c->wanted = wanted;
     c->leading = role.ready;
@@ -161,6 +160,7 @@ static void cursor_update(struct cursor *c, bool wanted, struct group_role role)
         (c->at.feed != NULL && c->at.term.v != role.term.v)) {
         cursor_detach(c);
     }
+    health_update(c);
 }
 
 static void reconcile(struct fetcher *f)
@@ -223,7 +223,7 @@ void fetcher_wake(struct fetcher *f)
     }
     f->reconcile_ms = 0;
     fetcher_hurry(f);
-    /* Even the shortest pause must be seen, because it clears faults. */
+    /* Even the shortest pause must be seen, because it clears some faults. */
     if (f->links_version != image_links_version(f->shard->image)) {
         f->links_version = image_links_version(f->shard->image);
         env_timer_start(&f->timer, 0);

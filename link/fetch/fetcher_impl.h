@@ -9,7 +9,10 @@
  * Invariants:
  * - A response applies only to cursors that are still `requested`. Detaching
  *   clears that flag, so a late response changes nothing.
- * - A cursor is attached only when it has no operations in progress.
+ * - A cursor is attached only when it has no operations in progress, and its
+ *   log is committed. A faulted cursor is never attached.
+ * - An attachment lasts for one connection, and copies nothing until it has
+ *   compared its anchor.
  * - A cursor holds no pointer to its partition, which may close at any time. */
 #ifndef LINK_FETCH_FETCHER_IMPL_H
 #define LINK_FETCH_FETCHER_IMPL_H
@@ -19,18 +22,24 @@
 
 /* The request that an attached cursor needs next, most urgent first. */
 enum cursor_step {
+    STEP_RETENTION,  /* what is delete.retention.ms on the source now? */
     STEP_VALIDATE,   /* does the source's log still contain ours? */
     STEP_FIND_START, /* after OFFSET_OUT_OF_RANGE: was it trimmed? */
     STEP_FIND_END,   /* if not: was it truncated? */
     STEP_FETCH
 };
 
-/* What identifies a batch. */
+/* The search for the source's newest batch that the mirror should have too. */
 struct anchor {
-    bool exists;
-    bool dense; /* no record was compacted away */
-    int64_t first, last, max_timestamp;
+    int64_t low, high; /* the offsets that are left, without `high` */
+    int64_t middle;
+    int64_t probe; /* to fetch: `middle`, or after the empty batches there */
 };
+
+static inline bool anchor_is_pending(const struct anchor *anchor)
+{
+    return anchor->low < anchor->high;
+}
 
 /* Zero while the cursor is detached. */
 struct attachment {
@@ -81,13 +90,19 @@ struct cursor {
     uint64_t regressed_ms; /* since when the source's epoch is too low, or 0 */
     bool isolated; /* fetched alone, to find the cause of an oversized response
                     */
-    bool accepts_gaps; /* resumed after a fault, and not caught up since */
     uint64_t
         empty_ms; /* when the mirror last had none of the source's records */
     unsigned n_failures; /* in a row */
-    bool faulted;
-    char *problem;      /* of the last failure or the fault, or NULL */
-    const char *notice; /* static, or NULL */
+    char *problem;       /* of the last failure, or NULL */
+    const char *notice;  /* static, or NULL */
+
+    struct mirror_health health;
+    raft_term_t health_term; /* in which it was loaded */
+    char *fault_reason;
+    /* Replaces health.window when the mirror reaches the offset. */
+    struct mirror_window next_window;
+    int64_t next_window_offset;
+    uint64_t first_copy_ms; /* when it began; 0 once it has ended or paused */
 
     struct cursor *prev, *next; /* in upstream->cursors */
     UT_hash_handle hh, feed_hh;
@@ -100,6 +115,7 @@ struct exchange {
     enum cursor_step step;
     int32_t n_cursors;
     uint64_t sent_ms;
+    int64_t sent_wall_ms;
 };
 
 struct feed {
@@ -114,6 +130,7 @@ struct feed {
     uint32_t quota_bytes; /* a smaller fetch size, under a quota; 0: none */
     uint64_t
         withheld_ms; /* since when a quota has emptied every response, or 0 */
+    uint64_t connection; /* of the last response; 0 after a failure */
     struct feed *next;
 };
 
@@ -149,6 +166,11 @@ static inline uint64_t upstream_now(const struct upstream *u)
     return env_now_ms(u->shard->env);
 }
 
+static inline bool cursor_is_faulted(const struct cursor *c)
+{
+    return c->health.fault != MIRROR_FAULT_NONE;
+}
+
 /* fetcher.c */
 void fetcher_hurry(struct fetcher *f);
 struct cursor *fetcher_find(const struct fetcher *f,
@@ -167,13 +189,21 @@ void cursor_detach(struct cursor *c);
 void cursor_retry(struct cursor *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void cursor_retry_error(struct cursor *c, int16_t error);
-/* Detaches it until the topic or link is paused and resumed. */
-void cursor_fault(struct cursor *c, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void cursor_fault_diverged(struct cursor *c, int64_t source_end);
 void cursor_clear_problem(struct cursor *c);
 void cursor_warn(struct cursor *c, const char *event, const char *reason);
 void cursor_free_if_unused(struct cursor *c);
+
+/* health.c */
+/* Detaches it until the fault is resolved. `cause` may be NULL. */
+void cursor_fault(struct cursor *c, enum mirror_fault fault, int64_t offset,
+                  const char *cause);
+/* On the leader: loads the health, applies the metadata, and stores changes. */
+void health_update(struct cursor *c);
+/* The response to `x` has confirmed c->source. */
+void health_observe(struct cursor *c, const struct exchange *x);
+void health_limit_retention(struct cursor *c, int64_t retention_ms);
+/* Which gaps are safe in the records that have just arrived. */
+enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps);
 
 /* lookup.c: true if a cursor waits to be attached. */
 bool lookup_run(struct upstream *u);
@@ -202,7 +232,10 @@ bool records_apply(struct cursor *c, struct exchange *x,
                    const struct fetch_response_partition *r);
 
 /* anchor.c */
-void anchor_read(struct cursor *c, struct partition *p);
+struct anchor anchor_begin(const struct partition *p);
+/* Nothing before `offset`, which is beyond the probe, is left to compare. */
+void anchor_skip_to(struct anchor *anchor, int64_t offset);
+/* Takes a response without an error. */
 void anchor_compare(struct cursor *c, const struct fetch_response_partition *r);
 
 /* status.c: the source's offsets are current, and the mirror has reached `end`.

@@ -34,17 +34,21 @@ static void epoch_regressed(struct cursor *c, int32_t theirs, int32_t ours)
     c->regressed_ms = c->regressed_ms == 0 ? now : c->regressed_ms;
     if (uuid_is_zero(&c->source_id.topic) &&
         now - c->regressed_ms >= REGRESSION_MS) {
-        cursor_fault(
-            c,
-            "The source's leader epoch went back from %d to %d, so the topic "
-            "was probably recreated. Rebuild the mirror, or fail over.",
-            ours, theirs);
+        cursor_fault(c, MIRROR_FAULT_DIVERGED,
+                     partition_end(cursor_partition(c)).v - 1,
+                     "the source's leader epoch has decreased");
     } else {
         cursor_retry(c,
                      "The source reports leader epoch %d, but the mirror has "
-                     "records of epoch %d.",
+                     "records of epoch %d. If the source was restored, rebuild "
+                     "the mirror or fail over.",
                      theirs, ours);
     }
+}
+
+static bool is_committed(const struct partition *p)
+{
+    return partition_high_watermark(p).v == partition_end(p).v;
 }
 
 static void apply_partition(struct cursor *c,
@@ -57,7 +61,8 @@ static void apply_partition(struct cursor *c,
         return;
     }
     struct partition *p = cursor_partition(c);
-    if (p == NULL) {
+    health_update(c);
+    if (p == NULL || !is_committed(p) || cursor_is_faulted(c)) {
         cursor_detach(c);
         return;
     }
@@ -184,7 +189,7 @@ static bool is_due(const struct cursor *c, uint64_t now)
         return false;
     }
     const struct partition *p = cursor_partition(c);
-    return p != NULL &&
+    return p != NULL && (c->at.feed != NULL || is_committed(p)) &&
            partition_mirror_position(p).phase == MIRROR_PHASE_COPYING;
 }
 
@@ -196,7 +201,7 @@ bool lookup_run(struct upstream *u)
     bool waiting = false, failing = false;
     for (struct cursor *c = u->cursors; c != NULL && !u->looking_up;
          c = c->next) {
-        if (!c->wanted || !c->leading || c->faulted) {
+        if (!c->wanted || !c->leading || cursor_is_faulted(c)) {
             continue;
         }
         waiting |= c->at.feed == NULL;

@@ -1,18 +1,25 @@
 /* Checks a cursor's offset against the source's log: with OffsetForLeaderEpoch
  * under each new leader (KIP-320), and with ListOffsets when it is out of
- * range. All requests carry the leader epoch, so they see the same log. */
+ * range. Both carry the leader epoch, so they see the same log.
+ *
+ * An attachment also reads delete.retention.ms, because after an outage the
+ * records arrive before the topic's settings are synced. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "link/fetch/fetcher_impl.h"
 #include "schema/apis.h"
+#include "schema/describe_configs.h"
 #include "schema/list_offsets.h"
 #include "schema/offset_for_leader_epoch.h"
 
 #define AS_CONSUMER (-1)
 #define LATEST (-1)
 #define EARLIEST (-2)
+#define RESOURCE_TOPIC 2
+#define RETENTION_KEY "delete.retention.ms"
 
 /* ---- requests ------------------------------------------------------------ */
 static int compare_cursors(const void *a, const void *b)
@@ -26,6 +33,29 @@ static int compare_cursors(const void *a, const void *b)
 static bool starts_topic(struct cursor *const *sorted, size_t i)
 {
     return i == 0 || strcmp(sorted[i]->topic, sorted[i - 1]->topic) != 0;
+}
+
+static void build_retention(struct source_call *call,
+                            struct cursor *const *sorted, size_t n)
+{
+    struct arena *a = &call->arena;
+    struct describe_configs_request *r = arena_zalloc(a, sizeof *r);
+    struct wire_str *key = arena_alloc(a, sizeof *key);
+    *key = WIRE_STR(RETENTION_KEY);
+    r->resources = arena_array(a, n, sizeof *r->resources);
+    for (size_t i = 0; i < n; i++) {
+        if (starts_topic(sorted, i)) {
+            r->resources[r->n_resources++] =
+                (struct describe_configs_request_resource){
+                    .resource_type = RESOURCE_TOPIC,
+                    .resource_name =
+                        wire_str_of(arena_strdup(a, sorted[i]->topic)),
+                    .configuration_keys = key,
+                    .n_configuration_keys = 1};
+        }
+    }
+    call->api = API_DESCRIBE_CONFIGS;
+    call->request = r;
 }
 
 static void build_epochs(struct source_call *call, struct cursor *const *sorted,
@@ -93,7 +123,9 @@ void position_build(struct feed *feed, struct exchange *x)
     }
     qsort(sorted, n, sizeof(struct cursor *), compare_cursors);
     x->n_cursors = (int32_t)n;
-    if (x->step == STEP_VALIDATE) {
+    if (x->step == STEP_RETENTION) {
+        build_retention(&x->call, sorted, n);
+    } else if (x->step == STEP_VALIDATE) {
         build_epochs(&x->call, sorted, n);
     } else {
         build_offsets(&x->call, sorted, n);
@@ -101,6 +133,56 @@ void position_build(struct feed *feed, struct exchange *x)
 }
 
 /* ---- responses ----------------------------------------------------------- */
+/* -1 if the result does not have it. */
+static int64_t retention_of(const struct describe_configs_response_result *r)
+{
+    for (int32_t i = 0; i < r->n_configs; i++) {
+        struct wire_str value = r->configs[i].value;
+        if (wire_str_is(r->configs[i].name, RETENTION_KEY) && value.n > 0) {
+            char text[24], *end;
+            snprintf(text, sizeof text, "%.*s", value.n, value.p);
+            int64_t ms = strtoll(text, &end, 10);
+            return *end == '\0' ? ms : -1;
+        }
+    }
+    return -1;
+}
+
+static void apply_retention(struct upstream *u,
+                            const struct describe_configs_response_result *r)
+{
+    struct wire_str name = r->resource_name;
+    int64_t ms = retention_of(r);
+    const struct image_topic *topic =
+        name.n > 0 && ms >= 0
+            ? image_topic(u->shard->image, name.p, (size_t)name.n)
+            : NULL;
+    for (int32_t i = 0; topic != NULL && i < topic->n_partitions; i++) {
+        struct cursor *c = upstream_find(u, name, i);
+        if (c != NULL) {
+            health_limit_retention(c, ms);
+        }
+    }
+}
+
+/* After an error the local setting applies, and the link's sync reports it. */
+static void apply_retentions(struct feed *feed,
+                             const struct describe_configs_response *r)
+{
+    struct cursor *c, *next;
+    for (int32_t i = 0; i < r->n_results && i < feed->exchange->n_cursors;
+         i++) {
+        apply_retention(feed->upstream, &r->results[i]);
+    }
+    DL_FOREACH_SAFE2(feed->cursors, c, next, at.next)
+    {
+        if (feed_claim(feed, c) != NULL) {
+            bool has_epochs = c->at.last_epoch >= 0 && c->at.leader_epoch >= 0;
+            c->at.step = has_epochs ? STEP_VALIDATE : STEP_FETCH;
+        }
+    }
+}
+
 static void apply_epoch(
     struct cursor *c,
     const struct offset_for_leader_epoch_response_partition *r)
@@ -120,7 +202,7 @@ static void apply_epoch(
         c->at.step = STEP_FETCH;
     } else if (r->end_offset < c->at.offset ||
                r->leader_epoch < c->at.last_epoch) {
-        cursor_fault_diverged(c, r->end_offset);
+        cursor_fault(c, MIRROR_FAULT_TRUNCATED, r->end_offset, NULL);
     } else {
         c->at.step = STEP_FETCH;
     }
@@ -139,6 +221,7 @@ static void skip_to(struct cursor *c, int64_t start)
     c->at.offset = c->at.log_start = start;
     c->at.last_epoch = -1;
     c->at.responded = false;
+    c->at.anchor = (struct anchor){0};
     c->at.step = STEP_FETCH;
 }
 
@@ -149,10 +232,15 @@ static void apply_offset(struct cursor *c,
         cursor_retry_error(c, r->error_code);
     } else if (c->at.step == STEP_FIND_START && r->offset > c->at.offset) {
         skip_to(c, r->offset);
+    } else if (c->at.step == STEP_FIND_START &&
+               anchor_is_pending(&c->at.anchor) &&
+               r->offset > c->at.anchor.probe) {
+        anchor_skip_to(&c->at.anchor, r->offset);
+        c->at.step = STEP_FETCH;
     } else if (c->at.step == STEP_FIND_START) {
         c->at.step = STEP_FIND_END;
     } else if (r->offset >= 0 && r->offset < c->at.offset) {
-        cursor_fault_diverged(c, r->offset);
+        cursor_fault(c, MIRROR_FAULT_TRUNCATED, r->offset, NULL);
     } else {
         cursor_retry_error(c, KAFKA_OFFSET_OUT_OF_RANGE);
     }
@@ -184,7 +272,9 @@ static void apply_offsets(struct feed *feed,
 
 void position_apply(struct feed *feed, const struct exchange *x)
 {
-    if (x->step == STEP_VALIDATE) {
+    if (x->step == STEP_RETENTION) {
+        apply_retentions(feed, x->call.response);
+    } else if (x->step == STEP_VALIDATE) {
         const struct offset_for_leader_epoch_response *r = x->call.response;
         for (int32_t i = 0; i < r->n_topics; i++) {
             apply_epochs(feed, &r->topics[i]);

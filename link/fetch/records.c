@@ -3,16 +3,11 @@
  * a prediction: the partition verifies the batches, and rejects a copy that
  * does not continue its log. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "link/fetch/fetcher_impl.h"
-#include "metadata/image/config_effective.h"
 #include "schema/fetch.h"
 
 #define MAGIC_AT 16 /* in every message format */
-/* A shorter delete.retention.ms is exceeded by any restart, so exceeding it
- * gives a notice instead of a fault. */
-#define TOMBSTONE_FAULT_MIN_MS 60000
 
 /* ---- batch headers ------------------------------------------------------- */
 struct preview {
@@ -49,52 +44,6 @@ static struct preview preview_records(const struct attachment *at,
     return v;
 }
 
-/* ---- compaction ---------------------------------------------------------- */
-static const char tombstone_notice[] =
-    "The mirror was behind by more than delete.retention.ms, and may have "
-    "missed tombstones or transaction markers.";
-
-static const char *topic_setting(const struct cursor *c, const char *key)
-{
-    const struct broker_shard *s = c->upstream->shard;
-    int origin;
-    return config_topic_effective(
-        s->image, image_topic_by_id(s->image, &c->id.topic),
-        broker_current_config(s->broker), broker_node(s->broker),
-        config_key_find(CONFIG_TOPIC, key), &origin);
-}
-
-/* A gap may have held a tombstone or a transaction marker for a record that
- * the mirror has, if the mirror is behind by more than the source keeps those.
- * False: the cursor is faulted. */
-static bool check_gaps(struct cursor *c)
-{
-    uint64_t since_ms = c->empty_ms > c->source.complete_ms
-                            ? c->empty_ms
-                            : c->source.complete_ms;
-    int64_t behind_ms = (int64_t)(upstream_now(c->upstream) - since_ms);
-    int64_t retention_ms =
-        strtoll(topic_setting(c, "delete.retention.ms"), NULL, 10);
-    if (strstr(topic_setting(c, "cleanup.policy"), "compact") == NULL ||
-        (behind_ms <= retention_ms &&
-         cursor_inherited_lag_ms(c) <= retention_ms)) {
-        return true;
-    }
-    if (c->notice != tombstone_notice) {
-        c->notice = tombstone_notice;
-        cursor_warn(c, "a compacted mirror is far behind", c->notice);
-    }
-    /* An inherited lag is only an estimate, which does not justify a fault. */
-    if (c->accepts_gaps || behind_ms <= retention_ms ||
-        behind_ms < TOMBSTONE_FAULT_MIN_MS) {
-        return true;
-    }
-    cursor_fault(
-        c, "%s Rebuild the mirror, or pause and resume it to accept that.",
-        c->notice);
-    return false;
-}
-
 /* ---- copies -------------------------------------------------------------- */
 struct pending_copy {
     struct partition_copy copy;
@@ -113,7 +62,6 @@ static void copy_succeeded(struct cursor *c, const struct partition_copy *copy)
     if (copy->bytes > 0) {
         c->at.progress_ms = upstream_now(c->upstream);
     }
-    c->accepts_gaps &= copy->end.v < c->source.end;
     sighting_confirm(&c->source, copy->end.v, c->source.seen_ms);
     feed_wake(c->at.feed);
 }
@@ -135,19 +83,19 @@ static void apply_result(struct cursor *c, const struct partition_copy *copy)
                          copy->message);
             break;
         case COPY_INVALID:
+            cursor_fault(c, MIRROR_FAULT_INVALID, copy->end.v, copy->message);
+            break;
         case COPY_TOO_LARGE:
-            cursor_fault(
-                c,
-                "Cannot copy offset %" PRId64
-                ": %s. Remove the cause, then pause and resume the mirror.",
-                copy->end.v, copy->message);
+            cursor_fault(c, MIRROR_FAULT_TOO_LARGE, copy->end.v, NULL);
+            break;
+        case COPY_GAP:
+            cursor_fault(c, MIRROR_FAULT_TOMBSTONES, copy->end.v, NULL);
+            break;
+        case COPY_GAP_IN_TRANSACTION:
+            cursor_fault(c, MIRROR_FAULT_MARKERS, copy->end.v, NULL);
             break;
         case COPY_DIVERGED:
-            cursor_fault(
-                c,
-                "The source has diverged from the mirror at offset %" PRId64
-                ": %s. Rebuild the mirror, or fail over.",
-                copy->end.v, copy->message);
+            cursor_fault(c, MIRROR_FAULT_DIVERGED, copy->end.v, copy->message);
             break;
     }
 }
@@ -167,7 +115,7 @@ static void on_copied(struct partition_copy *copy)
 }
 
 static void start_copy(struct cursor *c, struct exchange *x,
-                       const uint8_t *records, size_t size)
+                       const uint8_t *records, size_t size, enum copy_gaps gaps)
 {
     struct pending_copy *pending = mem_alloc(sizeof *pending);
     pending->cursor = c;
@@ -177,6 +125,7 @@ static void start_copy(struct cursor *c, struct exchange *x,
         .size = size,
         .from = {c->at.offset},
         .log_start = {c->at.log_start},
+        .gaps = gaps,
         .source_epoch = c->at.leader_epoch,
         .cb = on_copied,
         .arg = pending,
@@ -196,7 +145,8 @@ static bool check_response(struct cursor *c,
     } else if (r->error_code != KAFKA_NONE) {
         cursor_retry_error(c, r->error_code);
     } else if (r->diverging_epoch.end_offset >= 0) {
-        cursor_fault_diverged(c, r->diverging_epoch.end_offset);
+        cursor_fault(c, MIRROR_FAULT_TRUNCATED, r->diverging_epoch.end_offset,
+                     NULL);
     } else if (r->high_watermark < 0 ||
                r->log_start_offset > r->high_watermark) {
         cursor_retry(
@@ -224,33 +174,36 @@ static void note_offsets(struct cursor *c,
     c->source.end = r->high_watermark;
     c->source.last_stable = r->last_stable_offset;
     c->at.responded = true;
+    c->health.lacks_start =
+        r->log_start_offset >= 0 &&
+        c->at.log_start < partition_log_start(cursor_partition(c)).v;
     sighting_confirm(&c->source, partition_end(cursor_partition(c)).v, now);
 }
 
 bool records_apply(struct cursor *c, struct exchange *x,
                    const struct fetch_response_partition *r)
 {
-    c->isolated = false;
-    if (c->at.anchor.exists) {
+    if (!check_response(c, r)) {
+        c->isolated = false;
+        return false;
+    }
+    if (anchor_is_pending(&c->at.anchor)) {
         anchor_compare(c, r);
         return false;
     }
-    if (!check_response(c, r)) {
-        return false;
-    }
+    c->isolated = false;
     size_t size = r->records.n > 0 ? (size_t)r->records.n : 0;
     struct preview v = preview_records(&c->at, r->records.p, size);
     bool advances = v.end > c->at.offset;
     /* Even without records, the partition needs the log start and the epoch. */
     bool has_news = !c->at.responded || r->log_start_offset > c->at.log_start;
     note_offsets(c, r);
+    health_observe(c, x);
     if (c->at.offset <= c->at.log_start) {
         c->empty_ms = c->source.seen_ms;
-    } else if (v.has_gaps && !check_gaps(c)) {
-        return false;
     }
     if (advances || v.opaque || has_news) {
-        start_copy(c, x, r->records.p, size);
+        start_copy(c, x, r->records.p, size, health_check_gaps(c, v.has_gaps));
     }
     c->at.offset = v.end;
     c->at.last_epoch = v.last_epoch;

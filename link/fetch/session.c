@@ -72,13 +72,13 @@ static void add_partition(struct fetch_request *r, struct arena *a,
         };
     }
     r->topics[r->n_topics - 1].n_partitions++;
+    bool probes = anchor_is_pending(&c->at.anchor);
     *slot = (struct fetch_request_partition){
         .partition = c->id.partition,
         .current_leader_epoch = c->at.leader_epoch,
-        .fetch_offset = c->at.anchor.exists ? c->at.anchor.last : c->at.offset,
-        .last_fetched_epoch = c->at.leader_epoch < 0 || c->at.anchor.exists
-                                  ? -1
-                                  : c->at.last_epoch,
+        .fetch_offset = probes ? c->at.anchor.probe : c->at.offset,
+        .last_fetched_epoch =
+            c->at.leader_epoch < 0 || probes ? -1 : c->at.last_epoch,
         .log_start_offset = -1,
         .partition_max_bytes = (int32_t)s->fetch_partition_bytes,
     };
@@ -185,6 +185,7 @@ static void apply_omissions(struct feed *feed, bool throttled)
             c->at.requested = c->isolated = false;
             sighting_confirm(&c->source,
                              c->n_operations == 0 ? c->at.offset : -1, now);
+            health_observe(c, feed->exchange);
         }
     }
 }

@@ -59,10 +59,11 @@ static void describe_cursor(const struct cursor *c, struct fetcher_status *out)
                       ? 0
                       : (int64_t)(now - s->complete_ms);
     out->bytes = c->bytes;
+    out->verified = c->at.responded;
     /* One failure is normal when the source changes its leader. */
-    if (c->faulted || c->n_failures > 1 ||
+    if (c->n_failures > 1 ||
         (c->n_failures == 1 && out->source_age_ms > SILENCE_MS)) {
-        out->state = c->faulted ? FETCHER_FAULTED : FETCHER_UNAVAILABLE;
+        out->state = FETCHER_UNAVAILABLE;
         out->reason = c->problem;
     } else if (c->at.feed != NULL && c->at.feed->withheld_ms > 0 &&
                now - c->at.feed->withheld_ms > STALL_MS) {
@@ -82,6 +83,28 @@ static void describe_cursor(const struct cursor *c, struct fetcher_status *out)
             "The source reports more records, but does not return them.";
     } else if (c->notice != NULL) {
         out->reason = c->notice;
+    }
+}
+
+/* `c` may be NULL, or not have loaded the stored health yet. */
+static void describe_health(const struct cursor *c, const struct partition *p,
+                            struct fetcher_status *out)
+{
+    bool loaded = c != NULL && c->health_term.v == partition_role(p).term.v;
+    struct mirror_health h = loaded ? c->health : partition_mirror_health(p);
+    out->lacks_start = h.lacks_start;
+    if (h.fault != MIRROR_FAULT_NONE) {
+        out->state = FETCHER_FAULTED;
+        out->reason =
+            loaded ? c->fault_reason : "The previous leader stopped copying.";
+    } else if (out->state != FETCHER_UNAVAILABLE && h.lacks_start) {
+        out->reason =
+            "The source has records from before the mirror's start. Rebuild "
+            "the mirror to copy them.";
+    } else if (out->state != FETCHER_UNAVAILABLE && h.keeps_deleted_keys) {
+        out->reason =
+            "The mirror was behind by more than delete.retention.ms, and may "
+            "have missed tombstones. Run `flotilla link verify`.";
     }
 }
 
@@ -136,6 +159,7 @@ bool fetcher_status(const struct broker_shard *shard,
     if (c != NULL) {
         describe_cursor(c, out);
     }
+    describe_health(c, p, out);
     describe_topic(shard->image, &topic->mirror, position.phase, out);
     if (c != NULL &&
         (out->state == FETCHER_PAUSED || out->state == FETCHER_UNAVAILABLE ||

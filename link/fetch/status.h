@@ -1,5 +1,5 @@
-/* What the leader of a mirror partition knows about its source. It is kept in
- * memory, on the partition's shard, and starts empty on a new leader. */
+/* What the leader of a mirror partition knows about its source. Faults are
+ * stored in its log; offsets and lag start empty on a new leader. */
 #ifndef LINK_FETCH_STATUS_H
 #define LINK_FETCH_STATUS_H
 
@@ -11,7 +11,7 @@ enum fetcher_state {
     FETCHER_MIRRORING = 1,
     FETCHER_PAUSED = 2,
     FETCHER_UNAVAILABLE = 3, /* retrying: no connection, leader or permission */
-    FETCHER_FAULTED = 4,     /* stopped until it is paused and resumed */
+    FETCHER_FAULTED = 4,     /* stopped until an operator acts */
     FETCHER_ENDING = 5,
     FETCHER_WRITABLE = 6, /* the end of mirroring is committed */
 };
@@ -22,6 +22,8 @@ struct fetcher_status {
      * that the source deleted before they were copied, or "". Valid until the
      * caller returns to the event loop. */
     const char *reason;
+    bool verified;    /* the source's log is known to continue the mirror's */
+    bool lacks_start; /* the source has records before the mirror's start */
     /* As last seen; -1: never. source_end is the high watermark. */
     int64_t source_start, source_end, source_last_stable;
     int64_t source_age_ms;

@@ -11,6 +11,7 @@ const partition_report unknown_partition = {
     .source_age_ms = -1,
     .lag_ms = -1,
     .fork_offset = -1,
+    .compacted = -1,
 };
 
 static enum source_fault find_fault(const struct image_mirror *mirror,
@@ -129,6 +130,10 @@ const char *plan_promotion(const partition_report *mirror, int64_t source_end)
     if (!mirror->fetching) {
         return "cannot fetch from the source yet";
     }
+    if (mirror->lacks_start) {
+        return "lacks the source's oldest records. Rebuild the topic, or fail "
+               "it over";
+    }
     if (mirror->end_offset < source_end) {
         return "is behind the source. Stop the producers on the source";
     }
@@ -142,6 +147,17 @@ const char *plan_promotion(const partition_report *mirror, int64_t source_end)
     return NULL;
 }
 
+/* A mirror only appends, so it would never get records that the local log has
+ * deleted. It also adopts its source's start, which must not delete records
+ * that the source never had. */
+static bool differs_before_fork(const partition_report *local,
+                                const partition_report *source)
+{
+    return local->log_start_offset > source->log_start_offset ||
+           (local->compacted == 1 && source->compacted == 0) ||
+           source->lacks_start || source->ended_faulted;
+}
+
 enum failback_plan plan_failback(const partition_report *local,
                                  const partition_report *source)
 {
@@ -153,6 +169,9 @@ enum failback_plan plan_failback(const partition_report *local,
     }
     if (!source->writable) {
         return FAILBACK_WAIT;
+    }
+    if (differs_before_fork(local, source)) {
+        return FAILBACK_REPLACE;
     }
     int64_t fork = source->fork_offset < 0 ? 0 : source->fork_offset;
     /* The local coordinator could still commit an open transaction, which the

@@ -42,8 +42,8 @@ const char *plan_promotion(const partition_report *mirror, int64_t source_end);
 
 /* Ordered: the plan of a topic is the greatest of its partitions' plans. */
 enum failback_plan {
-    FAILBACK_IN_PLACE, /* the local log ends where the source's copy forked */
-    FAILBACK_REPLACE,  /* it does not: keep it under another name */
+    FAILBACK_IN_PLACE, /* the local log is the source's, up to the fork */
+    FAILBACK_REPLACE,  /* it is not: keep it under another name */
     FAILBACK_WAIT,     /* a leader did not respond, or the source is a mirror */
     FAILBACK_UNRELATED /* the source's topic is no copy of the local one */
 };

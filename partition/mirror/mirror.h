@@ -42,6 +42,53 @@ struct mirror_position partition_mirror_position(const struct partition *p);
 int32_t partition_epoch_at(const struct partition *p, kafka_offset offset);
 /* Of the committed records; -1 if there is none. Reads no file. */
 int64_t partition_newest_timestamp(const struct partition *p);
+int64_t partition_delete_retention_ms(const struct partition *p);
+/* By its cleanup.policy, or under an earlier one. */
+bool partition_is_compacted(const struct partition *p);
+
+/* Why a link has stopped copying a partition. Stored: only append. */
+enum mirror_fault {
+    MIRROR_FAULT_NONE,
+    MIRROR_FAULT_TRUNCATED,
+    MIRROR_FAULT_DIVERGED,
+    MIRROR_FAULT_TOMBSTONES,
+    MIRROR_FAULT_MARKERS,
+    MIRROR_FAULT_INVALID,
+    MIRROR_FAULT_TOO_LARGE,
+    MIRROR_FAULT_COUNT
+};
+
+/* For `retention_ms` after `since_ms`, the source keeps every tombstone and
+ * transaction marker that the mirror needs. */
+struct mirror_window {
+    int64_t since_ms;     /* wall clock; 0: unknown */
+    int64_t retention_ms; /* the lowest delete.retention.ms seen since then */
+};
+
+/* What a link's next leader must know. All zero when a mirror begins, and kept
+ * after it ends. */
+struct mirror_health {
+    enum mirror_fault fault;
+    kafka_offset fault_offset;
+    uint64_t version; /* of the metadata when `fault` last changed */
+    struct mirror_window window;
+    bool accepts_gaps;       /* beyond the window, until it has caught up */
+    bool keeps_deleted_keys; /* possibly, because it has copied such gaps */
+    bool lacks_start;        /* the source has records before the log start */
+};
+/* The newest in the log; maybe uncommitted. */
+struct mirror_health partition_mirror_health(const struct partition *p);
+/* Appends it if that is possible now, which needs a leader that is copying, and
+ * LEVEL_RECOVERY. The caller repeats this until the log has it. */
+void partition_store_mirror_health(struct partition *p,
+                                   const struct mirror_health *health);
+
+/* Where a copy may pass offsets that have no record. */
+enum copy_gaps {
+    COPY_GAPS_ANY,
+    COPY_GAPS_STABLE, /* if no transaction from before `from` is open */
+    COPY_GAPS_NONE
+};
 
 enum copy_result {
     COPY_OK,
@@ -54,7 +101,9 @@ enum copy_result {
     /* The same records will fail again: */
     COPY_INVALID,
     COPY_TOO_LARGE,
-    COPY_DIVERGED /* they do not continue this log */
+    COPY_GAP,                /* `gaps` does not allow the next one */
+    COPY_GAP_IN_TRANSACTION, /* it may have held the transaction's marker */
+    COPY_DIVERGED            /* they do not continue this log */
 };
 
 /* Copies are processed in order. After an error, the batches before the one
@@ -74,6 +123,7 @@ struct partition_copy {
     kafka_offset log_start;
     /* The source has no records between these and this offset. */
     kafka_offset fill_to;
+    enum copy_gaps gaps;
     int32_t source_epoch; /* the source's current leader epoch */
     bool until_committed; /* otherwise `cb` may come once all is appended */
     void (*cb)(struct partition_copy *copy); /* once, never inside the call */

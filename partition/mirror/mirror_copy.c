@@ -202,6 +202,27 @@ static bool replace_control_batch(struct copy_job *job, kafka_offset end)
     return fill_to(job, end);
 }
 
+/* Whether the copy may pass the gap, if any, before or in the next batch. */
+static bool check_gap(struct copy_job *job)
+{
+    const struct partition *p = job->partition;
+    const struct partition_copy *copy = job->copy;
+    const struct batch_header *h = &job->header;
+    if (copy->gaps == COPY_GAPS_ANY ||
+        (h->base_offset.v <= p->end.v &&
+         h->record_count > h->last_offset_delta)) {
+        return true;
+    }
+    if (partition_last_stable(p).v < copy->from.v) {
+        /* A marker that is not committed yet may end the transaction. */
+        return p->high_watermark.v == p->end.v &&
+               fail(job, COPY_GAP_IN_TRANSACTION,
+                    "records are missing while a transaction is open");
+    }
+    return copy->gaps == COPY_GAPS_STABLE ||
+           fail(job, COPY_GAP, "records are missing");
+}
+
 static bool copy_batch(struct copy_job *job, kafka_offset end)
 {
     struct partition *p = job->partition;
@@ -287,7 +308,7 @@ static bool copy_records(struct copy_job *job)
     }
     kafka_offset end = {batch_last_offset(&job->header).v + 1};
     if (end.v > job->partition->end.v && end.v > job->copy->log_start.v &&
-        !copy_batch(job, end)) {
+        !(check_gap(job) && copy_batch(job, end))) {
         return false;
     }
     size_t *used = has_rewritten(job) ? &job->rewritten_used : &job->used;

@@ -1,6 +1,7 @@
 #include "partition/mirror/mirror_leader.h"
 
 #include "base/assert.h"
+#include "base/feature_level.h"
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/limits.h"
@@ -204,6 +205,17 @@ static bool reach_goal(struct partition *p)
         return true;
     }
     return false;
+}
+
+void partition_store_mirror_health(struct partition *p,
+                                   const struct mirror_health *health)
+{
+    struct mirror_entry entry = {.kind = MIRROR_ENTRY_HEALTH,
+                                 .health = *health};
+    if (partition_role(p).ready && mirror_is_copying(&p->mirror) &&
+        group_level(p->group) >= LEVEL_RECOVERY) {
+        (void)!control_propose_mirror(p, &entry);
+    }
 }
 
 /* ---- copies -------------------------------------------------------------- */

@@ -3,7 +3,8 @@
  *
  * Invariants:
  * - Each step is decided from the log, so a new leader continues where the
- *   previous one stopped. Nothing follows a control entry until it is applied.
+ *   previous one stopped. Nothing follows a control entry until it is applied,
+ *   unless it only stores the health.
  * - Copies fail when the term changes, unless this leader raised it: then all
  *   that they had appended was committed.
  *

@@ -1,6 +1,13 @@
 #include "partition/mirror/mirror_log.h"
 
+#include <string.h>
+
 #include "base/codec/be.h"
+
+#define FLAG_ACCEPTS_GAPS 1
+#define FLAG_KEEPS_DELETED_KEYS 2
+#define FLAG_LACKS_START 4
+#define FLAGS_ALL 7
 
 /* A new mirror that starts at the source's log start has missed nothing. */
 static void count_skipped(struct mirror_log *log, kafka_offset end,
@@ -37,6 +44,10 @@ void mirror_log_step(struct mirror_log *log, const struct mirror_entry *entry,
         case MIRROR_ENTRY_END:
             log->phase = MIRROR_PHASE_ENDED;
             break;
+        case MIRROR_ENTRY_HEALTH:
+            log->has_health = true;
+            log->health = entry->health;
+            break;
     }
 }
 
@@ -44,6 +55,11 @@ void mirror_entry_write(const struct mirror_entry *entry,
                         uint8_t out[MIRROR_ENTRY_BYTES])
 {
     out[0] = (uint8_t)entry->kind;
+    if (entry->kind == MIRROR_ENTRY_HEALTH) {
+        memset(out + 1, 0, MIRROR_ENTRY_BYTES - 1);
+        mirror_health_write(&entry->health, out + 1);
+        return;
+    }
     put_u64(out + 1, entry->version);
     put_i32(out + 9, entry->epoch);
     put_i64(out + 13, entry->offset.v);
@@ -56,8 +72,12 @@ bool mirror_entry_read(const uint8_t *data, size_t size,
                        struct mirror_entry *out)
 {
     if (size != MIRROR_ENTRY_BYTES || data[0] < MIRROR_ENTRY_BEGIN ||
-        data[0] > MIRROR_ENTRY_END) {
+        data[0] > MIRROR_ENTRY_HEALTH) {
         return false;
+    }
+    if (data[0] == MIRROR_ENTRY_HEALTH) {
+        *out = (struct mirror_entry){.kind = MIRROR_ENTRY_HEALTH};
+        return mirror_health_read(data + 1, &out->health);
     }
     *out = (struct mirror_entry){
         .kind = (enum mirror_entry_kind)data[0],
@@ -93,6 +113,38 @@ bool mirror_log_read(const uint8_t data[MIRROR_LOG_BYTES],
         .fork = {get_i64(data + 13)},
         .skipped = get_i64(data + 21),
         .skipped_to = {get_i64(data + 29)},
+    };
+    return true;
+}
+
+void mirror_health_write(const struct mirror_health *health,
+                         uint8_t out[MIRROR_HEALTH_BYTES])
+{
+    out[0] = (uint8_t)health->fault;
+    out[1] =
+        (uint8_t)((health->accepts_gaps ? FLAG_ACCEPTS_GAPS : 0) |
+                  (health->keeps_deleted_keys ? FLAG_KEEPS_DELETED_KEYS : 0) |
+                  (health->lacks_start ? FLAG_LACKS_START : 0));
+    put_i64(out + 2, health->fault_offset.v);
+    put_u64(out + 10, health->version);
+    put_i64(out + 18, health->window.since_ms);
+    put_i64(out + 26, health->window.retention_ms);
+}
+
+bool mirror_health_read(const uint8_t data[MIRROR_HEALTH_BYTES],
+                        struct mirror_health *out)
+{
+    if (data[0] >= MIRROR_FAULT_COUNT || data[1] > FLAGS_ALL) {
+        return false;
+    }
+    *out = (struct mirror_health){
+        .fault = (enum mirror_fault)data[0],
+        .accepts_gaps = (data[1] & FLAG_ACCEPTS_GAPS) != 0,
+        .keeps_deleted_keys = (data[1] & FLAG_KEEPS_DELETED_KEYS) != 0,
+        .lacks_start = (data[1] & FLAG_LACKS_START) != 0,
+        .fault_offset = {get_i64(data + 2)},
+        .version = get_u64(data + 10),
+        .window = {get_i64(data + 18), get_i64(data + 26)},
     };
     return true;
 }

@@ -1,11 +1,14 @@
 /* The mirror state of a partition as a function of its log, and the formats
  * of that state and of the control entries that change it. Both need
- * LEVEL_LINKS. Pure.
+ * LEVEL_LINKS, and the health needs LEVEL_RECOVERY. Pure.
  *
  *   entry: u8 kind, u64 version, i32 epoch, i64 offset,
  *          i64 below, i64 from, i64 to (producer ids)
+ *      or: u8 kind (HEALTH), health, zeros up to the same size
  *   state: u8 phase, u64 version, i32 last epoch, i64 fork, i64 skipped,
- *          i64 skipped to */
+ *          i64 skipped to
+ *   health: u8 fault, u8 flags (1 accepts gaps, 2 keeps deleted keys, 4 lacks
+ *          start), i64 fault offset, u64 version, i64 since, i64 retention */
 #ifndef PARTITION_MIRROR_MIRROR_LOG_H
 #define PARTITION_MIRROR_MIRROR_LOG_H
 
@@ -13,6 +16,7 @@
 
 #define MIRROR_ENTRY_BYTES 45
 #define MIRROR_LOG_BYTES 37
+#define MIRROR_HEALTH_BYTES 34
 
 /* Stored: only append. */
 enum mirror_entry_kind {
@@ -21,15 +25,17 @@ enum mirror_entry_kind {
      * missed, so all producers are forgotten, with their transactions. */
     MIRROR_ENTRY_SKIP,
     MIRROR_ENTRY_FORK,
-    MIRROR_ENTRY_END
+    MIRROR_ENTRY_END,
+    MIRROR_ENTRY_HEALTH
 };
 
 struct mirror_entry {
     enum mirror_entry_kind kind;
-    uint64_t version;           /* BEGIN, FORK: of the metadata */
-    int32_t epoch;              /* BEGIN, FORK: of the last batch */
-    kafka_offset offset;        /* SKIP: the source's log start */
-    struct producer_ids forget; /* SKIP, END */
+    uint64_t version;            /* BEGIN, FORK: of the metadata */
+    int32_t epoch;               /* BEGIN, FORK: of the last batch */
+    kafka_offset offset;         /* SKIP: the source's log start */
+    struct producer_ids forget;  /* SKIP, END */
+    struct mirror_health health; /* HEALTH */
 };
 
 /* All zero if the partition has never been a mirror. */
@@ -40,6 +46,8 @@ struct mirror_log {
     kafka_offset fork;
     int64_t skipped;
     kafka_offset skipped_to; /* of the last SKIP; -1 before the first */
+    bool has_health;
+    struct mirror_health health;
 };
 
 /* Advances the state over an entry before which the log ends at `end`. */
@@ -54,5 +62,9 @@ void mirror_log_write(const struct mirror_log *log,
                       uint8_t out[MIRROR_LOG_BYTES]);
 MUST_USE bool mirror_log_read(const uint8_t data[MIRROR_LOG_BYTES],
                               struct mirror_log *out);
+void mirror_health_write(const struct mirror_health *health,
+                         uint8_t out[MIRROR_HEALTH_BYTES]);
+MUST_USE bool mirror_health_read(const uint8_t data[MIRROR_HEALTH_BYTES],
+                                 struct mirror_health *out);
 
 #endif

@@ -112,3 +112,19 @@ struct mirror_position partition_mirror_position(const struct partition *p)
         .open_transactions = producers_open_count(p->producers),
     };
 }
+
+struct mirror_health partition_mirror_health(const struct partition *p)
+{
+    return p->mirror.appended.health;
+}
+
+int64_t partition_delete_retention_ms(const struct partition *p)
+{
+    return p->config.delete_retention_ms;
+}
+
+bool partition_is_compacted(const struct partition *p)
+{
+    return p->config.cleanup_compact ||
+           segments_compacted(&p->segments).v > p->log_start.v;
+}

@@ -11,7 +11,7 @@
  *   80 u64 snapshot index   88 u64 snapshot slot    96 u64 its bytes
  *  104 per epoch: i32 epoch, u64 first index, i64 first offset
  * Version 2 is for a partition that is or was a mirror: the state of
- * mirror/mirror_log.h follows. */
+ * mirror/mirror_log.h follows. In version 3, its health follows too. */
 #include "partition/storage/settling.h"
 
 #include <inttypes.h>
@@ -30,9 +30,11 @@
 
 #define BLOB_VERSION 1
 #define BLOB_VERSION_MIRROR 2
+#define BLOB_VERSION_HEALTH 3
 #define BLOB_HEAD 104
 #define BLOB_EPOCH 20
-_Static_assert(BLOB_HEAD + LIMIT_EPOCHS * BLOB_EPOCH + MIRROR_LOG_BYTES <=
+_Static_assert(BLOB_HEAD + LIMIT_EPOCHS * BLOB_EPOCH + MIRROR_LOG_BYTES +
+                       MIRROR_HEALTH_BYTES <=
                    SETTLE_BLOB_MAX,
                "epochs fit the checkpoint");
 
@@ -60,6 +62,11 @@ uint32_t settled_encode(const struct log_state *s, kafka_offset log_start,
         put_u16(blob, BLOB_VERSION_MIRROR);
         mirror_log_write(&s->mirror, to);
         to += MIRROR_LOG_BYTES;
+    }
+    if (s->mirror.has_health) {
+        put_u16(blob, BLOB_VERSION_HEALTH);
+        mirror_health_write(&s->mirror.health, to);
+        to += MIRROR_HEALTH_BYTES;
     }
     put_u16(blob + 2, n);
     put_u32(blob + 4, s->tail_area ? 1 : 0);
@@ -102,11 +109,15 @@ enum err settled_decode(const uint8_t *blob, uint32_t size, raft_term_t term,
     if (size < BLOB_HEAD) {
         return ERR_CORRUPT;
     }
-    if (get_u16(blob) == BLOB_VERSION_MIRROR) {
-        size -= MIRROR_LOG_BYTES;
-        if (!mirror_log_read(blob + size, &s->mirror)) {
+    bool has_health = get_u16(blob) == BLOB_VERSION_HEALTH;
+    if (has_health || get_u16(blob) == BLOB_VERSION_MIRROR) {
+        size -= MIRROR_LOG_BYTES + (has_health ? MIRROR_HEALTH_BYTES : 0U);
+        if (!mirror_log_read(blob + size, &s->mirror) ||
+            (has_health && !mirror_health_read(blob + size + MIRROR_LOG_BYTES,
+                                               &s->mirror.health))) {
             return ERR_CORRUPT;
         }
+        s->mirror.has_health = has_health;
     } else if (get_u16(blob) != BLOB_VERSION) {
         return ERR_UNSUPPORTED;
     }

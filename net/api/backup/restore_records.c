@@ -38,6 +38,8 @@ static enum kafka_error error_of(enum copy_result result)
         case COPY_TOO_LARGE:
             return KAFKA_MESSAGE_TOO_LARGE;
         case COPY_INVALID:
+        case COPY_GAP:
+        case COPY_GAP_IN_TRANSACTION:
         case COPY_DIVERGED:
             break;
     }

@@ -37,6 +37,9 @@ static void describe_log(const struct partition *p, partition_report *out)
     out->open_transactions = (int32_t)position.open_transactions;
     out->skipped_offsets = position.skipped;
     out->fork_offset = position.fork.v;
+    out->ended_faulted = position.phase == MIRROR_PHASE_ENDED &&
+                         partition_mirror_health(p).fault != MIRROR_FAULT_NONE;
+    out->compacted = partition_is_compacted(p) ? 1 : 0;
 }
 
 static void describe_fetcher(struct mirror_part *part)
@@ -47,7 +50,8 @@ static void describe_fetcher(struct mirror_part *part)
         return;
     }
     out->faulted = status.state == FETCHER_FAULTED;
-    out->fetching = status.state == FETCHER_MIRRORING;
+    out->fetching = status.state == FETCHER_MIRRORING && status.verified;
+    out->lacks_start = status.lacks_start;
     out->source_end_offset = status.source_end;
     out->source_age_ms = status.source_age_ms;
     out->lag_ms = status.lag_ms;

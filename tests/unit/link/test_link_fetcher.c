@@ -135,6 +135,27 @@ static void pause_link(void)
     sim_run_for(w.sim, SIM_S);
 }
 
+static void pause_and_resume_topic(void)
+{
+    linked_pause_topic(&w);
+    sim_run_for(w.sim, SIM_S);
+    linked_change(&w, LINK_RESUME, "");
+    sim_run_for(w.sim, 5 * SIM_S);
+}
+
+/* From the WAL and then from a checkpoint, while the source is down. */
+static void expect_durable_fault(const char *reason)
+{
+    expect_status(FETCHER_FAULTED, reason);
+    sim_node_crash(w.source.node, SIM_KILL);
+    for (uint64_t ms = 100; ms <= 10000; ms *= 100) {
+        sim_run_for(w.sim, ms * SIM_MS);
+        linked_restart(&w, SIM_DROP_ALL);
+        ck_assert_int_eq(expect_status(FETCHER_FAULTED, reason).mirror_end, 10);
+    }
+    sim_node_restart(w.source.node);
+}
+
 /* ---- copying ------------------------------------------------------------- */
 START_TEST(test_sparse_batches_and_gaps_keep_their_offsets)
 {
@@ -308,7 +329,99 @@ START_TEST(test_possibly_missed_tombstones_fault_the_partition)
     expect_mirrored(log1);
     pause_link();
     linked_change(&w, LINK_RESUME, "");
+    sim_run_for(w.sim, 5 * SIM_S);
+    ck_assert_int_eq(linked_status(&w, 0).state, FETCHER_FAULTED);
+    pause_and_resume_topic();
     expect_mirrored(log0);
+    linked_restart(&w, SIM_KILL);
+    expect_status(FETCHER_MIRRORING, "missed tombstones");
+    pause_link();
+    sim_run_for(w.sim, 80 * SIM_S);
+    script_append(log0, 5);
+    linked_change(&w, LINK_RESUME, "");
+    expect_status(FETCHER_FAULTED, "tombstones from offset 20");
+}
+END_TEST
+
+/* After an idle time, the broker is down while the source leaves a gap. */
+static void miss_a_gap(uint64_t outage_s, const char *source_retention)
+{
+    expect_mirrored(log0);
+    sim_run_for(w.sim, 100 * SIM_S);
+    sim_node_pause(w.node, sim_now_ns(w.sim) + (outage_s + 1) * SIM_S);
+    sim_run_for(w.sim, outage_s * SIM_S);
+    w.source.delete_retention_ms = source_retention;
+    log0->end++;
+    append(log0, 1);
+    linked_restart(&w, SIM_KILL);
+}
+
+START_TEST(test_gap_after_a_long_outage_faults_the_partition)
+{
+    static const struct {
+        const char *settings, *source_retention;
+        uint64_t outage_s;
+    } cases[] = {
+        {"cleanup.policy=compact delete.retention.ms=70000", NULL, 80},
+        {"cleanup.policy=compact delete.retention.ms=1000", NULL, 3},
+        /* The source's settings change during the outage. */
+        {"cleanup.policy=compact", "1000", 3},
+        {"cleanup.policy=compact delete.retention.ms=1000", "86400000", 3},
+        {"cleanup.policy=delete delete.retention.ms=70000", NULL, 80}};
+    append(log0, 9);
+    script_append(log0, 1)->timestamp =
+        env_wall_ms(sim_env(w.node, 0)) + 170000;
+    linked_mirror(&w, "", cases[_i].settings);
+    miss_a_gap(cases[_i].outage_s, cases[_i].source_retention);
+    expect_durable_fault("missed tombstones from offset 10");
+}
+END_TEST
+
+START_TEST(test_gap_after_a_short_outage_is_copied_despite_old_records)
+{
+    append(log0, 10);
+    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
+    miss_a_gap(50, "70000");
+    expect_mirrored(log0);
+    ck_assert_str_eq(linked_status(&w, 0).reason, "");
+}
+END_TEST
+
+START_TEST(test_possibly_missed_marker_cannot_be_accepted)
+{
+    append(log0, 9);
+    script_append(log0, 1)->transactional = true;
+    linked_mirror(&w, "", "cleanup.policy=compact delete.retention.ms=70000");
+    miss_a_gap(80, NULL);
+    expect_status(FETCHER_FAULTED, "missed the marker");
+    pause_and_resume_topic();
+    expect_durable_fault("missed the marker");
+}
+END_TEST
+
+START_TEST(test_first_copy_without_delete_retention_gives_a_notice)
+{
+    for (int i = 0; i < 10; i++) {
+        script_append(log0, 2);
+    }
+    linked_mirror(&w, "max.partition.fetch.bytes=1",
+                  "cleanup.policy=compact delete.retention.ms=0");
+    expect_mirrored(log0);
+    expect_status(FETCHER_MIRRORING, "missed tombstones");
+}
+END_TEST
+
+START_TEST(test_earlier_start_of_the_source_is_reported)
+{
+    log0->start = 5;
+    mirror_ten(_i, "");
+    log0->start = 2;
+    linked_restart(&w, SIM_KILL);
+    ck_assert(expect_status(FETCHER_MIRRORING, "before the mirror's start")
+                  .lacks_start);
+    log0->start = 5;
+    sim_run_for(w.sim, SIM_S);
+    ck_assert(!linked_status(&w, 0).lacks_start);
 }
 END_TEST
 
@@ -325,7 +438,7 @@ START_TEST(test_lag_is_estimated_after_a_restart)
     ck_assert(lag_ms >= 80000 && lag_ms < 90000);
     script_append(log0, 5);
     sim_node_restart(w.source.node);
-    expect_status(FETCHER_MIRRORING, "missed tombstones");
+    expect_status(FETCHER_FAULTED, "missed tombstones");
 }
 END_TEST
 
@@ -384,6 +497,59 @@ START_TEST(test_recreation_without_topic_ids_is_found_by_content)
         expect_status(FETCHER_FAULTED, "other records at offset 9").mirror_end,
         10);
     expect_mirrored(log1);
+}
+END_TEST
+
+/* The same topic id, epoch and timestamps, but other values from offset 5. */
+static void restore_source(int64_t end)
+{
+    script_truncate(log0, 5);
+    while (log0->end < end) {
+        script_append(log0, 1)->value_size++;
+    }
+}
+
+START_TEST(test_restored_source_is_found_by_content)
+{
+    mirror_ten(false, "");
+    pause_link();
+    restore_source(10 + _i);
+    linked_change(&w, LINK_RESUME, "");
+    expect_status(FETCHER_FAULTED, "other records at offset 9");
+    log0->start = log0->end; /* which removes the evidence */
+    pause_and_resume_topic();
+    expect_durable_fault("other records at offset 9");
+}
+END_TEST
+
+/* 0: it has only compacted. Otherwise it was restored, and keeps 1 to 4 of the
+ * records that differ. */
+START_TEST(test_compacted_source_is_compared_at_its_newest_batch)
+{
+    mirror_ten(false, "");
+    pause_link();
+    restore_source(5 + _i);
+    log0->end = 12;
+    append(log0, 1);
+    linked_change(&w, LINK_RESUME, "");
+    if (_i == 0) {
+        expect_mirrored(log0);
+    } else {
+        expect_status(FETCHER_FAULTED, "other records");
+    }
+}
+END_TEST
+
+START_TEST(test_restore_between_two_requests_is_found)
+{
+    mirror_ten(false, "");
+    w.source.throttle_ms = 10000;
+    sim_run_for(w.sim, SIM_S);
+    sim_node_crash(w.source.node, SIM_KILL);
+    restore_source(15);
+    w.source.throttle_ms = 0;
+    sim_node_restart(w.source.node);
+    expect_durable_fault("other records at offset 9");
 }
 END_TEST
 
@@ -521,6 +687,11 @@ START_TEST(test_oversized_batch_faults_only_its_partition)
     append(log1, 5);
     expect_status(FETCHER_FAULTED, "offset 10 exceeds");
     expect_mirrored(log1);
+    expect_durable_fault("offset 10 exceeds");
+    w.source.tamper = NULL;
+    pause_link();
+    linked_change(&w, LINK_RESUME, "");
+    expect_mirrored(log0);
 }
 END_TEST
 
@@ -597,6 +768,17 @@ int main(void)
     tcase_add_test(tc, test_new_password_takes_effect);
     tcase_add_test(tc, test_recreation_without_topic_ids_is_found_by_content);
     tcase_add_test(tc, test_lag_is_estimated_after_a_restart);
+    tcase_add_loop_test(tc, test_gap_after_a_long_outage_faults_the_partition,
+                        0, 5);
+    tcase_add_test(tc,
+                   test_gap_after_a_short_outage_is_copied_despite_old_records);
+    tcase_add_test(tc, test_possibly_missed_marker_cannot_be_accepted);
+    tcase_add_test(tc, test_first_copy_without_delete_retention_gives_a_notice);
+    tcase_add_loop_test(tc, test_earlier_start_of_the_source_is_reported, 0, 2);
+    tcase_add_loop_test(tc, test_restored_source_is_found_by_content, 0, 2);
+    tcase_add_loop_test(
+        tc, test_compacted_source_is_compared_at_its_newest_batch, 0, 5);
+    tcase_add_test(tc, test_restore_between_two_requests_is_found);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

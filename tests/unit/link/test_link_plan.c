@@ -81,6 +81,8 @@ START_TEST(test_promotion__needs_equal_ends_and_no_open_transaction)
     ck_assert(strstr(plan_promotion(NULL, 20), "in this cluster"));
     p.last_stable_offset = 19;
     ck_assert(strstr(plan_promotion(&p, 20), "open transaction"));
+    p.lacks_start = true;
+    ck_assert(strstr(plan_promotion(&p, 20), "oldest records"));
     p.faulted = true;
     ck_assert(strstr(plan_promotion(&p, 20), "faulted"));
 }
@@ -89,7 +91,8 @@ END_TEST
 START_TEST(test_failback__is_in_place_only_at_a_stable_fork)
 {
     partition_report local = log_10_to_20;
-    partition_report source = {.source_topic_id = first_id, .fork_offset = 20};
+    partition_report source = {
+        .source_topic_id = first_id, .log_start_offset = 10, .fork_offset = 20};
     ck_assert_int_eq(plan_failback(&local, NULL), FAILBACK_WAIT);
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_WAIT);
     source.writable = true;
@@ -100,6 +103,22 @@ START_TEST(test_failback__is_in_place_only_at_a_stable_fork)
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_REPLACE);
     source.source_topic_id = second_id;
     ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_UNRELATED);
+}
+END_TEST
+
+START_TEST(test_failback__keeps_records_that_only_one_side_has)
+{
+    partition_report local = log_10_to_20;
+    partition_report source = {.source_topic_id = first_id,
+                               .writable = true,
+                               .log_start_offset = 12,
+                               .fork_offset = 20};
+    ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_IN_PLACE);
+    source.log_start_offset = _i == 0 ? 9 : 12;
+    source.lacks_start = _i == 1;
+    source.ended_faulted = _i == 2;
+    local.compacted = _i == 3 ? 1 : 0;
+    ck_assert_int_eq(plan_failback(&local, &source), FAILBACK_REPLACE);
 }
 END_TEST
 
@@ -119,6 +138,8 @@ int main(void)
     tcase_add_test(tc,
                    test_promotion__needs_equal_ends_and_no_open_transaction);
     tcase_add_test(tc, test_failback__is_in_place_only_at_a_stable_fork);
+    tcase_add_loop_test(tc, test_failback__keeps_records_that_only_one_side_has,
+                        0, 4);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

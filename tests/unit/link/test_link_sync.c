@@ -502,6 +502,47 @@ START_TEST(test_failback__keeps_a_divergent_tail_and_reuses_other_logs)
 }
 END_TEST
 
+START_TEST(test_failback__copies_again_if_only_the_old_primary_compacts)
+{
+    begin();
+    site_link(&b, LINK_FAILOVER, "");
+    EVENTUALLY(site_produce(&b, "t", 2) == KAFKA_NONE);
+    site_configure(&a, "t", "cleanup.policy", "compact");
+    site_link(&a, LINK_CREATE, FAILBACK);
+    EVENTUALLY(site_end(&a, "t") == 12);
+    ck_assert_int_eq(site_end(&a, "t.diverged-1"), 10);
+}
+END_TEST
+
+/* Both logs end at the same offset throughout. */
+START_TEST(test_restored_source__blocks_promotion_and_failback_in_place)
+{
+    begin();
+    site_kill(&a);
+    struct sim_disk_copy *disk = sim_disk_copy(a.units[0].node);
+    site_restart(&a);
+    EVENTUALLY(site_produce(&a, "t", 2) == KAFKA_NONE);
+    EVENTUALLY(site_end(&b, "t") == 12);
+    site_link(&b, LINK_PAUSE, "");
+    site_kill(&a);
+    sim_disk_restore(a.units[0].node, disk);
+    sim_disk_copy_free(disk);
+    site_restart(&a);
+    EVENTUALLY(site_produce(&a, "t", 2) == KAFKA_NONE);
+    site_link(&b, LINK_RESUME, "");
+    site_link(&b, LINK_PROMOTE, "");
+    for (int i = 0; i < b.n; i++) {
+        several_rounds();
+        sim_node_crash(b.units[i].node, SIM_KILL);
+        EVENTUALLY(site_mirror_is(&b, "t", "faulted", "other records"));
+        site_restart(&b);
+    }
+    site_link(&b, LINK_FAILOVER, "");
+    site_link(&a, LINK_CREATE, FAILBACK);
+    EVENTUALLY(site_end(&a, "t.diverged-1") == 12 && site_end(&a, "t") == 12);
+}
+END_TEST
+
 START_TEST(test_failback_from_a_mirror__leaves_the_primary_alone)
 {
     begin();
@@ -583,6 +624,10 @@ int main(void)
     tcase_add_test(
         tc, test_deleted_topic__is_not_mirrored_again_after_its_promotion);
     tcase_add_loop_test(tc, test_stop_during_a_round__leaves_no_memory, 0, 8);
+    tcase_add_test(
+        tc, test_failback__copies_again_if_only_the_old_primary_compacts);
+    tcase_add_test(
+        tc, test_restored_source__blocks_promotion_and_failback_in_place);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);

@@ -8,6 +8,7 @@
 #include "tests/unit/support/foreign_records.h"
 
 static struct buffer source; /* the records of the next copy */
+static unsigned level;
 
 #define ADD(...) foreign_add(&source, (struct foreign){__VA_ARGS__})
 #define COPY(...) copy((struct partition_copy){__VA_ARGS__})
@@ -26,7 +27,7 @@ static void call_configure(struct env *env, void *arg)
 {
     struct node *n = arg;
     (void)env;
-    raft_host_set_level(n->host, LEVEL_NEWEST);
+    raft_host_set_level(n->host, level);
     partition_configure(n->p, &config);
 }
 
@@ -60,6 +61,7 @@ static bool has_leader(void *arg)
 
 static void setup(void)
 {
+    level = LEVEL_LINKS;
     world_begin(1);
     small_buffer = true;
     config.mirror.forget = PRODUCER_IDS_ALL;
@@ -298,6 +300,51 @@ START_TEST(test_mirror__follows_the_log_start_and_not_retention)
     ck_assert_int_eq(position().skipped, 95);
     ck_assert_int_eq(partition_last_stable(leader()->p).v, 203);
     ck_assert_int_eq(stored_at(200).header.record_count, 3);
+}
+END_TEST
+
+static void call_store_health(struct env *env, void *health)
+{
+    (void)env;
+    partition_store_mirror_health(leader()->p, health);
+}
+
+START_TEST(test_mirror__health_waits_for_its_level_and_reaches_all_replicas)
+{
+    struct mirror_health health = {
+        .fault = MIRROR_FAULT_MARKERS, .version = 7, .lacks_start = true};
+    sim_run_for(sim, SIM_S);
+    sim_node_call(leader()->sim_node, 0, call_store_health, &health);
+    ck_assert(!leader()->p->mirror.appended.has_health);
+    level = LEVEL_RECOVERY;
+    configure_all();
+    sim_node_call(leader()->sim_node, 0, call_store_health, &health);
+    end_mirror();
+    restart_all();
+    for (int i = 0; i < N; i++) {
+        health = partition_mirror_health(nodes[i].p);
+        ck_assert(health.fault == MIRROR_FAULT_MARKERS && health.version == 7 &&
+                  health.lacks_start);
+    }
+    set_goal(MIRROR_GOAL_COPY);
+    sim_run_for(sim, SIM_S);
+    ck_assert_int_eq(partition_mirror_health(leader()->p).fault,
+                     MIRROR_FAULT_NONE);
+}
+END_TEST
+
+START_TEST(test_mirror__stops_at_a_gap_in_any_format)
+{
+    legacy_add(&source, (struct legacy){.offset = 0, .n = 1});
+    ck_assert_int_eq(COPY(.gaps = COPY_GAPS_NONE), COPY_OK);
+    legacy_add(&source, (struct legacy){.offset = 2, .n = 1});
+    ck_assert_int_eq(COPY(.from = {1}, .gaps = COPY_GAPS_NONE), COPY_GAP);
+    ADD(.offset = 2, .n = 1, .producer = 9, .attributes = BATCH_TRANSACTIONAL);
+    ck_assert_int_eq(COPY(.from = {1}, .gaps = COPY_GAPS_STABLE), COPY_OK);
+    ADD(.offset = 4, .n = 1);
+    ck_assert_int_eq(COPY(.from = {3}, .gaps = COPY_GAPS_STABLE),
+                     COPY_GAP_IN_TRANSACTION);
+    ck_assert_int_eq(position().end.v, 3);
 }
 END_TEST
 
@@ -575,6 +622,9 @@ int main(void)
                    test_mirror__compaction_keeps_markers_for_delete_retention);
     tcase_add_test(tc, test_mirror__counts_what_an_empty_mirror_missed);
     tcase_add_test(tc, test_mirror__failback_does_not_validate_deleted_records);
+    tcase_add_test(tc, test_mirror__stops_at_a_gap_in_any_format);
+    tcase_add_test(
+        tc, test_mirror__health_waits_for_its_level_and_reaches_all_replicas);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

@@ -121,7 +121,7 @@ static void add_topic_notices(json_t *notices, const json_t *topic)
             row_number(p, "leader") < 0
                 ? "No leader reported its state. Run `flotilla cluster health`."
                 : row_text(p, "detail");
-        if (detail[0] != '\0' && !row_is(topic, "detail", detail)) {
+        if (strstr(row_text(topic, "detail"), detail) == NULL) {
             add_notice(
                 notices, detail,
                 json_sprintf("%s/%d", name, (int)row_number(p, "partition")));

@@ -155,6 +155,16 @@ void linked_change(struct linked_broker *w, enum link_action action,
              settings);
 }
 
+void linked_pause_topic(struct linked_broker *w)
+{
+    char *topic = "t";
+    run_edit((struct edit){w, .link = {.action = LINK_PAUSE,
+                                       .name = "l",
+                                       .topics = &topic,
+                                       .n_topics = 1}},
+             "");
+}
+
 void linked_mirror(struct linked_broker *w, const char *link_settings,
                    const char *topic_settings)
 {

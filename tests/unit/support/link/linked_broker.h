@@ -23,6 +23,7 @@ void linked_mirror(struct linked_broker *w, const char *link_settings,
                    const char *topic_settings);
 void linked_change(struct linked_broker *w, enum link_action action,
                    const char *settings);
+void linked_pause_topic(struct linked_broker *w);
 void linked_restart(struct linked_broker *w, enum sim_crash how);
 /* Stops the broker cleanly, and frees everything. */
 void linked_finish(struct linked_broker *w);

@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "base/kafka_error.h"
 #include "schema/api_versions.h"
+#include "schema/describe_configs.h"
 #include "schema/list_offsets.h"
 #include "schema/metadata.h"
 #include "schema/offset_for_leader_epoch.h"
@@ -15,9 +16,10 @@
 static void api_versions(struct script_peer *p, struct api_versions_response *r)
 {
     static struct api_versions_response_api_key old[] = {
-        {API_FETCH, 0, 10},         {API_LIST_OFFSETS, 0, 4},
-        {API_METADATA, 0, 7},       {API_OFFSET_FOR_LEADER_EPOCH, 0, 2},
-        {API_SASL_HANDSHAKE, 0, 1}, {API_SASL_AUTHENTICATE, 0, 0}};
+        {API_FETCH, 0, 10},          {API_LIST_OFFSETS, 0, 4},
+        {API_METADATA, 0, 7},        {API_OFFSET_FOR_LEADER_EPOCH, 0, 2},
+        {API_SASL_HANDSHAKE, 0, 1},  {API_SASL_AUTHENTICATE, 0, 0},
+        {API_DESCRIBE_CONFIGS, 0, 2}};
     if (p->source->old) {
         r->api_keys = old;
         r->n_api_keys = sizeof old / sizeof *old;
@@ -49,6 +51,15 @@ static void metadata(struct script_peer *p, struct metadata_response *r)
             .leader_id = s->logs[i].leader,
             .leader_epoch = s->logs[i].epoch};
     }
+}
+
+static void configs(struct script_peer *p, struct describe_configs_response *r)
+{
+    ALLOCATE(p, r->results, r->n_results = 1);
+    r->results->resource_name = WIRE_STR("t");
+    ALLOCATE(p, r->results->configs, r->results->n_configs = 1);
+    r->results->configs->name = WIRE_STR("delete.retention.ms");
+    r->results->configs->value = wire_str_of(p->source->delete_retention_ms);
 }
 
 /* ---- offsets ------------------------------------------------------------- */
@@ -322,6 +333,9 @@ enum script_outcome script_handle(struct script_peer *p, int16_t api,
         metadata(p, response);
     } else if (api == API_OFFSET_FOR_LEADER_EPOCH) {
         epochs(p, request, response);
+    } else if (api == API_DESCRIBE_CONFIGS &&
+               p->source->delete_retention_ms != NULL) {
+        configs(p, response);
     } else if (api == API_LIST_OFFSETS) {
         offsets(p, request, response);
     } else if (api == API_FETCH) {

@@ -12,8 +12,8 @@ struct script_batch *script_append(struct script_log *log, int64_t n_offsets)
 {
     ASSERT(log->n_batches < SCRIPT_BATCHES);
     struct script_batch *batch = &log->batches[log->n_batches++];
-    *batch = (struct script_batch){log->end, log->end + n_offsets, log->epoch,
-                                   8, log->end};
+    *batch = (struct script_batch){
+        log->end, log->end + n_offsets, log->epoch, 8, log->end, false};
     log->end = batch->end;
     return batch;
 }
@@ -34,6 +34,12 @@ void script_batch_write(const struct script_batch *batch, struct buffer *out)
     size_t size;
     void *value = mem_zalloc((size_t)batch->value_size);
     batch_builder_init(&builder, CODEC_NONE);
+    if (batch->transactional) {
+        builder.attributes = BATCH_TRANSACTIONAL;
+        builder.producer_id = 9;
+        builder.producer_epoch = 0;
+        builder.base_sequence = 0;
+    }
     batch_builder_add(&builder, batch->timestamp, &batch->base,
                       sizeof batch->base, value, batch->value_size, NULL, 0);
     bool built = batch_builder_finish(&builder, &data, &size) == ERR_OK &&

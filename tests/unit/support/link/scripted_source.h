@@ -22,6 +22,7 @@ struct script_log {
         int64_t base, end; /* it has one record, at `base` */
         int32_t epoch, value_size;
         int64_t timestamp;
+        bool transactional;
     } batches[SCRIPT_BATCHES];
 };
 
@@ -29,7 +30,8 @@ struct scripted_source {
     struct script_log logs[SCRIPT_PARTITIONS];
     const char *cluster_id;
     struct uuid topic_id;
-    bool old; /* the API versions of Kafka 2.1 */
+    const char *delete_retention_ms; /* NULL: not reported */
+    bool old;                        /* the API versions of Kafka 2.1 */
     /* Otherwise a request for all topics closes its connection, which keeps
      * the link's controller out of a test. */
     bool lists_topics;
