@@ -112,6 +112,7 @@ static void check_record(struct reading *r, const struct batch_header *h,
     require(r, c->epoch < 0 || c->epoch == h->leader_epoch,
             "the leader epoch has changed");
     c->epoch = h->leader_epoch;
+    c->read = true;
     r->next++;
     r->region->world->tallies[TALLY_CHECKED]++;
 }

@@ -35,6 +35,7 @@ struct cell {
     enum outcome outcome;
     int64_t marker; /* offset of its transaction's marker; else 0 */
     bool optional;  /* compaction may have removed it */
+    bool read;      /* set whenever a consumer gets it */
     uint32_t crc;   /* of the batch that begins here; else 0 */
     int32_t epoch;  /* as first read from either cluster; -1 before */
 };
@@ -93,6 +94,9 @@ enum tally {
     TALLY_ABORTED,
     TALLY_IN_PLACE,
     TALLY_TAILS,
+    TALLY_EXPIRED,
+    TALLY_RESTORES,
+    TALLY_LATE_STARTS,
     TALLY_COUNT
 };
 
@@ -130,6 +134,13 @@ static inline const char *log_name(const struct model_log *log)
     return log->renamed[0] != '\0' ? log->renamed : topic_name_of(log->topic);
 }
 
+/* scenario.c */
+void await_convergence(struct linked *w);
+
+/* mishaps.c */
+void mishap_expired_tombstone(struct linked *w);
+void mishap_restored_source(struct linked *w);
+
 /* regions.c */
 void regions_start(struct linked *w);
 void regions_separate(struct linked *w, bool separated);
@@ -137,6 +148,10 @@ void regions_separate(struct linked *w, bool separated);
 const struct image *region_image(struct region *r);
 /* Waits until every broker has had the newest metadata. */
 void region_await_metadata(struct region *r);
+/* Waits until a fault of the log's mirror is committed. */
+void region_await_stored_fault(struct region *r, const struct model_log *log);
+/* All its brokers lose power, and start again later. */
+void region_crash(struct region *r);
 
 /* calls.c */
 struct call {
@@ -162,6 +177,9 @@ void keep_waiting(struct linked *w, uint64_t since_ns, const char *what);
 void link_alter(struct linked *w, enum link_action action);
 /* Waits until all topics have this state. Sets `forks` if they have ended. */
 void link_await(struct linked *w, const char *state);
+/* Waits for a leader of the log's mirror. */
+bool link_is_faulted(struct linked *w, const struct model_log *log);
+void link_rebuild(struct linked *w, int topic);
 
 /* load.c */
 void load_find_coordinators(struct region *r);
@@ -169,6 +187,10 @@ void load_create_topic(struct linked *w, int topic, int n_partitions);
 void load_add_partition(struct linked *w, int topic);
 void load_start_writers(struct linked *w);
 void load_step(struct linked *w);
+void load_write(struct linked *w, struct model_log *log, uint8_t key,
+                bool tombstone);
+void load_trim(struct region *r, struct model_log *log);
+void load_set_delete_retention(struct linked *w, const char *ms);
 void load_end_transactions(struct linked *w);
 void load_expect_rejection(struct linked *w, const struct model_log *log);
 
@@ -185,6 +207,8 @@ int64_t group_offset(struct region *r, const struct model_log *log);
 void model_append(struct linked *w, struct model_log *log, struct cell cell);
 void model_end_transaction(struct linked *w, struct model_log *log, int writer,
                            bool commits);
+/* Compaction may remove the tombstones that exist now. */
+void model_expire_tombstones(struct linked *w);
 /* The log is cut at `fork`, and abort markers follow up to `end`. */
 void model_fail_over(struct linked *w, struct model_log *log, int64_t fork,
                      int64_t end);

@@ -4,11 +4,13 @@
 #include <stdio.h>
 
 #include "base/codec/be.h"
+#include "net/api/api.h"
 #include "schema/create_partitions.h"
 #include "schema/create_topics.h"
 #include "schema/delete_records.h"
 #include "schema/end_txn.h"
 #include "schema/find_coordinator.h"
+#include "schema/incremental_alter_configs.h"
 #include "schema/init_producer_id.h"
 #include "schema/offset_commit.h"
 #include "schema/produce.h"
@@ -24,6 +26,7 @@ ERROR_AT(create_partitions, results[0].error_code)
 ERROR_AT(delete_records, topics[0].partitions[0].error_code)
 ERROR_AT(end_txn, error_code)
 ERROR_AT(find_coordinator, error_code)
+ERROR_AT(incremental_alter_configs, responses[0].error_code)
 ERROR_AT(init_producer_id, error_code)
 ERROR_AT(offset_commit, topics[0].partitions[0].error_code)
 ERROR_AT(produce, responses[0].partition_responses[0].error_code)
@@ -78,6 +81,23 @@ void load_add_partition(struct linked *w, int topic)
                                           create_partitions_error,
                                           KAFKA_INVALID_PARTITIONS});
     add_logs(w, topic, TOPIC_PARTITIONS);
+}
+
+void load_set_delete_retention(struct linked *w, const char *ms)
+{
+    struct incremental_alter_configs_request_config config = {
+        .name = WIRE_STR("delete.retention.ms"), .value = wire_str_of(ms)};
+    struct incremental_alter_configs_request_resource t = {
+        .resource_type = API_RESOURCE_TOPIC,
+        .resource_name = wire_str_of(topic_name_of(COMPACTED_TOPIC)),
+        .configs = &config,
+        .n_configs = 1};
+    struct incremental_alter_configs_request q = {.resources = &t,
+                                                  .n_resources = 1};
+    region_call(w->primary,
+                (struct call){API_INCREMENTAL_ALTER_CONFIGS, 1, &q,
+                              incremental_alter_configs_error, KAFKA_NONE});
+    region_await_metadata(w->primary);
 }
 
 /* ---- producers ----------------------------------------------------------- */
@@ -146,15 +166,18 @@ static int64_t send_batch(struct region *to, const struct model_log *log,
 }
 
 static void add_record(struct linked *w, struct model_log *log, int writer,
-                       struct batch_builder *builder, int32_t size)
+                       struct batch_builder *builder, int32_t size,
+                       const struct cell *given)
 {
     uint8_t value[VALUE_BYTES] = {0};
-    uint8_t key = (uint8_t)prng_below(w->rng, KEYS);
+    uint8_t key =
+        given != NULL ? (uint8_t)given->key : (uint8_t)prng_below(w->rng, KEYS);
     struct cell cell = {
         .value = ++w->last_value,
         .timestamp = env_wall_ms(sim_env(w->client, 0)),
         .key = key,
-        .tombstone = prng_chance(w->rng, 1, 8),
+        .tombstone =
+            given != NULL ? given->tombstone : prng_chance(w->rng, 1, 8),
         .writer = writer,
         .outcome = writer == 0 ? OUTCOME_COMMITTED : OUTCOME_OPEN};
     put_i64(value, cell.value);
@@ -164,11 +187,14 @@ static void add_record(struct linked *w, struct model_log *log, int writer,
     model_append(w, log, cell);
 }
 
-static void produce(struct linked *w, struct model_log *log, int writer)
+/* One record with the key of `given`, or random ones if that is NULL. */
+static void produce(struct linked *w, struct model_log *log, int writer,
+                    const struct cell *given)
 {
     struct batch_builder builder;
     int32_t *sequence = &w->writers[writer].sequence[log - w->logs];
-    int32_t n = (int32_t)prng_between(w->rng, 1, BATCH_RECORDS);
+    int32_t n =
+        given != NULL ? 1 : (int32_t)prng_between(w->rng, 1, BATCH_RECORDS);
     int32_t size = prng_chance(w->rng, 1, 6) ? VALUE_BYTES : 100;
     int64_t expected = log->end;
     batch_builder_init(&builder,
@@ -178,7 +204,7 @@ static void produce(struct linked *w, struct model_log *log, int writer)
     builder.base_sequence = *sequence;
     builder.attributes = writer == 0 ? 0 : BATCH_TRANSACTIONAL;
     for (int i = 0; i < n; i++) {
-        add_record(w, log, writer, &builder, size);
+        add_record(w, log, writer, &builder, size, given);
     }
     int64_t base = send_batch(w->primary, log, writer, &builder,
                               &log->cells[expected].crc);
@@ -187,6 +213,12 @@ static void produce(struct linked *w, struct model_log *log, int writer)
            topic_name_of(log->topic), log->partition, base, expected);
     *sequence += n;
     w->tallies[TALLY_RECORDS] += (uint64_t)n;
+}
+
+void load_write(struct linked *w, struct model_log *log, uint8_t key,
+                bool tombstone)
+{
+    produce(w, log, 0, &(struct cell){.key = key, .tombstone = tombstone});
 }
 
 void load_expect_rejection(struct linked *w, const struct model_log *log)
@@ -254,8 +286,9 @@ static int64_t draw_offset(struct linked *w, const struct model_log *log,
                                        (uint64_t)log->end);
 }
 
-static void trim(struct linked *w, struct model_log *log)
+void load_trim(struct region *r, struct model_log *log)
 {
+    struct linked *w = r->world;
     log->start = draw_offset(w, log, log->start);
     struct delete_records_request_partition p = {
         .partition_index = log->partition, .offset = log->start};
@@ -265,8 +298,8 @@ static void trim(struct linked *w, struct model_log *log)
         .n_partitions = 1};
     struct delete_records_request q = {
         .topics = &t, .n_topics = 1, .timeout_ms = TIMEOUT_MS};
-    region_call(w->primary, (struct call){API_DELETE_RECORDS, 2, &q,
-                                          delete_records_error, KAFKA_NONE});
+    region_call(r, (struct call){API_DELETE_RECORDS, 2, &q,
+                                 delete_records_error, KAFKA_NONE});
     w->tallies[TALLY_TRIMS]++;
 }
 
@@ -305,8 +338,8 @@ void load_step(struct linked *w)
     } else if (kind < 6) {
         commit_offset(w, log);
     } else if (kind < 8 && log->topic != COMPACTED_TOPIC) {
-        trim(w, log);
+        load_trim(w->primary, log);
     } else {
-        produce(w, log, writer);
+        produce(w, log, writer, NULL);
     }
 }

@@ -40,6 +40,17 @@ void model_end_transaction(struct linked *w, struct model_log *log, int writer,
     append_marker(w, log);
 }
 
+void model_expire_tombstones(struct linked *w)
+{
+    for (int i = 0; i < TOPIC_PARTITIONS; i++) {
+        struct model_log *log =
+            &w->logs[COMPACTED_TOPIC * TOPIC_PARTITIONS + i];
+        for (int64_t k = 0; k < log->end; k++) {
+            log->cells[k].optional |= log->cells[k].tombstone;
+        }
+    }
+}
+
 void model_fail_over(struct linked *w, struct model_log *log, int64_t fork,
                      int64_t end)
 {

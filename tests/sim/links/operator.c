@@ -43,7 +43,7 @@ static void note(struct linked *w, struct wire_str text)
     }
 }
 
-/* The source never truncates or recreates a log, so no mirror may fault. */
+/* No mirror may fault, except during a mishap. */
 static bool topic_has_reached(struct linked *w,
                               const struct describe_links_response_topic *t,
                               const char *state, uint64_t *skipped)
@@ -66,7 +66,7 @@ static bool topic_has_reached(struct linked *w,
     return reached;
 }
 
-static bool has_reached(struct linked *w, const char *state)
+static const struct describe_links_response_link *describe(struct linked *w)
 {
     struct describe_links_request q = {.name = wire_str_of(w->link),
                                        .n_topics = -1,
@@ -74,7 +74,12 @@ static bool has_reached(struct linked *w, const char *state)
     const struct describe_links_response *r = region_call(
         w->standby, (struct call){API_DESCRIBE_LINKS, 0, &q,
                                   describe_links_error, KAFKA_NONE});
-    const struct describe_links_response_link *link = &r->links[0];
+    return &r->links[0];
+}
+
+static bool has_reached(struct linked *w, const char *state)
+{
+    const struct describe_links_response_link *link = describe(w);
     uint64_t skipped = 0;
     int n = 0;
     note(w, link->error);
@@ -95,4 +100,34 @@ void link_await(struct linked *w, const char *state)
         keep_waiting(w, since, state);
     }
     sim_note(w->sim, "link %s: %s", w->link, state);
+}
+
+bool link_is_faulted(struct linked *w, const struct model_log *log)
+{
+    for (uint64_t since = sim_now_ns(w->sim);;
+         keep_waiting(w, since, "a mirror's leader")) {
+        const struct describe_links_response_link *link = describe(w);
+        for (int i = 0; i < link->n_topics; i++) {
+            const struct describe_links_response_topic *t = &link->topics[i];
+            if (wire_str_is(t->name, log_name(log)) &&
+                t->partitions[log->partition].leader_id >= 0) {
+                note(w, t->partitions[log->partition].detail);
+                return t->partitions[log->partition].faulted;
+            }
+        }
+    }
+}
+
+void link_rebuild(struct linked *w, int topic)
+{
+    struct wire_str name = wire_str_of(topic_name_of(topic));
+    struct alter_link_request q = {.name = wire_str_of(w->link),
+                                   .action = LINK_REBUILD,
+                                   .topics = &name,
+                                   .n_topics = 1,
+                                   .timeout_ms = 8000};
+    region_call(w->standby, (struct call){API_ALTER_LINK, 0, &q,
+                                          alter_link_error, KAFKA_NONE});
+    region_await_metadata(w->standby);
+    link_await(w, "mirroring");
 }

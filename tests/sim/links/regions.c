@@ -4,6 +4,7 @@
 #include "broker/config_validate.h"
 #include "broker/shard/shard.h"
 #include "net/front.h"
+#include "partition/partition_impl.h"
 #include "tests/sim/links/impl.h"
 
 #define FAULT_MS_MAX 4000
@@ -26,6 +27,13 @@ static void crash(struct site *s, enum sim_crash how)
         s->ready = false;
         sim_node_crash(s->node, how);
         sim_at(w->sim, fault_end_ns(w), restart, s->node);
+    }
+}
+
+void region_crash(struct region *r)
+{
+    for (int i = 0; i < REGION_BROKERS; i++) {
+        crash(&r->sites[i], SIM_RANDOM);
     }
 }
 
@@ -123,6 +131,29 @@ void region_await_metadata(struct region *r)
     }
 }
 
+static bool has_stored_fault(const struct site *s,
+                             const struct partition_id *id)
+{
+    for (unsigned i = 0; s->ready && i < s->region->n_shards; i++) {
+        const struct partition *p =
+            shard_find_partition(broker_shard(s->broker, i), id);
+        if (p != NULL) {
+            return mirror_committed(&p->mirror).health.fault !=
+                   MIRROR_FAULT_NONE;
+        }
+    }
+    return false;
+}
+
+void region_await_stored_fault(struct region *r, const struct model_log *log)
+{
+    struct partition_id id = {r->topic_ids[log->topic], log->partition};
+    uint64_t since = sim_now_ns(r->world->sim);
+    while (!has_stored_fault(&r->sites[0], &id)) {
+        keep_waiting(r->world, since, "a fault to be stored");
+    }
+}
+
 /* ---- faults -------------------------------------------------------------- */
 typedef void pair_fn(struct sim *sim, struct sim_node *a, struct sim_node *b);
 
@@ -173,9 +204,7 @@ static void strike(struct linked *w, struct site *s)
     uint64_t kind = prng_below(w->rng, 20);
     sim_note(w->sim, "fault %d on %s", (int)kind, sim_node_name(s->node));
     if (kind == 0) {
-        for (int i = 0; i < REGION_BROKERS; i++) {
-            crash(&s->region->sites[i], SIM_RANDOM);
-        }
+        region_crash(s->region);
     } else if (kind < 6) {
         crash(s, kind < 3 ? SIM_KILL : SIM_RANDOM);
     } else if (kind < 8) {

@@ -1,5 +1,6 @@
 /* One seed. In each round the standby mirrors the primary under load, and is
- * then promoted or failed over. The next round fails back. */
+ * then promoted or failed over. The next round fails back. The last one has a
+ * mishap. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,7 +39,7 @@ static bool has_converged(struct linked *w, const struct model_log *log)
            mirror.stable >= source.stable;
 }
 
-static void await_convergence(struct linked *w)
+void await_convergence(struct linked *w)
 {
     uint64_t since = sim_now_ns(w->sim);
     for (int i = 0; i < LOGS; i++) {
@@ -208,6 +209,22 @@ static void run_round(struct linked *w, struct model_log *before)
     check_all(w->primary);
 }
 
+static void run_mishap_round(struct linked *w, struct model_log *before)
+{
+    /* As if retention had run on the old primary. */
+    load_trim(w->standby, &before[0]);
+    w->tallies[TALLY_LATE_STARTS] += before[0].start > w->logs[0].start;
+    start_mirroring(w, before);
+    check_all(w->standby);
+    if (prng_chance(w->rng, 1, 2)) {
+        mishap_expired_tombstone(w);
+    } else {
+        mishap_restored_source(w);
+    }
+    promote(w);
+    check_all(w->standby);
+}
+
 /* Returns the event hash. */
 static uint64_t run_seed(uint64_t seed, uint64_t *tallies)
 {
@@ -227,6 +244,7 @@ static uint64_t run_seed(uint64_t seed, uint64_t *tallies)
     while (w->round < ROUNDS) {
         run_round(w, before);
     }
+    run_mishap_round(w, before);
     uint64_t hash = sim_hash(w->sim);
     tallies[TALLY_SECONDS] += (sim_now_ns(w->sim) - SIM_EPOCH_NS) / SIM_S;
     arena_free(&w->arena);
@@ -253,6 +271,9 @@ int links_run(uint64_t first_seed, uint64_t count)
         [TALLY_ABORTED] = "aborted by failover",
         [TALLY_IN_PLACE] = "logs failed back in place",
         [TALLY_TAILS] = "logs set aside",
+        [TALLY_EXPIRED] = "faults for expired tombstones",
+        [TALLY_RESTORES] = "restored sources",
+        [TALLY_LATE_STARTS] = "failbacks to a later start",
     };
     uint64_t tallies[TALLY_COUNT] = {0}, hash = 0;
     int status = 0;
