@@ -560,6 +560,11 @@ size_t env_stream_unsent(const struct env_stream *stream)
     return stream->impl->unsent(stream);
 }
 
+uint32_t env_stream_resent(const struct env_stream *stream)
+{
+    return stream->impl->resent == NULL ? 0 : stream->impl->resent(stream);
+}
+
 void env_stream_write(struct env_stream *stream, struct env_write *req,
                       const struct iovec *iov, int n_iov)
 {

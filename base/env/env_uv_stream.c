@@ -7,6 +7,7 @@
  * `connected`; a reset is told by `read` and by every write that was waiting.
  * Closing cancels what waits, calls it back, then calls `closed` and frees the
  * stream. */
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -400,6 +401,17 @@ static size_t uv_stream_unsent(const struct env_stream *base)
     return uv_stream_get_write_queue_size((const uv_stream_t *)&s->tcp);
 }
 
+static uint32_t uv_stream_resent(const struct env_stream *base)
+{
+    const struct tcp_stream *s = (const struct tcp_stream *)base;
+    struct tcp_info info = {0};
+    socklen_t size = sizeof info;
+    uv_os_fd_t fd;
+    bool known = uv_fileno((const uv_handle_t *)&s->tcp, &fd) == 0 &&
+                 getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0;
+    return known ? info.tcpi_total_retrans : 0;
+}
+
 static void uv_stream_write(struct env_stream *base, struct env_write *req,
                             const struct iovec *iov, int n_iov)
 {
@@ -510,6 +522,7 @@ static const struct env_stream_impl tcp_impl = {
     .start = uv_stream_start,
     .resume = uv_stream_resume,
     .unsent = uv_stream_unsent,
+    .resent = uv_stream_resent,
     .write = uv_stream_write,
     .close = uv_stream_close,
     .move = uv_stream_move,

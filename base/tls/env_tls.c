@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/env/env_impl.h"
+#include "base/env/env_peer.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/tls/tls_session.h"
@@ -256,6 +257,11 @@ static size_t tls_unsent(const struct env_stream *stream)
 {
     const struct tls_stream *s = (const struct tls_stream *)stream;
     return s->plain_bytes + env_stream_unsent(s->inner);
+}
+
+static uint32_t tls_resent(const struct env_stream *stream)
+{
+    return env_stream_resent(((const struct tls_stream *)stream)->inner);
 }
 
 /* ---- reading ------------------------------------------------------------- */
@@ -553,6 +559,7 @@ static const struct env_stream_impl tls_impl = {
     .start = tls_start,
     .resume = tls_resume,
     .unsent = tls_unsent,
+    .resent = tls_resent,
     .write = tls_write,
     .close = tls_close,
     .move = tls_move,

@@ -7,7 +7,7 @@
 #define OUTLIER_FACTOR 4
 #define STALLED_MS 2000
 #define SLOW_MS 50
-#define LOSSY_SECONDS 7
+#define LOSSY_SECONDS 6
 /* One broker alone may see failures because of its own network. */
 #define UNSTABLE_WITNESSES 2
 
@@ -277,10 +277,11 @@ void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out)
 void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
                           uint64_t now_ms)
 {
-    if (found != FITNESS_LINK_DOWN) {
-        b->links_worked_ms = now_ms;
-    } else if (b->cause == FITNESS_OK &&
-               now_ms - b->links_worked_ms < LINK_DOWN_DELAY_MS) {
+    if (found != FITNESS_LINK_DOWN || b->link_down_ms == 0) {
+        b->link_down_ms = found == FITNESS_LINK_DOWN ? now_ms : 0;
+    }
+    if (found == FITNESS_LINK_DOWN && b->cause < FITNESS_PACKET_LOSS &&
+        now_ms - b->link_down_ms < LINK_DOWN_DELAY_MS) {
         found = FITNESS_OK;
     }
     b->recovering = found == FITNESS_OK && now_ms < b->until_ms;

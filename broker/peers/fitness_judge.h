@@ -31,7 +31,8 @@ struct fitness_backoff {
     enum fitness_cause cause;
     bool recovering;
     uint32_t hold_ms;
-    uint64_t until_ms, links_worked_ms;
+    uint64_t until_ms;
+    uint64_t link_down_ms; /* since when that is the finding; 0: it is not */
 };
 void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,
                           uint64_t now_ms);

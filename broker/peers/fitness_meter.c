@@ -15,10 +15,8 @@
 #define STUCK_LAG_MS 1500
 /* A stuck connection is replaced, and the new one takes time to get stuck. */
 #define STUCK_KEEP_MS 3000
-/* TCP resends after 200 ms at the earliest; sampling hides up to a tick. */
-#define LATE_LAG_MS 90
-/* Heavy loss does not allow this many bytes a second. On such a link, delays
- * come from queues. */
+/* Heavy loss does not allow this many bytes a second. Such a link drops packets
+ * because it is saturated. */
 #define BUSY_BYTES ((uint64_t)512 << 10)
 /* A failure after a shorter uptime than this is a repeated one. */
 #define STABLE_MS 60000
@@ -85,19 +83,9 @@ void link_meter_add(struct link_meter *m, const struct link_sample *sample)
 {
     m->refused = sample->refused;
     m->bytes += sample->bytes;
-    if (sample->main_lag_ms > m->main.now_ms) {
-        m->main.now_ms = sample->main_lag_ms;
-    }
-    if (sample->bulk_lag_ms > m->bulk.now_ms) {
-        m->bulk.now_ms = sample->bulk_lag_ms;
-    }
-}
-
-/* A connection was held up briefly, and has continued. */
-static bool was_resent(struct lane_lag lag)
-{
-    return lag.previous_ms >= LATE_LAG_MS && lag.previous_ms < STUCK_LAG_MS &&
-           lag.now_ms < lag.previous_ms;
+    m->quiet = m->quiet || sample->quiet;
+    m->lag_ms = sample->lag_ms > m->lag_ms ? sample->lag_ms : m->lag_ms;
+    m->loss_ms = sample->loss_ms > m->loss_ms ? sample->loss_ms : m->loss_ms;
 }
 
 /* After a repeated failure, the peer must outlast its previous uptime. It leads
@@ -138,20 +126,29 @@ void link_meter_lost_leader(struct link_meter *m)
     m->led = true;
 }
 
+static void link_end_second(struct link_meter *m)
+{
+    m->lossy = m->lossy << 1 & ((1u << FITNESS_LOSS_SECONDS) - 1);
+    for (uint32_t i = 0; i < FITNESS_LOSS_SECONDS; i++) {
+        if (m->loss_ms > i * SECOND_MS && m->bytes < BUSY_BYTES) {
+            m->lossy |= 1u << i;
+        }
+    }
+    m->loss_ms = 0;
+    m->bytes = 0;
+    m->led = false;
+}
+
 static void link_tick_up(struct link_meter *m)
 {
     /* Two ticks, because a peer that resumes does not write to all its
      * connections at once. */
-    bool stuck = m->main.now_ms >= STUCK_LAG_MS && m->main.previous_ms > 0;
-    m->late = m->late || was_resent(m->main) || was_resent(m->bulk);
+    bool stuck = m->lag_ms >= STUCK_LAG_MS && m->previous_lag_ms > 0;
     m->stuck_ms = stuck ? STUCK_KEEP_MS : (uint32_t)count_down(m->stuck_ms);
     m->unstable_ms = count_down(m->unstable_ms);
     m->uptime_ms += FITNESS_TICK_MS;
     if (m->state_ms % SECOND_MS == 0) {
-        m->lossy = m->lossy << 1 | (m->late && m->bytes < BUSY_BYTES);
-        m->lossy &= (1u << FITNESS_LOSS_SECONDS) - 1;
-        m->late = m->led = false;
-        m->bytes = 0;
+        link_end_second(m);
     }
 }
 
@@ -164,7 +161,7 @@ static enum link_quality link_quality(const struct link_meter *m)
         return QUALITY_UNKNOWN;
     }
     if (m->up) {
-        return QUALITY_WORKS;
+        return m->quiet ? QUALITY_UNKNOWN : QUALITY_WORKS;
     }
     return m->refused ? QUALITY_REFUSED : QUALITY_SILENT;
 }
@@ -181,9 +178,10 @@ void link_meter_tick(struct link_meter *m, bool reaches_majority,
             m->lossy = 0;
         }
     }
-    m->main = (struct lane_lag){.previous_ms = m->main.now_ms};
-    m->bulk = (struct lane_lag){.previous_ms = m->bulk.now_ms};
     out->link = link_quality(m);
+    m->previous_lag_ms = m->lag_ms;
+    m->lag_ms = 0;
+    m->quiet = false;
     out->lossy_seconds = (uint8_t)__builtin_popcount(m->lossy);
     out->unstable = m->up && m->unstable_ms > 0;
 }

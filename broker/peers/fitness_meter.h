@@ -21,13 +21,12 @@ void disk_meter_tick(struct disk_meter *m, const struct wal_sample *sample);
 
 struct link_meter {
     bool up, refused;
-    uint64_t state_ms; /* since it came up or went down */
-    struct lane_lag {
-        uint32_t now_ms, previous_ms; /* in this tick and the one before */
-    } main, bulk;
+    uint64_t state_ms;                /* since it came up or went down */
+    bool quiet;                       /* in this tick */
+    uint32_t lag_ms, previous_lag_ms; /* in this tick and the one before */
     uint32_t stuck_ms;
     /* The current second, and one bit for each earlier one. */
-    bool late;
+    uint32_t loss_ms;
     uint64_t bytes;
     uint32_t lossy;
     /* Failures of the peer. */

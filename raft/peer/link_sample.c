@@ -1,9 +1,26 @@
 #include "raft/peer/link_sample.h"
 
+#include "base/env/env_peer.h"
 #include "raft/peer/transport_impl.h"
 
 /* Long enough for the peer to measure the lag first. */
 #define REDIAL_MS 2000
+/* A lone packet is resent after 200 ms at the earliest. */
+#define RESEND_MS 190
+
+/* Only the bulk lane counts, because it is mostly idle. On a busy connection,
+ * TCP also resends packets that are merely late. */
+void link_sample_pong(struct link *link, uint32_t round_trip_ms)
+{
+    if (link->lane != LANE_BULK || round_trip_ms < RESEND_MS) {
+        return;
+    }
+    uint32_t resent = env_stream_resent(peer_conn_stream(link->conn));
+    if (resent != link->resent) {
+        link->peer->sample.loss_ms = round_trip_ms;
+    }
+    link->resent = resent;
+}
 
 /* The peer has closed it or restarted, and the news was lost. */
 static bool is_replaced(const struct incoming *in)
@@ -34,17 +51,20 @@ static uint32_t lag_ms(const struct incoming *in)
 static struct link_sample sample_peer(struct peer *peer)
 {
     struct link_sample s = {.node = peer->node, .refused = peer->absent};
+    s.loss_ms = peer->sample.loss_ms;
+    peer->sample.loss_ms = 0;
+    s.quiet =
+        env_now_ms(peer->t->env) > peer->heard_ms + peer->t->options.silence_ms;
     struct transport_peer_stats stats;
     peer_stats(peer, &stats);
     uint64_t bytes = stats.bytes_sent + stats.bytes_received;
-    s.bytes = bytes > peer->sampled_bytes ? bytes - peer->sampled_bytes : 0;
-    peer->sampled_bytes = bytes;
+    s.bytes = bytes > peer->sample.bytes ? bytes - peer->sample.bytes : 0;
+    peer->sample.bytes = bytes;
     for (const struct incoming *in = peer->t->incoming; in != NULL;
          in = in->hh.next) {
-        uint32_t lag = in->peer == peer ? lag_ms(in) : 0;
-        uint32_t *most =
-            in->lane == LANE_MAIN ? &s.main_lag_ms : &s.bulk_lag_ms;
-        *most = lag > *most ? lag : *most;
+        uint32_t lag =
+            in->peer == peer && in->lane == LANE_MAIN ? lag_ms(in) : 0;
+        s.lag_ms = lag > s.lag_ms ? lag : s.lag_ms;
     }
     return s;
 }

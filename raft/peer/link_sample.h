@@ -1,9 +1,5 @@
-/* Samples the quality of a shard's connections, without extra traffic.
- *
- * A peer pings on each of its connections. If it is paused or overloaded, all
- * of them go silent together, but a lost packet holds up only one. So the
- * measure is a connection's lag: for how long its next ping has been overdue
- * while the peer was heard on others. */
+/* Samples the quality of a shard's connections from their pings. Delay alone is
+ * no evidence, because an overloaded broker at either end causes it too. */
 #ifndef RAFT_PEER_LINK_SAMPLE_H
 #define RAFT_PEER_LINK_SAMPLE_H
 
@@ -17,8 +13,12 @@ struct transport;
 struct link_sample {
     node_id node;
     bool refused; /* the last attempt to connect was */
-    uint32_t main_lag_ms, bulk_lag_ms;
-    uint64_t bytes; /* in both directions, since the previous sample */
+    bool quiet; /* for so long that other brokers may consider the peer down */
+    /* For how long the peer's ping on the main lane has been overdue while the
+     * peer was heard on other connections. */
+    uint32_t lag_ms;
+    uint32_t loss_ms; /* the round trip of a ping that TCP resent; 0: none */
+    uint64_t bytes;   /* in both directions, since the previous sample */
 };
 
 /* Fills in at most `max` samples, one for each peer that the metadata names,

@@ -70,6 +70,7 @@ static void link_reset(struct link *link)
 {
     link->conn = NULL;
     link->plain_next = false;
+    link->resent = 0;
     link->state = LINK_IDLE;
     link->ping_sent = false;
     env_timer_stop(&link->timer);
@@ -302,6 +303,7 @@ static void link_ponged(struct link *link, uint64_t sent_ns)
         return;
     link->peer->stats.rtt_us = (uint32_t)((now - sent_ns) / 1000);
     round_trip_add(&link->peer->round_trip, link->peer->stats.rtt_us);
+    link_sample_pong(link, link->peer->stats.rtt_us / 1000);
     link->alive_ns = sent_ns;
     if (link->contested_ns != 0 && sent_ns >= link->contested_ns) {
         link->contested_ns = 0;

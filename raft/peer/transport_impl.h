@@ -38,6 +38,7 @@ struct link {
     bool plain_next;        /* TLS has just failed, and need not be */
     bool metadata_only;     /* dialled as a dedicated controller */
     bool logging_in;
+    uint32_t resent; /* by TCP, when a ping was last slow */
     struct peer_login login;
     struct rpc_waiting *calls;
 };
@@ -95,7 +96,10 @@ struct peer {
     uint64_t logged_ms; /* when `why` was last logged; 0: never */
     struct round_trip round_trip;
     struct transport_peer_stats stats;
-    uint64_t sampled_bytes; /* link_sample.c */
+    struct { /* link_sample.c */
+        uint64_t bytes;
+        uint32_t loss_ms;
+    } sample;
 };
 
 struct seed {
@@ -221,6 +225,9 @@ void incoming_close(struct incoming *in, bool flush);
 /* Adopting a connection can close others, so each search starts again. */
 void incoming_resume_held(struct transport *t);
 void incoming_tick(struct transport *t, uint64_t now);
+
+/* link_sample.c */
+void link_sample_pong(struct link *link, uint32_t round_trip_ms);
 
 /* transport_duplicate.c */
 enum claim {

@@ -48,6 +48,7 @@ struct pipe {
     struct segment *first, **last;
     size_t unread; /* bytes */
     uint64_t last_arrival_ns;
+    uint32_t resent;
     bool held;      /* by a cut link */
     uint64_t holds; /* counted, to know a stale time-out */
 };
@@ -278,6 +279,7 @@ static uint64_t loss_delay(struct sim_conn *conn, int from, uint64_t at_ns)
     while (delay < SIM_TCP_TIMEOUT_NS &&
            prng_below(&conn->sim->net_prng, 100) < percent) {
         delay = 2 * delay + RETRANSMIT_NS;
+        conn->ends[from].out.resent++;
     }
     return delay;
 }
@@ -758,6 +760,12 @@ static size_t sim_stream_unsent(const struct env_stream *base)
     return s->conn == NULL ? 0 : s->conn->ends[s->side].out.unread;
 }
 
+static uint32_t sim_stream_resent(const struct env_stream *base)
+{
+    const struct sim_stream *s = (const struct sim_stream *)base;
+    return s->conn == NULL ? 0 : s->conn->ends[s->side].out.resent;
+}
+
 static void sim_stream_write(struct env_stream *base, struct env_write *req,
                              const struct iovec *iov, int n_iov)
 {
@@ -947,6 +955,7 @@ static const struct env_stream_impl net_impl = {
     .start = sim_stream_start,
     .resume = sim_stream_resume,
     .unsent = sim_stream_unsent,
+    .resent = sim_stream_resent,
     .write = sim_stream_write,
     .close = sim_stream_close,
     .move = sim_stream_move,

@@ -183,6 +183,25 @@ START_TEST(test_demotion__one_pause_and_clean_restarts_demote_nobody)
 }
 END_TEST
 
+/* An overloaded host delays pings as unevenly as a lossy network does. */
+START_TEST(test_demotion__jitter_is_not_packet_loss)
+{
+    begin("peer.silence.ms=2000");
+    for (int i = 1; i < BROKERS; i++) {
+        sim_net_delay(sim, units[0].node, units[i].node, 0, 100 * SIM_MS);
+    }
+    for (int i = 0; i < 30; i++) {
+        sim_run_for(sim, SIM_S);
+        ck_assert_int_eq(verdict(1, 0).cause, FITNESS_OK);
+    }
+    sim_net_delay(sim, NULL, NULL, 0, SIM_MS);
+    sim_net_drop(sim, units[0].node, NULL, 20, 0);
+    sim_run_for(sim, 15 * SIM_S);
+    ck_assert_int_eq(verdict(1, 0).cause, FITNESS_PACKET_LOSS);
+    end();
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("demotion");
@@ -196,6 +215,7 @@ int main(void)
                    test_demotion__the_controller_moves_away_from_a_broken_link);
     tcase_add_test(c,
                    test_demotion__one_pause_and_clean_restarts_demote_nobody);
+    tcase_add_test(c, test_demotion__jitter_is_not_packet_loss);
     suite_add_tcase(suite, c);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);

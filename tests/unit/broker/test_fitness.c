@@ -200,9 +200,9 @@ START_TEST(test_fitness__the_backoff_grows_and_is_reset)
     }
     now_ms += 600000;
     ck_assert_int_eq(hold(&b, &now_ms), 10);
-    fitness_backoff_step(&b, FITNESS_LINK_DOWN, now_ms + 400);
+    fitness_backoff_step(&b, FITNESS_LINK_DOWN, now_ms + 4000);
     ck_assert_int_eq(b.cause, FITNESS_OK);
-    fitness_backoff_step(&b, FITNESS_LINK_DOWN, now_ms + 500);
+    fitness_backoff_step(&b, FITNESS_LINK_DOWN, now_ms + 4500);
     ck_assert_int_eq(b.cause, FITNESS_LINK_DOWN);
 }
 END_TEST
@@ -232,22 +232,22 @@ START_TEST(test_fitness__a_disk_is_slow_only_without_a_fast_second)
 }
 END_TEST
 
-/* The main lane lags in two of every five ticks. */
+/* Lost packets hold up every ping by `delay_ms`. */
 static struct fitness_entry run_link(struct link_meter *m, int seconds,
-                                     uint32_t lag_ms, uint64_t bytes)
+                                     uint32_t delay_ms, uint64_t bytes)
 {
     struct fitness_entry e = {0};
     link_meter_set_up(m, true);
     for (int i = 0; i < 10 * seconds; i++) {
-        struct link_sample s = {.main_lag_ms = i % 5 < 2 ? lag_ms : 0,
-                                .bytes = bytes};
+        struct link_sample s = {
+            .lag_ms = delay_ms, .loss_ms = delay_ms, .bytes = bytes};
         link_meter_add(m, &s);
         link_meter_tick(m, true, &e);
     }
     return e;
 }
 
-START_TEST(test_fitness__delays_on_a_busy_link_are_not_loss)
+START_TEST(test_fitness__loss_on_a_saturated_link_is_ignored)
 {
     struct link_meter m = {0};
     ck_assert_int_eq(run_link(&m, 12, 200, 1000).lossy_seconds, 10);
@@ -322,7 +322,7 @@ int main(void)
     tcase_add_test(c, test_fitness__no_reports_demote_half_of_the_brokers);
     tcase_add_test(c, test_fitness__the_backoff_grows_and_is_reset);
     tcase_add_test(c, test_fitness__a_disk_is_slow_only_without_a_fast_second);
-    tcase_add_test(c, test_fitness__delays_on_a_busy_link_are_not_loss);
+    tcase_add_test(c, test_fitness__loss_on_a_saturated_link_is_ignored);
     tcase_add_test(c, test_fitness__only_repeated_unclean_failures_count);
     tcase_add_test(c, test_fitness__reports_are_validated);
     suite_add_tcase(suite, c);
