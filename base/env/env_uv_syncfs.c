@@ -14,6 +14,7 @@
 
 #include "base/env/env_uv_impl.h"
 #include "base/limits.h"
+#include "base/log/log.h"
 
 /* The kernel reports a failed write-back once to each descriptor that was open
  * at the time, so `fd` is opened before anything is written. */
@@ -132,6 +133,12 @@ enum err uv_syncfs(struct env *env, const char *path)
             : err_from_errno(errno) == ERR_NOSPACE ? ERR_NOSPACE
                                                    : ERR_IO;
         fs->trusted = synced;
+        if (!synced) {
+            log_warn("disk",
+                     "cannot sync the file system of %s: %s; each file is "
+                     "fsynced separately until the next restart",
+                     fs->path, err_text(e));
+        }
     }
     pthread_mutex_unlock(&fs->syncing);
     return e;

@@ -224,11 +224,12 @@ static enum err move_logged(struct reshard *job, const struct source *from,
                   (int)w->id.partition, topic);
         return ERR_CORRUPT;
     }
-    if (w->lost_index > 0) { /* the old WAL may have the last copy of more */
+    if (w->has_hole) { /* the old WAL may have their last copy */
         log_error(
             "raft",
             "cannot change the number of shards: WAL entries of partition "
-            "%d of topic %s are corrupt, and must be repaired first",
+            "%d of topic %s are corrupt; run the broker with the previous "
+            "number until the replica is in sync",
             (int)w->id.partition, topic);
         return ERR_CORRUPT;
     }
@@ -246,6 +247,8 @@ static enum err move_logged(struct reshard *job, const struct source *from,
         m->state.settled.v = 1;
         m->state.settled_term.v = 1;
     }
+    /* Part of its log is lost: it must not lead in its new place either. */
+    m->state.unproven = m->state.unproven || w->lost_index > 0;
     if (w->term.v >= m->state.term.v) {
         m->state.term = w->term;
         m->state.vote = w->vote;

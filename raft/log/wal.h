@@ -124,6 +124,7 @@ struct wal_recovered_group {
      * or further if the index is UINT64_MAX. 0: nothing is missing. */
     raft_term_t lost_term;
     uint64_t lost_index;
+    bool has_hole; /* the WAL has unflushed entries that are not returned */
     uint64_t lost_config; /* the newest configuration after the hole; or 0 */
     /* newest configuration at or below the last entry, when the log has one
      * (payload of an ENTRY_CONFIG entry, or wal_append_config) */

@@ -61,7 +61,7 @@
  *   16  u64  a size that the file durably had before
  *   24  u32  CRC-32C of the run
  *
- * A position is never used twice: after a restart, positions go on at the next
+ * No two records share a position: after a restart, positions go on at the next
  * multiple of 2^32, so a frame of a discarded flush is never mistaken.
  *
  * A flush is submitted only when the one before it is durable. So a valid

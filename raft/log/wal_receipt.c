@@ -125,21 +125,24 @@ enum err wal_receipts_load(struct wal *wal)
 {
     struct wal_receipts *r = &wal->receipts;
     char path[LIMIT_PATH];
-    size_t got = 0;
     ASSERT(r->slots == NULL);
     r->slots = mem_alloc_aligned(WAL_BLOCK, FILE_BYTES);
+    memset(r->slots, 0, FILE_BYTES);
     path_of(wal, path);
     enum err e = file_open(wal, path);
-    if (e == ERR_OK) {
-        e = env_file_pread(r->file, r->slots, FILE_BYTES, 0, &got);
+    for (unsigned slot = 0; slot < WAL_RECEIPT_SLOTS && e == ERR_OK; slot++) {
+        size_t at = slot * WAL_RECEIPT_SLOT_BYTES, got;
+        e = env_file_pread(r->file, r->slots + at, WAL_RECEIPT_SLOT_BYTES, at,
+                           &got);
+        note_slot(wal, slot);
+        if (e == ERR_IO) { /* like a corrupt receipt */
+            log_warn("wal", "ignoring an unreadable part of %s", path);
+            e = ERR_OK;
+        }
     }
     if (e != ERR_OK && e != ERR_NOT_FOUND) {
         log_error("wal", "cannot read %s: %s", path, err_text(e));
         return e;
-    }
-    memset(r->slots + got, 0, FILE_BYTES - got);
-    for (unsigned slot = 0; slot < WAL_RECEIPT_SLOTS; slot++) {
-        note_slot(wal, slot);
     }
     return ERR_OK;
 }
@@ -234,6 +237,21 @@ static struct wal_file *file_of(struct wal *wal, const struct wal_receipt *one)
     return one->offset <= file->bytes ? file : NULL;
 }
 
+const struct wal_receipt *wal_receipts_copy_before(
+    struct wal *wal, const struct wal_flush_header *last)
+{
+    for (unsigned k = 0; k < wal->receipts.n_found; k++) {
+        const struct wal_receipt *one = &wal->receipts.found[k];
+        const struct wal_file *file = file_of(wal, one);
+        if (one->copy != NULL && follows(last, &one->header) && file != NULL &&
+            one->offset < file->bytes &&
+            one->header.generation >= last->oldest) {
+            return one;
+        }
+    }
+    return NULL;
+}
+
 /* Frees the blocks. */
 static enum err put_blocks(struct wal *wal, struct wal_file *file,
                            uint64_t offset, struct iovec blocks)
@@ -249,14 +267,14 @@ static enum err put_blocks(struct wal *wal, struct wal_file *file,
     return e;
 }
 
-static enum err restore_copy(struct wal *wal, const struct wal_receipt *one)
+enum err wal_receipt_restore(struct wal *wal, const struct wal_receipt *one)
 {
     uint32_t length = one->header.length;
     uint8_t *flush = mem_alloc_aligned(WAL_BLOCK, length);
     memcpy(flush, one->copy, one->copy_bytes);
     memset(flush + one->copy_bytes, 0, length - one->copy_bytes);
     log_warn("wal",
-             "the last write to WAL file %s/wal-%08u.log is incomplete or "
+             "a recent write to WAL file %s/wal-%08u.log is incomplete or "
              "corrupt; restoring it from its copy offset=%llu",
              wal->dir, one->file_number, (unsigned long long)one->offset);
     return put_blocks(wal, file_of(wal, one), one->offset,
@@ -293,7 +311,7 @@ enum err wal_receipts_restore(struct wal *wal,
             continue;
         }
         if (one->copy != NULL) {
-            e = restore_copy(wal, one);
+            e = wal_receipt_restore(wal, one);
         } else if (k + 1 == r->n_found) {
             e = attest(wal, one);
         }

@@ -20,7 +20,7 @@
  *   24       those bytes
  *
  * Receipts need no feature level. Earlier releases ignore the file, and a
- * receipt counts only if the WAL does not continue beyond it.
+ * receipt counts only if its checksums link it to the WAL's last flush.
  *
  * Receipts are written on the WAL's thread, or while the WAL opens. */
 #ifndef RAFT_LOG_WAL_RECEIPT_H
@@ -75,6 +75,13 @@ bool wal_receipts_confirm(const struct wal_receipts *receipts,
                           const struct wal_flush_header *flush);
 /* The position of the newest flush that has a receipt; 0 if there is none. */
 uint64_t wal_receipts_position(const struct wal_receipts *receipts);
+/* The receipt of the flush before `last`, if it has a copy and recovery needs
+ * that flush; otherwise NULL. */
+const struct wal_receipt *wal_receipts_copy_before(
+    struct wal *wal, const struct wal_flush_header *last);
+/* Writes the receipt's copy to its place in the WAL. */
+MUST_USE enum err wal_receipt_restore(struct wal *wal,
+                                      const struct wal_receipt *one);
 /* Restores the flushes after `last`, the last valid one, from their copies. One
  * without a copy gets a valid successor, so that every later recovery treats it
  * as corrupt. Writes nothing unless the receipts directly follow `last`, which

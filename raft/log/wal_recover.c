@@ -64,7 +64,7 @@ static enum err damaged(const struct recover *r, const struct wal_file *file,
 {
     log_error("wal",
               "WAL file %s/wal-%08u.log is corrupt at byte %llu (after "
-              "position %llu): %s; no data was changed",
+              "position %llu): %s; no data was discarded",
               r->wal->dir, file->number, (unsigned long long)at,
               (unsigned long long)(r->last.any ? r->last.header.position +
                                                      r->last.header.n_frames - 1
@@ -718,16 +718,37 @@ static enum err scan_end(struct recover *r, struct wal_file **v, uint32_t *n)
     return e == ERR_OK ? check_last_round(r, v[*n - 1]) : e;
 }
 
-/* The same, including the flushes that only their receipts show. */
+/* The last flush is often only an attestation of the one that matters. */
+static enum err restore_before_last(struct recover *r, bool *restored)
+{
+    const struct wal_receipt *one =
+        wal_receipts_copy_before(r->wal, &r->last.header);
+    struct wal_flush_header header;
+    const uint8_t *data;
+    const char *why;
+    if (one == NULL) {
+        return ERR_OK;
+    }
+    enum err e = flush_at(r, wal_files_at(&r->wal->files, one->file_number - 1),
+                          one->offset, &header, &data, &why);
+    *restored = e == ERR_OK && (why != NULL || header.crc != one->header.crc);
+    return *restored ? wal_receipt_restore(r->wal, one) : e;
+}
+
+/* Like scan_end, after restoring what the receipts show to be missing. */
 static enum err find_end(struct recover *r, struct wal_file **v, uint32_t *n)
 {
+    bool restored = false;
     enum err e = scan_end(r, v, n);
-    if (e != ERR_OK ||
-        wal_receipts_position(&r->wal->receipts) <= r->last.header.position) {
-        return e;
+    if (e == ERR_OK) {
+        e = restore_before_last(r, &restored);
     }
-    e = wal_receipts_restore(r->wal, &r->last.header);
-    return e == ERR_OK ? scan_end(r, v, n) : e;
+    if (e == ERR_OK &&
+        wal_receipts_position(&r->wal->receipts) > r->last.header.position) {
+        e = wal_receipts_restore(r->wal, &r->last.header);
+        restored = true;
+    }
+    return e == ERR_OK && restored ? scan_end(r, v, n) : e;
 }
 
 /* The files recovery needs: v[*from] .. v[n - 1]. */

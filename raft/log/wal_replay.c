@@ -383,6 +383,7 @@ static void entries_lose(struct replay_group *group, uint64_t first)
     } else {
         lost_note(group, group->term.v, UINT64_MAX);
     }
+    group->has_hole = true;
     entries_drop(group, first);
 }
 
@@ -417,6 +418,7 @@ static enum err group_check(struct replay *replay, struct replay_group *group)
                   slot_of(group, group->faulty_index)->index.v != 0;
     if (group->faulty_index > group->settled.v && !filled) {
         lost_note(group, group->faulty_term, group->faulty_index);
+        group->has_hole = true;
     }
     if (group->early_index != 0 && !holes) {
         /* The creation comes before any entry, see wal.h. */
@@ -467,6 +469,7 @@ static void group_give(struct replay_group *group,
                                         .first = {group->settled.v + 1},
                                         .n_entries = last - group->settled.v,
                                         .entries = group->entries,
+                                        .has_hole = group->has_hole,
                                         .lost_term = {group->lost_term},
                                         .lost_index = group->lost_index};
     if (group->n_configs > 0 &&

@@ -30,6 +30,7 @@ struct replay_group {
     uint64_t early_index;  /* newest entry found before any creation; 0: none */
     /* What damage took away: see wal_recovered_group. */
     uint64_t lost_index, lost_term;
+    bool has_hole;
     uint64_t heard; /* position of its newest creation or term */
     struct wal_recovered_entry *entries;
     uint64_t capacity;

@@ -48,10 +48,10 @@ static void lose(struct salvage *s, uint64_t position, uint64_t n,
 }
 
 /* The length of a frame that was between the two; 0 when that is not known,
- * because a flush ends between them. */
+ * because a flush ends between them, or when it is too short to matter. */
 static uint64_t gap_bytes(uint64_t from, uint64_t to)
 {
-    if (to % WAL_BLOCK == WAL_FLUSH_HEADER) {
+    if (to % WAL_BLOCK == WAL_FLUSH_HEADER || to - from < WAL_FLUSH_HEADER) {
         return 0;
     }
     return from % WAL_BLOCK == 0 ? to - from - WAL_FLUSH_HEADER : to - from;

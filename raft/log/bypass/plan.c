@@ -296,12 +296,14 @@ void wal_bypass_plan(struct wal *wal, const struct wal_flush *first)
     }
     bool takes_open =
         round_extend(wal, first, wal_writer_open_flush(&wal->writer));
-    if (round_collect(wal, first->position + round->n_frames - 1)) {
+    round->leaves_gap = first->file->reclaimed >= wal->options.buffer_bytes_max;
+    /* Recovery rejects a flush whose gap extends beyond the file. */
+    bool fits = !round->leaves_gap ||
+                first->file_offset + round->length <= first->file->made;
+    if (fits && round_collect(wal, first->position + round->n_frames - 1)) {
         if (takes_open) {
             wal_open_end(wal); /* before the owner can append to it */
         }
-        round->leaves_gap =
-            first->file->reclaimed >= wal->options.buffer_bytes_max;
         /* Recovery would not overwrite a torn image that starts a file. */
         round->runs_first = first->file_offset == 0;
         round_add_runs(wal);

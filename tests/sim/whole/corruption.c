@@ -13,6 +13,8 @@
 #include "tests/sim/whole/impl.h"
 
 #define SECTOR 512
+/* The receipt of a flush of this size has a copy. */
+#define ALWAYS_COPIED (16 << 10)
 
 struct range {
     char path[LIMIT_PATH];
@@ -134,6 +136,12 @@ static void corrupt(const struct choice *c)
                   : sim_disk_zero(c->b->node, r->path, at - at % size, size);
 }
 
+/* A vote may be lost, or the WALs cannot be found. */
+static bool can_prevent_start(const char *path)
+{
+    return strstr(path, "/wal-") != NULL || strcmp(path, "/data/shards") == 0;
+}
+
 static void corrupt_any_file(struct world *w)
 {
     uint64_t kind = prng_below(&w->prng, 4);
@@ -142,6 +150,8 @@ static void corrupt_any_file(struct world *w)
         .b = victim(w),
         .accepts = kind == 0 ? is_partition_file : is_broker_file};
     sim_disk_list(c.b->node, kind < 2 ? offer_file : offer_last_write, &c);
+    bool has_copy = kind >= 2 && c.range.size <= ALWAYS_COPIED;
+    w->corruption.may_refuse = !has_copy && can_prevent_start(c.range.path);
     corrupt(&c);
 }
 
@@ -241,11 +251,10 @@ static void replace_disk(void *world)
 bool corruption_excuses(struct whole_broker *b)
 {
     struct world *w = b->world;
-    if (!w->options.corrupt || w->plan.wipes > 0 || b != victim(w) ||
-        w->result.rot == w->corruption.rot_replaced) {
+    if (!w->corruption.may_refuse || b != victim(w)) {
         return false;
     }
-    w->corruption.rot_replaced = w->result.rot;
+    w->corruption.may_refuse = false;
     after_ms(w, 0, 0, replace_disk);
     return true;
 }

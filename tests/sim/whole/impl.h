@@ -542,7 +542,7 @@ struct corruption {
     bool armed;                  /* the crash follows that WAL's next write */
     uint64_t progress;           /* of that WAL before the write */
     uint64_t log_id, last_flush; /* of that WAL at the crash */
-    uint64_t rot_replaced; /* result.rot when the victim's disk was replaced */
+    bool may_refuse;             /* the last corruption can prevent the start */
 };
 void corruption_start(struct world *w);
 /* After each event. */

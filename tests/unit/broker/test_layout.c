@@ -426,7 +426,7 @@ static void flip_entry(void *flips, const char *path, uint64_t size)
     ck_assert_int_eq(sim_disk_durable(node, path, &data), (int64_t)size);
     const char *text = memmem(data, size, "6:3", 3);
     text = text != NULL ? text : memmem(data, size, "6;3", 3);
-    if (text != NULL && strstr(path, "/wal-") != NULL) {
+    if (text != NULL) {
         *(int *)flips +=
             sim_disk_flip(node, path, (uint64_t)(text + 1 - (char *)data), 0);
     }
@@ -447,7 +447,7 @@ START_TEST(test_layout__a_corrupt_shard_is_not_replaced)
     begin(9);
     if (_i == 0) {
         sim_disk_list(node, flip_entry, &flips);
-        ck_assert_int_eq(flips, 1);
+        ck_assert_int_eq(flips, 2); /* in the WAL and in its receipt */
     } else {
         sim_node_start(node, add_corrupt_checkpoint, NULL);
         sim_run_for(sim, SIM_S);

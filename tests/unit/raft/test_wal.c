@@ -11,7 +11,7 @@
 #include "base/env/disk_space.h"
 #include "base/mem.h"
 #include "raft/limits.h"
-#include "raft/log/wal_format.h"
+#include "raft/log/wal_receipt.h"
 #include "tests/unit/support/crash/wal_model.h"
 
 /* By then an idle WAL has attested its last flush. */
@@ -608,6 +608,15 @@ static uint64_t log_end(uint64_t *last)
     return at;
 }
 
+/* So that recovery has no copy of the last flushes. */
+static void erase_receipts(void)
+{
+    for (unsigned k = 0; k < WAL_RECEIPT_SLOTS; k++) {
+        ck_assert(sim_disk_zero(m.node, "/data/log/wal.receipts",
+                                k * WAL_RECEIPT_SLOT_BYTES, WAL_BLOCK));
+    }
+}
+
 static void flip(const char *path, uint64_t offset, unsigned bit)
 {
     ck_assert_msg(sim_disk_flip(m.node, path, offset, bit), "%s %llu", path,
@@ -693,6 +702,7 @@ START_TEST(test_wal__every_flipped_byte_of_what_lies_apart)
     model_run_us(&m, ATTESTED_US);
     ck_assert_uint_gt(m.apart, 0);
     model_crash(&m, SIM_DROP_ALL);
+    erase_receipts();
     log_end(&last);
     for (uint64_t at = 0; at < last; at += 23) {
         if (!sim_disk_flip(m.node, FILE1, at, 2)) {
@@ -779,6 +789,7 @@ START_TEST(test_wal__damage_of_what_lies_apart_is_one_groups)
     in_node(write_large, NULL);
     model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
+    erase_receipts();
     ck_assert_int_eq(frames_find(WAL_FRAME_BYPASS, at, 1), 1);
     flip(FILE1, at[0] + WAL_FRAME_HEADER, 0);
     ck_assert_int_eq(model_open_damaged(&m), MODEL_LACKS);
@@ -815,6 +826,7 @@ START_TEST(test_wal__a_checkpoint_attests_the_last_round)
     }
     model_settle(&m, 0);
     model_crash(&m, SIM_DROP_ALL);
+    erase_receipts();
     flip("/data/apart", m.apart_at - 1, 0);
     ck_assert_int_eq(model_open(&m), ERR_OK);
 }
@@ -831,6 +843,7 @@ START_TEST(test_wal__creation_is_damaged)
     }
     model_run_us(&m, ATTESTED_US);
     model_crash(&m, SIM_DROP_ALL);
+    erase_receipts();
     int n = frames_find(WAL_FRAME_CREATE, creations, 4);
     int n_terms = frames_find(WAL_FRAME_TERM, terms, 40);
     ck_assert_int_gt(n, 0);

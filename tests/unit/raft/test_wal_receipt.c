@@ -195,10 +195,34 @@ END_TEST
 START_TEST(test_recovery__zeros_before_a_restart_are_corruption)
 {
     struct written w = write_and_crash(SMALL, false);
-    ck_assert_int_eq(model_open(&m), ERR_OK);
-    model_crash(&m, SIM_DROP_ALL);
+    for (unsigned k = 0; k < WAL_RECEIPT_SLOTS; k++) { /* replaces the copy */
+        ck_assert_int_eq(model_open(&m), ERR_OK);
+        model_crash(&m, SIM_DROP_ALL);
+    }
     ck_assert_int_eq(verdict_after(w.path, w.from, WAL_BLOCK), MODEL_REFUSED);
     ck_assert_int_eq(verdict_after(w.path, w.from + 2 * SECTOR, SECTOR),
+                     MODEL_REFUSED);
+}
+END_TEST
+
+START_TEST(test_receipt__restores_an_attested_flush)
+{
+    struct written w = write_flush(SMALL);
+    model_run_us(&m, 1000000);
+    model_crash(&m, SIM_DROP_ALL);
+    erase(&w);
+    ck_assert_int_eq(recover(), MODEL_WHOLE);
+}
+END_TEST
+
+/* The second vote is at each offset around a block boundary. */
+START_TEST(test_recovery__a_corrupt_vote_is_never_taken_for_an_entry)
+{
+    uint32_t vote_at = 20 * WAL_BLOCK - 64 + WAL_FRAME_ALIGN * (uint32_t)_i;
+    write_flush(LARGE); /* leaves the small first file */
+    struct written w = write_and_crash(
+        vote_at - WAL_FLUSH_HEADER - 2 * WAL_FRAME_HEADER, false);
+    ck_assert_int_eq(verdict_after(w.path, w.from + vote_at + 9, 0),
                      MODEL_REFUSED);
 }
 END_TEST
@@ -235,6 +259,9 @@ int main(void)
     tcase_add_test(tc, test_recovery__zeros_before_a_restart_are_corruption);
     tcase_add_loop_test(tc, test_recovery__one_bad_read_discards_nothing, 0,
                         24);
+    tcase_add_test(tc, test_receipt__restores_an_attested_flush);
+    tcase_add_loop_test(
+        tc, test_recovery__a_corrupt_vote_is_never_taken_for_an_entry, 0, 20);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_NORMAL);
