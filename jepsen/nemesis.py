@@ -1,6 +1,7 @@
 """The faults. Each begins, lasts, and ends; what it does is told in a line.
 Faults that touch the same thing are not injected at the same time; who was
 ended by one is started when all are over."""
+import contextlib
 import itertools
 import os
 import random
@@ -10,6 +11,7 @@ import subprocess
 import threading
 import time
 
+import gray_faults
 from cluster import PEER_PORT, PORT, START_S, Broker, faketime_library
 from world import CLIENTS, Impossible, address, command, flip_bits, in_namespace
 
@@ -638,6 +640,49 @@ class Clone(Copying):
         pass
 
 
+# ---- half-broken brokers
+
+class Gray(Nemesis):
+    """One of `faults` hits one broker."""
+
+    def begin(self) -> str:
+        self.hit = self.rng.choice([b for b in self.brokers if b.process is not None])
+        fault = self.rng.choice(self.faults)
+        self.cluster.mark(self.hit.number, self.name, True)
+        self.active = contextlib.ExitStack()
+        self.active.enter_context(fault(self.network, self.hit))
+        return "%d: %s" % (self.hit.number, fault.__name__.replace("_", " "))
+
+    def end(self) -> None:
+        self.active.close()
+        self.cluster.mark(self.hit.number, self.name, False)
+
+
+class DiskHang(Gray):
+    name, touches = "disk-hang", {"process", "disk", "members"}
+    faults = [gray_faults.disk_hang]
+
+    def probe(self) -> None:
+        try:
+            with gray_faults.disk_hang(self.network, self.brokers[0]):
+                pass
+        except OSError as e:
+            raise Impossible("cannot freeze a file system: %s" % e)
+
+
+class BadLinks(Gray):
+    name, touches = "bad-links", {"network"}
+    faults = [gray_faults.large_packets, gray_faults.packet_loss, gray_faults.cut_link]
+
+    def probe(self) -> None:
+        self.network.probe_loss()
+
+
+class Flapping(Gray):
+    name, touches = "flapping", {"process", "disk", "members"}
+    faults = [gray_faults.pause_loop, gray_faults.crash_loop]
+
+
 # ---- members
 
 class Members(Nemesis):
@@ -735,7 +780,7 @@ class Exchange(Nemesis):
 
 KINDS = [Kill, Pause, Rolling, Partition, OneWay, Clients, Loss, Reset, Clock,
          Power, PowerAll, Steered, Full, SyncError, SyncSlow, Flip, Members,
-         Replace, Rollback, Clone]
+         Replace, Rollback, Clone, DiskHang, BadLinks, Flapping]
 BY_NAME = [Exchange]  # not among "all"
 
 

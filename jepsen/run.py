@@ -25,6 +25,7 @@ sys.path.append(os.path.join(ROOT, "tests", "harness"))
 
 import balancer  # noqa: E402
 import causes  # noqa: E402
+import freezer  # noqa: E402
 import nemesis  # noqa: E402
 from cluster import GATEWAY, Cluster  # noqa: E402
 from world import Impossible, Network, command, copy_sparse  # noqa: E402
@@ -79,7 +80,7 @@ def options():
     return o
 
 
-def enter(o):
+def enter(*more):
     """The rest runs as the first process of namespaces of its own: whatever
     becomes of it, processes, mounts and networks go with it."""
     if os.environ.get(INSIDE):
@@ -98,9 +99,8 @@ def enter(o):
     if why:
         print("jepsen: cannot create namespaces on this machine: " + why.strip())
         sys.exit(2)
-    args = list(sys.argv)
-    if "--seed" not in " ".join(args):
-        args += ["--seed", str(o.seed)]
+    args = [*sys.argv, *more]
+    freezer.start_guard()
     os.environ[INSIDE] = "1"
     os.execvp("unshare", ["unshare"] + flags + [sys.executable] + args)
 
@@ -491,7 +491,7 @@ def interrupted(number, frame):
 
 def main():
     o = options()
-    enter(o)
+    enter("--seed", str(o.seed))
     signal.signal(signal.SIGTERM, interrupted)
     signal.signal(signal.SIGINT, interrupted)
     run = Run(o)

@@ -81,3 +81,9 @@ bench-queues: deps-foreign
 bench-links: deps-foreign
 	@$(MAKE) --no-print-directory all
 	@python3 tests/bench/link_bench.py --build $(B) $(ARGS)
+
+# What clients see while one broker is half broken, beside Kafka. Needs root.
+.PHONY: bench-gray
+bench-gray: deps-foreign jepsen-build $(B)/venv/.requirements
+	@tests/harness/kafka_jars.sh $(B)/kafka
+	@$(B)/venv/bin/python tests/bench/gray/gray_bench.py --build $(B) $(ARGS)
