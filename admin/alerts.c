@@ -16,6 +16,11 @@ const struct alert alerts[] = {
      "controller",
      "Check the network between the brokers' peer listeners. The broker's "
      "log names the peers that it cannot reach."},
+    {"FlotillaBrokerUnfit",
+     "max by (broker, cause) (flotilla_broker_unfit) > 0", "0m", "warning",
+     "Broker {{ $labels.broker }} is unfit to lead: {{ $labels.cause }}",
+     "Other brokers lead in its place, but cannot tolerate another failure. "
+     "`flotilla cluster health` explains the cause."},
     {"FlotillaNoController", "sum(flotilla_controller) < 1", "1m", "critical",
      "The cluster has no controller",
      "A majority of the metadata voters must be up and reach each other. "

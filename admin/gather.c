@@ -6,6 +6,7 @@
 #include "admin/page.h"
 #include "base/mem.h"
 #include "broker/disk/data_dirs.h"
+#include "broker/peers/peer_status.h"
 #include "http/front.h"
 #include "net/front.h"
 
@@ -163,6 +164,11 @@ static void add_cluster(struct gathering *g, struct broker_shard *s)
     struct broker_stats *n = g->n;
     n->brokers = (uint32_t)image_brokers(s->image, &brokers);
     for (uint32_t i = 0; i < n->brokers; i++) {
+        struct fitness f =
+            peer_status_fitness(s->peer_status, brokers[i]->node);
+        if (f.cause != FITNESS_OK && n->n_unfit < LIMIT_BROKERS) {
+            n->unfit[n->n_unfit++] = (struct unfit_broker){brokers[i]->node, f};
+        }
         n->brokers_up += shard_broker_is_up(s, brokers[i]->node);
     }
     struct data_dirs *dirs = broker_data_dirs(s->broker);

@@ -12,7 +12,8 @@ enum kind { READY, HEALTHY };
 static bool decides(int kind, enum health_check_id id)
 {
     return kind == READY ? health_decides_readiness(id)
-                         : id == HEALTH_STARTED || id == HEALTH_REGISTERED;
+                         : id == HEALTH_STARTED || id == HEALTH_REGISTERED ||
+                               id == HEALTH_IN_SERVICE;
 }
 
 static void answer_health(struct waiter *w, bool in_time)
@@ -30,8 +31,8 @@ static void answer_health(struct waiter *w, bool in_time)
         const struct health_check *c = &h->checks[i];
         bool counts = decides(w->kind, (enum health_check_id)i);
         ok = ok && (c->ok || !counts);
-        if (c->ok && i == HEALTH_CREDENTIALS) {
-            continue; /* most brokers need none */
+        if (c->ok && (i == HEALTH_CREDENTIALS || i == HEALTH_IN_SERVICE)) {
+            continue; /* listed only when they fail */
         }
         if (c->ok) {
             text_add(&body, "[+]%s ok\n", c->name);

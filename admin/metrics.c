@@ -18,6 +18,7 @@ static void ready(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->health.checks[HEALTH_STARTED].ok &&
                       n->health.checks[HEALTH_CREDENTIALS].ok &&
+                      n->health.checks[HEALTH_IN_SERVICE].ok &&
                       n->health.checks[HEALTH_IN_SYNC].ok);
 }
 
@@ -35,6 +36,24 @@ static void brokers(struct page *p, const struct broker_stats *n)
 {
     tell_count(p, n->brokers_up, "up");
     tell_count(p, n->brokers - n->brokers_up, "down");
+}
+
+static void unfit(struct page *p, const struct broker_stats *n)
+{
+    for (int i = 0; i < n->n_unfit; i++) {
+        char node[16];
+        snprintf(node, sizeof node, "%d", (int)n->unfit[i].node);
+        tell_count(p, 1, node, fitness_cause_name(n->unfit[i].fitness.cause));
+    }
+}
+
+static void demoted(struct page *p, const struct broker_stats *n)
+{
+    uint64_t count = 0;
+    for (int i = 0; i < n->n_unfit; i++) {
+        count += n->unfit[i].fitness.demoted;
+    }
+    tell_count(p, count);
 }
 
 /* ---- clients ------------------------------------------------------------- */
@@ -437,7 +456,7 @@ const struct metric metrics[] = {
      "Always 1. The labels identify the release.", build_info},
     {"flotilla_ready", GAUGE, {0}, EACH, NULL,
      "1 if /readyz succeeds: each local replica has caught up since "
-     "startup.",
+     "startup, and the broker is in service.",
      ready},
     {"flotilla_registered", GAUGE, {0}, EACH, NULL,
      "1 if this broker is in contact with the controller.", registered},
@@ -445,6 +464,12 @@ const struct metric metrics[] = {
      "1 if this broker is the controller.", controller},
     {"flotilla_brokers", GAUGE, {"state"}, "max", "Brokers",
      "Brokers that are up and down, as seen by this broker.", brokers},
+    {"flotilla_broker_unfit", GAUGE, {"broker", "cause"}, "max", NULL,
+     "1 for each broker that is unfit to lead, until its backoff ends. Absent "
+     "for the others.", unfit},
+    {"flotilla_demoted_brokers", GAUGE, {0}, "max", "Demoted brokers",
+     "Unfit brokers whose leaderships are moved away, as seen by this broker.",
+     demoted},
 
     {"flotilla_leaderless_partitions", GAUGE, {0}, "max",
      "Partitions without a leader",

@@ -7,9 +7,11 @@
 #include "admin/topics.h"
 #include "base/env/env.h"
 #include "broker/health.h"
+#include "broker/peers/fitness.h"
 #include "config/listeners.h"
 #include "auth/certificates.h"
 #include "http/server/stats.h"
+#include "metadata/limits.h"
 #include "net/wire/stats.h"
 #include "partition/stats.h"
 #include "raft/host/stats.h"
@@ -21,6 +23,11 @@ struct broker_stats {
     node_id node;
     bool is_controller;
     uint32_t brokers, brokers_up; /* that are registered */
+    struct unfit_broker {
+        node_id node;
+        struct fitness fitness;
+    } unfit[LIMIT_BROKERS];
+    int n_unfit;
     struct net_stats *net;
     struct http_stats http;
     struct certificate_stats certificates[CONFIG_LISTENERS_MAX];

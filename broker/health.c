@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "broker/broker_impl.h"
+#include "broker/peers/fitness_text.h"
 #include "broker/peers/peer_status.h"
 #include "metadata/placement/replace_disk.h"
 
@@ -92,6 +93,16 @@ static void name_behind(const struct broker *b, char *out, size_t size)
     }
 }
 
+static void check_service(const struct broker *b, struct health_check *c)
+{
+    struct fitness f = peer_status_fitness(
+        b->ready ? b->shards[0]->peer_status : NULL, b->identity.node);
+    c->ok = !(f.demoted && f.out_of_service && fitness_is_faulty(f));
+    if (!c->ok) {
+        fitness_describe(f, c->why, sizeof c->why);
+    }
+}
+
 void broker_health(struct broker *b, struct health *out)
 {
     static const char *const names[] = {
@@ -99,6 +110,7 @@ void broker_health(struct broker *b, struct health *out)
         [HEALTH_REGISTERED] = "registered",
         [HEALTH_IN_SYNC] = "replicas-were-in-sync",
         [HEALTH_CREDENTIALS] = "oauth-keys",
+        [HEALTH_IN_SERVICE] = "in-service",
     };
     struct health_check *c = out->checks;
     ASSERT(env_is_current(b->env));
@@ -113,6 +125,7 @@ void broker_health(struct broker *b, struct health *out)
     c[HEALTH_IN_SYNC].ok = b->was_in_sync;
     c[HEALTH_CREDENTIALS].ok = !b->options.front->lacks_credentials(
         b->front_shared, c[HEALTH_CREDENTIALS].why, sizeof c->why);
+    check_service(b, &c[HEALTH_IN_SERVICE]);
     if (!c[HEALTH_STARTED].ok) {
         const char *what = b->stopping ? "" : broker_waiting_for(b);
         snprintf(c[HEALTH_STARTED].why, sizeof c->why, "%s",

@@ -13,6 +13,7 @@ enum health_check_id {
     HEALTH_IN_SYNC,     /* all replicas here were in sync at some moment since
                          * the start: stays so, whoever fails later */
     HEALTH_CREDENTIALS, /* every listener can check logins */
+    HEALTH_IN_SERVICE,  /* clients are not sent away (peers/fitness.h) */
     HEALTH_CHECKS
 };
 struct health {

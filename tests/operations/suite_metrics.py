@@ -31,6 +31,7 @@ BY_MONITORING = {
     "flotilla_connections", "flotilla_connections_opened_total", "flotilla_client_faults_total",
     "flotilla_group_lag_seconds",
 }  # fmt: skip
+BY_UNFIT_BROKER = {"flotilla_broker_unfit", "flotilla_demoted_brokers"}  # test_unfit_broker.py
 TOPIC = "counted"  # of two partitions that broker 1 leads
 
 
@@ -40,7 +41,7 @@ class Metrics(Monitoring):
         self.cluster.defines += ["shards=%d" % SHARDS, *("%s=%d" % b for b in BOUNDS.items())]
         self.http_port = free_ports(self.cluster.port + 20, len(NODES))
         self.cluster.defines.append("http.listener=127.0.0.1:%d" % self.http_port)
-        self.compared = set(BY_MONITORING)
+        self.compared = BY_MONITORING | BY_UNFIT_BROKER
 
     def all(self):
         self.report.suite("metrics")

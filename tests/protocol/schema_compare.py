@@ -109,9 +109,12 @@ def kafka_lines(message, fields, structs, version, flexible, depth, out):
 
 
 # ---- our side ------------------------------------------------------------------
+FIRST_OWN_TAG = 100
+
+
 def our_lines(message, struct, version, depth, out):
     for f in struct.ordered():
-        if not contains(f.present, version):
+        if not contains(f.present, version) or (f.tag or 0) >= FIRST_OWN_TAG:
             continue
         is_struct = f.base in message.structs
         line = "  " * depth + f.name + " "

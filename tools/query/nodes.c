@@ -403,6 +403,19 @@ static void count_partition(struct nodes *nodes,
     }
 }
 
+static struct node_fitness fitness_of(
+    const struct describe_cluster_response_broker *b)
+{
+    struct node_fitness f = {.faulty = b->is_faulty, .demoted = b->is_demoted};
+    if (b->unfit_cause.n > 0 && b->unfit_detail.n > 0) {
+        snprintf(f.cause, sizeof f.cause, "%.*s", (int)b->unfit_cause.n,
+                 b->unfit_cause.p);
+        snprintf(f.detail, sizeof f.detail, "%.*s", (int)b->unfit_detail.n,
+                 b->unfit_detail.p);
+    }
+    return f;
+}
+
 static void make_list(struct nodes *nodes)
 {
     const struct describe_cluster_response *c = &nodes->cluster;
@@ -420,6 +433,7 @@ static void make_list(struct nodes *nodes)
                  b->rack.n > 0 ? (int)b->rack.n : 0,
                  b->rack.n > 0 ? b->rack.p : "");
         node->up = !b->is_fenced;
+        node->fitness = fitness_of(b);
         node->bytes = -1;
         node->votes = -1;
     }
@@ -447,6 +461,32 @@ bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
     }
     make_list(out);
     return true;
+}
+
+void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes)
+{
+    int64_t end_ms = cli_now_ms() + PROBE_MS; /* for all of them */
+    for (struct node *n = nodes->list; n < nodes->list + nodes->n; n++) {
+        const struct wire_call call = {
+            .cli = cli,
+            .addresses = n->address,
+            .timeout_ms = (int)(end_ms - cli_now_ms())};
+        struct nodes own = {0};
+        char why[256];
+        if (n->up || n->fitness.faulty || call.timeout_ms <= 0) {
+            continue;
+        }
+        arena_init(&own.arena, ANSWER_BYTES_MAX);
+        if (ask_cluster(&call, &own, why, sizeof why) &&
+            wire_str_equal(own.cluster.cluster_id, nodes->cluster.cluster_id)) {
+            make_list(&own);
+            const struct node *self = nodes_find(&own, n->id);
+            if (self != NULL && self->fitness.faulty) {
+                n->fitness = self->fitness;
+            }
+        }
+        nodes_free(&own);
+    }
 }
 
 bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,

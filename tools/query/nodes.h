@@ -7,6 +7,7 @@
 
 #include "base/arena.h"
 #include "base/limits.h"
+#include "broker/peers/fitness_text.h"
 #include "metadata/placement/drain.h"
 #include "schema/describe_cluster.h"
 #include "schema/metadata.h"
@@ -28,6 +29,12 @@ struct node_settings {
                     * it, one of its disks at least does not */
 };
 
+/* The brokers' verdict. All zero for a fit broker. */
+struct node_fitness {
+    char cause[32], detail[FITNESS_TEXT_SIZE];
+    bool faulty, demoted;
+};
+
 struct node {
     int32_t id;
     char host[LIMIT_ADDRESS];
@@ -35,6 +42,7 @@ struct node {
     char address[ADDRESS_TEXT_SIZE];
     char rack[256]; /* "": none */
     bool up;
+    struct node_fitness fitness;
     struct node_settings settings;
     int leaders, replicas;
     int64_t bytes; /* of its replicas; -1: not known */
@@ -74,6 +82,9 @@ bool nodes_is_without(const struct nodes *nodes, const char *topic,
 bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
                        int timeout_ms, struct nodes *out, char *why,
                        size_t why_size);
+/* An isolated broker is down to its peers, so this requests the verdict of each
+ * broker that is down from that broker itself. */
+void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes);
 void nodes_free(struct nodes *nodes);
 /* NULL: it is not registered. */
 struct node *nodes_find(const struct nodes *nodes, int32_t id);

@@ -92,7 +92,7 @@ int statistics_take(const struct cli *cli,
                                 out);
         }
     }
-    nodes_free(&nodes);
+    out->nodes = nodes;
     if (status == EXIT_DONE && out->n == 0) {
         return cli_fail(cli, EXIT_FAILED,
                         FAILED
@@ -107,6 +107,7 @@ void statistics_free(struct statistics *sample)
     for (int i = 0; sample->frames != NULL && i <= sample->n; i++) {
         mem_free(sample->frames[i]);
     }
+    nodes_free(&sample->nodes);
     arena_free(&sample->arena);
     *sample = (struct statistics){0};
 }

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "schema/describe_statistics.h"
 #include "tools/cli/cli.h"
+#include "tools/query/nodes.h"
 
 #define STATISTICS_INTERVAL_OPTION                                  \
     {                                                               \
@@ -15,7 +16,8 @@
 struct statistics {
     struct describe_statistics_response *brokers; /* those that responded */
     int n;
-    int n_silent; /* up, but without a response; a warning was printed */
+    int n_silent;       /* up, but without a response; a warning was printed */
+    struct nodes nodes; /* all brokers */
     /* private */
     struct arena arena;
     void **frames;

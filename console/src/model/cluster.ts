@@ -21,6 +21,8 @@ export interface Broker {
   rack?: string;
   state: "up" | "down" | "unresponsive";
   notReady?: string;
+  /** Why it is unfit to lead. It is not `faulty` while it only waits for its backoff. */
+  unfit?: { cause: string; detail: string; faulty: boolean };
   /** The value of `broker.drain`. */
   drain?: string;
   disks: Disk[];
@@ -84,12 +86,15 @@ async function withDetails(broker: Broker): Promise<Broker> {
 async function loadBrokers(): Promise<Broker[]> {
   const { brokers } = await loadCluster();
   return Promise.all(
-    brokers.map(({ broker_id: id, host, port, rack, is_fenced }) =>
+    brokers.map(({ broker_id: id, host, port, rack, is_fenced, ...verdict }) =>
       withDetails({
         id,
         address: host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`,
         rack: rack ?? undefined,
         state: is_fenced ? "down" : "up",
+        unfit: verdict.unfit_cause
+          ? { cause: verdict.unfit_cause, detail: verdict.unfit_detail, faulty: verdict.is_faulty }
+          : undefined,
         disks: [],
       }),
     ),

@@ -32,6 +32,18 @@ function diskFindings({ broker, path: dir, state, free, used = 0 }: Disk): Findi
     : [];
 }
 
+function fitnessFindings({ id, unfit }: Broker): Finding[] {
+  if (!unfit) return [];
+  return [
+    {
+      tone: unfit.faulty ? "bad" : "warn",
+      title: `Broker ${id} is unfit to lead.`,
+      detail: `The cause is ${unfit.cause}: ${unfit.detail}.`,
+      path: ["brokers", id],
+    },
+  ];
+}
+
 function brokerFindings(
   { id, state, address, notReady, drain, disks }: Broker,
   partitions: Partition[],
@@ -67,7 +79,7 @@ export function findings(
   const partitions = topics
     .toSorted((a, b) => Number(a.internal) - Number(b.internal))
     .flatMap((topic) => topic.partitions);
-  const found = brokers.flatMap((broker) => brokerFindings(broker, partitions));
+  const found = brokers.flatMap((b) => [...fitnessFindings(b), ...brokerFindings(b, partitions)]);
   const internal = new Set(topics.filter((topic) => topic.internal).map((topic) => topic.name));
   const add = (tone: Finding["tone"], list: Partition[], state: string, effect: string) => {
     const hidden = list.filter((p) => internal.has(p.topic)).length;

@@ -1,6 +1,22 @@
+#include "broker/peers/fitness_text.h"
+#include "broker/peers/peer_status.h"
 #include "metadata/controller/dedicated_controllers.h"
 #include "net/api/api.h"
 #include "schema/describe_cluster.h"
+
+static void add_fitness(struct request *rq, node_id node,
+                        struct describe_cluster_response_broker *out)
+{
+    struct fitness f = peer_status_fitness(rq->shard->peer_status, node);
+    char detail[FITNESS_TEXT_SIZE];
+    if (f.cause != FITNESS_OK) {
+        fitness_describe(f, detail, sizeof detail);
+        out->unfit_cause = wire_str_of(fitness_cause_name(f.cause));
+        out->unfit_detail = api_copy(rq, detail);
+        out->is_faulty = fitness_is_faulty(f);
+        out->is_demoted = f.demoted;
+    }
+}
 
 void api_describe_cluster(struct request *rq)
 {
@@ -45,6 +61,9 @@ void api_describe_cluster(struct request *rq)
                 .rack = api_shown_rack(rq, brokers[i]),
                 .is_fenced = !up,
             };
+        if (in.include_fenced_brokers && rq->client->view != VIEW_GATEWAY) {
+            add_fitness(rq, brokers[i]->node, &out.brokers[out.n_brokers - 1]);
+        }
     }
     if (in.include_cluster_authorized_operations) {
         out.cluster_authorized_operations = access_cluster_operations(rq);

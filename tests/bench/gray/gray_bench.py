@@ -19,7 +19,8 @@ import sys
 import time
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).resolve().parents[3] / d) for d in ("jepsen", "tests/harness")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "harness"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[3] / "jepsen"))
 
 import gray_faults
 from cluster import PEER_PORT, PORT, Cluster

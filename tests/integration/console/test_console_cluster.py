@@ -3,11 +3,13 @@
 import os
 import re
 import signal
+from unittest import mock
 
 import pytest
 from confluent_kafka import Producer
 from harness import comes_to
 from playwright.sync_api import expect
+from preloaded_faults import Faults
 
 RATE = re.compile(r"[1-9][\d.]* \w*B/s")
 
@@ -130,6 +132,25 @@ def test_a_dead_broker_is_reported_and_the_rest_keeps_working(console, cluster):
     console.open("")
     expect(console.stat("Brokers")).to_have_text("3 of 3")
     expect(console.region("Health")).not_to_contain_text("offline")
+
+
+@pytest.mark.slow
+def test_a_broker_whose_disk_hangs_is_reported(console, cluster, tmp_path):
+    faults = Faults(tmp_path)
+    cluster.end(3, signal.SIGTERM)
+    with mock.patch.dict(os.environ, faults.environment):
+        cluster.restart(3, "io.uring.enable=false")
+    cluster.healthy()
+    faults.set("fsync", "hang")
+    try:
+        cluster.call("topic create during-hang")
+        console.open("brokers")
+        console.shows("Unfit: disk-stalled")
+        console.open("")
+        console.shows("Broker 3 is unfit to lead")
+    finally:
+        faults.set("fsync", "0")
+        cluster.healthy()
 
 
 def test_keyboard_and_theme(console, cluster):

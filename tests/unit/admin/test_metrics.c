@@ -89,6 +89,8 @@ static struct broker_stats *some_numbers(void)
     n->is_controller = true;
     n->brokers = 3;
     n->brokers_up = 2;
+    n->unfit[n->n_unfit++] =
+        (struct unfit_broker){3, {FITNESS_DISK_SLOW, .demoted = true}};
     n->leaderless = 1;
     n->disk_bytes = 200;
     n->disk_available = 100;

@@ -10,6 +10,7 @@
 #include "tools/commands/cluster/broker_self.h"
 #include "tools/client/client.h"
 #include "tools/commands/cluster/cluster_level.h"
+#include "tools/commands/cluster/health_fitness.h"
 #include "tools/commands/cluster/health_warnings.h"
 #include "tools/commands/cluster/local_health.h"
 #include "tools/commands/cluster/min_isr.h"
@@ -290,6 +291,7 @@ const struct cli_option cluster_health_options[] = {
 const char cluster_health_more[] =
     "The cluster is healthy if it has a controller; every broker with\n"
     "replicas is up, responds at its advertised address and has disk space;\n"
+    "no broker has a disk or network fault that makes it unfit to lead;\n"
     "and every partition has a leader and all replicas in sync. The exit\n"
     "status is 0 if healthy, 1 if not, and 124 if --until-healthy times out.\n"
     "--until-healthy also waits until every broker passes --ready. Use it\n"
@@ -511,6 +513,11 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
     json_t *reasons = reasons_of(cli, m, min_isr, all);
     mark_dead(all, dead); /* the reasons say how they failed to answer */
     mem_free(min_isr);
+    const struct health_check check = {.cli = cli,
+                                       .metadata = m,
+                                       .timeout_ms = probe_ms(cli),
+                                       .warnings = json_array()};
+    health_fitness_check(&check, reasons);
     /* The metadata can be older than a restart, and a broker can be in sync
      * before it can serve. A rolling restart must wait for both. */
     if (json_array_size(reasons) == 0 && cli_has(cli, "until-healthy")) {
@@ -523,10 +530,6 @@ static json_t *health(const struct cli *cli, rd_kafka_t *rk, int *status)
     bool healthy = json_array_size(reasons) == 0;
     json_object_set_new(all, "healthy", json_boolean(healthy));
     json_object_set_new(all, "reasons", reasons);
-    const struct health_check check = {.cli = cli,
-                                       .metadata = m,
-                                       .timeout_ms = probe_ms(cli),
-                                       .warnings = json_array()};
     if (healthy || !cli_has(cli, "until-healthy")) {
         health_warnings_find(&check);
     }

@@ -32,7 +32,8 @@ const struct cli_option node_list_options[] = {
     CLI_CLIENT_OPTIONS, CLI_OUTPUT_OPTION, CLI_WAIT_OPTION, {0}};
 const char node_list_more[] =
     "STATE is up, down, draining or drained. BYTES is the size of its\n"
-    "replicas, if known. VOTER says whether it votes in the metadata group.\n";
+    "replicas, if known. VOTER says whether it votes in the metadata group.\n"
+    "UNFIT appears if a broker is unfit to lead, and has the cause.\n";
 
 const struct cli_option node_drain_options[] = {
     CLI_CLIENT_OPTIONS,
@@ -184,21 +185,30 @@ static json_t *node_row(const struct nodes *nodes, const struct node *n)
 {
     enum drain drain = n->settings.drain;
     return json_pack(
-        "{s:i, s:o, s:i, s:o, s:s, s:s?, s:b, s:b, s:i, s:i, s:o, s:o}", "node",
-        (int)n->id, "host", output_text(n->host), "port", n->port, "rack",
-        n->rack[0] == '\0' ? json_null() : output_text(n->rack), "state",
-        state_of(nodes, n), "drain",
+        "{s:i, s:o, s:i, s:o, s:s, s:s?, s:b, s:b, s:i, s:i, s:o, s:o, s:o, "
+        "s:b}",
+        "node", (int)n->id, "host", output_text(n->host), "port", n->port,
+        "rack", n->rack[0] == '\0' ? json_null() : output_text(n->rack),
+        "state", state_of(nodes, n), "drain",
         drain == DRAIN_NONE ? NULL : drain_name(drain), "cordoned",
         n->settings.cordoned, "controller",
         nodes->cluster.controller_id == n->id, "leads", n->leaders, "replicas",
         n->replicas, "bytes",
         n->bytes < 0 ? json_null() : json_integer(n->bytes), "voter",
-        n->votes < 0 ? json_null() : json_boolean(n->votes));
+        n->votes < 0 ? json_null() : json_boolean(n->votes), "unfit",
+        n->fitness.cause[0] == '\0' ? json_null()
+                                    : output_text(n->fitness.cause),
+        "demoted", n->fitness.demoted);
 }
 
 static void print_nodes(const struct cli *cli, json_t *rows)
 {
-    static const struct output_column columns[] = {
+    bool all_fit = true;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        all_fit &=
+            json_is_null(json_object_get(json_array_get(rows, i), "unfit"));
+    }
+    const struct output_column columns[] = {
         {"ID", "node", true, false},
         {"HOST", "host", false, false},
         {"PORT", "port", true, false},
@@ -211,6 +221,7 @@ static void print_nodes(const struct cli *cli, json_t *rows)
         {"CORDONED", "cordoned", false, true},
         {"CONTROLLER", "controller", false, true},
         {"VOTER", "voter", false, false},
+        {"UNFIT", "unfit", false, all_fit},
         {0}};
     if (cli_output(cli) == OUTPUT_JSON) {
         output_json(rows);
@@ -229,6 +240,7 @@ int node_list_run(struct cli *cli)
     }
     json_t *rows = json_array();
     node_tell_hidden(cli);
+    nodes_ask_isolated(cli, &nodes);
     nodes_ask_controller(cli, &nodes);
     for (int i = 0; i < nodes.n; i++) {
         struct node *n = &nodes.list[i];

@@ -146,6 +146,17 @@ static void check_writes(const struct subject *s)
     }
 }
 
+static void check_fitness(const struct subject *s, int node)
+{
+    const struct node *n = nodes_find(&s->all->after->nodes, node);
+    if (n != NULL && n->fitness.cause[0] != '\0') {
+        add(s, "unfit_broker",
+            json_sprintf("Broker %d is unfit to lead (%s): %s.", node,
+                         n->fitness.cause, n->fitness.detail),
+            "Check that broker's disk, network and log.");
+    }
+}
+
 static void check_replica(const struct subject *s,
                           const struct describe_statistics_response_replica *r)
 {
@@ -267,6 +278,7 @@ static void check_all(const struct subject *s)
     bool fast = has_fast_majority(s);
     check_writes(s);
     for (int i = 0; i < s->now->n_replicas; i++) {
+        check_fitness(s, s->now->replicas[i].node_id);
         check_replica(s, &s->now->replicas[i]);
     }
     for (int i = 0; i < s->now->n_replicas && !fast; i++) {

@@ -9,9 +9,11 @@ import { Card, Name, Page } from "../../ui/layout";
 import { Badge, Loaded, Meter } from "../../ui/status";
 import { type Column, numeric, Table } from "../../ui/Table";
 
-export function BrokerState({ broker: { state, notReady, drain } }: { broker: Broker }) {
+export function BrokerState({ broker: { state, notReady, unfit, drain } }: { broker: Broker }) {
+  if (unfit?.faulty) return <Badge tone="bad">Unfit: {unfit.cause}</Badge>;
   if (state !== "up") return <Badge tone="bad">{words(state)}</Badge>;
   if (notReady) return <Badge tone="warn">Not ready</Badge>;
+  if (unfit) return <Badge tone="warn">Recovering: {unfit.cause}</Badge>;
   return drain ? <Badge tone="info">Drain: {drain}</Badge> : <Badge tone="good">Up</Badge>;
 }
 

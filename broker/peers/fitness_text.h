@@ -1,0 +1,21 @@
+/* The verdict in words, for health checks, commands and the console. */
+#ifndef BROKER_PEERS_FITNESS_TEXT_H
+#define BROKER_PEERS_FITNESS_TEXT_H
+
+#include <stddef.h>
+
+#include "broker/peers/fitness.h"
+
+#define FITNESS_TEXT_SIZE 200
+
+/* The fault is present now, which makes the cluster unhealthy. An unstable or
+ * recovering broker works, and only waits for its leaderships. */
+static inline bool fitness_is_faulty(struct fitness f)
+{
+    return f.cause > FITNESS_UNSTABLE && !f.recovering;
+}
+
+/* The cause and its effect, as a clause about the broker ("it"). */
+void fitness_describe(struct fitness f, char *out, size_t size);
+
+#endif
