@@ -209,6 +209,15 @@ node_id api_shown_controller(const struct request *rq)
     return api_shown_id(rq, shown);
 }
 
+void api_send_client_elsewhere(struct request *rq)
+{
+    const struct broker_shard *s = rq->shard;
+    if (!rq->client->forwarded &&
+        shard_broker_is_out_of_service(s, broker_node(s->broker))) {
+        rq->closes = "this broker is out of service";
+    }
+}
+
 bool api_leader_hint(const struct request *rq, const struct partition_id *id,
                      struct api_leader *out)
 {

@@ -88,6 +88,8 @@ PARTS = [
          "{make} sim-queues N=12", "{make} sim-queues N=150"),
     Part("sim-links", TEST, COMPUTE, "two linked clusters through promotion, failover and failback",
          "{make} sim-links N=20", "{make} sim-links N=1000"),
+    Part("sim-liveness", TEST, COMPUTE, "clients are served while a minority stays faulty",
+         "{make} sim-liveness N=45", "{make} sim-liveness N=1000"),
     Part("sim-long", TEST, COMPUTE, "long seeds of whole brokers",
          SEEDS + "6 no-regressions", "{make} sim-ci"),
     Part("sim-raft", TEST, COMPUTE, "100 seeds of Raft groups without brokers",

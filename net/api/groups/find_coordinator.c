@@ -61,6 +61,7 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
     }
     if (topic == NULL) {
         out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        api_send_client_elsewhere(rq);
         return;
     }
     int32_t index =
@@ -71,6 +72,7 @@ static void find_one(struct request *rq, int8_t type, struct wire_str key,
     const struct image_broker *b = NULL;
     if (leader < 0 || !api_endpoint(s, leader, &b)) {
         out->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+        api_send_client_elsewhere(rq);
         return;
     }
     out->node_id = api_shown_id(rq, leader);

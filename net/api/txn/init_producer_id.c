@@ -39,6 +39,9 @@ static const struct init_producer_id_response *response_of(
 
 static void respond(struct request *rq, enum kafka_error error, int64_t id)
 {
+    if (error == KAFKA_COORDINATOR_LOAD_IN_PROGRESS) {
+        api_send_client_elsewhere(rq);
+    }
     request_respond(rq, &init_producer_id_response_message,
                     response_of(rq, error, (struct producer_identity){id, 0}));
 }

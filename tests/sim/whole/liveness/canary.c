@@ -1,6 +1,6 @@
 /* Pacing, routing and retries of a canary. Like Kafka's clients, it uses only
  * the brokers that Metadata lists, and keeps requesting Metadata from the same
- * broker while that one is listed and responds. */
+ * broker while that one is listed and keeps the connection open. */
 #include <stdio.h>
 
 #include "schema/metadata.h"
@@ -26,6 +26,7 @@ static bool is_listed(const struct canary *c, int broker)
 static void change_source(struct canary *c)
 {
     int old = c->source;
+    c->source_responded = false;
     bool others = (c->listed & ~(1u << old)) != 0;
     do {
         c->source = client_any_broker(&c->client);
@@ -37,7 +38,10 @@ static void retry(struct canary *c, int broker, int16_t api, const char *why)
     snprintf(c->state, sizeof c->state, "%s to b%d: %s (Metadata from b%d)",
              codec_api_find(api)->name, broker, why, c->source);
     sim_note(c->trial->world.sim, "%s", c->state);
-    c->stale = true;
+    /* Errors of coordinators do not make a client refresh its metadata. */
+    c->stale = !is_listed(c, broker) || api == API_METADATA ||
+               api == API_PRODUCE || api == API_FETCH ||
+               api == API_CREATE_TOPICS;
     c->coordinator = -1;
     env_timer_start(&c->timer, RETRY_MS);
 }
@@ -74,6 +78,7 @@ bool canary_accept(struct canary *c, const struct answer *a, int16_t error)
         retry(c, a->broker, a->api_key, "no response");
         return false;
     }
+    c->source_responded |= a->broker == c->source;
     if (error != KAFKA_NONE) {
         retry(c, a->broker, a->api_key, kafka_error_name(error));
         if (!is_retriable(error)) {
@@ -86,6 +91,7 @@ bool canary_accept(struct canary *c, const struct answer *a, int16_t error)
 static void forget(struct canary *c)
 {
     c->stale = true;
+    c->source_responded = false;
     c->listed = 0;
     c->coordinator = -1;
     c->producer_id = -1;
@@ -142,6 +148,9 @@ static void on_timer(struct env_timer *timer)
     struct canary *c = timer->arg;
     if (c->began_ns == 0 && c->trial->healed) {
         return;
+    }
+    if (c->source_responded && c->client.conns[c->source] == NULL) {
+        change_source(c);
     }
     if (c->began_ns == 0 && !c->stale) {
         begin(c);

@@ -51,7 +51,8 @@ struct canary {
     struct env_timer timer;
 
     /* Routing. Brokers are indexes, and -1 is unknown. */
-    int source;      /* receives the requests that any broker can serve */
+    int source; /* receives the requests that any broker can serve */
+    bool source_responded;
     unsigned listed; /* a bit for each broker in the last Metadata response */
     int coordinator;
     bool stale;     /* Metadata is the next request */
