@@ -102,7 +102,7 @@ static void on_appended(void *sm, const struct group_entry *entry)
 }
 
 /* The overlay of producers is made anew from what is left. */
-static void producers_rebuild(struct partition *p)
+void producers_rebuild(struct partition *p)
 {
     producers_truncate(p->producers);
     for (uint32_t i = 0; i < ring_count(&p->ring); i++) {
@@ -268,6 +268,7 @@ static void on_closed(void *sm)
 
 const struct group_ops partition_group_ops = {
     .restore = settled_restore,
+    .set_aside = leftovers_set_all_aside,
     .appended = on_appended,
     .truncated = on_truncated,
     .applied = on_applied,

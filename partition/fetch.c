@@ -696,8 +696,8 @@ static void read_done(struct env_work *work)
     struct fetch_read *r = work->arg;
     struct partition *p = r->partition;
     struct partition_fetch *req = r->req;
-    bool gap = r->status == ERR_NOT_FOUND && r->view.segment.compaction != 0 &&
-               !partition_is_closed(p) && r->offset.v >= p->log_start.v;
+    bool gap = r->status == ERR_NOT_FOUND && !partition_is_closed(p) &&
+               r->offset.v >= p->log_start.v;
     partition_view_give(p, &r->view);
     if (req == NULL) {
         ahead_done(r);
@@ -856,7 +856,8 @@ static enum kafka_error fetch_check(const struct partition *p,
     if (error != KAFKA_NONE) {
         return error;
     }
-    if (partition_is_closed(p) || (!role.is_leader && !req->from_follower_ok)) {
+    if (partition_is_closed(p) || flush_is_unusable(&p->flush) ||
+        (!role.is_leader && !req->from_follower_ok)) {
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     }
     if (req->offset.v < p->log_start.v) {

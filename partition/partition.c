@@ -9,6 +9,7 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 #include "partition/partition_impl.h"
+#include "raft/recovery/unusable.h"
 
 /* A directory's name begins with this much of the partition's. */
 #define DIR_NAME_PART 180
@@ -146,6 +147,7 @@ static struct partition *partition_new(struct partition_shard *shard,
     p->dir = dir_of(place == NULL ? shard->dir : place->dir, creation, name);
     p->producers = producers_new();
     p->leader_epoch = -1;
+    flush_init(&p->flush, place == NULL ? SALVAGE_EXACT : place->salvage);
     timestamp_cache_init(&p->timestamp_cache);
     segments_init(p);
     produce_init(p);
@@ -173,6 +175,7 @@ static void partition_free(struct partition *p)
     ASSERT(!refetch_is_running(&p->refetch) &&
            !transfer_is_receiving(&p->catchup));
     repair_forget(p);
+    corruption_free(p);
     retention_skip(p);
     compaction_forget(p);
     link_remove(&p->link);
@@ -238,6 +241,29 @@ void partition_configure(struct partition *p,
     if (config->mirror.goal != MIRROR_GOAL_NONE && p->life == PARTITION_OPEN) {
         partition_turn_later(p);
     }
+}
+
+void partition_salvage(struct partition *p, enum salvage_mode mode)
+{
+    if (p->life != PARTITION_OPEN) {
+        return;
+    }
+    if (!flush_is_unusable(&p->flush)) {
+        repair_verify_all(p, mode);
+    } else if (mode > SALVAGE_EXACT && settled_salvage(p, mode)) {
+        producers_rebuild(p);
+        group_files_rebuilt(p->group);
+    }
+}
+
+void partition_force_recover(struct partition *p, raft_term_t term)
+{
+    if (flush_is_unusable(&p->flush) &&
+        flush_salvage_tried(&p->flush) == SALVAGE_EXACT) {
+        partition_salvage(p, SALVAGE_RECORDS);
+    }
+    leftovers_keep(p);
+    (void)!group_force_recover(p->group, term);
 }
 
 void partition_delete(struct partition *p)

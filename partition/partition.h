@@ -8,6 +8,8 @@
 #ifndef PARTITION_PARTITION_H
 #define PARTITION_PARTITION_H
 
+#include <stdatomic.h>
+
 #include "base/kafka_error.h"
 #include "partition/record/batch.h"
 #include "partition/txn/producer_state.h"
@@ -60,6 +62,7 @@ struct partition_config {
 struct partition_shard;
 struct partition_shard_options {
     struct env *env;
+    atomic_int *corrupt_replicas; /* counts those of all shards; may be NULL */
     struct raft_host *host;
     const char *dir;            /* partitions' directories lie here */
     uint32_t open_files_max;    /* bound of the file cache */
@@ -121,10 +124,37 @@ struct partition_ops {
     bool urgent;
 };
 
+/* How far a replica may go in rebuilding corrupt files by itself. */
+enum salvage_mode {
+    SALVAGE_EXACT,   /* only to what they provably were */
+    SALVAGE_RECORDS, /* keeps all records and the state of share groups */
+    SALVAGE_DROP     /* gives up what is corrupt or missing */
+};
+
+/* The numbers are sent to the command line. */
+enum replica_condition {
+    REPLICA_USABLE = 0,
+    REPLICA_VERIFYING = 1,
+    REPLICA_CORRUPT = 2, /* has data that no other replica could supply */
+    REPLICA_UNUSABLE = 3 /* cannot start from its files */
+};
+#define REPLICA_UNUSABLE_TEXT "corrupt or missing files"
+
+/* `text` describes the corruption, or is empty. */
+enum replica_condition partition_condition(struct partition *p, char *text,
+                                           size_t size);
+/* Rebuilds unusable files, or else starts to verify all segments. Corrupt data
+ * is requested from the other replicas before `mode` applies. */
+void partition_salvage(struct partition *p, enum salvage_mode mode);
+/* Makes this replica the only voter (group_force_recover). Call until it leads.
+ */
+void partition_force_recover(struct partition *p, raft_term_t term);
+
 /* Where a replica's files are. */
 struct partition_place {
-    const char *dir;        /* its own directory lies there */
-    struct raft_disk *disk; /* NULL: the log's */
+    const char *dir;           /* its own directory lies there */
+    struct raft_disk *disk;    /* NULL: the log's */
+    enum salvage_mode salvage; /* for files that cannot be loaded */
 };
 /* Has the checkpoint something of this replica that lies in files? */
 bool partition_has_files(const struct partition_shard *shard,

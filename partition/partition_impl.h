@@ -20,10 +20,13 @@
 #include "partition/offset_timestamp.h"
 #include "partition/partition.h"
 #include "partition/repair/catchup.h"
+#include "partition/repair/corruption.h"
 #include "partition/repair/refetch.h"
 #include "partition/repair/repair.h"
+#include "partition/repair/salvage.h"
 #include "partition/share/share_leader.h"
 #include "partition/stats.h"
+#include "partition/storage/leftovers.h"
 #include "partition/storage/retention.h"
 #include "partition/storage/segment_list.h"
 #include "partition/storage/settling.h"
@@ -124,6 +127,8 @@ struct partition {
     struct partition_catchup catchup;
     struct partition_repair repair;
     struct partition_refetch refetch;
+    struct corrupt_segments corruption;
+    struct leftovers leftovers;
 
     /* requests */
     struct validation validation;
@@ -163,5 +168,7 @@ enum kafka_error partition_check_epoch(const struct partition *p,
 
 /* commit.c */
 extern const struct group_ops partition_group_ops;
+/* Recomputes the producer state of the entries that are not applied yet. */
+void producers_rebuild(struct partition *p);
 
 #endif

@@ -52,3 +52,30 @@ enum err state_snapshot_verify(const uint8_t *data, size_t size)
     producers_free(producers);
     return status;
 }
+
+bool state_snapshot_matches(const struct buffer *made,
+                            const struct buffer *corrupt)
+{
+    if (made->size != corrupt->size || made->size < CRC_BYTES) {
+        return false;
+    }
+    size_t body = made->size - CRC_BYTES;
+    if (memcmp(made->data, corrupt->data, body) == 0) {
+        return true;
+    }
+    /* The outer CRC says nothing about a section that ends with its own. */
+    size_t inner = get_u16(made->data) == VERSION_SHARES
+                       ? HEAD_BYTES + get_u32(made->data + 2) - CRC_BYTES
+                       : body;
+    return get_u32(made->data + body) == get_u32(corrupt->data + body) &&
+           get_u32(made->data + inner) == get_u32(corrupt->data + inner);
+}
+
+/* Versions 1 and 2 continue with four zero bytes, unless they have more than
+ * 65,535 producers. Version 3 has a size there. */
+bool state_snapshot_may_have_shares(const struct buffer *corrupt)
+{
+    return corrupt->size < HEAD_BYTES || get_u16(corrupt->data) == 0 ||
+           get_u16(corrupt->data) >= VERSION_SHARES ||
+           get_u32(corrupt->data + 2) != 0;
+}

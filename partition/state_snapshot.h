@@ -1,5 +1,5 @@
 /* The contents of a .producers file: the state that a replica cannot rebuild
- * from its segments. Pure.
+ * once retention or compaction has removed entries. Pure.
  *
  * Without share groups it is a snapshot of producer state (versions 1 and 2,
  * txn/producer_state.c). With them it is, big-endian: u16 version 3, u32 size
@@ -21,5 +21,11 @@ MUST_USE enum err state_snapshot_load(struct producers *producers,
                                       uint64_t now_ms);
 /* Whether it would load. */
 MUST_USE enum err state_snapshot_verify(const uint8_t *data, size_t size);
+
+/* Whether the contents or the checksums of a corrupt snapshot show that it was
+ * the same as the one just made. */
+bool state_snapshot_matches(const struct buffer *made,
+                            const struct buffer *corrupt);
+bool state_snapshot_may_have_shares(const struct buffer *corrupt);
 
 #endif

@@ -550,7 +550,8 @@ void data_dirs_forget_missing(struct env *env, struct data_dirs *dirs)
         if (!dirs->told) {
             log_warn("disk",
                      "replicas are offline, because their data directories are "
-                     "missing or have failed replicas=%d",
+                     "missing or have failed, or their files are corrupt "
+                     "replicas=%d",
                      n);
         }
         dirs->told = true;

@@ -66,7 +66,7 @@ static struct shard_offline *offline_find(const struct broker_shard *s,
     return one;
 }
 
-static void offline_add(struct broker_shard *s, const struct partition_id *id)
+void shard_offline_add(struct broker_shard *s, const struct partition_id *id)
 {
     if (offline_find(s, id) == NULL) {
         struct shard_offline *one = mem_zalloc(sizeof *one);
@@ -161,7 +161,7 @@ int shard_place(struct broker_shard *s, const struct partition_id *id,
         dir == DATA_DIR_IN_DOUBT || (dir < 0 && data_dirs_lack_one(dirs) &&
                                      partition_has_files(s->partitions_of, id));
     if (lost || (dir >= 0 && atomic_load(&data_dir(dirs, dir)->failed))) {
-        offline_add(s, id);
+        shard_offline_add(s, id);
         return -1;
     }
     if (dir < 0) { /* older releases look for it in the first */
@@ -224,7 +224,7 @@ static bool take_offline(struct broker_shard *s, struct shard_partition *sp,
     if (shard_take_out(s, sp, until_ms)) {
         return true;
     }
-    offline_add(s, &id);
+    shard_offline_add(s, &id);
     return false;
 }
 

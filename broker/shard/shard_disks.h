@@ -41,6 +41,7 @@ bool shard_is_offline(const struct broker_shard *s,
 /* Adds those that are; the version rises whenever they change. */
 void shard_offline_tell(const struct broker_shard *s, struct peer_report *word);
 uint64_t shard_offline_version(const struct broker_shard *s);
+void shard_offline_add(struct broker_shard *s, const struct partition_id *id);
 /* False: it was not offline. */
 bool shard_offline_forget(struct broker_shard *s,
                           const struct partition_id *id);

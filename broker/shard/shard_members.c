@@ -420,8 +420,8 @@ static void go_alone(const struct broker_shard *s, struct shard_partition *sp,
     sp->unled_ms = sp->unled_ms == 0 ? now_ms : sp->unled_ms;
     if (now_ms - sp->unled_ms >= LISTEN_MS) {
         /* not open yet: the next time */
-        (void)!group_force_recover(partition_group(sp->partition),
-                                   (raft_term_t){(uint64_t)move->alone_term});
+        partition_force_recover(sp->partition,
+                                (raft_term_t){(uint64_t)move->alone_term});
     }
 }
 

@@ -183,7 +183,7 @@ static enum err open_partition(struct broker_shard *s,
             ERR_OK) {
         return ERR_OK; /* stopping */
     }
-    struct partition_place place;
+    struct partition_place place = {0};
     int dir = shard_place(s, &creation.id, creation.self, &place);
     if (dir < 0) {
         return ERR_OK; /* offline */
@@ -210,6 +210,9 @@ static enum err open_partition(struct broker_shard *s,
                   err_text(e), e == ERR_CORRUPT ? ". " HOT_COPY_HINT : "");
         HASH_DEL(s->partitions, sp);
         mem_free(sp);
+        if (!err_is_shortage(e)) {
+            shard_offline_add(s, &creation.id);
+        }
         return err_is_shortage(e) ? e : ERR_OK;
     }
     pin_leader(sp->partition, topic);

@@ -13,6 +13,7 @@ struct walk {
     log_index index;
     uint64_t chain;
     kafka_offset next;
+    bool dropped; /* a forced recovery has dropped batches */
 };
 
 static enum err verify_chain(struct segment_view *v, struct walk *w)
@@ -25,7 +26,16 @@ static enum err verify_chain(struct segment_view *v, struct walk *w)
     while ((status = side_cursor_next(v, &c, &e)) == ERR_OK) {
         uint64_t slot = c.next - side_slots(e.type, e.size);
         running = e.max_timestamp > running ? e.max_timestamp : running;
-        if (!side_follows(&e, w->index, w->chain) || e.position != position ||
+        if (e.gone > 0 &&
+            (e.position > position ||
+             (v->segment.compaction == 0 && e.base_offset.v > w->next.v))) {
+            w->dropped = true;
+        }
+        if (w->dropped && e.running_max > running) {
+            running = e.running_max;
+        }
+        if (!side_follows(&e, w->index, w->chain) ||
+            !side_is_at(&e, position) ||
             (e.gone == 0 && e.base_offset.v != w->next.v) ||
             e.base_offset.v < w->next.v || e.running_max != running ||
             e.aborted_back != (aborted == 0 ? 0 : slot - aborted)) {
@@ -35,14 +45,14 @@ static enum err verify_chain(struct segment_view *v, struct walk *w)
         w->index = e.index;
         w->chain = e.chain;
         w->next.v = side_last_offset(&e).v + 1;
-        position += e.type == ENTRY_DATA ? e.size : 0;
+        position = e.position + (e.type == ENTRY_DATA ? e.size : 0);
         aborted = side_newest_aborted(&e, slot);
     }
     side_cursor_free(&c);
     if (status == ERR_NOT_FOUND) {
         status = position == v->segment.bytes &&
                          w->next.v == v->segment.end.v &&
-                         running == v->segment.max_timestamp
+                         (running == v->segment.max_timestamp || w->dropped)
                      ? ERR_OK
                      : ERR_CORRUPT;
     }
@@ -105,7 +115,7 @@ static enum err verify_segment(struct partition_transfer *t, size_t i,
         status = segment_read_head(&v, &head);
     }
     if (status == ERR_OK && i == t->joint && w->index.v == 0) {
-        *w = (struct walk){{head.first.v - 1}, head.chain, head.base};
+        *w = (struct walk){{head.first.v - 1}, head.chain, head.base, false};
     }
     if (status == ERR_OK &&
         (head.first.v != w->index.v + 1 || head.chain != w->chain ||
@@ -163,7 +173,7 @@ static enum err cut_before_joint(struct partition_transfer *t,
         ours->slots = slot + side_slots(last.type, last.size);
         ours->bytes = last.position + (last.type == ENTRY_DATA ? last.size : 0);
         ours->max_timestamp = last.running_max;
-        *w = (struct walk){last.index, last.chain, head.base};
+        *w = (struct walk){last.index, last.chain, head.base, false};
     }
     segment_view_close(&joint);
     segment_view_close(&v);
@@ -228,6 +238,7 @@ static enum err finish_run(struct settle_job *job)
     if (status == ERR_NOT_FOUND) {
         status = ERR_CORRUPT;
     }
+    t->dropped = w.dropped;
     job->blob_size =
         settled_encode(&t->state, t->log_start, &t->epochs, job->blob);
     job->n_files = job->n_dirs = 0;
@@ -328,6 +339,9 @@ void transfer_end(void *sm, bool switched)
     struct partition *p = sm;
     if (p->catchup.transfer != NULL) { /* else its manifest was refused */
         suspect_own(p, p->catchup.transfer);
+    }
+    if (switched && p->catchup.transfer->dropped) {
+        leftovers_keep(p);
     }
     if (switched && p->catchup.transfer->cut) {
         cut_later(

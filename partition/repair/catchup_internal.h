@@ -59,7 +59,8 @@ struct partition_transfer {
     struct partition *partition;
     struct segment *closed; /* the list to come */
     size_t n_closed;
-    bool cut; /* the last of ours ends earlier than its file */
+    bool cut;     /* the last of ours ends earlier than its file */
+    bool dropped; /* the leader lacks batches after a forced recovery */
 };
 
 /* catchup.c */

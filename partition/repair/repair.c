@@ -10,7 +10,8 @@
  *   the side head   from a replica with a segment of the same name; the chain
  *                   into the first entry proves it when it is looked at again
  * and written durably in its place; then the segment is looked through again.
- * What no replica has stays as it is, is not served, and is tried again later.
+ * What no replica has is rebuilt locally if possible (index_rebuild.h). The
+ * rest is not served, is reported (corruption.h), and is tried again later.
  *
  * Segments that were compacted may be other bytes on every replica: a batch is
  * repaired where a peer has the same one, not rewritten or rewritten to the
@@ -27,6 +28,7 @@
 #include "partition/partition_impl.h"
 #include "partition/repair/read_window.h"
 #include "raft/recovery/catchup.h"
+#include "raft/recovery/unusable.h"
 
 #define ITEMS_MAX 64
 #define STEP_BYTES ((uint64_t)1 << 20) /* looked at by one work */
@@ -75,6 +77,12 @@ struct repair {
     struct damage items[ITEMS_MAX];
     size_t n_items, at;
     uint64_t rounds, repaired, failed;
+    bool verifies; /* is part of repair_verify_all */
+    /* What no peer has supplied in this round. */
+    struct corrupt_segment corrupt;
+    bool bad_index, bad_marker;
+    struct index_rebuild rebuild;
+    bool index_rebuilt, batches_rebuilt, rebuild_waits;
     struct group_fetch fetch;
     /* the item under way */
     log_index index;
@@ -85,6 +93,8 @@ struct repair {
 };
 
 static void item_next(struct repair *r);
+static bool rebuild_begin(struct repair *r);
+static void verify_continue(struct partition *p);
 
 /* ---- looking through a segment, on a worker ------------------------------ */
 static struct damage *damage_add(struct repair *r, enum damage_kind kind)
@@ -169,14 +179,14 @@ static enum err scan_head(struct repair *r)
 static bool entry_fits(const struct repair *r, const struct side_entry *e)
 {
     const struct scan *s = &r->scan;
-    if (e->position != s->position || e->aborted_back >= s->slot ||
+    if (!side_is_at(e, s->position) || e->aborted_back >= s->slot ||
         (e->type == ENTRY_DATA &&
          (e->size < BATCH_HEADER_SIZE ||
           e->position + e->size > r->view.segment.bytes)) ||
         s->slot + side_slots(e->type, e->size) > r->view.segment.slots) {
         return false;
     }
-    if (r->view.segment.compaction != 0) {
+    if (r->view.segment.compaction != 0 || e->gone > 0 || e->rewritten) {
         return e->index.v >= s->next.v;
     }
     return e->index.v == s->next.v &&
@@ -248,14 +258,12 @@ static enum err scan_entry(struct repair *r)
     if (side_entry_read(bytes, &e) != ERR_OK || !entry_fits(r, &e)) {
         return scan_slots(r);
     }
-    if (r->view.segment.compaction != 0) {
-        s->next = e.index;
-    }
+    s->next = e.index;
     status = scan_content(r, &e);
     s->next.v++;
     s->chain = e.chain;
     s->chain_known = true;
-    s->position += e.type == ENTRY_DATA ? e.size : 0;
+    s->position = e.position + (e.type == ENTRY_DATA ? e.size : 0);
     s->running_max = e.running_max;
     s->aborted_slot = side_newest_aborted(&e, s->slot);
     s->slot += side_slots(e.type, e.size);
@@ -305,6 +313,7 @@ static void scan_run(struct env_work *work)
 /* Counted, so that a shard of many partitions need not look at each. */
 static void set_wanted(struct partition *p, bool wanted)
 {
+    wanted = wanted || p->repair.verifying;
     if (p->repair.wanted != wanted) {
         ASSERT(wanted || p->shard->scrub.repairs_wanted > 0);
         p->repair.wanted = wanted;
@@ -353,9 +362,29 @@ void repair_succeeded(struct partition *p)
     p->repair.corruption_logged = false;
 }
 
+static void note_outcome(struct repair *r)
+{
+    struct partition *p = r->partition;
+    if (r->failed > 0 || r->status == ERR_IO) {
+        r->corrupt.segment = r->view.segment;
+        r->corrupt.batches = r->bad_index ? 0 : r->corrupt.batches;
+        corruption_note(p, r->corrupt);
+    } else if (r->status == ERR_OK) {
+        corruption_clear(p, &r->view.segment);
+    }
+    if (r->verifies && !err_is_shortage(r->status)) {
+        p->repair.verify_next.v = r->view.segment.base.v - 1;
+    }
+}
+
 static void repair_end(struct repair *r)
 {
     struct partition *p = r->partition;
+    bool continues = r->status == ERR_OK;
+    if (r->failed > 0 && r->status == ERR_OK && rebuild_begin(r)) {
+        return;
+    }
+    note_outcome(r);
     if (r->failed > 0 || (r->status != ERR_OK && !err_is_shortage(r->status))) {
         count_corruption(p);
     }
@@ -382,15 +411,21 @@ static void repair_end(struct repair *r)
                  "other replicas",
                  p->name, (long long)r->view.segment.base.v,
                  (unsigned long long)r->repaired);
+    } else if (r->index_rebuilt || r->batches_rebuilt) {
+        repair_succeeded(p);
     } else if (!p->repair.wanted) {
         p->repair.corrupt = false; /* a bad read, or the segment is gone */
     }
     repair_free(r);
+    if (continues) {
+        verify_continue(p);
+    }
 }
 
 void repair_forget(struct partition *p)
 {
     ASSERT(p->repair.job == NULL);
+    p->repair.verifying = false;
     set_wanted(p, false);
     if (p->shard->scrub.next == &p->link) {
         p->shard->scrub.next = p->link.next;
@@ -400,6 +435,7 @@ void repair_forget(struct partition *p)
 void repair_stop(struct partition *p)
 {
     struct repair *r = p->repair.job;
+    p->repair.verifying = false;
     set_wanted(p, false);
     if (r == NULL) {
         return;
@@ -440,7 +476,7 @@ static void scan_done(struct env_work *work)
         item_next(r);
     } else if (r->scan.over) {
         repair_end(r);
-    } else if (!r->scrubs) {
+    } else if (!r->scrubs || p->repair.verifying) {
         submit(r, scan_run, scan_done);
     } /* else goes on with the next tick */
 }
@@ -481,6 +517,16 @@ static void write_done(struct env_work *work)
 static void item_failed(struct repair *r)
 {
     ASSERT(r->at < r->n_items);
+    const struct damage *d = &r->items[r->at];
+    if (d->kind == DAMAGE_BATCH) {
+        if (r->corrupt.batches++ == 0) {
+            r->corrupt.first = d->entry.base_offset;
+        }
+        r->corrupt.last = side_last_offset(&d->entry);
+        r->bad_marker |= d->entry.control != CONTROL_NONE;
+    } else {
+        r->bad_index = true;
+    }
     r->failed++;
     r->at++;
     item_next(r);
@@ -685,12 +731,14 @@ static void slot_next(struct repair *r)
  * be had. */
 static void round_over(struct repair *r)
 {
-    if (r->failed > 0 || ++r->rounds > ROUNDS_MAX) {
+    if (r->failed > 0 ? r->scan.over : ++r->rounds > ROUNDS_MAX) {
         repair_end(r);
         return;
     }
     r->n_items = r->at = 0;
-    r->scan = (struct scan){0};
+    if (r->failed == 0) { /* else peers may still have the rest */
+        r->scan = (struct scan){0};
+    }
     r->scrubs = false;
     if (r->partition->shard->scrub.current == r->partition) {
         r->partition->shard->scrub.current = NULL; /* another one may */
@@ -724,6 +772,77 @@ static void item_next(struct repair *r)
     }
 }
 
+/* ---- rebuilding without peers -------------------------------------------- */
+static void rebuild_run(struct env_work *work)
+{
+    struct repair *r = work->arg;
+    r->status = index_rebuild(&r->rebuild, r->at);
+}
+
+static void rebuild_done(struct env_work *work)
+{
+    struct repair *r = work->arg;
+    struct partition *p = r->partition;
+    r->working = false;
+    mem_free(r->rebuild.segments);
+    file_cache_forget(p->shard->files, p->number, -1);
+    segments_written(p, r->status == ERR_IO ? ERR_IO : ERR_OK);
+    if (r->stopped) {
+        repair_free(r);
+        return;
+    }
+    if (r->status != ERR_CORRUPT ||
+        r->rebuild.state.aborted_slot != flush_state(&p->flush)->aborted_slot) {
+        flush_index_rebuilt(p, r->rebuild.state.aborted_slot);
+    }
+    partition_view_take(p, r->at, &r->view);
+    retention_remove(p);
+    r->failed = r->corrupt.batches = 0;
+    r->bad_index = r->bad_marker = false;
+    r->rounds = 0;
+    round_over(r);
+}
+
+static enum salvage_mode rebuild_mode(const struct repair *r)
+{
+    const struct partition *p = r->partition;
+    enum salvage_mode own =
+        group_is_alone(p->group) ? SALVAGE_RECORDS : SALVAGE_EXACT;
+    return r->verifies && p->repair.verify_mode > own ? p->repair.verify_mode
+                                                      : own;
+}
+
+/* The index comes first, so that peers are asked for every batch before it is
+ * dropped. False: there is nothing left to try. */
+static bool rebuild_begin(struct repair *r)
+{
+    struct partition *p = r->partition;
+    enum salvage_mode mode = rebuild_mode(r);
+    bool *tried = r->bad_index ? &r->index_rebuilt : &r->batches_rebuilt;
+    r->rebuild_waits = false;
+    if (*tried || !(r->bad_index || r->bad_marker || mode == SALVAGE_DROP) ||
+        !segments_have_file(p, &r->view.segment) ||
+        transfer_is_receiving(&p->catchup)) {
+        return false;
+    }
+    /* A compaction waits for the views of the segments that it has replaced. */
+    partition_view_give(p, &r->view);
+    if (flush_is_running(&p->flush) || segments_switching(&p->segments) ||
+        compaction_is_running(&p->compaction)) {
+        r->rebuild_waits = true;
+        set_wanted(p, true);
+        return true;
+    }
+    *tried = true;
+    r->rebuild = salvage_job(p, mode);
+    r->rebuild.checks_batches = !r->bad_index;
+    r->rebuild.state_in_memory = true;
+    r->at = partition_segment_find(p, r->view.segment.base);
+    segments_switch_begin(p);
+    submit(r, rebuild_run, rebuild_done);
+    return true;
+}
+
 /* ---- beginning ----------------------------------------------------------- */
 static void begin(struct partition *p, size_t segment, bool scrubs)
 {
@@ -745,8 +864,41 @@ static bool may_begin(const struct partition *p)
 {
     return p->repair.job == NULL && !refetch_is_running(&p->refetch) &&
            p->group != NULL && p->life == PARTITION_OPEN &&
-           flush_state(&p->flush)->slots > 0 &&
+           flush_state(&p->flush)->slots > 0 && !flush_is_unusable(&p->flush) &&
+           !p->repair.verifying &&
            env_now_ms(p->env) >= p->repair.not_before_ms;
+}
+
+static void verify_continue(struct partition *p)
+{
+    struct partition_repair *v = &p->repair;
+    if (!v->verifying || v->job != NULL || refetch_is_running(&p->refetch)) {
+        return;
+    }
+    if (partition_segment_count(p) == 0 ||
+        v->verify_next.v < partition_segment_at(p, 0).base.v) {
+        v->verifying = false;
+        set_wanted(p, false);
+        return;
+    }
+    begin(p, partition_segment_find(p, v->verify_next), false);
+    v->job->verifies = true;
+}
+
+void repair_verify_all(struct partition *p, enum salvage_mode mode)
+{
+    struct partition_repair *v = &p->repair;
+    if (v->verifying && v->verify_mode == mode) {
+        return;
+    }
+    if (v->job != NULL) {
+        v->job->verifies = false;
+    }
+    v->verifying = true;
+    v->verify_mode = mode;
+    v->verify_next.v = INT64_MAX;
+    set_wanted(p, true);
+    verify_continue(p);
 }
 
 void repair_found(struct partition *p, kafka_offset offset)
@@ -809,7 +961,11 @@ static void begin_wanted(struct partition_shard *shard)
             continue;
         }
         left--;
-        if (may_begin(p)) {
+        if (p->repair.job != NULL && p->repair.job->rebuild_waits) {
+            repair_end(p->repair.job);
+        } else if (p->repair.verifying) {
+            verify_continue(p);
+        } else if (may_begin(p)) {
             begin(p, partition_segment_find(p, p->repair.offset), false);
         }
     }

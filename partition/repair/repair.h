@@ -20,6 +20,10 @@ struct partition_repair {
     bool wanted;
     bool corrupt;           /* counted as found, and not yet as repaired */
     bool corruption_logged; /* since the last successful repair */
+    /* A pass over all segments, from the newest, without the rate limit. */
+    bool verifying;
+    kafka_offset verify_next; /* in the next segment; -1: none is left */
+    enum salvage_mode verify_mode;
 };
 
 struct shard_scrub {
@@ -35,6 +39,14 @@ static inline bool repair_is_running(const struct partition_repair *r)
 {
     return r->job != NULL;
 }
+
+static inline bool repair_is_verifying(const struct partition_repair *r)
+{
+    return r->verifying;
+}
+
+/* Starts that pass, unless one with this mode is in progress. */
+void repair_verify_all(struct partition *p, enum salvage_mode mode);
 
 void scrub_start(struct partition_shard *shard);
 void scrub_stop(struct partition_shard *shard);

@@ -148,6 +148,14 @@ static void apply(struct share_table *table, const struct share_entry *e)
         apply_epoch(table, s, e);
         return;
     }
+    if (table->recreates_groups &&
+        (s == NULL || (!s->deleted && s->map.n == 0)) &&
+        share_table_admits(table, e->group)) {
+        s = s != NULL ? s : state_add(table, e->group);
+        s->generation = e->epoch;
+        s->epoch = s->epoch > e->epoch ? s->epoch : e->epoch;
+        set_start(s, e->kind == SHARE_ENTRY_START ? e->start_offset : 0);
+    }
     if (s == NULL || s->deleted || s->generation != e->epoch) {
         return;
     }

@@ -36,6 +36,9 @@ struct share_state {
 struct share_table {
     struct share_state *states; /* oldest first */
     uint32_t n_removed; /* pointers to states are valid until this changes */
+    /* Earlier entries are lost: a group without state starts at offset 0, so
+     * that its records are delivered again rather than never. */
+    bool recreates_groups;
 };
 
 enum share_entry_kind {

@@ -165,6 +165,11 @@ void file_cache_forget(struct file_cache *cache, uint64_t owner, int64_t base)
         if (f->refs == 0) {
             drop(cache, f);
         } else {
+            /* The name may now belong to another file: nobody finds this one.
+             */
+            HASH_DEL(cache->files, f);
+            f->key.owner = UINT64_MAX;
+            HASH_ADD(hh, cache->files, key, sizeof f->key, f);
             f->forgotten = true;
         }
     }

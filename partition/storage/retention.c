@@ -426,7 +426,11 @@ static void maintain(struct partition *p)
         !flush_is_running(&p->flush)) {
         retention_remove(p); /* SPARE_MS may have passed */
     }
-    compaction_look(p);
+    if (p->life == PARTITION_OPEN && !flush_is_unusable(&p->flush)) {
+        leftovers_maintain(p);
+        corruption_maintain(p);
+        compaction_look(p);
+    }
 }
 
 /* All partitions, so many in a turn of the loop. */

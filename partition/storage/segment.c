@@ -204,8 +204,8 @@ static enum err writer_resume(struct writer *w)
     return status;
 }
 
-static void entry_describe_batch(const struct settle_entry *e,
-                                 struct side_entry *out)
+void segment_describe_batch(const struct settle_entry *e,
+                            struct side_entry *out)
 {
     struct batch_header h;
     /* It was read when it was appended. */
@@ -260,7 +260,7 @@ static enum err writer_add(struct writer *w, const struct settle_entry *e)
         side_chain(to->chain, e->index, e->term, e->type, e->size, e->crc);
     out.chain = to->chain;
     if (e->type == ENTRY_DATA) {
-        entry_describe_batch(e, &out);
+        segment_describe_batch(e, &out);
         ASSERT(out.base_offset.v == to->next.v);
         if (to->position == 0) {
             to->first_timestamp =
@@ -297,7 +297,7 @@ static void writer_pass(struct writer *w, const struct settle_entry *e)
         side_chain(to->chain, e->index, e->term, e->type, e->size, e->crc);
     if (e->type == ENTRY_DATA) {
         struct side_entry out = {0};
-        entry_describe_batch(e, &out);
+        segment_describe_batch(e, &out);
         to->bytes += e->size;
         to->next.v = side_last_offset(&out).v + 1;
     }

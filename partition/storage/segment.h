@@ -97,6 +97,10 @@ struct settle_entry {
     kafka_offset aborted_from; /* as in struct side_entry */
 };
 
+/* Fills in what the header of a valid batch says. */
+void segment_describe_batch(const struct settle_entry *e,
+                            struct side_entry *out);
+
 /* One job: entries are written behind `from`; `to` is what then is true. */
 struct settle {
     struct env *env;

@@ -44,6 +44,16 @@ bool segment_same(const struct segment *a, const struct segment *b)
            a->slots == b->slots && a->compaction == b->compaction;
 }
 
+bool segments_have_file(const struct partition *p, const struct segment *s)
+{
+    if (partition_segment_count(p) == 0) {
+        return false;
+    }
+    struct segment ours =
+        partition_segment_at(p, partition_segment_find(p, s->base));
+    return ours.base.v == s->base.v && ours.generation == s->generation;
+}
+
 size_t segments_listed_at(const struct partition *p, const struct segment *s)
 {
     size_t i = 0;

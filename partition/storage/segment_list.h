@@ -90,6 +90,8 @@ struct segment partition_segment_at(const struct partition *p, size_t i);
 /* The number of the segment that may hold `offset`. */
 size_t partition_segment_find(const struct partition *p, kafka_offset offset);
 bool segment_same(const struct segment *a, const struct segment *b);
+/* Whether a segment, closed or active, has this base and generation. */
+bool segments_have_file(const struct partition *p, const struct segment *s);
 /* The number of this exact closed segment, or their count if it is gone. */
 size_t segments_listed_at(const struct partition *p, const struct segment *s);
 

@@ -27,6 +27,7 @@
 #include "partition/partition_impl.h"
 #include "partition/state_snapshot.h"
 #include "partition/storage/tail.h"
+#include "raft/recovery/unusable.h"
 
 #define BLOB_VERSION 1
 #define BLOB_VERSION_MIRROR 2
@@ -167,39 +168,14 @@ bool partition_has_files(const struct partition_shard *shard,
 }
 
 /* ---- restore ------------------------------------------------------------- */
-/* Removes what the checkpoint does not name: left over by a settling or a
- * removal that did not come to its end. */
-static void remove_leftover(void *arg, const char *name)
+/* What the checkpoint does not name is garbage only if the checkpoint and the
+ * WAL are known to be complete. A new replica has neither. */
+static enum leftover_action leftover_action(const struct partition *p)
 {
-    struct partition *p = arg;
-    int64_t number;
-    uint32_t generation;
-    char suffix[SEGMENT_SUFFIX_MAX];
-    bool wanted = false;
-    if (!segment_name_parse(name, &number, &generation, suffix)) {
-        return;
-    }
-    if (strcmp(suffix, "producers") == 0) {
-        wanted = (uint64_t)number == p->flush.state.snapshot_index.v;
-    } else {
-        for (size_t i = 0; i < partition_segment_count(p) && !wanted; i++) {
-            struct segment s = partition_segment_at(p, i);
-            wanted = s.base.v == number && s.generation == generation;
-        }
-    }
-    if (!wanted) {
-        char path[LIMIT_PATH];
-        struct segment s = {.base = {number}, .generation = generation};
-        segment_file(path, p->dir, &s, suffix);
-        (void)!env_file_unlink(p->env, path);
-    }
-}
-
-static enum err remove_leftovers(struct partition *p)
-{
-    enum err status = env_dir_list(p->env, p->dir, remove_leftover, p);
-    return status == ERR_NOT_FOUND && p->flush.state.slots == 0 ? ERR_OK
-                                                                : status;
+    const struct group *g = raft_host_find(p->shard->options.host, &p->id);
+    return g == NULL || p->flush.salvage > SALVAGE_EXACT ? LEFTOVERS_SAVE
+           : group_log_is_intact(g)                      ? LEFTOVERS_DELETE
+                                                         : LEFTOVERS_SET_ASIDE;
 }
 
 /* The active segment's end must be what the checkpoint says. */
@@ -225,7 +201,8 @@ static enum err check_active(struct partition *p)
     }
     /* Slots behind it are of batches that may not have been written: who reads
      * the files without the checkpoint would take those for damaged. */
-    if (status == ERR_OK && side_size > side_offset(p->flush.state.slots)) {
+    if (status == ERR_OK && side_size > side_offset(p->flush.state.slots) &&
+        leftover_action(p) != LEFTOVERS_SET_ASIDE) {
         status =
             env_file_truncate(v.side.file, side_offset(p->flush.state.slots));
     }
@@ -265,7 +242,29 @@ static enum err load_snapshot(struct partition *p)
                                      env_now_ms(p->env));
         mem_free(data);
     }
-    return status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
+    return status == ERR_NOT_FOUND || status == ERR_TOO_LARGE ? ERR_CORRUPT
+                                                              : status;
+}
+
+enum err settled_replay(struct partition *p, struct segment_view *v,
+                        const struct side_cursor *c, const struct side_entry *e)
+{
+    enum err status = ERR_OK;
+    if (e->type == ENTRY_DATA) {
+        struct batch_header h;
+        struct control_batch control = side_entry_control(e);
+        side_entry_header(e, &h);
+        producers_apply(p->producers, &h, &control, env_now_ms(p->env));
+    } else if (e->type == ENTRY_CONTROL) {
+        uint8_t *payload;
+        status = segment_read_payload(v, c->next - side_slots(e->type, e->size),
+                                      e, &payload);
+        if (status == ERR_OK) {
+            control_apply(p, payload, e->size);
+            mem_free(payload);
+        }
+    }
+    return status;
 }
 
 /* Producers since the snapshot, from the side file, expiry included. */
@@ -274,31 +273,18 @@ static enum err load_producers(struct partition *p)
     struct segment_view v = {.env = p->env, .dir = p->dir};
     struct side_cursor c = {.next = p->flush.state.snapshot_slot};
     struct side_entry e;
-    enum err status = load_snapshot(p);
-    if (p->flush.state.slots == 0) {
-        return status;
+    if (c.next >= p->flush.state.slots) {
+        return ERR_OK;
     }
-    if (status == ERR_OK) {
-        v.segment =
-            partition_segment_at(p, segments_closed_count(&p->segments));
-        status = segment_view_open(&v, false);
+    v.segment = partition_segment_at(p, segments_closed_count(&p->segments));
+    enum err status = segment_view_open(&v, false);
+    if (status == ERR_OK && c.next > 0) {
+        /* In a rebuilt index, that slot may be inside a placeholder. */
+        status = segment_read_entry(&v, &c.next, &e);
     }
-    while (status == ERR_OK) {
-        status = side_cursor_next(&v, &c, &e);
-        if (status == ERR_OK && e.type == ENTRY_DATA) {
-            struct batch_header h;
-            struct control_batch control = side_entry_control(&e);
-            side_entry_header(&e, &h);
-            producers_apply(p->producers, &h, &control, env_now_ms(p->env));
-        } else if (status == ERR_OK && e.type == ENTRY_CONTROL) {
-            uint8_t *payload;
-            status = segment_read_payload(
-                &v, c.next - side_slots(e.type, e.size), &e, &payload);
-            if (status == ERR_OK) {
-                control_apply(p, payload, e.size);
-                mem_free(payload);
-            }
-        }
+    while (status == ERR_OK &&
+           (status = side_cursor_next(&v, &c, &e)) == ERR_OK) {
+        status = settled_replay(p, &v, &c, &e);
     }
     side_cursor_free(&c);
     segment_view_close(&v);
@@ -309,7 +295,7 @@ static enum err restore_files(struct partition *p)
 {
     enum err status;
     if (p->flush.state.slots == 0) {
-        return remove_leftovers(p);
+        return ERR_OK;
     }
     p->flush.dir_made = true; /* also if it cannot be read now */
     status = segments_load(p);
@@ -320,11 +306,66 @@ static enum err restore_files(struct partition *p)
     struct segment active =
         partition_segment_at(p, segments_closed_count(&p->segments));
     p->flush.state.written_ms = segments_file_time(p, &active);
-    status = remove_leftovers(p);
-    if (status == ERR_OK) {
-        status = check_active(p);
+    return check_active(p);
+}
+
+static void forget_state(struct partition *p)
+{
+    producers_free(p->producers);
+    p->producers = producers_new();
+    share_table_clear(&p->shares.table);
+}
+
+/* `rebuild`: how to replace a corrupt snapshot, or NULL. */
+static enum err load_once(struct partition *p, const enum salvage_mode *rebuild)
+{
+    forget_state(p);
+    segments_reset(p);
+    enum err status = restore_files(p);
+    if (status != ERR_OK) {
+        return status;
     }
+    status = load_snapshot(p);
+    if (status == ERR_CORRUPT && rebuild != NULL) {
+        forget_state(p);
+        status = salvage_state(p, *rebuild);
+    }
+    return status == ERR_OK ? load_producers(p) : status;
+}
+
+/* Deletes nothing unless everything has been loaded. */
+static enum err load(struct partition *p)
+{
+    enum err status = load_once(p, NULL);
+    if (status == ERR_CORRUPT) { /* it may have been one wrong read */
+        status = load_once(p, NULL);
+    }
+    if (status == ERR_CORRUPT) {
+        const struct group *g = raft_host_find(p->shard->options.host, &p->id);
+        enum salvage_mode mode = p->flush.salvage;
+        if (mode == SALVAGE_EXACT && group_is_alone(g)) {
+            mode = SALVAGE_RECORDS;
+        }
+        status = salvage_segments(p, mode);
+        status = status == ERR_OK ? load_once(p, &mode) : status;
+    }
+    if (status == ERR_OK) {
+        status = leftovers_sweep(p, leftover_action(p));
+    }
+    if (status == ERR_OK && p->flush.salvage > SALVAGE_EXACT) {
+        leftovers_keep(p);
+        p->flush.salvage = SALVAGE_EXACT;
+    }
+    p->flush.state.stable = partition_last_stable(p);
+    p->flush.unusable = status != ERR_OK;
     return status;
+}
+
+bool settled_salvage(struct partition *p, enum salvage_mode mode)
+{
+    ASSERT(p->flush.unusable && p->applied.v == p->flush.state.index.v);
+    p->flush.salvage = mode;
+    return load(p) == ERR_OK;
 }
 
 /* Forgets everything: a new state is about to be restored. */
@@ -337,9 +378,8 @@ static void reset(struct partition *p)
         ring_pop_back(&p->ring);
     }
     epochs_free(&p->epochs);
-    producers_free(p->producers);
-    p->producers = producers_new();
-    share_table_clear(&p->shares.table);
+    forget_state(p);
+    corruption_free(p);
     aborted_free(&p->aborted);
     segments_reset(p);
     memset(&p->flush.state, 0, sizeof p->flush.state);
@@ -359,19 +399,17 @@ static enum err restore(struct partition *p, log_index settled,
         status = settled_decode(blob, size, term, &p->flush.state,
                                 &p->log_start, &p->epochs);
     }
-    if (status == ERR_OK) {
-        status = restore_files(p);
-    }
     p->flush.log_start = p->log_start;
     p->last = p->applied = settled;
     mirror_restore(p, &p->flush.state.mirror);
     p->end = p->high_watermark = p->flush.state.next;
     p->end_bytes = p->applied_bytes = p->flush.state.bytes;
-    if (status == ERR_OK) {
-        status = load_producers(p);
+    if (p->flush.unusable && size == 0) { /* its files are set aside */
+        p->flush.unusable = false;
+        p->flush.salvage = SALVAGE_EXACT;
+        return ERR_OK;
     }
-    p->flush.state.stable = partition_last_stable(p);
-    return status;
+    return status == ERR_OK ? load(p) : status;
 }
 
 enum err settled_restore(void *sm, log_index settled, raft_term_t term,
@@ -379,16 +417,18 @@ enum err settled_restore(void *sm, log_index settled, raft_term_t term,
 {
     struct partition *p = sm;
     enum err status = restore(p, settled, term, blob, size);
-    if (status == ERR_CORRUPT) { /* one wrong read shall not cost a replica */
-        status = restore(p, settled, term, blob, size);
-    }
     if (err_is_shortage(status)) {
         /* What could not be opened may be whole: it is tried again. */
         file_cache_close_unused(p->shard->files);
     } else if (status != ERR_OK) {
-        log_error("partition", "%s: the segments in %s cannot be used: %s",
-                  p->name, p->dir, err_text(status));
-        status = status == ERR_IO ? ERR_IO : ERR_CORRUPT;
+        log_error(
+            "partition",
+            "%s: the segments in %s cannot be used: %s. They are kept. If no "
+            "other replica can lead, run `flotilla partition force-recover`",
+            p->name, p->dir, err_text(status));
+        status = status == ERR_IO    ? ERR_IO
+                 : p->flush.unusable ? ERR_LOST
+                                     : ERR_CORRUPT;
     }
     return status;
 }
@@ -562,7 +602,8 @@ static void plan_snapshot(struct partition *p, struct settle *s)
     uint64_t slots = s->from.slots + s->n_entries;
     bool bad = p->flush.bad_snapshot.v != 0 &&
                p->flush.bad_snapshot.v == s->from.snapshot_index.v;
-    if (!rolls && !bad && !s->anew && s->from.slots > 0 &&
+    if (!rolls && !bad && !p->flush.snapshot_wanted && !s->anew &&
+        s->from.slots > 0 &&
         slots - s->from.snapshot_slot < LIMIT_PRODUCER_SLOTS) {
         return;
     }
@@ -751,6 +792,7 @@ static void settle_adopt(struct partition *p, struct settle_context *c)
         bypass_segment_changed(&p->bypass);
     }
     p->flush.state = s->to;
+    p->flush.snapshot_wanted &= !s->snapshot_due;
     p->flush.log_start = c->log_start;
     p->flush.dir_made = true;
     if (s->n_closed > s->n_closed_before) {
@@ -805,6 +847,19 @@ void flush_renew_snapshot(struct partition *p, log_index bad)
     }
     p->flush.bad_snapshot = bad;
     retention_touch(p);
+}
+
+void flush_want_snapshot(struct partition *p)
+{
+    p->flush.snapshot_wanted = true;
+    retention_touch(p);
+}
+
+void flush_index_rebuilt(struct partition *p, uint64_t aborted_slot)
+{
+    ASSERT(!p->flush.running);
+    p->flush.state.aborted_slot = aborted_slot;
+    flush_want_snapshot(p);
 }
 
 /* ---- invariants ---------------------------------------------------------- */

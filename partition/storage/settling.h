@@ -19,7 +19,27 @@ struct segment_flush {
     log_index bad_snapshot; /* a corrupt producer snapshot, to be replaced */
     bool running;
     bool dir_made;
+    bool snapshot_wanted; /* the next flush writes one */
+    bool
+        unusable; /* the files could not be loaded (raft/recovery/unusable.h) */
+    enum salvage_mode salvage; /* of the first or the last failed load */
 };
+
+static inline void flush_init(struct segment_flush *f, enum salvage_mode mode)
+{
+    f->salvage = mode;
+}
+
+static inline bool flush_is_unusable(const struct segment_flush *f)
+{
+    return f->unusable;
+}
+
+static inline enum salvage_mode flush_salvage_tried(
+    const struct segment_flush *f)
+{
+    return f->salvage;
+}
 
 static inline const struct log_state *flush_state(const struct segment_flush *f)
 {
@@ -48,6 +68,17 @@ bool settle_would_roll(const struct partition *p, const struct log_entry *e,
 /* The producer snapshot at `bad` is corrupt. Peers have no identical copy, so
  * this triggers a flush that writes a new one from memory. */
 void flush_renew_snapshot(struct partition *p, log_index bad);
+
+/* The files no longer yield the state in memory: triggers a snapshot. */
+void flush_want_snapshot(struct partition *p);
+/* The active segment's index may have been rebuilt. */
+void flush_index_rebuilt(struct partition *p, uint64_t aborted_slot);
+/* Tries again to load unusable files. Returns whether they are usable now. */
+bool settled_salvage(struct partition *p, enum salvage_mode mode);
+/* Applies the entry that the cursor has just read to the state in memory. */
+MUST_USE enum err settled_replay(struct partition *p, struct segment_view *v,
+                                 const struct side_cursor *c,
+                                 const struct side_entry *e);
 
 /* Encodes a state for a checkpoint, and returns its size. */
 uint32_t settled_encode(const struct log_state *state, kafka_offset log_start,

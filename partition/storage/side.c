@@ -201,6 +201,23 @@ uint64_t side_chain(uint64_t chain, log_index index, raft_term_t term,
     return mix(chain ^ ((uint64_t)size << 32) ^ payload_crc);
 }
 
+static uint64_t unmix(uint64_t x)
+{
+    x ^= (x >> 31) ^ (x >> 62);
+    x *= 0x319642b2d24d8ec3u;
+    x ^= (x >> 27) ^ (x >> 54);
+    x *= 0x96de1b173f119089u;
+    return x ^ (x >> 30) ^ (x >> 60);
+}
+
+uint64_t side_chain_before(const struct side_entry *e)
+{
+    uint64_t chain =
+        unmix(e->chain) ^ ((uint64_t)e->size << 32) ^ e->payload_crc;
+    chain = unmix(chain) ^ (e->term.v << 3) ^ (uint64_t)e->type;
+    return unmix(chain) - e->index.v;
+}
+
 bool side_follows(const struct side_entry *e, log_index last, uint64_t chain)
 {
     uint64_t entries = e->gone > 0 ? e->gone : 1;

@@ -55,6 +55,11 @@
  * are not those that the chain was made of. The chain stays what it was, so the
  * end of a compacted segment joins the next one as before.
  *
+ * From LEVEL_RECOVERY on, a rebuilt index (repair/index_rebuild.h) of either
+ * version may have gaps and rewritten entries. A gap's position may then skip
+ * the bytes of dropped batches, whose timestamps may still count in the
+ * running maximum.
+ *
  * Markers, and what is said of transactions elsewhere, come with
  * LEVEL_TRANSACTIONS (base/feature_level.h): a checkpoint of that level keeps
  * older releases from files that hold them. The aborted transactions of a
@@ -161,6 +166,13 @@ static inline kafka_offset side_last_offset(const struct side_entry *e)
 }
 uint64_t side_chain(uint64_t chain, log_index index, raft_term_t term,
                     enum entry_type type, uint32_t size, uint32_t payload_crc);
+/* The inverse of side_chain. Arbitrary for a gap or a rewritten entry. */
+uint64_t side_chain_before(const struct side_entry *e);
+/* Whether `e` may follow batches that end at `position` of the .log. */
+static inline bool side_is_at(const struct side_entry *e, uint64_t position)
+{
+    return e->position == position || (e->gone > 0 && e->position > position);
+}
 /* The batch header as far as producer state needs it, and what else it needs of
  * a marker. */
 void side_entry_header(const struct side_entry *e, struct batch_header *out);

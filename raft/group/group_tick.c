@@ -1,6 +1,7 @@
 /* One tick of a Raft group: heartbeats, libraft's timers, and each module
  * that depends on time. The host's scheduler decides when it runs. */
 #include "raft/group/group_impl.h"
+#include "raft/recovery/unusable.h"
 
 #include "base/assert.h"
 
@@ -72,6 +73,7 @@ void group_tick(struct group *g)
     ASSERT(g->in_core == 0);
     if (g->life != GROUP_OPEN || quiesce_is_active(&g->quiesce))
         return;
+    unusable_tick(g);
     proof_tick(g);
     rollback_tick(g);
     in_sync_look(g);

@@ -75,6 +75,18 @@ static uint64_t lagging_now(struct group *g)
     return lagging;
 }
 
+/* It cannot lead, and has no leader to recover its log from. */
+static void note_offline(struct group *g)
+{
+    bool offline = !proof_log_is_intact(&g->proof) && g->role.leader < 0;
+
+    if (offline == g->in_sync.offline)
+        return;
+    group_list_add(g, LIST_LAGGING);
+    g->in_sync.offline = offline;
+    g->host->in_sync.version++;
+}
+
 static void set_lagging(struct group *g, uint64_t lagging)
 {
     struct raft_host *host = g->host;
@@ -93,6 +105,7 @@ void in_sync_look(struct group *g)
 
     if (g->life != GROUP_OPEN)
         return;
+    note_offline(g);
     if (g->raft.state == RAFT_LEADER) {
         g->in_sync.led_ms = now;
         set_lagging(g, lagging_now(g));
@@ -128,6 +141,8 @@ static int lagging_nodes(const struct group *g,
 {
     int n = 0;
 
+    if (g->in_sync.offline)
+        nodes[n++] = g->host->options.node;
     for (int i = 0; i < g->n_peers; i++)
         if ((g->in_sync.lagging >> i & 1) != 0)
             nodes[n++] = g->peers[i].node;
@@ -136,7 +151,7 @@ static int lagging_nodes(const struct group *g,
 
 static bool stays_lagging(struct group *g)
 {
-    return g->in_sync.lagging != 0;
+    return g->in_sync.lagging != 0 || g->in_sync.offline;
 }
 
 void raft_host_each_lagging(struct raft_host *host,
@@ -164,7 +179,7 @@ void in_sync_renumber(struct group *g, uint64_t lagging)
 
 void in_sync_on_removed(struct group *g)
 {
-    g->host->in_sync.version += g->in_sync.lagging != 0;
+    g->host->in_sync.version += stays_lagging(g);
 }
 
 void in_sync_check_peer(const struct group *g, const struct group_peer *peer)

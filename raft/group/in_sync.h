@@ -17,6 +17,7 @@ struct group_peer;
 
 struct group_in_sync {
     uint64_t lagging; /* bit i: peers[i] is not in sync */
+    bool offline;     /* reported as a replica that lags itself */
     uint64_t led_ms;  /* when this replica last led */
 };
 

@@ -656,7 +656,7 @@ static void checkpoint_fill(const struct group *g, struct checkpoint_group *out)
     out->settled_term.v = g->settled_term;
     out->blob = g->blob;
     out->blob_size = g->blob_size;
-    out->unproven = !proof_log_is_intact(&g->proof);
+    out->unproven = proof_lacks_entries(&g->proof);
     if (item != NULL && item->status == ERR_OK) {
         out->settled = item->job.upto;
         out->settled_term.v = item->term;

@@ -11,6 +11,7 @@
 #include "base/crc32c.h"
 #include "raft/core/guard.h"
 #include "raft/recovery/rollback.h"
+#include "raft/recovery/unusable.h"
 
 #define MORE_MS 10000
 
@@ -115,6 +116,12 @@ enum err group_force_recover(struct group *g, raft_term_t term)
         raft_host_set_level(g->host, LEVEL_MEMBERS);
         return ERR_NOT_READY;
     }
+    /* Metadata that has lost everything would disown all topics. */
+    if (!group_log_is_intact(g) &&
+        ((partition_id_equal(&g->creation.id, &GROUP_METADATA) &&
+          group_last(g) == 1) ||
+         !group_accept_loss(g)))
+        return ERR_NOT_READY;
     rollback_clear(g); /* the operator accepts the loss */
     config = members_alone(&self, &config_size);
     e.payload = config;

@@ -809,7 +809,7 @@ void catchup_offered(struct group *g, const struct message *offer)
     struct transfer *t = g->catchup.transfer;
 
     if (g->life != GROUP_OPEN || offer->term != g->raft.current_term ||
-        g->raft.state != RAFT_FOLLOWER || from < 0)
+        g->raft.state != RAFT_FOLLOWER || from < 0 || g->proof.unusable)
         return;
     if (contains(g, offer->last_index, offer->last_term)) {
         if (g->durable >= offer->last_index)

@@ -116,13 +116,18 @@ bool proof_admits(struct group *g, const struct message *m)
 {
     struct group_proof *p = &g->proof;
 
-    if (p->state == PROOF_HELD)
+    if (proof_log_is_intact(p))
         return true;
+    if (p->unusable && m->type == MESSAGE_APPEND) {
+        p->replaceable |= m->term >= g->raft.current_term;
+        return false;
+    }
     if (m->type != MESSAGE_VOTE)
         return m->type != MESSAGE_TIMEOUT_NOW;
     p->candidate = m->from;
-    return p->state == PROOF_MISSING &&
-           reaches_target(p, m->last_term, m->last_index);
+    return p->state == PROOF_HELD ||
+           (p->state == PROOF_MISSING &&
+            reaches_target(p, m->last_term, m->last_index));
 }
 
 static void poll_done(struct group *g, const struct poll_result *result)
@@ -134,6 +139,10 @@ static void poll_done(struct group *g, const struct poll_result *result)
      * that they lack may have made this replica one. */
     if (!result->conclusive || end.index == 0 || end.index < p->lost_config)
         return;
+    if (p->unusable) {
+        p->replaceable |= end.index >= g->members.index;
+        return;
+    }
     if (p->state == PROOF_MISSING && reaches_target(p, end.term, end.index))
         return;
     p->state = PROOF_MISSING;
@@ -145,7 +154,7 @@ static void poll_for_election(struct group *g)
 {
     struct group_proof *p = &g->proof;
 
-    if (p->state == PROOF_HELD || p->candidate == 0 || p->poll != NULL)
+    if (proof_log_is_intact(p) || p->candidate == 0 || p->poll != NULL)
         return;
     struct poll_options options = {.extra_node = group_node_of(g, p->candidate),
                                    .intact_only = true,
@@ -231,7 +240,7 @@ void proof_check_invariants(const struct group *g)
 {
     bool leads = g->raft.state == RAFT_LEADER;
 
-    ASSERT(IMPLIES(leads, g->proof.state == PROOF_HELD));
+    ASSERT(IMPLIES(leads, proof_log_is_intact(&g->proof)));
     ASSERT(IMPLIES(g->proof.asking || g->proof.poll != NULL,
-                   g->proof.state != PROOF_HELD));
+                   !proof_log_is_intact(&g->proof)));
 }

@@ -32,7 +32,9 @@ enum proof_state {
 struct group_proof {
     enum proof_state state;
     bool asking;
-    bool has_tail; /* the WAL may have entries after a hole */
+    bool unusable;    /* its files are: see unusable.h */
+    bool replaceable; /* and another replica has what they held */
+    bool has_tail;    /* the WAL may have entries after a hole */
     uint64_t term, index;
     uint64_t own_term; /* when the group was found */
     uint64_t again_ms;
@@ -46,7 +48,13 @@ struct group_proof {
 /* False: the replica must not campaign. */
 static inline bool proof_log_is_intact(const struct group_proof *proof)
 {
-    return proof->state == PROOF_HELD;
+    return proof->state == PROOF_HELD && !proof->unusable;
+}
+
+/* What a checkpoint records. Unusable files are found again at each start. */
+static inline bool proof_lacks_entries(const struct group_proof *proof)
+{
+    return proof->state != PROOF_HELD;
 }
 
 static inline void proof_note_lost_config(struct group_proof *proof,

@@ -49,10 +49,23 @@ static int flip_two(struct node *n, const char *part, struct prng *prng)
     return files.n;
 }
 
+/* No replica can rebuild these exactly by itself. */
+static void zero_indexes(struct node *n)
+{
+    files.n = 0;
+    sim_disk_list(n->sim_node, note_file, (void *)(uintptr_t) ".side");
+    for (int i = 0; i < files.n; i++) {
+        for (uint64_t at = 0; at < files.sizes[i]; at += ENV_BLOCK_SIZE) {
+            (void)sim_disk_zero(n->sim_node, files.paths[i], at,
+                                ENV_BLOCK_SIZE);
+        }
+    }
+}
+
 static bool proven(void *arg)
 {
     struct node *n = arg;
-    return n->p != NULL && partition_group(n->p)->proof.state == PROOF_HELD;
+    return n->p != NULL && proof_log_is_intact(&partition_group(n->p)->proof);
 }
 
 /* Begins with so many records, settled; then one of the nodes is down, with
@@ -166,6 +179,7 @@ START_TEST(test_repair__ends_before_it_has_all)
 {
     world_begin((uint64_t)_i + 1);
     struct node *victim = begin_with_damage(".producers", 600, 1000);
+    zero_indexes(victim);
     for (int i = 0; i < N; i++) {
         if (_i % 3 == 0 && &nodes[i] != victim) {
             sim_net_cut_both(sim, victim->sim_node, nodes[i].sim_node);
@@ -196,6 +210,12 @@ static bool somebody_leads(void *arg)
     return leader() != NULL;
 }
 
+static bool has_started_over(void *arg)
+{
+    const struct node *n = arg;
+    return n->p != NULL && partition_end(n->p).v == 0;
+}
+
 /* Acknowledged by two: the leader, which is down now, and one that lost all it
  * had. With the third, which never had it, it must not elect anybody. */
 static bool elects_without_proof(bool guarded)
@@ -214,12 +234,14 @@ static bool elects_without_proof(bool guarded)
     sim_run_for(sim, 3 * SIM_S);
     crash(lost, SIM_DROP_ALL);
     crash(first, SIM_DROP_ALL);
-    files.n = 0;
-    sim_disk_list(lost->sim_node, note_file, (void *)(uintptr_t) ".side");
-    for (int i = 0; i < files.n; i++) { /* the heads */
-        ck_assert(sim_disk_flip(lost->sim_node, files.paths[i], 9, 1));
-    }
+
+    zero_indexes(lost);
+    /* It starts over when the leader contacts it, and gets nothing more. */
+    sim_node_restart(first->sim_node);
     sim_node_restart(lost->sim_node);
+    ck_assert(sim_run_while_not(sim, has_started_over, lost, 30 * SIM_S));
+    crash(first, SIM_DROP_ALL);
+
     sim_node_restart(late->sim_node);
     sim_run_for(sim, SIM_MS);
     ck_assert(!proven(lost));

@@ -15,6 +15,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "raft/recovery/catchup.h"
+#include "raft/recovery/unusable.h"
 #include "raft/host/disk.h"
 #include "raft/group.h"
 
@@ -485,7 +486,7 @@ enum err raft_host_open(struct raft_host *h, const struct partition_id *id,
         mem_free(data);
     }
     if (restored != ERR_OK) {
-        return restored;
+        return restored == ERR_LOST ? ERR_CORRUPT : restored;
     }
     fake_path(h, "wal", path);
     ASSERT(env_file_read_whole(h->env, path, (size_t)1 << 30, &data, &size) ==
@@ -605,6 +606,34 @@ unsigned group_level(const struct group *g)
 {
     (void)g;
     return fake_level;
+}
+
+struct group *raft_host_find(struct raft_host *h, const struct partition_id *id)
+{
+    (void)id;
+    return h->group;
+}
+
+bool group_log_is_intact(const struct group *g)
+{
+    (void)g;
+    return true;
+}
+
+bool group_is_alone(const struct group *g)
+{
+    return g->host->n_learners == 2;
+}
+
+void group_files_rebuilt(struct group *g)
+{
+    (void)g;
+}
+
+enum err group_force_recover(struct group *g, raft_term_t term)
+{
+    (void)g, (void)term;
+    return ERR_UNSUPPORTED;
 }
 
 log_index group_durable_index(const struct group *g)

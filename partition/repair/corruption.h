@@ -1,0 +1,31 @@
+/* The segments of a replica that are corrupt and could not be repaired. Each
+ * has an empty `.corrupt` file, so that a restart does not make the replica
+ * look healthy. Runs on the shard's thread. */
+#ifndef PARTITION_REPAIR_CORRUPTION_H
+#define PARTITION_REPAIR_CORRUPTION_H
+
+#include "partition/partition.h"
+#include "partition/storage/segment.h"
+
+#define CORRUPTION_SUFFIX "corrupt"
+
+struct corrupt_segment {
+    struct segment segment;
+    kafka_offset first, last; /* the corruption lies within these */
+    uint64_t batches;         /* 0: unknown */
+};
+
+struct corrupt_segments {
+    struct corrupt_segment *list; /* the least recently tried is first */
+    size_t n;
+};
+
+/* With `batches` 0, the whole segment is in doubt. */
+void corruption_note(struct partition *p, struct corrupt_segment found);
+void corruption_clear(struct partition *p, const struct segment *segment);
+/* Forgets segments that are gone, and has the others tried again. */
+void corruption_maintain(struct partition *p);
+/* Leaves the files. */
+void corruption_free(struct partition *p);
+
+#endif

@@ -1,0 +1,696 @@
+/* The old index is copied entry by entry. A run of corrupt slots is bounded by
+ * what precedes and follows it, and is walked twice: to count its batches and
+ * compare their checksum chain, and to write its new slots. */
+#include "partition/repair/index_rebuild.h"
+
+#include "base/assert.h"
+#include "base/crc32c.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "partition/repair/batch_scan.h"
+#include "partition/storage/tail.h"
+#include "partition/txn/producer_state.h"
+
+#define WRITE_BYTES ((size_t)64 << 10)
+#define CREATE (ENV_FILE_READ | ENV_FILE_WRITE | ENV_FILE_CREATE)
+#define ANY_SLOT UINT64_MAX
+
+/* A place between two entries. */
+struct boundary {
+    uint64_t slot, position;
+    kafka_offset next;
+    log_index index; /* of the entry before it; 0: unknown */
+    uint64_t chain;
+    raft_term_t term; /* of an adjacent entry */
+};
+
+/* Replays batches to find where aborted transactions began. */
+struct transactions {
+    struct producers *producers; /* NULL until an abort marker needs them */
+    size_t segment;              /* the next to open */
+    struct read_window log;
+    struct batch_scan scan;
+};
+
+struct rebuild {
+    struct index_rebuild *job;
+    struct segment *segment;
+    bool active;
+    struct segment_view old;
+    struct read_window log, side;
+    struct side_head head;
+    struct boundary at, end;
+    struct transactions transactions;
+    struct env_file *out;
+    struct buffer slots; /* not written yet; they end at at.slot */
+    uint64_t aborted_slot;
+    int64_t running_max;
+    enum err status; /* the first failure */
+};
+
+static bool succeeds(struct rebuild *b, enum err e)
+{
+    b->status = b->status == ERR_OK ? e : b->status;
+    return b->status == ERR_OK;
+}
+
+static bool require(struct rebuild *b, bool condition)
+{
+    return succeeds(b, condition ? ERR_OK : ERR_CORRUPT);
+}
+
+/* For reads that may find corruption. */
+static bool found(struct rebuild *b, enum err e)
+{
+    return e != ERR_CORRUPT && e != ERR_NOT_FOUND && succeeds(b, e);
+}
+
+static bool open_file(struct rebuild *b, const struct segment *s,
+                      const char *suffix, int flags, struct env_file **out)
+{
+    char path[LIMIT_PATH];
+    segment_file(path, b->job->dir, s, suffix);
+    enum err e = env_file_open(b->job->env, path, flags, out);
+    return succeeds(b, e == ERR_NOT_FOUND ? ERR_CORRUPT : e);
+}
+
+/* ---- boundaries ---------------------------------------------------------- */
+static struct boundary boundary_after(const struct side_entry *e, uint64_t slot)
+{
+    return (struct boundary){
+        .slot = slot + side_slots(e->type, e->size),
+        .position = e->position + (e->type == ENTRY_DATA ? e->size : 0),
+        .next = {side_last_offset(e).v + 1},
+        .index = e->index,
+        .chain = e->chain,
+        .term = e->term};
+}
+
+static struct boundary boundary_before(const struct side_entry *e,
+                                       uint64_t slot)
+{
+    return (struct boundary){
+        .slot = slot,
+        .position = e->position,
+        .next = e->base_offset,
+        .index = {e->index.v - (e->gone > 0 ? e->gone : 1)},
+        .chain = side_chain_before(e),
+        .term = e->term};
+}
+
+static enum err read_head(const struct index_rebuild *job,
+                          const struct segment *s, struct side_head *out)
+{
+    struct segment_view v = {.env = job->env, .dir = job->dir, .segment = *s};
+    enum err e = segment_view_open(&v, false);
+    e = e == ERR_OK ? segment_read_head(&v, out) : e;
+    segment_view_close(&v);
+    return e;
+}
+
+static bool read_last_entry(struct rebuild *b, const struct segment *s,
+                            struct side_entry *out)
+{
+    struct segment_view v = {
+        .env = b->job->env, .dir = b->job->dir, .segment = *s};
+    uint64_t size = 0, slot = 0;
+    if (found(b, segment_view_open(&v, false)) &&
+        found(b, env_file_size(v.side.file, &size))) {
+        slot = s->slots > 0 ? s->slots : side_slots_in(size);
+    }
+    bool ok = slot-- > 1 && found(b, segment_read_entry(&v, &slot, out)) &&
+              side_last_offset(out).v + 1 == s->end.v;
+    segment_view_close(&v);
+    return ok;
+}
+
+/* NULL if the old index is too short. */
+static const uint8_t *old_slots(struct rebuild *b, uint64_t slot, uint64_t n)
+{
+    const uint8_t *bytes = NULL;
+    size_t got = 0;
+    return slot + n <= b->old.segment.slots &&
+                   succeeds(b, read_window_get(&b->side, side_offset(slot),
+                                               n * SIDE_SLOT, &bytes, &got)) &&
+                   got == n * SIDE_SLOT
+               ? bytes
+               : NULL;
+}
+
+/* Whether an intact entry begins at this slot. */
+static bool old_entry(struct rebuild *b, uint64_t slot, struct side_entry *e)
+{
+    const uint8_t *bytes = old_slots(b, slot, 1);
+    uint8_t *payload;
+    if (bytes == NULL || side_entry_read(bytes, e) != ERR_OK) {
+        return false;
+    }
+    if (e->type != ENTRY_DATA) {
+        if (!found(b, segment_read_payload(&b->old, slot, e, &payload))) {
+            return false;
+        }
+        mem_free(payload);
+    }
+    return true;
+}
+
+/* Returns whether the old header is intact. */
+static bool find_start(struct rebuild *b)
+{
+    const struct segment *s = b->segment;
+    struct side_entry e;
+    bool intact = found(b, read_head(b->job, s, &b->head));
+    if (!intact) {
+        struct boundary start = {.index = {s->base.v == 0 ? 1 : 0}};
+        if (s > b->job->segments && read_last_entry(b, s - 1, &e)) {
+            start = boundary_after(&e, 0);
+        } else if (s->base.v > 0 && old_entry(b, 1, &e)) {
+            start = boundary_before(&e, 1);
+        }
+        b->head = (struct side_head){.base = s->base,
+                                     .first = {start.index.v + 1},
+                                     .group = b->job->group,
+                                     .chain = start.chain,
+                                     .compaction = s->compaction};
+    }
+    require(b, partition_id_equal(&b->head.group, &b->job->group));
+    b->at = (struct boundary){.slot = 1,
+                              .next = s->base,
+                              .index = {b->head.first.v - 1},
+                              .chain = b->head.chain};
+    return intact;
+}
+
+static void find_end(struct rebuild *b)
+{
+    const struct segment *s = b->segment;
+    struct side_head next;
+    b->end = (struct boundary){.slot = s->slots > 0 ? s->slots : ANY_SLOT,
+                               .position = s->bytes,
+                               .next = s->end,
+                               .index = b->job->state.index,
+                               .chain = b->job->state.chain};
+    if (s->slots == 0) {
+        succeeds(b, env_file_size(b->log.file, &b->end.position));
+    }
+    if (!b->active && succeeds(b, read_head(b->job, s + 1, &next))) {
+        b->end.index.v = next.first.v - 1;
+        b->end.chain = next.chain;
+    }
+}
+
+/* ---- writing ------------------------------------------------------------- */
+static void write_at(struct rebuild *b, struct env_file *file, void *bytes,
+                     size_t size, uint64_t position)
+{
+    struct iovec iov = {bytes, size};
+    if (size > 0 && b->status == ERR_OK) {
+        b->status = env_file_pwritev(file, &iov, 1, position, file != b->out);
+    }
+}
+
+static void write_slots(struct rebuild *b)
+{
+    write_at(b, b->out, b->slots.data, b->slots.size,
+             side_offset(b->at.slot) - b->slots.size);
+    buffer_clear(&b->slots);
+}
+
+static uint8_t *new_slot(struct rebuild *b)
+{
+    uint8_t *slot = buffer_reserve(&b->slots, SIDE_SLOT);
+    buffer_added(&b->slots, SIDE_SLOT);
+    return slot;
+}
+
+/* The caller adds the entry's continuation slots. */
+static void put_entry(struct rebuild *b, struct side_entry *e)
+{
+    if (b->slots.size >= WRITE_BYTES) {
+        write_slots(b);
+    }
+    if (e->max_timestamp > b->running_max) {
+        b->running_max = e->max_timestamp;
+    }
+    e->running_max = b->running_max;
+    side_link_aborted(e, b->at.slot, &b->aborted_slot);
+    side_entry_write(e, new_slot(b));
+    b->at = boundary_after(e, b->at.slot);
+}
+
+/* A gap for `gone` entries, which ends at the offset and position of `to`. */
+static struct side_entry gap_to(const struct rebuild *b,
+                                const struct boundary *to, uint64_t gone)
+{
+    return (struct side_entry){.type = ENTRY_NOOP,
+                               .gone = gone,
+                               .index = {b->at.index.v + gone},
+                               .term = to->term,
+                               .base_offset = to->next,
+                               .position = to->position,
+                               .chain = to->chain,
+                               .producer_id = -1,
+                               .producer_epoch = -1,
+                               .base_sequence = -1,
+                               .last_offset_delta = -1,
+                               .max_timestamp = -1};
+}
+
+/* Compaction leaves out offsets, but no bytes. If the segment list is lost, a
+ * whole segment may be missing after this one. */
+static bool is_loss(const struct rebuild *b, const struct boundary *from,
+                    const struct boundary *to)
+{
+    return to->position > from->position || b->head.compaction == 0 ||
+           to->slot == ANY_SLOT;
+}
+
+static void put_gap(struct rebuild *b, const struct boundary *to, uint64_t gone)
+{
+    struct side_entry e = gap_to(b, to, gone);
+    if (is_loss(b, &b->at, to) && require(b, b->job->mode == SALVAGE_DROP)) {
+        log_warn("partition",
+                 "%s: forced recovery drops the corrupt or missing records at "
+                 "offsets %lld to %lld",
+                 b->job->name, (long long)b->at.next.v,
+                 (long long)to->next.v - 1);
+    }
+    put_entry(b, &e);
+}
+
+/* Uses up the slots and Raft indexes of lost entries that were not batches. */
+static void put_placeholders(struct rebuild *b, uint64_t slots,
+                             uint64_t indexes, uint64_t chain)
+{
+    static const uint8_t zeros[SIDE_CONTINUATION_BYTES];
+    while (slots > 0 && require(b, indexes > 0)) {
+        uint64_t n = (slots + indexes - 1) / indexes;
+        struct side_entry e = gap_to(b, &b->at, slots == 1 ? indexes : 1);
+        slots -= n;
+        indexes -= e.gone;
+        e.chain = chain;
+        e.rewritten = n > 1;
+        e.gone = n > 1 ? 0 : e.gone;
+        for (uint64_t i = 1; i < n; i++) {
+            e.size += sizeof zeros;
+            e.payload_crc = crc32c(e.payload_crc, zeros, sizeof zeros);
+        }
+        put_entry(b, &e);
+        for (uint32_t i = 1; i < n; i++) {
+            side_continuation_write(zeros, sizeof zeros, i, new_slot(b));
+        }
+    }
+}
+
+/* ---- aborted transactions ------------------------------------------------ */
+static void transactions_close(struct transactions *t)
+{
+    if (t->log.file != NULL) {
+        env_file_close(t->log.file);
+    }
+    read_window_free(&t->log);
+}
+
+static void transactions_open_next(struct rebuild *b)
+{
+    struct transactions *t = &b->transactions;
+    const struct segment *s = &b->job->segments[t->segment++];
+    bool drops = b->job->mode == SALVAGE_DROP;
+    transactions_close(t);
+    t->scan = (struct batch_scan){.log = &t->log, .skips = drops};
+    if (require(b, s <= b->segment) && s->end.v > b->head.stable.v &&
+        open_file(b, s, "log", drops ? CREATE : ENV_FILE_READ, &t->log.file)) {
+        t->scan.next = s->base;
+        t->scan.end = s->end;
+        t->scan.compacted = s->compaction != 0;
+        t->scan.end_position = s->bytes;
+        if (s->slots == 0) {
+            succeeds(b, env_file_size(t->log.file, &t->scan.end_position));
+        }
+    }
+}
+
+/* Markers come in offset order. */
+static kafka_offset transaction_start(struct rebuild *b, kafka_offset marker)
+{
+    struct transactions *t = &b->transactions;
+    kafka_offset began = {-1};
+    if (t->producers == NULL) {
+        t->producers = producers_new();
+    }
+    while (b->status == ERR_OK && t->scan.next.v <= marker.v) {
+        struct side_entry e;
+        struct batch_header h;
+        enum err status = batch_scan_next(&t->scan, &e);
+        if (status == ERR_NOT_FOUND) {
+            transactions_open_next(b);
+        } else if (succeeds(b, status) &&
+                   (e.attributes & BATCH_TRANSACTIONAL) != 0) {
+            struct control_batch control = side_entry_control(&e);
+            side_entry_header(&e, &h);
+            began = producers_apply(t->producers, &h, &control, 0);
+        }
+    }
+    return began;
+}
+
+/* ---- runs of corrupt slots ----------------------------------------------- */
+struct run {
+    struct boundary end;
+    raft_term_t term;       /* of all batches; 0: their leader epochs */
+    uint64_t entries;       /* batches and gaps */
+    uint64_t spare_indexes; /* the first gap takes them */
+    bool exact;             /* the chain proves that nothing else was there */
+};
+
+static void run_gap(struct rebuild *b, struct run *run,
+                    const struct boundary *from, const struct boundary *to,
+                    bool writes)
+{
+    if (from->position == to->position && from->next.v == to->next.v) {
+        return;
+    }
+    run->entries++;
+    if (writes) {
+        put_gap(b, to, 1 + run->spare_indexes);
+        run->spare_indexes = 0;
+    }
+}
+
+static void run_walk(struct rebuild *b, struct run *run, bool writes)
+{
+    struct boundary at = b->at;
+    struct side_entry e;
+    struct batch_scan scan = {.log = &b->log,
+                              .position = at.position,
+                              .end_position = run->end.position,
+                              .next = at.next,
+                              .end = run->end.next,
+                              .compacted = b->head.compaction != 0,
+                              .skips = b->job->mode == SALVAGE_DROP};
+    enum err status;
+    run->entries = 0;
+    while ((status = batch_scan_next(&scan, &e)) != ERR_NOT_FOUND &&
+           succeeds(b, status)) {
+        struct boundary before = boundary_before(&e, 0);
+        run_gap(b, run, &at, &before, writes);
+        run->entries++;
+        e.index.v = (writes ? b->at.index.v : at.index.v) + 1;
+        e.term = run->term.v != 0 ? run->term : e.term;
+        e.rewritten = writes && !run->exact;
+        e.chain = e.rewritten ? run->end.chain
+                              : side_chain(at.chain, e.index, e.term, e.type,
+                                           e.size, e.payload_crc);
+        at = boundary_after(&e, 0);
+        if (writes && e.control == CONTROL_ABORT) {
+            e.aborted_from = transaction_start(b, e.base_offset);
+        }
+        if (writes) {
+            put_entry(b, &e);
+        }
+    }
+    run_gap(b, run, &at, &run->end, writes);
+    run->exact = at.index.v == run->end.index.v && at.chain == run->end.chain;
+}
+
+/* A gap does not say where it begins, so it becomes part of the run. */
+static struct boundary run_find_end(struct rebuild *b)
+{
+    struct side_entry e;
+    for (uint64_t slot = b->at.slot + 1;
+         slot < b->old.segment.slots && b->status == ERR_OK; slot++) {
+        if (old_entry(b, slot, &e) && e.index.v > b->at.index.v + 1 &&
+            e.index.v <= b->end.index.v && e.position >= b->at.position &&
+            e.base_offset.v >= b->at.next.v) {
+            return e.gone > 0 ? boundary_after(&e, slot)
+                              : boundary_before(&e, slot);
+        }
+    }
+    return b->end;
+}
+
+/* Accounts for the slots and Raft indexes that no batch or gap takes. They come
+ * first, so that a restart replays too many batches rather than too few. */
+static void run_pad(struct rebuild *b, struct run *run)
+{
+    const struct index_rebuild *job = b->job;
+    bool any = run->end.slot == ANY_SLOT;
+    uint64_t slots = any ? run->entries : run->end.slot - b->at.slot;
+    if (!require(b, job->mode > SALVAGE_EXACT && slots >= run->entries)) {
+        return;
+    }
+    slots -= run->entries;
+    uint64_t least = run->entries + (slots > 0);
+    if (b->at.index.v == 0 && require(b, run->end.index.v > least)) {
+        b->at.index.v = run->end.index.v - least;
+        b->head.first.v = b->at.index.v + 1;
+    }
+    if (!require(b, run->end.index.v >= b->at.index.v + least)) {
+        return;
+    }
+    uint64_t indexes = run->end.index.v - b->at.index.v - run->entries;
+    slots += any && indexes > 0;
+    /* Only entries with a payload take more than one slot. */
+    bool loses_state = slots > indexes && b->active && !job->state_in_memory &&
+                       run->end.slot > job->state.snapshot_slot;
+    if (require(b, !loses_state || job->mode == SALVAGE_DROP)) {
+        put_placeholders(b, slots, indexes, run->end.chain);
+        run->spare_indexes = slots == 0 ? indexes : 0;
+    }
+}
+
+static void rebuild_run(struct rebuild *b)
+{
+    struct run run = {.end = run_find_end(b)};
+    run_walk(b, &run, false);
+    if (!run.exact && b->job->state.mirror.phase != MIRROR_PHASE_NONE) {
+        /* Mirrored batches keep their source's leader epochs. */
+        run.term = b->at.term.v != 0 ? b->at.term : run.end.term;
+        run_walk(b, &run, false);
+    }
+    if (!run.exact) {
+        run_pad(b, &run);
+    }
+    run_walk(b, &run, true);
+    require(b, b->at.index.v == run.end.index.v &&
+                   (run.end.slot == ANY_SLOT || b->at.slot == run.end.slot));
+}
+
+/* ---- intact slots -------------------------------------------------------- */
+/* A marker is never dropped: that would change the outcome of its transaction.
+ * Its slot has all that it said. */
+static void recreate_marker(struct rebuild *b, struct side_entry *e)
+{
+    struct batch_builder builder;
+    struct control_batch control = side_entry_control(e);
+    struct buffer made = {0};
+    const uint8_t *batch;
+    size_t size;
+    batch_builder_init(&builder, CODEC_NONE);
+    control_batch_make(&builder, e->producer_id, e->producer_epoch, &control,
+                       e->max_timestamp, &batch, &size);
+    buffer_append(&made, batch, size);
+    batch_stamp(
+        batch, size, e->base_offset, (int32_t)e->term.v,
+        (e->attributes & BATCH_APPEND_TIME) != 0 ? e->max_timestamp : -1,
+        e->max_timestamp, made.data);
+    uint32_t crc = crc32c(0, made.data, size);
+    if (size == e->size &&
+        (crc == e->payload_crc || b->job->mode == SALVAGE_DROP)) {
+        e->rewritten = e->rewritten || crc != e->payload_crc;
+        e->payload_crc = crc;
+        e->head_crc = crc32c(0, made.data, BATCH_CRC_FROM);
+        write_at(b, b->log.file, made.data, size, e->position);
+    }
+    buffer_free(&made);
+    batch_builder_free(&builder);
+}
+
+static bool batch_is_corrupt(struct rebuild *b, const struct side_entry *e)
+{
+    const uint8_t *batch = NULL;
+    size_t got = 0;
+    return b->job->checks_batches && e->type == ENTRY_DATA &&
+           succeeds(b, read_window_get(&b->log, e->position, e->size, &batch,
+                                       &got)) &&
+           (got < e->size || !segment_batch_is(batch, e));
+}
+
+static void copy_entry(struct rebuild *b, struct side_entry *e)
+{
+    struct boundary after = boundary_after(e, b->at.slot);
+    uint64_t slot = b->at.slot + 1, n = after.slot - slot;
+    if (batch_is_corrupt(b, e)) {
+        /* With a delete horizon, compaction has resolved the transaction. */
+        if (e->control != CONTROL_NONE &&
+            (e->attributes & BATCH_DELETE_HORIZON) == 0) {
+            recreate_marker(b, e);
+        } else if (b->job->mode == SALVAGE_DROP) {
+            put_gap(b, &after, 1);
+            return;
+        }
+    }
+    put_entry(b, e);
+    const uint8_t *payload = n > 0 ? old_slots(b, slot, n) : NULL;
+    if (n > 0 && require(b, payload != NULL)) {
+        buffer_append(&b->slots, payload, n * SIDE_SLOT);
+    }
+}
+
+/* ---- one segment --------------------------------------------------------- */
+static bool next_entry(struct rebuild *b, const struct boundary *at,
+                       struct side_entry *e)
+{
+    return old_entry(b, at->slot, e) && side_follows(e, at->index, at->chain);
+}
+
+static bool slots_are_intact(struct rebuild *b)
+{
+    struct boundary at = b->at;
+    struct side_entry e;
+    while (next_entry(b, &at, &e)) {
+        at = boundary_after(&e, at.slot);
+    }
+    return at.slot == b->end.slot;
+}
+
+static void save_tail(struct rebuild *b)
+{
+    uint8_t block[ENV_BLOCK_SIZE];
+    size_t size = b->end.position % ENV_BLOCK_SIZE, got = 0;
+    if (succeeds(b, env_file_pread(b->log.file, block, size,
+                                   b->end.position - size, &got)) &&
+        require(b, got == size)) {
+        succeeds(b, tail_save(b->out, &b->job->state, block));
+    }
+}
+
+static void write_index(struct rebuild *b)
+{
+    uint8_t head[SIDE_SLOT];
+    struct side_entry e;
+    succeeds(b, env_file_truncate(b->out, 0));
+    while (b->status == ERR_OK && b->at.index.v < b->end.index.v) {
+        if (next_entry(b, &b->at, &e)) {
+            copy_entry(b, &e);
+        } else {
+            rebuild_run(b);
+        }
+    }
+    require(b, b->at.index.v == b->end.index.v && b->at.chain == b->end.chain &&
+                   b->at.next.v == b->end.next.v);
+    require(b, b->end.slot == ANY_SLOT || (b->at.slot == b->end.slot &&
+                                           b->at.position == b->end.position));
+    write_slots(b);
+    side_head_write(&b->head, head);
+    write_at(b, b->out, head, sizeof head, 0);
+    if (b->active) {
+        save_tail(b);
+    }
+    succeeds(b, env_file_sync(b->out));
+}
+
+static void replace_index(struct rebuild *b)
+{
+    struct index_rebuild *job = b->job;
+    char from[LIMIT_PATH], to[LIMIT_PATH];
+    if (!open_file(b, b->segment, "rebuilt", CREATE, &b->out)) {
+        return;
+    }
+    write_index(b);
+    env_file_close(b->out);
+    segment_file(from, job->dir, b->segment, "rebuilt");
+    segment_file(to, job->dir, b->segment, "side");
+    if (b->status != ERR_OK ||
+        !succeeds(b, env_file_rename(job->env, from, to))) {
+        (void)!env_file_unlink(job->env, from);
+        return;
+    }
+    /* Later flushes write to the new file, so its name must not be lost. */
+    succeeds(b, env_dir_sync(job->env, job->dir) == ERR_OK ? ERR_OK : ERR_IO);
+    if (b->active) {
+        job->state.aborted_slot = b->aborted_slot;
+    } else if (b->segment->slots == 0) {
+        b->segment->slots = b->at.slot;
+        b->segment->bytes = b->at.position;
+        b->segment->max_timestamp = b->running_max;
+        b->segment->compaction = b->head.compaction;
+    }
+    log_warn("partition", "%s: rebuilt the segment index %s from the log",
+             job->name, to);
+}
+
+static bool open_old_files(struct rebuild *b)
+{
+    const struct segment *s = b->segment;
+    struct segment_view *v = &b->old;
+    bool drops = b->job->mode == SALVAGE_DROP;
+    uint64_t log_size = 0, side_size = 0;
+    if (!open_file(b, s, "log", drops ? CREATE : CREATE & ~ENV_FILE_CREATE,
+                   &v->log.file) ||
+        !open_file(b, s, "side", CREATE, &v->side.file) ||
+        !succeeds(b, env_file_size(v->log.file, &log_size)) ||
+        !succeeds(b, env_file_size(v->side.file, &side_size))) {
+        return false;
+    }
+    if (drops && log_size < s->bytes) {
+        write_at(b, v->log.file, &(uint8_t){0}, 1, s->bytes - 1);
+        succeeds(b, env_dir_sync(b->job->env, b->job->dir));
+    }
+    if (b->active) {
+        found(b, tail_repair(v->log.file, v->side.file, &b->job->state,
+                             b->job->name));
+    }
+    v->segment.slots = side_slots_in(side_size);
+    if (s->slots > 0 && s->slots < v->segment.slots) {
+        v->segment.slots = s->slots;
+    }
+    b->log.file = v->log.file;
+    b->side.file = v->side.file;
+    return b->status == ERR_OK;
+}
+
+static enum err rebuild_segment(struct index_rebuild *job, size_t i)
+{
+    struct rebuild b = {.job = job,
+                        .segment = &job->segments[i],
+                        .active = i + 1 == job->n_segments,
+                        .running_max = -1};
+    if (open_old_files(&b)) {
+        bool has_head = find_start(&b);
+        find_end(&b);
+        if ((job->checks_batches || !has_head || !slots_are_intact(&b)) &&
+            b.status == ERR_OK) {
+            replace_index(&b);
+        }
+    }
+    if (b.transactions.producers != NULL) {
+        producers_free(b.transactions.producers);
+    }
+    transactions_close(&b.transactions);
+    read_window_free(&b.log);
+    read_window_free(&b.side);
+    segment_view_close(&b.old);
+    buffer_free(&b.slots);
+    return b.status;
+}
+
+enum err index_rebuild(struct index_rebuild *job, size_t i)
+{
+    struct side_head head;
+    enum err e = ERR_OK;
+    bool checks_batches = job->checks_batches;
+    size_t end = i + 1;
+    ASSERT(i < job->n_segments);
+    /* A segment's end is known from the header of the next. */
+    while (end < job->n_segments &&
+           read_head(job, &job->segments[end], &head) == ERR_CORRUPT) {
+        end++;
+    }
+    while (e == ERR_OK && end-- > i) {
+        job->checks_batches = checks_batches && end == i;
+        e = rebuild_segment(job, end);
+    }
+    return e;
+}

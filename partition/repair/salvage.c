@@ -1,0 +1,226 @@
+#include "partition/repair/salvage.h"
+
+#include "base/feature_level.h"
+#include "base/limits.h"
+#include "base/log/log.h"
+#include "base/mem.h"
+#include "partition/limits.h"
+#include "partition/partition_impl.h"
+#include "partition/state_snapshot.h"
+
+/* ---- segment indexes and the segment list -------------------------------- */
+static void add_segment(struct index_rebuild *job, struct segment s)
+{
+    job->segments = mem_realloc(job->segments,
+                                (job->n_segments + 1) * sizeof *job->segments);
+    job->segments[job->n_segments++] = s;
+}
+
+struct index_rebuild salvage_job(const struct partition *p,
+                                 enum salvage_mode mode)
+{
+    const struct group *g = raft_host_find(p->shard->options.host, &p->id);
+    struct index_rebuild job = {
+        .env = p->env,
+        .dir = p->dir,
+        .name = p->name,
+        .group = p->id,
+        .state = *flush_state(&p->flush),
+        .mode = g != NULL && group_level(g) >= LEVEL_RECOVERY ? mode
+                                                              : SALVAGE_EXACT};
+    for (size_t i = 0; i < partition_segment_count(p); i++) {
+        add_segment(&job, partition_segment_at(p, i));
+    }
+    return job;
+}
+
+struct listing {
+    struct index_rebuild *job;
+    kafka_offset log_start;
+    bool ambiguous; /* two generations of a segment */
+};
+
+static void list_log_file(void *arg, const char *name)
+{
+    struct listing *l = arg;
+    struct index_rebuild *job = l->job;
+    struct segment s = {.end = job->state.base};
+    char suffix[SEGMENT_SUFFIX_MAX];
+    if (!segment_name_parse(name, &s.base.v, &s.generation, suffix) ||
+        strcmp(suffix, "log") != 0 || s.base.v >= s.end.v) {
+        return;
+    }
+    struct segment *previous = &job->segments[job->n_segments - 1];
+    l->ambiguous |= previous->base.v == s.base.v && previous->horizon >= 0;
+    previous->end = s.base;
+    if (s.generation > 0) {
+        s.compaction = env_random(job->env) | 1;
+        s.horizon = 1;
+    }
+    if (s.base.v <= l->log_start.v) {
+        job->n_segments = 0;
+    }
+    add_segment(job, s);
+}
+
+/* Lists the closed segments by the names of their .log files. The first entry
+ * stands for missing files, unless a file replaces it. */
+static enum err list_log_files(const struct partition *p,
+                               struct index_rebuild *job)
+{
+    struct listing l = {.job = job, .log_start = p->log_start};
+    struct segment active = job->segments[job->n_segments - 1];
+    enum err e = ERR_OK;
+    job->n_segments = 0;
+    if (p->log_start.v < active.base.v) {
+        add_segment(
+            job, (struct segment){
+                     .base = p->log_start, .end = active.base, .horizon = -1});
+        e = env_dir_list(p->env, p->dir, list_log_file, &l);
+        job->segments[0].horizon = job->segments[0].generation > 0;
+    }
+    add_segment(job, active);
+    return l.ambiguous || e == ERR_NOT_FOUND ? ERR_CORRUPT : e;
+}
+
+enum err salvage_segments(struct partition *p, enum salvage_mode mode)
+{
+    enum err e = mode == SALVAGE_DROP ? env_dir_make(p->env, p->dir) : ERR_OK;
+    if (e != ERR_OK || flush_state(&p->flush)->slots == 0) {
+        return e;
+    }
+    segments_reset(p);
+    e = segments_load(p);
+    bool listed = e != ERR_CORRUPT;
+    struct index_rebuild job = salvage_job(p, mode);
+    if (!listed) {
+        e = list_log_files(p, &job);
+    }
+    for (size_t i = job.n_segments; e == ERR_OK && i-- > 0;) {
+        e = index_rebuild(&job, i);
+        if (listed && e == ERR_CORRUPT) {
+            e = ERR_OK; /* the replica may start without it */
+        }
+    }
+    if (e == ERR_OK && !listed) {
+        e = manifest_write(p->env, p->dir, job.segments, job.n_segments - 1,
+                           (kafka_offset){0}, false);
+    }
+    mem_free(job.segments);
+    return e;
+}
+
+/* ---- the state snapshot -------------------------------------------------- */
+struct replay {
+    log_index last;
+    bool complete; /* every entry up to `last` was replayed */
+    bool mirrored; /* producers of a former source cluster may be left */
+};
+
+/* Compaction may have removed the entry that ended a mirror. Its source's
+ * producer ids must not make local producers' records look like duplicates. */
+static void forget_source(struct partition *p, struct replay *r)
+{
+    if (r->mirrored && !r->complete) {
+        producers_forget(p->producers, PRODUCER_IDS_ALL);
+    }
+    r->mirrored = false;
+}
+
+static enum err replay_segment(struct partition *p, struct segment segment,
+                               struct replay *r)
+{
+    struct segment_view v = {.env = p->env, .dir = p->dir, .segment = segment};
+    struct side_cursor c = {0};
+    struct side_entry e;
+    enum err status = segment_view_open(&v, false);
+    while (status == ERR_OK &&
+           (status = side_cursor_next(&v, &c, &e)) == ERR_OK) {
+        r->complete &=
+            e.index.v == r->last.v + 1 && e.gone == 0 && !e.rewritten;
+        r->last = e.index;
+        if (e.type == ENTRY_DATA && e.control == CONTROL_NONE &&
+            e.base_offset.v >= flush_state(&p->flush)->mirror.fork.v) {
+            forget_source(p, r);
+        }
+        p->shares.table.recreates_groups = !r->complete;
+        status = settled_replay(p, &v, &c, &e);
+    }
+    p->shares.table.recreates_groups = false;
+    side_cursor_free(&c);
+    segment_view_close(&v);
+    return status == ERR_NOT_FOUND ? ERR_OK : status;
+}
+
+static enum err replay_log(struct partition *p, bool *complete)
+{
+    const struct log_state *state = flush_state(&p->flush);
+    struct replay r = {.last = {1},
+                       .complete = true,
+                       .mirrored = state->mirror.phase == MIRROR_PHASE_ENDED};
+    size_t n = partition_segment_count(p);
+    enum err e = ERR_OK;
+    for (size_t i = 0; i < n && e == ERR_OK; i++) {
+        struct segment s = partition_segment_at(p, i);
+        s.slots = i + 1 < n ? s.slots : state->snapshot_slot;
+        e = replay_segment(p, s, &r);
+    }
+    forget_source(p, &r);
+    *complete = r.complete && r.last.v == state->snapshot_index.v;
+    return e;
+}
+
+/* `old` is what is left of the snapshot. */
+static enum err accept_state(struct partition *p, enum salvage_mode mode,
+                             bool complete, const char *path,
+                             const struct buffer *old)
+{
+    struct buffer made = {0};
+    enum err e = ERR_OK;
+    state_snapshot_save(p->producers, &p->shares.table, &made);
+    bool exact = complete || state_snapshot_matches(&made, old);
+    bool shares =
+        p->shares.table.states != NULL || state_snapshot_may_have_shares(old);
+    if (exact && made.size == flush_state(&p->flush)->snapshot_bytes) {
+        e = env_file_write_whole(p->env, path, made.data, made.size);
+    } else if (exact || mode >= (shares ? SALVAGE_DROP : SALVAGE_RECORDS)) {
+        flush_want_snapshot(p);
+    } else {
+        e = ERR_CORRUPT;
+    }
+    buffer_free(&made);
+    log_warn("partition", "%s: the state snapshot %s is corrupt or missing; %s",
+             p->name, path,
+             e != ERR_OK ? "it could not be rebuilt from the log"
+             : exact     ? "rebuilt it from the log"
+             : shares ? "rebuilt it from the remaining log. Share groups may "
+                        "get records again; reset the offsets of a share "
+                        "group that gets none"
+                      : "rebuilt it from the remaining log, without the "
+                        "producers whose records are all deleted");
+    return e;
+}
+
+enum err salvage_state(struct partition *p, enum salvage_mode mode)
+{
+    char path[LIMIT_PATH];
+    void *data = NULL;
+    size_t size = 0;
+    bool complete;
+    enum err e = replay_log(p, &complete);
+    if (e != ERR_OK) {
+        return e;
+    }
+    segment_path(path, p->dir,
+                 (int64_t)flush_state(&p->flush)->snapshot_index.v,
+                 "producers");
+    e = env_file_read_whole(p->env, path, LIMIT_SNAPSHOT_BYTES, &data, &size);
+    if (err_is_shortage(e)) {
+        return e;
+    }
+    struct buffer old = {.data = e == ERR_OK ? data : NULL,
+                         .size = e == ERR_OK ? size : 0};
+    e = accept_state(p, mode, complete, path, &old);
+    mem_free(old.data);
+    return e;
+}

@@ -1,0 +1,31 @@
+/* Files in a replica's directory that its checkpoint does not name.
+ *
+ * If the replica's log is intact, they remain from an interrupted flush,
+ * compaction, transfer or removal, and are deleted. Otherwise they may be the
+ * last good copy. They are renamed to NAME.aside, and deleted when the replica
+ * has recovered its log from a leader. Where data was given up instead, they
+ * become NAME.saved, which only the operator deletes. Runs on the shard's
+ * thread, and blocks. */
+#ifndef PARTITION_STORAGE_LEFTOVERS_H
+#define PARTITION_STORAGE_LEFTOVERS_H
+
+#include "partition/partition.h"
+
+struct leftovers {
+    bool aside; /* there are .aside files */
+    bool keep;  /* their replacement lacks data */
+};
+
+enum leftover_action { LEFTOVERS_DELETE, LEFTOVERS_SET_ASIDE, LEFTOVERS_SAVE };
+
+/* Call when the files that the checkpoint names have been loaded. */
+MUST_USE enum err leftovers_sweep(struct partition *p,
+                                  enum leftover_action action);
+/* group_ops.set_aside: also the files that the checkpoint names. */
+MUST_USE enum err leftovers_set_all_aside(void *sm);
+/* Turns .aside files into .saved files. */
+void leftovers_keep(struct partition *p);
+/* Deletes .aside files, on a worker, once they are replaced. */
+void leftovers_maintain(struct partition *p);
+
+#endif

@@ -1,0 +1,29 @@
+/* A replica whose state machine cannot use its files (ERR_LOST from
+ * group_ops.restore). Its files and its WAL entries may be the last good copy,
+ * so it keeps both. It votes, but neither campaigns nor takes entries.
+ *
+ * It starts over as an empty replica (proof_reset) only when another replica is
+ * known to have every committed entry: a leader has contacted it, or a poll has
+ * found the other voters intact. Otherwise it waits for a forced recovery.
+ * Runs on the shard's thread. */
+#ifndef RAFT_RECOVERY_UNUSABLE_H
+#define RAFT_RECOVERY_UNUSABLE_H
+
+#include "raft/group.h"
+
+/* Starts over if that is due. Called at every tick. */
+void unusable_tick(struct group *group);
+/* The state machine has rebuilt its files. */
+void group_files_rebuilt(struct group *group);
+
+/* These also work on a Raft group that is not open yet. */
+
+/* False: the replica may lack entries that it acknowledged. */
+bool group_log_is_intact(const struct group *group);
+/* No other replica needs to have what this one committed. */
+bool group_is_alone(const struct group *group);
+/* Forced recovery: the log counts as intact, without the entries after a hole.
+ * False: that is not durable yet, or the files are unusable; call again. */
+bool group_accept_loss(struct group *group);
+
+#endif
