@@ -212,7 +212,9 @@ node_id api_shown_controller(const struct request *rq)
 void api_send_client_elsewhere(struct request *rq)
 {
     const struct broker_shard *s = rq->shard;
-    if (!rq->client->forwarded &&
+    const struct request_client *c = rq->client;
+    bool has_socket = !c->forwarded && (!c->routed || c->view == VIEW_GATEWAY);
+    if (has_socket &&
         shard_broker_is_out_of_service(s, broker_node(s->broker))) {
         rq->closes = "this broker is out of service";
     }
