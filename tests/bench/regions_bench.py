@@ -61,12 +61,12 @@ class Regions(contextlib.ExitStack):
         self.folder = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="flotilla-")))
         self.inside = {}
 
-    def spawn(self, words, stdout=subprocess.DEVNULL, kind=subprocess.Popen):
+    def spawn(self, words, stdout=subprocess.DEVNULL, kind=subprocess.Popen, stderr=None):
         process = kind(
             words,
             stdin=subprocess.PIPE,
             stdout=stdout,
-            stderr=subprocess.DEVNULL,
+            stderr=stderr or subprocess.DEVNULL,
             preexec_fn=die_with_parent,
         )
         self.enter_context(process)
@@ -115,7 +115,9 @@ class Regions(contextlib.ExitStack):
             "log.dirs": self.folder / f"data{region}",
         }
         defines = [word for key, value in settings.items() for word in ("-D", f"{key}={value}")]
-        self.spawn([*self.inside[region], binary, "server", *defines], kind=BrokerProcess)
+        words = [*self.inside[region], binary, "server", *defines]
+        with open(self.folder / "log", "ab") as log:
+            self.spawn(words, kind=BrokerProcess, stderr=log)
 
 
 def measure(regions, options):
@@ -143,6 +145,9 @@ def measure(regions, options):
     print(f"capacity to one follower  {capacity:7.1f} MB/s")
     print(f"one partition, acks=all   {rate:7.1f} MB/s ({rate / capacity:.0%} of the capacity)")
     print(f"1 MiB per round trip is   {2**20 / 1000 / round_trip:7.1f} MB/s")
+    log = (regions.folder / "log").read_text().splitlines()
+    if unfit := [line for line in log if "unfit to lead" in line]:
+        sys.exit("\n".join(unfit))
 
 
 def main():
