@@ -29,6 +29,17 @@ static unsigned travel_ms(const struct group *g)
     return 2 * long_link_farthest_ms(g);
 }
 
+/* What slow disks add: the candidate and then the voter each wait for the write
+ * in flight and for their own. A retry before that would discard the votes. */
+static unsigned disk_ms(const struct group *g)
+{
+    uint64_t ms =
+        g->host->wal == NULL ? 0 : 4 * wal_recent_write_ms(g->host->wal);
+
+    return ms < g->raft.election_timeout ? (unsigned)ms
+                                         : g->raft.election_timeout;
+}
+
 /* Until the next election when all who can vote are thought to be there. */
 static unsigned soon_ms(const struct group *g)
 {
@@ -53,7 +64,7 @@ static unsigned random_timeout_ms(struct group *g)
 
     if (g->election.urgent_until_ms > group_now(g))
         return (unsigned)(150 + 100 * rank + (int)(random % 100)) +
-               travel_ms(g) * (unsigned)(rank + 1);
+               travel_ms(g) * (unsigned)(rank + 1) + disk_ms(g);
     if (rank >= n || step <= 0)
         return (unsigned)(min + (int)(random % (uint64_t)(max - min + 1)));
     return (unsigned)(min + step * rank + (int)(random % (uint64_t)step));

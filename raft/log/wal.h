@@ -264,6 +264,8 @@ struct wal_stats {
     struct histogram flush;
 };
 void wal_stats(const struct wal *wal, struct wal_stats *out);
+/* How long the last few writes took to become durable, on average. */
+uint64_t wal_recent_write_ms(const struct wal *wal);
 /* The owner appends nothing any more and will close the log: no file begins,
  * so old ones stay as they are. */
 void wal_last_append(struct wal *wal);

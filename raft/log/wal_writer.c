@@ -368,8 +368,9 @@ static void flush_done(struct env_work *work)
                   err_text(wal->writer.work_status));
     }
     wal->writer.in_flight = false;
-    histogram_add(&wal->writer.flush_times,
-                  env_now_ns(wal->env) - wal->writer.submitted_ns);
+    uint64_t ns = env_now_ns(wal->env) - wal->writer.submitted_ns;
+    histogram_add(&wal->writer.flush_times, ns);
+    wal->writer.recent_write_ns = (3 * wal->writer.recent_write_ns + ns) / 4;
     wal->writer.prev_crc = wal->writer.work_crc;
     wal->writer.prev_position = wal->writer.queue->position;
     write_retire(wal);
@@ -534,6 +535,11 @@ uint64_t wal_progress(const struct wal *wal)
 uint64_t wal_durable_position(const struct wal *wal)
 {
     return wal->writer.durable;
+}
+
+uint64_t wal_recent_write_ms(const struct wal *wal)
+{
+    return wal->writer.recent_write_ns / 1000000;
 }
 
 bool wal_has_backlog(const struct wal *wal)

@@ -54,6 +54,7 @@ struct wal_writer {
 
     uint64_t n_flushes, bytes_written, bytes_bypassed;
     struct histogram flush_times;
+    uint64_t recent_write_ns; /* a moving average */
 };
 
 /* The position of the last record. */
