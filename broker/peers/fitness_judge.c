@@ -210,15 +210,16 @@ static bool is_isolated(const struct fitness_cluster *c, int x, uint64_t broken)
 /* Both ends of a link must reach the same result. */
 static uint64_t blame(const struct fitness_cluster *c, int x, int n_broken)
 {
-    bool faulty = most_links_lose(c, x, FITNESS_SOME_LOSS), blamed = false;
+    bool faulty = most_links_lose(c, x, FITNESS_SOME_LOSS);
+    bool seen_failing = false, blamed = false;
     for (int i = 0; i < c->n; i++) {
         const struct fitness_entry *e = entry(c, i, x);
-        blamed = blamed || e->cause == FITNESS_LINK_DOWN;
-        faulty = faulty || e->unstable ||
-                 (e->cause != FITNESS_OK && e->cause != FITNESS_LINK_DOWN);
+        faulty |= e->cause != FITNESS_OK && e->cause != FITNESS_LINK_DOWN;
+        seen_failing |= e->unstable;
+        blamed |= e->cause == FITNESS_LINK_DOWN;
     }
-    return (uint64_t)(4 * n_broken + (faulty ? 2 : blamed)) << 32 |
-           (uint32_t)c->brokers[x].node;
+    int rank = 8 * n_broken + 4 * faulty + 2 * seen_failing + blamed;
+    return (uint64_t)rank << 32 | (uint32_t)c->brokers[x].node;
 }
 
 /* Leaders must reach each other, for example to write transaction markers. So
@@ -256,9 +257,11 @@ static void blame_links(const struct fitness_cluster *c, const uint64_t *broken,
 void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out)
 {
     uint64_t broken[LIMIT_BROKERS] = {0};
+    int n_reports = 0;
     ASSERT(c->self >= 0 && c->self < c->n && c->n <= LIMIT_BROKERS);
     find_broken(c, broken);
     for (int x = 0; x < c->n; x++) {
+        n_reports += c->brokers[x].report != NULL;
         out[x] = disk_fault(c, x);
         if (out[x] == FITNESS_DISK_STALLED) {
             continue;
@@ -271,7 +274,9 @@ void fitness_find(const struct fitness_cluster *c, enum fitness_cause *out)
             out[x] = FITNESS_UNSTABLE;
         }
     }
-    blame_links(c, broken, out);
+    if (2 * n_reports > c->n) { /* else the fault is probably here */
+        blame_links(c, broken, out);
+    }
 }
 
 void fitness_backoff_step(struct fitness_backoff *b, enum fitness_cause found,

@@ -142,8 +142,9 @@ static void link_end_second(struct link_meter *m)
 static void link_tick_up(struct link_meter *m)
 {
     /* Two ticks, because a peer that resumes does not write to all its
-     * connections at once. */
-    bool stuck = m->lag_ms >= STUCK_LAG_MS && m->previous_lag_ms > 0;
+     * connections at once. Lag from before it came up does not count. */
+    bool stuck = m->lag_ms >= STUCK_LAG_MS && m->previous_lag_ms > 0 &&
+                 m->state_ms >= STUCK_LAG_MS;
     m->stuck_ms = stuck ? STUCK_KEEP_MS : (uint32_t)count_down(m->stuck_ms);
     m->unstable_ms = count_down(m->unstable_ms);
     m->uptime_ms += FITNESS_TICK_MS;

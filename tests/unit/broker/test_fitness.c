@@ -96,6 +96,15 @@ START_TEST(test_fitness__all_blame_the_same_end_of_a_link)
     cut(0, 1, QUALITY_SILENT);
     ck_assert_str_eq(judge(_i), ".L.");
     ck_assert(verdicts[0].partly_connected && !verdicts[2].partly_connected);
+    healthy(3);
+    cut(0, 1, QUALITY_STUCK);
+    cluster.brokers[2].report = NULL;
+    ck_assert_str_eq(judge(0), "..."); /* it knows too little */
+    healthy(3);
+    cut(0, 1, QUALITY_SILENT);
+    reports[0].entries[2].lossy_seconds = 5;
+    reports[0].entries[1].unstable = true; /* because of its own packet loss */
+    ck_assert_str_eq(judge(2), "P..");
     healthy(5);
     cut(0, 3, QUALITY_REFUSED);
     cut(0, 4, QUALITY_STUCK);
@@ -250,6 +259,7 @@ static struct fitness_entry run_link(struct link_meter *m, int seconds,
 START_TEST(test_fitness__loss_on_a_saturated_link_is_ignored)
 {
     struct link_meter m = {0};
+    ck_assert_int_eq(run_link(&m, 1, 1600, 0).link, QUALITY_UNKNOWN);
     ck_assert_int_eq(run_link(&m, 12, 200, 1000).lossy_seconds, 10);
     ck_assert_int_eq(run_link(&m, 12, 200, 1 << 20).lossy_seconds, 0);
     ck_assert_int_eq(run_link(&m, 1, 1600, 0).link, QUALITY_STUCK);
