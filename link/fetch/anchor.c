@@ -108,7 +108,7 @@ static void compare(struct cursor *c, const struct partition_fetch *read,
         batch_header_read(read->iov->iov_base, read->iov->iov_len, &h) !=
             ERR_OK) {
         cursor_retry(c, "Cannot read offset %" PRId64 " of the mirror: %s.",
-                     offset, kafka_error_name(read->error));
+                     offset, kafka_error_name((int16_t)read->error));
         return;
     }
     struct sample ours = sample_of(&h, read->iov->iov_base, read->iov->iov_len);
@@ -159,12 +159,7 @@ static void read_ours(struct cursor *c, struct sample theirs)
 /* The source has no record from the middle to the end of the range. */
 static void search_earlier(struct cursor *c)
 {
-    c->notice =
-        "The source has compacted records before they could be compared with "
-        "the mirror's. If it was restored, run `flotilla link verify`.";
-    if (c->at.anchor.high == c->at.offset) {
-        cursor_warn(c, "cannot compare the end of a mirror", c->notice);
-    }
+    health_note_uncompared(c);
     c->at.anchor.high = c->at.anchor.middle;
     bisect(&c->at.anchor);
 }

@@ -201,6 +201,9 @@ void cursor_fault(struct cursor *c, enum mirror_fault fault, int64_t offset,
 void health_update(struct cursor *c);
 /* The response to `x` has confirmed c->source. */
 void health_observe(struct cursor *c, const struct exchange *x);
+void health_note_uncompared(struct cursor *c);
+/* A doubt that does not stop the copying, or NULL. */
+const char *health_notice(const struct mirror_health *h);
 void health_limit_retention(struct cursor *c, int64_t retention_ms);
 /* Which gaps are safe in the records that have just arrived. */
 enum copy_gaps health_check_gaps(struct cursor *c, bool has_gaps);

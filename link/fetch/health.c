@@ -61,12 +61,17 @@ static void describe_fault(struct cursor *c, const char *cause)
     c->fault_reason = mem_strdup(text);
 }
 
-static void set_fault(struct cursor *c, enum mirror_fault fault)
+static void advance_version(struct cursor *c)
 {
     uint64_t version = image_version(c->upstream->shard->image).v;
-    c->health.fault = fault;
     c->health.version =
         version > c->health.version ? version : c->health.version + 1;
+}
+
+static void set_fault(struct cursor *c, enum mirror_fault fault)
+{
+    c->health.fault = fault;
+    advance_version(c);
 }
 
 void cursor_fault(struct cursor *c, enum mirror_fault fault, int64_t offset,
@@ -81,9 +86,37 @@ void cursor_fault(struct cursor *c, enum mirror_fault fault, int64_t offset,
     health_update(c);
 }
 
+static const char uncompared_text[] =
+    "The source compacted records before they could be compared with the "
+    "mirror's. If it was restored, run `flotilla link verify`. To dismiss "
+    "this, pause and resume the topic with --topic.";
+
+void health_note_uncompared(struct cursor *c)
+{
+    if (!c->health.uncompared) {
+        c->health.uncompared = true;
+        advance_version(c);
+        cursor_warn(c, "cannot compare the end of a mirror", uncompared_text);
+        health_update(c);
+    }
+}
+
+const char *health_notice(const struct mirror_health *h)
+{
+    if (h->lacks_start) {
+        return "The source has records from before the mirror's start. Rebuild "
+               "the mirror to copy them.";
+    }
+    if (h->keeps_deleted_keys) {
+        return "The mirror was behind by more than delete.retention.ms, and "
+               "may have missed tombstones. Run `flotilla link verify`.";
+    }
+    return h->uncompared ? uncompared_text : NULL;
+}
+
 /* A pause retries a batch that could not be copied. Only a pause of the topic
- * itself accepts missed tombstones, and nothing else can be accepted. A broker
- * that starts may see an old pause, hence the version. */
+ * itself accepts missed tombstones or uncompared records. A broker that starts
+ * may see an old pause, hence the version. */
 static void apply_pause(struct cursor *c, const struct image_mirror *mirror)
 {
     const struct image *image = c->upstream->shard->image;
@@ -95,6 +128,7 @@ static void apply_pause(struct cursor *c, const struct image_mirror *mirror)
         return;
     }
     c->first_copy_ms = 0;
+    h->uncompared &= !by_topic;
     if (h->fault == MIRROR_FAULT_TOMBSTONES && by_topic) {
         h->accepts_gaps = h->keeps_deleted_keys = true;
         set_fault(c, MIRROR_FAULT_NONE);
@@ -213,6 +247,7 @@ static bool needs_storing(const struct mirror_health *h,
     return h->version != stored->version ||
            h->accepts_gaps != stored->accepts_gaps ||
            h->keeps_deleted_keys != stored->keeps_deleted_keys ||
+           h->uncompared != stored->uncompared ||
            h->lacks_start != stored->lacks_start ||
            (h->window.since_ms != 0 &&
             h->window.retention_ms != stored->window.retention_ms) ||

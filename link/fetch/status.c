@@ -97,14 +97,8 @@ static void describe_health(const struct cursor *c, const struct partition *p,
         out->state = FETCHER_FAULTED;
         out->reason =
             loaded ? c->fault_reason : "The previous leader stopped copying.";
-    } else if (out->state != FETCHER_UNAVAILABLE && h.lacks_start) {
-        out->reason =
-            "The source has records from before the mirror's start. Rebuild "
-            "the mirror to copy them.";
-    } else if (out->state != FETCHER_UNAVAILABLE && h.keeps_deleted_keys) {
-        out->reason =
-            "The mirror was behind by more than delete.retention.ms, and may "
-            "have missed tombstones. Run `flotilla link verify`.";
+    } else if (out->state != FETCHER_UNAVAILABLE && health_notice(&h) != NULL) {
+        out->reason = health_notice(&h);
     }
 }
 

@@ -70,11 +70,12 @@ struct mirror_window {
 struct mirror_health {
     enum mirror_fault fault;
     kafka_offset fault_offset;
-    uint64_t version; /* of the metadata when `fault` last changed */
+    uint64_t version; /* of the metadata when `fault` or `uncompared` was set */
     struct mirror_window window;
     bool accepts_gaps;       /* beyond the window, until it has caught up */
     bool keeps_deleted_keys; /* possibly, because it has copied such gaps */
     bool lacks_start;        /* the source has records before the log start */
+    bool uncompared; /* the source compacted what would show a restore */
 };
 /* The newest in the log; maybe uncommitted. */
 struct mirror_health partition_mirror_health(const struct partition *p);

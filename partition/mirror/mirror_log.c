@@ -7,7 +7,8 @@
 #define FLAG_ACCEPTS_GAPS 1
 #define FLAG_KEEPS_DELETED_KEYS 2
 #define FLAG_LACKS_START 4
-#define FLAGS_ALL 7
+#define FLAG_UNCOMPARED 8
+#define FLAGS_ALL 15
 
 /* A new mirror that starts at the source's log start has missed nothing. */
 static void count_skipped(struct mirror_log *log, kafka_offset end,
@@ -124,7 +125,8 @@ void mirror_health_write(const struct mirror_health *health,
     out[1] =
         (uint8_t)((health->accepts_gaps ? FLAG_ACCEPTS_GAPS : 0) |
                   (health->keeps_deleted_keys ? FLAG_KEEPS_DELETED_KEYS : 0) |
-                  (health->lacks_start ? FLAG_LACKS_START : 0));
+                  (health->lacks_start ? FLAG_LACKS_START : 0) |
+                  (health->uncompared ? FLAG_UNCOMPARED : 0));
     put_i64(out + 2, health->fault_offset.v);
     put_u64(out + 10, health->version);
     put_i64(out + 18, health->window.since_ms);
@@ -142,6 +144,7 @@ bool mirror_health_read(const uint8_t data[MIRROR_HEALTH_BYTES],
         .accepts_gaps = (data[1] & FLAG_ACCEPTS_GAPS) != 0,
         .keeps_deleted_keys = (data[1] & FLAG_KEEPS_DELETED_KEYS) != 0,
         .lacks_start = (data[1] & FLAG_LACKS_START) != 0,
+        .uncompared = (data[1] & FLAG_UNCOMPARED) != 0,
         .fault_offset = {get_i64(data + 2)},
         .version = get_u64(data + 10),
         .window = {get_i64(data + 18), get_i64(data + 26)},

@@ -8,7 +8,8 @@
  *   state: u8 phase, u64 version, i32 last epoch, i64 fork, i64 skipped,
  *          i64 skipped to
  *   health: u8 fault, u8 flags (1 accepts gaps, 2 keeps deleted keys, 4 lacks
- *          start), i64 fault offset, u64 version, i64 since, i64 retention */
+ *          start, 8 uncompared), i64 fault offset, u64 version,
+ *          i64 since, i64 retention */
 #ifndef PARTITION_MIRROR_MIRROR_LOG_H
 #define PARTITION_MIRROR_MIRROR_LOG_H
 

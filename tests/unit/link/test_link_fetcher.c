@@ -534,6 +534,10 @@ START_TEST(test_compacted_source_is_compared_at_its_newest_batch)
     linked_change(&w, LINK_RESUME, "");
     if (_i == 0) {
         expect_mirrored(log0);
+        linked_restart(&w, SIM_DROP_ALL);
+        expect_status(FETCHER_MIRRORING, "link verify");
+        pause_and_resume_topic();
+        ck_assert_str_eq(linked_status(&w, 0).reason, "");
     } else {
         expect_status(FETCHER_FAULTED, "other records");
     }
