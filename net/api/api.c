@@ -198,10 +198,13 @@ node_id api_shown_controller(const struct request *rq)
     int n = image_brokers(s->image, &brokers);
     bool avoided = shard_broker_is_out_of_service(
         s, shown < 0 ? broker_node(s->broker) : shown);
+    /* An isolated broker cannot tell which of the others work, so a client that
+     * retries must get a different one. */
+    int first = avoided ? (int)(env_random(s->env) & 0xffff) : 0;
     for (int i = 0; i < n && avoided; i++) {
-        node_id node = brokers[i]->node;
-        if (!is_dedicated_controller(brokers[i]) &&
-            shard_broker_is_up(s, node) &&
+        const struct image_broker *b = brokers[(first + i) % n];
+        node_id node = b->node;
+        if (!is_dedicated_controller(b) && shard_broker_is_up(s, node) &&
             !shard_broker_is_out_of_service(s, node)) {
             return api_shown_id(rq, node);
         }
