@@ -17,7 +17,8 @@ installed=$build/deb/flotilla/installed
 make --no-print-directory -s install B="$build" DESTDIR="$installed" PREFIX=/usr \
     COMPLETION_ZSH=share/zsh/vendor-completions/_flotilla >/dev/null
 install -m 755 "$binary" "$installed/usr/bin/flotilla"
-install -D -m 644 "$here/server.properties" "$installed/etc/flotilla/server.properties"
+install -D -m 644 "$here/server.properties" "$installed/usr/share/flotilla/server.properties"
+install -d "$installed/etc/flotilla"
 install -D -m 644 NOTICE "$installed/usr/share/doc/flotilla/NOTICE"
 
 cd "$build/deb/flotilla/debian"
