@@ -430,7 +430,7 @@ void certificates_close(struct certificates *all, void (*closed)(void *arg),
     }
 }
 
-void certificates_again(struct certificates *all)
+void certificates_reload(struct certificates *all)
 {
     if (all->env == NULL || all->stopped || all->n == 0) {
         return;
@@ -451,7 +451,7 @@ void certificates_override(struct certificates *all,
         broker_config_free(all->next);
         all->next = config;
         all->switching = true;
-        certificates_again(all);
+        certificates_reload(all);
     }
 }
 

@@ -24,7 +24,7 @@ void certificates_begin(struct certificates *all, struct env *env);
 void certificates_close(struct certificates *all, void (*closed)(void *arg),
                         void *arg);
 /* Reads them again now. */
-void certificates_again(struct certificates *all);
+void certificates_reload(struct certificates *all);
 
 /* Reads the stores that `config` names from now on, and takes it; NULL: those
  * of the first configuration again. Its listeners are the same. */

@@ -81,7 +81,7 @@ struct sasl_rules *sasl_rules_new(const struct broker_config *config,
                                    .scope_claim = copy(tokens.scope_claim),
                                    .skew_ms = tokens.skew_ms};
     for (int i = 0; i < SASL_MECHANISMS; i++) {
-        r->takes[i] = config_sasl_takes(&sasl, mechanisms[i].name);
+        r->takes[i] = config_sasl_enables(&sasl, mechanisms[i].name);
     }
     if (r->takes[0] && sasl.plain_jaas != NULL) {
         (void)jaas_read(sasl.plain_jaas, module, sizeof module, add_user, r);
@@ -117,13 +117,13 @@ int sasl_rules_mechanisms(const struct sasl_rules *r,
     return n;
 }
 
-bool sasl_rules_take_tokens(const struct sasl_rules *r)
+bool sasl_rules_accept_tokens(const struct sasl_rules *r)
 {
     return r->takes[OAUTHBEARER];
 }
 
-bool sasl_rules_take_password(const struct sasl_rules *r,
-                              enum scram_mechanism m)
+bool sasl_rules_accept_password(const struct sasl_rules *r,
+                                enum scram_mechanism m)
 {
     bool takes = r->takes[PLAIN];
     for (int i = 0; i < SASL_MECHANISMS; i++) {
@@ -170,7 +170,7 @@ struct sasl_password {
 static void password_end(struct sasl *s)
 {
     if (s->password != NULL) {
-        digest_forget(s->password->bytes, s->password->size);
+        digest_wipe(s->password->bytes, s->password->size);
         mem_free(s->password);
         s->password = NULL;
     }
@@ -184,7 +184,7 @@ static void password_try(const struct sasl_rules *r, struct sasl_password *p)
         const struct scram_credential *c = &p->of[i];
         struct scram_credential made;
         uint8_t salted[DIGEST_MAX];
-        if (!sasl_rules_take_password(r, kinds[i])) {
+        if (!sasl_rules_accept_password(r, kinds[i])) {
             continue;
         }
         enum digest d = scram_digest(kinds[i]);
@@ -377,7 +377,7 @@ bool sasl_allows(const struct sasl *s, int16_t api_key, uint64_t now_ms)
                                          api_key == API_SASL_AUTHENTICATE));
 }
 
-bool sasl_begin_again(struct sasl *s, uint64_t now_ms)
+bool sasl_begin_reauthentication(struct sasl *s, uint64_t now_ms)
 {
     if (s->state != SASL_DONE || s->lifetime_ms == 0 ||
         (s->again_ms != 0 && now_ms - s->again_ms < AGAIN_MS)) {
@@ -465,7 +465,7 @@ static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
     }
     digest_random(random, sizeof random);
     base64_write(random, sizeof random, nonce);
-    scram_first_answer(s->scram, nonce, out);
+    scram_first_response(s->scram, nonce, out);
     return SASL_GOES_ON;
 }
 
@@ -507,7 +507,7 @@ static enum sasl_state settle(struct sasl *s, enum sasl_state state,
     return s->state;
 }
 
-enum sasl_state sasl_worked(struct sasl *s, const struct sasl_world *world)
+enum sasl_state sasl_work_done(struct sasl *s, const struct sasl_world *world)
 {
     ASSERT(s->state == SASL_WORKS);
     return settle(s,
@@ -537,7 +537,7 @@ enum sasl_state sasl_step(struct sasl *s, const void *message, size_t size,
                   world);
 }
 
-void sasl_why(const struct sasl *s, char *out, size_t size)
+void sasl_error_message(const struct sasl *s, char *out, size_t size)
 {
     if (s->mechanism != NULL && strcmp(s->mechanism, "OAUTHBEARER") == 0) {
         snprintf(out, size, "%s", OAUTHBEARER_REFUSED);

@@ -25,10 +25,10 @@ void sasl_rules_free(struct sasl_rules *rules);
 #define SASL_MECHANISMS 5
 int sasl_rules_mechanisms(const struct sasl_rules *rules,
                           const char *names[SASL_MECHANISMS]);
-bool sasl_rules_take_tokens(const struct sasl_rules *rules);
+bool sasl_rules_accept_tokens(const struct sasl_rules *rules);
 /* Whether a stored credential of this kind lets its user in. */
-bool sasl_rules_take_password(const struct sasl_rules *rules,
-                              enum scram_mechanism m);
+bool sasl_rules_accept_password(const struct sasl_rules *rules,
+                                enum scram_mechanism m);
 /* Appends the hashes of the user's passwords in the configuration. */
 void sasl_rules_passwords(const struct sasl_rules *rules, const char *user,
                           struct buffer *out);
@@ -73,7 +73,7 @@ static inline bool sasl_is_inside(const struct sasl *s)
 }
 /* Who is let in for a time, or would be, begins once more; not more than once a
  * second. False: it may not. */
-bool sasl_begin_again(struct sasl *s, uint64_t now_ms);
+bool sasl_begin_reauthentication(struct sasl *s, uint64_t now_ms);
 /* False: the listener does not take it, or it is too late. */
 bool sasl_choose(struct sasl *s, const char *name, size_t size);
 /* For HTTP, which has no SCRAM exchange: the next message is one of PLAIN, and
@@ -92,7 +92,7 @@ static inline bool sasl_is_raw(const struct sasl *s)
  * over, those that are for that. */
 bool sasl_allows(const struct sasl *s, int16_t api_key, uint64_t now_ms);
 
-/* The credential of a user; one that nothing opens (scram_credential_pretend)
+/* The credential of a user; one that nothing opens (scram_credential_fake)
  * where there is none. */
 typedef void (*sasl_find)(void *arg, enum scram_mechanism m, const char *user,
                           struct scram_credential *out);
@@ -119,8 +119,8 @@ enum sasl_state sasl_step(struct sasl *s, const void *message, size_t size,
  * then, on the connection's, how it stands. */
 void sasl_work(struct sasl *s, const void *message, size_t size,
                struct buffer *out);
-enum sasl_state sasl_worked(struct sasl *s, const struct sasl_world *world);
+enum sasl_state sasl_work_done(struct sasl *s, const struct sasl_world *world);
 /* What is told to who is refused. */
-void sasl_why(const struct sasl *s, char *out, size_t size);
+void sasl_error_message(const struct sasl *s, char *out, size_t size);
 
 #endif

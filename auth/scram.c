@@ -78,8 +78,8 @@ static void pretend(enum scram_mechanism m, const char *user, int iterations,
     digest_hmac(DIGEST_SHA512, secret, secret_size, name, (size_t)n, random);
 }
 
-uint64_t scram_pretend_seed(enum scram_mechanism m, const char *user,
-                            const void *secret, size_t secret_size)
+uint64_t scram_fake_seed(enum scram_mechanism m, const char *user,
+                         const void *secret, size_t secret_size)
 {
     uint8_t random[DIGEST_MAX];
     uint64_t seed;
@@ -88,10 +88,9 @@ uint64_t scram_pretend_seed(enum scram_mechanism m, const char *user,
     return seed;
 }
 
-void scram_credential_pretend(struct scram_credential *c,
-                              enum scram_mechanism m, const char *user,
-                              int iterations, const void *secret,
-                              size_t secret_size)
+void scram_credential_fake(struct scram_credential *c, enum scram_mechanism m,
+                           const char *user, int iterations, const void *secret,
+                           size_t secret_size)
 {
     uint8_t random[DIGEST_MAX], key[DIGEST_MAX];
     pretend(m, user, iterations, secret, secret_size, random);
@@ -274,8 +273,8 @@ bool scram_first(struct scram_exchange *e, enum scram_mechanism m,
     return true;
 }
 
-void scram_first_answer(struct scram_exchange *e, const char *nonce,
-                        struct buffer *out)
+void scram_first_response(struct scram_exchange *e, const char *nonce,
+                          struct buffer *out)
 {
     char salt[BASE64_SIZE(SCRAM_SALT_MAX)];
     char text[SCRAM_NONCE_MAX + sizeof salt + 32];

@@ -32,14 +32,13 @@ void scram_credential_make(struct scram_credential *c, enum scram_mechanism m,
                            const uint8_t *salted_password);
 /* One that no password opens, for a user who does not exist: always the same
  * for the same name, iterations and secret, and like those that Kafka's tools
- * make. Iterations are another user's, whom `scram_pretend_seed` chooses; when
+ * make. Iterations are another user's, whom `scram_fake_seed` chooses; when
  * those change the salt does, too, as with a new password. */
-uint64_t scram_pretend_seed(enum scram_mechanism m, const char *user,
-                            const void *secret, size_t secret_size);
-void scram_credential_pretend(struct scram_credential *c,
-                              enum scram_mechanism m, const char *user,
-                              int iterations, const void *secret,
-                              size_t secret_size);
+uint64_t scram_fake_seed(enum scram_mechanism m, const char *user,
+                         const void *secret, size_t secret_size);
+void scram_credential_fake(struct scram_credential *c, enum scram_mechanism m,
+                           const char *user, int iterations, const void *secret,
+                           size_t secret_size);
 /* A new secret for these, as text. */
 #define SCRAM_SECRET_BYTES 32
 #define SCRAM_SECRET_TEXT BASE64_SIZE(SCRAM_SECRET_BYTES)
@@ -68,8 +67,8 @@ bool scram_first(struct scram_exchange *e, enum scram_mechanism m,
                  const char *message, size_t size);
 /* With the user's credential in e->credential: what is answered. `nonce`: of
  * ours, printable without commas. */
-void scram_first_answer(struct scram_exchange *e, const char *nonce,
-                        struct buffer *out);
+void scram_first_response(struct scram_exchange *e, const char *nonce,
+                          struct buffer *out);
 /* The client's last message; false: it does not know the password. Else what is
  * answered, by which the client knows us. */
 bool scram_final(struct scram_exchange *e, const char *message, size_t size,

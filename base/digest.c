@@ -41,7 +41,7 @@ void digest_password(enum digest d, const char *password, size_t size,
     ASSERT(ok == 1);
 }
 
-void digest_forget(void *secret, size_t size)
+void digest_wipe(void *secret, size_t size)
 {
     OPENSSL_cleanse(secret, size);
 }

@@ -18,7 +18,7 @@ void digest_password(enum digest d, const char *password, size_t size,
                      const void *salt, size_t salt_size, int iterations,
                      uint8_t *out);
 /* Nothing of a secret stays where it was. */
-void digest_forget(void *secret, size_t size);
+void digest_wipe(void *secret, size_t size);
 /* Takes the same time wherever they differ. */
 bool digest_equal(const void *a, const void *b, size_t size);
 /* Bytes that nobody can guess. */

@@ -143,7 +143,7 @@ static void fetch_all(const struct group_partition *gp,
             &f, topic, o->partition,
             settled ? &o->value : committed(gp, f.group, topic, o->partition));
     }
-    replicated_each_under_way(gp->log, fetch_under_way, &f);
+    replicated_each_in_flight(gp->log, fetch_under_way, &f);
     size_t sorted = 1; /* offsets are usually committed in order */
     while (sorted < f.n && by_topic(&f.out[sorted - 1], &f.out[sorted]) < 0) {
         sorted++;

@@ -241,7 +241,7 @@ static bool front_lacks_credentials(void *shared, char *why, size_t why_size)
 
 static void front_reconfigured(void *arg)
 {
-    certificates_again(((struct shared *)arg)->certificates);
+    certificates_reload(((struct shared *)arg)->certificates);
 }
 
 static void front_free_shared(void *arg)

@@ -32,7 +32,7 @@ struct kerberos *kerberos_new(const struct broker_config *config)
         struct config_sasl sasl;
         struct config_kerberos read;
         config_sasl_read(config, l->name, &sasl);
-        if (l->sasl && config_sasl_takes(&sasl, "GSSAPI")) {
+        if (l->sasl && config_sasl_enables(&sasl, "GSSAPI")) {
             config_kerberos_read(config, l->name, &read);
             k->names[i] = kerberos_names_new(read.rules, why, sizeof why);
             k->of[i].names = k->names[i];

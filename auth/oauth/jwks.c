@@ -84,7 +84,7 @@ struct jwks *jwks_new(const struct broker_config *config)
         struct config_tokens tokens;
         config_sasl_read(config, l.listen[i].name, &sasl);
         config_tokens_read(config, l.listen[i].name, &tokens);
-        if (l.listen[i].sasl && config_sasl_takes(&sasl, "OAUTHBEARER")) {
+        if (l.listen[i].sasl && config_sasl_enables(&sasl, "OAUTHBEARER")) {
             struct set *set = &all->list[all->n++];
             snprintf(set->listener, sizeof set->listener, "%s",
                      l.listen[i].name);

@@ -100,7 +100,8 @@ static bool read_rule(struct rule *r, const char *at, char *why,
             return false;
         }
         r->to = take_until(&at, '/');
-        if (r->to == NULL || !pattern_takes(r->from, r->to, false)) {
+        if (r->to == NULL ||
+            !pattern_replacement_is_valid(r->from, r->to, false)) {
             snprintf(why, why_size, "%s",
                      r->to == NULL ? "the rule is incomplete"
                                    : "its replacement refers to a group that "
@@ -221,7 +222,7 @@ static bool rule_apply(const struct rule *r, const char *parts[PARTS_MAX + 1],
     put_format(&made, r->format, parts);
     const char *text = (const char *)made.data;
     enum pattern_found found =
-        r->only == NULL ? PATTERN_YES : pattern_is_all(r->only, text);
+        r->only == NULL ? PATTERN_YES : pattern_match_whole(r->only, text);
     bool good = found != PATTERN_TOO_LONG;
     if (found == PATTERN_YES && r->from == NULL) {
         buffer_append(name, text, made.size);

@@ -91,7 +91,8 @@ static pcre2_match_data *found_new(const struct pattern *p)
     return found;
 }
 
-enum pattern_found pattern_is_all(const struct pattern *p, const char *text)
+enum pattern_found pattern_match_whole(const struct pattern *p,
+                                       const char *text)
 {
     pcre2_match_data *found = found_new(p);
     int n = pcre2_match(p->code, (PCRE2_SPTR)text, strlen(text), 0,
@@ -137,7 +138,8 @@ static int take_group(const pcre2_code *pattern, const char **at)
     return (int)group;
 }
 
-bool pattern_takes(const struct pattern *p, const char *text, bool literal)
+bool pattern_replacement_is_valid(const struct pattern *p, const char *text,
+                                  bool literal)
 {
     for (const char *at = text; *at != '\0';) {
         char c = *at++;
@@ -174,7 +176,7 @@ static void put_replacement(struct buffer *out, const struct pattern *p,
             continue;
         }
         if (c == '\\') {
-            c = *at++; /* there is one: pattern_takes */
+            c = *at++; /* there is one: pattern_replacement_is_valid */
         }
         buffer_append(out, &c, 1);
     }

@@ -18,12 +18,13 @@ void pattern_free(struct pattern *p);
 /* Whether a replacement names groups that the pattern has: Java complains of
  * others only when somebody comes. `literal`: but takes a number that there is
  * not for text, where there is any group. */
-bool pattern_takes(const struct pattern *p, const char *replacement,
-                   bool literal);
+bool pattern_replacement_is_valid(const struct pattern *p,
+                                  const char *replacement, bool literal);
 
 enum pattern_found { PATTERN_NO, PATTERN_YES, PATTERN_TOO_LONG };
 /* Is it all of the text? */
-enum pattern_found pattern_is_all(const struct pattern *p, const char *text);
+enum pattern_found pattern_match_whole(const struct pattern *p,
+                                       const char *text);
 /* Appends the text with every place (or the first) that the pattern finds
  * replaced, as Java's Matcher.replaceAll. False: it took too long. */
 bool pattern_replace(const struct pattern *p, const char *text,

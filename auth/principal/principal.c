@@ -48,7 +48,7 @@ static bool rule_read(struct rule *r, const char **at, char *why,
     if (r->pattern == NULL) {
         return false;
     }
-    if (!pattern_takes(r->pattern, r->replacement, true)) {
+    if (!pattern_replacement_is_valid(r->pattern, r->replacement, true)) {
         snprintf(
             why, why_size,
             "its replacement refers to a group that the pattern does not have");
@@ -125,7 +125,7 @@ static char *rule_apply(const struct rule *r, const char *names, bool *bad)
 {
     struct buffer name = {0};
     char *out = NULL;
-    enum pattern_found found = pattern_is_all(r->pattern, names);
+    enum pattern_found found = pattern_match_whole(r->pattern, names);
     if (found == PATTERN_YES &&
         pattern_replace(r->pattern, names, r->replacement, true, &name)) {
         buffer_append(&name, "", 1);

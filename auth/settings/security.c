@@ -277,7 +277,7 @@ const char *config_url_file(const char *url)
     return path != NULL && path[0] == '/' ? path : NULL;
 }
 
-bool config_sasl_takes(const struct config_sasl *sasl, const char *mechanism)
+bool config_sasl_enables(const struct config_sasl *sasl, const char *mechanism)
 {
     size_t n = strlen(mechanism);
     for (const char *at = sasl->mechanisms; *at != '\0';) {
@@ -431,7 +431,7 @@ static enum err sasl_check(const struct broker_config *c, const char *listener,
         at += *at == ',';
     }
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
-        n -= config_sasl_takes(&sasl, known[i]);
+        n -= config_sasl_enables(&sasl, known[i]);
     }
     if (n > 0 || sasl.mechanisms[0] == '\0') {
         snprintf(why, why_size,
@@ -451,13 +451,13 @@ static enum err sasl_check(const struct broker_config *c, const char *listener,
             return ERR_INVALID;
         }
     }
-    enum err e = config_sasl_takes(&sasl, "OAUTHBEARER")
+    enum err e = config_sasl_enables(&sasl, "OAUTHBEARER")
                      ? tokens_check(c, listener, why, why_size)
                      : ERR_OK;
-    if (e == ERR_OK && config_sasl_takes(&sasl, "GSSAPI")) {
+    if (e == ERR_OK && config_sasl_enables(&sasl, "GSSAPI")) {
         e = kerberos_check(c, listener, why, why_size);
     }
-    return e == ERR_OK && config_sasl_takes(&sasl, "PLAIN")
+    return e == ERR_OK && config_sasl_enables(&sasl, "PLAIN")
                ? plain_check(&sasl, listener, why, why_size)
                : e;
 }

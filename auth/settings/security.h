@@ -67,7 +67,7 @@ bool config_kerberos_read(const struct broker_config *c, const char *listener,
 bool config_jaas_is_usable(const char *key, const char *line);
 void config_sasl_read(const struct broker_config *c, const char *listener,
                       struct config_sasl *out);
-bool config_sasl_takes(const struct config_sasl *sasl, const char *mechanism);
+bool config_sasl_enables(const struct config_sasl *sasl, const char *mechanism);
 
 /* Nobody shall believe in a lock that is not there. ERR_INVALID with a
  * sentence: a key asks for what there is not, or a listener lacks what it

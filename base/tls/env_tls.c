@@ -484,7 +484,7 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
         }
         return;
     }
-    tls_session_came(s->session, s->all->piece, size);
+    tls_session_feed(s->session, s->all->piece, size);
     if (s->shaking) {
         shake(s);
     } else {
@@ -618,7 +618,8 @@ void env_tls_accept_any(struct env_tls *all, struct env_stream *inner,
                         struct tls_context *context, env_tls_cb cb, void *arg)
 {
     ASSERT(!all->stopping);
-    accept_by(all, inner, tls_session_answer(context, env_wall_ms(all->env)),
+    accept_by(all, inner,
+              tls_session_accept_peer(context, env_wall_ms(all->env)),
               LIMIT_PEER_HANDSHAKE_MS, cb, arg);
 }
 
@@ -631,7 +632,8 @@ struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
     ASSERT(!all->stopping);
     (void)env_address_split(address, host, &port); /* else nobody is reached */
     struct tls_stream *s = stream_new(
-        all, tls_session_call(context, host, env_wall_ms(all->env)), address);
+        all, tls_session_connect(context, host, env_wall_ms(all->env)),
+        address);
     s->base.ops = ops;
     s->base.arg = arg;
     shaking_begins(s, LIMIT_HANDSHAKE_MS);
@@ -756,7 +758,7 @@ void env_tls_free(struct env_tls *all)
     mem_free(all);
 }
 
-unsigned env_tls_shaking(const struct env_tls *all)
+unsigned env_tls_handshake_count(const struct env_tls *all)
 {
     return all->n_shaking;
 }

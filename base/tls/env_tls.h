@@ -24,7 +24,7 @@ struct env_tls *env_tls_new(struct env *env);
 void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg);
 void env_tls_free(struct env_tls *all); /* after that, and after the streams */
 /* Handshakes under way. */
-unsigned env_tls_shaking(const struct env_tls *all);
+unsigned env_tls_handshake_count(const struct env_tls *all);
 
 /* The handshake is over: `stream` is to be started or closed, at once or later.
  * NULL: there is none, because of `why` (valid in the call), for people; ""

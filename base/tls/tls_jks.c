@@ -137,7 +137,7 @@ static EVP_PKEY *decrypt(struct bytes data, const char *password)
                                      data.p + SHA1_SIZE + n)
                         ? d2i_AutoPrivateKey(NULL, &at, (long)n)
                         : NULL;
-    digest_forget(plain, n);
+    digest_wipe(plain, n);
     mem_free(plain);
     return key;
 }

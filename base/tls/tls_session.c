@@ -142,8 +142,8 @@ static void announce_host(const struct tls_session *s, const char *host)
                    TLSEXT_NAMETYPE_host_name, (void *)(uintptr_t)host);
 }
 
-struct tls_session *tls_session_call(struct tls_context *context,
-                                     const char *host, int64_t wall_ms)
+struct tls_session *tls_session_connect(struct tls_context *context,
+                                        const char *host, int64_t wall_ms)
 {
     struct tls_session *s = tls_session_new(context, wall_ms);
     s->failure.broker = true;
@@ -156,8 +156,8 @@ struct tls_session *tls_session_call(struct tls_context *context,
     return s;
 }
 
-struct tls_session *tls_session_answer(struct tls_context *context,
-                                       int64_t wall_ms)
+struct tls_session *tls_session_accept_peer(struct tls_context *context,
+                                            int64_t wall_ms)
 {
     struct tls_session *s = tls_session_new(context, wall_ms);
     s->failure.broker = true;
@@ -185,7 +185,7 @@ void tls_session_free(struct tls_session *s)
 }
 
 /* ---- bytes of the network ------------------------------------------------ */
-void tls_session_came(struct tls_session *s, const void *p, size_t size)
+void tls_session_feed(struct tls_session *s, const void *p, size_t size)
 {
     ASSERT(s->n_came == 0);
     s->came = p;

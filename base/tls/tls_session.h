@@ -21,10 +21,10 @@ struct tls_session *tls_session_new(struct tls_context *context,
                                     int64_t wall_ms);
 /* Both sides between brokers: who calls wants a certificate for `host` (a name
  * or an address), and speaks first; who answers may get plain bytes instead. */
-struct tls_session *tls_session_call(struct tls_context *context,
-                                     const char *host, int64_t wall_ms);
-struct tls_session *tls_session_answer(struct tls_context *context,
-                                       int64_t wall_ms);
+struct tls_session *tls_session_connect(struct tls_context *context,
+                                        const char *host, int64_t wall_ms);
+struct tls_session *tls_session_accept_peer(struct tls_context *context,
+                                            int64_t wall_ms);
 bool tls_session_is_broker(const struct tls_session *s); /* one of these two */
 /* What came is no TLS, and nothing is encrypted: known after the handshake. */
 bool tls_session_is_plain(const struct tls_session *s);
@@ -32,7 +32,7 @@ void tls_session_free(struct tls_session *s);
 
 /* Bytes that came; they stay the caller's, until tls_session_keep copies what
  * was not needed yet. */
-void tls_session_came(struct tls_session *s, const void *p, size_t size);
+void tls_session_feed(struct tls_session *s, const void *p, size_t size);
 void tls_session_keep(struct tls_session *s);
 /* What is for the other side; the caller takes it after each of the calls
  * below. */

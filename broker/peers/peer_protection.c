@@ -34,7 +34,7 @@ static bool read_secrets(const struct broker_config *c,
     }
     secrets[PEER_CONTROLLERS] = secret_of(both, n);
     secrets[PEER_BROKERS] = secret_of(both, n + more);
-    digest_forget(both, sizeof both);
+    digest_wipe(both, sizeof both);
     return more > 0;
 }
 

@@ -150,7 +150,7 @@ void classic_members_join(struct classic_group *g, struct coordinator_join *req)
             .cb = joined,
             .arg = j,
         };
-        consumer_ask(c, &j->beat);
+        consumer_submit_heartbeat(c, &j->beat);
         return;
     }
     arena_free(&j->memory);

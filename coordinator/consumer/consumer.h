@@ -163,8 +163,8 @@ MUST_USE enum err consumer_record_read(const struct batch_record *record,
 uint32_t consumer_size_max(const struct coordinator *c);
 void consumer_make_id(struct coordinator *c, char out[40]);
 /* A request that was checked. */
-void consumer_ask(struct coordinator *c,
-                  struct coordinator_consumer_heartbeat *req);
+void consumer_submit_heartbeat(struct coordinator *c,
+                               struct coordinator_consumer_heartbeat *req);
 
 /* ---- consumer_remove.c --------------------------------------------------- */
 /* Silent, or holds on to what it shall give up. */

@@ -448,7 +448,7 @@ void coordinator_consumer_heartbeat(struct coordinator *c,
         answer_send(c, answer_new(c, req, refused));
         return;
     }
-    consumer_ask(c, req);
+    consumer_submit_heartbeat(c, req);
 }
 
 void consumer_make_id(struct coordinator *c, char out[40])
@@ -481,8 +481,8 @@ static void advance_patterns(struct coordinator *c,
     }
 }
 
-void consumer_ask(struct coordinator *c,
-                  struct coordinator_consumer_heartbeat *req)
+void consumer_submit_heartbeat(struct coordinator *c,
+                               struct coordinator_consumer_heartbeat *req)
 {
     req->out_member_id = req->member_id;
     if (req->member_id.n <= 0) {

@@ -204,7 +204,7 @@ const void *replicated_committed(const struct replicated *r, const void *key,
     return b == NULL ? now : b->was;
 }
 
-void replicated_each_under_way(const struct replicated *r,
+void replicated_each_in_flight(const struct replicated *r,
                                void (*each)(void *arg, const void *key,
                                             size_t size, const void *was),
                                void *arg)
@@ -393,7 +393,7 @@ void replicated_appended(struct replicated_topic *t, int32_t index,
         replicated_replay_batch(r, batch, size, tail);
     }
     if (r->waiting != NULL) {
-        replicated_turn_later(r);
+        replicated_schedule_resume(r);
     }
 }
 
@@ -417,7 +417,7 @@ void replicated_tail_committed(struct replicated *r)
 {
     tail_pop(r);
     if (r->parked != NULL) {
-        replicated_turn_later(r);
+        replicated_schedule_resume(r);
     }
 }
 
@@ -443,7 +443,7 @@ static struct replicated *open_partition(struct replicated_topic *t,
     r->index = index;
     r->refs = 1;
     r->partition = p;
-    r->turn = (struct env_deferred){.cb = replicated_turn, .arg = r};
+    r->turn = (struct env_deferred){.cb = replicated_resume, .arg = r};
     env_timer_init(t->env, &r->load, load_step, r);
     replicated_commit_init(r);
     HASH_ADD(hh, t->partitions, index, sizeof r->index, r);

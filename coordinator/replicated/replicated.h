@@ -109,7 +109,7 @@ bool replicated_is_pending(const struct replicated *r, const void *key,
 enum kafka_error replicated_transaction_check(struct replicated *r,
                                               int64_t producer_id);
 /* The keys that records under way touch, with what they were. */
-void replicated_each_under_way(const struct replicated *r,
+void replicated_each_in_flight(const struct replicated *r,
                                void (*each)(void *arg, const void *key,
                                             size_t size, const void *was),
                                void *arg);

@@ -129,9 +129,9 @@ void replicated_open_free(struct replicated *r);
 
 /* replicated_write.c */
 /* Room was made, or something was committed: at the end of the turn. */
-void replicated_turn_later(struct replicated *r);
+void replicated_schedule_resume(struct replicated *r);
 /* The state goes: who waits and is not in the log is answered. */
 void replicated_writes_leave(struct replicated *r);
-void replicated_turn(struct env_deferred *d);
+void replicated_resume(struct env_deferred *d);
 
 #endif

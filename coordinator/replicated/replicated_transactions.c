@@ -214,7 +214,7 @@ static void commit_replay(struct replicated *r, int64_t most)
     c->transaction = NULL;
     env_timer_stop(&c->timer);
     if (r->queue != NULL) {
-        replicated_turn_later(r);
+        replicated_schedule_resume(r);
     }
     if (c->marker_committed) {
         replicated_tail_committed(r);

@@ -111,7 +111,7 @@ static void batch_ended(struct partition_produce *p)
         w->error = error_of(p->error);
     }
     if (r->waiting == w) {
-        replicated_turn_later(r);
+        replicated_schedule_resume(r);
     }
     LL_DELETE(w->batches, b);
     batch_free(b);
@@ -289,7 +289,7 @@ static void parked_go_on(struct replicated *r)
     }
 }
 
-void replicated_turn(struct env_deferred *d)
+void replicated_resume(struct env_deferred *d)
 {
     struct replicated *r = d->arg;
     if (r->phase == REPLICATED_LIVE) {
@@ -300,7 +300,7 @@ void replicated_turn(struct env_deferred *d)
     replicated_unref(r);
 }
 
-void replicated_turn_later(struct replicated *r)
+void replicated_schedule_resume(struct replicated *r)
 {
     if (!r->turn.queued) {
         replicated_ref(r);

@@ -231,7 +231,7 @@ enum kafka_error transaction_end(const struct transaction_state *s,
 }
 
 /* ---- without the client -------------------------------------------------- */
-bool transaction_is_late(const struct transaction_state *s, int64_t now_ms)
+bool transaction_is_expired(const struct transaction_state *s, int64_t now_ms)
 {
     return s->phase == TRANSACTION_ONGOING &&
            now_ms - s->started_ms >= s->timeout_ms;

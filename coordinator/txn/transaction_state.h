@@ -94,7 +94,7 @@ enum kafka_error transaction_end(const struct transaction_state *s,
                                  int64_t now_ms, struct transaction_state *out);
 /* Whoever answers EndTxn tells the client to go on as this one. */
 struct producer_identity transaction_next(const struct transaction_state *s);
-bool transaction_is_late(const struct transaction_state *s, int64_t now_ms);
+bool transaction_is_expired(const struct transaction_state *s, int64_t now_ms);
 /* The producer is fenced, and what it wrote aborted. */
 struct transaction_state transaction_fence(const struct transaction_state *s,
                                            int64_t now_ms);

@@ -828,7 +828,7 @@ static void own_write(struct id_partition *ip, const struct transaction *t,
 static bool is_late(const struct transaction *t, int64_t wall_ms)
 {
     uint64_t known_ms = env_now_ms(t->owner->ts->options.env) - t->ongoing_ms;
-    return transaction_is_late(&t->state, wall_ms) ||
+    return transaction_is_expired(&t->state, wall_ms) ||
            (t->state.phase == TRANSACTION_ONGOING &&
             (int64_t)known_ms >= t->state.timeout_ms);
 }

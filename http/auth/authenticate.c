@@ -29,13 +29,13 @@ static const struct sasl_rules *rules_of(struct rest_call *call)
 bool rest_takes_passwords(struct rest_call *call)
 {
     const struct sasl_rules *r = rules_of(call);
-    return r != NULL && (sasl_rules_take_password(r, SCRAM_SHA_256) ||
-                         sasl_rules_take_password(r, SCRAM_SHA_512));
+    return r != NULL && (sasl_rules_accept_password(r, SCRAM_SHA_256) ||
+                         sasl_rules_accept_password(r, SCRAM_SHA_512));
 }
 
 bool rest_takes_tokens(struct rest_call *call)
 {
-    return rules_of(call) != NULL && sasl_rules_take_tokens(rules_of(call));
+    return rules_of(call) != NULL && sasl_rules_accept_tokens(rules_of(call));
 }
 
 static struct sasl_world world_of(struct rest_call *call)
@@ -117,7 +117,7 @@ static enum sasl_state step(struct rest_call *call,
     }
     enum sasl_state state = sasl_step(&call_of(call)->login->sasl, message.data,
                                       message.size, &world, &reply);
-    digest_forget(message.data, message.size);
+    digest_wipe(message.data, message.size);
     buffer_free(&message);
     buffer_free(&reply);
     return state;
@@ -143,7 +143,7 @@ static void hash_password(struct rest_call *call)
 static void password_hashed(struct rest_call *call)
 {
     struct sasl_world world = world_of(call);
-    finish_password(call, sasl_worked(&call_of(call)->login->sasl, &world));
+    finish_password(call, sasl_work_done(&call_of(call)->login->sasl, &world));
 }
 
 void rest_authenticate_password(struct rest_call *call, struct wire_str user,

@@ -68,8 +68,8 @@ void auto_finalize_tick(struct metadata *m)
         return;
     }
     while (level > image_level(m->image) &&
-           !features_level_is_free(m->image, level, sessions_levels, m, why,
-                                   sizeof why)) {
+           !features_level_is_supported(m->image, level, sessions_levels, m,
+                                        why, sizeof why)) {
         level--;
     }
     if (level == image_level(m->image)) {

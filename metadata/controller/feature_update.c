@@ -29,9 +29,9 @@ static bool holds_back(const struct image_broker *broker, unsigned level,
     return !levels_include(levels, level);
 }
 
-bool features_level_is_free(const struct image *image, unsigned level,
-                            levels_told_fn told, void *arg, char *why,
-                            size_t why_size)
+bool features_level_is_supported(const struct image *image, unsigned level,
+                                 levels_told_fn told, void *arg, char *why,
+                                 size_t why_size)
 {
     ASSERT(why_size > 0);
     const struct image_broker *const *brokers;
@@ -118,8 +118,8 @@ static bool check_level(struct decide *d, unsigned level)
     ASSERT(level >= image_level(d->image));
     char why[160];
     if (level == image_level(d->image) ||
-        features_level_is_free(d->image, level, d->levels, d->usable_arg, why,
-                               sizeof why)) {
+        features_level_is_supported(d->image, level, d->levels, d->usable_arg,
+                                    why, sizeof why)) {
         return true;
     }
     for (int i = 0; i < d->answer.n_results; i++) {

@@ -17,8 +17,8 @@ typedef enum levels_told (*levels_told_fn)(void *arg,
                                            struct levels *out);
 /* Whether every registered broker supports this level; else `why` says who does
  * not, as a part of a sentence. */
-bool features_level_is_free(const struct image *image, unsigned level,
-                            levels_told_fn told, void *arg, char *why,
-                            size_t why_size);
+bool features_level_is_supported(const struct image *image, unsigned level,
+                                 levels_told_fn told, void *arg, char *why,
+                                 size_t why_size);
 
 #endif

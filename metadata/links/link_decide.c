@@ -484,7 +484,7 @@ static void audit(struct decide *d, const struct change *change)
         n += (size_t)snprintf(detail + n, sizeof detail - n, "%s%s",
                               i == 0 ? "topics=" : ",", c->topics[i]);
     }
-    audit_end_whole(detail);
+    audit_trim_partial_character(detail);
     const struct audit_texts texts = {.user = change->by.user,
                                       .address = change->by.address,
                                       .action = actions[c->action],

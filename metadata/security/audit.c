@@ -137,7 +137,7 @@ void audit_clear(struct audit *audit)
     ASSERT(audit->n == 0 && audit->bytes == 0);
 }
 
-void audit_end_whole(char *text)
+void audit_trim_partial_character(char *text)
 {
     size_t n = strlen(text);
     if (n < LIMIT_AUDIT_TEXT) {

@@ -63,7 +63,7 @@ void audit_drop_oldest(struct audit *audit);
 void audit_clear(struct audit *audit);
 /* A text that was cut at LIMIT_AUDIT_TEXT in the middle of a character ends
  * before it. */
-void audit_end_whole(char *text);
+void audit_trim_partial_character(char *text);
 
 /* One line of the log; `what` comes before the action. */
 void audit_log_one(const char *what, const struct audit_texts *texts);

@@ -30,8 +30,8 @@ static void put(struct telling *t)
                                       .action = t->action,
                                       .resource = t->resource,
                                       .detail = t->detail};
-    audit_end_whole(t->resource);
-    audit_end_whole(t->detail);
+    audit_trim_partial_character(t->resource);
+    audit_trim_partial_character(t->detail);
     record_put_audit(&t->out, 0, t->d->wall_ms, &texts);
 }
 

@@ -31,7 +31,7 @@ static void put_credential(struct buffer *records, enum scram_mechanism m,
     digest_password(scram_digest(m), password, strlen(password), c.salt,
                     c.salt_size, c.iterations, salted);
     scram_credential_make(&c, m, salted);
-    digest_forget(salted, sizeof salted);
+    digest_wipe(salted, sizeof salted);
     scram_credential_write(&c, m, text);
     record_put_config(records, CONFIG_USER, user, scram_name(m), text);
 }
@@ -154,7 +154,7 @@ static void read_file(struct reading *r, struct env *env, const char *path)
         return;
     }
     properties_read(text, size, path, take_line, r);
-    digest_forget(text, size);
+    digest_wipe(text, size);
     mem_free(text);
     if (r->problem[0] == '\0' && r->n_users == 0) {
         snprintf(r->problem, sizeof r->problem,

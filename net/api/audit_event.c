@@ -52,7 +52,7 @@ void audit_event_add(struct request *rq, struct request_audit *audit,
     va_list args;
     snprintf(text, sizeof text, "%s:%.*s", acl_word(acl_resources, (int)type),
              name.n < 0 ? 0 : (int)name.n, name.n < 0 ? "" : name.p);
-    audit_end_whole(text);
+    audit_trim_partial_character(text);
     struct request_audit_event *d = find_or_add(rq, audit, action, text);
     if (d == NULL || d->full) {
         return;

@@ -116,7 +116,7 @@ void tls_accept(struct transport *t, struct env_stream *stream,
     char host[LIMIT_ADDRESS];
     transport_host_of(env_stream_peer(stream), host);
     uint32_t n = (uint32_t)shaking_with(t, host);
-    if (env_tls_shaking(t->tls) >= LIMIT_PEER_HANDSHAKES ||
+    if (env_tls_handshake_count(t->tls) >= LIMIT_PEER_HANDSHAKES ||
         n >= LIMIT_PEER_HANDSHAKES / 2 || n >= t->options.strangers_max) {
         env_stream_close(stream);
         return;

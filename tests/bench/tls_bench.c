@@ -31,7 +31,7 @@ static int sockets[2], kernel_sockets[2]; /* who sends, who receives */
 static void shake(struct tls_session *from, struct tls_session *to)
 {
     struct buffer *out = tls_session_out(from);
-    tls_session_came(to, out->data, out->size);
+    tls_session_feed(to, out->data, out->size);
     ASSERT(tls_session_handshake(to) != TLS_FAILED);
     tls_session_keep(to);
     buffer_clear(out);
@@ -52,7 +52,7 @@ static void sessions_begin(void)
         .v1_3 = true,
         .ciphers = "TLS_AES_128_GCM_SHA256"};
     ASSERT(tls_context_new(&options, &context, why, sizeof why) == ERR_OK);
-    sender = tls_session_call(context, "a", now_ms + 1000);
+    sender = tls_session_connect(context, "a", now_ms + 1000);
     receiver = tls_session_new(context, now_ms + 1000);
     for (int i = 0; i < 2; i++) {
         shake(receiver, sender);
@@ -66,7 +66,7 @@ static void sessions_begin(void)
 static void decrypt(const uint8_t *record, size_t size)
 {
     size_t got = 0;
-    tls_session_came(receiver, record, size);
+    tls_session_feed(receiver, record, size);
     ASSERT(tls_session_read(receiver, other, RECORD, &got) == TLS_DONE);
     ASSERT(got == RECORD);
     tls_session_keep(receiver);

@@ -53,7 +53,7 @@ static void read_tls(struct fuzz_in *in)
         size_t n = (size_t)fuzz_uint(in, 2);
         n = n < in->left ? n : in->left;
         uint8_t *exact = fuzz_copy(in->p, n);
-        tls_session_came(s, exact, n);
+        tls_session_feed(s, exact, n);
         in->p += n;
         in->left -= n;
         r = shaken ? tls_session_read(s, plain, sizeof plain, &got)
@@ -112,7 +112,7 @@ static void find(void *arg, enum scram_mechanism m, const char *user,
                  struct scram_credential *to)
 {
     (void)arg;
-    scram_credential_pretend(to, m, user, 4096, "secret", 6);
+    scram_credential_fake(to, m, user, 4096, "secret", 6);
 }
 
 static const struct sasl_world world = {.find = find, .wall_ms = NOW_MS};
@@ -134,7 +134,7 @@ static void read_sasl(struct fuzz_in *in, uint64_t kind)
         uint8_t *exact = fuzz_copy(in->p, n);
         if (sasl_step(&s, exact, n, &world, &out) == SASL_WORKS) {
             sasl_work(&s, exact, n, &out);
-            (void)sasl_worked(&s, &world);
+            (void)sasl_work_done(&s, &world);
         }
         in->p += n;
         in->left -= n;

@@ -91,8 +91,8 @@ struct wire_str admin_reason(int16_t code, struct wire_str message)
             : "rejected by the broker");
 }
 
-int admin_refused(const struct cli *cli, const char *failed, int16_t code,
-                  struct wire_str message)
+int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
+                   struct wire_str message)
 {
     if (code == KAFKA_REQUEST_TIMED_OUT) { /* only changes wait for a quorum */
         return change_timed_out(cli, NULL);

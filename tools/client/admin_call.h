@@ -27,7 +27,7 @@ bool admin_broker_predates(const struct cli *cli, enum level level);
  */
 struct wire_str admin_reason(int16_t code, struct wire_str message);
 /* Prints what the cluster says of an error; gives EXIT_FAILED. */
-int admin_refused(const struct cli *cli, const char *failed, int16_t code,
-                  struct wire_str message);
+int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
+                   struct wire_str message);
 
 #endif

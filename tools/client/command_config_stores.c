@@ -55,7 +55,7 @@ const char *command_config_store_as_pem(const struct cli *cli,
         path = memory_file(cli, (const char *)certificates.data,
                            key.size > 0 ? (const char *)key.data : "");
         if (key.size > 0) {
-            digest_forget(key.data, key.size);
+            digest_wipe(key.data, key.size);
         }
         buffer_free(&certificates);
         buffer_free(&key);

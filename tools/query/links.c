@@ -251,8 +251,8 @@ static json_t *rows_of(const struct cli *cli,
     if (response->error_code != KAFKA_NONE) {
         *status = response->error_code == KAFKA_RESOURCE_NOT_FOUND
                       ? links_not_found(cli)
-                      : admin_refused(cli, FAILED, response->error_code,
-                                      response->error_message);
+                      : admin_rejected(cli, FAILED, response->error_code,
+                                       response->error_message);
         return NULL;
     }
     json_t *rows = json_array();

@@ -31,9 +31,9 @@ static json_t *row_of(
                      "from", from, "to", to, "state", "moving");
 }
 
-json_t *move_list_ask(const struct cli *cli, const char *addresses,
-                      int timeout_ms, int16_t *error, char *why,
-                      size_t why_size)
+json_t *move_list_query(const struct cli *cli, const char *addresses,
+                        int timeout_ms, int16_t *error, char *why,
+                        size_t why_size)
 {
     void *frame;
     struct arena arena;

@@ -8,8 +8,8 @@
 
 /* A row for each: topic, partition, from, to, and the state "moving". NULL:
  * refused with *error, or that is 0 and `why` says why nobody answers. */
-json_t *move_list_ask(const struct cli *cli, const char *addresses,
-                      int timeout_ms, int16_t *error, char *why,
-                      size_t why_size);
+json_t *move_list_query(const struct cli *cli, const char *addresses,
+                        int timeout_ms, int16_t *error, char *why,
+                        size_t why_size);
 
 #endif

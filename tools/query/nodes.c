@@ -361,7 +361,7 @@ bool nodes_is_silent(const struct cli *cli, const char *address)
     return !probe_broker(cli, address, PROBE_MS, &unused, why, sizeof why);
 }
 
-void nodes_tell_silent(const struct cli *cli, int n_silent, int of)
+void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of)
 {
     if (n_silent > 0) {
         cli_fail(cli, EXIT_DONE,
@@ -385,7 +385,7 @@ void nodes_ask_controller(const struct cli *cli, struct nodes *nodes)
             n_silent++;
         }
     }
-    nodes_tell_silent(cli, n_silent, nodes->n);
+    nodes_warn_of_silent(cli, n_silent, nodes->n);
 }
 
 static void count_partition(struct nodes *nodes,
@@ -526,8 +526,8 @@ bool nodes_ask_moves(const struct cli *cli, const char *addresses,
 {
     int16_t error;
     int64_t end = cli_now_ms() + timeout_ms;
-    json_t *before = move_list_ask(cli, addresses, for_one(timeout_ms), &error,
-                                   why, why_size);
+    json_t *before = move_list_query(cli, addresses, for_one(timeout_ms),
+                                     &error, why, why_size);
     int64_t left = end - cli_now_ms();
     if (!nodes_ask(cli, addresses, left > 0 ? (int)left : 1, out, why,
                    why_size)) {
@@ -536,7 +536,7 @@ bool nodes_ask_moves(const struct cli *cli, const char *addresses,
     }
     out->before = before;
     out->moves =
-        move_list_ask(cli, addresses, timeout_ms, &error, why, why_size);
+        move_list_query(cli, addresses, timeout_ms, &error, why, why_size);
     (void)nodes_ask_flag(cli, addresses, timeout_ms, PAUSED_KEY, "true",
                          &out->paused);
     out->limit = nodes_ask_number(cli, addresses, timeout_ms, MOVE_LIMIT_KEY);

@@ -96,7 +96,7 @@ void nodes_ask_controller(const struct cli *cli, struct nodes *nodes);
 /* Its three parts, for who has another list of brokers. */
 bool nodes_have_controller(const struct cli *cli);
 bool nodes_is_silent(const struct cli *cli, const char *address);
-void nodes_tell_silent(const struct cli *cli, int n_silent, int of);
+void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of);
 /* Bytes of the replicas on a broker that is up; asks that. -1: not known. */
 int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                         int timeout_ms);

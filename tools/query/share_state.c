@@ -71,7 +71,7 @@ json_t *share_state_rows(const struct cli *cli, const char *group,
     if (admin_call(cli, API_DESCRIBE_SHARE_STATE, 0, failed, &in, &answer, &out,
                    status) &&
         out.error_code != KAFKA_NONE) {
-        *status = admin_refused(cli, failed, out.error_code, WIRE_NULL_STR);
+        *status = admin_rejected(cli, failed, out.error_code, WIRE_NULL_STR);
     }
     json_t *rows = *status == EXIT_DONE ? json_array() : NULL;
     for (int i = 0; rows != NULL && i < out.n_topics; i++) {

@@ -57,7 +57,7 @@ static int add_broker(const struct cli *cli, const struct node *node,
         return EXIT_DONE;
     }
     if (r->error_code != KAFKA_NONE) {
-        return admin_refused(cli, FAILED, r->error_code, r->error_message);
+        return admin_rejected(cli, FAILED, r->error_code, r->error_message);
     }
     if (r->n_clients > 0) {
         qsort(r->clients, (size_t)r->n_clients, sizeof *r->clients, by_row_id);

@@ -54,11 +54,11 @@ static enum err probe(const struct broker_config *c, const char *listener,
     struct config_sasl sasl;
     config_sasl_read(c, listener, &sasl);
     if (strcmp(key, "gssapi.sasl.jaas.config") == 0 &&
-        config_sasl_takes(&sasl, "GSSAPI")) {
+        config_sasl_enables(&sasl, "GSSAPI")) {
         return kerberos_keytab_check(c, listener, why, why_size);
     }
     if (strcmp(key, "oauthbearer.sasl.jaas.config") == 0 &&
-        config_sasl_takes(&sasl, "OAUTHBEARER")) {
+        config_sasl_enables(&sasl, "OAUTHBEARER")) {
         struct config_tokens tokens;
         config_tokens_read(c, listener, &tokens);
         return probe_truststore(&tokens, why, why_size);

@@ -120,7 +120,7 @@ int key_files_open(const struct broker_config *c, const char *own, char *out,
             look(&f, tls.keys.location);
         }
         config_sasl_read(c, l.listen[i].name, &sasl);
-        if (l.listen[i].sasl && config_sasl_takes(&sasl, "GSSAPI")) {
+        if (l.listen[i].sasl && config_sasl_enables(&sasl, "GSSAPI")) {
             (void)config_kerberos_read(c, l.listen[i].name, &kerberos);
             look(&f, kerberos.keytab);
         }

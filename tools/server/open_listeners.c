@@ -26,7 +26,7 @@ static bool fetches_keys_by_http(const struct broker_config *c,
     struct config_tokens tokens;
     config_sasl_read(c, l->name, &sasl);
     config_tokens_read(c, l->name, &tokens);
-    return l->sasl && config_sasl_takes(&sasl, "OAUTHBEARER") &&
+    return l->sasl && config_sasl_enables(&sasl, "OAUTHBEARER") &&
            tokens.keys_url != NULL && https_url_is_plain(tokens.keys_url);
 }
 

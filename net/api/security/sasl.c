@@ -28,8 +28,9 @@ void api_sasl_handshake(struct request *rq)
         return;
     }
     sasl_handshake_response_init(&out);
-    if (sasl == NULL || (sasl->state == SASL_DONE &&
-                         !sasl_begin_again(sasl, env_now_ms(rq->shard->env)))) {
+    if (sasl == NULL ||
+        (sasl->state == SASL_DONE &&
+         !sasl_begin_reauthentication(sasl, env_now_ms(rq->shard->env)))) {
         out.error_code = KAFKA_ILLEGAL_SASL_STATE;
         request_respond(rq, &sasl_handshake_response_message, &out);
         return;
@@ -57,11 +58,11 @@ static void pretend(const struct request *rq, enum scram_mechanism m,
     struct scram_credential real;
     const char *like = access_credential_like(
         rq, scram_name(m),
-        scram_pretend_seed(m, user, secret.p, (size_t)secret.n));
+        scram_fake_seed(m, user, secret.p, (size_t)secret.n));
     bool any = like != NULL && scram_credential_read(&real, m, like);
-    scram_credential_pretend(out, m, user,
-                             any ? real.iterations : SCRAM_ITERATIONS_MIN,
-                             secret.p, (size_t)secret.n);
+    scram_credential_fake(out, m, user,
+                          any ? real.iterations : SCRAM_ITERATIONS_MIN,
+                          secret.p, (size_t)secret.n);
 }
 
 static void find(void *arg, enum scram_mechanism m, const char *user,
@@ -92,7 +93,7 @@ bool credentials_key(struct broker_shard *shard, const struct sasl_rules *rules,
     sasl_rules_passwords(rules, user, &all);
     for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++) {
         const char *text = access_credential(&rq, user, scram_name(m));
-        if (text != NULL && sasl_rules_take_password(rules, m)) {
+        if (text != NULL && sasl_rules_accept_password(rules, m)) {
             buffer_append(&all, text, strlen(text) + 1);
         }
     }
@@ -100,7 +101,7 @@ bool credentials_key(struct broker_shard *shard, const struct sasl_rules *rules,
     buffer_append(&all, user, strlen(user) + 1);
     digest_hmac(DIGEST_SHA256, cluster->b, sizeof cluster->b, all.data,
                 all.size, key);
-    digest_forget(all.data, all.size);
+    digest_wipe(all.data, all.size);
     buffer_free(&all);
     return exists;
 }
@@ -206,7 +207,7 @@ static void answer(struct request *rq, enum sasl_state state,
                  rq->client->host, LOG_VALUE(sasl->refusal));
     }
     if (state == SASL_REFUSED) {
-        sasl_why(sasl, why, sizeof why);
+        sasl_error_message(sasl, why, sizeof why);
         refuse(rq,
                sasl->mechanism == NULL ? KAFKA_ILLEGAL_SASL_STATE
                                        : KAFKA_SASL_AUTHENTICATION_FAILED,
@@ -268,7 +269,7 @@ static void worked(struct env_work *w)
     if (l->gone) {
         request_close(rq, refused);
     } else {
-        answer(rq, sasl_worked(rq->client->sasl, &world), &said);
+        answer(rq, sasl_work_done(rq->client->sasl, &world), &said);
     }
     buffer_free(&said);
     begin_next(shard);

@@ -477,8 +477,8 @@ START_TEST(test_login__unknown_users_look_like_others)
                                        image_cluster_id(image)};
     for (int i = 0; i < 2; i++) {
         struct scram_credential c;
-        scram_credential_pretend(&c, SCRAM_SHA_512, "eve", 8192, told[i],
-                                 sizeof *told[i]);
+        scram_credential_fake(&c, SCRAM_SHA_512, "eve", 8192, told[i],
+                              sizeof *told[i]);
         base64_write(c.salt, c.salt_size, text);
         snprintf(guess, sizeof guess, ",s=%s,i=8192", text);
         ck_assert_str_ne(guess, salt);

@@ -42,7 +42,7 @@ static bool exchange(const char *final)
     ck_assert(scram_first(&e, SCRAM_SHA_256, FIRST, strlen(FIRST)));
     ck_assert_str_eq(e.user, "user");
     pencil(&e.credential);
-    scram_first_answer(&e, NONCE, &out);
+    scram_first_response(&e, NONCE, &out);
     expect_out("r=rOprNGfwEbeRWgbNEkqO" NONCE
                ",s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096");
     bool in = scram_final(&e, final, strlen(final), &out);
@@ -159,8 +159,8 @@ END_TEST
 START_TEST(test_credential__of_nobody)
 {
     struct scram_credential a, b;
-    scram_credential_pretend(&a, SCRAM_SHA_256, "x", 4096, "secret", 6);
-    scram_credential_pretend(&b, SCRAM_SHA_256, "x", 4096, "secret", 6);
+    scram_credential_fake(&a, SCRAM_SHA_256, "x", 4096, "secret", 6);
+    scram_credential_fake(&b, SCRAM_SHA_256, "x", 4096, "secret", 6);
     ck_assert_uint_ge(a.salt_size, 20);
     ck_assert_uint_le(a.salt_size, 26);
     ck_assert_uint_eq(a.salt_size, b.salt_size);
@@ -170,11 +170,11 @@ START_TEST(test_credential__of_nobody)
             strchr("0123456789abcdefghijklmnopqrstuvwxyz", a.salt[i]));
     }
     ck_assert_int_ne(memcmp(a.stored_key, b.stored_key, 32), 0);
-    scram_credential_pretend(&b, SCRAM_SHA_256, "y", 4096, "secret", 6);
+    scram_credential_fake(&b, SCRAM_SHA_256, "y", 4096, "secret", 6);
     ck_assert_int_ne(memcmp(a.salt, b.salt, 20), 0);
-    scram_credential_pretend(&b, SCRAM_SHA_256, "x", 4096, "sesame", 6);
+    scram_credential_fake(&b, SCRAM_SHA_256, "x", 4096, "sesame", 6);
     ck_assert_int_ne(memcmp(a.salt, b.salt, 20), 0);
-    scram_credential_pretend(&b, SCRAM_SHA_256, "x", 8192, "secret", 6);
+    scram_credential_fake(&b, SCRAM_SHA_256, "x", 8192, "secret", 6);
     ck_assert_int_eq(b.iterations, 8192);
     ck_assert_int_ne(memcmp(a.salt, b.salt, 20), 0);
 }
@@ -237,7 +237,7 @@ static void nobody(void *arg, enum scram_mechanism m, const char *user,
                    struct scram_credential *to)
 {
     (void)arg;
-    scram_credential_pretend(to, m, user, 4096, "s", 1);
+    scram_credential_fake(to, m, user, 4096, "s", 1);
     if (strcmp(user, "carol") == 0 && m == SCRAM_SHA_512) {
         uint8_t salted[DIGEST_MAX];
         digest_password(DIGEST_SHA512, "later", 5, to->salt, to->salt_size,
@@ -258,7 +258,7 @@ static enum sasl_state plain(const char *message, size_t size)
     if (state == SASL_WORKS) {
         ck_assert(!sasl_allows(&s, 3, 0));
         sasl_work(&s, message, size, &out);
-        state = sasl_worked(&s, &world);
+        state = sasl_work_done(&s, &world);
     }
     ck_assert(sasl_allows(&s, 3, 0) == (state == SASL_DONE));
     ck_assert_uint_eq(out.size, 0);

@@ -473,10 +473,10 @@ START_TEST(test_handshake__silence_has_an_end)
     begin(1, TLS_CLIENT_NONE);
     sim_node_call(host, 0, call_plain, _i == 0 ? some + 3 : some);
     sim_run_for(sim, (LIMIT_HANDSHAKE_MS - 100) * SIM_MS);
-    ck_assert_uint_eq(env_tls_shaking(all), 1);
+    ck_assert_uint_eq(env_tls_handshake_count(all), 1);
     ck_assert(!plain_ended);
     sim_run_for(sim, 200 * SIM_MS);
-    ck_assert_uint_eq(env_tls_shaking(all), 0);
+    ck_assert_uint_eq(env_tls_handshake_count(all), 0);
     ck_assert(plain_ended);
     expect_refused("timed out");
     finish();

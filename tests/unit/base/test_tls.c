@@ -359,7 +359,7 @@ END_TEST
 static enum tls_result tell(struct tls_session *from, struct tls_session *to)
 {
     struct buffer *out = tls_session_out(from);
-    tls_session_came(to, out->data, out->size);
+    tls_session_feed(to, out->data, out->size);
     enum tls_result r = tls_session_handshake(to);
     tls_session_keep(to);
     buffer_free(out);
@@ -387,9 +387,10 @@ START_TEST(test_made__is_believed_at_its_hosts)
     expect(NULL);
     ck_assert_int_eq(tls_context_expires_ms(context),
                      NOW_MS + 3650 * TLS_DAY_MS);
-    struct tls_session *called = tls_session_answer(context, NOW_MS + 1000);
+    struct tls_session *called =
+        tls_session_accept_peer(context, NOW_MS + 1000);
     struct tls_session *caller =
-        tls_session_call(context, cases[_i].host, NOW_MS + 1000);
+        tls_session_connect(context, cases[_i].host, NOW_MS + 1000);
     ck_assert_int_eq(tls_session_handshake(caller), TLS_WANTS_MORE);
     ck_assert_int_eq(tell(caller, called), TLS_WANTS_MORE);
     ck_assert_int_eq(tell(called, caller), cases[_i].result);

@@ -40,16 +40,16 @@ END_TEST
 
 START_TEST(test_secrets__within_values)
 {
-    ck_assert(!secrets_learn(&secrets, "log.dirs", "/var/lib/flotilla"));
-    ck_assert(secrets_learn(&secrets, "x.config",
-                            "a.b.C required username=\"adam\" "
-                            "password=\"open sesame\";"));
-    ck_assert(secrets_learn(&secrets, "plain.sasl.jaas.config",
-                            "a.B required user_adam=\"wonderland\";"));
+    ck_assert(!secrets_collect(&secrets, "log.dirs", "/var/lib/flotilla"));
+    ck_assert(secrets_collect(&secrets, "x.config",
+                              "a.b.C required username=\"adam\" "
+                              "password=\"open sesame\";"));
+    ck_assert(secrets_collect(&secrets, "plain.sasl.jaas.config",
+                              "a.B required user_adam=\"wonderland\";"));
     expect_hidden("wonderland", "[hidden]");
-    ck_assert(secrets_learn(&secrets, "proxy", "http://eve:apple@host/a"));
-    ck_assert(!secrets_learn(&secrets, "proxy", "http://host:80/a@b"));
-    ck_assert(secrets_learn(&secrets, "a.password", "abc")); /* in any text */
+    ck_assert(secrets_collect(&secrets, "proxy", "http://eve:apple@host/a"));
+    ck_assert(!secrets_collect(&secrets, "proxy", "http://host:80/a@b"));
+    ck_assert(secrets_collect(&secrets, "a.password", "abc")); /* in any text */
     expect_hidden("adam said open sesame, eve apple; abc",
                   "adam said [hidden], eve [hidden]; abc");
     expect_hidden("", "");

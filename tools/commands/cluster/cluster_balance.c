@@ -60,10 +60,10 @@ static bool look(const struct cli *cli, struct status_line *line,
         json_t *rows = rows_of(&nodes, true);
         int left = (int)json_array_size(rows);
         total = left > total ? left : total;
-        move_watch_look(moves, cli, &nodes, rows);
+        move_watch_poll(moves, cli, &nodes, rows);
         snprintf(text, sizeof text, "%d of %d partitions left to reassign",
                  left, total);
-        move_watch_tell(moves, rows, text, sizeof text);
+        move_watch_append_progress(moves, rows, text, sizeof text);
         status_line_show(
             line, text,
             move_watch_json(

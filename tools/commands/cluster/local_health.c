@@ -51,7 +51,7 @@ static int connect_to(const char *data)
     return fd;
 }
 
-bool local_ask(const char *data, const char *path, struct buffer *answer)
+bool local_get(const char *data, const char *path, struct buffer *answer)
 {
     static const char http[] = "HTTP/1.1 ";
     char request[256];
@@ -153,7 +153,7 @@ int local_health_run(const struct cli *cli)
     struct buffer answer = {0};
     json_t *reasons;
     bool well = false;
-    if (local_ask(data, ready ? "/readyz?verbose" : "/healthz?verbose",
+    if (local_get(data, ready ? "/readyz?verbose" : "/healthz?verbose",
                   &answer)) {
         well = strncmp((const char *)answer.data, "200 ", 4) == 0;
         reasons = reasons_of((char *)answer.data);

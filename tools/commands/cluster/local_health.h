@@ -16,6 +16,6 @@ int local_health_run(const struct cli *cli);
 bool local_find(const struct cli *cli, char data[LIMIT_PATH]);
 /* What its admin port answers to a GET of `path`: the status and all behind it,
  * ended by \0. False: nothing in time. */
-bool local_ask(const char *data, const char *path, struct buffer *answer);
+bool local_get(const char *data, const char *path, struct buffer *answer);
 
 #endif

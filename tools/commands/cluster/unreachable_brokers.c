@@ -52,6 +52,6 @@ json_t *unreachable_brokers_report(const struct cli *cli,
                                    const struct rd_kafka_metadata *m)
 {
     json_t *ids = unreachable_brokers_remove(cli, m);
-    nodes_tell_silent(cli, (int)json_array_size(ids), m->broker_cnt);
+    nodes_warn_of_silent(cli, (int)json_array_size(ids), m->broker_cnt);
     return ids;
 }

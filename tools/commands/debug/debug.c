@@ -217,7 +217,7 @@ static void add_answers(struct bundle *b, bool found)
     }
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
         struct buffer answer = {0};
-        if (local_ask(b->data, paths[i][0], &answer)) {
+        if (local_get(b->data, paths[i][0], &answer)) {
             add(b, paths[i][1], answer.data, answer.size - 1);
         } else {
             missing(b, "%s: the broker did not respond", paths[i][1]);
@@ -398,7 +398,7 @@ static void learn_options(struct bundle *b)
             char key[CONFIG_NAME_MAX];
             const char *value =
                 cli_key_value(b->cli, options[i], text, key, sizeof key);
-            (void)secrets_learn(&b->secrets, key, value);
+            (void)secrets_collect(&b->secrets, key, value);
         }
     }
     for (char **e = environ; *e != NULL; e++) {
@@ -408,7 +408,7 @@ static void learn_options(struct bundle *b)
             strncmp(*e, "KAFKA_", 6) == 0 || strncmp(*e, "FLOTILLA_", 9) == 0;
         if (ours && equals != NULL) {
             snprintf(name, sizeof name, "%.*s", (int)(equals - *e), *e);
-            (void)secrets_learn(&b->secrets, name, equals + 1);
+            (void)secrets_collect(&b->secrets, name, equals + 1);
         }
     }
 }

@@ -76,7 +76,7 @@ static bool learn_address(struct secrets *s, const char *value)
     return any;
 }
 
-bool secrets_learn(struct secrets *s, const char *name, const char *value)
+bool secrets_collect(struct secrets *s, const char *name, const char *value)
 {
     bool inner = learn_inner(s, value);
     bool address = learn_address(s, value);
@@ -113,7 +113,7 @@ static bool show_line(void *arg, const struct properties_line *line)
     struct showing *to = arg;
     bool readable = line->problem == NULL;
     bool hidden =
-        readable && secrets_learn(to->secrets, line->key, line->value);
+        readable && secrets_collect(to->secrets, line->key, line->value);
     if (!readable || !is_key(line->key)) {
         append_text(to->out, "# not shown: ");
         append_text(to->out, line->where);

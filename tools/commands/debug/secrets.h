@@ -20,7 +20,7 @@ bool secrets_is_name(const char *name);
 /* Learns them from one setting; true: its value is not to be shown, because of
  * its name or since it has such settings in itself (a JAAS line, an address
  * with user:password@). */
-bool secrets_learn(struct secrets *s, const char *name, const char *value);
+bool secrets_collect(struct secrets *s, const char *name, const char *value);
 /* A properties file as it can be shown: its keys without comments. Learns. */
 void secrets_properties(struct secrets *s, const char *text, size_t size,
                         struct buffer *out);

@@ -82,8 +82,8 @@ static int find_topic(struct redrive *r)
         out.n_results == 1) {
         const struct describe_configs_response_result *found = out.results;
         if (found->error_code != KAFKA_NONE) {
-            status = admin_refused(r->cli, failed, found->error_code,
-                                   found->error_message);
+            status = admin_rejected(r->cli, failed, found->error_code,
+                                    found->error_message);
         } else if (found->n_configs == 1 && found->configs->value.n > 0) {
             struct wire_str value = found->configs->value;
             r->topic = arena_printf(&r->names, "%.*s", (int)value.n, value.p);

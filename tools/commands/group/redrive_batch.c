@@ -135,7 +135,7 @@ static int request(const struct cli *cli,
             if (!done &&
                 !(retriable && client_timeout_ms(cli) > LAST_RETRY_MS &&
                   coordinator_again(cli))) {
-                status = admin_refused(cli, failed, error, out->error_message);
+                status = admin_rejected(cli, failed, error, out->error_message);
             }
         }
         admin_answer_free(&answer);

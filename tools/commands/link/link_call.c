@@ -71,8 +71,8 @@ static int report_error(const struct cli *cli, const char *failed,
     if (response->error_code == KAFKA_RESOURCE_NOT_FOUND) {
         return links_not_found(cli);
     }
-    int status = admin_refused(cli, failed, response->error_code,
-                               response->error_message);
+    int status = admin_rejected(cli, failed, response->error_code,
+                                response->error_message);
     return response->error_code == KAFKA_UNKNOWN_TOPIC_OR_PARTITION
                ? EXIT_NOT_FOUND
                : status;

@@ -208,7 +208,7 @@ static int read_cleanup_policy(const struct cli *cli, const char *topic,
         const struct describe_configs_response_result *r = response.results;
         if (r->error_code != KAFKA_NONE) {
             status =
-                admin_refused(cli, failed, r->error_code, r->error_message);
+                admin_rejected(cli, failed, r->error_code, r->error_message);
         } else if (r->n_configs == 1 && r->configs->value.n > 0) {
             *compacted =
                 memmem(r->configs->value.p, (size_t)r->configs->value.n,

@@ -173,7 +173,7 @@ bool node_ask_about(const struct cli *cli, int32_t id, struct nodes *out,
 static const char *state_of(const struct nodes *nodes, const struct node *n)
 {
     int left = n->settings.drain == DRAIN_LEADERS
-                   ? node_leads_in_vain(nodes, n->id)
+                   ? node_transferable_leaders(nodes, n->id)
                    : n->replicas;
     return !n->up                            ? "down"
            : n->settings.drain == DRAIN_NONE ? "up"

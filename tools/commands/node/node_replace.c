@@ -140,7 +140,7 @@ static void show(struct status_line *line, const struct move_watch *moves,
     if (n->up) {
         snprintf(text, sizeof text, "broker %d: %d of %d replicas left",
                  (int)n->id, left, n->replicas);
-        move_watch_tell(moves, rows, text, sizeof text);
+        move_watch_append_progress(moves, rows, text, sizeof text);
     } else {
         snprintf(text, sizeof text,
                  "waiting for broker %d to start with an empty data directory",
@@ -167,7 +167,7 @@ static bool is_done(const struct cli *cli, struct status_line *line,
     json_t *rows = missing(&nodes, id);
     bool done = n != NULL && n->up && json_array_size(rows) == 0;
     if (n != NULL && !done && n->up) {
-        move_watch_look(moves, cli, &nodes, rows);
+        move_watch_poll(moves, cli, &nodes, rows);
     }
     if (n != NULL && !done) {
         show(line, moves, n, rows);

@@ -32,7 +32,7 @@ struct watch {
 };
 
 /* ---- looking ------------------------------------------------------------- */
-int node_leads_in_vain(const struct nodes *nodes, int32_t id)
+int node_transferable_leaders(const struct nodes *nodes, int32_t id)
 {
     const struct metadata_response *m = &nodes->metadata;
     int n = 0;
@@ -99,7 +99,7 @@ static void describe(const struct watch *w, const json_t *rows, char *text,
     } else {
         snprintf(text + used, size - (size_t)used, ", %d moving",
                  n_moving(rows));
-        move_watch_tell(&w->moves, rows, text, size);
+        move_watch_append_progress(&w->moves, rows, text, size);
     }
 }
 
@@ -136,8 +136,9 @@ static enum look look(struct watch *w)
     } else if (w->node->settings.told && w->node->settings.drain < w->until) {
         found = LOOK_TAKEN_BACK;
     } else {
-        w->left = w->until == DRAIN_LEADERS ? node_leads_in_vain(&nodes, w->id)
-                                            : w->node->replicas;
+        w->left = w->until == DRAIN_LEADERS
+                      ? node_transferable_leaders(&nodes, w->id)
+                      : w->node->replicas;
         if (w->left == 0 && w->until != DRAIN_REMOVE) {
             found = LOOK_DONE;
         }
@@ -146,7 +147,7 @@ static enum look look(struct watch *w)
         w->bytes = w->node->up ? nodes_ask_bytes(w->cli, w->node, CALL_MS) : -1;
         json_t *rows =
             w->until == DRAIN_LEADERS ? json_array() : node_plan(&nodes, w->id);
-        move_watch_look(&w->moves, w->cli, &nodes, rows);
+        move_watch_poll(&w->moves, w->cli, &nodes, rows);
         show(w, rows);
         json_decref(rows);
     }
@@ -169,8 +170,9 @@ static void begin(struct watch *w, const struct nodes *nodes)
         }
     }
     const struct node *node = nodes_find(nodes, w->id);
-    w->total = w->until == DRAIN_LEADERS ? node_leads_in_vain(nodes, w->id)
-                                         : node->replicas;
+    w->total = w->until == DRAIN_LEADERS
+                   ? node_transferable_leaders(nodes, w->id)
+                   : node->replicas;
     status_line_begin(&w->line, w->cli);
     w->begun_ms = cli_now_ms();
     w->end_ms = cli_has(w->cli, "wait")

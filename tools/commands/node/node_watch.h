@@ -11,6 +11,6 @@
 int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
                enum drain until);
 /* Partitions that the broker leads though another replica could. */
-int node_leads_in_vain(const struct nodes *nodes, int32_t id);
+int node_transferable_leaders(const struct nodes *nodes, int32_t id);
 
 #endif

@@ -210,7 +210,7 @@ static void find_rate(struct move_watch *w, int64_t now)
     w->rate = ms >= RATE_LEAST_MS && copied > 0 ? copied * 1000 / ms : 0;
 }
 
-void move_watch_look(struct move_watch *w, const struct cli *cli,
+void move_watch_poll(struct move_watch *w, const struct cli *cli,
                      const struct nodes *nodes, json_t *rows)
 {
     move_state_fill(cli, nodes, rows);
@@ -261,8 +261,8 @@ static void tell_waits(const json_t *rows, char *text, size_t size)
     }
 }
 
-void move_watch_tell(const struct move_watch *w, const json_t *rows, char *text,
-                     size_t size)
+void move_watch_append_progress(const struct move_watch *w, const json_t *rows,
+                                char *text, size_t size)
 {
     size_t used = strlen(text);
     if (w->paused) {

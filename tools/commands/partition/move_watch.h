@@ -18,13 +18,13 @@ struct move_watch {
 /* As move_state_fill. Who has not got on for some seconds, and no cause is to
  * be seen, gets "waits" as well, and "held" if that is only for the limit or
  * its turn. */
-void move_watch_look(struct move_watch *w, const struct cli *cli,
+void move_watch_poll(struct move_watch *w, const struct cli *cli,
                      const struct nodes *nodes, json_t *rows);
 /* Why the row does not get on or cannot go anywhere; NULL: it does. */
 const char *move_watch_why(const json_t *row);
 /* Appends the rate, the time left and what waits to a line of progress. */
-void move_watch_tell(const struct move_watch *w, const json_t *rows, char *text,
-                     size_t size);
+void move_watch_append_progress(const struct move_watch *w, const json_t *rows,
+                                char *text, size_t size);
 /* The same as "rate", "seconds" and "paused" of `object`, which is given back.
  */
 json_t *move_watch_json(const struct move_watch *w, json_t *object);

@@ -124,8 +124,8 @@ json_t *partition_moving(const struct cli *cli, int *status)
         return NULL;
     }
     json_t *rows =
-        move_list_ask(cli, client_addresses(cli), client_timeout_ms(cli),
-                      &error, why, sizeof why);
+        move_list_query(cli, client_addresses(cli), client_timeout_ms(cli),
+                        &error, why, sizeof why);
     if (rows == NULL) {
         *status = error != 0
                       ? tell_error(cli, error)
@@ -361,7 +361,7 @@ int partition_move_begin(const struct cli *cli, json_t *rows)
     return move_all(cli, rows, false);
 }
 
-int partition_move_back(const struct cli *cli, json_t *rows)
+int partition_move_cancel(const struct cli *cli, json_t *rows)
 {
     return move_all(cli, rows, true);
 }
@@ -441,7 +441,7 @@ static void show(const struct cli *cli, struct status_line *line,
                          sizeof why)) {
         return;
     }
-    move_watch_look(watch, cli, &nodes, left);
+    move_watch_poll(watch, cli, &nodes, left);
     nodes_free(&nodes);
     for (size_t i = 0; i < json_array_size(left) && waits == NULL; i++) {
         waits = move_watch_why(json_array_get(left, i));
@@ -449,7 +449,7 @@ static void show(const struct cli *cli, struct status_line *line,
     status_line_size(watch->left, size, sizeof size);
     snprintf(text, sizeof text, "%zu of %zu partitions left, %s to copy",
              json_array_size(left), total, size);
-    move_watch_tell(watch, left, text, sizeof text);
+    move_watch_append_progress(watch, left, text, sizeof text);
     status_line_show(
         line, text,
         move_watch_json(

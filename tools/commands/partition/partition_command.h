@@ -22,7 +22,7 @@ int partition_moves_run(struct cli *cli);
 json_t *partition_moving(const struct cli *cli, int *status);
 /* Those of `rows` that move go back; their "state" says so. Gives the exit
  * status. */
-int partition_move_back(const struct cli *cli, json_t *rows);
+int partition_move_cancel(const struct cli *cli, json_t *rows);
 /* Asks for the moves of these rows, each to its "to"; the same. */
 int partition_move_begin(const struct cli *cli, json_t *rows);
 /* Rows (topic, partition, from, whole) of what the arguments name. NULL:

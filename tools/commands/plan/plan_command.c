@@ -65,7 +65,7 @@ int plan_list_run(struct cli *cli)
     size_t i;
     json_t *plan;
     cli_output(cli);
-    json_t *plans = plans_ask(cli, true, &status);
+    json_t *plans = plans_query(cli, true, &status);
     if (plans == NULL) {
         return status;
     }
@@ -107,7 +107,7 @@ int plan_show_run(struct cli *cli)
     size_t i;
     json_t *row;
     cli_output(cli);
-    json_t *plans = plans_ask(cli, true, &status);
+    json_t *plans = plans_query(cli, true, &status);
     json_t *plan =
         plans == NULL ? NULL : plans_find(plans, cli_argument(cli, 0));
     if (plan == NULL) {
@@ -239,7 +239,7 @@ int plan_cancel_run(struct cli *cli)
     size_t i;
     json_t *row;
     cli_output(cli);
-    json_t *plans = plans_ask(cli, false, &status);
+    json_t *plans = plans_query(cli, false, &status);
     json_t *plan = plans == NULL ? NULL : plans_find(plans, name);
     if (plan == NULL) {
         json_decref(plans);
@@ -265,7 +265,7 @@ int plan_cancel_run(struct cli *cli)
     if (status == EXIT_DONE && json_array_size(back) > 0) {
         status = cli_has(cli, "dry-run")
                      ? permissions_to_alter(cli, EXIT_REFUSED)
-                     : partition_move_back(cli, back);
+                     : partition_move_cancel(cli, back);
     }
     if (status == EXIT_DONE && cli_output(cli) == OUTPUT_JSON) {
         output_json(back);

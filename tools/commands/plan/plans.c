@@ -251,7 +251,7 @@ static json_t *look(const struct cli *cli, struct move_watch *watch,
         }
     }
     json_t *rows = all_rows(plans);
-    move_watch_look(watch, cli, &nodes, rows);
+    move_watch_poll(watch, cli, &nodes, rows);
     json_decref(rows);
     size_t i;
     json_array_foreach(plans, i, plan)
@@ -331,7 +331,7 @@ static bool any_moves(const json_t *plans)
     return false;
 }
 
-json_t *plans_ask(const struct cli *cli, bool rates, int *status)
+json_t *plans_query(const struct cli *cli, bool rates, int *status)
 {
     const struct timespec pause = {0, SAMPLE_NS};
     int64_t begun = cli_now_ms(), looked = begun;

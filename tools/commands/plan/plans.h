@@ -15,7 +15,7 @@
  * "waits", for what; "rows", its partitions as node_plan and move_state have
  * them. Takes up to five seconds, to see how fast it goes, where `rates`. NULL:
  * *status, and a sentence was printed. */
-json_t *plans_ask(const struct cli *cli, bool rates, int *status);
+json_t *plans_query(const struct cli *cli, bool rates, int *status);
 /* A row for each replica that the broker has, but not all of. */
 json_t *plans_behind(const struct nodes *nodes, int32_t id);
 /* Of them the one of this name; NULL: there is none. */

@@ -112,7 +112,7 @@ static void note_error(struct consumer *c, int16_t error)
         snprintf(what, sizeof what,
                  "Cannot consume as a member of share group %.250s",
                  c->client.group);
-        c->status = admin_refused(
+        c->status = admin_rejected(
             c->cli, what, error,
             error == KAFKA_GROUP_ID_NOT_FOUND
                 ? WIRE_STR("a group of another type has this name")

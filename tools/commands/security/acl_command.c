@@ -165,8 +165,8 @@ static int refused(const struct cli *cli, int16_t code, struct wire_str message)
                           "ACLs are disabled, so every operation is allowed "
                           "(SECURITY_DISABLED). Set authorizer.class.name on "
                           "the brokers to enable them.")
-               : admin_refused(cli, "The ACL request was rejected", code,
-                               message);
+               : admin_rejected(cli, "The ACL request was rejected", code,
+                                message);
 }
 
 /* ---- told ---------------------------------------------------------------- */

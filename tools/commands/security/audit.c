@@ -83,8 +83,9 @@ int audit_run(struct cli *cli)
                    "The audit log could not be read", &request, &answer,
                    &response, &status)) {
         if (response.error_code != 0) {
-            status = admin_refused(cli, "The audit log could not be read",
-                                   response.error_code, response.error_message);
+            status =
+                admin_rejected(cli, "The audit log could not be read",
+                               response.error_code, response.error_message);
         } else {
             json_t *rows = json_array();
             for (int i = 0; i < response.n_events; i++) {

@@ -177,8 +177,9 @@ int quota_get_run(struct cli *cli)
     cli_output(cli);
     if (describe(cli, false, &answer, &response, &status)) {
         if (response.error_code != 0) {
-            status = admin_refused(cli, "The quotas could not be read",
-                                   response.error_code, response.error_message);
+            status =
+                admin_rejected(cli, "The quotas could not be read",
+                               response.error_code, response.error_message);
         } else {
             print_quotas(cli, &response);
         }
@@ -338,9 +339,9 @@ int quota_set_run(struct cli *cli)
                 "The broker's AlterClientQuotas response is incomplete. Check "
                 "the result with `flotilla quota get`.");
         } else if (response.entries[0].error_code != 0) {
-            status = admin_refused(cli, "The quotas were not changed",
-                                   response.entries[0].error_code,
-                                   response.entries[0].error_message);
+            status = admin_rejected(cli, "The quotas were not changed",
+                                    response.entries[0].error_code,
+                                    response.entries[0].error_message);
         } else {
             print_changed(cli, &entry, idle);
         }

@@ -154,9 +154,9 @@ static int change(const struct cli *cli,
                    request, &answer, &response, &status)) {
         for (int i = 0; i < response.n_results; i++) {
             if (response.results[i].error_code != 0) {
-                status = admin_refused(cli, NOT_CHANGED,
-                                       response.results[i].error_code,
-                                       response.results[i].error_message);
+                status = admin_rejected(cli, NOT_CHANGED,
+                                        response.results[i].error_code,
+                                        response.results[i].error_message);
             }
         }
     }
@@ -249,8 +249,9 @@ int user_list_run(struct cli *cli)
                    "The users could not be listed", &all, &answer, &response,
                    &status)) {
         if (response.error_code != 0) {
-            status = admin_refused(cli, "The users could not be listed",
-                                   response.error_code, response.error_message);
+            status =
+                admin_rejected(cli, "The users could not be listed",
+                               response.error_code, response.error_message);
         } else {
             json_t *rows = json_array();
             for (int i = 0; i < response.n_results; i++) {
@@ -280,8 +281,8 @@ static int find_user(const struct cli *cli, const char *name,
     if (admin_call(cli, API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, NOT_CHANGED,
                    &one, &answer, &response, status)) {
         if (response.error_code != 0) {
-            *status = admin_refused(cli, NOT_CHANGED, response.error_code,
-                                    response.error_message);
+            *status = admin_rejected(cli, NOT_CHANGED, response.error_code,
+                                     response.error_message);
         } else if (response.n_results != 1 ||
                    response.results[0].n_credential_infos == 0) {
             *status = cli_fail(cli, EXIT_NOT_FOUND,

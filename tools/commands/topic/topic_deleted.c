@@ -76,7 +76,7 @@ static int request_list(const struct cli *cli, const char *name,
         return status;
     }
     if (admin_broker_predates(cli, LEVEL_LINKS)) {
-        return admin_refused(
+        return admin_rejected(
             cli, failed, KAFKA_UNSUPPORTED_VERSION,
             WIRE_STR(
                 "the broker's release does not keep deleted topics. Upgrade "
@@ -94,7 +94,7 @@ static int request_list(const struct cli *cli, const char *name,
                         failed);
     }
     if (error != KAFKA_NONE) {
-        return admin_refused(cli, failed, error, WIRE_NULL_STR);
+        return admin_rejected(cli, failed, error, WIRE_NULL_STR);
     }
     if (id_text != NULL) {
         keep_only(&out->response, &id);
@@ -203,8 +203,8 @@ static int undelete(const struct cli *cli, const char *failed,
         if (response.error_code == KAFKA_NONE) {
             print_undeleted(cli, id);
         } else {
-            status = admin_refused(cli, failed, response.error_code,
-                                   explain(&response));
+            status = admin_rejected(cli, failed, response.error_code,
+                                    explain(&response));
         }
     }
     admin_answer_free(&answer);
@@ -258,8 +258,8 @@ static int purge_id(const struct cli *cli, const char *failed,
                    &response, &status) &&
         response.error_code != KAFKA_NONE &&
         response.error_code != KAFKA_UNKNOWN_TOPIC_ID) { /* gone already */
-        status = admin_refused(cli, failed, response.error_code,
-                               response.error_message);
+        status = admin_rejected(cli, failed, response.error_code,
+                                response.error_message);
     }
     admin_answer_free(&answer);
     return status;

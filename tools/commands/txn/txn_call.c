@@ -16,9 +16,9 @@ void txn_answer_free(struct txn_answer *a)
     arena_free(&a->arena);
 }
 
-bool txn_ask(const struct cli *cli, const char *addresses, int16_t api,
-             int version, const void *request, void *response,
-             struct txn_answer *a)
+bool txn_request(const struct cli *cli, const char *addresses, int16_t api,
+                 int version, const void *request, void *response,
+                 struct txn_answer *a)
 {
     char why[512];
     const struct wire_call call = {.cli = cli,
@@ -32,14 +32,15 @@ bool txn_ask(const struct cli *cli, const char *addresses, int16_t api,
                      sizeof why);
 }
 
-bool txn_ask_list(const struct cli *cli, const struct node *node,
-                  const struct list_transactions_request *in,
-                  struct list_transactions_response *out, struct txn_answer *a)
+bool txn_request_list(const struct cli *cli, const struct node *node,
+                      const struct list_transactions_request *in,
+                      struct list_transactions_response *out,
+                      struct txn_answer *a)
 {
     bool told;
     do {
-        told =
-            txn_ask(cli, node->address, API_LIST_TRANSACTIONS, 1, in, out, a);
+        told = txn_request(cli, node->address, API_LIST_TRANSACTIONS, 1, in,
+                           out, a);
         if (told && out->error_code == KAFKA_NONE) {
             return true;
         }
@@ -75,8 +76,8 @@ static void tell_error(const struct cli *cli,
     }
 }
 
-bool txn_ask_coordinator(const struct cli *cli, struct coordinator_call *call,
-                         int *status)
+bool txn_request_coordinator(const struct cli *cli,
+                             struct coordinator_call *call, int *status)
 {
     if (coordinator_ask(cli, call)) {
         return true;
@@ -92,9 +93,9 @@ static int16_t state_error(const void *response)
                                          : (int16_t)KAFKA_UNKNOWN_SERVER_ERROR;
 }
 
-bool txn_ask_state(const struct cli *cli, const char *id,
-                   struct coordinator_call *call,
-                   struct describe_transactions_response *out)
+bool txn_request_state(const struct cli *cli, const char *id,
+                       struct coordinator_call *call,
+                       struct describe_transactions_response *out)
 {
     struct wire_str name = wire_str_of(id);
     const struct describe_transactions_request in = {.transactional_ids = &name,
@@ -112,7 +113,7 @@ bool txn_describe(const struct cli *cli, const char *id,
                   struct coordinator_call *call,
                   struct describe_transactions_response *out, int *status)
 {
-    if (txn_ask_state(cli, id, call, out)) {
+    if (txn_request_state(cli, id, call, out)) {
         return true;
     }
     tell_error(cli, call, status);

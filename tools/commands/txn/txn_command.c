@@ -126,7 +126,7 @@ static int list_all(struct cli *cli)
 
 int txn_list_run(struct cli *cli)
 {
-    return txn_hanging_meant(cli) ? txn_hanging_list(cli) : list_all(cli);
+    return txn_hanging_selected(cli) ? txn_hanging_list(cli) : list_all(cli);
 }
 
 /* ---- describe ------------------------------------------------------------ */
@@ -159,8 +159,8 @@ static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
     if (leader == NULL || !leader->up) {
         return found;
     }
-    if (txn_ask(cli, leader->address, API_DESCRIBE_PRODUCERS, 0, &in, &out,
-                &a) &&
+    if (txn_request(cli, leader->address, API_DESCRIBE_PRODUCERS, 0, &in, &out,
+                    &a) &&
         out.n_topics == 1 && out.topics[0].n_partitions == 1) {
         const struct describe_producers_response_partition *p =
             &out.topics[0].partitions[0];
@@ -283,7 +283,7 @@ static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
     in.transactional_id = wire_str_of(id);
     in.transaction_timeout_ms = timeout_ms;
     in.producer_epoch = -1;
-    if (txn_ask_coordinator(cli, &call, &status)) {
+    if (txn_request_coordinator(cli, &call, &status)) {
         coordinator_call_free(&call);
     }
     return status;
@@ -359,5 +359,6 @@ static int abort_named(struct cli *cli)
 
 int txn_abort_run(struct cli *cli)
 {
-    return txn_hanging_meant(cli) ? txn_hanging_abort(cli) : abort_named(cli);
+    return txn_hanging_selected(cli) ? txn_hanging_abort(cli)
+                                     : abort_named(cli);
 }

@@ -172,8 +172,8 @@ static int ask_open(const struct cli *cli, const struct nodes *nodes,
             untold += n;
             continue;
         }
-        if (txn_ask(cli, node->address, API_DESCRIBE_PRODUCERS, 0, &in, &out,
-                    &a)) {
+        if (txn_request(cli, node->address, API_DESCRIBE_PRODUCERS, 0, &in,
+                        &out, &a)) {
             add_open(at, &out, rows);
             n = n_untold(&out);
         }
@@ -213,7 +213,7 @@ static bool mark_known(const struct cli *cli, struct wire_str id, json_t *rows)
     json_t *row;
     char *name = mem_zalloc((size_t)id.n + 1);
     memcpy(name, id.p, (size_t)id.n);
-    bool told = txn_ask_state(cli, name, &call, &out);
+    bool told = txn_request_state(cli, name, &call, &out);
     if (told) {
         const struct describe_transactions_response_transaction_state *t =
             &out.transaction_states[0];
@@ -253,7 +253,7 @@ static bool ask_known(const struct cli *cli, const struct nodes *nodes,
         if (!nodes->list[k].up) {
             continue; /* and coordinates nothing: see is_same_state */
         }
-        told = txn_ask_list(cli, &nodes->list[k], &in, &out, &a);
+        told = txn_request_list(cli, &nodes->list[k], &in, &out, &a);
         for (int t = 0; told && t < out.n_transaction_states; t++) {
             told = mark_known(cli, out.transaction_states[t].transactional_id,
                               rows);
@@ -468,7 +468,7 @@ static void print(const struct cli *cli, json_t *rows,
     }
 }
 
-bool txn_hanging_meant(const struct cli *cli)
+bool txn_hanging_selected(const struct cli *cli)
 {
     return cli_has(cli, "hanging") || cli_has(cli, "partition") ||
            cli_has(cli, "first") || cli_has(cli, "producer");
@@ -542,8 +542,8 @@ static enum kafka_error mark(const struct cli *cli, const json_t *row)
         }
     }
     if (leader != NULL && leader->up) {
-        if (txn_ask(cli, leader->address, API_WRITE_TXN_MARKERS, 1, &in, &out,
-                    &a) &&
+        if (txn_request(cli, leader->address, API_WRITE_TXN_MARKERS, 1, &in,
+                        &out, &a) &&
             out.n_markers == 1 && out.markers[0].n_topics == 1 &&
             out.markers[0].topics[0].n_partitions == 1) {
             error = (enum kafka_error)out.markers[0]

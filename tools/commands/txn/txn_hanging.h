@@ -20,7 +20,7 @@
  * told now. */
 json_t *txn_open_in(const struct cli *cli, const char *topic);
 /* Whether these are meant, not transactional ids. */
-bool txn_hanging_meant(const struct cli *cli);
+bool txn_hanging_selected(const struct cli *cli);
 /* The exit status; what is found is printed. */
 int txn_hanging_list(struct cli *cli);
 /* Of --first and --producer, too. */

@@ -278,7 +278,7 @@ static bool scram_step(struct script_peer *p, const char *in, size_t size,
                     strlen(SCRIPT_PASSWORD), c->salt, c->salt_size,
                     SCRAM_ITERATIONS_MIN, salted);
     scram_credential_make(c, p->scram, salted);
-    scram_first_answer(&p->exchange, "nonce", out);
+    scram_first_response(&p->exchange, "nonce", out);
     return true;
 }
 
