@@ -1,9 +1,11 @@
-/* Happy path: a worker reads the files every second, which costs as much as a
- * heartbeat, and makes a context of them where their bytes are others than
- * before; connections that come from then on get it. (Times of files would tell
- * less: they stay the same when a secret is mounted anew.) Failure modes: a
- * file is gone, or bytes make no sense, perhaps since they are just being
- * written: told when it is still so at the next look, and the context stays. */
+/* A worker thread polls the keystores and truststores, which is cheap, and
+ * builds a new TLS context when their contents change. New connections then use
+ * it. Modification times are not used, because they can stay the same when a
+ * secret is remounted.
+ *
+ * If a file is missing or invalid, the previous context stays in use. The file
+ * may be partly written, so the error is logged only if the next poll sees it
+ * too. */
 #include "auth/certificates.h"
 
 #include <inttypes.h>
@@ -20,13 +22,13 @@
 
 #define LOOK_MS 500
 #define DAY_MS ((int64_t)86400000)
-#define WARN_MS (30 * DAY_MS) /* that long before it expires */
+#define WARN_MS (30 * DAY_MS) /* warn this long before expiry */
 
 /* The bytes of one listener's stores, as they were read. */
 struct read {
     void *keys, *trust;
     size_t n_keys, n_trust;
-    uint32_t crc; /* of all of them */
+    uint32_t crc; /* of both stores */
     enum err status;
     char why[768];
 };
@@ -35,11 +37,11 @@ struct certificate {
     struct config_listener listener;
     struct config_tls tls;
     struct tls_context *context;
-    uint32_t crc;         /* of what it was made from */
-    uint32_t refused_crc; /* of what was no good when last looked, */
-    bool refused, told;   /* if it was not, and whether that was told */
-    int64_t warned_ms;    /* of its end */
-    /* of a look that is under way */
+    uint32_t crc;         /* of the stores that `context` was built from */
+    uint32_t refused_crc; /* of the stores that were last rejected */
+    bool refused, told; /* the last poll rejected the stores; that was logged */
+    int64_t warned_ms;  /* time of the last expiry warning */
+    /* Results of the poll in progress. */
     struct tls_context *fresh;
     struct read read;
 };
@@ -47,32 +49,33 @@ struct certificate {
 struct certificates {
     const struct broker_config *config;
     struct broker_config *override; /* in use; NULL: `config` is */
-    struct broker_config *next;     /* from the next look on, if `switching` */
+    struct broker_config *next; /* applies from the next poll, if `switching` */
     bool switching;
     void (*tried)(void *arg); /* of certificates_await */
     void *tried_arg;
-    struct env *env; /* NULL: not looked after */
+    struct env *env; /* NULL until polling starts */
     struct env_timer timer;
     struct env_work work;
     bool under_way, again, stopped;
-    bool asked; /* the look under way was asked for */
+    bool asked; /* the current poll was requested explicitly */
     void (*closed)(void *arg);
     void *closed_arg;
     struct env_deferred finish;
-    struct tls_slot *peers; /* has the context of the last; NULL: none */
+    struct tls_slot *peers; /* the context for peer connections, or NULL */
     int n;
-    struct certificate list[CONFIG_LISTENERS_MAX + 1]; /* brokers' own last */
+    /* The peer listener's entry, if any, is last. */
+    struct certificate list[CONFIG_LISTENERS_MAX + 1];
 };
 
-/* ---- reading, also on a worker ------------------------------------------- */
-static void refuse_file(struct read *r, const char *path, enum err e)
+/* ---- reading stores (may run on a worker thread) ------------------------- */
+static void set_read_error(struct read *r, const char *path, enum err e)
 {
     r->status = ERR_INVALID;
     snprintf(r->why, sizeof r->why, "The file %.400s cannot be read: %s.", path,
              err_text(e));
 }
 
-/* Bytes of a store, from its file or its text; the caller frees them. */
+/* Reads a store from its file or its inline text. The caller frees *data. */
 static void store_read(struct env *env, const struct config_store *s,
                        struct read *r, void **data, size_t *size)
 {
@@ -81,7 +84,7 @@ static void store_read(struct env *env, const struct config_store *s,
             env_file_read_whole(env, s->location, LIMIT_TLS_STORE, data, size);
         if (e != ERR_OK) {
             *data = NULL;
-            refuse_file(r, s->location, e);
+            set_read_error(r, s->location, e);
         }
     } else if (r->status == ERR_OK && s->text != NULL) {
         *size = strlen(s->text);
@@ -92,8 +95,8 @@ static void store_read(struct env *env, const struct config_store *s,
     }
 }
 
-static void all_read(struct env *env, const struct config_tls *tls,
-                     struct read *r)
+static void read_stores(struct env *env, const struct config_tls *tls,
+                        struct read *r)
 {
     *r = (struct read){.status = ERR_OK};
     store_read(env, &tls->keys, r, &r->keys, &r->n_keys);
@@ -107,7 +110,7 @@ static void read_free(struct read *r)
     r->keys = r->trust = NULL;
 }
 
-/* JKS is Java's default, and what it reads by that name may be PKCS12. */
+/* JKS is Java's default type, and Java also reads PKCS12 files under it. */
 static enum tls_format format_of(const struct config_store *s)
 {
     return strcasecmp(s->type, "PEM") == 0      ? TLS_PEM
@@ -168,11 +171,11 @@ static struct tls_context *context_make(const struct config_tls *tls,
     return r->status == ERR_OK ? context : NULL;
 }
 
-/* ---- at the start -------------------------------------------------------- */
-static void learn_listeners(struct certificates *all)
+/* ---- startup ------------------------------------------------------------- */
+static void add_client_listeners(struct certificates *all)
 {
     struct config_listeners l;
-    char why[512]; /* told by who starts the broker */
+    char why[512]; /* the startup checks report this error */
     if (config_listeners_read(all->config, &l, why, sizeof why) != ERR_OK) {
         return;
     }
@@ -185,7 +188,7 @@ static void learn_listeners(struct certificates *all)
     }
 }
 
-static void learn_peers(struct certificates *all)
+static void add_peer_listener(struct certificates *all)
 {
     if (config_peer_tls(all->config) == PEER_TLS_OFF) {
         return;
@@ -200,8 +203,8 @@ struct certificates *certificates_new(const struct broker_config *config)
 {
     struct certificates *all = mem_zalloc(sizeof *all);
     all->config = config;
-    learn_listeners(all);
-    learn_peers(all);
+    add_client_listeners(all);
+    add_peer_listener(all);
     return all;
 }
 
@@ -220,7 +223,7 @@ void certificates_free(struct certificates *all)
     mem_free(all);
 }
 
-static void tell_peers(const struct certificates *all)
+static void publish_peer_context(const struct certificates *all)
 {
     if (all->peers != NULL) {
         tls_slot_put(all->peers, all->list[all->n - 1].context);
@@ -233,7 +236,7 @@ enum err certificates_load(struct certificates *all, struct env *env, char *why,
     for (int i = 0; i < all->n; i++) {
         struct certificate *c = &all->list[i];
         struct read r;
-        all_read(env, &c->tls, &r);
+        read_stores(env, &c->tls, &r);
         if (r.status == ERR_OK) {
             c->context = context_make(&c->tls, &r);
         }
@@ -244,13 +247,13 @@ enum err certificates_load(struct certificates *all, struct env *env, char *why,
             return ERR_INVALID;
         }
     }
-    tell_peers(all);
+    publish_peer_context(all);
     return ERR_OK;
 }
 
-/* ---- their end ----------------------------------------------------------- */
-/* Once a day. */
-static void warn_of_end(struct certificate *c, int64_t now_ms)
+/* ---- expiry -------------------------------------------------------------- */
+/* Logs at most once a day. */
+static void warn_of_expiry(struct certificate *c, int64_t now_ms)
 {
     int64_t left = tls_context_expires_ms(c->context) - now_ms;
     if (left >= WARN_MS || (c->warned_ms != 0 && now_ms >= c->warned_ms &&
@@ -272,13 +275,13 @@ static void warn_of_end(struct certificate *c, int64_t now_ms)
     }
 }
 
-/* ---- exchanging them ----------------------------------------------------- */
-static void look_run(struct env_work *work)
+/* ---- reloading ----------------------------------------------------------- */
+static void poll_run(struct env_work *work)
 {
     struct certificates *all = work->arg;
     for (int i = 0; i < all->n; i++) {
         struct certificate *c = &all->list[i];
-        all_read(work->env, &c->tls, &c->read);
+        read_stores(work->env, &c->tls, &c->read);
         if (c->read.status == ERR_OK && c->read.crc != c->crc) {
             c->fresh = context_make(&c->tls, &c->read);
         }
@@ -286,8 +289,8 @@ static void look_run(struct env_work *work)
     }
 }
 
-/* One that nobody would believe is as bad as one that cannot be read. */
-static void check_times(struct certificate *c, int64_t now_ms)
+/* Rejects a new certificate that has expired or is not valid yet. */
+static void check_validity_period(struct certificate *c, int64_t now_ms)
 {
     bool early = tls_context_begins_ms(c->fresh) > now_ms;
     if (early || tls_context_expires_ms(c->fresh) <= now_ms) {
@@ -301,7 +304,7 @@ static void check_times(struct certificate *c, int64_t now_ms)
     }
 }
 
-static void exchange(struct certificate *c)
+static void install_context(struct certificate *c)
 {
     tls_context_free(c->context);
     c->context = c->fresh;
@@ -315,7 +318,7 @@ static void exchange(struct certificate *c)
              tls_context_expires_ms(c->context));
 }
 
-static void refused(struct certificate *c, bool asked)
+static void report_rejection(struct certificate *c, bool asked)
 {
     bool again = c->refused && c->refused_crc == c->read.crc;
     c->told = again && c->told;
@@ -330,9 +333,9 @@ static void refused(struct certificate *c, bool asked)
     }
 }
 
-static void look_begin(struct certificates *all);
+static void poll_begin(struct certificates *all);
 
-static void look_done(struct env_work *work)
+static void poll_done(struct env_work *work)
 {
     struct certificates *all = work->arg;
     int64_t now_ms = env_wall_ms(all->env);
@@ -344,29 +347,29 @@ static void look_done(struct env_work *work)
     for (int i = 0; i < all->n; i++) {
         struct certificate *c = &all->list[i];
         if (c->fresh != NULL) {
-            check_times(c, now_ms);
+            check_validity_period(c, now_ms);
         }
         if (c->fresh != NULL) {
-            exchange(c);
+            install_context(c);
         }
         if (c->read.status != ERR_OK) {
-            refused(c, all->asked);
+            report_rejection(c, all->asked);
         } else {
             c->refused = false;
         }
-        warn_of_end(c, now_ms);
+        warn_of_expiry(c, now_ms);
     }
-    tell_peers(all);
+    publish_peer_context(all);
     all->asked = all->again;
     if (all->again) {
-        look_begin(all);
+        poll_begin(all);
     } else {
         env_timer_start(&all->timer, LOOK_MS);
         certificates_await(all, all->tried, all->tried_arg);
     }
 }
 
-/* Between two looks, when no worker reads the settings. */
+/* Called between polls, when no worker reads the settings. */
 static void switch_settings(struct certificates *all)
 {
     const struct broker_config *config =
@@ -385,7 +388,7 @@ static void switch_settings(struct certificates *all)
     all->switching = false;
 }
 
-static void look_begin(struct certificates *all)
+static void poll_begin(struct certificates *all)
 {
     if (all->switching) {
         switch_settings(all);
@@ -393,13 +396,13 @@ static void look_begin(struct certificates *all)
     all->again = false;
     all->under_way = true;
     all->work =
-        (struct env_work){.run = look_run, .done = look_done, .arg = all};
+        (struct env_work){.run = poll_run, .done = poll_done, .arg = all};
     env_work_submit(all->env, ENV_POOL_IO, &all->work);
 }
 
 static void on_timer(struct env_timer *timer)
 {
-    look_begin(timer->arg);
+    poll_begin(timer->arg);
 }
 
 static void finish(struct env_deferred *d)
@@ -435,13 +438,13 @@ void certificates_reload(struct certificates *all)
     if (all->env == NULL || all->stopped || all->n == 0) {
         return;
     }
-    if (all->under_way) { /* it may have read what was there before */
+    if (all->under_way) { /* this poll may have read the old files */
         all->again = true;
         return;
     }
     env_timer_stop(&all->timer);
     all->asked = true;
-    look_begin(all);
+    poll_begin(all);
 }
 
 void certificates_override(struct certificates *all,
@@ -466,7 +469,7 @@ void certificates_await(struct certificates *all, void (*tried)(void *arg),
     }
 }
 
-/* ---- who uses them ------------------------------------------------------- */
+/* ---- accessors ----------------------------------------------------------- */
 struct tls_context *certificates_take(const struct certificates *all,
                                       const char *listener)
 {

@@ -1,7 +1,6 @@
-/* Certificates of the listeners that speak TLS: read from their files at the
- * start, and again while the broker runs, when one has changed or it is told
- * to. A new one that is no good is refused, and the one before stays.
- * Everything on shard 0. */
+/* The certificates of the TLS listeners. They are loaded at startup, and
+ * reloaded when their files change or on request. An invalid new certificate is
+ * rejected, and the previous one stays in use. Runs on shard 0. */
 #ifndef AUTH_CERTIFICATES_H
 #define AUTH_CERTIFICATES_H
 
@@ -10,24 +9,24 @@
 #include "config/keys.h"
 
 struct certificates;
-/* `config` lives as long. Knows none as yet. */
+/* Loads nothing yet. `config` must outlive the result. */
 struct certificates *certificates_new(const struct broker_config *config);
 void certificates_free(struct certificates *all);
 
-/* Reads all of them, blocking: for a start, or a check of one. ERR_INVALID with
- * a sentence. */
+/* Loads all certificates, for startup or a configuration check. Blocks. On
+ * failure, returns ERR_INVALID with a message in `why`. */
 MUST_USE enum err certificates_load(struct certificates *all, struct env *env,
                                     char *why, size_t why_size);
-/* From now on they are looked after, until `close`, which calls back later,
- * once, when no worker has anything of them any more. */
+/* Starts polling the files. certificates_close stops it, and calls `closed`
+ * once, asynchronously, when no worker uses `all` any more. */
 void certificates_begin(struct certificates *all, struct env *env);
 void certificates_close(struct certificates *all, void (*closed)(void *arg),
                         void *arg);
-/* Reads them again now. */
+/* Reloads the certificates now. */
 void certificates_reload(struct certificates *all);
 
-/* Reads the stores that `config` names from now on, and takes it; NULL: those
- * of the first configuration again. Its listeners are the same. */
+/* Switches to the stores that `config` names, and takes ownership of it. It
+ * must have the same listeners. NULL restores the original configuration. */
 void certificates_override(struct certificates *all,
                            struct broker_config *config);
 /* Calls back once, at once if possible, when the latest override was tried.
@@ -35,18 +34,18 @@ void certificates_override(struct certificates *all,
 void certificates_await(struct certificates *all, void (*tried)(void *arg),
                         void *arg);
 
-/* What a connection to this listener begins with, one reference; NULL: it
- * speaks no TLS. */
+/* Returns a new reference to the listener's current TLS context, or NULL if the
+ * listener does not use TLS. */
 struct tls_context *certificates_take(const struct certificates *all,
                                       const char *listener);
 
-/* The same of what brokers show each other, for all threads; lives as long.
- * NULL: they talk in plain text. */
+/* The slot with the TLS context for peer connections. It is thread-safe, and
+ * lives as long as `all`. NULL if peers use plaintext. */
 struct tls_slot *certificates_of_peers(const struct certificates *all);
 
-/* For who watches the broker. */
+/* For monitoring. */
 struct certificate_stats {
-    const char *listener; /* NULL: there is none */
+    const char *listener; /* NULL: no certificate at this index */
     int64_t expires_ms;   /* since 1970 */
 };
 struct certificate_stats certificates_number(const struct certificates *all,

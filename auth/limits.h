@@ -3,16 +3,16 @@
 #ifndef AUTH_LIMITS_H
 #define AUTH_LIMITS_H
 
-/* Bytes of a file with certificates or keys; a list of all authorities that a
- * system believes has a fifth of it. */
+/* Size of a keystore or truststore. A system's whole CA bundle is about a fifth
+ * of this. */
 #define LIMIT_TLS_STORE ((size_t)1 << 20)
-/* Keys that may sign tokens, in one set, and bytes of it: providers publish
- * some, of which each takes a kilobyte or, with its certificates, ten. */
+/* Keys in one JWK set, and its size in bytes. Providers publish a few keys,
+ * each of about 1 KB, or 10 KB with its certificates. */
 #define LIMIT_JWS_KEYS 256
 #define LIMIT_JWS_SET ((size_t)1 << 20)
-/* Time for one document from another server, with its handshake: it takes a
- * second at most, or that server has trouble. After a failure, or when a token
- * names a key that nobody knows, it is asked again so much later. */
+/* The timeout of one HTTPS request, including the handshake; a healthy server
+ * needs at most a second. Then the delay before fetching again, after a failure
+ * or when a token names an unknown key. */
 #define LIMIT_HTTPS_MS 10000
 #define LIMIT_HTTPS_AGAIN_MS 10000
 

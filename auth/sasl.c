@@ -11,13 +11,13 @@
 #include "auth/oauth/oauthbearer.h"
 #include "schema/apis.h"
 
-/* Between two logins of one connection, as in Kafka. */
+/* Minimum interval between reauthentications of a connection, as in Kafka. */
 #define AGAIN_MS 1000
 
-/* Mechanisms, in the order in which they are told. */
+/* The mechanisms, in the order in which they are advertised. */
 static const struct {
     const char *name;
-    enum scram_mechanism scram; /* 0: it is another */
+    enum scram_mechanism scram; /* 0: not a SCRAM mechanism */
 } mechanisms[SASL_MECHANISMS] = {
     {"PLAIN", (enum scram_mechanism)0},
     {"SCRAM-SHA-256", SCRAM_SHA_256},
@@ -31,13 +31,13 @@ static const struct {
 
 struct plain_user {
     char *name;
-    uint8_t password[32]; /* its hash: all have the same length */
+    uint8_t password[32]; /* hashed, so that all have the same length */
 };
 struct sasl_rules {
     bool takes[SASL_MECHANISMS];
     int n_users;
     struct plain_user *users;
-    uint64_t again_ms; /* 0: nobody has to log in again */
+    uint64_t again_ms; /* maximum session lifetime; 0: unlimited */
     struct jwt_rules tokens;
     struct jws_slot *keys;
     const struct kerberos_listener *kerberos;
@@ -48,7 +48,7 @@ static void add_user(void *arg, const char *option, const char *password)
 {
     struct sasl_rules *r = arg;
     if (strncmp(option, "user_", 5) != 0) {
-        return; /* username and password are what a broker would log in with */
+        return; /* `username` and `password` are the broker's own login */
     }
     r->users =
         mem_realloc(r->users, (size_t)(r->n_users + 1) * sizeof *r->users);
@@ -144,9 +144,10 @@ void sasl_rules_passwords(const struct sasl_rules *r, const char *user,
 }
 
 /* ---- PLAIN (RFC 4616) ---------------------------------------------------- */
-/* Goes through all users, whoever it is. */
-static bool is_password(const struct sasl_rules *r, const char *user,
-                        const char *password, size_t size)
+/* Compares against every user, so that timing does not reveal which exist. */
+static bool matches_configured_password(const struct sasl_rules *r,
+                                        const char *user, const char *password,
+                                        size_t size)
 {
     uint8_t given[32];
     bool right = false;
@@ -158,16 +159,16 @@ static bool is_password(const struct sasl_rules *r, const char *user,
     return right;
 }
 
-/* A password that none of the configuration is: those that change while the
- * cluster runs are kept as SCRAM needs them, and take long to try. */
+/* A PLAIN password that matches no user in the configuration. It is checked
+ * against the stored SCRAM credentials, which is slow. */
 struct sasl_password {
-    struct scram_credential of[2]; /* by SCRAM-SHA-256 and -512 */
+    struct scram_credential of[2]; /* SCRAM-SHA-256 and SCRAM-SHA-512 */
     bool right;
     size_t size;
     char bytes[];
 };
 
-static void password_end(struct sasl *s)
+static void password_free(struct sasl *s)
 {
     if (s->password != NULL) {
         digest_wipe(s->password->bytes, s->password->size);
@@ -176,8 +177,9 @@ static void password_end(struct sasl *s)
     }
 }
 
-/* Both, whoever it is. */
-static void password_try(const struct sasl_rules *r, struct sasl_password *p)
+/* Checks every accepted kind of credential, whoever the user is. */
+static void check_stored_password(const struct sasl_rules *r,
+                                  struct sasl_password *p)
 {
     static const enum scram_mechanism kinds[] = {SCRAM_SHA_256, SCRAM_SHA_512};
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
@@ -196,7 +198,7 @@ static void password_try(const struct sasl_rules *r, struct sasl_password *p)
     }
 }
 
-/* [who it wants to be] NUL user NUL password */
+/* The message is: [authorization id] NUL user NUL password */
 static enum sasl_state plain_step(struct sasl *s, const char *message,
                                   size_t size, const struct sasl_world *world)
 {
@@ -214,7 +216,7 @@ static enum sasl_state plain_step(struct sasl *s, const char *message,
     if (message[0] != '\0' && strcmp(message, s->user) != 0) {
         return SASL_REFUSED;
     }
-    if (is_password(s->rules, s->user, password + 1, n)) {
+    if (matches_configured_password(s->rules, s->user, password + 1, n)) {
         return SASL_DONE;
     }
     s->password = mem_zalloc(sizeof *s->password + n);
@@ -226,8 +228,8 @@ static enum sasl_state plain_step(struct sasl *s, const char *message,
 }
 
 /* ---- OAUTHBEARER (RFC 7628) ---------------------------------------------- */
-/* Who shows a token that is not believed is told so, and has to say that it
- * heard. */
+/* A client with an invalid token gets an error challenge, which it must
+ * acknowledge before the exchange fails. */
 static enum sasl_state token_step(struct sasl *s, const char *message,
                                   size_t size, const struct sasl_world *world,
                                   struct buffer *out)
@@ -236,7 +238,7 @@ static enum sasl_state token_step(struct sasl *s, const char *message,
     struct jwt token;
     bool missed = false;
     if (s->state == SASL_GOES_ON) {
-        s->refusal = NULL; /* was told */
+        s->refusal = NULL; /* already reported */
         return SASL_REFUSED;
     }
     s->refusal = "the client's message is not a valid OAUTHBEARER message";
@@ -278,11 +280,11 @@ bool sasl_lacks_keys(const struct sasl *s)
 struct sasl_kerberos {
     struct gssapi exchange;
     enum gss_result result;
-    char *user; /* once it is done; NULL: it is nobody here */
-    char why[SCRAM_USER_MAX + 128]; /* it is refused */
+    char *user; /* set at GSS_DONE; NULL: the principal maps to no user */
+    char why[SCRAM_USER_MAX + 128]; /* the reason for a rejection */
 };
 
-static void kerberos_end(struct sasl *s)
+static void kerberos_state_free(struct sasl *s)
 {
     if (s->kerberos != NULL) {
         gss_talk_free(s->kerberos->exchange.talk);
@@ -299,7 +301,7 @@ void sasl_work(struct sasl *s, const void *message, size_t size,
     struct sasl_kerberos *k = s->kerberos;
     ASSERT(s->state == SASL_WORKS);
     if (s->password != NULL) {
-        password_try(s->rules, s->password);
+        check_stored_password(s->rules, s->password);
         return;
     }
     if (k == NULL) {
@@ -314,7 +316,7 @@ void sasl_work(struct sasl *s, const void *message, size_t size,
 }
 
 /* The client chooses the names in the text, so it is logged with LOG_VALUE. */
-static enum sasl_state kerberos_refuse(struct sasl *s, const char *why,
+static enum sasl_state kerberos_reject(struct sasl *s, const char *why,
                                        const char *name)
 {
     char *text = s->kerberos->why;
@@ -332,7 +334,7 @@ static enum sasl_state kerberos_result(struct sasl *s)
         return SASL_GOES_ON;
     }
     if (k->result == GSS_FAILED) {
-        return kerberos_refuse(
+        return kerberos_reject(
             s,
             why[0] == '\0'
                 ? "the client's message is not a valid GSSAPI message"
@@ -341,7 +343,7 @@ static enum sasl_state kerberos_result(struct sasl *s)
     }
     size_t size = k->user == NULL ? 0 : strlen(k->user);
     if (size == 0 || size > SCRAM_USER_MAX) {
-        return kerberos_refuse(
+        return kerberos_reject(
             s,
             "no rule of sasl.kerberos.principal.to.local.rules matches the "
             "principal ",
@@ -351,7 +353,7 @@ static enum sasl_state kerberos_result(struct sasl *s)
     return SASL_DONE;
 }
 
-/* ---- any ----------------------------------------------------------------- */
+/* ---- all mechanisms ------------------------------------------------------ */
 void sasl_init(struct sasl *s, const struct sasl_rules *rules,
                void (*done)(void *arg, const char *user), void *arg)
 {
@@ -365,8 +367,8 @@ void sasl_free(struct sasl *s)
         mem_free(s->scram);
         s->scram = NULL;
     }
-    kerberos_end(s);
-    password_end(s);
+    kerberos_state_free(s);
+    password_free(s);
 }
 
 bool sasl_allows(const struct sasl *s, int16_t api_key, uint64_t now_ms)
@@ -423,9 +425,10 @@ void sasl_choose_password(struct sasl *s)
     s->state = SASL_CHOSEN;
 }
 
-/* False: tokens let nobody in here. */
-static bool look_up(struct sasl *s, enum scram_mechanism m,
-                    const struct sasl_world *world)
+/* Looks up the credential. Returns false for a delegation token if tokens are
+ * not accepted here. */
+static bool find_credential(struct sasl *s, enum scram_mechanism m,
+                            const struct sasl_world *world)
 {
     if (!s->by_token) {
         world->find(world->arg, m, s->scram->user, &s->scram->credential);
@@ -442,11 +445,13 @@ static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
                                   struct buffer *out)
 {
     if (s->state == SASL_GOES_ON) {
-        if (!s->by_token) { /* else it has the owner already */
+        if (!s->by_token) { /* for a token, s->user is already its owner */
             memcpy(s->user, s->scram->user, sizeof s->user);
         }
-        /* anew: the credential may have gone since the first message */
-        return look_up(s, m, world) && scram_final(s->scram, message, size, out)
+        /* look up again: the credential may have been deleted since the first
+         * message */
+        return find_credential(s, m, world) &&
+                       scram_final(s->scram, message, size, out)
                    ? SASL_DONE
                    : SASL_REFUSED;
     }
@@ -460,7 +465,7 @@ static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
     s->by_token =
         s->scram->by_token || (world->is_token != NULL &&
                                world->is_token(world->arg, m, s->scram->user));
-    if (!look_up(s, m, world)) {
+    if (!find_credential(s, m, world)) {
         return SASL_REFUSED;
     }
     digest_random(random, sizeof random);
@@ -469,9 +474,9 @@ static enum sasl_state scram_step(struct sasl *s, enum scram_mechanism m,
     return SASL_GOES_ON;
 }
 
-/* As long as its token holds, and no longer than anybody may; at least a
- * millisecond: 0 would be for ever. */
-static void let_in(struct sasl *s, const struct sasl_world *world)
+/* Starts the session. It lasts until the token expires or the maximum lifetime
+ * ends, and at least 1 ms, because 0 means unlimited. */
+static void start_session(struct sasl *s, const struct sasl_world *world)
 {
     uint64_t most = s->rules->again_ms;
     if (s->expires_ms > 0) {
@@ -487,9 +492,9 @@ static void let_in(struct sasl *s, const struct sasl_world *world)
     s->again = false;
 }
 
-/* What a message has come to. */
-static enum sasl_state settle(struct sasl *s, enum sasl_state state,
-                              const struct sasl_world *world)
+/* Applies the result of one step of the exchange. */
+static enum sasl_state finish_step(struct sasl *s, enum sasl_state state,
+                                   const struct sasl_world *world)
 {
     s->state = state;
     if (s->state == SASL_DONE && s->again && strcmp(s->user, s->before) != 0) {
@@ -497,9 +502,9 @@ static enum sasl_state settle(struct sasl *s, enum sasl_state state,
         s->refusal = "the client reauthenticated as a different user";
     }
     if (s->state == SASL_DONE) {
-        let_in(s, world);
+        start_session(s, world);
     }
-    /* why somebody is refused is told by what refused him */
+    /* after a Kerberos failure, s->refusal still points into s->kerberos */
     if (s->state == SASL_DONE ||
         (s->state == SASL_REFUSED && s->kerberos == NULL)) {
         sasl_free(s);
@@ -510,11 +515,11 @@ static enum sasl_state settle(struct sasl *s, enum sasl_state state,
 enum sasl_state sasl_work_done(struct sasl *s, const struct sasl_world *world)
 {
     ASSERT(s->state == SASL_WORKS);
-    return settle(s,
-                  s->password == NULL  ? kerberos_result(s)
-                  : s->password->right ? SASL_DONE
-                                       : SASL_REFUSED,
-                  world);
+    return finish_step(s,
+                       s->password == NULL  ? kerberos_result(s)
+                       : s->password->right ? SASL_DONE
+                                            : SASL_REFUSED,
+                       world);
 }
 
 enum sasl_state sasl_step(struct sasl *s, const void *message, size_t size,
@@ -529,12 +534,13 @@ enum sasl_state sasl_step(struct sasl *s, const void *message, size_t size,
         s->state = SASL_WORKS;
         return s->state;
     }
-    return settle(s,
-                  i == OAUTHBEARER ? token_step(s, message, size, world, out)
-                  : i != PLAIN     ? scram_step(s, mechanisms[i].scram, message,
-                                                size, world, out)
-                                   : plain_step(s, message, size, world),
-                  world);
+    return finish_step(
+        s,
+        i == OAUTHBEARER ? token_step(s, message, size, world, out)
+        : i != PLAIN
+            ? scram_step(s, mechanisms[i].scram, message, size, world, out)
+            : plain_step(s, message, size, world),
+        world);
 }
 
 void sasl_error_message(const struct sasl *s, char *out, size_t size)

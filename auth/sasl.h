@@ -1,9 +1,9 @@
-/* Who a client is, as it proves by SASL before it may ask for anything else:
- * SaslHandshake names a mechanism, then messages go to and fro. Pure;
- * everything that is slow or secret is OpenSSL's (base/digest.h).
+/* SASL authentication, which a client must complete before other requests.
+ * SaslHandshake selects a mechanism, and then the two sides exchange messages.
+ * Pure; OpenSSL does the cryptography (base/digest.h).
  *
- * A user who does not exist is told the same, in the same time, as one whose
- * password is wrong. */
+ * An unknown user gets the same response, after the same delay, as a user with
+ * a wrong password. */
 #ifndef AUTH_SASL_H
 #define AUTH_SASL_H
 
@@ -12,16 +12,17 @@
 #include "auth/kerberos/kerberos.h"
 #include "auth/scram.h"
 
-/* What a listener takes: mechanisms, and who may come by PLAIN. Never changed
- * once made, for all threads. */
+/* A listener's enabled mechanisms and its PLAIN users. Immutable and
+ * thread-safe. */
 struct sasl_rules;
-/* As the configuration has them, which was checked. `keys`: of tokens, live as
- * long; NULL: it takes none. `kerberos`: the same of GSSAPI. */
+/* `config` must be validated. `keys` (for OAUTHBEARER) and `kerberos` (for
+ * GSSAPI) must outlive the result; each is NULL if its mechanism is
+ * disabled. */
 struct sasl_rules *sasl_rules_new(const struct broker_config *config,
                                   const char *listener, struct jws_slot *keys,
                                   const struct kerberos_listener *kerberos);
 void sasl_rules_free(struct sasl_rules *rules);
-/* Names of the mechanisms; how many. */
+/* Fills in the names of the enabled mechanisms, and returns their number. */
 #define SASL_MECHANISMS 5
 int sasl_rules_mechanisms(const struct sasl_rules *rules,
                           const char *names[SASL_MECHANISMS]);
@@ -33,32 +34,32 @@ bool sasl_rules_accept_password(const struct sasl_rules *rules,
 void sasl_rules_passwords(const struct sasl_rules *rules, const char *user,
                           struct buffer *out);
 
-/* One connection's. */
+/* The authentication state of one connection. */
 enum sasl_state {
     SASL_BEGINS, /* no mechanism is chosen */
     SASL_CHOSEN,
-    SASL_GOES_ON, /* one message was answered */
-    SASL_WORKS,   /* one is for sasl_work */
-    SASL_DONE,    /* it is let in, and may do it again (KIP-368) */
+    SASL_GOES_ON, /* waiting for the client's next message */
+    SASL_WORKS,   /* the message needs sasl_work */
+    SASL_DONE,    /* authenticated; may reauthenticate (KIP-368) */
     SASL_REFUSED,
 };
 struct sasl {
     const struct sasl_rules *rules;
     enum sasl_state state;
-    bool raw;                     /* no headers of Kafka's (SaslHandshake 0) */
-    const char *mechanism;        /* NULL: none */
-    struct scram_exchange *scram; /* while it is under way */
-    struct sasl_kerberos *kerberos; /* the same */
-    struct sasl_password *password; /* the same */
-    char user[SCRAM_USER_MAX + 1];  /* once it is done */
-    const char *refusal;            /* of a token: a phrase; NULL: none */
-    bool by_token;                  /* a delegation token, not by himself */
-    int64_t expires_ms;             /* of any token, wall clock; 0: never */
-    /* Who is let in for a time. */
-    uint64_t lifetime_ms; /* what it was given; 0: for ever */
+    bool raw; /* messages have no Kafka headers (SaslHandshake v0) */
+    const char *mechanism;          /* NULL: none */
+    struct scram_exchange *scram;   /* during a SCRAM exchange */
+    struct sasl_kerberos *kerberos; /* during a GSSAPI exchange */
+    struct sasl_password *password; /* during a PLAIN check */
+    char user[SCRAM_USER_MAX + 1];  /* valid at SASL_DONE */
+    const char *refusal;            /* the reason for a rejection, or NULL */
+    bool by_token;                  /* authenticated with a delegation token */
+    int64_t expires_ms;             /* token expiry, wall clock; 0: never */
+    /* Sessions with a limited lifetime. */
+    uint64_t lifetime_ms; /* 0: unlimited */
     uint64_t ends_ms;     /* monotonic */
-    uint64_t again_ms;    /* when it began once more; 0: never */
-    bool again;           /* it was let in before, as this user */
+    uint64_t again_ms;    /* start of the last reauthentication; 0: none */
+    bool again;           /* reauthenticating; the user must equal `before` */
     char before[SCRAM_USER_MAX + 1];
     void (*done)(void *arg, const char *user);
     void *arg;
@@ -66,15 +67,16 @@ struct sasl {
 void sasl_init(struct sasl *s, const struct sasl_rules *rules,
                void (*done)(void *arg, const char *user), void *arg);
 void sasl_free(struct sasl *s);
-/* Has this one nothing to prove at the moment, or only once more? */
+/* Whether the client is authenticated or is reauthenticating. */
 static inline bool sasl_is_inside(const struct sasl *s)
 {
     return s->state == SASL_DONE || s->again;
 }
-/* Who is let in for a time, or would be, begins once more; not more than once a
- * second. False: it may not. */
+/* Starts reauthentication. Returns false unless the session has a limited
+ * lifetime and the last reauthentication began at least a second ago. */
 bool sasl_begin_reauthentication(struct sasl *s, uint64_t now_ms);
-/* False: the listener does not take it, or it is too late. */
+/* Selects the mechanism. False if it is not enabled, or it is too late to
+ * choose. */
 bool sasl_choose(struct sasl *s, const char *name, size_t size);
 /* For HTTP, which has no SCRAM exchange: the next message is one of PLAIN, and
  * is checked against the credentials that the listener accepts. */
@@ -83,44 +85,44 @@ void sasl_choose_password(struct sasl *s);
 /* The client chose OAUTHBEARER, and the listener has no keys yet. */
 bool sasl_lacks_keys(const struct sasl *s);
 
-/* The next message comes without header. */
+/* Whether the next message has no Kafka request header. */
 static inline bool sasl_is_raw(const struct sasl *s)
 {
     return s->raw && s->state != SASL_DONE;
 }
-/* Whether a request may be begun: until somebody is let in, and when that is
- * over, those that are for that. */
+/* Whether a request with this API key is allowed. Before authentication and
+ * after the session expires, only ApiVersions and the SASL requests are. */
 bool sasl_allows(const struct sasl *s, int16_t api_key, uint64_t now_ms);
 
-/* The credential of a user; one that nothing opens (scram_credential_fake)
- * where there is none. */
+/* Looks up a user's credential. An unknown user gets a fake one that matches no
+ * password (scram_credential_fake). */
 typedef void (*sasl_find)(void *arg, enum scram_mechanism m, const char *user,
                           struct scram_credential *out);
-/* The same of a delegation token's id: also whom it is of, and until when it
- * holds (wall clock); a credential that nothing opens where there is none. */
+/* Looks up a delegation token's credential, owner and expiry (wall clock). An
+ * unknown id gets a fake credential. */
 typedef void (*sasl_find_token)(void *arg, enum scram_mechanism m,
                                 const char *id, struct scram_credential *out,
                                 char owner[SCRAM_USER_MAX + 1],
                                 int64_t *expires_ms);
 struct sasl_world {
     sasl_find find;
-    /* Whether a name is a token's and no user's: few clients can say that they
-     * come with one. NULL: it never is. */
+    /* Whether `name` is a delegation token's id and not a user. Few clients can
+     * send tokenauth=true. NULL means always false. */
     bool (*is_token)(void *arg, enum scram_mechanism m, const char *name);
-    sasl_find_token find_token; /* NULL: there are none */
+    sasl_find_token find_token; /* NULL: no delegation tokens */
     void *arg;
     uint64_t now_ms; /* monotonic */
     int64_t wall_ms; /* for tokens */
 };
-/* A message of the client; the answer is appended to `out`. */
+/* Processes a client message, and appends the response to `out`. */
 enum sasl_state sasl_step(struct sasl *s, const void *message, size_t size,
                           const struct sasl_world *world, struct buffer *out);
-/* What took SASL_WORKS: on another thread, which has `s` for itself meanwhile;
- * then, on the connection's, how it stands. */
+/* After SASL_WORKS, call sasl_work on a worker thread, with exclusive access to
+ * `s`. Then sasl_work_done returns the new state on the connection's thread. */
 void sasl_work(struct sasl *s, const void *message, size_t size,
                struct buffer *out);
 enum sasl_state sasl_work_done(struct sasl *s, const struct sasl_world *world);
-/* What is told to who is refused. */
+/* The error message for a rejected client. */
 void sasl_error_message(const struct sasl *s, char *out, size_t size);
 
 #endif

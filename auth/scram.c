@@ -30,9 +30,8 @@ void scram_credential_make(struct scram_credential *c, enum scram_mechanism m,
     digest_hmac(d, salted, n, "Server Key", 10, c->server_key);
 }
 
-/* 130 random bits to the base of 36, which is what Kafka's tools take for salt.
- */
-static size_t salt_like(const uint8_t *random, uint8_t *out)
+/* Formats 130 random bits in base 36, like the salts of Kafka's tools. */
+static size_t format_salt(const uint8_t *random, uint8_t *out)
 {
     uint8_t number[17], text[32];
     size_t n = 0;
@@ -59,7 +58,7 @@ size_t scram_salt_new(uint8_t out[SCRAM_SALT_MAX])
 {
     uint8_t random[DIGEST_MAX];
     digest_random(random, sizeof random);
-    return salt_like(random, out);
+    return format_salt(random, out);
 }
 
 void scram_secret_new(char out[SCRAM_SECRET_TEXT])
@@ -69,8 +68,9 @@ void scram_secret_new(char out[SCRAM_SECRET_TEXT])
     base64_write(random, sizeof random, out);
 }
 
-static void pretend(enum scram_mechanism m, const char *user, int iterations,
-                    const void *secret, size_t secret_size, uint8_t *random)
+static void derive_fake_bytes(enum scram_mechanism m, const char *user,
+                              int iterations, const void *secret,
+                              size_t secret_size, uint8_t *random)
 {
     char name[SCRAM_USER_MAX + 32];
     int n = snprintf(name, sizeof name, "%s %d %s", scram_name(m), iterations,
@@ -83,7 +83,7 @@ uint64_t scram_fake_seed(enum scram_mechanism m, const char *user,
 {
     uint8_t random[DIGEST_MAX];
     uint64_t seed;
-    pretend(m, user, 0, secret, secret_size, random);
+    derive_fake_bytes(m, user, 0, secret, secret_size, random);
     memcpy(&seed, random, sizeof seed);
     return seed;
 }
@@ -93,9 +93,9 @@ void scram_credential_fake(struct scram_credential *c, enum scram_mechanism m,
                            size_t secret_size)
 {
     uint8_t random[DIGEST_MAX], key[DIGEST_MAX];
-    pretend(m, user, iterations, secret, secret_size, random);
+    derive_fake_bytes(m, user, iterations, secret, secret_size, random);
     c->iterations = iterations;
-    c->salt_size = salt_like(random, c->salt);
+    c->salt_size = format_salt(random, c->salt);
     digest_random(key, sizeof key);
     scram_credential_make(c, m, key);
 }
@@ -114,7 +114,7 @@ void scram_credential_write(const struct scram_credential *c,
              server, c->iterations);
 }
 
-/* The bytes of `key=BASE64`; *text goes behind them and their comma. */
+/* Decodes `key=BASE64`, and advances *text past it and its comma. */
 static bool field_read(const char **text, const char *key, void *out,
                        size_t room, size_t *n)
 {
@@ -146,7 +146,7 @@ bool scram_credential_read(struct scram_credential *c, enum scram_mechanism m,
 }
 
 /* ---- messages ------------------------------------------------------------ */
-/* A place in a message. */
+/* A cursor in a message. */
 struct at {
     const char *p, *end;
 };
@@ -161,7 +161,7 @@ static bool take(struct at *at, const char *text)
     return true;
 }
 
-/* What stands up to the next comma or the end. */
+/* Consumes the text up to the next comma or the end. */
 static struct at take_value(struct at *at)
 {
     struct at value = *at;
@@ -171,7 +171,7 @@ static struct at take_value(struct at *at)
     return value;
 }
 
-/* A name in which commas and equals signs stand as =2C and =3D. */
+/* Decodes a name in which "," and "=" are escaped as =2C and =3D. */
 static bool name_read(struct at from, char *out, size_t size)
 {
     size_t n = 0;
@@ -193,8 +193,8 @@ static bool name_read(struct at from, char *out, size_t size)
     return n > 0 && from.p == from.end;
 }
 
-/* "n,,": no channel binding ("y": the client could), and who the client wants
- * to be, which is the user or nobody. */
+/* Parses the GS2 header, such as "n,,": no channel binding ("y": the client
+ * supports it), and an optional authorization id, which must equal the user. */
 static bool header_read(struct scram_exchange *e, struct at *at, char *wanted,
                         size_t wanted_size)
 {
@@ -229,7 +229,8 @@ static bool nonce_read(struct scram_exchange *e, struct at value)
     return true;
 }
 
-/* ",NAME=VALUE", as often as wanted; Kafka knows one, and lets others be. */
+/* Parses any number of ",NAME=VALUE" extensions. As in Kafka, all but tokenauth
+ * are ignored. */
 static bool extensions_read(struct scram_exchange *e, struct at *at)
 {
     static const char by_token[] = "tokenauth=true";
@@ -288,9 +289,10 @@ void scram_first_response(struct scram_exchange *e, const char *nonce,
     buffer_append(&e->signed_text, ",", 1);
 }
 
-/* The client's proof is its key, hidden by a signature with what we know. */
-static bool proves(const struct scram_exchange *e, const uint8_t *proof,
-                   uint8_t *signature)
+/* The proof is ClientKey XOR a signature made with StoredKey. Recovers and
+ * checks ClientKey, and computes the server's signature. */
+static bool verify_proof(const struct scram_exchange *e, const uint8_t *proof,
+                         uint8_t *signature)
 {
     const struct scram_credential *c = &e->credential;
     enum digest d = scram_digest(e->mechanism);
@@ -307,8 +309,8 @@ static bool proves(const struct scram_exchange *e, const uint8_t *proof,
     return digest_equal(stored, c->stored_key, n);
 }
 
-/* Older releases of librdkafka put their own nonce in front once more; Kafka
- * lets them, too. */
+/* Older librdkafka releases prepend their own nonce a second time. Kafka
+ * accepts that too. */
 static bool is_nonce(const struct scram_exchange *e, struct at value)
 {
     size_t n = strlen(e->nonce), size = (size_t)(value.end - value.p);
@@ -332,7 +334,7 @@ bool scram_final(struct scram_exchange *e, const char *message, size_t size,
         return false;
     }
     buffer_append(&e->signed_text, message, without_proof);
-    if (!proves(e, proof, signature)) {
+    if (!verify_proof(e, proof, signature)) {
         return false;
     }
     char text[BASE64_SIZE(DIGEST_MAX)];

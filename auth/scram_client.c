@@ -30,8 +30,8 @@ void scram_client_first(struct scram_client *c, struct buffer *out)
 }
 
 /* "r=NONCE,s=SALT,i=ITERATIONS" */
-static bool answer_read(const struct scram_client *c, char *text,
-                        struct scram_credential *from)
+static bool server_first_read(const struct scram_client *c, char *text,
+                              struct scram_credential *from)
 {
     char *salt = strstr(text, ",s=");
     char *iterations = salt == NULL ? NULL : strstr(salt + 3, ",i=");
@@ -41,7 +41,7 @@ static bool answer_read(const struct scram_client *c, char *text,
                      sizeof from->salt, &from->salt_size)) {
         return false;
     }
-    *salt = '\0'; /* what is left is the nonce */
+    *salt = '\0'; /* leaves only the nonce in `text` */
     from->iterations = (int)strtol(iterations + 3, NULL, 10);
     return from->iterations >= SCRAM_ITERATIONS_MIN &&
            from->iterations <=
@@ -61,7 +61,7 @@ bool scram_client_final(struct scram_client *c, const char *answer, size_t size,
     append(&c->signed_text, ",");
     buffer_append(&c->signed_text, answer, size);
     append(&c->signed_text, ",c=biws,");
-    if (!answer_read(c, text, &from)) {
+    if (!server_first_read(c, text, &from)) {
         return false;
     }
     append(&c->signed_text, text);

@@ -17,10 +17,10 @@ struct scram_client {
 };
 /* Each appends a message to `out`. */
 void scram_client_first(struct scram_client *c, struct buffer *out);
-/* False: the server's answer makes no sense. */
+/* Returns false if the server's first message is invalid. */
 bool scram_client_final(struct scram_client *c, const char *answer, size_t size,
                         struct buffer *out);
-/* False: the server does not know the password either. */
+/* Returns false if the server's signature is wrong. */
 bool scram_client_end(const struct scram_client *c, const char *answer,
                       size_t size);
 void scram_client_free(struct scram_client *c);

@@ -10,7 +10,7 @@
 
 #define LIBRARY "libgssapi_krb5.so.2"
 
-/* ---- the library, as RFC 2744 binds it to C ------------------------------ */
+/* ---- the C bindings of RFC 2744 ------------------------------------------ */
 struct oid {
     uint32_t size;
     const void *bytes;
@@ -23,7 +23,8 @@ struct octets {
     size_t size;
     void *bytes;
 };
-/* MIT's, by which keys are named without the environment. */
+/* MIT's credential store extension, which selects a keytab without environment
+ * variables. */
 struct setting {
     const char *key, *value;
 };
@@ -99,14 +100,14 @@ struct gss {
 struct gss_talk {
     const struct gss *g;
     security_t security;
-    name_t to; /* NULL: one is called */
+    name_t to; /* the target service; NULL on the server side */
     char *caller;
     char why[256];
 };
 
 static bool load(struct gss *g)
 {
-    /* it has threads' data, and stays */
+    /* never unloaded, because it has thread-local data */
     g->library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
     if (g->library == NULL) {
         return false;
@@ -128,9 +129,9 @@ static bool load(struct gss *g)
     return all;
 }
 
-/* What Kerberos says of it; where it has nothing to say, the library. */
-static void explain(const struct gss *g, uint32_t major, uint32_t minor,
-                    char *out, size_t size)
+/* Formats the Kerberos (minor) status, or else the GSS-API (major) status. */
+static void format_status(const struct gss *g, uint32_t major, uint32_t minor,
+                          char *out, size_t size)
 {
     uint32_t unused, more = 0;
     struct octets said = {0};
@@ -144,7 +145,7 @@ static void explain(const struct gss *g, uint32_t major, uint32_t minor,
     }
 }
 
-/* ---- who one is ---------------------------------------------------------- */
+/* ---- credentials --------------------------------------------------------- */
 static name_t import(const struct gss *g, const char *text,
                      const struct oid *kind, uint32_t *major, uint32_t *minor)
 {
@@ -168,8 +169,8 @@ static char *name_text(const struct gss *g, name_t name)
     return text;
 }
 
-/* As any name gets it that has none. */
-static char *own_realm(const struct gss *g)
+/* Finds the default realm by canonicalizing a name that has no realm. */
+static char *default_realm(const struct gss *g)
 {
     uint32_t major, minor;
     name_t any = import(g, "any", &name_principal, &major, &minor);
@@ -199,12 +200,13 @@ static enum err open_library(struct gss **out, char *why, size_t why_size)
         gss_free(g);
         return ERR_INVALID;
     }
-    g->realm = own_realm(g);
+    g->realm = default_realm(g);
     *out = g;
     return ERR_OK;
 }
 
-/* What a name (NULL: any) can show, or ERR_INVALID with a phrase. */
+/* Acquires credentials for `who` (NULL: any principal). On failure, returns
+ * ERR_INVALID with the reason in `why`. */
 static enum err acquire(struct gss *g, const char *who, const struct oid *kind,
                         int use, const struct settings *settings, char *why,
                         size_t why_size)
@@ -217,7 +219,7 @@ static enum err acquire(struct gss *g, const char *who, const struct oid *kind,
                                      &g->credential, NULL, NULL);
     }
     if (IS_ERROR(major)) {
-        explain(g, major, minor, why, why_size);
+        format_status(g, major, minor, why, why_size);
     }
     if (name != NULL) {
         (void)g->release_name(&unused, &name);
@@ -296,7 +298,7 @@ const char *gss_realm(const struct gss *g)
     return g->realm;
 }
 
-/* ---- one conversation ---------------------------------------------------- */
+/* ---- security contexts --------------------------------------------------- */
 struct gss_talk *gss_talk_new(const struct gss *g, const char *to)
 {
     struct gss_talk *t = mem_zalloc(sizeof *t);
@@ -325,12 +327,13 @@ void gss_talk_free(struct gss_talk *t)
     mem_free(t);
 }
 
-/* What the library made goes to `out`. False: it failed. */
-static bool take(struct gss_talk *t, uint32_t major, uint32_t minor,
-                 struct octets *made, struct buffer *out)
+/* Appends the library's output to `out` and releases it. Returns false if the
+ * call failed. */
+static bool collect_output(struct gss_talk *t, uint32_t major, uint32_t minor,
+                           struct octets *made, struct buffer *out)
 {
     if (IS_ERROR(major)) {
-        explain(t->g, major, minor, t->why, sizeof t->why);
+        format_status(t->g, major, minor, t->why, sizeof t->why);
     } else if (made->size > 0) {
         buffer_append(out, made->bytes, made->size);
     }
@@ -338,8 +341,8 @@ static bool take(struct gss_talk *t, uint32_t major, uint32_t minor,
     return !IS_ERROR(major);
 }
 
-/* The library has no const. */
-static struct octets text_of(const void *bytes, size_t size)
+/* Drops const, which the library's buffer type lacks. */
+static struct octets octets_of(const void *bytes, size_t size)
 {
     struct octets t = {size, NULL};
     memcpy(&t.bytes, &bytes, sizeof bytes);
@@ -351,7 +354,7 @@ enum gss_result gss_step(struct gss_talk *t, const void *in, size_t size,
 {
     uint32_t major, minor = 0, got = 0;
     name_t caller = NULL;
-    struct octets came = text_of(in, size), made = {0};
+    struct octets came = octets_of(in, size), made = {0};
     if (t->to != NULL) {
         major = t->g->init_sec_context(
             &minor, t->g->credential, &t->security, t->to, &kerberos,
@@ -367,28 +370,28 @@ enum gss_result gss_step(struct gss_talk *t, const void *in, size_t size,
         t->caller = name_text(t->g, caller);
         (void)t->g->release_name(&unused, &caller);
     }
-    return !take(t, major, minor, &made, out) ? GSS_FAILED
-           : (major & CONTINUE_NEEDED) != 0   ? GSS_GOES_ON
-                                              : GSS_DONE;
+    return !collect_output(t, major, minor, &made, out) ? GSS_FAILED
+           : (major & CONTINUE_NEEDED) != 0             ? GSS_GOES_ON
+                                                        : GSS_DONE;
 }
 
 bool gss_wrap(struct gss_talk *t, const void *in, size_t size,
               struct buffer *out)
 {
     uint32_t minor = 0;
-    struct octets plain = text_of(in, size), made = {0};
+    struct octets plain = octets_of(in, size), made = {0};
     uint32_t major = t->g->wrap(&minor, t->security, 0, 0, &plain, NULL, &made);
-    return take(t, major, minor, &made, out);
+    return collect_output(t, major, minor, &made, out);
 }
 
 bool gss_unwrap(struct gss_talk *t, const void *in, size_t size,
                 struct buffer *out)
 {
     uint32_t minor = 0;
-    struct octets came = text_of(in, size), made = {0};
+    struct octets came = octets_of(in, size), made = {0};
     uint32_t major =
         t->g->unwrap(&minor, t->security, &came, &made, NULL, NULL);
-    return take(t, major, minor, &made, out);
+    return collect_output(t, major, minor, &made, out);
 }
 
 const char *gss_caller(const struct gss_talk *t)

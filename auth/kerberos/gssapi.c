@@ -2,21 +2,23 @@
 
 #include <stdint.h>
 
-#define NO_LAYER                                                 \
-    1 /* a bit for each protection; three bytes: longest message \
-       */
+/* a bit per security layer; the other three bytes are the maximum message
+ * size */
+#define NO_LAYER 1
 static const uint8_t no_layer[4] = {NO_LAYER, 0, 0, 0};
 
-static enum gss_result offer(struct gssapi *g, struct buffer *out)
+static enum gss_result offer_security_layer(struct gssapi *g,
+                                            struct buffer *out)
 {
     g->stage = GSSAPI_AGREES;
     return gss_wrap(g->talk, no_layer, sizeof no_layer, out) ? GSS_GOES_ON
                                                              : GSS_FAILED;
 }
 
-/* Whoever it says it wants to be stands behind the first four bytes, and does
- * not count: Kafka lets him in as who he is. */
-static enum gss_result agree(struct gssapi *g, const void *message, size_t size)
+/* Checks the client's choice of security layer. The authorization id after the
+ * first four bytes is ignored: Kafka also uses the authenticated principal. */
+static enum gss_result check_security_layer(struct gssapi *g,
+                                            const void *message, size_t size)
 {
     struct buffer plain = {0};
     bool right = gss_unwrap(g->talk, message, size, &plain) &&
@@ -30,17 +32,17 @@ enum gss_result gssapi_step(struct gssapi *g, const void *message, size_t size,
 {
     size_t before = out->size;
     if (g->stage == GSSAPI_AGREES) {
-        return agree(g, message, size);
+        return check_security_layer(g, message, size);
     }
     if (g->stage == GSSAPI_OFFERS) {
-        return size == 0 ? offer(g, out) : GSS_FAILED;
+        return size == 0 ? offer_security_layer(g, out) : GSS_FAILED;
     }
     enum gss_result r = gss_step(g->talk, message, size, out);
     if (r != GSS_DONE) {
         return r;
     }
     g->stage = GSSAPI_OFFERS;
-    return out->size == before ? offer(g, out) : GSS_GOES_ON;
+    return out->size == before ? offer_security_layer(g, out) : GSS_GOES_ON;
 }
 
 enum gss_result gssapi_client_step(struct gssapi *g, const void *message,

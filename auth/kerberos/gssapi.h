@@ -1,7 +1,7 @@
-/* The mechanism GSSAPI (RFC 4752): tokens of Kerberos go to and fro until both
- * know each other, then the server offers no other protection than what the
- * connection has, and the client agrees. What belongs to TLS is not asked for
- * here. Never on a loop: see auth/kerberos/gss.h. */
+/* The SASL mechanism GSSAPI (RFC 4752). Both sides exchange Kerberos tokens
+ * until they have authenticated each other. The server then offers no security
+ * layer, and the client accepts: protecting the connection is left to TLS.
+ * Never call this on an event loop (see auth/kerberos/gss.h). */
 #ifndef AUTH_KERBEROS_GSSAPI_H
 #define AUTH_KERBEROS_GSSAPI_H
 
@@ -12,11 +12,12 @@ struct gssapi {
     struct gss_talk *talk;
     enum { GSSAPI_TOKENS, GSSAPI_OFFERS, GSSAPI_AGREES } stage;
 };
-/* GSS_DONE: it is gss_caller(g->talk). */
+/* After GSS_DONE, gss_caller(g->talk) is the client's principal. */
 enum gss_result gssapi_step(struct gssapi *g, const void *message, size_t size,
                             struct buffer *out);
 
-/* The client's, for one message after the other: begins with an empty one. */
+/* The client's side. Call it with an empty message first, and then with each
+ * message from the server. */
 enum gss_result gssapi_client_step(struct gssapi *g, const void *message,
                                    size_t size, struct buffer *out);
 

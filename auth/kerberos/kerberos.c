@@ -13,7 +13,7 @@
 struct kerberos {
     const struct broker_config *config;
     struct config_listeners listeners;
-    struct gss *services[CONFIG_LISTENERS_MAX]; /* of each, or NULL */
+    struct gss *services[CONFIG_LISTENERS_MAX]; /* per listener, or NULL */
     struct kerberos_names *names[CONFIG_LISTENERS_MAX];
     struct kerberos_listener of[CONFIG_LISTENERS_MAX];
 };
@@ -21,7 +21,7 @@ struct kerberos {
 struct kerberos *kerberos_new(const struct broker_config *config)
 {
     struct kerberos *k = mem_zalloc(sizeof *k);
-    char why[512]; /* was checked (config_security_check) */
+    char why[512]; /* config_security_check has validated the settings */
     k->config = config;
     if (config_listeners_read(config, &k->listeners, why, sizeof why) !=
         ERR_OK) {

@@ -1,6 +1,5 @@
-/* Kerberos of the listeners that take GSSAPI: their keys, and how its names
- * become users. The keys are read at each login: a new keytab counts at once.
- */
+/* The Kerberos keys and principal mapping rules of the listeners that enable
+ * GSSAPI. Keys are read at each login, so a new keytab takes effect at once. */
 #ifndef AUTH_KERBEROS_KERBEROS_H
 #define AUTH_KERBEROS_KERBEROS_H
 
@@ -9,10 +8,11 @@
 #include "config/keys.h"
 
 struct kerberos;
-/* `config` lives as long, and was checked. */
+/* `config` must be validated, and must outlive the result. */
 struct kerberos *kerberos_new(const struct broker_config *config);
 void kerberos_free(struct kerberos *k);
-/* Blocking, for a start: ERR_INVALID with a sentence. */
+/* Opens the keytabs at startup. Blocks. On failure, returns ERR_INVALID with a
+ * message in `why`. */
 MUST_USE enum err kerberos_load(struct kerberos *k, char *why, size_t why_size);
 /* Opens one listener's keytab, as kerberos_load does. */
 MUST_USE enum err kerberos_keytab_check(const struct broker_config *config,
@@ -20,10 +20,11 @@ MUST_USE enum err kerberos_keytab_check(const struct broker_config *config,
                                         size_t why_size);
 
 struct kerberos_listener {
-    const struct gss *service; /* once it is loaded */
+    const struct gss *service; /* set by kerberos_load */
     const struct kerberos_names *names;
 };
-/* Lives as long; NULL: it takes none. */
+/* The result lives as long as `k`. NULL if the listener does not enable
+ * GSSAPI. */
 const struct kerberos_listener *kerberos_of(const struct kerberos *k,
                                             const char *listener);
 

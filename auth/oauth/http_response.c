@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-/* Lines that say so much of an answer are none. */
+/* A response with larger headers is invalid. */
 #define HEAD_MAX ((size_t)64 << 10)
 #define LENGTH_MAX ((size_t)1 << 30)
 
@@ -14,7 +14,8 @@ struct at {
     const char *p, *end;
 };
 
-/* The next line without its end; false: that is not there. */
+/* Consumes the next line and strips its terminator. False if it is
+ * incomplete. */
 static bool line_take(struct at *at, struct at *line)
 {
     const char *lf = memchr(at->p, '\n', (size_t)(at->end - at->p));
@@ -26,7 +27,7 @@ static bool line_take(struct at *at, struct at *line)
     return true;
 }
 
-/* The value of a header of this name; NULL in `p`: it is another. */
+/* The value of the header in `line`. Its `p` is NULL if the name differs. */
 static struct at value_of(struct at line, const char *name)
 {
     size_t n = strlen(name);
@@ -44,7 +45,7 @@ static struct at value_of(struct at line, const char *name)
     return line;
 }
 
-/* A length in this base, at the beginning of the text; false: it is none. */
+/* Parses a length at the start of `text`. False if it is invalid. */
 static bool length_read(struct at text, unsigned base, size_t *out)
 {
     const char *begin = text.p;
@@ -63,7 +64,7 @@ static bool length_read(struct at text, unsigned base, size_t *out)
             return false;
         }
     }
-    /* behind the length of a chunk there may be more */
+    /* extensions may follow a chunk size */
     return text.p > begin &&
            (text.p == text.end || (base == 16 && strchr("; \t", *text.p)));
 }
@@ -108,7 +109,7 @@ static bool status_read(struct at line, int *status)
     return read && n >= 100;
 }
 
-/* Up to the line that is empty. */
+/* Parses the headers, up to the empty line. */
 static enum http_progress head_read(struct at *at, struct head *head)
 {
     struct at line;
@@ -132,7 +133,7 @@ static enum http_progress head_read(struct at *at, struct head *head)
             head->chunked = true;
             if (coding.end - coding.p != 7 ||
                 strncasecmp(coding.p, "chunked", 7) != 0) {
-                return HTTP_WRONG; /* we asked for nothing of the kind */
+                return HTTP_WRONG; /* no other encoding was requested */
             }
         }
     }
@@ -159,7 +160,7 @@ enum http_progress http_response_read(const char *bytes, size_t size,
     struct at at = {bytes, bytes + size}, line;
     enum http_progress p = HTTP_WHOLE;
     memset(out, 0, sizeof *out);
-    do { /* answers of 100 and more come before the one that counts */
+    do { /* skip interim (1xx) responses */
         struct head head = {0};
         if (!line_take(&at, &line)) {
             p = HTTP_MORE;

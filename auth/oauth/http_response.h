@@ -6,17 +6,17 @@
 #include "base/buffer.h"
 
 enum http_progress {
-    HTTP_MORE, /* it is not whole yet */
+    HTTP_MORE, /* incomplete so far */
     HTTP_WHOLE,
-    HTTP_WRONG /* it never will be */
+    HTTP_WRONG /* malformed or truncated */
 };
 struct http_response {
     int status;           /* 200, ... */
     const char *location; /* within the bytes, not terminated; NULL: none */
     size_t location_size;
-    struct buffer body; /* buffer_free is the caller's when it is whole */
+    struct buffer body; /* the caller frees it after HTTP_WHOLE */
 };
-/* `ended`: nothing comes any more. */
+/* `ended`: the connection is closed, so no more bytes will arrive. */
 enum http_progress http_response_read(const char *bytes, size_t size,
                                       bool ended, struct http_response *out);
 

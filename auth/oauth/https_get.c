@@ -1,7 +1,7 @@
-/* Happy path: connected and shaken, the request goes out, the answer comes and
- * the other side ends the connection, or would do so: the document is given
- * once our side is closed. Failure modes: not reached, not believed, too slow,
- * too long, another status than 200. */
+/* Connects, completes the TLS handshake, sends the request and reads the
+ * response. The callback runs once our side of the connection is closed. The
+ * request fails if the server is unreachable, untrusted or too slow, if the
+ * response is too large, or if the final status is not 200. */
 #include "auth/oauth/https_get.h"
 
 #include <stdio.h>
@@ -56,8 +56,8 @@ bool https_url_read(const char *url, char *address, size_t address_size,
                                               : ":443") < (int)address_size;
 }
 
-/* ---- the end ------------------------------------------------------------- */
-/* The stream is closed, then `cb` is told. */
+/* ---- completion ---------------------------------------------------------- */
+/* Closes the stream. `cb` is called when it has closed. */
 static void end(struct https_get *g, const char *why)
 {
     if (g->over) {
@@ -94,7 +94,7 @@ static void on_closed(struct env_stream *stream)
     }
     mem_free(bytes);
     mem_free(request);
-    g->cb(g, data, size, g->why); /* which may free it */
+    g->cb(g, data, size, g->why); /* may free `g` */
     mem_free(data);
 }
 
@@ -110,7 +110,7 @@ void https_get_stop(struct https_get *g)
     end(g, "the request was cancelled");
 }
 
-/* ---- the answer ---------------------------------------------------------- */
+/* ---- the response -------------------------------------------------------- */
 /* The absolute URL that a Location field names; the caller frees it. */
 static char *resolve(const char *base, const struct http_response *answer)
 {
@@ -158,7 +158,7 @@ static void redirect(struct https_get *g, const struct http_response *answer)
     end(g, problem);
 }
 
-static void look(struct https_get *g, bool ended)
+static void parse_response(struct https_get *g, bool ended)
 {
     struct http_response answer;
     enum http_progress p =
@@ -179,7 +179,7 @@ static void look(struct https_get *g, bool ended)
                  answer.status);
         end(g, why);
     } else if (!g->over) {
-        /* never longer than what came, in whose place it goes */
+        /* the decoded body overwrites the raw response, which is no shorter */
         ASSERT(answer.body.size <= g->size);
         memcpy(g->bytes, answer.body.size == 0 ? "" : (char *)answer.body.data,
                answer.body.size);
@@ -213,7 +213,7 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
     if (g->size > g->limit) {
         end(g, "the response is too large");
     } else if (status == ERR_OK || status == ERR_CLOSED) {
-        look(g, status == ERR_CLOSED);
+        parse_response(g, status == ERR_CLOSED);
     } else {
         end(g, "the connection was lost");
     }
@@ -222,7 +222,7 @@ static void on_read(struct env_stream *stream, size_t size, enum err status)
 /* ---- the request --------------------------------------------------------- */
 static void on_written(struct env_write *write, enum err status)
 {
-    (void)write, (void)status; /* a connection that broke says so itself */
+    (void)write, (void)status; /* on_read reports a broken connection */
 }
 
 static void on_connected(struct env_stream *stream, enum err status)
@@ -283,7 +283,7 @@ void https_get_begin(struct https_get *g, struct env_tls *tls,
                             .context = context,
                             .url = mem_strdup(url),
                             .ends_ms = env_now_ms(g->env) + LIMIT_HTTPS_MS};
-    g->limit = limit + PIECE; /* its head and chunks */
+    g->limit = limit + PIECE; /* allows for headers and chunk framing */
     env_timer_init(g->env, &g->deadline, on_deadline, g);
     send_request(g);
 }

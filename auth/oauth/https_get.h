@@ -5,9 +5,10 @@
 
 #include "base/tls/env_tls.h"
 
-/* The caller's, until `cb`. */
+/* The caller owns this, and keeps it alive until `cb` is called. */
 struct https_get {
-    /* `data`: valid in the call; NULL, because of `why`. */
+    /* `data` is valid only during the call. On failure it is NULL, and `why`
+     * has the reason. */
     void (*cb)(struct https_get *get, const void *data, size_t size,
                const char *why);
     void *arg;
@@ -29,21 +30,21 @@ struct https_get {
     char *bytes;
     size_t size, room, limit;
     bool over, writing;
-    const void *data; /* what cb is to get */
+    const void *data; /* the body to pass to `cb` */
     size_t data_size;
     char why[300];
 };
-/* False: it is no URL of HTTP(S). Into `address` "host:port", into *path what
- * is behind it. */
+/* Splits a URL into `address` ("host:port") and *path (the rest). False if it
+ * is not an HTTP or HTTPS URL. */
 bool https_url_read(const char *url, char *address, size_t address_size,
                     const char **path);
 bool https_url_is_plain(const char *url);
-/* Of at most `limit` bytes, within LIMIT_HTTPS_MS. `url` was read before.
- * `context` may be NULL for an http:// URL. */
+/* Fetches at most `limit` bytes within LIMIT_HTTPS_MS. https_url_read must have
+ * accepted `url`. `context` may be NULL for an http:// URL. */
 void https_get_begin(struct https_get *get, struct env_tls *tls,
                      struct tls_context *context, const char *url,
                      size_t limit);
-/* Gives up; `cb` comes nevertheless, later. Twice is fine. */
+/* Cancels the request. `cb` is still called later. Idempotent. */
 void https_get_stop(struct https_get *get);
 
 struct https_trust {

@@ -1,10 +1,12 @@
-/* Happy path: a worker reads the file every second, as those of certificates
- * (auth/certificates.c), and makes a set of it where its bytes are others than
- * before. From a provider the set is fetched at the start, then every hour or
- * so, and when a token names a key that is not in it. Failure modes: a file is
- * gone, or makes no sense, perhaps since it is just being written: told when it
- * is still so at the next look, and the keys stay. A provider is not there: the
- * broker runs but is not ready, tries again every second, and logs it. */
+/* A worker thread polls a JWKS file every second, as auth/certificates.c does,
+ * and parses it when its contents change. A provider's key set is fetched at
+ * startup, at each refresh interval (about an hour), and when a token names an
+ * unknown key.
+ *
+ * If a file is missing or invalid, the previous keys stay in use. The file may
+ * be partly written, so the error is logged only if the next poll sees it too.
+ * If a provider is unreachable at startup, the broker runs but is not ready,
+ * logs the error, and retries every second. */
 #include "auth/oauth/jwks.h"
 
 #include <stdio.h>
@@ -29,24 +31,24 @@ struct set {
     struct jwks *all;
     char listener[CONFIG_LISTENER_NAME_MAX];
     const char *url;
-    const char *file; /* that it names; NULL: */
+    const char *file; /* the path of a file: URL; NULL for HTTP(S) */
     struct https_get get;
-    struct tls_context *context; /* by which who has it is believed */
+    struct tls_context *context; /* verifies the provider's certificate */
     const char *jaas;
     bool getting;
     bool tried; /* the first fetch has ended, with or without keys */
     bool has_keys;
-    uint64_t refresh_ms, asked_ms; /* 0: not yet */
-    void *came; /* that was fetched and is to be looked at, or NULL */
+    uint64_t refresh_ms, asked_ms; /* asked_ms is 0 before the first fetch */
+    void *came; /* a fetched document that awaits parsing, or NULL */
     size_t n_came;
     struct jws_slot *slot;
-    uint32_t crc;    /* of what the keys were made from */
-    uint32_t failed; /* looks in a row without a set */
-    bool unreached;  /* the last of them: its provider did not answer */
-    /* of a look that is under way */
-    void *data; /* as `came` */
+    uint32_t crc;    /* of the document with the current keys */
+    uint32_t failed; /* consecutive failed attempts to load the keys */
+    bool unreached;  /* the last fetch from the provider failed */
+    /* State of the poll in progress. */
+    void *data; /* taken from `came` */
     size_t size;
-    bool looked; /* there was something to look at */
+    bool looked; /* there was a file or document to parse */
     struct jws_keys *fresh;
     uint32_t fresh_crc;
     enum err status;
@@ -54,7 +56,7 @@ struct set {
 };
 
 struct jwks {
-    struct env *env;     /* NULL: not looked after */
+    struct env *env;     /* NULL until polling starts */
     struct env_tls *tls; /* NULL: no set is fetched */
     bool tls_closing;
     int n_getting;
@@ -75,7 +77,7 @@ struct jwks *jwks_new(const struct broker_config *config)
 {
     struct jwks *all = mem_zalloc(sizeof *all);
     struct config_listeners l;
-    char why[512]; /* told by who starts the broker */
+    char why[512]; /* the startup checks report this error */
     if (config_listeners_read(config, &l, why, sizeof why) != ERR_OK) {
         return all;
     }
@@ -123,9 +125,9 @@ struct jws_slot *jwks_of(const struct jwks *all, const char *listener)
     return NULL;
 }
 
-/* ---- reading, also on a worker ------------------------------------------- */
-/* Makes set->fresh of these bytes, unless they are those of before. */
-static void set_make(struct set *set, const void *data, size_t size)
+/* ---- reading key sets (may run on a worker thread) ----------------------- */
+/* Parses the document into set->fresh, unless it is unchanged. */
+static void set_parse(struct set *set, const void *data, size_t size)
 {
     char problem[200];
     set->fresh_crc = crc32c(0, data, size);
@@ -158,12 +160,12 @@ static void set_read(struct env *env, struct set *set)
     }
     if (data != NULL) {
         set->status = ERR_OK;
-        set_make(set, data, size);
+        set_parse(set, data, size);
     }
     mem_free(data);
 }
 
-/* ---- whom a set is fetched from ------------------------------------------ */
+/* ---- the provider's truststore ------------------------------------------- */
 struct truststore {
     char path[LIMIT_PATH], password[1024]; /* "": not set */
 };
@@ -178,7 +180,7 @@ static void take_option(void *arg, const char *name, const char *value)
     }
 }
 
-/* Believes the file that the configuration names, or the system's own. */
+/* Loads the truststore that `jaas` names, or else the system's. */
 static enum err trust_read(struct env *env, const char *jaas,
                            struct tls_context **out, char *why, size_t why_size)
 {
@@ -204,8 +206,8 @@ enum err jwks_truststore_check(struct env *env, const char *jaas, char *why,
     return e;
 }
 
-/* The keys count from now on. */
-static void set_take(struct set *set)
+/* Publishes the new keys to all threads. */
+static void set_publish(struct set *set)
 {
     jws_slot_put(set->slot, set->fresh);
     jws_keys_free(set->fresh);
@@ -245,7 +247,7 @@ enum err jwks_load(struct jwks *all, struct env *env, char *why,
             snprintf(why, why_size, "Listener %s: %s", set->listener, set->why);
             return ERR_INVALID;
         }
-        set_take(set);
+        set_publish(set);
     }
     return ERR_OK;
 }
@@ -299,8 +301,8 @@ bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size)
     return false;
 }
 
-/* ---- looking after them -------------------------------------------------- */
-static void look_run(struct env_work *work)
+/* ---- polling ------------------------------------------------------------- */
+static void poll_run(struct env_work *work)
 {
     struct jwks *all = work->arg;
     for (int i = 0; i < all->n; i++) {
@@ -308,18 +310,18 @@ static void look_run(struct env_work *work)
     }
 }
 
-/* Closed once nothing is under way. */
-static void close_on(struct jwks *all);
+/* Finishes closing once no poll or fetch is in progress. */
+static void continue_close(struct jwks *all);
 
-static void look_done(struct env_work *work)
+static void poll_done(struct env_work *work)
 {
     struct jwks *all = work->arg;
     all->under_way = false;
     if (all->stopped) {
-        close_on(all);
+        continue_close(all);
         return;
     }
-    bool came = false; /* during this look */
+    bool came = false; /* a document arrived during this poll */
     for (int i = 0; i < all->n; i++) {
         struct set *set = &all->list[i];
         came = came || set->came != NULL;
@@ -330,9 +332,9 @@ static void look_done(struct env_work *work)
         if (set->fresh != NULL) {
             log_info("net", "loaded new OAuth keys listener=%s keys=%d",
                      set->listener, jws_keys_count(set->fresh));
-            set_take(set);
+            set_publish(set);
         } else if (set->looked && set->failed == (set->file != NULL ? 2 : 1)) {
-            /* once; a file may have been half written at the first look */
+            /* logged once; a file may be partly written at the first poll */
             log_error("net",
                       "cannot reload the OAuth keys, so any previous keys stay "
                       "in use: %s listener=%s",
@@ -344,27 +346,27 @@ static void look_done(struct env_work *work)
 }
 
 /* ---- fetching ------------------------------------------------------------ */
-static void on_got(struct https_get *get, const void *data, size_t size,
-                   const char *why)
+static void on_fetched(struct https_get *get, const void *data, size_t size,
+                       const char *why)
 {
     struct set *set = get->arg;
     struct jwks *all = set->all;
     set->getting = false;
     all->n_getting--;
     if (all->stopped) {
-        close_on(all);
+        continue_close(all);
     } else if (data != NULL) {
         set->came = mem_alloc(size + 1);
         memcpy(set->came, data, size);
         set->n_came = size;
-        if (set->unreached) { /* what is wrong from now on is news */
+        if (set->unreached) { /* log the next failure again */
             set->failed = 0;
             set->unreached = false;
         }
         if (!all->under_way) {
             env_timer_start(&all->timer, 0);
         }
-    } else if (!set->unreached) { /* told once, until it answers again */
+    } else if (!set->unreached) { /* logged once per outage */
         set->failed++;
         set->unreached = true;
         log_error("net",
@@ -397,16 +399,16 @@ static void fetch(struct jwks *all)
             set->asked_ms = now == 0 ? 1 : now;
             set->getting = true;
             all->n_getting++;
-            set->get =
-                (struct https_get){.cb = on_got, .arg = set, .env = all->env};
+            set->get = (struct https_get){
+                .cb = on_fetched, .arg = set, .env = all->env};
             https_get_begin(&set->get, all->tls, set->context, set->url,
                             LIMIT_JWS_SET);
         }
     }
 }
 
-/* ---- the whole ----------------------------------------------------------- */
-static void look_begin(struct env_timer *timer)
+/* ---- lifecycle ----------------------------------------------------------- */
+static void poll_begin(struct env_timer *timer)
 {
     struct jwks *all = timer->arg;
     fetch(all);
@@ -418,7 +420,7 @@ static void look_begin(struct env_timer *timer)
     }
     all->under_way = true;
     all->work =
-        (struct env_work){.run = look_run, .done = look_done, .arg = all};
+        (struct env_work){.run = poll_run, .done = poll_done, .arg = all};
     env_work_submit(all->env, ENV_POOL_IO, &all->work);
 }
 
@@ -434,7 +436,7 @@ static void tls_closed(void *arg)
     env_defer(all->env, &all->finish);
 }
 
-static void close_on(struct jwks *all)
+static void continue_close(struct jwks *all)
 {
     if (all->under_way || all->n_getting > 0) {
         return;
@@ -451,7 +453,7 @@ void jwks_begin(struct jwks *all, struct env *env)
 {
     all->env = env;
     all->finish = (struct env_deferred){.cb = finish, .arg = all};
-    env_timer_init(env, &all->timer, look_begin, all);
+    env_timer_init(env, &all->timer, poll_begin, all);
     env_timer_init(env, &all->await_timer, await_timed_out, all);
     for (int i = 0; i < all->n; i++) {
         if (all->list[i].file == NULL && all->tls == NULL) {
@@ -475,5 +477,5 @@ void jwks_close(struct jwks *all, void (*closed)(void *arg), void *arg)
             https_get_stop(&all->list[i].get);
         }
     }
-    close_on(all);
+    continue_close(all);
 }

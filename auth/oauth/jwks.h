@@ -1,7 +1,7 @@
-/* The keys by which tokens of OAUTHBEARER are signed, for each listener that
- * takes them: read at the start, and again while the broker runs. A new set
- * that is no good is refused, and the one before stays. Everything on shard 0,
- * but for the slots. */
+/* The keys that verify OAUTHBEARER tokens, for each listener that enables the
+ * mechanism. They are loaded at startup and refreshed while the broker runs. An
+ * invalid new key set is rejected, and the previous one stays in use. Runs on
+ * shard 0; only the slots are shared with other threads. */
 #ifndef AUTH_OAUTH_JWKS_H
 #define AUTH_OAUTH_JWKS_H
 
@@ -10,20 +10,20 @@
 #include "config/keys.h"
 
 struct jwks;
-/* `config` lives as long. Knows no keys as yet. */
+/* Loads nothing yet. `config` must outlive the result. */
 struct jwks *jwks_new(const struct broker_config *config);
 void jwks_free(struct jwks *all);
 
-/* Reads all of them, blocking: for a start, or a check of one. ERR_INVALID with
- * a sentence. */
+/* Loads the key files and truststores, for startup or a configuration check.
+ * Blocks. On failure, returns ERR_INVALID with a message in `why`. */
 MUST_USE enum err jwks_load(struct jwks *all, struct env *env, char *why,
                             size_t why_size);
 /* Opens the truststore of an oauthbearer.sasl.jaas.config line, as jwks_load
  * does for an https:// URL. */
 MUST_USE enum err jwks_truststore_check(struct env *env, const char *jaas,
                                         char *why, size_t why_size);
-/* From now on they are looked after, until `close`, which calls back later,
- * once, when no worker has anything of them any more. */
+/* Starts refreshing the keys. jwks_close stops it, and calls `closed` once,
+ * asynchronously, when no worker uses `all` any more. */
 void jwks_begin(struct jwks *all, struct env *env);
 void jwks_close(struct jwks *all, void (*closed)(void *arg), void *arg);
 
@@ -34,8 +34,8 @@ void jwks_await(struct jwks *all, void (*tried)(void *arg), void *arg);
 /* Whether a listener has no keys yet; `why` names it. */
 bool jwks_is_missing(const struct jwks *all, char *why, size_t why_size);
 
-/* Where logins at this listener find the newest, for all threads; lives as
- * long. NULL: it takes no tokens. */
+/* The slot with the listener's current keys. It is thread-safe, and lives as
+ * long as `all`. NULL if the listener does not enable OAUTHBEARER. */
 struct jws_slot *jwks_of(const struct jwks *all, const char *listener);
 
 #endif

@@ -15,14 +15,12 @@
 #include "base/digest.h"
 #include "base/mem.h"
 
-#define NUMBER_MAX                                             \
-    2048 /* bytes of an RSA key's modulus: OpenSSL's own bound \
-          */
+#define NUMBER_MAX 2048 /* OpenSSL's limit for an RSA modulus, in bytes */
 #define RSA_BITS_MIN 2048
 
 struct jws_key {
     char *id;        /* NULL: it has none */
-    char *algorithm; /* that it is for alone; NULL: any of its kind */
+    char *algorithm; /* the only one allowed; NULL: any for this key type */
     const char *kind;
     EVP_PKEY *key;
 };
@@ -32,11 +30,11 @@ struct jws_keys {
     struct jws_key *list;
 };
 
-/* ---- what there is ------------------------------------------------------- */
-/* RFC 7518 and RFC 8037. `kind`: of its keys, "RSA" or their curve. */
+/* ---- supported algorithms ------------------------------------------------ */
+/* RFC 7518 and RFC 8037. `kind` is the key type: "RSA" or a curve's name. */
 static const struct algorithm {
     const char *name, *kind, *digest;
-    size_t half; /* of a signature by a curve: bytes of each number */
+    size_t half; /* ECDSA: the size of each of r and s, in bytes */
     bool pss;
 } algorithms[] = {
     {"RS256", "RSA", "SHA256", 0, false},
@@ -68,8 +66,9 @@ static const char *text_of(const json_t *jwk, const char *name)
     return json_string_value(json_object_get(jwk, name));
 }
 
-/* The bytes of a member; 0: it is not there, or none. Some providers write
- * standard base64, or padding; Kafka accepts both. */
+/* Decodes a member of the JWK. Returns its size, or 0 if it is missing or
+ * invalid. Some providers write standard base64, or padding; Kafka accepts
+ * both. */
 static size_t bytes_of(const json_t *jwk, const char *name, uint8_t *out,
                        size_t room)
 {
@@ -147,7 +146,7 @@ static EVP_PKEY *rsa_read(const json_t *jwk)
 
 static EVP_PKEY *curve_read(const json_t *jwk, const char *curve, size_t half)
 {
-    uint8_t point[1 + 2 * 66] = {4}; /* both numbers follow, whole */
+    uint8_t point[1 + 2 * 66] = {4}; /* 4 marks an uncompressed point */
     if (!coordinate_of(jwk, "x", point + 1, half) ||
         !coordinate_of(jwk, "y", point + 1 + half, half)) {
         return NULL;
@@ -171,7 +170,7 @@ static EVP_PKEY *edwards_read(const json_t *jwk)
                : NULL;
 }
 
-/* False: it is for something else, or no key. */
+/* Returns false if the JWK is invalid, unsupported or not a signing key. */
 static bool key_read(const json_t *jwk, struct jws_key *out)
 {
     const char *type = text_of(jwk, "kty"), *curve = text_of(jwk, "crv");
@@ -276,7 +275,8 @@ static bool verify(EVP_PKEY *key, const struct algorithm *a, const void *text,
     return right;
 }
 
-/* Two numbers of the same length here, a structure of ASN.1 there. */
+/* JWS stores an ECDSA signature as two numbers of equal length, but OpenSSL
+ * expects ASN.1. */
 static bool verify_curve(EVP_PKEY *key, const struct algorithm *a,
                          const void *text, size_t size, const uint8_t *bytes,
                          size_t n)
@@ -289,7 +289,7 @@ static bool verify_curve(EVP_PKEY *key, const struct algorithm *a,
     ASSERT(signature != NULL); /* out of memory */
     BIGNUM *r = BN_bin2bn(bytes, (int)a->half, NULL);
     BIGNUM *s = BN_bin2bn(bytes + a->half, (int)a->half, NULL);
-    int set = ECDSA_SIG_set0(signature, r, s); /* owns them now */
+    int set = ECDSA_SIG_set0(signature, r, s); /* takes ownership */
     int der_size = i2d_ECDSA_SIG(signature, &der);
     ASSERT(set == 1 && der_size > 0);
     bool right = verify(key, a, text, size, der, (size_t)der_size);
@@ -325,7 +325,7 @@ enum jws_result jws_check(const struct jws_keys *keys, const char *algorithm,
     return result;
 }
 
-/* ---- the newest ---------------------------------------------------------- */
+/* ---- the current key set ------------------------------------------------- */
 struct jws_slot {
     CRYPTO_RWLOCK *lock;
     struct jws_keys *keys;

@@ -5,7 +5,8 @@
 
 #include "base/mem.h"
 
-/* Beyond it a time is none (the year 9999), and milliseconds would overflow. */
+/* The end of the year 9999. Later times are invalid, so that milliseconds
+ * cannot overflow. */
 #define SECONDS_MAX 253402300799.0
 
 /* HEADER.CLAIMS.SIGNATURE, each in base64url. */
@@ -35,7 +36,7 @@ static bool parts_find(const char *token, size_t size, struct parts *p)
     return true;
 }
 
-/* A reference, or NULL. */
+/* Decodes a part into a JSON object. Returns a new reference, or NULL. */
 static json_t *part_read(const char *text, size_t size)
 {
     size_t n = 0;
@@ -56,7 +57,7 @@ static const char *signature_check(const struct jws_keys *keys,
                                    const json_t *header, const char *token,
                                    const struct parts *p, bool *missed)
 {
-    uint8_t signature[2048]; /* of the longest RSA key that OpenSSL takes */
+    uint8_t signature[2048]; /* fits OpenSSL's largest RSA key */
     size_t n = 0;
     const char *algorithm = json_string_value(json_object_get(header, "alg"));
     const json_t *id = json_object_get(header, "kid");
@@ -82,8 +83,8 @@ static const char *signature_check(const struct jws_keys *keys,
 }
 
 /* ---- claims -------------------------------------------------------------- */
-/* Seconds since 1970, maybe with a fraction. False: it is not there, or no
- * time. */
+/* Reads a claim in seconds since 1970, which may have a fraction. False if it
+ * is missing or invalid. */
 static bool time_of(const json_t *claims, const char *name, int64_t *ms)
 {
     const json_t *value = json_object_get(claims, name);
@@ -120,7 +121,7 @@ static const char *times_check(const struct jwt_rules *rules,
     return NULL;
 }
 
-/* Is the text one of a list with commas? */
+/* Whether the string `value` is in the comma-separated list. */
 static bool is_listed(const char *list, const json_t *value)
 {
     const char *text = json_string_value(value);
@@ -140,9 +141,11 @@ static bool is_listed(const char *list, const json_t *value)
     return false;
 }
 
-/* A provider signs for other services, too: a token that says whom it is for
- * must name us (RFC 7519, 4.1.3), also where we have no name. */
-static bool is_for_us(const struct jwt_rules *rules, const json_t *audience)
+/* A provider also issues tokens for other services. So a token with an audience
+ * must name an expected one (RFC 7519, 4.1.3), and is rejected if none is
+ * configured. */
+static bool audience_matches(const struct jwt_rules *rules,
+                             const json_t *audience)
 {
     if (rules->audiences == NULL) {
         return audience == NULL || json_is_null(audience);
@@ -187,7 +190,8 @@ static const char *claims_check(const struct jwt_rules *rules,
             "the token's issuer does not match "
             "sasl.oauthbearer.expected.issuer";
     }
-    if (why == NULL && !is_for_us(rules, json_object_get(claims, "aud"))) {
+    if (why == NULL &&
+        !audience_matches(rules, json_object_get(claims, "aud"))) {
         why =
             "the token's audience does not match "
             "sasl.oauthbearer.expected.audience";
@@ -195,7 +199,7 @@ static const char *claims_check(const struct jwt_rules *rules,
     return why != NULL ? why : user_check(rules, claims, out);
 }
 
-/* Nothing of the claims is looked at before the signature is right. */
+/* The claims are not parsed until the signature is verified. */
 bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
                const char *token, size_t size, int64_t now_ms, struct jwt *out,
                const char **why, bool *missed)

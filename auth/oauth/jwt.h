@@ -1,6 +1,5 @@
-/* Tokens by which a provider tells who somebody is (JWT, RFC 7519): what they
- * must have so that they are believed, as Kafka's validator asks for it. Pure;
- * signatures are checked by auth/oauth/jws.h. */
+/* Validates an identity provider's tokens (JWT, RFC 7519) by the rules of
+ * Kafka's validator. Pure. auth/oauth/jws.h verifies the signatures. */
 #ifndef AUTH_OAUTH_JWT_H
 #define AUTH_OAUTH_JWT_H
 
@@ -9,19 +8,21 @@
 #include "auth/oauth/jws.h"
 #include "auth/scram.h"
 
-/* As the configuration has them (sasl.oauthbearer...); never changed. */
+/* The sasl.oauthbearer.* settings. Immutable. */
 struct jwt_rules {
-    char *audiences; /* with commas, it names one of them; NULL: none */
-    char *issuer;    /* NULL: any */
+    /* comma-separated, of which a token must name one; NULL: none */
+    char *audiences;
+    char *issuer; /* NULL: any */
     char *user_claim, *scope_claim;
-    int64_t skew_ms; /* that clocks may differ */
+    int64_t skew_ms; /* allowed clock skew */
 };
 struct jwt {
     char user[SCRAM_USER_MAX + 1];
     int64_t expires_ms; /* wall clock */
 };
-/* `keys`: NULL when there are none yet. False with a phrase, which has nothing
- * of the token; *missed: a newer set of keys may have the one that it names. */
+/* `keys` is NULL if none are loaded yet. On failure, returns false with a
+ * reason in *why that quotes nothing from the token. *missed is set if the
+ * token names an unknown key, which a newer key set may have. */
 bool jwt_check(const struct jwt_rules *rules, const struct jws_keys *keys,
                const char *token, size_t size, int64_t now_ms, struct jwt *out,
                const char **why, bool *missed);

@@ -1,6 +1,6 @@
-/* n,[a=USER],\x01 KEY=VALUE\x01 ... \x01, of which one is auth=Bearer TOKEN;
- * others are extensions, which mean nothing here. In USER , and = are =2C and
- * =3D. */
+/* The message is n,[a=USER],\x01 KEY=VALUE\x01 ... \x01. One pair is
+ * "auth=Bearer TOKEN". The others are extensions, which are ignored. In USER,
+ * "," and "=" are escaped as =2C and =3D. */
 #include "auth/oauth/oauthbearer.h"
 
 #include <string.h>
@@ -46,7 +46,8 @@ static bool read_auth(const char *at, size_t size, struct oauthbearer *out)
     return out->n_token > 0;
 }
 
-/* What is before the first pair; NULL: it is wrong. */
+/* Parses the GS2 header. Returns the start of the first pair, or NULL if the
+ * header is malformed. */
 static const char *read_head(const char *at, const char *end,
                              struct oauthbearer *out)
 {
@@ -67,7 +68,8 @@ static const char *read_head(const char *at, const char *end,
     return end - at >= 2 && at[0] == ',' && at[1] == SEPARATOR ? at + 2 : NULL;
 }
 
-/* Where the pair ends, behind its separator; NULL: it is none. */
+/* Parses a pair. Returns the position after its separator, or NULL if it is
+ * malformed. */
 static const char *read_pair(const char *at, const char *end,
                              struct oauthbearer *out)
 {

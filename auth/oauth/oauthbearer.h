@@ -1,4 +1,4 @@
-/* OAUTHBEARER (RFC 7628): the one message by which a client shows its token. */
+/* Parses the OAUTHBEARER message (RFC 7628) that carries a client's token. */
 #ifndef AUTH_OAUTH_OAUTHBEARER_H
 #define AUTH_OAUTH_OAUTHBEARER_H
 
@@ -7,19 +7,19 @@
 
 /* Views into the message. */
 struct oauthbearer {
-    const char *user; /* that it wants to be; NULL: whoever the token is of */
+    const char *user; /* authorization id; NULL: the token's subject */
     size_t n_user;
     const char *token;
     size_t n_token;
 };
-/* False: it is none of RFC 7628, as Kafka reads that. */
+/* Returns false if the message is malformed, by Kafka's reading of RFC 7628. */
 bool oauthbearer_read(const char *message, size_t size,
                       struct oauthbearer *out);
-/* Is the user that it wants to be this one? */
+/* Whether the authorization id is absent or equals `user`. */
 bool oauthbearer_is_user(const struct oauthbearer *o, const char *user);
 
-/* What is answered to a token that is not believed; the client says \x01 to
- * that, and is told once more. */
+/* The response to an invalid token. The client acknowledges it with \x01, and
+ * then gets the error again. */
 #define OAUTHBEARER_REFUSED "{\"status\":\"invalid_token\"}"
 
 #endif

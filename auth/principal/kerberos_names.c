@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "auth/principal/pattern.h"
 
-#define PARTS_MAX 2 /* a name has no more: Kafka lets nobody in by another */
+#define PARTS_MAX 2 /* Kafka also rejects principals with more components */
 
 struct rule {
     int n_parts; /* 0: DEFAULT */
@@ -17,7 +17,7 @@ struct rule {
     struct pattern *from; /* NULL: nothing is replaced */
     char *to;
     bool everywhere;
-    char fold; /* 'L', 'U'; '\0': it stays */
+    char fold; /* 'L': lower case; 'U': upper case; '\0': unchanged */
 };
 struct kerberos_names {
     int n;
@@ -25,7 +25,8 @@ struct kerberos_names {
 };
 
 /* ---- rules --------------------------------------------------------------- */
-/* Up to `end`, and behind it; NULL: there is none. */
+/* Copies the text before `end`, and advances *at past `end`. NULL if `end` is
+ * not found. */
 static char *take_until(const char **at, char end)
 {
     const char *stop = strchr(*at, end);
@@ -39,7 +40,7 @@ static char *take_until(const char **at, char end)
     return part;
 }
 
-/* Every $ has a number behind it that a name of so many parts has. */
+/* Whether every $ is followed by a number of at most `n_parts`. */
 static bool format_is_valid(const char *format, int n_parts)
 {
     for (const char *at = strchr(format, '$'); at != NULL;
@@ -70,7 +71,7 @@ static bool read_pattern(struct pattern **out, char *text, char *why,
     return *out != NULL;
 }
 
-/* "N:FORMAT](PATTERN)s/FROM/TO/g/L", of which all behind ] may be missing. */
+/* Parses "N:FORMAT](PATTERN)s/FROM/TO/g/L". Everything after ] is optional. */
 static bool read_rule(struct rule *r, const char *at, char *why,
                       size_t why_size)
 {
@@ -79,7 +80,8 @@ static bool read_rule(struct rule *r, const char *at, char *why,
         r->n_parts =
             r->n_parts > PARTS_MAX ? r->n_parts : 10 * r->n_parts + (*at - '0');
     }
-    r->n_parts = r->n_parts == 0 ? PARTS_MAX + 1 : r->n_parts; /* no name's */
+    /* a rule for 0 components matches no principal */
+    r->n_parts = r->n_parts == 0 ? PARTS_MAX + 1 : r->n_parts;
     r->format = digits > 0 && *at++ == ':' ? take_until(&at, ']') : NULL;
     if (r->format == NULL || !format_is_valid(r->format, r->n_parts)) {
         snprintf(why, why_size, "%s",
@@ -178,8 +180,8 @@ void kerberos_names_free(struct kerberos_names *names)
 }
 
 /* ---- names --------------------------------------------------------------- */
-/* The realm, then the parts; how many parts, 0: it is no such name. `text` is
- * taken to pieces. */
+/* Splits a principal in place into its realm (parts[0]) and its components.
+ * Returns the number of components, or 0 if it is malformed. */
 static int split(char *text, const char *parts[PARTS_MAX + 1])
 {
     char *realm = strchr(text, '@'), *slash = strchr(text, '/');
@@ -251,7 +253,7 @@ char *kerberos_names_user(const struct kerberos_names *names,
         }
         if (name.size > 0 && !over) {
             const char *made = (const char *)name.data;
-            /* one that still is no simple name is nobody's, as in Kafka */
+            /* as in Kafka, a result that still contains / or @ is rejected */
             over = true;
             if (strpbrk(made, "/@") == NULL) {
                 user = r->fold == '\0'

@@ -1,24 +1,26 @@
-/* Who a client is by its name in Kerberos:
+/* Maps a Kerberos principal to a user name by
  * sasl.kerberos.principal.to.local.rules, in Kafka's syntax.
  *
- * DEFAULT takes the first part of names of the own realm. RULE:[N:FORMAT] is
- * for names of N parts and makes one of them by FORMAT, where $0 is the realm,
- * $1 and $2 are the parts; if (PATTERN) is all of that, or there is none,
- * s/FROM/TO/ changes it, with g behind it everywhere; /L or /U at the end its
- * case. Separated by commas; the first rule that makes a name counts. */
+ * DEFAULT takes the first component of a principal in the default realm.
+ * RULE:[N:FORMAT] applies to principals with N components and builds a string
+ * from FORMAT, where $0 is the realm, and $1 and $2 are the components. An
+ * optional (PATTERN) must match that whole string. s/FROM/TO/ then replaces the
+ * first match, or every match with a trailing g. A final /L or /U changes the
+ * case. Rules are separated by commas, and the first that yields a name
+ * wins. */
 #ifndef AUTH_PRINCIPAL_KERBEROS_NAMES_H
 #define AUTH_PRINCIPAL_KERBEROS_NAMES_H
 
 #include <stddef.h>
 
-/* Never changed once made, for all threads. */
+/* Immutable and thread-safe. */
 struct kerberos_names;
-/* NULL, with a sentence: `text` has no such rules. */
+/* Returns NULL with a message in `why` if the rules are invalid. */
 struct kerberos_names *kerberos_names_new(const char *text, char *why,
                                           size_t why_size);
 void kerberos_names_free(struct kerberos_names *names);
-/* The user that `principal` (kafka/host@REALM) is where `realm` is the own one;
- * to be freed (mem_free). NULL: nobody. */
+/* Maps `principal` (kafka/host@REALM) to a user name, which the caller frees
+ * with mem_free. `realm` is the default realm. NULL if it maps to no user. */
 char *kerberos_names_user(const struct kerberos_names *names,
                           const char *principal, const char *realm);
 

@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 
-/* Steps of one match. */
+/* Resource limits of one match. */
 #define MATCH_STEPS_MAX 200000
 #define MATCH_KIB_MAX 4096
 
@@ -20,7 +20,8 @@ struct pattern {
 };
 
 /* ---- patterns ------------------------------------------------------------ */
-/* Sets within sets are Java's alone: PCRE2 would take them for characters. */
+/* Detects Java's nested character classes, which PCRE2 would read as literal
+ * characters. */
 static bool has_java_sets(const char *pattern)
 {
     bool within = false;
@@ -83,7 +84,7 @@ void pattern_free(struct pattern *p)
     }
 }
 
-static pcre2_match_data *found_new(const struct pattern *p)
+static pcre2_match_data *match_data_new(const struct pattern *p)
 {
     pcre2_match_data *found =
         pcre2_match_data_create_from_pattern(p->code, NULL);
@@ -94,7 +95,7 @@ static pcre2_match_data *found_new(const struct pattern *p)
 enum pattern_found pattern_match_whole(const struct pattern *p,
                                        const char *text)
 {
-    pcre2_match_data *found = found_new(p);
+    pcre2_match_data *found = match_data_new(p);
     int n = pcre2_match(p->code, (PCRE2_SPTR)text, strlen(text), 0,
                         PCRE2_ANCHORED | PCRE2_ENDANCHORED, found, p->limits);
     pcre2_match_data_free(found);
@@ -111,9 +112,9 @@ static uint32_t groups_of(const pcre2_code *pattern)
     return n;
 }
 
-/* What stands behind a '$': the group, or -1 for a number that there is not,
- * which Kafka takes for text; *at goes behind it. Of a longer number as many
- * digits count as make a group. */
+/* Parses the group reference after a '$', and advances *at past it. Consumes as
+ * many digits as still name a group. Returns -1 for a group number that does
+ * not exist, which Kafka treats as literal text. */
 static int take_group(const pcre2_code *pattern, const char **at)
 {
     uint32_t groups = groups_of(pattern);
@@ -176,7 +177,7 @@ static void put_replacement(struct buffer *out, const struct pattern *p,
             continue;
         }
         if (c == '\\') {
-            c = *at++; /* there is one: pattern_replacement_is_valid */
+            c = *at++; /* validation rejects a trailing backslash */
         }
         buffer_append(out, &c, 1);
     }
@@ -191,11 +192,11 @@ static size_t character_size(const char *at)
     return n;
 }
 
-/* Also an empty place behind the last one is found. */
+/* Also finds an empty match at the end of the text. */
 bool pattern_replace(const struct pattern *p, const char *text,
                      const char *replacement, bool all, struct buffer *out)
 {
-    pcre2_match_data *found = found_new(p);
+    pcre2_match_data *found = match_data_new(p);
     size_t size = strlen(text), copied = 0, from = 0;
     int n = 0;
     bool odd = false;
@@ -203,7 +204,8 @@ bool pattern_replace(const struct pattern *p, const char *text,
                                             from, 0, found, p->limits)) > 0) {
         const PCRE2_SIZE *places = pcre2_get_ovector_pointer(found);
         size_t begin = places[0], end = places[1];
-        odd = begin < copied || end < begin; /* \K, which Java has not */
+        /* caused by \K, which Java lacks */
+        odd = begin < copied || end < begin;
         if (odd) {
             break;
         }
@@ -223,7 +225,7 @@ bool pattern_replace(const struct pattern *p, const char *text,
 char *pattern_fold(const char *text, size_t size, char to)
 {
     char why[128];
-    size_t room = 3 * size + 1; /* no letter grows more */
+    size_t room = 3 * size + 1; /* case conversion at most triples the size */
     char *out = mem_zalloc(room);
     pcre2_code *any = compile("(?s).+", why, sizeof why);
     ASSERT(any != NULL);

@@ -1,6 +1,6 @@
-/* Patterns and replacements as Java has them, by PCRE2. What it would read
- * otherwise is refused; what takes too long to match is told as such, since
- * texts are a client's. */
+/* Java-compatible regular expressions and replacements, on top of PCRE2. Syntax
+ * that PCRE2 would interpret differently is rejected. The input comes from
+ * clients, so a match that takes too long is stopped and reported. */
 #ifndef AUTH_PRINCIPAL_PATTERN_H
 #define AUTH_PRINCIPAL_PATTERN_H
 
@@ -9,29 +9,29 @@
 
 #include "base/buffer.h"
 
-/* Never changed once made, for all threads. */
+/* Immutable and thread-safe. */
 struct pattern;
-/* NULL, with a phrase: it cannot be read. */
+/* Returns NULL with the reason in `why` if the pattern is invalid. */
 struct pattern *pattern_new(const char *text, char *why, size_t why_size);
 void pattern_free(struct pattern *p);
 
-/* Whether a replacement names groups that the pattern has: Java complains of
- * others only when somebody comes. `literal`: but takes a number that there is
- * not for text, where there is any group. */
+/* Whether `replacement` refers only to groups that the pattern has. Java would
+ * report that only when a client logs in. With `literal`, an unknown group
+ * number is accepted as literal text, if the pattern has any group. */
 bool pattern_replacement_is_valid(const struct pattern *p,
                                   const char *replacement, bool literal);
 
 enum pattern_found { PATTERN_NO, PATTERN_YES, PATTERN_TOO_LONG };
-/* Is it all of the text? */
+/* Whether the pattern matches the whole text. */
 enum pattern_found pattern_match_whole(const struct pattern *p,
                                        const char *text);
-/* Appends the text with every place (or the first) that the pattern finds
- * replaced, as Java's Matcher.replaceAll. False: it took too long. */
+/* Appends `text` with the first match, or all matches, replaced as by Java's
+ * Matcher.replaceAll. Returns false if matching took too long. */
 bool pattern_replace(const struct pattern *p, const char *text,
                      const char *replacement, bool all, struct buffer *out);
 
-/* In lower case ('L') or upper ('U'); to be freed (mem_free). NULL: it is no
- * UTF-8. */
+/* Converts to lower case ('L') or upper case ('U'). The caller frees the result
+ * with mem_free. NULL if `text` is not UTF-8. */
 char *pattern_fold(const char *text, size_t size, char to);
 
 #endif

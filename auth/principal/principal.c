@@ -10,7 +10,7 @@
 struct rule {
     struct pattern *pattern; /* NULL: DEFAULT */
     char *replacement;
-    char fold; /* 'L', 'U'; '\0': it stays */
+    char fold; /* 'L': lower case; 'U': upper case; '\0': unchanged */
 };
 struct principal_rules {
     int n;
@@ -18,7 +18,8 @@ struct principal_rules {
 };
 
 /* ---- rules --------------------------------------------------------------- */
-/* Up to the next '/' that no '\' stands before; NULL: there is none. */
+/* Consumes and copies the text up to the next unescaped '/'. NULL if there is
+ * no such '/'. */
 static char *take_part(const char **at)
 {
     const char *from = *at, *end = from;
@@ -71,7 +72,7 @@ static bool rules_read(struct principal_rules *rules, const char *text,
     char problem[256] = "expected RULE:PATTERN/REPLACEMENT/ or DEFAULT";
     for (const char *at = skip_blanks(text); *at != '\0';) {
         const char *from = at;
-        bool good = *at == ','; /* nothing: Kafka goes on, too */
+        bool good = *at == ','; /* an empty rule, which Kafka also skips */
         if (!good) {
             rules->list = mem_realloc(
                 rules->list, (size_t)(rules->n + 1) * sizeof *rules->list);
@@ -142,7 +143,7 @@ char *principal_rules_apply(const struct principal_rules *rules,
                             const char *names)
 {
     char *out = NULL;
-    bool bad = false; /* a later rule must not decide for one that failed */
+    bool bad = false; /* a failed rule must not fall through to the next */
     for (int i = 0; i < rules->n && out == NULL && !bad; i++) {
         const struct rule *r = &rules->list[i];
         out =

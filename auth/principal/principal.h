@@ -1,22 +1,24 @@
-/* Who a client is by the names in its certificate: ssl.principal.mapping.rules,
+/* Maps a certificate's subject to a user name by ssl.principal.mapping.rules,
  * in Kafka's syntax.
  *
- * RULE:PATTERN/REPLACEMENT/ with L or U behind it (lower, upper case), or
- * DEFAULT, which leaves the names as they are; separated by commas. The first
- * rule whose pattern is all of the names counts. Patterns are PCRE2's, which
- * reads them as Java does; what it would read otherwise is refused. */
+ * A rule is RULE:PATTERN/REPLACEMENT/ with an optional L or U (lower or upper
+ * case), or DEFAULT, which keeps the subject unchanged. Rules are separated by
+ * commas, and the first whose pattern matches the whole subject wins. PCRE2
+ * does the matching; syntax that it interprets differently from Java is
+ * rejected. */
 #ifndef AUTH_PRINCIPAL_PRINCIPAL_H
 #define AUTH_PRINCIPAL_PRINCIPAL_H
 
 #include <stddef.h>
 
-/* Never changed once made, for all threads. */
+/* Immutable and thread-safe. */
 struct principal_rules;
-/* NULL, with a sentence: `text` has no such rules. */
+/* Returns NULL with a message in `why` if the rules are invalid. */
 struct principal_rules *principal_rules_new(const char *text, char *why,
                                             size_t why_size);
 void principal_rules_free(struct principal_rules *rules);
-/* To be freed (mem_free); NULL: there is no rule for it. */
+/* Returns the user name, which the caller frees with mem_free, or NULL if no
+ * rule matches. */
 char *principal_rules_apply(const struct principal_rules *rules,
                             const char *names);
 

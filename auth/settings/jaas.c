@@ -14,8 +14,9 @@ static const char *skip_blanks(const char *at)
     return at;
 }
 
-/* A word, or what stands in quotes, where a backslash takes the next character
- * as it is; what is behind it. NULL: none, or too long. */
+/* Reads a word, or a quoted string in which a backslash escapes the next
+ * character. Returns the position after it, or NULL if it is missing or too
+ * long. */
 static const char *word_read(const char *at, char *out, size_t size)
 {
     at = skip_blanks(at);

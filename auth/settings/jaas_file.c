@@ -148,7 +148,7 @@ static void set_key(const struct jaas_file *f, const char *listener,
                              sizeof why);
 }
 
-/* False with a sentence: the entry is unusable, and nothing was set. */
+/* Returns false with a message, and sets nothing, if the entry is unusable. */
 static bool try_entry(const struct jaas_file *f, const char *listener,
                       const char *key, const char *entry, char *why,
                       size_t why_size)

@@ -4,8 +4,8 @@
 
 #include "config/keys.h"
 
-/* Opens the files that `key` of the listener names, as the start would.
- * ERR_INVALID with a sentence. */
+/* Opens the files that the listener's `key` names, as startup would. On
+ * failure, returns ERR_INVALID with a message. */
 typedef enum err jaas_file_probe_fn(const struct broker_config *c,
                                     const char *listener, const char *key,
                                     char *why, size_t why_size);

@@ -13,8 +13,8 @@
 #include "auth/principal/principal.h"
 
 /* ---- TLS of a listener --------------------------------------------------- */
-/* Who logs in shows a certificate only where the listener itself asks for it,
- * as in Kafka. */
+/* As in Kafka, a SASL listener requests client certificates only if
+ * ssl.client.auth is set with that listener's prefix. */
 static const char *client_auth_of(const struct broker_config *c,
                                   const struct config_listener *l)
 {
@@ -97,7 +97,7 @@ void config_peer_tls_read(const struct broker_config *c, struct config_tls *out)
     if (config_peer_tls_listener(c, &kafka)) {
         adopt_listener(c, kafka.name, out);
     }
-    out->client_auth = "required"; /* nobody else is a broker */
+    out->client_auth = "required"; /* every peer must present a certificate */
 }
 
 static enum err store_check(const struct config_store *s, const char *listener,
@@ -182,7 +182,7 @@ static const char *sasl_value(const struct broker_config *c,
     return value != NULL ? value : broker_config_of_listener(c, listener, key);
 }
 
-/* Of a key that is a number, which was checked. */
+/* The value of a numeric key, which is already validated. */
 static int64_t number_of(const struct broker_config *c, const char *listener,
                          const char *key)
 {
@@ -227,7 +227,8 @@ void config_tokens_read(const struct broker_config *c, const char *listener,
         .jaas = values[5]};
 }
 
-static void take_kerberos(void *arg, const char *option, const char *value)
+static void read_kerberos_option(void *arg, const char *option,
+                                 const char *value)
 {
     struct config_kerberos *out = arg;
     if (strcmp(option, "keyTab") == 0) {
@@ -243,7 +244,7 @@ static bool kerberos_line_read(const char *jaas, struct config_kerberos *out)
 {
     static const char module[] = ".security.auth.module.Krb5LoginModule";
     char name[256] = "";
-    return jaas_read(jaas, name, sizeof name, take_kerberos, out) &&
+    return jaas_read(jaas, name, sizeof name, read_kerberos_option, out) &&
            strncmp(name, "com.", 4) == 0 && /* Sun's or IBM's */
            strlen(name) >= sizeof module &&
            strcmp(name + strlen(name) - (sizeof module - 1), module) == 0;
@@ -272,7 +273,7 @@ const char *config_url_file(const char *url)
 {
     const char *path = strncmp(url, "file:", 5) == 0 ? url + 5 : NULL;
     if (path != NULL && strncmp(path, "//", 2) == 0) {
-        path += 2; /* and no host */
+        path += 2; /* the host must be empty */
     }
     return path != NULL && path[0] == '/' ? path : NULL;
 }
@@ -321,7 +322,7 @@ bool config_jaas_is_usable(const char *key, const char *line)
 static enum err plain_check(const struct config_sasl *sasl,
                             const char *listener, char *why, size_t why_size)
 {
-    if (sasl->plain_jaas == NULL || /* who the cluster knows (user create) */
+    if (sasl->plain_jaas == NULL || /* only stored users (`user create`) */
         plain_line_has_users(sasl->plain_jaas)) {
         return ERR_OK;
     }
@@ -462,8 +463,9 @@ static enum err sasl_check(const struct broker_config *c, const char *listener,
                : e;
 }
 
-/* ---- what there is not --------------------------------------------------- */
-/* Keys that name classes, each with the one of Kafka's that is there. */
+/* ---- unsupported settings ------------------------------------------------ */
+/* Keys that name a Java class, each with the one Kafka class that is
+ * accepted. */
 static const struct {
     const char *key, *known;
 } classes[] = {
@@ -476,7 +478,7 @@ static const struct {
      "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"},
 };
 
-/* `listener` NULL: what is set for all. */
+/* A NULL `listener` checks the broker-wide settings. */
 static enum err classes_check(const struct broker_config *c,
                               const char *listener, char *why, size_t why_size)
 {
@@ -498,8 +500,8 @@ static enum err classes_check(const struct broker_config *c,
     return ERR_OK;
 }
 
-/* Java's own believe whom the truststore names; another one is of a provider,
- * with rules of its own. */
+/* Java's built-in algorithms trust exactly what is in the truststore. Any other
+ * comes from a security provider with its own rules, and is rejected. */
 static enum err trust_check(const struct broker_config *c, const char *listener,
                             char *why, size_t why_size)
 {
@@ -572,8 +574,9 @@ static enum err peer_tls_check(const struct broker_config *c, char *why,
     return ERR_INVALID;
 }
 
-/* Whom a listener that Kafka has for brokers trusts: peers must not take those
- * for brokers whom another store names, which may be that of all clients. */
+/* Rejects a configuration in which the truststore of one of Kafka's
+ * inter-broker listeners would be ignored. Peers would then be verified with
+ * another store, which may trust all clients. */
 static enum err peer_trust_check(const struct broker_config *c,
                                  const char *listener, char *why,
                                  size_t why_size)
@@ -637,8 +640,9 @@ static enum err peers_check(const struct broker_config *c, char *why,
     return e != ERR_OK ? e : peer_tls_check(c, why, why_size);
 }
 
-/* Whether somebody can have the name at [p, p + n): "User:admin". Kafka refuses
- * what has no colon; the others are nobody, or one whose name has all. */
+/* Whether [p, p + n) is a plausible principal, such as "User:admin". Kafka
+ * rejects an entry without a colon. A wrong case in "User:" would match no
+ * user, and a comma-separated list would be read as one name. */
 static bool is_principal(const char *p, size_t n)
 {
     static const char type[] = "User:";
@@ -649,7 +653,7 @@ static bool is_principal(const char *p, size_t n)
            memmem(p, n, ", User:", size + 2) == NULL;
 }
 
-/* Nobody shall find that he has locked himself out. */
+/* Catches mistakes in super.users that would lock the operator out. */
 static enum err super_users_check(const struct broker_config *c, char *why,
                                   size_t why_size)
 {
@@ -705,7 +709,7 @@ enum err config_security_check(const struct broker_config *c, char *why,
     if (e == ERR_OK) {
         e = peers_check(c, why, why_size);
     }
-    char unused[512]; /* has a rule of its own */
+    char unused[512]; /* another check reports this error */
     if (e != ERR_OK ||
         config_listeners_read(c, &l, unused, sizeof unused) != ERR_OK) {
         return e;

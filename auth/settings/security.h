@@ -1,16 +1,16 @@
-/* What guards a broker, as its configuration has it. */
+/* Reads and validates a broker's security settings. */
 #ifndef AUTH_SETTINGS_SECURITY_H
 #define AUTH_SETTINGS_SECURITY_H
 
 #include "config/keys.h"
 #include "config/listener_keys.h"
 
-/* A store of certificates as it is configured: a file, or its text. */
+/* A configured keystore or truststore: a file, or inline text. */
 struct config_store {
     const char *type;     /* "PEM", "PKCS12", "JKS" */
-    const char *location; /* NULL: none; then */
-    const char *text;     /* PEM, or NULL: none at all, */
-    const char *key;      /* and the private key with it, or NULL */
+    const char *location; /* the file; NULL: use `text` */
+    const char *text;     /* inline PEM, or NULL */
+    const char *key;      /* the private key for `text`, or NULL */
     const char *password; /* NULL: none */
 };
 struct config_listener;
@@ -38,28 +38,29 @@ void config_peer_tls_read(const struct broker_config *c,
 struct config_sasl {
     const char *mechanisms; /* "PLAIN,SCRAM-SHA-256" */
     const char *plain_jaas; /* NULL: none */
-    int64_t again_ms;       /* who logged in must do so again; 0: need not */
+    int64_t again_ms;       /* connections.max.reauth.ms; 0: no limit */
 };
-/* What its tokens must have (sasl.oauthbearer...); NULL: anything is fine. */
+/* A listener's sasl.oauthbearer.* settings. A string is NULL if it is not
+ * set. */
 struct config_tokens {
     const char *keys_url;
     const char *audiences, *issuer;
     const char *user_claim, *scope_claim;
     int64_t skew_ms, refresh_ms;
-    const char *jaas; /* with ssl.truststore.location, as Kafka has it; NULL */
+    const char *jaas; /* may set ssl.truststore.location, as in Kafka */
 };
 void config_tokens_read(const struct broker_config *c, const char *listener,
                         struct config_tokens *out);
-/* The file that a "file:" URL names; NULL: it is another URL. */
+/* The path of a "file:" URL, or NULL for any other URL. */
 const char *config_url_file(const char *url);
-/* What Kerberos is told of it. */
+/* A listener's Kerberos settings. */
 struct config_kerberos {
     char keytab[1024];    /* "": the system's */
-    char principal[1024]; /* "": any of */
+    char principal[1024]; /* "": any principal of `service` */
     char service[256];    /* "kafka" */
     const char *rules;    /* auth/principal/kerberos_names.h */
 };
-/* False: its line of JAAS is none of Kerberos. */
+/* Returns false if the listener's JAAS line is not a valid Kerberos one. */
 bool config_kerberos_read(const struct broker_config *c, const char *listener,
                           struct config_kerberos *out);
 /* Whether the start-up checks accept `line` as the value of `key`, which is one
@@ -69,9 +70,9 @@ void config_sasl_read(const struct broker_config *c, const char *listener,
                       struct config_sasl *out);
 bool config_sasl_enables(const struct config_sasl *sasl, const char *mechanism);
 
-/* Nobody shall believe in a lock that is not there. ERR_INVALID with a
- * sentence: a key asks for what there is not, or a listener lacks what it
- * needs. */
+/* Ensures that no security setting is silently ignored. Returns ERR_INVALID
+ * with a message if a key requests an unsupported feature, or a listener lacks
+ * a setting that it needs. */
 MUST_USE enum err config_security_check(const struct broker_config *c,
                                         char *why, size_t why_size);
 
