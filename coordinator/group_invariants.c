@@ -11,7 +11,7 @@ static void check_member(const struct classic_group *g,
     ASSERT(group_member_find(g, bytes_text(&m->id)) == m);
     ASSERT(m->n_protocols > 0);
     ASSERT(m->session_timeout_ms >= 0);
-    ASSERT(env_timer_running(&m->session)); /* nobody stays for ever */
+    ASSERT(env_timer_running(&m->session)); /* every member can expire */
     ASSERT(IMPLIES(m->join != NULL, g->state == GROUP_PREPARING));
     ASSERT(IMPLIES(m->sync != NULL, g->state == GROUP_COMPLETING));
     ASSERT(IMPLIES(m->sync != NULL, m->synced));
@@ -44,7 +44,7 @@ static void check_classic(const struct classic_group *g)
     ASSERT(IMPLIES(plans, group_member_find(g, bytes_text(&g->leader))));
     ASSERT(IMPLIES(g->state == GROUP_PREPARING, env_timer_running(&g->timer)));
     ASSERT(IMPLIES(g->initial_delay, g->state == GROUP_PREPARING));
-    ASSERT(g->record.p == NULL); /* it was read when the group went live */
+    ASSERT(g->record.p == NULL); /* parsed when loading finished */
     check_members(g);
 }
 

@@ -6,20 +6,20 @@
 #include "coordinator/replicated/limits.h"
 #include "coordinator/txn/limits.h"
 
-/* Members of one consumer group, and ids given out to those that may come.
- * What a rebalance says about all of them must fit into one batch, compressed
- * if it must be: at Kafka's default of 1 MiB some 100 bytes for each. */
+/* Members of one consumer group, including pending member ids. A rebalance's
+ * record for all of them must fit into one batch, compressed if necessary.
+ * Kafka's default of 1 MiB leaves about 100 bytes for each. */
 #define LIMIT_GROUP_MEMBERS 10000
-/* Protocols that one of them may offer; clients have one to four. */
+/* Protocols that one member may offer. Clients offer one to four. */
 #define LIMIT_GROUP_PROTOCOLS 32
-/* Heartbeats a second of consumer groups' members in one shard, up to which
- * they are told to beat more often than the configuration says. */
+/* Heartbeats per second on one shard. Below this rate, consumer group members
+ * get a shorter interval than the configured one. */
 #define LIMIT_BEATS_PER_SECOND 500
-/* Steps that a new expression of a group's member may take over the names of
- * all topics, some nanoseconds each: the shard does nothing else meanwhile. */
+/* Steps for matching a member's new pattern against all topic names. Each takes
+ * a few nanoseconds, and blocks the shard. */
 #define LIMIT_PATTERN_WORK 10000000
-/* The key of each offset has the name of its group, of up to 32 KiB: bytes of
- * the keys that one request may make of it. */
+/* Total bytes of the record keys that one request may create. Each offset's key
+ * repeats the group id, which can have 32 KiB. */
 #define LIMIT_OFFSET_KEYS ((int64_t)64 << 20)
 
 /* Share groups and streams groups. Their assignments are computed in one event

@@ -5,19 +5,19 @@
 #include "coordinator/roster/roster.h"
 #include "coordinator/streams/streams_group.h"
 
-/* Length as Java has it, which Kafka's limit counts in: UTF-16's units. */
+/* The length in UTF-16 code units, in which Kafka measures its limit. */
 static int32_t utf16_units(struct wire_str text)
 {
     int32_t n = 0;
     for (int32_t i = 0; i < text.n; i++) {
         uint8_t byte = (uint8_t)text.p[i];
-        /* not the bytes that go on; two units from U+10000 on */
+        /* skip continuation bytes; U+10000 and above take two units */
         n += ((byte & 0xc0) != 0x80) + (byte >= 0xf0);
     }
     return n;
 }
 
-/* When the offsets go if nobody commits them again; 0: no time of their own. */
+/* The expiry time that the request sets, or 0 for the default retention. */
 static int64_t expiry_of(const struct coordinator_commit *req, int64_t now)
 {
     int64_t at;
@@ -29,7 +29,7 @@ static int64_t expiry_of(const struct coordinator_commit *req, int64_t now)
                                                                : at;
 }
 
-/* Adds one offset to the batch, or says why not. */
+/* Adds one offset to the batch, or sets its error. */
 static void commit_add(const struct coordinator *c, struct replicated_write *w,
                        const struct coordinator_commit *req,
                        struct coordinator_commit_offset *o, int64_t now)
@@ -37,7 +37,7 @@ static void commit_add(const struct coordinator *c, struct replicated_write *w,
     if (o->error != KAFKA_NONE) {
         return;
     }
-    if (o->metadata.n > INT16_MAX || /* a record holds no longer text */
+    if (o->metadata.n > INT16_MAX || /* the record format's limit */
         utf16_units(o->metadata) > c->options.offset_metadata_max) {
         o->error = KAFKA_OFFSET_METADATA_TOO_LARGE;
         return;
@@ -56,7 +56,7 @@ static void commit_add(const struct coordinator *c, struct replicated_write *w,
     records_add_offset(replicated_records(w), now, &r, false);
 }
 
-/* What is in the batch becomes part of the producer's transaction. */
+/* Makes the batch part of the producer's transaction. */
 static enum kafka_error commit_in_transaction(
     const struct group_partition *gp, struct replicated_write *w,
     const struct coordinator_commit *req)
@@ -132,9 +132,9 @@ static void commit_done(struct replicated_write *w, void *state)
     req->cb(req);
 }
 
-/* A commit is as good as a heartbeat. */
-static void commit_heard(struct coordinator *c,
-                         const struct coordinator_commit *req)
+/* A commit also counts as a heartbeat. */
+static void refresh_session(struct coordinator *c,
+                            const struct coordinator_commit *req)
 {
     struct group_partition *gp = NULL;
     struct group_member *who = NULL;
@@ -152,7 +152,7 @@ void coordinator_commit(struct coordinator *c, struct coordinator_commit *req)
     if (partition_live(c, req->index, &gp) == KAFKA_NONE) {
         offset_moves_start(gp);
     }
-    commit_heard(c, req);
+    refresh_session(c, req);
     req->error = KAFKA_NONE;
     req->write = (struct replicated_write){.decide = commit_decide,
                                            .done = commit_done,

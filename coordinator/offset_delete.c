@@ -3,7 +3,7 @@
 #include "coordinator/share/share_jobs.h"
 
 /* ---- deletion of groups -------------------------------------------------- */
-/* What it was refused for; or what became of the write. */
+/* The decision's own error, or else the result of the write. */
 static enum kafka_error deletion_error(const struct replicated_write *w)
 {
     return w->bytes == 0 || w->error == KAFKA_NONE ||

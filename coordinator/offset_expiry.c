@@ -4,14 +4,15 @@
 #include "coordinator/roster/roster.h"
 #include "metadata/image/topic_history.h"
 
-/* Of all groups of a partition; tried again at the next sweep when it is not
- * committed. */
+/* One deletion pass over a partition's groups. If it does not commit, the next
+ * sweep retries it. */
 struct forgetting {
     struct replicated_write write;
-    struct deleted_topics *topics; /* NULL: what is too old */
+    struct deleted_topics *topics; /* NULL: delete expired offsets */
 };
 
-/* Names of deleted topics: groups are gone through once for many of them. */
+/* Names of deleted topics, collected so that one pass over the groups handles
+ * many. */
 struct deleted_topics {
     struct deleted_topic {
         size_t size;
@@ -37,7 +38,7 @@ static void deleted_topics_unref(struct deleted_topics *topics)
     mem_free(topics);
 }
 
-static void forgetting_done(struct replicated_write *w, void *state)
+static void deletion_done(struct replicated_write *w, void *state)
 {
     struct forgetting *f = w->arg;
     struct group_partition *gp = state;
@@ -52,7 +53,7 @@ static void forgetting_done(struct replicated_write *w, void *state)
     mem_free(f);
 }
 
-static void forgetting_begin(
+static void deletion_begin(
     struct group_partition *gp, struct deleted_topics *topics,
     enum kafka_error (*decide)(struct replicated_write *w, const void *state))
 {
@@ -63,12 +64,12 @@ static void forgetting_begin(
         topics->refs++;
     }
     f->write = (struct replicated_write){
-        .decide = decide, .done = forgetting_done, .arg = f};
+        .decide = decide, .done = deletion_done, .arg = f};
     replicated_write(gp->c->log, gp->index, &f->write);
 }
 
-/* `before`: the newest commit that is too old, where it has no time of its own.
- */
+/* An offset without its own expiry time expires if it was committed at or
+ * before `before`. */
 static bool offset_expired(const struct committed_offset *o, int64_t before,
                            int64_t now)
 {
@@ -89,8 +90,8 @@ static bool is_of_mirror(const struct classic_group *g,
     return topic != NULL && mirror_is_read_only(topic->mirror.state);
 }
 
-/* As in Kafka not while a transaction may replace it: as the newer record, that
- * it is gone would outlive what the transaction commits. */
+/* As in Kafka, an offset does not expire while an open transaction may replace
+ * it: the tombstone would be the newer record, and override that commit. */
 static bool may_expire(const struct classic_group *g,
                        const struct committed_offset *o, int64_t before,
                        int64_t now)
@@ -101,9 +102,9 @@ static bool may_expire(const struct classic_group *g,
                                bytes_text(&o->topic), o->partition);
 }
 
-/* Offsets that nobody committed for long enough, and groups without any. Those
- * of a group that had members count from when it became empty at the earliest,
- * but for those with a time of their own. */
+/* Deletes expired offsets, and the group if none remain. If the group had
+ * members, retention starts no earlier than when it became empty, except for
+ * offsets with their own expiry time. */
 static void group_expire(struct replicated_write *w,
                          const struct classic_group *g, int64_t before,
                          int64_t now)
@@ -126,7 +127,7 @@ static void group_expire(struct replicated_write *w,
     }
 }
 
-/* Consumers that work: offsets of topics they do not subscribe to any more. */
+/* In an active group, only the offsets of unsubscribed topics expire. */
 static void group_expire_unsubscribed(struct replicated_write *w,
                                       const struct classic_group *g,
                                       int64_t before, int64_t now)
@@ -177,7 +178,7 @@ static enum kafka_error expire_decide(struct replicated_write *w,
 
 void offsets_expire(struct group_partition *gp)
 {
-    forgetting_begin(gp, NULL, expire_decide);
+    deletion_begin(gp, NULL, expire_decide);
 }
 
 static bool is_of_deleted(const struct coordinator *c,
@@ -218,7 +219,7 @@ static enum kafka_error topic_deleted_decide(struct replicated_write *w,
 
 static void forget_topics(void *arg, void *state)
 {
-    forgetting_begin(state, arg, topic_deleted_decide);
+    deletion_begin(state, arg, topic_deleted_decide);
     offset_moves_schedule(state); /* keys may have become free */
 }
 

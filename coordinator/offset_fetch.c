@@ -27,7 +27,7 @@ static void fill(struct coordinator_fetched_offset *out,
     out->error = KAFKA_NONE;
 }
 
-static void refuse_unstable(const struct group_partition *gp,
+static void reject_unstable(const struct group_partition *gp,
                             const struct coordinator_fetch *req)
 {
     for (int i = 0; i < req->n_offsets && req->require_stable; i++) {
@@ -72,13 +72,14 @@ static void fetch_one(const struct group_partition *gp, struct wire_str group,
     }
 }
 
-/* All that is committed of one group. */
+/* Collects all committed offsets of one group. */
 struct fetch_all {
     const struct group_partition *gp;
     struct wire_str group;
     struct coordinator_fetched_offset *out;
     size_t n, room;
-    const struct offset_value *was; /* of a deletion under way */
+    /* the value before an uncommitted deletion */
+    const struct offset_value *was;
 };
 
 static void fetch_add(struct fetch_all *f, struct wire_str topic,
@@ -97,7 +98,8 @@ static void fetch_add(struct fetch_all *f, struct wire_str topic,
     fill(out, v);
 }
 
-/* It is in the table no more, but its deletion is not committed. */
+/* Adds an offset that is gone from the table, but whose deletion is not
+ * committed. */
 static void fetch_deleted(void *arg, const struct offset_record *o, bool none)
 {
     struct fetch_all *f = arg;
@@ -116,7 +118,7 @@ static void fetch_no_group(void *arg, const struct group_record *g, bool none)
     (void)none;
 }
 
-static void fetch_under_way(void *arg, const void *key, size_t size,
+static void fetch_in_flight(void *arg, const void *key, size_t size,
                             const void *was)
 {
     struct fetch_all *f = arg;
@@ -143,7 +145,7 @@ static void fetch_all(const struct group_partition *gp,
             &f, topic, o->partition,
             settled ? &o->value : committed(gp, f.group, topic, o->partition));
     }
-    replicated_each_in_flight(gp->log, fetch_under_way, &f);
+    replicated_each_in_flight(gp->log, fetch_in_flight, &f);
     size_t sorted = 1; /* offsets are usually committed in order */
     while (sorted < f.n && by_topic(&f.out[sorted - 1], &f.out[sorted]) < 0) {
         sorted++;
@@ -153,7 +155,7 @@ static void fetch_all(const struct group_partition *gp,
     }
     req->offsets = f.out;
     req->n_offsets = (int)f.n;
-    refuse_unstable(gp, req);
+    reject_unstable(gp, req);
     req->cb(req);
     mem_free(f.out);
 }
@@ -184,7 +186,7 @@ static void fetch_confirmed(struct replicated_read *read, const void *state)
     for (int i = 0; i < req->n_offsets; i++) {
         fetch_one(state, req->group_id, &req->offsets[i]);
     }
-    refuse_unstable(state, req);
+    reject_unstable(state, req);
     req->cb(req);
 }
 

@@ -63,7 +63,8 @@ void coordinator_describe(struct coordinator *c,
                           struct coordinator_describe *req)
 {
     memset(&req->view, 0, sizeof req->view);
-    if (req->group_id.n < 0) { /* "" has offsets, of clients that name none */
+    if (req->group_id.n < 0) {
+        /* "" is valid: clients without a group id commit to it */
         req->view.error = KAFKA_INVALID_GROUP_ID;
         answer_send(c, answer_new(c, req, describe_fire));
         return;

@@ -8,15 +8,16 @@
 
 #define NOBODY (-1)
 
-/* Every partition of every topic in one row. */
+/* All partitions of all topics, numbered consecutively. */
 struct table {
     const struct assign_topic *topics;
     int n_topics;
     struct assign_member *members;
     int n_members;
-    int32_t *first; /* of a topic, and one behind the last */
-    int32_t *owner; /* of a partition: a place in `members` */
-    int32_t *load;  /* of a member: its partitions */
+    /* per topic: its first partition's number; then the total */
+    int32_t *first;
+    int32_t *owner; /* per partition: an index into `members` */
+    int32_t *load;  /* per member: the number of its partitions */
 };
 
 int share_compare(const void *a, const void *b)
@@ -28,7 +29,7 @@ int share_compare(const void *a, const void *b)
                : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static int by_place(const void *a, const void *b)
+static int by_index(const void *a, const void *b)
 {
     const int *x = a, *y = b;
     return (*x > *y) - (*x < *y);
@@ -37,7 +38,7 @@ static int by_place(const void *a, const void *b)
 static bool subscribes(const struct assign_member *m, int topic)
 {
     return m->n_topics > 0 && bsearch(&topic, m->topics, (size_t)m->n_topics,
-                                      sizeof *m->topics, by_place) != NULL;
+                                      sizeof *m->topics, by_index) != NULL;
 }
 
 static void table_init(struct table *t, struct arena *arena)
@@ -54,7 +55,7 @@ static void table_init(struct table *t, struct arena *arena)
     t->load = arena_array(arena, (size_t)t->n_members + 1, sizeof *t->load);
 }
 
-static void give(struct table *t, int32_t partition, int32_t member)
+static void set_owner(struct table *t, int32_t partition, int32_t member)
 {
     ASSERT(partition >= 0 && partition < t->first[t->n_topics]);
     ASSERT(member >= 0 && member < t->n_members);
@@ -65,8 +66,8 @@ static void give(struct table *t, int32_t partition, int32_t member)
     t->load[member]++;
 }
 
-/* Turns the row into the members' lists, which are sorted as it is. */
-static void table_tell(const struct table *t, struct arena *arena)
+/* Builds each member's sorted assignment from `owner`. */
+static void table_export(const struct table *t, struct arena *arena)
 {
     struct share **lists =
         arena_array(arena, (size_t)t->n_members + 1, sizeof *lists);
@@ -105,8 +106,8 @@ static int find_topic(const struct table *t, const struct uuid *id)
     return -1;
 }
 
-/* Everybody subscribes to everything. */
-static bool is_alike(const struct table *t)
+/* Whether every member subscribes to every topic. */
+static bool is_homogeneous(const struct table *t)
 {
     for (int i = 0; i < t->n_members; i++) {
         if (t->members[i].n_topics != t->n_topics) {
@@ -116,14 +117,14 @@ static bool is_alike(const struct table *t)
     return true;
 }
 
-/* What members have they keep; where all are alike no more than their part, so
- * that nothing moves between those who were there. */
-static void keep(struct table *t)
+/* Lets members keep their partitions. With identical subscriptions, each keeps
+ * at most its quota, so that nothing moves between existing members. */
+static void keep_current(struct table *t)
 {
     ASSERT(t->n_members > 0);
     int32_t all = t->first[t->n_topics];
-    int32_t part = is_alike(t) ? all / t->n_members : all;
-    int32_t more = is_alike(t) ? all % t->n_members : 0;
+    int32_t part = is_homogeneous(t) ? all / t->n_members : all;
+    int32_t more = is_homogeneous(t) ? all % t->n_members : 0;
     for (int i = 0; i < t->n_members; i++) {
         const struct assign_member *m = &t->members[i];
         for (int k = 0; k < m->n_shares; k++) {
@@ -134,14 +135,13 @@ static void keep(struct table *t)
                 !full && t->owner[t->first[topic] + p] == NOBODY &&
                 subscribes(m, topic)) {
                 more -= t->load[i] == part;
-                give(t, t->first[topic] + p, i);
+                set_owner(t, t->first[topic] + p, i);
             }
         }
     }
 }
 
-/* Of those who subscribe to the topic the one with the fewest partitions;
- * NOBODY: there is none. */
+/* The topic's subscriber with the fewest partitions, or NOBODY. */
 static int32_t least_loaded(const struct table *t, int topic)
 {
     int32_t best = NOBODY;
@@ -154,9 +154,8 @@ static int32_t least_loaded(const struct table *t, int topic)
     return best;
 }
 
-/* One pass: who has two more than another one that could take it gives a
- * partition away. Each time the loads come nearer to each other, so this ends.
- */
+/* One pass: moves a partition if its owner has at least two more than another
+ * subscriber. Each move reduces the imbalance, so repeated passes terminate. */
 static bool balance(struct table *t)
 {
     bool moved = false;
@@ -168,7 +167,7 @@ static bool balance(struct table *t)
             if (least == NOBODY || t->load[t->owner[p]] < t->load[least] + 2) {
                 continue;
             }
-            give(t, p, least);
+            set_owner(t, p, least);
             least = least_loaded(t, k);
             moved = true;
         }
@@ -184,18 +183,18 @@ void assign_uniform(struct arena *arena, const struct assign_topic *topics,
                       .members = members,
                       .n_members = n_members};
     table_init(&t, arena);
-    keep(&t);
+    keep_current(&t);
     for (int k = 0; k < n_topics; k++) {
         for (int32_t p = t.first[k]; p < t.first[k + 1]; p++) {
             int32_t to = t.owner[p] == NOBODY ? least_loaded(&t, k) : NOBODY;
             if (to != NOBODY) {
-                give(&t, p, to);
+                set_owner(&t, p, to);
             }
         }
     }
     while (balance(&t)) {
     }
-    table_tell(&t, arena);
+    table_export(&t, arena);
 }
 
 /* ---- range --------------------------------------------------------------- */
@@ -217,11 +216,11 @@ void assign_range(struct arena *arena, const struct assign_topic *topics,
                 int32_t n = topics[k].n_partitions / readers +
                             (nth++ < topics[k].n_partitions % readers);
                 for (; n > 0; n--) {
-                    give(&t, at++, i);
+                    set_owner(&t, at++, i);
                 }
             }
         }
-        ASSERT(readers == 0 || at == t.first[k + 1]); /* all are read */
+        ASSERT(readers == 0 || at == t.first[k + 1]); /* all are assigned */
     }
-    table_tell(&t, arena);
+    table_export(&t, arena);
 }

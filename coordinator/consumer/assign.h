@@ -1,10 +1,10 @@
-/* Who of a consumer group reads which partitions (KIP-848's server side
- * assignors). Pure; the same for members in the same order.
+/* The server-side assignors of consumer groups (KIP-848). Pure, and
+ * deterministic for a given order of members.
  *
- *   uniform   everybody has as many partitions as the others, or one more, as
- *             far as subscriptions let them; who has one keeps it if it can.
- *   range     of each topic a member has neighbours, and the same ones of all
- *             topics that have equally many partitions and readers. */
+ *   uniform   Members' partition counts differ by at most one, as far as their
+ *             subscriptions allow. A partition keeps its owner if possible.
+ *   range     A member gets a contiguous range of each topic: the same range
+ *             for topics with equal numbers of partitions and subscribers. */
 #ifndef COORDINATOR_CONSUMER_ASSIGN_H
 #define COORDINATOR_CONSUMER_ASSIGN_H
 
@@ -13,13 +13,13 @@
 #include "base/arena.h"
 #include "base/types.h"
 
-/* A partition that a member has, shall have or gives up. */
+/* A partition in a member's current or target assignment, or being revoked. */
 struct share {
     struct uuid topic;
     int32_t partition;
-    int32_t epoch; /* the member's when it got it */
+    int32_t epoch; /* the member epoch at which it was assigned */
 };
-/* By topic and partition, the epoch apart. */
+/* Orders by topic and partition, and ignores the epoch. */
 int share_compare(const void *a, const void *b);
 
 struct assign_topic {
@@ -29,10 +29,10 @@ struct assign_topic {
 
 struct assign_member {
     int n_topics;
-    const int *topics; /* that it subscribes to: places in the list, rising */
+    const int *topics; /* subscribed topics, as ascending indexes */
     int n_shares;
-    const struct share *shares; /* in: what it should have until now, sorted;
-                                 * out: from now on, of the arena */
+    /* in: the previous target, sorted; out: the new target, in the arena */
+    const struct share *shares;
 };
 
 /* Topics are sorted by id. */

@@ -18,7 +18,7 @@ bool classic_members_handles(const struct classic_group *g)
            g->state == GROUP_EMPTY;
 }
 
-/* NULL: it does not know it. */
+/* NULL if the member does not support that protocol. */
 static const struct coordinator_protocol *protocol_of(
     const struct consumer_member *m, struct wire_str name)
 {
@@ -66,7 +66,7 @@ static enum kafka_error find_any(const struct consumer_group *cg,
     return m == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
 }
 
-/* The classic member that asks. */
+/* Finds the classic member that sent the request. */
 static enum kafka_error find(const struct consumer_group *cg,
                              struct wire_str id, struct wire_str instance,
                              struct consumer_member **out)
@@ -89,8 +89,9 @@ static void joined(struct coordinator_consumer_heartbeat *beat)
     struct joining *j = beat->arg;
     struct coordinator_join *req = j->req;
     bool ok = beat->error == KAFKA_NONE;
+    /* the group was downgraded */
     req->error = beat->error == KAFKA_GROUP_ID_NOT_FOUND
-                     ? KAFKA_REBALANCE_IN_PROGRESS /* it is classic again */
+                     ? KAFKA_REBALANCE_IN_PROGRESS
                      : beat->error;
     req->generation_id = ok ? beat->out_epoch : -1;
     req->out_protocol_type = ok ? TEXT("consumer") : WIRE_NULL_STR;
@@ -158,7 +159,7 @@ void classic_members_join(struct classic_group *g, struct coordinator_join *req)
 }
 
 /* ---- SyncGroup ----------------------------------------------------------- */
-/* Told when what it is told is committed. */
+/* The response waits until the assignment in it is committed. */
 struct syncing {
     struct replicated_write write;
     struct coordinator_sync *req;
@@ -184,7 +185,8 @@ static enum kafka_error sync_decide(struct replicated_write *w,
     if (req->generation_id != m->current.epoch) {
         return KAFKA_ILLEGAL_GENERATION;
     }
-    /* any that it knows: it may have joined when the group was classic */
+    /* any protocol that the member supports: it may have joined before the
+     * upgrade */
     const struct coordinator_protocol *p =
         req->protocol_name.n < 0 ? &m->subscription.protocols[0]
                                  : protocol_of(m, req->protocol_name);
@@ -235,8 +237,8 @@ void classic_members_sync(struct classic_group *g, struct coordinator_sync *req)
 }
 
 /* ---- Heartbeat ----------------------------------------------------------- */
-/* Something that it waits for is free. */
-static bool may_have_more(const struct consumer_member *m)
+/* Whether a partition that the member is waiting for has been released. */
+static bool has_released_partition(const struct consumer_member *m)
 {
     for (int i = 0; i < m->target.n; i++) {
         const struct share *one = &m->target.list[i];
@@ -264,10 +266,10 @@ enum kafka_error classic_members_heartbeat(struct classic_group *g,
     }
     consumer_touch(m);
     if (m->current.epoch == cg->epoch && m->current.phase != CONSUMER_REVOKES &&
-        (m->current.phase != CONSUMER_WAITS || !may_have_more(m))) {
+        (m->current.phase != CONSUMER_WAITS || !has_released_partition(m))) {
         return KAFKA_NONE;
     }
-    if (!env_timer_running(&m->revocation)) { /* it is to join again */
+    if (!env_timer_running(&m->revocation)) { /* the deadline to rejoin */
         env_timer_start(&m->revocation,
                         (uint64_t)m->subscription.rebalance_timeout_ms);
     }
@@ -280,13 +282,14 @@ struct leaving {
     struct coordinator_leave *req;
 };
 
-/* A request may name a member again and again. */
+/* The members removed so far, because a request may name a member
+ * repeatedly. */
 struct left {
     const struct consumer_member *member; /* key */
     UT_hash_handle hh;
 };
 
-static bool leaves_first(struct left **all, const struct consumer_member *m)
+static bool add_if_new(struct left **all, const struct consumer_member *m)
 {
     struct left *one = NULL;
     HASH_FIND_PTR(*all, &m, one);
@@ -317,14 +320,14 @@ static enum kafka_error leave_one(struct replicated_write *w,
     const struct consumer_member *m = NULL;
     struct consumer_member *own = NULL;
     enum kafka_error e = KAFKA_NONE;
-    if (who->member_id.n > 0) { /* itself, or an administrator */
+    if (who->member_id.n > 0) { /* sent by the member or an administrator */
         e = find_any(g->consumer, who->member_id, who->instance_id, &own);
         m = own;
     } else { /* an administrator names the instance only, of either protocol */
         m = consumer_by_instance(g->consumer, who->instance_id, NULL);
         e = m == NULL ? KAFKA_UNKNOWN_MEMBER_ID : KAFKA_NONE;
     }
-    if (e == KAFKA_NONE && leaves_first(left, m)) {
+    if (e == KAFKA_NONE && add_if_new(left, m)) {
         consumer_forget_member(replicated_records(w),
                                env_wall_ms(classic_group_env(g)),
                                bytes_text(&g->id), bytes_text(&m->id));

@@ -1,19 +1,19 @@
-/* Consumer groups of the newer protocol (KIP-848): the broker says who reads
- * what, and members follow by their heartbeats.
+/* Consumer groups (KIP-848): the broker assigns partitions, and members
+ * converge on that assignment through their heartbeats.
  *
- *   epoch         of the group: one more whenever members, what they subscribe
- *                 to, or those topics change
- *   target epoch  that of the newest plan (who shall have what)
- *   member epoch  that of the plan that a member has come to
+ *   group epoch   rises when the members, their subscriptions or the
+ *                 subscribed topics change
+ *   target epoch  the epoch of the latest target assignment
+ *   member epoch  the epoch of the target that a member has reached
  *
- * A member first gives up what the plan gives to others (REVOKES), then is at
- * the plan's epoch, and gets what it shall have as others give it up (WAITS),
- * until it has all (STABLE). Each partition it has carries the epoch at which
- * it got it, so that a commit of a member that is a little behind is taken
- * where the partition was its all the time.
+ * A member first revokes the partitions that are not in its target (REVOKES).
+ * It then moves to the target epoch, and receives partitions as other members
+ * release them (WAITS), until it has them all (STABLE). Each partition records
+ * the epoch at which it was assigned. So a commit with a slightly old epoch is
+ * accepted if the member has owned the partition since then.
  *
- * All of it is in records of __consumer_offsets, Kafka's own; timers are the
- * leader's. */
+ * All state is stored in __consumer_offsets, in Kafka's record formats. Timers
+ * exist only on the leader. */
 #ifndef COORDINATOR_CONSUMER_CONSUMER_H
 #define COORDINATOR_CONSUMER_CONSUMER_H
 
@@ -27,7 +27,7 @@ enum consumer_phase { /* Kafka's numbers */
                       CONSUMER_REVOKES = 1,
                       CONSUMER_WAITS = 2
 };
-#define CONSUMER_LEAVES (-1) /* epochs that a client names */
+#define CONSUMER_LEAVES (-1) /* special member epochs in requests */
 #define CONSUMER_AWAY (-2)   /* a static member that will be back */
 
 struct consumer_subscription {
@@ -36,9 +36,9 @@ struct consumer_subscription {
     int32_t rebalance_timeout_ms;
     int n_topics;
     const struct wire_str *topics; /* names, sorted */
-    /* Of a member that has the classic protocol still (classic_members.c): */
+    /* Only for members that use the classic protocol (classic_members.c): */
     int32_t session_timeout_ms;
-    int n_protocols; /* 0: it has the newer one */
+    int n_protocols; /* 0: uses the consumer protocol */
     const struct coordinator_protocol *protocols;
 };
 struct shares {
@@ -53,33 +53,35 @@ struct consumer_current {
 
 struct consumer_member {
     struct consumer_group *group;
-    struct bytes id;   /* key */
-    struct bytes user; /* of its last heartbeat; NULL: none came as yet */
+    struct bytes id; /* key */
+    /* the principal of its last heartbeat; NULL before the first */
+    struct bytes user;
     struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;
-    struct arena memory[3];         /* of these, in this order */
+    struct arena memory[3];         /* for the three fields above, in order */
     struct cached_pattern *pattern; /* of its regex; NULL: it has none */
     struct env_timer session;
-    uint64_t heard_ms;           /* when that began */
-    struct env_timer revocation; /* running while it REVOKES; of a classic one
-                                  * while it is to join or to sync */
+    uint64_t heard_ms; /* when the session timer was last restarted */
+    /* Runs during CONSUMER_REVOKES, or while a classic member must rejoin or
+     * sync. */
+    struct env_timer revocation;
     UT_hash_handle hh;
 };
 
 struct consumer_group {
     struct classic_group *group; /* its name and offsets */
     int32_t epoch, target_epoch;
-    int64_t topics_hash;             /* of what members subscribe to */
+    int64_t topics_hash;             /* of the subscribed topics */
     struct consumer_member *members; /* uthash */
-    uint32_t n_classic;  /* of them: with the classic protocol still */
-    uint64_t image_seen; /* version of the metadata that the hash is of */
+    uint32_t n_classic;              /* members that use the classic protocol */
+    uint64_t image_seen;             /* the metadata version of `topics_hash` */
 };
 
 /* ---- consumer_group.c ---------------------------------------------------- */
 struct consumer_member *consumer_find(const struct consumer_group *cg,
                                       struct wire_str id);
-/* `likely`, unless NULL, is looked at first. */
+/* Checks `likely` first, unless it is NULL. */
 const struct consumer_member *consumer_by_instance(
     const struct consumer_group *cg, struct wire_str instance,
     const struct consumer_member *likely);
@@ -87,18 +89,20 @@ static inline bool consumer_is_classic(const struct consumer_member *m)
 {
     return m->subscription.n_protocols > 0;
 }
-/* Members that have this partition or hold it still, `but` this one? */
+/* Whether a member other than `but` owns this partition or is still revoking
+ * it. */
 bool consumer_others_have(const struct consumer_group *cg,
                           const struct consumer_member *but,
                           const struct share *one);
 void consumer_group_free(struct consumer_group *cg);
-/* A record of the log, whatever the state is. NOT_FOUND: of another kind. */
+/* Applies a record, in any state. ERR_NOT_FOUND: not a consumer group
+ * record. */
 enum err consumer_replay(struct group_partition *gp,
                          const struct batch_record *record);
-/* All members have a whole session from now. */
+/* Restarts the session timers of all members. */
 void consumer_live(struct consumer_group *cg);
 void consumer_touch(struct consumer_member *m);
-/* How long it is to wait until its next heartbeat. */
+/* The member's heartbeat interval. */
 int32_t consumer_heartbeat_ms(const struct consumer_member *m);
 bool shares_have(struct shares s, const struct share *one);
 bool shares_equal(struct shares a, struct shares b);
@@ -106,14 +110,15 @@ bool shares_equal(struct shares a, struct shares b);
 bool consumer_same_topics(const struct consumer_subscription *a,
                           const struct consumer_subscription *b);
 const char *consumer_state(const struct consumer_group *cg);
-/* Marks those that any member subscribes to. Each expression is compiled once,
- * and one at a time. False: they take too long, and may mean any topic. */
+/* Marks the topics that any member subscribes to. Each pattern is compiled
+ * once, one at a time. Returns false if matching takes too long; any topic may
+ * then be subscribed. */
 bool consumer_mark_subscribed(const struct consumer_group *cg,
                               struct topic_set *marks);
 /* May these offsets be committed? */
 enum kafka_error consumer_check_commit(const struct consumer_group *cg,
                                        const struct coordinator_commit *req);
-/* May this member be told offsets? Who is only behind, may. */
+/* Validates the member in an OffsetFetch. An old member epoch is accepted. */
 enum kafka_error consumer_check_fetch(const struct consumer_group *cg,
                                       const struct coordinator_fetch *req);
 
@@ -133,11 +138,11 @@ void consumer_put_current(struct batch_builder *b, int64_t now_ms,
                           const struct consumer_current *c);
 void consumer_forget_member(struct batch_builder *b, int64_t now_ms,
                             struct wire_str group, struct wire_str member);
-/* Of a group without members. */
+/* Writes the tombstones of an empty group. */
 void consumer_forget_group(struct batch_builder *b, int64_t now_ms,
                            struct wire_str group);
 
-enum consumer_kind { /* types of keys */
+enum consumer_kind { /* record key types */
                      CONSUMER_GROUP = 3,
                      CONSUMER_SUBSCRIPTION = 5,
                      CONSUMER_TARGET_EPOCH = 6,
@@ -150,11 +155,12 @@ struct consumer_record {
     struct wire_str group, member; /* views into the record */
     int32_t epoch;                 /* GROUP, TARGET_EPOCH */
     int64_t hash;
-    struct consumer_subscription subscription; /* the rest: of the arena */
+    /* this and the fields below point into the arena */
+    struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;
 };
-/* NOT_FOUND: of another kind; CORRUPT. */
+/* Returns ERR_NOT_FOUND for another record type, or ERR_CORRUPT. */
 MUST_USE enum err consumer_record_read(const struct batch_record *record,
                                        struct arena *a,
                                        struct consumer_record *out);
@@ -162,12 +168,12 @@ MUST_USE enum err consumer_record_read(const struct batch_record *record,
 /* ---- consumer_heartbeat.c ------------------------------------------------ */
 uint32_t consumer_size_max(const struct coordinator *c);
 void consumer_make_id(struct coordinator *c, char out[40]);
-/* A request that was checked. */
+/* Submits a heartbeat that is already validated. */
 void consumer_submit_heartbeat(struct coordinator *c,
                                struct coordinator_consumer_heartbeat *req);
 
 /* ---- consumer_remove.c --------------------------------------------------- */
-/* Silent, or holds on to what it shall give up. */
+/* Removes a member whose session expired, or that did not revoke in time. */
 void consumer_remove(struct consumer_member *m, const char *why);
 
 /* ---- target_assignment.c ------------------------------------------------- */
@@ -177,7 +183,8 @@ int consumer_assignor_vote(const struct consumer_subscription *s);
 bool consumer_range_wins(const struct coordinator *c, int votes);
 
 /* ---- classic_members.c: members of the classic protocol in these groups -- */
-/* Has the group members, and the newer protocol? Then these answer for it. */
+/* Whether `g` is a consumer group with members. If so, the functions below
+ * handle its classic requests. */
 bool classic_members_handles(const struct classic_group *g);
 void classic_members_join(struct classic_group *g,
                           struct coordinator_join *req);
@@ -189,20 +196,20 @@ enum kafka_error classic_members_heartbeat(struct classic_group *g,
                                            int32_t generation);
 void classic_members_leave(struct classic_group *g,
                            struct coordinator_leave *req);
-/* Do the classic members, `but` this one, and who joins have a protocol in
- * common? */
+/* Whether the joining member has a protocol in common with all classic members
+ * other than `but`. */
 bool classic_members_supports(const struct consumer_group *cg,
                               const struct coordinator_join *req,
                               const struct consumer_member *but);
 
 /* ---- migrate.c: from one protocol to the other, with all members --------- */
-/* The first member of the newer protocol is here. False: it may not be, or the
- * group has that already. */
+/* Upgrades a classic group when its first KIP-848 member joins. Returns false
+ * if that is not allowed, or the group is already upgraded. */
 bool migrate_up(struct classic_group *g);
-/* Its last one is gone? Then the rest is a classic group again. */
+/* Downgrades the group if only classic members remain. */
 void migrate_down(struct classic_group *g);
-/* What a member of the classic protocol subscribes to and has; of the arena.
- * False: it cannot be read. */
+/* A classic member's subscription and owned partitions, allocated in the arena.
+ * migrate_read_subscription returns false if the metadata is malformed. */
 struct classic_subscription {
     struct wire_str rack_id;
     int n_topics;
@@ -213,7 +220,8 @@ MUST_USE bool migrate_read_subscription(struct arena *a,
                                         const struct image *image,
                                         struct wire_bytes metadata,
                                         struct classic_subscription *out);
-/* What SyncGroup says it has, in the version that its subscription has. */
+/* Encodes the member's assignment for SyncGroup, in its subscription's
+ * version. */
 struct wire_bytes migrate_assignment(struct arena *a, const struct image *image,
                                      const struct consumer_member *m);
 

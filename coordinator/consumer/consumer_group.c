@@ -1,5 +1,4 @@
-/* The state of consumer groups: what records make of it, and questions to it.
- */
+/* The state of consumer groups: record replay and queries. */
 #include "base/assert.h"
 #include "coordinator/consumer/consumer.h"
 
@@ -60,12 +59,12 @@ static struct env *env_of(const struct consumer_group *cg)
     return coordinator_of(cg)->options.env;
 }
 
-static void silent(struct env_timer *timer)
+static void on_session_timeout(struct env_timer *timer)
 {
     consumer_remove(timer->arg, "its session timed out");
 }
 
-static void holds_on(struct env_timer *timer)
+static void on_revocation_timeout(struct env_timer *timer)
 {
     struct consumer_member *m = timer->arg;
     consumer_remove(
@@ -75,7 +74,8 @@ static void holds_on(struct env_timer *timer)
             : "it did not revoke its partitions within the rebalance timeout");
 }
 
-/* Counts who waits; before and after what it has changes. */
+/* Whether the member counts in n_waiting. Evaluated before and after its
+ * assignment changes. */
 static bool waits(const struct consumer_member *m)
 {
     return m->current.phase == CONSUMER_WAITS;
@@ -126,8 +126,8 @@ static struct consumer_member *member_make(struct consumer_group *cg,
     for (int i = 0; i < 3; i++) {
         arena_init(&m->memory[i], 0);
     }
-    env_timer_init(env_of(cg), &m->session, silent, m);
-    env_timer_init(env_of(cg), &m->revocation, holds_on, m);
+    env_timer_init(env_of(cg), &m->session, on_session_timeout, m);
+    env_timer_init(env_of(cg), &m->revocation, on_revocation_timeout, m);
     HASH_ADD_KEYPTR(hh, cg->members, m->id.p, (size_t)m->id.n, m);
     coordinator_of(cg)->n_consumers++;
     return m;
@@ -143,19 +143,21 @@ void consumer_group_free(struct consumer_group *cg)
     mem_free(cg);
 }
 
-/* What the group itself says; 0: nothing. */
-static uint32_t own_ms(const struct consumer_group *cg, const char *key)
+/* The group's own value of a setting, or 0 if it has none. */
+static uint32_t group_config_ms(const struct consumer_group *cg,
+                                const char *key)
 {
     const char *value = image_resource_config(
         coordinator_of(cg)->options.image, CONFIG_GROUP, cg->group->id.p, key);
     return value == NULL ? 0 : (uint32_t)strtoul(value, NULL, 10);
 }
 
-/* Who waits for partitions hears of them soon, also beside many who do not. */
+/* Members that wait for partitions are counted separately, so that their
+ * interval stays short on a shard with many stable members. */
 int32_t consumer_heartbeat_ms(const struct consumer_member *m)
 {
     const struct coordinator *c = coordinator_of(m->group);
-    uint32_t own = own_ms(m->group, "consumer.heartbeat.interval.ms");
+    uint32_t own = group_config_ms(m->group, "consumer.heartbeat.interval.ms");
     uint32_t most = c->options.consumer_heartbeat_ms,
              least = c->options.consumer_heartbeat_least_ms;
     if (own > 0 || least == 0) {
@@ -170,12 +172,13 @@ void consumer_touch(struct consumer_member *m)
     ASSERT(m->group->group->owner->live);
     ASSERT(m->group->group->consumer == m->group);
     m->heard_ms = env_now_ms(classic_group_env(m->group->group));
-    if (consumer_is_classic(m)) { /* it has a time-out of its own */
+    if (consumer_is_classic(m)) {
+        /* a classic member sets its own session timeout */
         env_timer_start(&m->session,
                         (uint64_t)m->subscription.session_timeout_ms);
         return;
     }
-    uint32_t own = own_ms(m->group, "consumer.session.timeout.ms");
+    uint32_t own = group_config_ms(m->group, "consumer.session.timeout.ms");
     env_timer_start(
         &m->session,
         own > 0 ? own : coordinator_of(m->group)->options.consumer_session_ms);
@@ -195,7 +198,7 @@ void consumer_live(struct consumer_group *cg)
 }
 
 /* ---- replaying ----------------------------------------------------------- */
-static struct wire_str keep(struct arena *a, struct wire_str t)
+static struct wire_str copy_text(struct arena *a, struct wire_str t)
 {
     if (t.n > 0) {
         t.p = arena_copy(a, t.p, (size_t)t.n);
@@ -205,7 +208,7 @@ static struct wire_str keep(struct arena *a, struct wire_str t)
     return t;
 }
 
-static struct shares keep_shares(struct arena *a, struct shares s)
+static struct shares copy_shares(struct arena *a, struct shares s)
 {
     if (s.n > 0) {
         s.list = arena_copy(a, s.list, (size_t)s.n * sizeof *s.list);
@@ -213,7 +216,7 @@ static struct shares keep_shares(struct arena *a, struct shares s)
     return s;
 }
 
-static const struct coordinator_protocol *keep_protocols(
+static const struct coordinator_protocol *copy_protocols(
     struct arena *a, const struct consumer_subscription *s)
 {
     struct coordinator_protocol *out =
@@ -221,7 +224,7 @@ static const struct coordinator_protocol *keep_protocols(
     for (int i = 0; i < s->n_protocols; i++) {
         const struct wire_bytes *b = &s->protocols[i].metadata;
         out[i] = (struct coordinator_protocol){
-            .name = keep(a, s->protocols[i].name),
+            .name = copy_text(a, s->protocols[i].name),
             .metadata = {
                 .p = b->n > 0 ? arena_copy(a, b->p, (size_t)b->n) : NULL,
                 .n = b->n > 0 ? b->n : 0}};
@@ -243,28 +246,28 @@ static void set_subscription(struct consumer_member *m,
     struct wire_str *topics =
         arena_array(a, (size_t)s->n_topics + 1, sizeof *topics);
     for (int i = 0; i < s->n_topics; i++) {
-        topics[i] = keep(a, s->topics[i]);
+        topics[i] = copy_text(a, s->topics[i]);
     }
     m->subscription = (struct consumer_subscription){
-        .instance_id = keep(a, s->instance_id),
-        .rack_id = keep(a, s->rack_id),
-        .client_id = keep(a, s->client_id),
-        .client_host = keep(a, s->client_host),
-        .regex = keep(a, s->regex),
-        .assignor = keep(a, s->assignor),
+        .instance_id = copy_text(a, s->instance_id),
+        .rack_id = copy_text(a, s->rack_id),
+        .client_id = copy_text(a, s->client_id),
+        .client_host = copy_text(a, s->client_host),
+        .regex = copy_text(a, s->regex),
+        .assignor = copy_text(a, s->assignor),
         .rebalance_timeout_ms = s->rebalance_timeout_ms,
         .n_topics = s->n_topics > 0 ? s->n_topics : 0,
         .topics = topics,
         .session_timeout_ms = s->session_timeout_ms,
         .n_protocols = s->n_protocols,
-        .protocols = keep_protocols(a, s),
+        .protocols = copy_protocols(a, s),
     };
 }
 
 static void replay_member(struct consumer_group *cg,
                           const struct consumer_record *r)
 {
-    if (r->tombstone) { /* all three go together */
+    if (r->tombstone) { /* a member's three records are deleted together */
         struct consumer_member *m = consumer_find(cg, r->member);
         if (m != NULL && r->kind == CONSUMER_SUBSCRIPTION) {
             member_free(m);
@@ -279,15 +282,15 @@ static void replay_member(struct consumer_group *cg,
         set_subscription(m, &r->subscription);
     } else if (r->kind == CONSUMER_TARGET) {
         arena_free(&m->memory[2]);
-        m->target = keep_shares(&m->memory[2], r->target);
+        m->target = copy_shares(&m->memory[2], r->target);
     } else {
         arena_free(&m->memory[1]);
-        env_timer_stop(&m->revocation); /* for what it gives up now: anew */
+        env_timer_stop(&m->revocation); /* each revocation gets a new timeout */
         coordinator_of(cg)->n_waiting -= waits(m);
         m->current = r->current;
         coordinator_of(cg)->n_waiting += waits(m);
-        m->current.assigned = keep_shares(&m->memory[1], r->current.assigned);
-        m->current.revoking = keep_shares(&m->memory[1], r->current.revoking);
+        m->current.assigned = copy_shares(&m->memory[1], r->current.assigned);
+        m->current.revoking = copy_shares(&m->memory[1], r->current.revoking);
     }
 }
 
@@ -336,7 +339,7 @@ enum err consumer_replay(struct group_partition *gp,
     return e;
 }
 
-/* ---- questions ----------------------------------------------------------- */
+/* ---- queries ------------------------------------------------------------- */
 bool shares_have(struct shares s, const struct share *one)
 {
     return s.n > 0 && bsearch(one, s.list, (size_t)s.n, sizeof *s.list,
@@ -361,7 +364,7 @@ const char *consumer_state(const struct consumer_group *cg)
     return "Stable";
 }
 
-/* Steps that the expressions of all members may take together. */
+/* The matching budget for the patterns of all members together, in steps. */
 #define MARKING_WORK (10 * (uint64_t)LIMIT_PATTERN_WORK)
 
 static void mark_matching(struct wire_str regex, struct topic_set *marks,
@@ -403,9 +406,10 @@ bool consumer_mark_subscribed(const struct consumer_group *cg,
     return work <= MARKING_WORK;
 }
 
-/* The partition is this member's since that epoch at the latest. */
-static bool had_by(const struct consumer_member *m, const struct uuid *topic,
-                   int32_t partition, int32_t epoch)
+/* Whether the member has owned the partition since `epoch` or earlier. */
+static bool owned_since(const struct consumer_member *m,
+                        const struct uuid *topic, int32_t partition,
+                        int32_t epoch)
 {
     const struct share one = {.topic = *topic, .partition = partition};
     const struct shares *const lists[] = {&m->current.assigned,
@@ -431,7 +435,7 @@ enum kafka_error consumer_check_commit(const struct consumer_group *cg,
         return KAFKA_NONE;
     }
     if (epoch < 0 && req->transactional && req->member_id.n <= 0) {
-        return KAFKA_NONE; /* older clients do not say who writes */
+        return KAFKA_NONE; /* older clients send no member id */
     }
     const struct consumer_member *m = consumer_find(cg, req->member_id);
     if (m == NULL) {
@@ -447,8 +451,8 @@ enum kafka_error consumer_check_commit(const struct consumer_group *cg,
         return stale;
     }
     for (int i = 0; i < req->n_offsets && epoch < m->current.epoch; i++) {
-        if (!had_by(m, &req->offsets[i].topic_id, req->offsets[i].partition,
-                    epoch)) {
+        if (!owned_since(m, &req->offsets[i].topic_id,
+                         req->offsets[i].partition, epoch)) {
             return stale;
         }
     }

@@ -1,7 +1,7 @@
-/* ConsumerGroupHeartbeat: joins, goes on and leaves. One decision looks at the
- * group as it is, and writes all that follows from the request: the member's
- * subscription, the group's epoch, a new plan when that is older, and what the
- * member has of it now.
+/* ConsumerGroupHeartbeat: joining, staying in and leaving a group. One decision
+ * reads the group and writes everything that the request changes: the member's
+ * subscription, the group epoch, the target assignment if it is outdated, and
+ * the member's current assignment.
  *
  * Sources: KIP-848, KIP-1251 (an epoch for each partition). */
 #include <assert.h>
@@ -50,10 +50,11 @@ static enum kafka_error check_request(
     return KAFKA_NONE;
 }
 
-/* ---- who ----------------------------------------------------------------- */
-/* Behind by an answer that was lost: what it has is what it had. */
-static bool missed_an_answer(const struct consumer_member *m,
-                             const struct coordinator_consumer_heartbeat *req)
+/* ---- finding the member -------------------------------------------------- */
+/* Whether the member only missed a response: it sends its previous epoch, and
+ * owns only partitions that are still assigned to it. */
+static bool missed_a_response(const struct consumer_member *m,
+                              const struct coordinator_consumer_heartbeat *req)
 {
     bool fits =
         req->member_epoch == m->current.previous_epoch && req->n_owned >= 0;
@@ -63,12 +64,12 @@ static bool missed_an_answer(const struct consumer_member *m,
     return fits;
 }
 
-/* A member of the classic protocol comes, or comes again. */
+/* Validates a classic member that joins or rejoins. */
 static enum kafka_error check_classic(const struct draft *d)
 {
     const struct coordinator_join *join = d->req->classic;
     if (d->cg == NULL || d->cg->members == NULL) {
-        return KAFKA_REBALANCE_IN_PROGRESS; /* no group of this kind any more */
+        return KAFKA_REBALANCE_IN_PROGRESS; /* no longer a consumer group */
     }
     if (join->instance_id.n >= 0 && join->member_id.n > 0 &&
         (d->was == NULL || !bytes_is(&d->was->id, join->member_id))) {
@@ -95,7 +96,8 @@ static enum kafka_error find_joining(struct draft *d)
     const struct consumer_member *same =
         cg == NULL ? NULL : consumer_by_instance(cg, req->instance_id, d->was);
     if (same != NULL && same != d->was) {
-        /* Only the newer protocol has members say that they go for a while. */
+        /* Only the consumer protocol lets a static member announce a temporary
+         * leave. */
         if (same->current.epoch != CONSUMER_AWAY && req->classic == NULL &&
             !consumer_is_classic(same)) {
             return KAFKA_UNRELEASED_INSTANCE_ID;
@@ -135,7 +137,7 @@ static enum kafka_error find_member(struct draft *d)
     }
     int32_t epoch = d->was->current.epoch;
     return req->member_epoch < 0 || req->member_epoch == epoch ||
-                   (req->member_epoch < epoch && missed_an_answer(d->was, req))
+                   (req->member_epoch < epoch && missed_a_response(d->was, req))
                ? KAFKA_NONE
                : KAFKA_FENCED_MEMBER_EPOCH;
 }
@@ -161,8 +163,8 @@ static void leave(struct draft *d)
     draft_put_epoch(d);
 }
 
-/* ---- what it subscribes to ----------------------------------------------- */
-static void take_topics(struct draft *d)
+/* ---- the subscription ---------------------------------------------------- */
+static void set_topics(struct draft *d)
 {
     const struct coordinator_consumer_heartbeat *req = d->req;
     size_t n = (size_t)req->n_topics;
@@ -190,7 +192,8 @@ static bool same_protocols(const struct consumer_subscription *a,
     return same;
 }
 
-/* True: what members shall have may be another thing now. */
+/* Updates the subscription. Returns true if the target assignment may
+ * change. */
 static bool subscribe(struct draft *d)
 {
     const struct coordinator_consumer_heartbeat *req = d->req;
@@ -214,7 +217,7 @@ static bool subscribe(struct draft *d)
         s->rebalance_timeout_ms = req->rebalance_timeout_ms;
     }
     if (req->n_topics >= 0) {
-        take_topics(d);
+        set_topics(d);
     }
     if (req->regex.n >= 0) {
         s->regex = req->regex.n > 0 ? req->regex : WIRE_NULL_STR;
@@ -242,8 +245,8 @@ static bool subscribe(struct draft *d)
 }
 
 /* ---- deciding ------------------------------------------------------------ */
-/* The classic group of this name is empty: it goes. */
-static void take_over(struct draft *d, const struct classic_group *g)
+/* Deletes the empty classic group with the same id. */
+static void delete_classic_group(struct draft *d, const struct classic_group *g)
 {
     if (g != NULL && g->consumer == NULL && g->log == GROUP_LOG_RECORD) {
         struct group_record r = {.group_id = d->req->group_id};
@@ -259,7 +262,8 @@ static bool same_current(const struct consumer_current *a,
            shares_equal(a->revoking, b->revoking);
 }
 
-/* The newest plan was made without knowing what this member may see. */
+/* Whether the target was computed without this member's current principal,
+ * which decides the topics that its pattern may match. */
 static bool is_another_user(const struct draft *d)
 {
     return d->req->sees != NULL && d->subscription.regex.n > 0 &&
@@ -267,12 +271,13 @@ static bool is_another_user(const struct draft *d)
             !bytes_is(&d->was->user, d->req->user));
 }
 
-static void go_on(struct draft *d, const struct classic_group *g)
+static void update_member(struct draft *d, const struct classic_group *g)
 {
     struct coordinator_consumer_heartbeat *req = d->req;
     bool replaces = d->was != NULL && !bytes_is(&d->was->id, d->id);
-    take_over(d, g);
-    if (replaces) { /* first: it may be read again up to here */
+    delete_classic_group(d, g);
+    if (replaces) {
+        /* written first, because a replay may stop after this record */
         consumer_forget_member(draft_records(d), d->now_ms, req->group_id,
                                bytes_text(&d->was->id));
     }
@@ -290,7 +295,7 @@ static void go_on(struct draft *d, const struct classic_group *g)
     }
 }
 
-static void tell(struct draft *d)
+static void fill_response(struct draft *d)
 {
     struct coordinator_consumer_heartbeat *req = d->req;
     bool full = req->member_epoch == 0 ||
@@ -346,12 +351,13 @@ static enum kafka_error heartbeat_decide(struct replicated_write *w,
     bool goes_on = req->classic != NULL && d.was != NULL &&
                    consumer_is_classic(d.was) && bytes_is(&d.was->id, d.id);
     if (d.was != NULL && req->member_epoch == 0 && !goes_on) {
-        /* It begins anew, and has nothing; what was its is free for it. */
+        /* A rejoining member owns nothing, but may get its former partitions
+         * back. */
         d.current.epoch = d.current.previous_epoch = 0;
         d.current.phase = CONSUMER_WAITS;
         d.current.revoking = (struct shares){0};
     }
-    go_on(&d, g);
+    update_member(&d, g);
     if (d.costs_too_much) {
         log_warn(
             "coordinator",
@@ -360,7 +366,7 @@ static enum kafka_error heartbeat_decide(struct replicated_write *w,
             (int)req->group_id.n, req->group_id.p, (int)d.id.n, d.id.p);
         return KAFKA_INVALID_REGULAR_EXPRESSION;
     }
-    tell(&d);
+    fill_response(&d);
     return KAFKA_NONE;
 }
 
@@ -376,14 +382,14 @@ static void heartbeat_done(struct replicated_write *w, void *state)
         req->classic == NULL && !req->converted && g != NULL &&
         g->roster == NULL && migrate_up(g)) {
         req->converted = true;
-        heartbeat_write(g->owner->c, req); /* is decided behind that */
+        heartbeat_write(g->owner->c, req); /* decided after the upgrade */
         return;
     }
     struct consumer_group *cg = g == NULL ? NULL : g->consumer;
     req->error = w->error == KAFKA_MESSAGE_TOO_LARGE
                      ? KAFKA_UNKNOWN_SERVER_ERROR
                  : w->error == KAFKA_GROUP_ID_NOT_FOUND && req->converted
-                     ? KAFKA_COORDINATOR_NOT_AVAILABLE /* it may be, later */
+                     ? KAFKA_COORDINATOR_NOT_AVAILABLE /* a retry may succeed */
                      : w->error;
     if (req->error == KAFKA_NONE && cg != NULL) {
         struct consumer_member *m = consumer_find(cg, req->out_member_id);
@@ -394,7 +400,8 @@ static void heartbeat_done(struct replicated_write *w, void *state)
             consumer_touch(m);
             bytes_set(&m->user, req->user.p, req->user.n);
         }
-        if (m != NULL && req->classic != NULL) { /* its SyncGroup is awaited */
+        if (m != NULL && req->classic != NULL) {
+            /* the deadline for its SyncGroup */
             env_timer_start(&m->revocation,
                             (uint64_t)m->subscription.rebalance_timeout_ms);
         }
@@ -414,15 +421,15 @@ static void heartbeat_write(struct coordinator *c,
     replicated_write(c->log, req->index, &req->write);
 }
 
-static void refused(struct answer *a)
+static void reply_rejected(struct answer *a)
 {
     struct coordinator_consumer_heartbeat *req = a->req;
     req->cb(req);
 }
 
-/* It is heard now, however long the log takes. */
-static void member_heard(struct coordinator *c,
-                         const struct coordinator_consumer_heartbeat *req)
+/* Restarts the session timer at once, however long the write takes. */
+static void refresh_session(struct coordinator *c,
+                            const struct coordinator_consumer_heartbeat *req)
 {
     struct group_partition *gp = NULL;
     const struct classic_group *g =
@@ -445,7 +452,7 @@ void coordinator_consumer_heartbeat(struct coordinator *c,
     req->error = check_request(req);
     req->out_member_id = req->member_id;
     if (req->error != KAFKA_NONE) {
-        answer_send(c, answer_new(c, req, refused));
+        answer_send(c, answer_new(c, req, reply_rejected));
         return;
     }
     consumer_submit_heartbeat(c, req);
@@ -493,7 +500,7 @@ void consumer_submit_heartbeat(struct coordinator *c,
         qsort(req->owned, (size_t)req->n_owned, sizeof *req->owned,
               share_compare);
     }
-    member_heard(c, req);
+    refresh_session(c, req);
     advance_patterns(c, req);
     arena_init(&req->memory, 0);
     heartbeat_write(c, req);

@@ -8,8 +8,8 @@
 #include "schema/consumer_offsets.h"
 
 /* ---- writing ------------------------------------------------------------- */
-/* All keys but for their type are a group, or a group and a member; `value`
- * NULL removes it. */
+/* Adds a record. Every key has a type, a group and optionally a member. A NULL
+ * `value` writes a tombstone. */
 static void put(struct batch_builder *b, int64_t now_ms, int16_t type,
                 struct wire_str group, const struct wire_str *member,
                 const struct codec_message *message, const void *value)
@@ -95,7 +95,7 @@ void consumer_put_subscription(struct batch_builder *b, int64_t now_ms,
     arena_free(&a);
 }
 
-/* How many of a list are of one topic, from `at` on. */
+/* The number of consecutive entries from `at` that have the same topic. */
 static int run_of(struct shares s, int at)
 {
     int n = 1;
@@ -215,7 +215,7 @@ static struct shares read_current(struct arena *a, const current_topic *t,
                 .partition = t[i].partitions[k],
                 .epoch = k < t[i].n_assignment_epochs
                              ? t[i].assignment_epochs[k]
-                             : epoch, /* older releases of Kafka keep none */
+                             : epoch, /* older Kafka releases store no epochs */
             };
         }
     }

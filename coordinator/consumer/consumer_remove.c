@@ -5,8 +5,9 @@
 struct removing {
     struct replicated_write write;
     struct bytes group, member;
-    int32_t epoch; /* it has gone on since when this is another one */
-    bool silent;   /* until its session begins again */
+    /* if the member's epoch differs, it has made progress since */
+    int32_t epoch;
+    bool silent; /* the session expired; a new heartbeat cancels the removal */
 };
 
 static enum kafka_error remove_decide(struct replicated_write *w,
@@ -40,7 +41,7 @@ static void remove_done(struct replicated_write *w, void *state)
             ? NULL
             : consumer_find(g->consumer, bytes_text(&r->member));
     if (m != NULL && !env_timer_running(&m->session)) {
-        consumer_touch(m); /* it was not written: another session */
+        consumer_touch(m); /* not removed: start another session */
     }
     if (g != NULL) {
         migrate_down(g);

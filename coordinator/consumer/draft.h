@@ -6,7 +6,7 @@
 
 #include "coordinator/consumer/consumer.h"
 
-/* The group as this decision leaves it, in the request's memory. */
+/* The group's state after this decision, allocated in the request's arena. */
 struct draft {
     const struct group_partition *gp;
     struct coordinator_consumer_heartbeat *req;
@@ -17,14 +17,17 @@ struct draft {
     const struct consumer_group *cg; /* NULL: there is none yet */
     int32_t epoch, target_epoch;
     int64_t topics_hash;
-    /* whose request it is */
+    /* The member that sent the request. */
     struct wire_str id;
-    const struct consumer_member *was; /* itself, or whose place it takes */
+    /* its stored state, or the member that it replaces */
+    const struct consumer_member *was;
     struct consumer_subscription subscription;
     struct consumer_current current;
     struct shares target;
-    bool costs_too_much; /* its expression, over the names of all topics */
-    bool lacks_matches;  /* an expression is still being matched: no plan yet */
+    /* its pattern is too expensive to match against all topics */
+    bool costs_too_much;
+    /* a pattern is still being matched, so there is no new target yet */
+    bool lacks_matches;
 };
 
 static inline struct batch_builder *draft_records(struct draft *d)

@@ -6,8 +6,8 @@
 
 #include <stdint.h>
 
-/* `members` of a shard that are told the same; the rest in milliseconds. Whole
- * seconds: clients log each change. */
+/* `members` is the number of the shard's members that get this interval. The
+ * result moves in whole seconds, because clients log each change. */
 uint32_t heartbeat_interval_choose(uint32_t members, uint32_t least_ms,
                                    uint32_t most_ms);
 

@@ -1,10 +1,10 @@
-/* A group goes from the classic protocol to the newer one with its members, and
- * back: one batch of records has all of it, so that no coordinator ever finds
- * half of a group.
+/* Converts a group and its members between the classic and the consumer
+ * protocol. The conversion is one batch, so no coordinator ever loads a
+ * half-converted group.
  *
- * Up, members are at the epoch that their generation was, with what they have.
- * Down, the group's record names no leader: whoever reads it has everybody join
- * again. */
+ * After an upgrade, members keep their partitions, and their generation becomes
+ * their epoch. After a downgrade, the group's record names no leader, so the
+ * coordinator that replays it makes all members rejoin. */
 #include <stdlib.h>
 
 #include "base/assert.h"
@@ -12,15 +12,17 @@
 #include "coordinator/consumer/consumer.h"
 #include "schema/consumer_protocol.h"
 
-/* ---- what clients say of themselves -------------------------------------- */
-/* Versions that we do not know yet begin like the newest that we know. */
+/* ---- classic subscriptions and assignments ------------------------------- */
+/* An unknown version is read as the newest known one, which is a prefix of
+ * it. */
 static int version_of(struct wire_reader *r, const struct codec_message *m)
 {
     int16_t version = wire_read_i16(r);
     return version > m->last ? m->last : version;
 }
 
-/* The partitions of a topic, unless it is gone. */
+/* Adds a topic's partitions, unless the topic was deleted. Returns their
+ * number. */
 static int add_shares(const struct image *image, struct share *out,
                       struct wire_str topic, const int32_t *partitions, int n,
                       int32_t epoch)
@@ -34,8 +36,8 @@ static int add_shares(const struct image *image, struct share *out,
     return t == NULL ? 0 : n;
 }
 
-/* Sorted, each once. */
-static struct shares tidy(struct share *list, int n)
+/* Sorts and removes duplicates. */
+static struct shares sort_unique(struct share *list, int n)
 {
     int kept = 0;
     if (n > 0) {
@@ -82,7 +84,7 @@ bool migrate_read_subscription(struct arena *a, const struct image *image,
     *out = (struct classic_subscription){.rack_id = s.rack_id,
                                          .n_topics = s.n_topics,
                                          .topics = s.topics,
-                                         .owned = tidy(owned, n_owned)};
+                                         .owned = sort_unique(owned, n_owned)};
     return true;
 }
 
@@ -93,7 +95,7 @@ static bool read_assignment(struct arena *a, const struct image *image,
     struct wire_reader r;
     *out = (struct shares){0};
     if (b.n <= 0) {
-        return true; /* none as yet */
+        return true; /* no assignment yet */
     }
     wire_reader_init(&r, b.p, (size_t)b.n);
     int version = version_of(&r, &consumer_protocol_assignment_message);
@@ -116,7 +118,7 @@ static bool read_assignment(struct arena *a, const struct image *image,
                        s.assigned_partitions[i].partitions,
                        s.assigned_partitions[i].n_partitions, 0);
     }
-    *out = tidy(list, n_list);
+    *out = sort_unique(list, n_list);
     return true;
 }
 
@@ -209,8 +211,8 @@ static const struct classic_group *group_of(const struct replicated_write *w,
     return classic_group_find(state, bytes_text(&m->group));
 }
 
-/* ---- to the newer protocol ----------------------------------------------- */
-static bool may_go_up(const struct classic_group *g)
+/* ---- upgrade ------------------------------------------------------------- */
+static bool may_upgrade(const struct classic_group *g)
 {
     uint32_t most = consumer_size_max(g->owner->c);
     return g->owner->c->options.groups_upgrade && g->state != GROUP_EMPTY &&
@@ -218,10 +220,11 @@ static bool may_go_up(const struct classic_group *g)
            HASH_COUNT(g->members) <= most;
 }
 
-/* What it has: as the last plan says, or as it said when it joined since, or
- * when that plan came to nothing. */
-static bool has_now(struct arena *a, const struct group_member *m,
-                    const struct classic_subscription *s, struct shares *out)
+/* The member's partitions: its last assignment, or those that it reported as
+ * owned if it has rejoined since or that assignment was never delivered. */
+static bool owned_partitions(struct arena *a, const struct group_member *m,
+                             const struct classic_subscription *s,
+                             struct shares *out)
 {
     const struct classic_group *g = m->group;
     if (m->join != NULL || !g->told) {
@@ -236,8 +239,8 @@ static bool put_member(struct arena *a, struct batch_builder *b, int64_t now,
                        const struct group_member *m)
 {
     const struct classic_group *g = m->group;
-    /* as its client knows it: that may not have joined since the group had the
-     * newer protocol the last time */
+    /* the epoch that the client knows: it may not have rejoined since the last
+     * downgrade */
     int32_t epoch = m->since > 0 ? m->since : g->generation;
     struct classic_subscription said;
     struct shares has;
@@ -249,7 +252,7 @@ static bool put_member(struct arena *a, struct batch_builder *b, int64_t now,
     }
     if (!migrate_read_subscription(a, g->owner->c->options.image,
                                    protocols[0].metadata, &said) ||
-        !has_now(a, m, &said, &has)) {
+        !owned_partitions(a, m, &said, &has)) {
         return false;
     }
     for (int i = 0; i < has.n; i++) {
@@ -280,11 +283,12 @@ static bool put_member(struct arena *a, struct batch_builder *b, int64_t now,
     return true;
 }
 
-static enum kafka_error up_decide(struct replicated_write *w, const void *state)
+static enum kafka_error upgrade_decide(struct replicated_write *w,
+                                       const void *state)
 {
     const struct classic_group *g = group_of(w, state);
-    if (g == NULL || !may_go_up(g)) {
-        return KAFKA_NONE; /* it has moved on */
+    if (g == NULL || !may_upgrade(g)) {
+        return KAFKA_NONE; /* the group has changed since */
     }
     struct arena a;
     struct group_record gone = {.group_id = bytes_text(&g->id)};
@@ -298,7 +302,7 @@ static enum kafka_error up_decide(struct replicated_write *w, const void *state)
         fine = put_member(&a, b, now, m);
     }
     consumer_put_target_epoch(b, now, gone.group_id, g->generation);
-    /* Last: the classic group is there until then. */
+    /* Written last: the classic group exists until this record is replayed. */
     consumer_put_group(b, now, gone.group_id, g->generation, 0);
     arena_free(&a);
     return fine ? KAFKA_NONE : KAFKA_INCONSISTENT_GROUP_PROTOCOL;
@@ -306,26 +310,26 @@ static enum kafka_error up_decide(struct replicated_write *w, const void *state)
 
 bool migrate_up(struct classic_group *g)
 {
-    if (!may_go_up(g)) {
+    if (!may_upgrade(g)) {
         return false;
     }
     log_info("coordinator",
              "upgrading a classic group to the consumer protocol group=%s "
              "members=%u",
              LOG_VALUE(g->id.p), HASH_COUNT(g->members));
-    migrate(g, up_decide);
+    migrate(g, upgrade_decide);
     return true;
 }
 
-/* ---- to the classic protocol --------------------------------------------- */
-static bool may_go_down(const struct classic_group *g)
+/* ---- downgrade ----------------------------------------------------------- */
+static bool may_downgrade(const struct classic_group *g)
 {
     return g->owner->c->options.groups_downgrade &&
            classic_members_handles(g) &&
            g->consumer->n_classic == HASH_COUNT(g->consumer->members);
 }
 
-/* That all know; they did when they joined. */
+/* A protocol that all members support. Joining ensures that there is one. */
 static struct wire_str common_protocol(const struct consumer_group *cg)
 {
     const struct consumer_subscription *s = &cg->members->subscription;
@@ -378,7 +382,7 @@ static void put_classic(struct arena *a, struct batch_builder *b, int64_t now,
         .protocol_type = TEXT("consumer"),
         .protocol = protocol,
         .leader = WIRE_NULL_STR,
-        .generation = cg->epoch + 1, /* nobody's: all are to join again */
+        .generation = cg->epoch + 1, /* new, so all members must rejoin */
         .timestamp_ms = now,
         .n_members = n,
         .members = members,
@@ -386,11 +390,11 @@ static void put_classic(struct arena *a, struct batch_builder *b, int64_t now,
     records_add_group(b, now, &r, false);
 }
 
-static enum kafka_error down_decide(struct replicated_write *w,
-                                    const void *state)
+static enum kafka_error downgrade_decide(struct replicated_write *w,
+                                         const void *state)
 {
     const struct classic_group *g = group_of(w, state);
-    struct wire_str protocol = g != NULL && may_go_down(g)
+    struct wire_str protocol = g != NULL && may_downgrade(g)
                                    ? common_protocol(g->consumer)
                                    : WIRE_NULL_STR;
     if (protocol.n < 0) {
@@ -412,11 +416,11 @@ static enum kafka_error down_decide(struct replicated_write *w,
 
 void migrate_down(struct classic_group *g)
 {
-    if (may_go_down(g)) {
+    if (may_downgrade(g)) {
         log_info("coordinator",
                  "downgrading a consumer group to the classic protocol "
                  "group=%s members=%u",
                  LOG_VALUE(g->id.p), HASH_COUNT(g->consumer->members));
-        migrate(g, down_decide);
+        migrate(g, downgrade_decide);
     }
 }

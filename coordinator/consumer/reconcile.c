@@ -6,8 +6,9 @@
 #include "base/assert.h"
 #include "coordinator/consumer/draft.h"
 
-/* Of `gone` the client has some still, as far as it tells. */
-static bool holds(const struct draft *d, struct shares gone)
+/* Whether the client may still own a partition in `gone`, judging by its
+ * request. */
+static bool still_owns(const struct draft *d, struct shares gone)
 {
     bool any = d->req->n_owned < 0 && gone.n > 0;
     for (int i = 0; i < d->req->n_owned; i++) {
@@ -16,8 +17,9 @@ static bool holds(const struct draft *d, struct shares gone)
     return any;
 }
 
-/* Splits what it has by what it shall have, and adds what is free. */
-static void follow_plan(struct draft *d)
+/* Revokes the partitions that are not in the target. Once there are none,
+ * assigns the target partitions that no other member owns. */
+static void move_towards_target(struct draft *d)
 {
     struct consumer_current *c = &d->current;
     struct share *stay = arena_array(
@@ -35,7 +37,7 @@ static void follow_plan(struct draft *d)
     }
     ASSERT(n_stay + n_go == c->assigned.n);
     struct shares kept = {n_stay, stay}, gone = {n_go, go};
-    if (n_go > 0 && holds(d, gone)) {
+    if (n_go > 0 && still_owns(d, gone)) {
         c->phase = CONSUMER_REVOKES;
         c->assigned = kept;
         c->revoking = gone;
@@ -68,9 +70,9 @@ static void follow_plan(struct draft *d)
 void draft_reconcile(struct draft *d)
 {
     const struct consumer_current *c = &d->current;
-    if ((c->phase == CONSUMER_REVOKES && holds(d, c->revoking)) ||
+    if ((c->phase == CONSUMER_REVOKES && still_owns(d, c->revoking)) ||
         (c->phase == CONSUMER_STABLE && c->epoch == d->target_epoch)) {
         return;
     }
-    follow_plan(d);
+    move_towards_target(d);
 }

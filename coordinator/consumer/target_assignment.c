@@ -11,16 +11,15 @@
 /* ---- resolving subscriptions --------------------------------------------- */
 typedef const struct image_topic *topic_ref;
 
-/* The topics that a subscription means now; of all members that say the same.
- */
+/* The topics that a subscription resolves to. Members with equal subscriptions
+ * share one. */
 struct resolved {
-    uint64_t key; /* of what they say */
+    uint64_t key; /* hash of the subscription */
     const struct planned *first;
     int n, room;
     topic_ref *list;
-    int *places; /* in the plan's topics, rising; NULL: not known yet */
-    uint64_t
-        hidden; /* changes with what matches and they may not see; 0: none */
+    int *places; /* ascending indexes into plan.topics; NULL until computed */
+    uint64_t hidden; /* hash of the matching but unauthorized topics; 0: none */
     struct resolved *next;
     UT_hash_handle hh;
 };
@@ -28,7 +27,8 @@ struct resolved {
 struct planned {
     const struct consumer_subscription *subscription;
     struct wire_str id;
-    const struct consumer_member *member; /* NULL: the draft's */
+    /* NULL: the member that sent the request */
+    const struct consumer_member *member;
     struct wire_str user;
     struct resolved *resolved;
 };
@@ -36,11 +36,11 @@ struct planned {
 struct plan {
     int n;
     struct planned *members;
-    struct resolved *resolved; /* all, each once */
+    struct resolved *resolved; /* the distinct subscriptions */
     int n_topics;
-    struct assign_topic *topics; /* of all, sorted by id */
-    uint64_t hidden; /* changes with what patterns match and members may not
-                      * see; 0: nothing */
+    struct assign_topic *topics; /* all subscribed topics, sorted by id */
+    /* hash of all members' matching but unauthorized topics; 0: none */
+    uint64_t hidden;
 };
 
 static uint64_t hash_more(uint64_t h, const void *bytes, size_t n)
@@ -78,15 +78,16 @@ static bool sees(const struct draft *d, const struct planned *m, topic_ref t)
                      wire_str_of(t->name));
 }
 
-/* One that was taken goes on, also when there are more topics. */
-static bool says_new_pattern(const struct draft *d)
+/* Only a new pattern can be rejected as too expensive. An accepted one stays
+ * valid as topics are added. */
+static bool has_new_pattern(const struct draft *d)
 {
     return d->req->regex.n > 0 &&
            (d->was == NULL ||
             !text_equal(d->was->subscription.regex, d->req->regex));
 }
 
-/* What a member may not see is as if it were not there. */
+/* Skips a topic that the member is not authorized to see. */
 static void add_match(struct draft *d, const struct planned *m, topic_ref t,
                       struct resolved *out)
 {
@@ -128,7 +129,7 @@ static void resolve_pattern(struct draft *d, const struct planned *m,
         while ((t = pattern_cache_next(cache, p, &cursor)) != NULL) {
             add_match(d, m, t, out);
         }
-    } else if (m->member == NULL && says_new_pattern(d)) {
+    } else if (m->member == NULL && has_new_pattern(d)) {
         resolve_new_pattern(d, m, out);
     } else {
         d->lacks_matches = true;
@@ -153,8 +154,7 @@ static void resolve_topics(struct draft *d, const struct planned *m,
     }
 }
 
-/* Where somebody is asked who may see what, a pattern's meaning depends on who
- * says it. */
+/* With an authorizer, the topics that a pattern matches depend on the user. */
 static bool depends_on_user(const struct draft *d, const struct planned *m)
 {
     return d->req->sees != NULL && m->subscription->regex.n > 0;
@@ -189,7 +189,7 @@ static bool resolve_alike(const struct draft *d, const struct planned *a,
              text_equal(x->client_host, y->client_host)));
 }
 
-/* Members mostly say the same: then it is looked up once. */
+/* Most members have the same subscription, which is resolved only once. */
 static void resolve_all(struct draft *d, struct plan *plan)
 {
     struct resolved *known = NULL;
@@ -198,7 +198,7 @@ static void resolve_all(struct draft *d, struct plan *plan)
         uint64_t key = subscription_key(d, m);
         HASH_FIND(hh, known, &key, sizeof key, m->resolved);
         if (m->resolved == NULL || !resolve_alike(d, m->resolved->first, m)) {
-            bool other = m->resolved != NULL; /* with the same key */
+            bool other = m->resolved != NULL; /* a hash collision */
             m->resolved = arena_zalloc(d->arena, sizeof *m->resolved);
             m->resolved->key = key;
             m->resolved->first = m;
@@ -259,7 +259,7 @@ static int by_name(const void *a, const void *b)
     return text_compare(&p, &q);
 }
 
-/* All members as they are now, in an order that does not change with them. */
+/* Collects the current members in a stable order, and resolves their topics. */
 static void plan_begin(struct draft *d, struct plan *plan)
 {
     const struct consumer_member *first = d->cg == NULL ? NULL : d->cg->members;
@@ -272,8 +272,9 @@ static void plan_begin(struct draft *d, struct plan *plan)
                 .subscription = &m->subscription,
                 .id = bytes_text(&m->id),
                 .member = m,
-                .user = m->user.p == NULL ? d->req->user /* until it says */
-                                          : bytes_text(&m->user)};
+                /* until its next heartbeat */
+                .user =
+                    m->user.p == NULL ? d->req->user : bytes_text(&m->user)};
         }
     }
     plan->members[plan->n++] = (struct planned){
@@ -312,13 +313,13 @@ static assign_fn *assignor_of(const struct draft *d, const struct plan *plan)
     return consumer_range_wins(d->gp->c, votes) ? assign_range : assign_uniform;
 }
 
-static int by_place(const void *a, const void *b)
+static int by_index(const void *a, const void *b)
 {
     const int *x = a, *y = b;
     return (*x > *y) - (*x < *y);
 }
 
-static void place_topics(struct draft *d, const struct plan *plan,
+static void index_topics(struct draft *d, const struct plan *plan,
                          struct resolved *resolved)
 {
     int *places =
@@ -328,10 +329,10 @@ static void place_topics(struct draft *d, const struct plan *plan,
         const struct assign_topic *t =
             bsearch(&sought, plan->topics, (size_t)plan->n_topics,
                     sizeof *plan->topics, by_id);
-        ASSERT(t != NULL); /* made of the same lists */
+        ASSERT(t != NULL); /* plan.topics was built from these lists */
         places[i] = (int)(t - plan->topics);
     }
-    qsort(places, (size_t)resolved->n, sizeof *places, by_place);
+    qsort(places, (size_t)resolved->n, sizeof *places, by_index);
     resolved->places = places;
 }
 
@@ -344,7 +345,7 @@ static void assign(struct draft *d, const struct plan *plan)
         const struct planned *m = &plan->members[i];
         struct shares old = m->member != NULL ? m->member->target : d->target;
         if (m->resolved->places == NULL) {
-            place_topics(d, plan, m->resolved);
+            index_topics(d, plan, m->resolved);
         }
         members[i] = (struct assign_member){.n_topics = m->resolved->n,
                                             .topics = m->resolved->places,

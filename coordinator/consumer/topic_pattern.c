@@ -1,6 +1,6 @@
-/* Compiled to a program (Thompson's construction), whose threads all go through
- * the name at once. Jumps are relative, so that what a repetition or an
- * alternative needs in front of a part can be put there by moving it. */
+/* A pattern is compiled to a program (Thompson's construction), whose threads
+ * advance through the name in lockstep. Jumps are relative, so compiled code
+ * can be moved to insert the prefix of a repetition or an alternation. */
 #include "coordinator/consumer/topic_pattern.h"
 
 #include <stdio.h>
@@ -13,7 +13,7 @@
 #define WORK_MAX (4 * PROGRAM_MAX)
 #define READ_MAX 1000000
 #define DEPTH_MAX 1000
-#define REPEAT_MAX 1000 /* as RE2 has it */
+#define REPEAT_MAX 1000 /* the same as in RE2 */
 #define INFINITE (-1)
 
 /* Which characters beyond ASCII a set has: one code point, or one of these. */
@@ -30,22 +30,22 @@ enum op { OP_SET, OP_SPLIT, OP_JUMP, OP_BEGIN, OP_END, OP_WORD, OP_NO_WORD };
 
 struct instruction {
     enum op op;
-    int32_t x, y; /* SPLIT, JUMP: how far */
+    int32_t x, y; /* SPLIT, JUMP: relative targets */
     struct set set;
 };
 
 struct topic_pattern {
-    int n; /* behind the last instruction the name matches */
+    int n; /* reaching instruction `n` is a match */
     struct instruction code[];
 };
 
 struct parser {
     const char *at, *end;
     int n, room, depth;
-    int work;   /* instructions made, also those given up again */
+    int work;   /* instructions emitted, including discarded ones */
     int again;  /* characters that were read more than once */
     bool fold;  /* (?i) */
-    bool flags; /* the last part was nothing but flags */
+    bool flags; /* the last atom only set flags */
     bool bad;
     struct instruction *code;
 };
@@ -102,7 +102,8 @@ static void set_fold(struct set *s)
     }
 }
 
-/* Names of sets, as ranges; those of Unicode with what is ASCII in them. */
+/* Named character classes, as ranges. Unicode classes list only their ASCII
+ * part. */
 struct named {
     const char *name, *ranges;
 };
@@ -248,7 +249,7 @@ static bool take(struct parser *p, const char *text)
     return is;
 }
 
-static void count_again(struct parser *p, const char *from, const char *to)
+static void count_reparsed(struct parser *p, const char *from, const char *to)
 {
     p->again += (int)(to - from);
     p->bad = p->bad || p->again > READ_MAX;
@@ -313,7 +314,7 @@ static uint32_t take_hex(struct parser *p)
     return (uint32_t)value;
 }
 
-/* \pN, \p{Greek}, \p{^Greek}; behind the p. */
+/* Parses \pN, \p{Greek} or \p{^Greek}, starting after the p. */
 static struct set take_unicode(struct parser *p, bool inverted)
 {
     struct set s = {0};
@@ -342,8 +343,8 @@ static struct set take_unicode(struct parser *p, bool inverted)
     return s;
 }
 
-/* What is behind a backslash, inside and outside of brackets: true, a set;
- * else *c is one character. */
+/* Parses the escape after a backslash, inside or outside brackets. Returns true
+ * for a class, in *s, or false for a single character, in *c. */
 static bool take_escape(struct parser *p, struct set *s, uint32_t *c)
 {
     static const char letters[] = "dDsSwW";
@@ -395,7 +396,7 @@ static bool take_posix(struct parser *p, struct set *out)
     while (to + 1 < p->end && !(to[0] == ':' && to[1] == ']')) {
         to++;
     }
-    count_again(p, from, to);
+    count_reparsed(p, from, to);
     if (to + 1 >= p->end) {
         return false;
     }
@@ -447,7 +448,7 @@ static void class(struct parser *p)
     add(p, (struct instruction){.op = OP_SET, .set = all});
 }
 
-/* ---- parts --------------------------------------------------------------- */
+/* ---- atoms --------------------------------------------------------------- */
 static void alternatives(struct parser *p);
 
 static void literal(struct parser *p, uint32_t c)
@@ -457,8 +458,8 @@ static void literal(struct parser *p, uint32_t c)
     add_set(p, s);
 }
 
-/* Behind "(?": flags until ":" or ")", or a name. False: flags for the rest of
- * the part, and no group. */
+/* Parses what follows "(?": a name, or flags up to ":" or ")". Returns false if
+ * it opens no group, but sets flags for the rest of the enclosing one. */
 static bool group_begins(struct parser *p)
 {
     bool on = true, any = false;
@@ -481,7 +482,7 @@ static bool group_begins(struct parser *p)
                 break;
             case 'm': /* names have one line */
             case 's':
-            case 'U': /* whether it matches is the same */
+            case 'U': /* greediness does not affect whether a name matches */
                 any = true;
                 break;
             case '-':
@@ -594,7 +595,7 @@ static bool take_repetition(struct parser *p, int32_t *least, int32_t *most)
     bool is = take(p, "*") || take(p, "+") || take(p, "?") ||
               take_braces(p, least, most);
     if (is) {
-        (void)take(p, "?"); /* the shortest: whether it matches is the same */
+        (void)take(p, "?"); /* non-greedy, which matches the same names */
     }
     return is;
 }
@@ -610,7 +611,7 @@ static void optional(struct parser *p, int from, bool again)
     }
 }
 
-/* What stands there n times is read n times. */
+/* An atom that repeats n times is parsed n times. */
 static void repeated(struct parser *p)
 {
     const char *from = p->at;
@@ -641,7 +642,7 @@ static void repeated(struct parser *p)
         p->at = from;
         p->fold = fold;
         atom(p);
-        count_again(p, from, p->at);
+        count_reparsed(p, from, p->at);
     }
     p->at = behind;
 }
@@ -662,8 +663,8 @@ static void sequence(struct parser *p)
     }
 }
 
-/* Each tries the next one when it does not match; from its end it jumps to the
- * end of all, and until that is known holds where the jump before it is. */
+/* Each alternative begins with a split to the next one, and ends with a jump
+ * past the last. Until that target is known, the jumps form a linked list. */
 static void alternatives(struct parser *p)
 {
     int start = p->n, jump = -1;
@@ -685,7 +686,7 @@ static void alternatives(struct parser *p)
     }
 }
 
-/* No thread leaves the program. */
+/* Asserts that every jump stays within the program. */
 static void check_program(const struct topic_pattern *p)
 {
     for (int i = 0; i < p->n; i++) {
@@ -749,7 +750,7 @@ void topic_pattern_free(struct topic_pattern *p)
 struct threads {
     int n;
     int32_t *at;
-    int32_t *seen; /* by instruction: the place in the name, and one */
+    int32_t *seen; /* per instruction: 1 + the position of its last visit */
 };
 
 static bool is_word(const char *name, size_t size, size_t at)
@@ -758,7 +759,8 @@ static bool is_word(const char *name, size_t size, size_t at)
     return at < size && set_has(&word, (uint8_t)name[at]);
 }
 
-static bool holds(enum op op, const char *name, size_t size, size_t at)
+static bool assertion_holds(enum op op, const char *name, size_t size,
+                            size_t at)
 {
     bool edge =
         (at > 0 && is_word(name, size, at - 1)) != is_word(name, size, at);
@@ -789,7 +791,7 @@ static void reach(const struct topic_pattern *p, struct threads *t,
         } else if (p->code[i].op == OP_SPLIT) {
             stack[depth++] = i + p->code[i].x;
             stack[depth++] = i + p->code[i].y;
-        } else if (holds(p->code[i].op, name, size, at)) {
+        } else if (assertion_holds(p->code[i].op, name, size, at)) {
             stack[depth++] = i + 1;
         }
     }
@@ -806,7 +808,7 @@ enum pattern_verdict topic_pattern_test(const struct topic_pattern *p,
     int32_t *next = memory + room, *stack = memory + 3 * room;
     bool matches = false, unknown = false;
     size_t at = 0;
-    *work += room; /* the memory */
+    *work += room; /* the cost of the allocation */
     reach(p, &now, stack, 0, name, size, 0, work);
     while (at < size && now.n > 0 && *work <= work_max) {
         struct threads then = {.at = next, .seen = now.seen};

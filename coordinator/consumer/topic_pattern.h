@@ -1,10 +1,10 @@
-/* Regular expressions over topic names, as members of consumer groups subscribe
- * by them (KIP-848): RE2's syntax, and the whole name must match.
+/* Regular expressions for the subscriptions of consumer groups (KIP-848). The
+ * syntax is RE2's, and the whole name must match.
  *
- * Names are ASCII (topic_name_is_valid), so a set of characters is 128 bits,
- * and a summary of the rest for transactional ids, which are UTF-8. Matching
- * takes time in proportion to the name times the expression, whatever that
- * says. Pure. */
+ * Topic names are ASCII (topic_name_is_valid), so a character class is 128
+ * bits, plus a summary of other characters for transactional ids, which are
+ * UTF-8. For any pattern, matching time is proportional to the length of the
+ * name times the size of the pattern. Pure. */
 #ifndef COORDINATOR_CONSUMER_TOPIC_PATTERN_H
 #define COORDINATOR_CONSUMER_TOPIC_PATTERN_H
 
@@ -13,7 +13,7 @@
 #include "base/codec/wire.h"
 
 struct topic_pattern;
-/* NULL: `text` is no expression, or a larger one than RE2 takes. */
+/* Returns NULL if `text` is invalid, or larger than RE2 allows. */
 struct topic_pattern *topic_pattern_new(struct wire_str text);
 /* Why topic_pattern_new rejected `text`, as a clause. */
 void topic_pattern_explain(struct wire_str text, char *why, size_t why_size);

@@ -7,7 +7,7 @@
 #include "base/codec/wire.h"
 
 struct topic_set {
-    struct wire_str *names; /* sorted, each once; the caller's bytes */
+    struct wire_str *names; /* sorted and unique; the caller owns the bytes */
     bool *set;
     size_t n;
 };
@@ -15,7 +15,7 @@ struct topic_set {
 void topic_set_init(struct topic_set *marks, const struct wire_str *names,
                     size_t n);
 void topic_set_free(struct topic_set *marks);
-/* A name that is not in the set is passed over. */
+/* Ignores a name that is not in the set. */
 void topic_set_mark(struct topic_set *marks, struct wire_str name);
 bool topic_set_is_marked(const struct topic_set *marks, struct wire_str name);
 

@@ -1,5 +1,6 @@
-/* The life of a replicated state: loaded when its partition is led, fed by what
- * is appended, dropped when leadership or partition go. */
+/* The lifecycle of a replicated state. It is loaded when this broker becomes
+ * the partition's leader, updated by each append, and dropped when leadership
+ * is lost or the partition is closed. */
 #include "coordinator/replicated/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
@@ -9,7 +10,7 @@
 #define LOAD_BYTES (1 << 20)
 #define LOAD_RETRY_MS 100
 
-/* ---- which partitions ---------------------------------------------------- */
+/* ---- lookup and accessors ------------------------------------------------ */
 struct replicated *replicated_find(const struct replicated_topic *t,
                                    int32_t index)
 {
@@ -113,11 +114,11 @@ static void before_add(struct replicated *r, struct replicated_tail *tail,
     }
 }
 
-/* It is committed: what came before it is not looked at any more. */
+/* The record is committed, so the key's previous value is no longer needed. */
 static void before_free(struct replicated *r, struct replicated_before *b)
 {
     struct replicated_before *newer = b->newer;
-    ASSERT(b->newest != NULL); /* of its key the oldest */
+    ASSERT(b->newest != NULL); /* the oldest entry of its key */
     HASH_DEL(r->befores, b);
     if (newer != NULL) {
         newer->newest = b->newest;
@@ -175,7 +176,7 @@ static struct replicated_tail *tail_push(struct replicated *r,
     return tail;
 }
 
-/* The oldest batch under way is so no more. */
+/* Removes the oldest batch from the uncommitted tail. */
 static void tail_pop(struct replicated *r)
 {
     struct replicated_tail *tail = r->tail;
@@ -190,7 +191,7 @@ static void tail_pop(struct replicated *r)
     mem_free(tail);
 }
 
-/* ---- what is committed --------------------------------------------------- */
+/* ---- committed values ---------------------------------------------------- */
 bool replicated_is_settled(const struct replicated *r)
 {
     return r->tail == NULL;
@@ -215,7 +216,7 @@ void replicated_each_in_flight(const struct replicated *r,
 }
 
 /* ---- loading ------------------------------------------------------------- */
-static void load_again(struct replicated *r)
+static void load_retry(struct replicated *r)
 {
     if (!r->trouble_told) {
         r->trouble_told = true;
@@ -229,7 +230,7 @@ static void load_again(struct replicated *r)
     env_timer_start(&r->load, LOAD_RETRY_MS);
 }
 
-/* False: nothing could be read of what the fetch gave. */
+/* Replays the fetched batches. Returns false if none could be read. */
 static bool load_apply(struct replicated *r)
 {
     ASSERT(r->phase == REPLICATED_LOADS && r->tail == NULL);
@@ -262,13 +263,13 @@ static void load_fetched(struct partition_fetch *f)
     ASSERT(r->fetching);
     r->fetching = false;
     if (r->phase == REPLICATED_LOADS) {
-        /* Retention may have moved the log's start, a file may be damaged:
-         * nobody is served from half a state, it is tried again. */
+        /* Retention may have moved the log start, or a file may be corrupt.
+         * Retry, because a partly loaded state must never serve requests. */
         if (r->fetch_era != r->era ||
             (f->error == KAFKA_NONE && load_apply(r))) {
             env_timer_start(&r->load, 0);
         } else {
-            load_again(r);
+            load_retry(r);
         }
     }
     partition_fetch_release(f);
@@ -295,8 +296,8 @@ static void load_fetch(struct replicated *r)
     }
 }
 
-/* Compaction takes markers away with what they ended. Where it did so since the
- * beginning of a transaction was read, nothing would tell its end. */
+/* Compaction removes a marker along with its transaction's records. If it ran
+ * after we read the start of a transaction, we might never see the end. */
 static bool load_is_torn(struct replicated *r)
 {
     uint32_t rewritten = partition_rewritten(r->partition);
@@ -313,7 +314,7 @@ static void load_step(struct env_timer *timer)
     struct replicated *r = timer->arg;
     ASSERT(r->phase == REPLICATED_LOADS && r->topic != NULL);
     if (r->fetching) {
-        return; /* of an earlier leadership; goes on when it is back */
+        return; /* a fetch from an earlier term; its callback resumes loading */
     }
     if (load_is_torn(r)) {
         leave(r);
@@ -328,7 +329,8 @@ static void load_step(struct env_timer *timer)
     if (r->replayed.v < committed.v) {
         load_fetch(r);
     } else if (committed.v < partition_end(r->partition).v) {
-        env_timer_start(&r->load, 1); /* an administrator writes here too */
+        /* an administrator can also produce here */
+        env_timer_start(&r->load, 1);
     } else {
         ASSERT(r->replayed.v == committed.v);
         r->phase = REPLICATED_LIVE;
@@ -371,7 +373,7 @@ static void leave(struct replicated *r)
     r->ops->end(state);
 }
 
-/* ---- what the log tells -------------------------------------------------- */
+/* ---- log events ---------------------------------------------------------- */
 void replicated_appended(struct replicated_topic *t, int32_t index,
                          kafka_offset base, const uint8_t *batch, uint32_t size)
 {
@@ -382,7 +384,7 @@ void replicated_appended(struct replicated_topic *t, int32_t index,
     struct batch_header h;
     ASSERT(batch_header_read(batch, size, &h) == ERR_OK);
     if (h.leader_epoch != r->epoch) {
-        leave(r); /* somebody else leads; the role says so in a moment */
+        leave(r); /* another broker leads; the role change follows */
         return;
     }
     ASSERT(base.v == r->replayed.v); /* nothing was missed */
@@ -456,7 +458,7 @@ void replicated_role_changed(struct replicated_topic *t, struct partition *p,
     bool leads = role->is_leader && role->ready;
     int32_t epoch = (int32_t)role->term.v;
     struct replicated *r = replicated_find(t, index);
-    if (r != NULL && r->partition != p) { /* of a topic made anew */
+    if (r != NULL && r->partition != p) { /* the topic was recreated */
         close_partition(r);
         r = NULL;
     }
@@ -484,7 +486,7 @@ void replicated_partition_closed(struct replicated_topic *t,
     }
 }
 
-/* ---- the whole ----------------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 struct replicated_topic *replicated_topic_new(struct env *env, const char *name,
                                               const struct replicated_ops *ops,
                                               void *arg)

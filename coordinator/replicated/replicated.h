@@ -1,31 +1,29 @@
-/* State machines on the partitions of an internal topic: what the coordinators
- * of groups have in common with everything that keeps its state in a topic.
+/* A state machine on each partition of an internal topic. It is the base of the
+ * group coordinator, and of anything else that keeps its state in a topic.
  *
- * The state is what the partition's log says, record by record; only the
- * partition's leader has it.
+ * The state results from replaying the partition's log. Only the leader has it.
  *
- *   load    Becoming leader, the log is read from its start to its end, in
- *           steps between which the loop does other work. Then it is live.
- *   write   `decide` looks at the state and says what is to be written; it
- *           changes nothing. The records are appended and replayed at once, so
- *           that the next decision sees them while they are under way. The
- *           answer waits until they are committed.
- *   read    A majority confirms that this broker leads. What a key was before
- *           the records under way is kept (replicated_committed), so that
- *           nothing is shown that could still be lost.
- *   leave   Leadership is lost: the state goes, and with it what was not
- *           committed. Whoever waits hears of it.
+ *   load    A new leader reads the whole log, in steps that let the event loop
+ *           do other work. The state is then live.
+ *   write   `decide` reads the state, without changing it, and returns records.
+ *           They are appended and replayed at once, so the next decision sees
+ *           them before they commit. The response waits for the commit.
+ *   read    A majority confirms that this broker leads. Each key's last
+ *           committed value is kept (replicated_committed), so a read returns
+ *           nothing that could still be lost.
+ *   leave   When leadership is lost, the state is dropped with its uncommitted
+ *           changes, and waiting requests fail.
  *
- * A decision is never built on records that fail by themselves: what the log
- * refuses was not replayed; what waits for room in the log is alone, decisions
- * behind it are made when it is there; and what is in the log is lost only
- * together with the leadership, when all of the state goes.
+ * A decision never depends on records that can fail independently of it. A
+ * rejected batch is never replayed. While a batch waits for space in the log,
+ * later decisions wait too. An appended batch is lost only together with
+ * leadership, which drops the whole state.
  *
- * Records written in a transaction (KIP-98) come into the state when its marker
- * commits them, and not at all when it aborts them.
+ * Transactional records (KIP-98) are applied at their commit marker, and
+ * discarded at an abort marker.
  *
- * One topic object a shard, for the partitions that the shard owns; everything
- * on its thread. */
+ * Each shard has one replicated_topic for the partitions that it owns, and uses
+ * it only on its own thread. */
 #ifndef COORDINATOR_REPLICATED_REPLICATED_H
 #define COORDINATOR_REPLICATED_REPLICATED_H
 
@@ -36,49 +34,52 @@ struct replicated; /* one partition of it */
 
 /* The state machine. `state` is one partition's. */
 struct replicated_ops {
-    /* An empty state. */
+    /* Creates an empty state. */
     void *(*begin)(void *arg, struct replicated *r);
-    /* Changes the state by one record, and nothing else does. A value that is
-     * null removes the key. Every record is legal in every state: compaction
-     * leaves the newest one of each key, whatever it stood beside. `before` is
-     * NULL while the log is loaded; else *before may be set to what the key
-     * was, to be given to `forget`. ERR_CORRUPT: it cannot be read. */
+    /* Applies one record; nothing else may change the state. A null value
+     * deletes the key. It must accept any record in any state, because
+     * compaction keeps only the newest record of each key. `before` is NULL
+     * during loading. Otherwise *before may be set to the key's previous value,
+     * which is later passed to `forget`. Returns ERR_CORRUPT for a malformed
+     * record. */
     enum err (*replay)(void *state, const struct batch_record *record,
                        void **before);
     void (*forget)(void *before);
-    /* All that was committed is replayed; requests may come. */
+    /* Loading is complete, and requests may arrive. */
     void (*live)(void *state);
-    /* Frees it. What it parked by itself it answers NOT_COORDINATOR. */
+    /* Frees the state, and fails the requests that it holds with
+     * NOT_COORDINATOR. */
     void (*end)(void *state);
-    /* Asserts what is always true of a live state. */
+    /* Asserts the invariants of a live state. */
     void (*check)(const void *state);
 };
 
-/* `name` of the topic, for the log; it and `ops` live as long as this. */
+/* `name` is the topic's, for log messages. It and `ops` must outlive the
+ * result. */
 struct replicated_topic *replicated_topic_new(struct env *env, const char *name,
                                               const struct replicated_ops *ops,
                                               void *arg);
-/* From here on there is no state: NOT_COORDINATOR. Twice is fine. */
+/* Drops all state. Later requests get NOT_COORDINATOR. Idempotent. */
 void replicated_topic_stop(struct replicated_topic *t);
-/* Stops it. Requests under way are still answered. */
+/* Stops and frees it. Requests in flight still complete. */
 void replicated_topic_free(struct replicated_topic *t);
 
-/* ---- wiring, by the owner of the partitions ------------------------------ */
+/* ---- events from the owner of the partitions ----------------------------- */
 void replicated_role_changed(struct replicated_topic *t, struct partition *p,
                              int32_t index, const struct group_role *role);
-/* As partition_ops tell them. */
+/* Forwarded from partition_ops. */
 void replicated_appended(struct replicated_topic *t, int32_t index,
                          kafka_offset base, const uint8_t *batch,
                          uint32_t size);
 void replicated_applied(struct replicated_topic *t, int32_t index,
                         kafka_offset base);
-/* Gone, or about to be deleted: nothing is asked of it any more. Telling it
- * twice is fine. */
+/* The partition is closed or about to be deleted, and is not used after this
+ * call. Idempotent. */
 void replicated_partition_closed(struct replicated_topic *t,
                                  struct partition *p, int32_t index);
 
 /* ---- the state ----------------------------------------------------------- */
-/* A partition's state, when it is live. NOT_COORDINATOR,
+/* Gets a partition's live state, or returns NOT_COORDINATOR or
  * COORDINATOR_LOAD_IN_PROGRESS. */
 enum kafka_error replicated_state(struct replicated_topic *t, int32_t index,
                                   void **state);
@@ -88,16 +89,16 @@ enum kafka_error replicated_each(struct replicated_topic *t,
                                  void (*each)(void *arg, void *state),
                                  void *arg);
 int32_t replicated_index(const struct replicated *r);
-/* The term of the leadership that the state is of. */
+/* The leader term in which the state was loaded. */
 int32_t replicated_epoch(const struct replicated *r);
 /* The offset after the last replayed record. */
 kafka_offset replicated_end_offset(const struct replicated *r);
-/* The largest batch that the topic lets in now. */
+/* The topic's current maximum batch size. */
 uint32_t replicated_batch_bytes_max(const struct replicated *r);
-/* Is anything under way, not committed? */
+/* Whether every replayed record is committed. */
 bool replicated_is_settled(const struct replicated *r);
-/* What the key was when only what is committed counts: `now` when nothing that
- * is under way touches it, else what `replay` gave (NULL: nothing). */
+/* The key's committed value: `now` if no uncommitted record changes it, or else
+ * the previous value that `replay` saved (NULL: none). */
 const void *replicated_committed(const struct replicated *r, const void *key,
                                  size_t size, const void *now);
 /* Does an open transaction change this key if it commits? */
@@ -108,7 +109,7 @@ bool replicated_is_pending(const struct replicated *r, const void *key,
  * ones together do. */
 enum kafka_error replicated_transaction_check(struct replicated *r,
                                               int64_t producer_id);
-/* The keys that records under way touch, with what they were. */
+/* Visits each key that uncommitted records change, with its committed value. */
 void replicated_each_in_flight(const struct replicated *r,
                                void (*each)(void *arg, const void *key,
                                             size_t size, const void *was),
@@ -117,24 +118,24 @@ void replicated_each_in_flight(const struct replicated *r,
 /* ---- writing ------------------------------------------------------------- */
 struct replicated_batch;
 
-/* Caller-owned, zeroed but for the first fields; `done` comes once, never
- * inside the call, and may free it. */
+/* The caller owns this, sets the input fields and zeroes the rest. `done` is
+ * called once, never inside the call, and may free it. */
 struct replicated_write {
-    /* Adds records (replicated_records) or none, or gives an error, then
-     * nothing is written. Changes only its own request. Called at once, or
-     * when the log has room. */
+    /* Adds zero or more records (replicated_records), or returns an error, in
+     * which case nothing is written. May change only its own request. Called at
+     * once, or when the log has space. */
     enum kafka_error (*decide)(struct replicated_write *w, const void *state);
-    /* `state` is the one that was decided on, as it is now; NULL: it is gone.
-     * Errors besides those of `decide`: NOT_COORDINATOR (it may have been
-     * written nevertheless), COORDINATOR_LOAD_IN_PROGRESS,
+    /* `state` is the state that `decide` saw, with any later changes, or NULL
+     * if it was dropped. Errors besides those of `decide`: NOT_COORDINATOR (the
+     * write may still have succeeded), COORDINATOR_LOAD_IN_PROGRESS,
      * COORDINATOR_NOT_AVAILABLE, MESSAGE_TOO_LARGE. */
     void (*done)(struct replicated_write *w, void *state);
     void *arg;
-    /* A decision that writes nothing, errors too, is told only when a majority
-     * confirms that this broker still leads: one that was replaced, and does
-     * not know it yet, would refuse for good what its successor allows. */
+    /* If set, a decision that writes nothing, including an error, completes
+     * only after a majority confirms the leader. Otherwise a deposed leader
+     * could return a fatal error for a request that its successor accepts. */
     bool confirms;
-    uint64_t asked_ms; /* as in partition.h: of records in a transaction */
+    uint64_t asked_ms; /* for transactional records; see partition.h */
     /* out */
     enum kafka_error error;
     uint32_t bytes; /* of the largest batch */
@@ -150,11 +151,10 @@ struct replicated_write {
 };
 void replicated_write(struct replicated_topic *t, int32_t index,
                       struct replicated_write *w);
-/* For `decide`: the batch to add records to. What is in one batch is written
- * as a whole or not at all. */
+/* For `decide`: the batch to add records to. A batch is written atomically. */
 struct batch_builder *replicated_records(struct replicated_write *w);
-/* The same, and a new one when it is long enough: for records that need not
- * stay together. */
+/* The same, but starts a new batch when the current one is large. For records
+ * that need not be written atomically. */
 struct batch_builder *replicated_more_records(struct replicated_write *w);
 
 /* ---- reading ------------------------------------------------------------- */

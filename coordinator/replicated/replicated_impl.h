@@ -1,5 +1,5 @@
-/* What replicated.c (loading, roles, what the log tells) and replicated_write.c
- * (decisions and their answers) share. */
+/* Internals shared by replicated.c (loading, roles, log events) and
+ * replicated_write.c (decisions and responses). */
 #ifndef COORDINATOR_REPLICATED_REPLICATED_IMPL_H
 #define COORDINATOR_REPLICATED_REPLICATED_IMPL_H
 
@@ -16,13 +16,14 @@ struct replicated_topic {
     bool stopped;
 };
 
-/* What a key was before a record that is under way. Of one key the oldest is
- * in the table: what is committed. */
+/* A key's value before an uncommitted record. The hash table has the oldest
+ * entry of each key, which holds the committed value. */
 struct replicated_before {
     UT_hash_handle hh;
-    struct replicated_before *newer;  /* of the same key */
-    struct replicated_before *newest; /* of the same key; the oldest's only */
-    struct replicated_before *next;   /* of the same batch */
+    struct replicated_before *newer; /* of the same key */
+    /* of the same key; set only in the oldest */
+    struct replicated_before *newest;
+    struct replicated_before *next; /* of the same batch */
     void *was;
     size_t size;
     uint8_t key[];
@@ -34,7 +35,7 @@ struct replicated_tail {
     kafka_offset base;
     struct replicated_before *befores, *befores_end; /* oldest first: one key
                                                       * may be there twice */
-    struct replicated_open *ended; /* transactions, by this marker */
+    struct replicated_open *ended; /* transactions that this marker ends */
 };
 
 /* A large transaction whose commit marker is the newest batch of the tail. Its
@@ -42,7 +43,7 @@ struct replicated_tail {
  * in the tail even if it is committed, which hides those records from reads. */
 struct replicated_commit {
     struct replicated_open *transaction; /* NULL: there is none */
-    size_t at;                           /* of its batches, the next one */
+    size_t at;                           /* byte offset of its next batch */
     bool marker_committed;
     struct env_timer timer;
 };
@@ -56,38 +57,38 @@ struct replicated {
     const struct replicated_ops *ops;
     UT_hash_handle hh;
     int32_t index; /* key */
-    int refs;      /* the topic's, each request's, the load's, the turn's */
+    int refs;      /* held by the topic, each request, the load and `turn` */
     struct partition *partition;
     int32_t epoch;
     enum replicated_phase phase;
-    void *state;           /* NULL: follows */
-    uint64_t era;          /* of the state: never used twice */
-    kafka_offset replayed; /* up to here the log is in the state */
+    void *state;  /* NULL on a follower */
+    uint64_t era; /* identifies this instance of the state; never reused */
+    kafka_offset replayed; /* the offset after the last replayed record */
 
     /* loading */
     struct partition_fetch fetch;
     struct env_timer load;
-    uint64_t fetch_era; /* for which the fetch was begun */
+    uint64_t fetch_era; /* the era in which the fetch began */
     bool fetching;
     bool trouble_told;
-    bool split;         /* it was read up to within a transaction */
+    bool split;         /* a load step ended inside a transaction */
     uint32_t rewritten; /* partition_rewritten */
 
-    /* under way, oldest first */
+    /* uncommitted batches, oldest first */
     struct replicated_tail *tail, *tail_end;
     struct replicated_before *befores;  /* uthash, by key */
     struct replicated_open *open;       /* uthash: transactions, by producer */
     struct replicated_pending *pending; /* uthash: keys that these change */
-    size_t open_bytes;                  /* of both */
+    size_t open_bytes;                  /* memory of `open` and `pending` */
 
     struct replicated_commit commit;
 
     /* writes */
-    struct replicated_write *waiting; /* for room in the log; or NULL */
-    struct replicated_write *queue;   /* behind it, not decided */
+    struct replicated_write *waiting; /* waits for space in the log; or NULL */
+    struct replicated_write *queue;   /* queued after it, not yet decided */
     uint32_t n_queue;
-    struct replicated_write *parked; /* nothing to write: until what they saw is
-                                      * committed */
+    /* wrote nothing, and wait until the records that they saw commit */
+    struct replicated_write *parked;
     struct env_deferred turn;
 };
 
@@ -109,8 +110,8 @@ void replicated_tail_committed(struct replicated *r);
 void replicated_check_all(const struct replicated *r);
 
 /* replicated_transactions.c */
-/* True: the batch belongs to a transaction, or ends one, and that is seen to.
- */
+/* Handles a transactional batch or a marker. Returns false for any other
+ * batch. */
 bool replicated_transaction(struct replicated *r, const struct batch_header *h,
                             const uint8_t *batch, size_t size,
                             struct replicated_tail *tail);
@@ -120,17 +121,18 @@ void replicated_commit_finish(struct replicated *r);
 /* False: a newer record of this key is in the state already. */
 bool replicated_is_newest(struct replicated *r, const void *key, size_t size,
                           kafka_offset offset);
-/* The marker that ended these is committed. */
+/* Frees transactions whose marker is committed. */
 void replicated_open_end(struct replicated *r, struct replicated_open *ended);
-/* What is always true of them. */
+/* Asserts the invariants of open transactions. */
 void replicated_open_check(const struct replicated *r);
-/* All that are open: the state goes. */
+/* Frees all open transactions when the state is dropped. */
 void replicated_open_free(struct replicated *r);
 
 /* replicated_write.c */
-/* Room was made, or something was committed: at the end of the turn. */
+/* Resumes waiting writes at the end of this event loop iteration. Called after
+ * a commit, or when the log has space again. */
 void replicated_schedule_resume(struct replicated *r);
-/* The state goes: who waits and is not in the log is answered. */
+/* Fails the queued and parked writes when the state is dropped. */
 void replicated_writes_leave(struct replicated *r);
 void replicated_resume(struct env_deferred *d);
 

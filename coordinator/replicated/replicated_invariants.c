@@ -58,7 +58,7 @@ void replicated_check_all(const struct replicated *r)
     ASSERT(IMPLIES(r->pending != NULL, r->open_bytes > 0));
     ASSERT(r->n_queue <= LIMIT_REPLICATED_WAITING);
     ASSERT((r->queue == NULL) == (r->n_queue == 0));
-    /* who waits is about to go on, or something will see to it */
+    /* every waiting write has a pending event that will resume it */
     ASSERT(IMPLIES(r->queue != NULL,
                    r->waiting != NULL || r->turn.queued || committing));
     ASSERT(committing == env_timer_running(&r->commit.timer));

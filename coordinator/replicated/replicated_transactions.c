@@ -1,6 +1,6 @@
-/* Records that belong to a transaction: they are no part of the state until its
- * marker commits them. Their batches are kept as they are, and replayed then;
- * what key they will change is known meanwhile. */
+/* Transactional records. Their batches are held unchanged, and replayed only
+ * when a marker commits them. Until then, the keys that they will change are
+ * tracked. */
 #include "coordinator/replicated/limits.h"
 #include "coordinator/replicated/replicated_impl.h"
 
@@ -16,13 +16,13 @@ struct replicated_open {
     UT_hash_handle hh;
 };
 
-/* A key that some of them change. Of what was written to it the record with the
- * greatest offset counts, also when its transaction ends before another: as
- * when compaction has left that alone. */
+/* A key that open transactions change. The record with the highest offset wins,
+ * whichever transaction ends first, because compaction would keep only that
+ * record. */
 struct replicated_pending {
     UT_hash_handle hh;
     uint32_t n;
-    kafka_offset newest; /* that is in the state */
+    kafka_offset newest; /* the highest offset applied to the state */
     size_t size;
     uint8_t key[];
 };
@@ -95,7 +95,7 @@ static void each_batch(struct replicated *r, const struct replicated_open *o,
     for (size_t at = 0; at < o->batches.size; at += batch_size(&h)) {
         enum err status =
             batch_header_read(o->batches.data + at, o->batches.size - at, &h);
-        ASSERT(status == ERR_OK); /* it was read when it came */
+        ASSERT(status == ERR_OK); /* validated on arrival */
         each(r, o->batches.data + at, batch_size(&h), tail);
     }
 }
@@ -151,8 +151,8 @@ void replicated_open_free(struct replicated *r)
     ASSERT(r->pending == NULL && r->open_bytes == 0);
 }
 
-static void keep(struct replicated *r, const struct batch_header *h,
-                 const uint8_t *batch, size_t size)
+static void hold_batch(struct replicated *r, const struct batch_header *h,
+                       const uint8_t *batch, size_t size)
 {
     struct replicated_open *o = NULL;
     HASH_FIND(hh, r->open, &h->producer_id, sizeof h->producer_id, o);
@@ -166,8 +166,8 @@ static void keep(struct replicated *r, const struct batch_header *h,
     count_keys(r, batch, size, 1);
 }
 
-/* What the log has is kept, however much: so it is asked before a write, and
- * the last one may go beyond the limit. */
+/* Records in the log are always kept, so the limit is checked before a write,
+ * and the last write may exceed it. */
 enum kafka_error replicated_transaction_check(struct replicated *r,
                                               int64_t producer_id)
 {
@@ -201,7 +201,7 @@ static void commit_replay(struct replicated *r, int64_t most)
         struct batch_header h;
         const uint8_t *batch = batches->data + c->at;
         enum err status = batch_header_read(batch, batches->size - c->at, &h);
-        ASSERT(status == ERR_OK); /* it was read when it came */
+        ASSERT(status == ERR_OK); /* validated on arrival */
         replicated_replay_batch(r, batch, batch_size(&h), r->tail_end);
         c->at += batch_size(&h);
         most -= (int64_t)h.last_offset_delta + 1;
@@ -256,7 +256,7 @@ bool replicated_transaction(struct replicated *r, const struct batch_header *h,
         return false;
     }
     if ((h->attributes & BATCH_CONTROL) == 0) {
-        keep(r, h, batch, size);
+        hold_batch(r, h, batch, size);
         return true;
     }
     struct replicated_open *o = NULL;

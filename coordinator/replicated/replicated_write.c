@@ -1,5 +1,5 @@
-/* Decisions on a replicated state: made when their records can be in the log,
- * answered when these are committed. */
+/* Writes to a replicated state. A write is decided when the log can take its
+ * records, and completes when they are committed. */
 #include <utlist.h>
 
 #include "coordinator/replicated/limits.h"
@@ -15,8 +15,8 @@ struct replicated_batch {
     struct partition_produce produce;
 };
 
-/* ---- answers ------------------------------------------------------------- */
-/* The state that was decided on, if it is there still. */
+/* ---- completion ---------------------------------------------------------- */
+/* The state of that era, or NULL if it was dropped. */
 static void *state_of(const struct replicated *r, uint64_t era)
 {
     return r != NULL && r->phase == REPLICATED_LIVE && r->era == era ? r->state
@@ -39,8 +39,8 @@ static void write_end_later(struct env_deferred *d)
     write_end(d->arg);
 }
 
-static void write_answer(struct env *env, struct replicated_write *w,
-                         enum kafka_error error)
+static void write_complete(struct env *env, struct replicated_write *w,
+                           enum kafka_error error)
 {
     w->error = error;
     w->deferred = (struct env_deferred){.cb = write_end_later, .arg = w};
@@ -53,7 +53,7 @@ static struct batch_builder *batch_begin(struct replicated_write *w)
     struct replicated_batch *b = mem_zalloc(sizeof *b);
     b->write = w;
     batch_builder_init(&b->records, CODEC_NONE);
-    LL_PREPEND(w->batches, b); /* turned round when they are written */
+    LL_PREPEND(w->batches, b); /* reversed before writing */
     return &b->records;
 }
 
@@ -101,7 +101,7 @@ static enum kafka_error error_of(enum kafka_error e)
     }
 }
 
-/* Committed, or refused, or lost with the leadership. */
+/* The batch was committed, rejected, or lost with leadership. */
 static void batch_ended(struct partition_produce *p)
 {
     struct replicated_batch *b = p->arg;
@@ -122,9 +122,9 @@ static void batch_ended(struct partition_produce *p)
     }
 }
 
-/* Compressed when the topic does not let it in else: what groups say of
- * themselves (the same topics for each member) becomes small, and every reader
- * of the topic knows compressed batches. */
+/* Compresses a batch that would exceed the topic's limit. Group metadata
+ * compresses well, because members repeat the same topics, and every reader of
+ * the topic supports compression. */
 static void batch_fit(const struct replicated *r, struct batch_builder *b)
 {
     if (BATCH_HEADER_SIZE + batch_builder_bytes(b) >
@@ -158,8 +158,8 @@ static void batch_append(struct replicated *r, struct replicated_batch *b)
     }
 }
 
-/* Handed to the partition, and neither in the log nor refused. */
-static bool waits_for_room(const struct replicated_write *w)
+/* Whether a batch was submitted, but is neither appended nor rejected yet. */
+static bool waits_for_space(const struct replicated_write *w)
 {
     const struct replicated_batch *b = NULL;
     LL_FOREACH(w->batches, b)
@@ -181,14 +181,14 @@ static void write_append(struct replicated *r, struct replicated_write *w)
     w->batches = NULL;
     LL_FOREACH_SAFE(batches, b, next)
     {
-        LL_PREPEND(w->batches, b); /* the first one first */
+        LL_PREPEND(w->batches, b); /* restores the original order */
         w->n_under_way++;
     }
     LL_FOREACH(w->batches, b)
     {
         batch_append(r, b);
     }
-    if (waits_for_room(w)) {
+    if (waits_for_space(w)) {
         r->waiting = w;
     }
 }
@@ -203,7 +203,7 @@ static void write_confirmed(struct group_read *barrier, enum err status)
     write_end(w);
 }
 
-/* What was decided is in w->error, and all that it saw is committed. */
+/* Completes a decision that has no records, with the result in w->error. */
 static void write_nothing(struct replicated *r, struct replicated_write *w)
 {
     ASSERT(w->batches == NULL && w->n_under_way == 0);
@@ -211,7 +211,7 @@ static void write_nothing(struct replicated *r, struct replicated_write *w)
         w->barrier = (struct group_read){.cb = write_confirmed, .arg = w};
         group_read_barrier(partition_group(r->partition), &w->barrier);
     } else {
-        write_answer(r->env, w, w->error);
+        write_complete(r->env, w, w->error);
     }
 }
 
@@ -230,7 +230,7 @@ static void write_decide(struct replicated *r, struct replicated_write *w)
     w->error = e;
     if (r->tail == NULL || (e != KAFKA_NONE && !w->confirms)) {
         write_nothing(r, w);
-    } else { /* it saw what could still be lost */
+    } else { /* the decision saw uncommitted records */
         w->after = r->replayed;
         DL_APPEND(r->parked, w);
     }
@@ -253,7 +253,7 @@ void replicated_write(struct replicated_topic *t, int32_t index,
         e = KAFKA_COORDINATOR_NOT_AVAILABLE;
     }
     if (e != KAFKA_NONE) {
-        write_answer(t->env, w, e);
+        write_complete(t->env, w, e);
     } else if (r->waiting != NULL || r->queue != NULL ||
                r->commit.transaction != NULL) {
         DL_APPEND(r->queue, w);
@@ -263,10 +263,10 @@ void replicated_write(struct replicated_topic *t, int32_t index,
     }
 }
 
-/* ---- the end of a turn --------------------------------------------------- */
-static void queue_go_on(struct replicated *r)
+/* ---- resuming waiting writes --------------------------------------------- */
+static void resume_queued(struct replicated *r)
 {
-    if (r->waiting != NULL && !waits_for_room(r->waiting)) {
+    if (r->waiting != NULL && !waits_for_space(r->waiting)) {
         r->waiting = NULL;
     }
     while (r->queue != NULL && r->waiting == NULL &&
@@ -279,7 +279,7 @@ static void queue_go_on(struct replicated *r)
     }
 }
 
-static void parked_go_on(struct replicated *r)
+static void resume_parked(struct replicated *r)
 {
     while (r->parked != NULL &&
            (r->tail == NULL || r->parked->after.v <= r->tail->base.v)) {
@@ -293,8 +293,8 @@ void replicated_resume(struct env_deferred *d)
 {
     struct replicated *r = d->arg;
     if (r->phase == REPLICATED_LIVE) {
-        queue_go_on(r);
-        parked_go_on(r);
+        resume_queued(r);
+        resume_parked(r);
     }
     replicated_check_all(r);
     replicated_unref(r);
@@ -308,21 +308,21 @@ void replicated_schedule_resume(struct replicated *r)
     }
 }
 
-static void refuse_all(struct replicated *r, struct replicated_write **list)
+static void reject_all(struct replicated *r, struct replicated_write **list)
 {
     while (*list != NULL) {
         struct replicated_write *w = *list;
         DL_DELETE(*list, w);
-        write_answer(r->env, w, KAFKA_NOT_COORDINATOR);
+        write_complete(r->env, w, KAFKA_NOT_COORDINATOR);
     }
 }
 
 void replicated_writes_leave(struct replicated *r)
 {
-    refuse_all(r, &r->queue);
-    refuse_all(r, &r->parked);
+    reject_all(r, &r->queue);
+    reject_all(r, &r->parked);
     r->n_queue = 0;
-    r->waiting = NULL; /* the partition answers it */
+    r->waiting = NULL; /* the partition completes it */
 }
 
 /* ---- reading ------------------------------------------------------------- */

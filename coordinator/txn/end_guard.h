@@ -8,25 +8,26 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Connections remembered of one transaction; the oldest makes room. */
+/* Connections remembered per transaction. The oldest is evicted. */
 #define END_GUARD_CONNECTIONS 8
 
-/* The connection that a request came by. */
+/* The connection on which a request arrived. */
 struct end_guard_origin {
-    uint64_t connection; /* no two of a broker have the same */
+    uint64_t connection; /* unique within a broker */
     uint64_t opened_ms;  /* by env_now_ms */
 };
 
-/* Made anew for each transaction. All zero, it admits everything. */
+/* Reset for each transaction. A zeroed guard admits every request. */
 struct end_guard {
-    uint64_t since_ms; /* this broker has known the transaction since then */
+    uint64_t since_ms; /* when this broker learned of the transaction */
     uint64_t answered[END_GUARD_CONNECTIONS];
-    uint64_t n_answered; /* ever */
+    uint64_t n_answered; /* total, including evicted ones */
 };
 
-/* May an EndTxn from there end the transaction? */
+/* Whether an EndTxn from this connection may end the transaction. */
 bool end_guard_admits(const struct end_guard *g, struct end_guard_origin from);
-/* That connection gets an answer now: what follows on it is current. */
+/* Records a response on this connection. Its later requests cannot predate the
+ * transaction. */
 void end_guard_answered(struct end_guard *g, struct end_guard_origin to);
 
 #endif

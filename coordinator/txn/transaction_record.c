@@ -7,7 +7,8 @@
 #include "schema/transaction_state.h"
 
 #define VALUE_VERSION 1
-/* As clients are told of them: those that bump at every end have 2. */
+/* The transaction version of clients that get a new epoch after each
+ * transaction. */
 #define VERSION_BUMPS 2
 
 static bool text_same(struct wire_str a, struct wire_str b)
@@ -69,7 +70,7 @@ void transaction_record_add(struct batch_builder *b, int64_t now_ms,
     struct wire_bytes key = transaction_record_key(&a, r->id);
     struct wire_bytes value = {.n = -1};
     ASSERT(r->id.n > 0);
-    if (!r->tombstone) { /* what `read_value` takes */
+    if (!r->tombstone) { /* read_value requires these */
         ASSERT(s->producer.id >= 0 && s->producer.epoch >= 0);
         ASSERT(r->n_partitions <= LIMIT_TRANSACTION_PARTITIONS);
         transaction_log_value_init(&v);
@@ -94,8 +95,10 @@ void transaction_record_add(struct batch_builder *b, int64_t now_ms,
     arena_free(&a);
 }
 
-/* Whom the last end of a transaction may have been of: it is not written. */
-static struct producer_identity before_of(const struct transaction_log_value *v)
+/* Derives the identity that may have sent the last EndTxn, which is not
+ * stored. */
+static struct producer_identity previous_identity(
+    const struct transaction_log_value *v)
 {
     struct producer_identity none = {-1, -1};
     if (v->client_transaction_version < VERSION_BUMPS ||
@@ -147,7 +150,7 @@ static enum err read_value(const struct batch_record *from, struct arena *a,
     if (r.err != ERR_OK || version < 0) {
         return ERR_CORRUPT;
     }
-    /* Newer ones only add tagged fields. */
+    /* Newer versions only add tagged fields. */
     transaction_log_value_decode(
         &r, version > VALUE_VERSION ? VALUE_VERSION : version, a, &v);
     if (r.err != ERR_OK || v.transaction_status < 0 ||
@@ -160,7 +163,7 @@ static enum err read_value(const struct batch_record *from, struct arena *a,
     out->state = (struct transaction_state){
         .phase = (enum transaction_phase)v.transaction_status,
         .producer = {v.producer_id, v.producer_epoch},
-        .before = before_of(&v),
+        .before = previous_identity(&v),
         .next_producer_id = v.next_producer_id,
         .bumps = v.client_transaction_version >= VERSION_BUMPS,
         .timeout_ms = v.transaction_timeout_ms,

@@ -7,17 +7,17 @@
 
 struct transaction_record {
     struct wire_str id;
-    bool tombstone; /* the rest is not known */
+    bool tombstone; /* if set, the fields below are unused */
     struct transaction_state state;
-    int n_partitions; /* in order of their topics */
+    int n_partitions; /* sorted by topic */
     const struct transaction_partition *partitions;
 };
 /* The key of an id's records, in `a`. */
 struct wire_bytes transaction_record_key(struct arena *a, struct wire_str id);
 void transaction_record_add(struct batch_builder *b, int64_t now_ms,
                             const struct transaction_record *record);
-/* Views into the record and `a`. ERR_NOT_FOUND: it is of another kind;
- * ERR_CORRUPT. */
+/* The result points into the record and `a`. Returns ERR_NOT_FOUND for another
+ * record type, or ERR_CORRUPT. */
 MUST_USE enum err transaction_record_read(const struct batch_record *from,
                                           struct arena *a,
                                           struct transaction_record *out);

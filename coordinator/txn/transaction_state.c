@@ -24,9 +24,10 @@ static bool same(struct producer_identity a, struct producer_identity b)
 }
 
 /* ---- epochs -------------------------------------------------------------- */
-/* Who follows this producer; an id of -1: a spare one is needed. */
-static struct producer_identity follower(struct producer_identity p,
-                                         int64_t spare)
+/* The next epoch, or `spare` with epoch 0. An id of -1 in the result means that
+ * a spare id is needed. */
+static struct producer_identity successor(struct producer_identity p,
+                                          int64_t spare)
 {
     return p.id < 0 || p.epoch >= TRANSACTION_EPOCH_LAST
                ? (struct producer_identity){spare, 0}
@@ -40,7 +41,8 @@ struct producer_identity transaction_next(const struct transaction_state *s)
                : s->producer;
 }
 
-/* Is it the present producer? One beyond the last epoch is nobody. */
+/* Checks that this is the current producer. The epoch after the last is never
+ * valid. */
 static enum kafka_error check_producer(const struct transaction_state *s,
                                        struct producer_identity producer)
 {
@@ -92,7 +94,7 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
     if (s->phase == TRANSACTION_ONGOING) {
         *out = transaction_fence(s, now_ms);
         if (expected.id >= 0) {
-            out->before = expected; /* it comes again, and is welcome */
+            out->before = expected; /* so that its retry is accepted */
         }
         return KAFKA_CONCURRENT_TRANSACTIONS;
     }
@@ -100,10 +102,10 @@ enum kafka_error transaction_begin(const struct transaction_state *s,
      * producers may both send it, so each gets an epoch of its own. */
     if (s->phase == TRANSACTION_EMPTY && s->producer.id >= 0 &&
         precedes(expected, s->producer)) {
-        return KAFKA_NONE; /* the answer was lost: the same one again */
+        return KAFKA_NONE; /* the response was lost: repeat it */
     }
     ASSERT(transaction_is_over(s));
-    struct producer_identity next = follower(s->producer, spare);
+    struct producer_identity next = successor(s->producer, spare);
     if (next.id < 0) {
         return TRANSACTION_NEEDS_ID;
     }
@@ -127,7 +129,8 @@ enum kafka_error transaction_add(const struct transaction_state *s,
                                  int64_t now_ms, struct transaction_state *out)
 {
     *out = *s;
-    /* A client that was told its next epoch may be faster than the markers. */
+    /* A client that has its next epoch may send this before the markers are
+     * written. */
     if (transaction_is_ending(s) &&
         (same(producer, transaction_next(s)) ||
          check_producer(s, producer) == KAFKA_NONE)) {
@@ -157,7 +160,7 @@ static enum kafka_error prepare(const struct transaction_state *s, bool commits,
     if (!out->bumps) {
         return KAFKA_NONE;
     }
-    struct producer_identity next = follower(s->producer, spare);
+    struct producer_identity next = successor(s->producer, spare);
     if (next.id < 0) {
         *out = *s;
         return TRANSACTION_NEEDS_ID;
@@ -168,10 +171,10 @@ static enum kafka_error prepare(const struct transaction_state *s, bool commits,
     return KAFKA_NONE;
 }
 
-/* Of a producer that has ended this one already, or has the same epoch for
- * good. */
-static enum kafka_error end_again(const struct transaction_state *s,
-                                  bool commits)
+/* Handles a repeated EndTxn, or one outside a transaction from a producer that
+ * keeps its epoch. */
+static enum kafka_error repeat_end(const struct transaction_state *s,
+                                   bool commits)
 {
     bool committed = s->phase == TRANSACTION_PREPARE_COMMIT ||
                      s->phase == TRANSACTION_COMPLETE_COMMIT;
@@ -182,9 +185,9 @@ static enum kafka_error end_again(const struct transaction_state *s,
                                     : KAFKA_NONE;
 }
 
-/* Its last epoch was fenced: there is none to go on with but another id's. */
-static enum kafka_error renew(int64_t spare, int64_t now_ms,
-                              struct transaction_state *out)
+/* The last epoch was fenced, so the producer must continue with a new id. */
+static enum kafka_error rotate_producer_id(int64_t spare, int64_t now_ms,
+                                           struct transaction_state *out)
 {
     if (spare < 0) {
         return TRANSACTION_NEEDS_ID;
@@ -203,34 +206,35 @@ enum kafka_error transaction_end(const struct transaction_state *s,
     *out = *s;
     if (bumps && s->phase != TRANSACTION_ONGOING && s->before.id >= 0 &&
         same(producer, s->before)) {
-        enum kafka_error again = end_again(s, commits);
+        enum kafka_error again = repeat_end(s, commits);
         if (commits && again == KAFKA_INVALID_TXN_STATE) {
-            return KAFKA_PRODUCER_FENCED; /* it was aborted over its head */
+            return KAFKA_PRODUCER_FENCED; /* the coordinator aborted it */
         }
         return again == KAFKA_NONE &&
                        transaction_next(s).epoch > TRANSACTION_EPOCH_LAST
-                   ? renew(spare, now_ms, out)
+                   ? rotate_producer_id(spare, now_ms, out)
                    : again;
     }
     if (bumps && s->bumps && transaction_is_ending(s) &&
         same(producer, transaction_next(s))) {
-        return KAFKA_CONCURRENT_TRANSACTIONS; /* the next one, and empty */
+        /* ends the next, empty transaction */
+        return KAFKA_CONCURRENT_TRANSACTIONS;
     }
     enum kafka_error error = check_producer(s, producer);
     if (error != KAFKA_NONE) {
         return error;
     }
     if (bumps && commits && transaction_is_over(s)) {
-        return KAFKA_INVALID_TXN_STATE; /* an abort may be of nothing */
+        return KAFKA_INVALID_TXN_STATE; /* only an abort may be empty */
     }
     if (s->phase != TRANSACTION_ONGOING && !(bumps && transaction_is_over(s))) {
-        return end_again(s, commits);
+        return repeat_end(s, commits);
     }
     out->bumps = bumps;
     return prepare(s, commits, spare, now_ms, out);
 }
 
-/* ---- without the client -------------------------------------------------- */
+/* ---- transitions made by the coordinator --------------------------------- */
 bool transaction_is_expired(const struct transaction_state *s, int64_t now_ms)
 {
     return s->phase == TRANSACTION_ONGOING &&

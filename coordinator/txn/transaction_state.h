@@ -1,29 +1,29 @@
-/* What a transactional id is in, and what becomes of it: pure.
+/* The states and transitions of a transactional id. Pure.
  *
  *   state           begin       add      commit         abort
- *   Empty           Empty       Ongoing  refused        refused
+ *   Empty           Empty       Ongoing  invalid        invalid
  *   Ongoing         (aborts)    Ongoing  PrepareCommit  PrepareAbort
- *   PrepareCommit   later       later    later          refused
- *   PrepareAbort    later       later    refused        later
- *   CompleteCommit  Empty       Ongoing  done           refused
- *   CompleteAbort   Empty       Ongoing  refused        done
+ *   PrepareCommit   retry       retry    retry          invalid
+ *   PrepareAbort    retry       retry    invalid        retry
+ *   CompleteCommit  Empty       Ongoing  done           invalid
+ *   CompleteAbort   Empty       Ongoing  invalid        done
  *
- * One whose time is up goes from Ongoing to PrepareAbort. "begin" is
- * InitProducerId, which gives the producer another epoch; of an ongoing one it
- * aborts that first, and comes again. PrepareX becomes CompleteX when all
- * partitions have their marker. "later" is CONCURRENT_TRANSACTIONS, "refused"
- * INVALID_TXN_STATE.
+ * "begin" is InitProducerId, which gives the producer a new epoch. It first
+ * aborts an ongoing transaction, and is then retried. "retry" is
+ * CONCURRENT_TRANSACTIONS, and "invalid" is INVALID_TXN_STATE. A timeout moves
+ * Ongoing to PrepareAbort. PrepareX becomes CompleteX when every partition has
+ * its marker.
  *
- * Newer clients (KIP-890) have another epoch after every end: there "done" is
- * told by the epoch (the one before the present), so that an end that comes
- * late never ends the next transaction; and the end of a transaction in which
- * nothing was written is as good as any, once the one before is complete. Their
- * commit of what was aborted is PRODUCER_FENCED, which programs outlive: the
- * log does not say whether they aborted it or their time was up.
+ * Newer clients (KIP-890) get a new epoch after each transaction. A repeated
+ * EndTxn ("done") is then recognized by its previous epoch, so a delayed one
+ * never ends the next transaction. They may abort an empty transaction once the
+ * previous one is complete. Committing an aborted transaction returns
+ * PRODUCER_FENCED, which applications can recover from: the log does not record
+ * whether the client or a timeout aborted it.
  *
- * Epochs up to TRANSACTION_EPOCH_LAST are given to clients; behind it comes
- * another producer id with epoch 0. The one in between is for the markers that
- * fence the last one. Whatever ends a transaction takes the next epoch from one
+ * Clients get epochs up to TRANSACTION_EPOCH_LAST, and then a new producer id
+ * with epoch 0. The one higher epoch is reserved for the markers that fence the
+ * last. Every way of ending a transaction takes the next epoch from one
  * function.
  *
  * Sources: KIP-98, KIP-360, KIP-890. */
@@ -56,34 +56,34 @@ struct producer_identity {
 
 struct transaction_state {
     enum transaction_phase phase;
-    struct producer_identity producer; /* in PrepareX that of the markers */
-    struct producer_identity before;   /* whom a repeated request may name */
-    int64_t next_producer_id; /* when all is complete; -1: the same one */
+    struct producer_identity producer; /* in PrepareX, the markers' identity */
+    struct producer_identity before;   /* the identity that a retry may carry */
+    int64_t next_producer_id; /* applies on completion; -1: unchanged */
     bool bumps;               /* a new epoch after each transaction */
     int32_t timeout_ms;
     int64_t started_ms, updated_ms; /* wall clock; started -1: not ongoing */
 };
 
-/* Of an id that nobody has used. */
+/* The state of an unused transactional id. */
 extern const struct transaction_state transaction_new;
 
-/* Each gives the state to come, and NONE; or an error. `*out` equal to what it
- * was: nothing is to be written. `spare` is a producer id that nobody has, for
- * when epochs are used up; -1: none is at hand, then the answer may be
+/* Each transition returns NONE with the next state in *out, or an error. If
+ * *out equals the old state, nothing needs to be written. `spare` is an unused
+ * producer id, for when the epochs run out. If it is -1, the result may be
  * TRANSACTION_NEEDS_ID. */
 #define TRANSACTION_NEEDS_ID KAFKA_COORDINATOR_NOT_AVAILABLE
 
 /* The identity that an InitProducerId request claims. Some clients send 0/0
  * instead of -1/-1 for none; producer id 0 is never issued. */
 struct producer_identity transaction_claimed(struct producer_identity sent);
-/* InitProducerId; `expected` as the client gave it. Ongoing: *out is the abort
- * that has to come first, and the answer CONCURRENT_TRANSACTIONS. */
+/* InitProducerId. `expected` is the identity that the client sent. In Ongoing,
+ * returns CONCURRENT_TRANSACTIONS, and *out is the abort to write first. */
 enum kafka_error transaction_begin(const struct transaction_state *s,
                                    struct producer_identity expected,
                                    int32_t timeout_ms, int64_t spare,
                                    int64_t now_ms,
                                    struct transaction_state *out);
-/* A partition comes to the transaction, or is asked for. */
+/* Adding a partition to the transaction, or verifying one. */
 enum kafka_error transaction_add(const struct transaction_state *s,
                                  struct producer_identity producer, bool bumps,
                                  int64_t now_ms, struct transaction_state *out);
@@ -92,13 +92,13 @@ enum kafka_error transaction_end(const struct transaction_state *s,
                                  struct producer_identity producer,
                                  bool commits, bool bumps, int64_t spare,
                                  int64_t now_ms, struct transaction_state *out);
-/* Whoever answers EndTxn tells the client to go on as this one. */
+/* The identity that the EndTxn response gives the client. */
 struct producer_identity transaction_next(const struct transaction_state *s);
 bool transaction_is_expired(const struct transaction_state *s, int64_t now_ms);
-/* The producer is fenced, and what it wrote aborted. */
+/* Fences the producer and aborts its transaction. */
 struct transaction_state transaction_fence(const struct transaction_state *s,
                                            int64_t now_ms);
-/* All markers are written. */
+/* The state after all markers are written. */
 struct transaction_state transaction_complete(const struct transaction_state *s,
                                               int64_t now_ms);
 

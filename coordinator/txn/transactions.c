@@ -10,8 +10,8 @@
 #include "coordinator/txn/limits.h"
 #include "coordinator/txn/transaction_record.h"
 
-/* How often it is looked for what is late: well within the second in which a
- * transaction is to be aborted whose time is up. */
+/* The interval of timeout checks. An expired transaction must be aborted within
+ * a second. */
 #define TICK_MS 100
 /* A marker that could not be written is tried again after this time. */
 #define MARK_AGAIN_MS 50
@@ -24,7 +24,7 @@ struct transactions {
     struct transactions_options options;
     struct replicated_topic *log;
     struct env_timer tick;
-    uint64_t forget_ms; /* when ids are looked for that nobody uses */
+    uint64_t forget_ms; /* time of the next scan for unused ids */
 };
 
 struct transaction {
@@ -33,12 +33,13 @@ struct transaction {
     int32_t id_size;
     struct transaction_state state;
     struct end_guard guard; /* while it is ongoing */
-    uint64_t ongoing_ms;    /* since when that is known here, by env_now_ms */
-    struct transaction_partition *partitions; /* with topics of their own */
+    uint64_t ongoing_ms;    /* when this broker saw it begin, by env_now_ms */
+    struct transaction_partition *partitions; /* owns the topic names */
     int n_partitions;
-    struct transaction_ending *ending;   /* markers are being written */
-    struct transaction_request *waiting; /* until it has ended */
-    bool active;                         /* in owner->active */
+    struct transaction_ending *ending; /* markers are being written */
+    /* requests that wait for its completion */
+    struct transaction_request *waiting;
+    bool active; /* in owner->active */
     struct transaction *prev_active, *next_active;
     UT_hash_handle hh;
 };
@@ -54,7 +55,8 @@ struct id_partition {
     uint64_t hold_until_ms;     /* 0: that hold has ended */
 };
 
-/* A prepared end: until all markers are written, and that is in the log. */
+/* A prepared commit or abort. It lasts until all markers and the completion
+ * record are written. */
 struct transaction_ending {
     struct transaction *transaction; /* NULL: the leadership was lost */
     struct transactions *ts;
@@ -109,7 +111,7 @@ static void partitions_free(struct transaction *t)
     t->n_partitions = 0;
 }
 
-/* With a NUL behind each topic's name. */
+/* Copies the partitions, with NUL-terminated topic names. */
 static void partitions_set(struct transaction *t,
                            const struct transaction_partition *from, int n)
 {
@@ -145,7 +147,7 @@ static void ending_free(struct transaction_ending *e)
     mem_free(e);
 }
 
-static void ending_leave(struct transaction_ending *e)
+static void ending_detach(struct transaction_ending *e)
 {
     ASSERT(e->transaction->ending == e);
     e->transaction->ending = NULL;
@@ -155,17 +157,17 @@ static void ending_leave(struct transaction_ending *e)
     }
 }
 
-static void answer(struct transaction_request *req, enum kafka_error error);
+static void respond(struct transaction_request *req, enum kafka_error error);
 
 static void id_free(struct transaction *t)
 {
     while (t->waiting != NULL) {
         struct transaction_request *req = t->waiting;
         DL_DELETE2(t->waiting, req, prev_waiting, next_waiting);
-        answer(req, KAFKA_NOT_COORDINATOR);
+        respond(req, KAFKA_NOT_COORDINATOR);
     }
     if (t->ending != NULL) {
-        ending_leave(t->ending);
+        ending_detach(t->ending);
     }
     if (t->active) {
         DL_DELETE2(t->owner->active, t, prev_active, next_active);
@@ -206,7 +208,7 @@ static enum err replay(void *state, const struct batch_record *record,
     struct id_partition *ip = state;
     struct transaction_record r;
     struct arena a;
-    (void)before; /* nothing is shown that is not committed but by writes */
+    (void)before; /* no read needs a key's previous value */
     arena_init(&a, LIMIT_REQUEST_DECODED);
     enum err status = transaction_record_read(record, &a, &r);
     if (status == ERR_OK && r.tombstone) {
@@ -219,7 +221,7 @@ static enum err replay(void *state, const struct batch_record *record,
         struct transaction_state was = t->state;
         t->state = r.state;
         if (r.state.before.id < 0 && is_same(was.producer, r.state.producer)) {
-            t->state.before = was.before; /* the log has no room for it */
+            t->state.before = was.before; /* the record has no field for it */
         }
         if (r.state.phase == TRANSACTION_ONGOING &&
             was.phase != TRANSACTION_ONGOING) {
@@ -320,10 +322,10 @@ static void put_record(struct replicated_write *w, const struct transaction *t,
 }
 
 /* ---- the end of a transaction -------------------------------------------- */
-static void request_go(struct transactions *ts,
-                       struct transaction_request *req);
+static void request_submit(struct transactions *ts,
+                           struct transaction_request *req);
 
-static void waiting_go(struct transaction *t)
+static void resume_waiting(struct transaction *t)
 {
     struct transactions *ts = t->owner->ts;
     struct transaction_request *list = t->waiting, *req, *next;
@@ -331,7 +333,7 @@ static void waiting_go(struct transaction *t)
     DL_FOREACH_SAFE2(list, req, next, next_waiting)
     {
         req->prev_waiting = req->next_waiting = NULL;
-        request_go(ts, req);
+        request_submit(ts, req);
     }
 }
 
@@ -360,22 +362,23 @@ static void complete_done(struct replicated_write *w, void *state)
     struct transaction_ending *e = w->arg;
     struct transaction *t = e->transaction;
     ASSERT(e->writing && e->left == 0);
-    (void)state; /* not told where too many wait; `t` is there as long as it */
+    /* NULL if the write queue was full; `t` lives as long as the state */
+    (void)state;
     e->writing = false;
     if (t == NULL) {
         ending_free(e);
     } else if (w->error != KAFKA_NONE) {
-        e->markers[0].again_ms =
-            env_now_ms(e->ts->options.env) + MARK_AGAIN_MS; /* by the tick */
+        /* the tick retries it */
+        e->markers[0].again_ms = env_now_ms(e->ts->options.env) + MARK_AGAIN_MS;
     } else {
         t->ending = NULL;
         ending_free(e);
-        waiting_go(t);
+        resume_waiting(t);
     }
 }
 
-/* What waits for the end is decided as soon as that is in the log: its records
- * stand behind it, and one sync does for both. */
+/* Waiting requests are decided as soon as the completion is appended. Their
+ * records follow it, so one fsync covers both. */
 static void complete_write(struct transaction_ending *e)
 {
     struct transaction *t = e->transaction;
@@ -386,7 +389,7 @@ static void complete_write(struct transaction_ending *e)
         .decide = complete_decide, .done = complete_done, .arg = e};
     replicated_write(e->ts->log, replicated_index(log), &e->write);
     if (!transaction_is_ending(&t->state)) {
-        waiting_go(t);
+        resume_waiting(t);
     }
 }
 
@@ -399,7 +402,8 @@ static void mark(struct transaction_ending *e, struct transaction_marker *m)
     e->ts->options.mark(e->ts->options.arg, m);
 }
 
-/* Continues the round: sends the markers that are due, while there is room. */
+/* Continues the round: sends the markers that are due, up to the in-flight
+ * limit. */
 static void mark_more(struct transaction_ending *e)
 {
     uint64_t now_ms = env_now_ms(e->ts->options.env);
@@ -414,7 +418,8 @@ static void mark_more(struct transaction_ending *e)
     }
 }
 
-/* There is one marker at least, so that its time may stand for the whole. */
+/* Starts writing the markers. markers[0] always exists, because it also holds
+ * the retry time of the completion record. */
 static void end_begin(struct transaction *t)
 {
     int n = t->n_partitions;
@@ -485,8 +490,8 @@ void transactions_marked(struct transaction_marker *m, enum kafka_error error)
     }
 }
 
-/* What could not be written is tried again. */
-static void end_go_on(struct transaction_ending *e, uint64_t now_ms)
+/* Retries the markers or the completion record. */
+static void end_retry(struct transaction_ending *e, uint64_t now_ms)
 {
     if (e->left == 0) {
         if (!e->writing && now_ms >= e->markers[0].again_ms) {
@@ -499,16 +504,16 @@ static void end_go_on(struct transaction_ending *e, uint64_t now_ms)
 }
 
 /* ---- requests ------------------------------------------------------------ */
-static void answer_now(struct env_deferred *d)
+static void respond_now(struct env_deferred *d)
 {
     struct transaction_request *req = d->arg;
     req->cb(req);
 }
 
-static void answer(struct transaction_request *req, enum kafka_error error)
+static void respond(struct transaction_request *req, enum kafka_error error)
 {
     req->error = error;
-    req->deferred = (struct env_deferred){.cb = answer_now, .arg = req};
+    req->deferred = (struct env_deferred){.cb = respond_now, .arg = req};
     env_defer(req->owner->options.env, &req->deferred);
 }
 
@@ -533,7 +538,7 @@ static bool has_partition(const struct transaction *t,
                    sizeof *t->partitions, by_topic) != NULL;
 }
 
-/* Those of the transaction and of the request, each once, in order. */
+/* Writes the sorted union of the transaction's and the request's partitions. */
 static enum kafka_error put_union(struct replicated_write *w,
                                   const struct transaction *t,
                                   const struct transaction_state *next,
@@ -570,13 +575,14 @@ static enum kafka_error put_union(struct replicated_write *w,
 }
 
 /* Is its newest record in the log, but not committed? */
-static bool is_under_way(const struct transaction *t)
+static bool has_uncommitted_record(const struct transaction *t)
 {
     struct arena a;
     arena_init(&a, 0);
     struct wire_bytes key = transaction_record_key(&a, id_text(t));
-    bool under_way = replicated_committed(t->owner->log, key.p, (size_t)key.n,
-                                          t) != t; /* `replay` keeps nothing */
+    /* `replay` saves no previous value */
+    bool under_way =
+        replicated_committed(t->owner->log, key.p, (size_t)key.n, t) != t;
     arena_free(&a);
     return under_way;
 }
@@ -603,8 +609,10 @@ static enum kafka_error decide_begin(struct replicated_write *w,
                    t->n_partitions, now_ms);
         return KAFKA_NONE;
     }
-    if (error == KAFKA_PRODUCER_FENCED && t != NULL && is_under_way(t)) {
-        return KAFKA_CONCURRENT_TRANSACTIONS; /* by itself, it may turn out */
+    if (error == KAFKA_PRODUCER_FENCED && t != NULL &&
+        has_uncommitted_record(t)) {
+        /* the uncommitted record may be from this same producer */
+        return KAFKA_CONCURRENT_TRANSACTIONS;
     }
     if (error == KAFKA_NONE && !is_same(next.producer, s->producer)) {
         put_record(w, t, req->transactional_id, &next, NULL, 0, now_ms);
@@ -646,7 +654,7 @@ static enum kafka_error decide_end(struct replicated_write *w,
         bool wrote = t->state.phase == TRANSACTION_ONGOING;
         if (wrote && !req->bumps && !end_guard_admits(&t->guard, req->origin)) {
             req->doubted = true;
-            return KAFKA_CONCURRENT_TRANSACTIONS; /* a live client asks again */
+            return KAFKA_CONCURRENT_TRANSACTIONS; /* a live client retries */
         }
         req->ends = true;
         put_record(w, t, id_text(t), &next, wrote ? t->partitions : NULL,
@@ -699,7 +707,7 @@ static void decided(struct replicated_write *w, void *state)
     }
     if (req->kind == TRANSACTION_BEGIN && error == KAFKA_NONE && t != NULL &&
         is_same(t->state.producer, req->next)) {
-        t->state.before = req->producer; /* may come again: see replay */
+        t->state.before = req->producer; /* allows a retry; see replay */
     }
     if (req->fenced && error == KAFKA_NONE) {
         req->aborted = true;
@@ -715,7 +723,7 @@ static void decided(struct replicated_write *w, void *state)
         if (ending) {
             DL_APPEND2(t->waiting, req, prev_waiting, next_waiting);
         } else {
-            request_go(req->owner, req);
+            request_submit(req->owner, req);
         }
         return;
     }
@@ -723,7 +731,8 @@ static void decided(struct replicated_write *w, void *state)
     req->cb(req);
 }
 
-static void request_go(struct transactions *ts, struct transaction_request *req)
+static void request_submit(struct transactions *ts,
+                           struct transaction_request *req)
 {
     req->write = (struct replicated_write){
         .decide = decide, .done = decided, .arg = req, .confirms = true};
@@ -736,7 +745,7 @@ void transactions_request(struct transactions *ts,
     req->owner = ts;
     req->next = (struct producer_identity){-1, -1};
     req->deadline_ms = env_now_ms(ts->options.env) + LIMIT_TRANSACTION_WAIT_MS;
-    request_go(ts, req);
+    request_submit(ts, req);
 }
 
 /* ---- holding commits ----------------------------------------------------- */
@@ -801,8 +810,8 @@ void transactions_hold(struct transactions *ts, struct commit_hold *hold)
     replicated_read(ts->log, hold->index, &hold->read);
 }
 
-/* ---- time ---------------------------------------------------------------- */
-/* A decision of the coordinator's own. */
+/* ---- timeouts ------------------------------------------------------------ */
+/* A write that the coordinator starts without a request. */
 struct own_write {
     struct replicated_write write;
     struct wire_str id;
@@ -823,9 +832,9 @@ static void own_write(struct id_partition *ip, const struct transaction *t,
     replicated_write(ip->ts->log, replicated_index(ip->log), &own->write);
 }
 
-/* By either clock: its start may have been written by a wall clock that was
- * ahead, and readers would wait for as long. */
-static bool is_late(const struct transaction *t, int64_t wall_ms)
+/* Checks both clocks. The start time may come from a wall clock that was ahead,
+ * which would block consumers for that much longer. */
+static bool is_expired(const struct transaction *t, int64_t wall_ms)
 {
     uint64_t known_ms = env_now_ms(t->owner->ts->options.env) - t->ongoing_ms;
     return transaction_is_expired(&t->state, wall_ms) ||
@@ -833,14 +842,14 @@ static bool is_late(const struct transaction *t, int64_t wall_ms)
             (int64_t)known_ms >= t->state.timeout_ms);
 }
 
-static enum kafka_error late_decide(struct replicated_write *w,
-                                    const void *state)
+static enum kafka_error timeout_decide(struct replicated_write *w,
+                                       const void *state)
 {
     const struct id_partition *ip = state;
     const struct own_write *own = w->arg;
     const struct transaction *t = id_find(ip, own->id);
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
-    if (t != NULL && is_late(t, now_ms)) {
+    if (t != NULL && is_expired(t, now_ms)) {
         struct transaction_state next = transaction_fence(&t->state, now_ms);
         put_record(w, t, own->id, &next, t->partitions, t->n_partitions,
                    now_ms);
@@ -848,7 +857,7 @@ static enum kafka_error late_decide(struct replicated_write *w,
     return KAFKA_NONE;
 }
 
-static void late_done(struct replicated_write *w, void *state)
+static void timeout_done(struct replicated_write *w, void *state)
 {
     struct own_write *own = w->arg;
     struct transaction *t = state == NULL ? NULL : id_find(state, own->id);
@@ -863,19 +872,19 @@ static void late_done(struct replicated_write *w, void *state)
     mem_free(own);
 }
 
-static void waiting_late(struct transaction *t, uint64_t now_ms)
+static void expire_waiting(struct transaction *t, uint64_t now_ms)
 {
     struct transaction_request *req, *next;
     DL_FOREACH_SAFE2(t->waiting, req, next, next_waiting)
     {
         if (now_ms >= req->deadline_ms) {
             DL_DELETE2(t->waiting, req, prev_waiting, next_waiting);
-            answer(req, KAFKA_CONCURRENT_TRANSACTIONS);
+            respond(req, KAFKA_CONCURRENT_TRANSACTIONS);
         }
     }
 }
 
-static void look(void *arg, void *state)
+static void check_timeouts(void *arg, void *state)
 {
     struct id_partition *ip = state;
     struct transactions *ts = arg;
@@ -887,11 +896,11 @@ static void look(void *arg, void *state)
     }
     DL_FOREACH_SAFE2(ip->active, t, next, next_active)
     {
-        waiting_late(t, now_ms);
+        expire_waiting(t, now_ms);
         if (t->ending != NULL) {
-            end_go_on(t->ending, now_ms);
-        } else if (is_late(t, wall_ms)) {
-            own_write(ip, t, late_decide, late_done);
+            end_retry(t->ending, now_ms);
+        } else if (is_expired(t, wall_ms)) {
+            own_write(ip, t, timeout_decide, timeout_done);
         }
     }
 }
@@ -924,7 +933,7 @@ static void forget_done(struct replicated_write *w, void *state)
     mem_free(w->arg);
 }
 
-static void look_for_unused(void *arg, void *state)
+static void expire_unused_ids(void *arg, void *state)
 {
     struct id_partition *ip = state;
     int64_t now_ms = env_wall_ms(ip->ts->options.env);
@@ -942,15 +951,15 @@ static void look_for_unused(void *arg, void *state)
 static void tick(struct env_timer *timer)
 {
     struct transactions *ts = timer->arg;
-    (void)replicated_each(ts->log, look, ts);
+    (void)replicated_each(ts->log, check_timeouts, ts);
     if (env_now_ms(ts->options.env) >= ts->forget_ms) {
         ts->forget_ms = env_now_ms(ts->options.env) + FORGET_MS;
-        (void)replicated_each(ts->log, look_for_unused, ts);
+        (void)replicated_each(ts->log, expire_unused_ids, ts);
     }
     env_timer_start(&ts->tick, TICK_MS);
 }
 
-/* ---- for people ---------------------------------------------------------- */
+/* ---- listing and describing ---------------------------------------------- */
 struct viewing {
     void (*each)(void *arg, const struct transaction_view *view);
     void *arg;
@@ -998,7 +1007,7 @@ enum kafka_error transactions_describe(
     return KAFKA_NONE;
 }
 
-/* ---- the whole ----------------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 struct transactions *transactions_new(
     const struct transactions_options *options)
 {

@@ -1,13 +1,13 @@
-/* Transaction coordinator of one shard: which producer a transactional id has
- * now, the partitions of its transaction, and how that ends. The coordinator of
- * an id is the leader of its partition of __transaction_state (Java's hash of
- * the id says which); its state is what that partition's log says, in Kafka's
- * own records. All calls on the shard that owns the partition.
+/* The transaction coordinator of one shard. It tracks each transactional id's
+ * current producer, and the partitions and outcome of its transaction. An id's
+ * coordinator is the leader of its partition of __transaction_state, chosen by
+ * Java's hash of the id. The state is stored there in Kafka's record format.
+ * All calls run on the shard that owns the partition.
  *
- * transaction_state.h decides. What must wait for the markers of the
- * transaction before (CONCURRENT_TRANSACTIONS) is tried again when they are
- * written, for as long as LIMIT_TRANSACTION_WAIT_MS: clients would only come
- * back later. */
+ * transaction_state.h has the transitions. A request that must wait for the
+ * previous transaction's markers (CONCURRENT_TRANSACTIONS) is held for up to
+ * LIMIT_TRANSACTION_WAIT_MS and retried when they are written, which is sooner
+ * than the client would retry. */
 #ifndef COORDINATOR_TXN_TRANSACTIONS_H
 #define COORDINATOR_TXN_TRANSACTIONS_H
 
@@ -22,25 +22,26 @@
 
 struct transactions;
 
-/* A marker for one partition, on its way. The owner finds the leader, writes it
- * there and calls transactions_marked, not inside the call. */
+/* A marker to write to one partition. The `mark` callback sends it to the
+ * partition's leader, and later calls transactions_marked, never inside the
+ * call. */
 struct transaction_marker {
-    const char *topic; /* valid until then */
+    const char *topic; /* valid until transactions_marked */
     int32_t partition;
     struct producer_identity producer;
     int32_t coordinator_epoch;
     bool commits, bumps;
     int64_t started_ms, ended_ms; /* of the transaction; wall clock */
-    void *owner;                  /* the owner's */
-    struct uuid last_marked;      /* the owner's too; zero at first */
+    void *owner;                  /* for the callback's use */
+    struct uuid last_marked;      /* also for the callback; initially zero */
     /* private */
     struct transaction_ending *ending;
     uint64_t again_ms;
     bool under_way, done;
 };
-/* NONE; UNKNOWN_TOPIC_OR_PARTITION: it is deleted; INVALID_PRODUCER_EPOCH and
- * TRANSACTION_COORDINATOR_FENCED: somebody newer has written there. For
- * anything else it is tried again. */
+/* Reports a marker's result. These are final: NONE, UNKNOWN_TOPIC_OR_PARTITION
+ * (it was deleted), INVALID_PRODUCER_EPOCH and TRANSACTION_COORDINATOR_FENCED
+ * (a newer producer or coordinator wrote there). Any other error is retried. */
 void transactions_marked(struct transaction_marker *marker,
                          enum kafka_error error);
 
@@ -55,8 +56,8 @@ struct transactions *transactions_new(
     const struct transactions_options *options);
 void transactions_stop(struct transactions *ts);
 void transactions_free(struct transactions *ts);
-/* The partitions of __transaction_state: their owner tells it what becomes of
- * them (replicated.h). */
+/* The owner of the __transaction_state partitions reports their events to this
+ * object (replicated.h). */
 struct replicated_topic *transactions_log(struct transactions *ts);
 
 /* ---- requests ------------------------------------------------------------ */
@@ -66,8 +67,8 @@ struct transaction_partition {
 };
 enum transaction_request_kind {
     TRANSACTION_BEGIN,  /* InitProducerId */
-    TRANSACTION_ADD,    /* partitions come to it */
-    TRANSACTION_VERIFY, /* are they part of it? else INVALID_TXN_STATE */
+    TRANSACTION_ADD,    /* adds partitions */
+    TRANSACTION_VERIFY, /* INVALID_TXN_STATE unless they were added */
     TRANSACTION_END     /* EndTxn */
 };
 /* Caller-owned; inputs live until `cb`, which comes once and never inside the
@@ -76,33 +77,35 @@ struct transaction_request {
     enum transaction_request_kind kind;
     int32_t index; /* of __transaction_state */
     struct wire_str transactional_id;
-    struct producer_identity producer; /* BEGIN: as expected, or -1 */
-    int32_t timeout_ms;                /* BEGIN */
-    int64_t spare_id; /* a producer id that nobody has; -1: none */
-    bool commits;     /* END */
-    bool bumps;       /* of a client that has a new epoch after each end */
-    struct end_guard_origin origin; /* ADD and END of other clients */
+    /* BEGIN: the identity that the client claims, or -1 */
+    struct producer_identity producer;
+    int32_t timeout_ms; /* BEGIN */
+    int64_t spare_id;   /* an unused producer id; -1: none */
+    bool commits;       /* END */
+    bool bumps;         /* the client gets a new epoch after each transaction */
+    struct end_guard_origin origin; /* for ADD and END without `bumps` */
     int n_partitions;
     const struct transaction_partition *partitions;
-    bool *
-        missing; /* VERIFY: of each partition, for INVALID_TXN_STATE; or NULL */
+    /* VERIFY: marks each partition that was not added; may be NULL */
+    bool *missing;
     void (*cb)(struct transaction_request *req);
     void *arg;
-    /* Set by any thread: whoever asked waits no more, and may have asked anew
-     * since. What is not decided by then is answered, but does nothing. */
+    /* Set from any thread when the client has stopped waiting, and may have
+     * retried. If the request is not decided yet, it completes without
+     * effect. */
     atomic_bool gone;
-    /* out: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS, and what
-     * transaction_state.h says */
+    /* Output. The error is NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS, or
+     * one from transaction_state.h. */
     enum kafka_error error;
-    struct producer_identity next; /* BEGIN, END: whom the client goes on as */
-    bool aborted; /* BEGIN: a transaction that was open, whatever the error */
+    struct producer_identity next; /* BEGIN, END: the client's next identity */
+    bool aborted; /* BEGIN: it aborted an open transaction; set even on error */
     /* private */
     struct transactions *owner;
     struct transaction_request *prev_waiting, *next_waiting;
     uint64_t deadline_ms;
-    bool ends;    /* it has written that a transaction ends */
-    bool fenced;  /* and that was not its own */
-    bool doubted; /* an END that may be of an earlier transaction */
+    bool ends;    /* it wrote a PrepareCommit or PrepareAbort */
+    bool fenced;  /* that fenced the previous producer */
+    bool doubted; /* an END that may belong to an earlier transaction */
     struct replicated_write write;
     struct env_deferred deferred;
 };
@@ -132,19 +135,20 @@ struct commit_hold {
 };
 void transactions_hold(struct transactions *ts, struct commit_hold *hold);
 
-/* ---- for people ---------------------------------------------------------- */
+/* ---- listing and describing ---------------------------------------------- */
 struct transaction_view {
     struct wire_str transactional_id;
     const struct transaction_state *state;
     int n_partitions;
     const struct transaction_partition *partitions;
 };
-/* Calls `each` for every transactional id coordinated by this shard now.
- * COORDINATOR_LOAD_IN_PROGRESS: there are more. */
+/* Calls `each` for every transactional id that this shard coordinates.
+ * COORDINATOR_LOAD_IN_PROGRESS means that the list is incomplete. */
 enum kafka_error transactions_each(
     struct transactions *ts,
     void (*each)(void *arg, const struct transaction_view *view), void *arg);
-/* The one of this id: TRANSACTIONAL_ID_NOT_FOUND, or as requests. */
+/* The same for one id. Returns TRANSACTIONAL_ID_NOT_FOUND, or a request's
+ * errors. */
 enum kafka_error transactions_describe(
     struct transactions *ts, int32_t index, struct wire_str transactional_id,
     void (*each)(void *arg, const struct transaction_view *view), void *arg);
