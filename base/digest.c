@@ -54,7 +54,7 @@ bool digest_equal(const void *a, const void *b, size_t size)
 void digest_random(void *out, size_t size)
 {
     int ok = RAND_bytes(out, (int)size);
-    ASSERT(ok == 1); /* a machine without randomness must not let anybody in */
+    ASSERT(ok == 1); /* authentication is unsafe without randomness */
 }
 
 /* ---- base64 -------------------------------------------------------------- */
@@ -81,8 +81,8 @@ static int url_digit_of(char c)
                                   : digit_of(c);
 }
 
-/* `size` without padding. (The library's own reading takes blanks and counts
- * the padding as bytes.) */
+/* `size` excludes padding. OpenSSL's decoder is not used, because it accepts
+ * whitespace and counts padding as data. */
 static bool read_digits(int (*value)(char c), const char *text, size_t size,
                         void *out, size_t room, size_t *n)
 {
@@ -118,7 +118,8 @@ bool base64_read(const char *text, size_t size, void *out, size_t room,
            read_digits(digit_of, text, size - padding, out, room, n);
 }
 
-/* One spelling alone: bits of the last digit that stand for nothing are 0. */
+/* Accepts only the canonical encoding: the last digit's unused bits must be
+ * 0. */
 bool base64url_read(const char *text, size_t size, void *out, size_t room,
                     size_t *n)
 {

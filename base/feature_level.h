@@ -16,20 +16,20 @@
 #include <stdint.h>
 
 enum level {
-    LEVEL_NONE,     /* as the releases were that knew no levels */
+    LEVEL_NONE,     /* releases from before feature levels */
     LEVEL_FEATURES, /* the level itself, and features, are in the metadata */
     LEVEL_LARGE,    /* entries beyond 8 MiB (LIMIT_ENTRY_BYTES) */
     LEVEL_MEMBERS,  /* members of Raft groups change */
     LEVEL_SECURITY, /* credentials of users are in the metadata */
-    LEVEL_TRANSACTIONS, /* markers in partitions, and what side files and
-                         * snapshots of producers say of transactions */
-    LEVEL_DISKS,  /* a broker comes back with an empty disk in place of a lost
-                   * one */
+    /* transaction markers, and transaction state in segment indexes and
+     * producer snapshots */
+    LEVEL_TRANSACTIONS,
+    LEVEL_DISKS,  /* a broker can rejoin with an empty replacement disk */
     LEVEL_ACLS,   /* ACLs are in the metadata */
-    LEVEL_GROUPS, /* groups whose assignments brokers make (KIP-848) */
-    LEVEL_AUDIT,  /* who changed the cluster is in the metadata */
-    LEVEL_DIRECTORIES, /* replicas are in other directories than the log */
-    LEVEL_APART,       /* large entries are written to their segments alone */
+    LEVEL_GROUPS, /* consumer groups with server-side assignment (KIP-848) */
+    LEVEL_AUDIT,  /* the audit log of cluster changes is in the metadata */
+    LEVEL_DIRECTORIES, /* replicas can be in other directories than the WAL */
+    LEVEL_APART,       /* large entries bypass the WAL */
     LEVEL_HISTORY,     /* all shards of a broker report one incarnation; brokers
                         * record how far each other's directories have got */
     LEVEL_ROLES,   /* dedicated controllers register; listeners' stores are set
@@ -51,7 +51,7 @@ struct levels {
 };
 #define LEVELS_OURS ((struct levels){LEVEL_OLDEST, LEVEL_NEWEST})
 
-/* Of options that name none. */
+/* Defaults to this release's levels if `levels` is NULL. */
 static inline struct levels levels_or_ours(const struct levels *levels)
 {
     return levels != NULL ? *levels : LEVELS_OURS;

@@ -1,7 +1,7 @@
-/* Finds the error codes of an answer, wherever its schema has them. */
+/* Finds all error codes in a response, by walking its schema. */
 #include "base/codec/codec.h"
 
-#define FIELDS_MAX 8 /* of one struct that are, or hold, error codes */
+#define FIELDS_MAX 8 /* fields per struct that are or contain error codes */
 
 static bool has_errors(const struct codec_struct *s);
 
@@ -11,7 +11,7 @@ static bool is_error(const struct codec_field *f)
            strcmp(f->name, "error_code") == 0;
 }
 
-static bool concerns(const struct codec_field *f)
+static bool field_has_errors(const struct codec_field *f)
 {
     return f->kind == CODEC_STRUCT ? has_errors(f->type) : is_error(f);
 }
@@ -19,22 +19,22 @@ static bool concerns(const struct codec_field *f)
 static bool has_errors(const struct codec_struct *s)
 {
     for (int i = 0; i < s->n_fields; i++) {
-        if (concerns(&s->fields[i])) {
+        if (field_has_errors(&s->fields[i])) {
             return true;
         }
     }
     return false;
 }
 
-/* What is looked at in `n` structs that lie one after the other. */
-static void look(const struct codec_struct *s, const uint8_t *at, int32_t n,
-                 int version, codec_error_fn each, void *arg)
+/* Visits the nonzero error codes in an array of `n` structs. */
+static void visit_errors(const struct codec_struct *s, const uint8_t *at,
+                         int32_t n, int version, codec_error_fn each, void *arg)
 {
     const struct codec_field *fields[FIELDS_MAX];
     int n_fields = 0;
     for (int i = 0; i < s->n_fields && n_fields < FIELDS_MAX; i++) {
         if (codec_in(s->fields[i].present, version) &&
-            concerns(&s->fields[i])) {
+            field_has_errors(&s->fields[i])) {
             fields[n_fields++] = &s->fields[i];
         }
     }
@@ -60,7 +60,7 @@ static void look(const struct codec_struct *s, const uint8_t *at, int32_t n,
                 value = to;
             }
             if (value != NULL && count > 0) {
-                look(f->type, value, count, version, each, arg);
+                visit_errors(f->type, value, count, version, each, arg);
             }
         }
     }
@@ -69,5 +69,5 @@ static void look(const struct codec_struct *s, const uint8_t *at, int32_t n,
 void codec_errors(const struct codec_message *m, const void *in, int version,
                   codec_error_fn each, void *arg)
 {
-    look(m->body, in, 1, version, each, arg);
+    visit_errors(m->body, in, 1, version, each, arg);
 }

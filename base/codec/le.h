@@ -1,4 +1,4 @@
-/* Little-endian numbers in bytes of our own formats. */
+/* Reads and writes the little-endian integers of Flotilla's own formats. */
 #ifndef BASE_CODEC_LE_H
 #define BASE_CODEC_LE_H
 

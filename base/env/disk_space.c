@@ -9,47 +9,49 @@
 #include "base/mem.h"
 
 #define TICK_MS 100
-/* Looked at every so many ticks while there is plenty. */
+/* Ticks between checks while there is plenty of free space. */
 #define CALM_TICKS 10
 #define SAY_AGAIN_MS 60000
 #define KEPT_FILE "kept-space"
 #define TRIAL_FILE "trial-file"
 
-/* What a look finds; the worker has it for itself meanwhile. */
+/* One check of the free space. The worker owns it while the check runs. */
 struct disk_look {
     uint64_t total, available;
-    uint64_t kept; /* what the file holds; 1: something, perhaps */
+    uint64_t kept; /* size of the reserve file; 1: unknown */
     bool may_keep;
-    bool needed;  /* something of ours needs what is kept */
-    bool refuses; /* another file, though it has bytes to spare */
+    bool needed;  /* a write needs the reserved space */
+    bool refuses; /* creating a file fails, although bytes are free */
     enum err status;
-    uint64_t taken; /* when it began */
-    int64_t owed;   /* then: what is written meanwhile counts twice */
+    uint64_t taken; /* disk_space.taken when the check began */
+    /* unflushed bytes then; those flushed during the check count twice */
+    int64_t owed;
 };
 
 struct disk_shard {
-    atomic_uint_fast64_t taken; /* ever */
-    atomic_int_fast64_t less;   /* what is owed of it, less that */
+    atomic_uint_fast64_t taken; /* total bytes appended to the WAL */
+    atomic_int_fast64_t less;   /* unflushed bytes minus `taken` */
 };
 
 struct disk_space {
     struct env *env;
-    char path[LIMIT_PATH]; /* of the kept file */
+    char path[LIMIT_PATH]; /* of the reserve file */
     char dir[LIMIT_PATH];
     unsigned n_shards;
-    atomic_uint_fast64_t taken; /* ever, by all shards */
-    atomic_int_fast64_t limit;  /* of it, until clients are refused */
+    atomic_uint_fast64_t taken; /* total bytes appended by all shards */
+    /* client writes are rejected when `taken` reaches this */
+    atomic_int_fast64_t limit;
     atomic_int_fast64_t margin;
-    atomic_bool low; /* until there is clearly more than nothing */
+    atomic_bool low; /* stays set until clearly enough space is free again */
     atomic_bool ran_out;
-    atomic_uint_fast64_t total, available; /* when it was looked at */
+    atomic_uint_fast64_t total, available; /* at the last check */
     struct disk_shard *shards;
     struct env_timer timer;
     struct env_work work;
     struct disk_look look;
     bool looking, freed;
     unsigned ticks;
-    uint64_t said_ms; /* that it is full; 0: it is not */
+    uint64_t said_ms; /* time of the last "disk is full" warning; 0: not full */
 };
 
 static int64_t left_now(const struct disk_space *s)
@@ -63,27 +65,29 @@ static uint64_t bounded(uint64_t bytes, uint64_t least, uint64_t most)
     return bytes < least ? least : bytes > most ? most : bytes;
 }
 
-/* What is not for records of clients. */
+/* Free space that clients' records may not use. */
 static uint64_t margin_of(uint64_t total)
 {
     return bounded(total / LIMIT_DISK_PART, LIMIT_DISK_MARGIN_MIN,
                    LIMIT_DISK_MARGIN_MAX);
 }
 
-static uint64_t kept_of(uint64_t total)
+static uint64_t reserve_of(uint64_t total)
 {
     return bounded(total / LIMIT_DISK_PART, 0, LIMIT_DISK_KEPT_MAX);
 }
 
-/* Of that, what a broker that runs leaves alone: a start needs some blocks. */
-static uint64_t kept_for_start(uint64_t total)
+/* The part of the reserve that a running broker never releases, because startup
+ * needs a few blocks. */
+static uint64_t startup_reserve_of(uint64_t total)
 {
-    return kept_of(total) / 16;
+    return reserve_of(total) / 16;
 }
 
 /* ---- on a worker --------------------------------------------------------- */
-/* Inodes and a user's quota end without a sign in the bytes that are free. */
-static bool refuses_files(const struct disk_space *s)
+/* Tries to create a file. The free byte count does not show that inodes or a
+ * user's quota are exhausted. */
+static bool cannot_create_files(const struct disk_space *s)
 {
     char path[LIMIT_PATH + sizeof TRIAL_FILE];
     snprintf(path, sizeof path, "%s/" TRIAL_FILE, s->dir);
@@ -92,7 +96,7 @@ static bool refuses_files(const struct disk_space *s)
     return e == ERR_NOSPACE;
 }
 
-static void look_at(struct disk_space *s)
+static void measure_space(struct disk_space *s)
 {
     struct disk_look *look = &s->look;
     look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);
@@ -101,9 +105,9 @@ static void look_at(struct disk_space *s)
     }
     look->refuses = look->may_keep && (look->needed || look->refuses) &&
                     look->available > 2 * margin_of(look->total) &&
-                    refuses_files(s);
-    uint64_t want = kept_of(look->total);
-    uint64_t least = look->may_keep ? kept_for_start(look->total) : 0;
+                    cannot_create_files(s);
+    uint64_t want = reserve_of(look->total);
+    uint64_t least = look->may_keep ? startup_reserve_of(look->total) : 0;
     uint64_t kept = look->kept;
     if (kept > least && look->needed && look->available < want / 2) {
         look->kept = least;
@@ -117,20 +121,21 @@ static void look_at(struct disk_space *s)
         return;
     }
     enum err e = env_fs_reserve(s->env, s->path, look->kept);
-    if (e != ERR_OK) { /* tried again when there is plenty */
+    if (e != ERR_OK) { /* retried when there is plenty of space */
         look->kept = 0;
     }
     look->status = env_fs_space(s->env, s->dir, &look->total, &look->available);
 }
 
-static void look_run(struct env_work *work)
+static void check_run(struct env_work *work)
 {
-    look_at(work->arg);
+    measure_space(work->arg);
 }
 
 /* ---- on the first shard -------------------------------------------------- */
-/* What is needed is what has to be available until `low` ends. */
-static void say(struct disk_space *s)
+/* Logs a full disk. bytes_needed is the free space at which `low` is
+ * cleared. */
+static void log_state(struct disk_space *s)
 {
     uint64_t now = env_now_ms(s->env);
     bool low = atomic_load(&s->low);
@@ -161,7 +166,7 @@ static void say(struct disk_space *s)
     }
 }
 
-static void look_over(struct disk_space *s)
+static void apply_check(struct disk_space *s)
 {
     const struct disk_look *look = &s->look;
     if (look->status != ERR_OK) {
@@ -180,10 +185,10 @@ static void look_over(struct disk_space *s)
     } else if (left > margin) {
         atomic_store(&s->low, false);
     }
-    say(s);
+    log_state(s);
 }
 
-static void look_done(struct env_work *work)
+static void check_done(struct env_work *work)
 {
     struct disk_space *s = work->arg;
     s->looking = false;
@@ -192,10 +197,10 @@ static void look_done(struct env_work *work)
         mem_free(s);
         return;
     }
-    look_over(s);
+    apply_check(s);
 }
 
-static void look_begin(struct disk_space *s, bool needed)
+static void check_begin(struct disk_space *s, bool needed)
 {
     s->look.needed = needed;
     s->look.taken = atomic_load(&s->taken);
@@ -216,8 +221,8 @@ static void tick(struct env_timer *timer)
     }
     s->ticks = 0;
     s->looking = true;
-    look_begin(s, atomic_exchange(&s->ran_out, false));
-    s->work = (struct env_work){.run = look_run, .done = look_done, .arg = s};
+    check_begin(s, atomic_exchange(&s->ran_out, false));
+    s->work = (struct env_work){.run = check_run, .done = check_done, .arg = s};
     env_work_submit(s->env, ENV_POOL_IO, &s->work);
 }
 
@@ -234,9 +239,9 @@ struct disk_space *disk_space_new(struct env *env, const char *dir,
     ASSERT(n > 0 && (size_t)n < sizeof s->path);
     s->look.kept = 1;
     s->look.needed = true;
-    look_at(s);
-    look_over(s);
-    s->look.may_keep = true; /* not while somebody waits */
+    measure_space(s);
+    apply_check(s);
+    s->look.may_keep = true; /* not in the first check, which blocks startup */
     env_timer_init(env, &s->timer, tick, s);
     env_timer_start(&s->timer, TICK_MS);
     return s;
@@ -317,7 +322,7 @@ uint64_t disk_space_spare(const struct disk_space *space, bool frees)
     if (space == NULL) {
         return UINT64_MAX;
     }
-    uint64_t kept = kept_of(atomic_load(&space->total));
+    uint64_t kept = reserve_of(atomic_load(&space->total));
     uint64_t available = atomic_load(&space->available);
     kept = frees ? kept / 8 : kept;
     return available > kept ? available - kept : 0;
@@ -329,7 +334,7 @@ bool disk_space_fits(struct disk_space *space, uint64_t bytes)
         bytes <= disk_space_spare(space, true) / 8) {
         return true;
     }
-    if (bytes <= kept_of(atomic_load(&space->total)) / 16) {
+    if (bytes <= reserve_of(atomic_load(&space->total)) / 16) {
         disk_space_ran_out(space);
     }
     return false;

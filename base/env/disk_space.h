@@ -1,15 +1,15 @@
-/* How much may still be written to the disk of the data directory, and what is
- * kept of it.
+/* Tracks the free space on a data directory's disk, and keeps a reserve.
  *
- * What a broker has taken must settle, or its log cannot be used again: nobody
- * could be elected then, and nothing trimmed or deleted to make room. So
- * records of clients are refused while there is room for all that and for what
- * is under way (DISK_LOW), and records of anybody when others have used up half
- * of it (DISK_FULL). Others may use up all: for that a file is kept that holds
- * some of the space, and goes when it is needed.
+ * Every record in the WAL must be flushed to a segment before the WAL can be
+ * reused. Without that, no leader could be elected, and nothing could be
+ * trimmed or deleted to free space. So clients' records are rejected while
+ * there is still a margin for all unflushed and in-flight data (DISK_LOW), and
+ * all records once half of that margin is gone (DISK_FULL). Other programs can
+ * still fill the disk, so a reserve file holds some space, which is released
+ * when it is needed.
  *
- * Made and freed on the first shard; the rest is callable from any shard's
- * thread. NULL for a space is one that never ends. */
+ * Create and free it on shard 0. The other functions may be called on any
+ * shard. A NULL `space` stands for an unlimited disk. */
 #ifndef BASE_ENV_DISK_SPACE_H
 #define BASE_ENV_DISK_SPACE_H
 
@@ -19,38 +19,41 @@ struct disk_space;
 
 enum disk_level { DISK_ROOM, DISK_LOW, DISK_FULL };
 
-/* Looks for the first time before it returns; gives the kept file back if the
- * disk is full, for a start needs some blocks. */
+/* Checks the free space before it returns. Releases the reserve file if the
+ * disk is full, because startup needs a few blocks. */
 struct disk_space *disk_space_new(struct env *env, const char *dir,
                                   unsigned n_shards);
-/* Nobody else uses it any more. */
+/* Call only after the other shards have stopped using it. */
 void disk_space_free(struct disk_space *space);
 
 enum disk_level disk_space_level(const struct disk_space *space);
-/* Clients are refused, or soon will be. */
+/* Whether client writes are being rejected, or soon will be. */
 bool disk_space_runs_low(const struct disk_space *space);
-/* Will much of it be free even when all is settled that was taken? Who writes
- * ahead of need asks: what makes room on a full disk needs some. */
+/* Whether plenty of space will remain after the WAL is flushed. Check this
+ * before preallocating, because freeing space on a full disk also needs
+ * space. */
 bool disk_space_is_ample(const struct disk_space *space);
-/* A shard has taken so much into its log, to be written to other files later;
- * and so much of all that it ever took is not written yet. Both from its own
- * thread. */
+/* disk_space_take counts bytes that a shard has appended to its WAL and will
+ * flush to segments later. disk_space_owed sets how many of all those bytes are
+ * still unflushed. Call both on that shard's thread. */
 void disk_space_take(struct disk_space *space, unsigned shard, uint64_t bytes);
 void disk_space_owed(struct disk_space *space, unsigned shard, uint64_t bytes);
-/* A write found no space, or would not: the kept file goes. Not earlier, or who
- * fills the disk would get that too. */
+/* Reports that a write failed, or would fail, for lack of space. Only this
+ * releases the reserve file: any earlier, and whatever is filling the disk
+ * would take that space too. */
 void disk_space_ran_out(struct disk_space *space);
-/* How much may be written now where all is to be settled at last: the rest is
- * for what makes room (`frees`), which may have nearly all. */
+/* How many bytes may be written to segments now. Some space is held back for
+ * writes that free space (`frees`), which may use nearly all of it. */
 uint64_t disk_space_spare(const struct disk_space *space, bool frees);
-/* Is there room for so much more? On a full disk for little only, since that
- * may be what makes room; if the kept file has it, there will be soon. */
+/* Whether `bytes` more may be written. A full disk still allows small writes,
+ * because they may free space. If the reserve file can cover the write, it is
+ * released, so that a retry succeeds. */
 bool disk_space_fits(struct disk_space *space, uint64_t bytes);
-/* May a shard's log that has `bytes` grow by so many more? All logs together
- * leave most of the disk to what they are settled into. */
+/* Whether a shard's WAL of `bytes` may grow by `more`. All WALs together must
+ * leave most of the disk to segments. */
 bool disk_space_for_log(const struct disk_space *space, uint64_t bytes,
                         uint64_t more);
-/* The size up to which that lets a shard's log grow. */
+/* The maximum WAL size that disk_space_for_log allows a shard. */
 uint64_t disk_space_log_share(const struct disk_space *space);
 
 #endif

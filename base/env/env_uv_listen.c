@@ -1,14 +1,13 @@
-/* Listening sockets of the libuv environment. They are accepted from here and
- * not by libuv, which turns for ever inside one call once the process has no
- * descriptor left and another thread took the one that it kept in reserve.
+/* Listening sockets of the libuv environment. This file calls accept itself,
+ * because libuv spins forever if the process runs out of file descriptors and
+ * another thread takes libuv's spare one.
  *
- * Happy path: the socket is readable, what waits is accepted, some at a time.
- * Failure modes: a connection that was gone before it was accepted is passed
- * over. One beyond the bound of a listener that yields is closed, so that there
- * are descriptors for files. Without any the listener gives its own spare one,
- * so that the connection can be taken and closed: the client hears at once that
- * it is not served. Without that too, and whatever else accept may say, it is
- * not asked for a moment: it cannot spin. */
+ * Pending connections are accepted a few at a time, and those that have already
+ * failed are skipped. A listener with `yields` closes connections beyond the
+ * stream limit, which leaves descriptors for files. With no descriptor left,
+ * the listener uses its spare one to accept and close the connection, so that
+ * the client fails at once. If that fails too, for any reason, the listener
+ * pauses briefly instead of spinning. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -24,20 +23,20 @@
 #include "base/log/log.h"
 #include "base/mem.h"
 
-/* Connections accepted in one turn of the loop; others want their turn too. */
+/* Connections accepted per event loop iteration, so that other work can run. */
 #define ACCEPT_AT_ONCE 64
-/* After an accept that helped nobody the next one comes after this. */
+/* The pause after a connection could be neither accepted nor rejected. */
 #define AGAIN_MS 100
-/* People are told of refused connections at most this often. */
+/* Minimum interval between warnings about rejected connections. */
 #define TOLD_MS 10000
-/* For so long after one was refused the process is crowded. */
+/* How long uv_is_crowded stays true after a connection was rejected. */
 #define CROWDED_MS 3000
 
 struct tcp_listener {
     struct env_listener base;
     uv_poll_t poll;
     int fd, spare;
-    char *path; /* of a socket in the file system, else NULL */
+    char *path; /* of a Unix domain socket, else NULL */
     env_accept_cb accept;
     void *arg;
     struct env_timer again;
@@ -65,7 +64,7 @@ static void listener_watch(struct tcp_listener *l)
     ASSERT(status == 0);
 }
 
-static void on_again(struct env_timer *timer)
+static void on_retry(struct env_timer *timer)
 {
     listener_watch(timer->arg);
 }
@@ -84,8 +83,8 @@ static int accept_one(const struct tcp_listener *l)
     return fd;
 }
 
-/* The connection itself has failed; what is behind it is another's. */
-static bool is_gone(int number)
+/* Whether an accept error affects only that connection, not the next ones. */
+static bool is_connection_error(int number)
 {
     switch (number) {
         case ECONNABORTED:
@@ -110,7 +109,7 @@ bool uv_is_crowded(const struct env *env)
     return env_now_ms(env) < atomic_load(&crowded_until_ms);
 }
 
-static void tell_refused(struct tcp_listener *l, const char *why)
+static void log_rejected(struct tcp_listener *l, const char *why)
 {
     uint64_t now = env_now_ms(l->base.env);
     atomic_store(&crowded_until_ms, now + CROWDED_MS);
@@ -124,9 +123,9 @@ static void tell_refused(struct tcp_listener *l, const char *why)
     l->n_refused = 0;
 }
 
-/* The next connection cannot be accepted. False: nor be refused; it waits, and
- * so do those behind it. */
-static bool refuse_next(struct tcp_listener *l, int number)
+/* Rejects the next connection by using the spare descriptor. Returns false if
+ * that fails too, which leaves all pending connections in the backlog. */
+static bool reject_next(struct tcp_listener *l, int number)
 {
     int fd = -1;
     if (l->spare >= 0) {
@@ -138,18 +137,18 @@ static bool refuse_next(struct tcp_listener *l, int number)
         l->n_refused++;
     }
     l->spare = spare_open();
-    tell_refused(l, number == EMFILE || number == ENFILE
+    log_rejected(l, number == EMFILE || number == ENFILE
                         ? err_text(ERR_NO_FILES)
                         : strerror(number));
     return fd >= 0;
 }
 
-static void take(struct tcp_listener *l, int fd)
+static void admit_connection(struct tcp_listener *l, int fd)
 {
     if (l->yields && atomic_load(&uv_n_streams) >= streams_max) {
         close(fd);
         l->n_refused++;
-        tell_refused(l, streams_why);
+        log_rejected(l, streams_why);
         return;
     }
     struct env_stream *stream = uv_stream_of_fd(l->base.env, fd);
@@ -162,15 +161,15 @@ static void on_readable(uv_poll_t *handle, int status, int events)
 {
     struct tcp_listener *l = handle->data;
     (void)events;
-    (void)status; /* whatever it is, accept says it */
+    (void)status; /* accept reports any error */
     for (int i = 0; i < ACCEPT_AT_ONCE && !uv_is_closing((uv_handle_t *)handle);
          i++) {
         int fd = accept_one(l);
         if (fd >= 0) {
-            take(l, fd);
+            admit_connection(l, fd);
         } else if (errno == EAGAIN) {
             return;
-        } else if (!is_gone(errno) && !refuse_next(l, errno)) {
+        } else if (!is_connection_error(errno) && !reject_next(l, errno)) {
             uv_poll_stop(handle);
             env_timer_start(&l->again, AGAIN_MS);
             return;
@@ -211,8 +210,8 @@ void uv_listeners_end(struct uv_env *env)
     }
 }
 
-/* Every address of this machine, of whichever family. */
-static bool is_any(const char *host)
+/* Whether `host` is a wildcard address of either family. */
+static bool is_wildcard(const char *host)
 {
     return host[0] == '\0' || strcmp(host, "0.0.0.0") == 0 ||
            strcmp(host, "::") == 0;
@@ -260,22 +259,22 @@ static struct tcp_listener *listener_new(struct env *env, int fd,
     l->fd = fd;
     l->spare = spare_open();
     l->poll.data = l;
-    env_timer_init(env, &l->again, on_again, l);
+    env_timer_init(env, &l->again, on_retry, l);
     int status = getsockname(fd, (struct sockaddr *)&sa, &size);
     ASSERT(status == 0);
     uv_address_format((struct sockaddr *)&sa, l->base.address);
     status = uv_poll_init(&uv_env_of(env)->loop, &l->poll, fd);
-    ASSERT(status == 0); /* the loop has its memory */
+    ASSERT(status == 0); /* fails only without memory */
     return l;
 }
 
-/* ---- in the file system -------------------------------------------------- */
+/* ---- Unix domain sockets ------------------------------------------------- */
 #define LOCAL "unix:"
 #define LOCAL_SIZE (sizeof LOCAL - 1)
 
-/* Binds a socket to `name` in a directory, which is named by its descriptor:
- * the kernel takes no more than some hundred bytes of path. What a process that
- * was killed left there goes. */
+/* Binds a socket to `name` in `dir`, replacing a socket left by a killed
+ * process. The path goes through the descriptor, because the kernel limits
+ * socket paths to about 100 bytes. */
 static bool listen_in(int dir, const char *name, int fd)
 {
     struct sockaddr_un sa = {.sun_family = AF_UNIX};
@@ -290,7 +289,7 @@ static bool listen_in(int dir, const char *name, int fd)
            listen(fd, LIMIT_LISTEN_BACKLOG) == 0;
 }
 
-/* -1: errno says why. */
+/* Returns the socket, or -1 with errno set. */
 static int listen_local(const char *path)
 {
     char parent[LIMIT_PATH];
@@ -345,12 +344,12 @@ enum err uv_listen_on(struct env *env, const char *address,
     if (!env_address_split(address, host, &port)) {
         return ERR_INVALID;
     }
-    const char *at = is_any(host) ? "::" : host;
+    const char *at = is_wildcard(host) ? "::" : host;
     if (!uv_address_literal(at, port, &sa) && !uv_lookup_wait(at, port, &sa)) {
         return ERR_UNREACHABLE;
     }
     enum err e = listen_socket(&sa, &fd);
-    if (e != ERR_OK && e != ERR_BUSY && is_any(host) &&
+    if (e != ERR_OK && e != ERR_BUSY && is_wildcard(host) &&
         uv_address_literal("0.0.0.0", port, &sa)) {
         e = listen_socket(&sa, &fd); /* a machine without IPv6 */
     }

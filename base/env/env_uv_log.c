@@ -1,10 +1,9 @@
-/* The log of a process: a line for each event, and who writes it.
+/* The process's log output, with one line per event.
  *
- * Happy path: a line goes into a queue in memory, and a thread writes it. So
- * nobody who logs waits for who reads: a full pipe, a terminal that was
- * stopped, a disk that hangs. Failure modes: the queue is full, or a line could
- * not be written (a closed pipe, a full disk); such lines are lost, and as soon
- * as something can be written again a line says how many. */
+ * Lines go into an in-memory queue, which a dedicated thread writes. So logging
+ * never blocks on a full pipe, a stopped terminal or a hung disk. Lines are
+ * dropped if the queue is full or a write fails (a closed pipe, a full disk).
+ * Their number is logged as soon as writing works again. */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -25,24 +24,24 @@
 
 #define TEXT_MAX LOG_JSON_MAX
 _Static_assert(TEXT_MAX >= 2 * LIMIT_LOG_LINE + 128, "all of it may be quoted");
-/* Who ends waits so long for lines to be written. */
+/* How long an exiting process waits for queued lines to be written. */
 #define FLUSH_MS 500
-/* The log does not wait longer than this for who reads standard output. */
+/* How long the writer waits for standard output to become writable. */
 #define OUTPUT_MS 500
 
-/* What stands before each text in the queue. */
+/* The header of each entry in the queue. */
 struct head {
     uint32_t size;
     int fd;
-    uint64_t lines; /* of the log that are lost if it cannot be written */
+    uint64_t lines; /* log lines lost if this entry cannot be written */
 };
 
 static struct {
     pthread_mutex_t mutex;
     pthread_cond_t wake, written;
     bool begun, writing, fails;
-    size_t from, size; /* of what is in `bytes`, which is a ring */
-    uint64_t lost;     /* lines, not told yet */
+    size_t from, size; /* the used part of the ring buffer `bytes` */
+    uint64_t lost;     /* dropped lines, not yet reported */
     char bytes[LIMIT_LOG_QUEUE];
 } queue = {.mutex = PTHREAD_MUTEX_INITIALIZER,
            .wake = PTHREAD_COND_INITIALIZER,
@@ -55,7 +54,7 @@ static bool writable(int fd, int ms)
     return poll(&until, 1, ms) == 1;
 }
 
-/* Waits for who reads it, however long that takes; false when nobody can. */
+/* Blocks until everything is written. Returns false on a write error. */
 static bool write_all(int fd, const char *text, size_t size)
 {
     while (size > 0) {
@@ -63,7 +62,7 @@ static bool write_all(int fd, const char *text, size_t size)
         if (n >= 0) {
             text += n;
             size -= (size_t)n;
-        } else if (errno == EAGAIN) { /* others made it so */
+        } else if (errno == EAGAIN) { /* another process made it non-blocking */
             writable(fd, -1);
         } else if (errno != EINTR) {
             return false;
@@ -104,7 +103,7 @@ static void queue_put(int fd, uint64_t lines, const char *text, size_t size)
 static size_t format(char text[TEXT_MAX], enum log_level level,
                      const char *component, const char *line);
 
-/* Says how many lines were lost, where they would have stood. */
+/* Queues a warning with the number of dropped lines, in their place. */
 static void queue_put_lost(void)
 {
     char text[TEXT_MAX], line[LIMIT_LOG_LINE];
@@ -137,7 +136,7 @@ static void put(int fd, const char *text, size_t size)
     }
 }
 
-/* The oldest text of the queue; the mutex is given up meanwhile. */
+/* Writes the oldest entry. Releases the mutex during the write. */
 static void queue_write(void)
 {
     char text[TEXT_MAX];
@@ -171,7 +170,7 @@ static void *writer_main(void *arg)
     return arg;
 }
 
-/* ---- from outside -------------------------------------------------------- */
+/* ---- public interface ---------------------------------------------------- */
 static void on_assert(void *arg, const char *file, int line, const char *what)
 {
     (void)arg;
@@ -190,7 +189,7 @@ void env_uv_log_begin(void)
     pthread_t thread;
     signal(SIGPIPE, SIG_IGN);
     pthread_mutex_lock(&queue.mutex);
-    if (!queue.begun) { /* without a thread each writes for itself */
+    if (!queue.begun) { /* without the thread, callers write synchronously */
         queue.begun = pthread_create(&thread, NULL, writer_main, NULL) == 0;
         if (queue.begun) {
             pthread_detach(thread);
@@ -229,8 +228,8 @@ void env_uv_print(int fd, const char *line)
 }
 
 /* ---- lines --------------------------------------------------------------- */
-/* Length of the words before the first key=value of `line`; what begins with
- * one is a sentence about a setting. */
+/* The length of the message before the first key=value field. A line that
+ * begins with key=value is a sentence about a setting, and is all message. */
 static size_t message_length(const char *line)
 {
     const char *equals = strchr(line, '=');
@@ -247,7 +246,8 @@ static size_t message_length(const char *line)
     return equals == line ? strlen(line) : (size_t)(equals - line);
 }
 
-/* The words as they stand between quotes: what would end them is another's. */
+/* Escapes quotes and backslashes, so that the text cannot end its quoted
+ * string. */
 static void quote(const char *words, size_t n, char *out)
 {
     for (size_t i = 0; i < n; i++) {
@@ -259,7 +259,7 @@ static void quote(const char *words, size_t n, char *out)
     *out = '\0';
 }
 
-/* One event is one line, whatever it tells of. */
+/* Replaces control characters, so that an event is always one line. */
 static void keep_one_line(char *text, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -267,7 +267,8 @@ static void keep_one_line(char *text, size_t n)
     }
 }
 
-/* `time`, the words between quotes, and the rest as it is. */
+/* Formats a text line: the time, the quoted message, and the fields
+ * unchanged. */
 static size_t format_text(char text[TEXT_MAX], const char *time,
                           enum log_level level, const char *component,
                           const char *line)
@@ -278,7 +279,7 @@ static size_t format_text(char text[TEXT_MAX], const char *time,
     while (length > 0 && line[length - 1] == ' ') {
         length--;
     }
-    ASSERT(length < LIMIT_LOG_LINE); /* log_write cuts it */
+    ASSERT(length < LIMIT_LOG_LINE); /* log_write truncates it */
     quote(line, length, message);
     int size =
         snprintf(text, TEXT_MAX, "ts=%s level=%s component=%s msg=\"%s\"%s%s\n",

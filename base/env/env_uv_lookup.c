@@ -1,14 +1,12 @@
-/* Names of hosts, looked up on threads of their own: a name server that does
- * not answer holds a thread for many seconds, and libuv's few are wanted for
- * files.
+/* Resolves host names on dedicated threads. An unresponsive DNS server blocks a
+ * thread for many seconds, and libuv's few threads are needed for file I/O.
  *
- * Happy path: the first who asks for a name begins a thread for it; who asks
- * meanwhile waits for the same answer, which is posted to each. Nothing is kept
- * but the last address: who connects again asks again. Failure modes: a name
- * that gives no answer for LIMIT_LOOKUP_MS, or none at all, has the address it
- * had the last time; a look-up that nobody waits for any more ends by itself.
- * Names beyond the bound of threads wait for one, those that were slow before
- * behind the others and never on all of the threads. */
+ * The first lookup of a name starts a thread. Concurrent lookups of that name
+ * wait for the same result, which is posted to each caller's loop. Every new
+ * connection resolves the name again. Only the last address is kept, as a
+ * fallback for a lookup that fails or exceeds LIMIT_LOOKUP_MS. An abandoned
+ * lookup runs to its end. When all threads are busy, names queue. Names that
+ * were slow before go last, and never occupy all threads. */
 #include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -22,17 +20,17 @@
 #include "base/limits.h"
 #include "base/mem.h"
 
-/* What name services loaded into the process may want. */
+/* Enough for the name service modules that the process may load. */
 #define STACK_BYTES ((size_t)1 << 20)
 
 struct host_name {
     char host[LIMIT_ADDRESS];        /* "": free */
-    struct sockaddr_storage address; /* the last one */
-    bool known;                      /* that there is one */
+    struct sockaddr_storage address; /* the last resolved address */
+    bool known;                      /* `address` is valid */
     bool restored; /* by env_uv_host_restore, and not confirmed since */
     bool queued, running, slow;
     uint64_t queued_ms;
-    uint64_t asked; /* in their order */
+    uint64_t asked; /* sequence number of the last request */
     struct uv_lookup *waiting;
 };
 
@@ -40,16 +38,16 @@ struct uv_lookup {
     struct env_post post;
     struct env_timer late;
     struct uv_env *env;
-    struct host_name *name; /* NULL: it has its answer */
+    struct host_name *name; /* NULL once the result is set */
     struct sockaddr_storage address;
     bool found;
     uint16_t port;
-    uv_lookup_cb done; /* NULL: nobody waits for it any more */
+    uv_lookup_cb done; /* NULL: cancelled */
     void *arg;
     struct uv_lookup *prev, *next;
 };
 
-/* Of all loops of the process; all under the mutex. */
+/* Shared by all loops of the process, and protected by the mutex. */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct host_name names[LIMIT_LOOKUP_NAMES];
 static uint64_t n_asked;
@@ -64,7 +62,7 @@ static bool is_idle(const struct host_name *n)
     return !n->queued && !n->running && n->waiting == NULL;
 }
 
-/* The name's place, or that of the one not asked for longest. */
+/* Finds the name's entry, or reuses the least recently requested idle one. */
 static struct host_name *name_find(const char *host)
 {
     struct host_name *oldest = NULL;
@@ -115,7 +113,7 @@ static void name_set(struct host_name *n,
     unsaved = unsaved || (changed && is_worth_saving(n));
 }
 
-/* Which is looked up next. */
+/* The queued name to resolve next. */
 static struct host_name *name_next(void)
 {
     struct host_name *next = NULL;
@@ -130,7 +128,7 @@ static struct host_name *name_next(void)
     return next;
 }
 
-/* ---- answers ------------------------------------------------------------- */
+/* ---- results ------------------------------------------------------------- */
 static void port_set(struct sockaddr_storage *sa, uint16_t port)
 {
     if (sa->ss_family == AF_INET6) {
@@ -149,7 +147,7 @@ static void address_take(struct uv_lookup *l)
     l->name = NULL;
 }
 
-static void lookup_over(struct uv_lookup *l)
+static void lookup_finish(struct uv_lookup *l)
 {
     env_timer_stop(&l->late);
     if (l->done != NULL) {
@@ -158,14 +156,13 @@ static void lookup_over(struct uv_lookup *l)
     mem_free(l);
 }
 
-static void on_answer(struct env_post *post)
+static void on_result(struct env_post *post)
 {
-    lookup_over(post->arg);
+    lookup_finish(post->arg);
 }
 
-/* The name server is slow, or dead: what was right the last time may still be.
- */
-static void on_late(struct env_timer *timer)
+/* The DNS server is slow or down: falls back to the last known address. */
+static void on_timeout(struct env_timer *timer)
 {
     struct uv_lookup *l = timer->arg;
     pthread_mutex_lock(&mutex);
@@ -175,13 +172,13 @@ static void on_late(struct env_timer *timer)
     }
     pthread_mutex_unlock(&mutex);
     if (take) {
-        lookup_over(l);
+        lookup_finish(l);
     }
 }
 
 /* ---- the threads --------------------------------------------------------- */
 /* Returns the result of getaddrinfo. */
-static int ask(const char *host, struct sockaddr_storage *address)
+static int resolve(const char *host, struct sockaddr_storage *address)
 {
     struct addrinfo *list = NULL;
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
@@ -196,8 +193,8 @@ static int ask(const char *host, struct sockaddr_storage *address)
     return 0;
 }
 
-/* With the mutex, which is given up while the name server is waited for. */
-static void name_ask(struct host_name *n)
+/* Called with the mutex held. Releases it while resolving. */
+static void name_resolve(struct host_name *n)
 {
     char host[LIMIT_ADDRESS];
     struct sockaddr_storage address = {0};
@@ -208,7 +205,7 @@ static void name_ask(struct host_name *n)
     n->running = true;
     n_slow += slow;
     pthread_mutex_unlock(&mutex);
-    int error = ask(host, &address);
+    int error = resolve(host, &address);
     pthread_mutex_lock(&mutex);
     n_slow -= slow;
     n->running = false;
@@ -260,7 +257,7 @@ static void *thread_main(void *arg)
     pthread_mutex_lock(&mutex);
     names_save();
     while ((n = name_next()) != NULL) {
-        name_ask(n);
+        name_resolve(n);
         names_save();
     }
     n_threads--;
@@ -268,7 +265,7 @@ static void *thread_main(void *arg)
     return arg;
 }
 
-/* Without memory for one more the threads that there are must do. */
+/* If no thread can be created, the existing ones do the work. */
 static void thread_begin(void)
 {
     pthread_t thread;
@@ -285,7 +282,7 @@ static void thread_begin(void)
     pthread_attr_destroy(&attr);
 }
 
-/* ---- from outside -------------------------------------------------------- */
+/* ---- public interface ---------------------------------------------------- */
 struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
                                   uint16_t port, uv_lookup_cb done, void *arg)
 {
@@ -294,8 +291,8 @@ struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
     l->port = port;
     l->done = done;
     l->arg = arg;
-    l->post = (struct env_post){.cb = on_answer, .arg = l};
-    env_timer_init(&env->base, &l->late, on_late, l);
+    l->post = (struct env_post){.cb = on_result, .arg = l};
+    env_timer_init(&env->base, &l->late, on_timeout, l);
     pthread_mutex_lock(&mutex);
     struct host_name *n = name_find(host);
     if (n != NULL) {
@@ -304,7 +301,7 @@ struct uv_lookup *uv_lookup_begin(struct uv_env *env, const char *host,
         DL_APPEND(n->waiting, l);
         thread_begin();
     }
-    if (n == NULL || n_threads == 0) { /* the caller comes again */
+    if (n == NULL || n_threads == 0) { /* the caller will retry */
         if (n != NULL) {
             n->queued = false;
             address_take(l);
@@ -357,7 +354,7 @@ bool uv_lookup_wait(const char *host, uint16_t port,
         *sa = n->address;
     }
     pthread_mutex_unlock(&mutex);
-    if (!found && ask(host, sa) == 0) {
+    if (!found && resolve(host, sa) == 0) {
         found = true;
         pthread_mutex_lock(&mutex);
         n = name_find(host);
@@ -409,7 +406,7 @@ void uv_lookup_cancel(struct uv_lookup *l)
     pthread_mutex_unlock(&mutex);
     env_timer_stop(&l->late);
     l->done = NULL;
-    if (!posted || l->env->dying) { /* no post arrives there any more */
+    if (!posted || l->env->dying) { /* a dying loop delivers no more posts */
         mem_free(l);
     }
 }

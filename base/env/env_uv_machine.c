@@ -1,10 +1,10 @@
-/* What this process may use of its machine: processors, memory, descriptors.
+/* The resource limits of this process: CPUs, memory and file descriptors.
  *
- * In a container the machine's own numbers mislead: of 64 processors it may run
- * on two, of 256 GiB it may use 512 MiB, and is killed beyond that. So what
- * counts is the least of the machine, the affinity, and each control group from
- * that of the process upwards, of either version. What cannot be read is no
- * bound: many systems have none of it. */
+ * In a container the machine's totals mislead: the process may get 2 of 64
+ * CPUs, and be killed beyond 512 MiB of 256 GiB. So each limit is the minimum
+ * over the machine, the CPU affinity, and the process's cgroup (v1 or v2) with
+ * its ancestors. A value that cannot be read sets no limit, because many
+ * systems lack these files. */
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,14 +22,15 @@ static const char *const controls[] = {"memory", "cpu"};
 /* A mounted hierarchy of control groups. */
 struct hierarchy {
     bool unified;          /* version 2 */
-    char top[LIMIT_PATH];  /* where it is mounted, */
-    char root[LIMIT_PATH]; /* and which group that is */
-    char options[256];     /* version 1: the controls among them */
+    char top[LIMIT_PATH];  /* the mount point */
+    char root[LIMIT_PATH]; /* the cgroup that is mounted there */
+    char options[256];     /* in version 1, these name the controllers */
 };
 
 /* ---- small files --------------------------------------------------------- */
-/* The file's text, cut at `size`; false when there is none. */
-static bool text_of(const char *dir, const char *name, char *text, size_t size)
+/* Reads a file, truncated to `size`. False if it is missing or empty. */
+static bool read_text(const char *dir, const char *name, char *text,
+                      size_t size)
 {
     char path[LIMIT_PATH + 64];
     snprintf(path, sizeof path, "%s/%s", dir, name);
@@ -43,8 +44,8 @@ static bool text_of(const char *dir, const char *name, char *text, size_t size)
     return n > 0;
 }
 
-/* "max" and what is no number are no bound. */
-static void least_of(const char *text, uint64_t *least)
+/* Lowers *least to the number in `text`. "max" or other text means no limit. */
+static void lower_limit(const char *text, uint64_t *least)
 {
     char *end;
     uint64_t n = strtoull(text, &end, 10);
@@ -66,28 +67,28 @@ static bool has_word(const char *list, const char *word)
     return false;
 }
 
-/* ---- one group ----------------------------------------------------------- */
+/* ---- one cgroup ---------------------------------------------------------- */
 static void memory_of_group(const struct hierarchy *h, const char *dir,
                             uint64_t *bytes)
 {
     static const char all[] = "hierarchical_memory_limit ";
     char text[4096];
     if (h->unified) {
-        if (text_of(dir, "memory.max", text, sizeof text)) {
-            least_of(text, bytes);
+        if (read_text(dir, "memory.max", text, sizeof text)) {
+            lower_limit(text, bytes);
         }
-        if (text_of(dir, "memory.high", text, sizeof text)) {
-            least_of(text, bytes); /* beyond it everything is slow */
+        if (read_text(dir, "memory.high", text, sizeof text)) {
+            lower_limit(text, bytes); /* the kernel throttles beyond it */
         }
         return;
     }
-    if (text_of(dir, "memory.limit_in_bytes", text, sizeof text)) {
-        least_of(text, bytes);
+    if (read_text(dir, "memory.limit_in_bytes", text, sizeof text)) {
+        lower_limit(text, bytes);
     }
-    /* with the groups above that are not seen from inside a container */
-    if (text_of(dir, "memory.stat", text, sizeof text)) {
+    /* includes ancestors that are not visible inside a container */
+    if (read_text(dir, "memory.stat", text, sizeof text)) {
         const char *found = strstr(text, all);
-        least_of(found != NULL ? found + sizeof all - 1 : "", bytes);
+        lower_limit(found != NULL ? found + sizeof all - 1 : "", bytes);
     }
 }
 
@@ -98,17 +99,17 @@ static void processors_of_group(const struct hierarchy *h, const char *dir,
     char quota_text[64], period_text[64];
     uint64_t quota = UINT64_MAX, period = UINT64_MAX;
     if (h->unified) {
-        if (!text_of(dir, "cpu.max", quota_text, sizeof quota_text)) {
+        if (!read_text(dir, "cpu.max", quota_text, sizeof quota_text)) {
             return;
         }
-        least_of(quota_text, &quota);
-        least_of(quota_text + strcspn(quota_text, " "), &period);
-    } else if (text_of(dir, "cpu.cfs_quota_us", quota_text,
-                       sizeof quota_text) &&
-               text_of(dir, "cpu.cfs_period_us", period_text,
-                       sizeof period_text)) {
-        least_of(quota_text, &quota);
-        least_of(period_text, &period);
+        lower_limit(quota_text, &quota);
+        lower_limit(quota_text + strcspn(quota_text, " "), &period);
+    } else if (read_text(dir, "cpu.cfs_quota_us", quota_text,
+                         sizeof quota_text) &&
+               read_text(dir, "cpu.cfs_period_us", period_text,
+                         sizeof period_text)) {
+        lower_limit(quota_text, &quota);
+        lower_limit(period_text, &period);
     }
     if (quota < UINT64_MAX / 1000 && period > 0 && period < UINT64_MAX &&
         quota * 1000 / period < *thousandths) {
@@ -116,8 +117,8 @@ static void processors_of_group(const struct hierarchy *h, const char *dir,
     }
 }
 
-/* ---- from the process' group upwards ------------------------------------- */
-/* The path of this process' group in the hierarchy, as the kernel tells it. */
+/* ---- the process's cgroup and its ancestors ------------------------------ */
+/* Reads this process's cgroup path in the hierarchy from /proc/self/cgroup. */
 static bool group_path(const char *proc, const struct hierarchy *h,
                        const char *control, char path[LIMIT_PATH])
 {
@@ -142,9 +143,10 @@ static bool group_path(const char *proc, const struct hierarchy *h,
     return found;
 }
 
-/* Where `path` lies below the mount; a group that is not below it, as seen from
- * another namespace, is taken for its top. */
-static const char *below(const struct hierarchy *h, const char *path)
+/* Makes `path` relative to the mount. A cgroup outside the mount, as seen from
+ * another namespace, is treated as the mount's root. */
+static const char *relative_to_mount(const struct hierarchy *h,
+                                     const char *path)
 {
     size_t n = strcmp(h->root, "/") == 0 ? 0 : strlen(h->root);
     bool outside = strncmp(path, h->root, n) != 0 ||
@@ -153,16 +155,17 @@ static const char *below(const struct hierarchy *h, const char *path)
     return outside || strcmp(path + n, "/") == 0 ? "" : path + n;
 }
 
-static void look_up(const char *proc, const char *root,
-                    const struct hierarchy *h, enum control control,
-                    uint64_t *least)
+static void walk_ancestors(const char *proc, const char *root,
+                           const struct hierarchy *h, enum control control,
+                           uint64_t *least)
 {
     char path[LIMIT_PATH], dir[3 * LIMIT_PATH];
     if (!group_path(proc, h, controls[control], path)) {
         return;
     }
     int top = snprintf(dir, sizeof dir, "%s%s", root, h->top);
-    snprintf(dir + top, sizeof dir - (size_t)top, "%s", below(h, path));
+    snprintf(dir + top, sizeof dir - (size_t)top, "%s",
+             relative_to_mount(h, path));
     for (;;) {
         if (control == CONTROL_MEMORY) {
             memory_of_group(h, dir, least);
@@ -177,8 +180,8 @@ static void look_up(const char *proc, const char *root,
     }
 }
 
-/* A line of mountinfo: number, parent, device, root, top, options, others that
- * end with "-", type, source, options of the type. */
+/* Parses a mountinfo line: id, parent, device, root, mount point, options,
+ * optional fields ending with "-", type, source and superblock options. */
 static bool hierarchy_read(const char *line, struct hierarchy *h)
 {
     char type[32];
@@ -190,9 +193,10 @@ static bool hierarchy_read(const char *line, struct hierarchy *h)
             strcmp(type, "cgroup") == 0);
 }
 
-/* The least of what all groups above allow; `thousandths` of a processor. */
-static void groups_look(const char *root, uint64_t *memory,
-                        uint64_t *thousandths)
+/* Applies the limits of all enclosing cgroups. CPU is in thousandths of a
+ * core. */
+static void apply_cgroup_limits(const char *root, uint64_t *memory,
+                                uint64_t *thousandths)
 {
     char proc[LIMIT_PATH], name[LIMIT_PATH + 32], *line = NULL;
     size_t size = 0;
@@ -205,10 +209,10 @@ static void groups_look(const char *root, uint64_t *memory,
             continue;
         }
         if (h.unified || has_word(h.options, "memory")) {
-            look_up(proc, root, &h, CONTROL_MEMORY, memory);
+            walk_ancestors(proc, root, &h, CONTROL_MEMORY, memory);
         }
         if (h.unified || has_word(h.options, "cpu")) {
-            look_up(proc, root, &h, CONTROL_CPU, thousandths);
+            walk_ancestors(proc, root, &h, CONTROL_CPU, thousandths);
         }
     }
     if (f != NULL) {
@@ -243,12 +247,12 @@ bool env_uv_threads_possible(unsigned n)
     return made == n;
 }
 
-/* ---- all of it ----------------------------------------------------------- */
+/* ---- all limits ---------------------------------------------------------- */
 static uint64_t descriptors(void)
 {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
-        return 1024; /* the usual one */
+        return 1024; /* the usual default */
     }
     rlim_t was = limit.rlim_cur;
     limit.rlim_cur = limit.rlim_max;
@@ -274,8 +278,8 @@ struct env_uv_machine env_uv_machine(const char *root)
                                .descriptors = descriptors(),
                                .file_bytes = file_bytes()};
     uint64_t thousandths = UINT64_MAX;
-    groups_look(root, &m.memory, &thousandths);
-    if (thousandths / 1000 < m.processors) { /* a part of one counts */
+    apply_cgroup_limits(root, &m.memory, &thousandths);
+    if (thousandths / 1000 < m.processors) { /* rounded up */
         m.processors = (unsigned)((thousandths + 999) / 1000);
     }
     m.processors = m.processors > 0 ? m.processors : 1;

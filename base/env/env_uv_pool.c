@@ -1,9 +1,8 @@
-/* The workers that all envs of a process share (ENV_POOL_IO).
+/* The worker threads that all envs of a process share (ENV_POOL_IO).
  *
- * Happy path: a few threads take works in their order. Failure mode: a disk
- * hangs, and with it every thread that was sent there. When works wait and none
- * was taken for a while, there is one more thread, so that who has nothing on
- * that disk goes on; up to THREADS_MAX of them. */
+ * A few threads run jobs in FIFO order. A hung disk blocks every thread that
+ * touches it. So when jobs are waiting and none has started for a while, a
+ * thread is added, up to THREADS_MAX, and jobs for other disks continue. */
 #include <pthread.h>
 
 #include "base/assert.h"
@@ -15,17 +14,17 @@
 
 static struct {
     pthread_mutex_t mutex;
-    pthread_cond_t wake;  /* a work is there */
-    pthread_cond_t ended; /* the last work of an env did */
+    pthread_cond_t wake;  /* a job was queued */
+    pthread_cond_t ended; /* an env's last job finished */
     struct env_work *first, *last;
     unsigned n_threads, n_idle;
     atomic_uint n_waiting;
-    atomic_ullong taken_ns; /* the newest one was, or a thread began */
+    atomic_ullong taken_ns; /* when a job or a thread last started */
 } pool = {.mutex = PTHREAD_MUTEX_INITIALIZER,
           .wake = PTHREAD_COND_INITIALIZER,
           .ended = PTHREAD_COND_INITIALIZER};
 
-/* With the mutex; NULL: this thread is one too many. */
+/* Called with the mutex held. Returns NULL if this thread should exit. */
 static struct env_work *next_work(void)
 {
     while (pool.first == NULL) {
@@ -53,7 +52,7 @@ static void *thread_main(void *arg)
         work->run(work);
         uv_work_ran(env, work);
         pthread_mutex_lock(&pool.mutex);
-        if (--env->n_pooled == 0) { /* it may be freed from now on */
+        if (--env->n_pooled == 0) { /* `env` may be freed from now on */
             pthread_cond_broadcast(&pool.ended);
         }
     }
@@ -62,7 +61,7 @@ static void *thread_main(void *arg)
     return arg;
 }
 
-/* With the mutex. */
+/* Called with the mutex held. */
 static void thread_add(void)
 {
     pthread_t thread;
@@ -71,7 +70,7 @@ static void thread_add(void)
         pthread_detach(thread);
         pool.n_threads++;
     }
-    ASSERT(pool.n_threads > 0); /* nobody would ever take a work */
+    ASSERT(pool.n_threads > 0); /* otherwise no job would ever run */
 }
 
 void uv_pool_submit(struct uv_env *env, struct env_work *work)

@@ -24,7 +24,7 @@ static uint64_t now_ms(void)
     return uv_hrtime() / 1000000;
 }
 
-/* Since the loop's clock was read. */
+/* Time since the loop last updated its clock. */
 static uint64_t passed_ms(const struct uv_env *env, uint64_t now)
 {
     uint64_t since = uv_now(&env->loop);
@@ -36,7 +36,7 @@ void uv_turn_checked(struct uv_env *env)
     env->turn.ms = passed_ms(env, now_ms());
 }
 
-static void tell(struct uv_env *env, uint64_t now)
+static void log_stall(struct uv_env *env, uint64_t now)
 {
     struct turn_watch *t = &env->turn;
     log_warn("shards",
@@ -49,7 +49,7 @@ static void tell(struct uv_env *env, uint64_t now)
     t->longest_ms = t->longest_cpu_ms = 0;
 }
 
-static void judge(struct turn_watch *t, uint64_t cpu_ms)
+static void record_if_stalled(struct turn_watch *t, uint64_t cpu_ms)
 {
     if (cpu_ms < LIMIT_TURN_WORK_MS && t->ms < LIMIT_TURN_MS) {
         return;
@@ -70,13 +70,13 @@ void uv_turn_ends(struct uv_env *env)
     if (t->ms >= LIMIT_TURN_WORK_MS || now - t->cpu_at_ms >= CPU_EVERY_MS) {
         uint64_t cpu_ns = thread_cpu_ns();
         if (t->ms >= LIMIT_TURN_WORK_MS && t->cpu_ns > 0) {
-            judge(t, (cpu_ns - t->cpu_ns) / 1000000);
+            record_if_stalled(t, (cpu_ns - t->cpu_ns) / 1000000);
         }
         t->cpu_ns = cpu_ns;
         t->cpu_at_ms = now;
     }
     if (t->n > 0 && now - t->told_at_ms >= TELL_EVERY_MS) {
-        tell(env, now);
+        log_stall(env, now);
     }
     t->ms = 0;
 }

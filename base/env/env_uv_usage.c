@@ -1,4 +1,4 @@
-/* What the process uses of the machine. */
+/* The process's use of memory, CPU time and file descriptors. */
 #include <dirent.h>
 #include <sys/resource.h>
 
@@ -15,7 +15,8 @@ static uint64_t count_files(void)
         n++;
     }
     closedir(dir);
-    return n > 3 ? n - 3 : 0; /* ".", "..", and the directory's own */
+    /* without ".", ".." and the descriptor of `dir` */
+    return n > 3 ? n - 3 : 0;
 }
 
 void uv_env_usage(const struct env *env, struct env_usage *out)

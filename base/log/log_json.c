@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/log/log_quote.h"
 
-/* Longest number that every reader of JSON keeps whole. */
+/* The most digits that every JSON parser reads without losing precision. */
 #define DIGITS_MAX 15
 #define ENDING 4 /* `"}`, newline and NUL */
 
@@ -16,7 +16,7 @@ struct writer {
     size_t n;
 };
 
-/* False: there is no room, and nothing was added. */
+/* Returns false, and appends nothing, if the text does not fit. */
 static bool add(struct writer *w, const char *text, size_t size)
 {
     if (w->n + size + ENDING > LOG_JSON_MAX) {
@@ -27,8 +27,8 @@ static bool add(struct writer *w, const char *text, size_t size)
     return true;
 }
 
-/* Length of the UTF-8 character there; 0: it is none. */
-static size_t character(const char *at, size_t left)
+/* The length of the UTF-8 character at `at`, or 0 if it is invalid. */
+static size_t utf8_length(const char *at, size_t left)
 {
     const unsigned char *s = (const unsigned char *)at;
     size_t n = s[0] < 0x80                    ? 1
@@ -44,21 +44,22 @@ static size_t character(const char *at, size_t left)
             return 0;
         }
     }
-    bool is_none = (s[0] == 0xe0 && s[1] < 0xa0) || /* longer than it need be */
-                   (s[0] == 0xed && s[1] > 0x9f) || /* half of a pair */
+    bool is_none = (s[0] == 0xe0 && s[1] < 0xa0) || /* overlong */
+                   (s[0] == 0xed && s[1] > 0x9f) || /* surrogate */
                    (s[0] == 0xf0 && s[1] < 0x90) ||
                    (s[0] == 0xf4 && s[1] > 0x8f);
     return is_none ? 0 : n;
 }
 
-/* As it stands between the quotes of a string; false: cut. */
+/* Appends text, escaped for a JSON string. Returns false if it was
+ * truncated. */
 static bool add_text(struct writer *w, const char *text, size_t size)
 {
     bool fits = true;
     for (size_t i = 0, n; fits && i < size; i += n) {
         char escape[8];
         unsigned char c = (unsigned char)text[i];
-        n = character(text + i, size - i);
+        n = utf8_length(text + i, size - i);
         if (n == 0) {
             n = 1;
             fits = add(w, "\xef\xbf\xbd", 3);
@@ -76,7 +77,7 @@ static bool add_text(struct writer *w, const char *text, size_t size)
     return fits;
 }
 
-/* Of every line; a value that does not fit is cut. */
+/* Appends a member that every line has. Truncates a value that does not fit. */
 static void add_member(struct writer *w, const char *name, const char *value,
                        size_t size)
 {
@@ -86,7 +87,7 @@ static void add_member(struct writer *w, const char *name, const char *value,
     bool fits = add(w, head, (size_t)n);
     ASSERT(fits);
     (void)add_text(w, value, size);
-    w->out[w->n++] = '"'; /* ENDING has room for it */
+    w->out[w->n++] = '"'; /* ENDING reserves space for it */
 }
 
 /* ---- fields -------------------------------------------------------------- */
@@ -95,8 +96,8 @@ struct field {
     size_t key_size, value_size;
 };
 
-/* Reads the `key=value` at `at`, or `key="more words"`; gives what is behind
- * it and the blanks there, NULL: there is none. */
+/* Parses `key=value` or `key="more words"` at `at`. Returns the position after
+ * it and any spaces, or NULL if there is no field. */
 static const char *field_read(const char *at, struct field *f)
 {
     f->key = at;
@@ -140,8 +141,8 @@ static const char *fields_of(const char *line)
     return begin;
 }
 
-/* What has a name that people or programs chose is text, whatever it looks
- * like: a field has one type. */
+/* A field with a user-chosen value is always a string, even if it looks like a
+ * number, so that each field has one type. */
 static bool is_number(const struct field *f)
 {
     static const char *const texts[] = {
@@ -160,7 +161,8 @@ static bool is_number(const struct field *f)
            (digits == 1 || f->value[sign] != '0');
 }
 
-/* How many members before `end` have this name; those of every line, too. */
+/* Counts the earlier members with the same name as `f`, including the fixed
+ * ones. */
 static int count_named(const char *fields, const struct field *f)
 {
     static const char *const always[] = {"time", "level", "component",
@@ -197,7 +199,7 @@ static bool add_value(struct writer *w, const struct field *f)
     return fits && add_text(w, begin, (size_t)(end - begin));
 }
 
-/* All of it or nothing. */
+/* Appends the whole field, or nothing if it does not fit. */
 static void add_field(struct writer *w, const char *fields,
                       const struct field *f)
 {

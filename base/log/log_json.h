@@ -1,4 +1,4 @@
-/* A line of the log as a JSON object, for what collects logs. */
+/* Formats a log line as a JSON object, for log collectors. */
 #ifndef BASE_LOG_LOG_JSON_H
 #define BASE_LOG_LOG_JSON_H
 
@@ -9,12 +9,11 @@
 /* More than any line needs, with its newline and NUL. */
 #define LOG_JSON_MAX 4096
 
-/* {"time":..., "level":..., "component":..., "message":..., KEY: VALUE, ...}
- * and a newline; gives its length. `line` is what log_write made: the key=value
- * words at its end are fields of their own, numbers where they always are. One
- * named as another before it has `_` behind its name. Bytes that are no UTF-8
- * text become U+FFFD; of what is too long the end is missing, never the
- * object's. */
+/* Writes {"time":..., "level":..., "component":..., "message":..., KEY: VALUE,
+ * ...} and a newline, and returns the length. `line` comes from log_write. Its
+ * trailing key=value pairs become members, and are numbers if the key is always
+ * numeric. A repeated key gets a `_` suffix. Invalid UTF-8 becomes U+FFFD. Long
+ * content is truncated, but the object is always complete. */
 size_t log_json(char out[LOG_JSON_MAX], const char *time, enum log_level level,
                 const char *component, const char *line);
 

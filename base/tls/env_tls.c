@@ -11,18 +11,18 @@
 #include "base/mem.h"
 #include "base/tls/tls_session.h"
 
-/* Plain bytes of a record, and what it adds to them at most. */
+/* Plaintext bytes per TLS record, and a record's maximum overhead. */
 #define RECORD_BYTES ((size_t)16 << 10)
 #define RECORD_EXTRA ((size_t)256)
 
-/* Buffers that are kept for the next writes: a turn has one for each peer. */
+/* Send buffers kept for reuse. An event loop iteration needs one per peer. */
 #define SPARES 4
 
-/* A write of the owner: what of it is not encrypted yet. */
+/* The part of an owner's write that is not encrypted yet. */
 struct plain_write {
     struct env_write *user;
     struct plain_write *next;
-    int n, at;   /* pieces */
+    int n, at;   /* length of `iov`, and the current element */
     size_t done; /* bytes of iov[at] */
     struct iovec iov[];
 };
@@ -34,19 +34,21 @@ struct tls_stream {
     struct tls_session *session;
 
     bool shaking;
-    struct tls_stream *prev, *next; /* those that shake hands */
-    bool queued; /* has bytes for its handshake that wait for a turn */
+    struct tls_stream *prev, *next; /* in the list of handshakes */
+    bool queued; /* its handshake waits for a later loop iteration */
     struct tls_stream *queue_prev, *queue_next;
     struct env_timer deadline;
-    env_tls_cb cb; /* NULL: it was dialled, and its owner has it already */
+    /* NULL for an outgoing stream, which its owner already has */
+    env_tls_cb cb;
     void *cb_arg;
 
-    struct env_deferred turn; /* reads what is there already */
+    struct env_deferred turn; /* delivers buffered input */
     bool started, paused, read_ended, closing;
     bool failed; /* nothing can be encrypted any more */
-    bool held;   /* not read: it takes no answers of the library's own */
+    /* reading is paused until the other side accepts OpenSSL's replies */
+    bool held;
 
-    struct plain_write *writes; /* not encrypted to the end */
+    struct plain_write *writes; /* not fully encrypted yet */
     struct env_write *sent;     /* encrypted, and being written */
     size_t plain_bytes;         /* of `writes`, still to be encrypted */
     struct env_write write;     /* to the inner stream */
@@ -58,16 +60,17 @@ struct env_tls {
     struct env *env;
     struct tls_stream *shaking, *queue;
     unsigned n_shaking, n_streams;
-    uint64_t turn_ms; /* the turn of the loop, and */
-    unsigned n_turn;  /* handshakes that got on in it */
+    uint64_t turn_ms; /* loop time of the current iteration */
+    unsigned n_turn;  /* handshake steps in that iteration */
     struct env_timer next_turn;
     void (*closed)(void *arg);
     void *closed_arg;
     struct env_deferred finish;
     bool stopping;
-    struct buffer spare[SPARES]; /* that were sent; the last is warmest */
+    /* free send buffers, most recently used last */
+    struct buffer spare[SPARES];
     unsigned n_spare;
-    uint8_t record[RECORD_BYTES]; /* small pieces of answers, gathered */
+    uint8_t record[RECORD_BYTES]; /* gathers small writes into one record */
     uint8_t piece[LIMIT_TLS_PEER_PIECE];
 };
 
@@ -87,14 +90,14 @@ static size_t piece_bytes(const struct tls_stream *s)
 }
 
 /* ---- writing ------------------------------------------------------------- */
-/* env_write's private words. */
+/* Uses env_write's private storage as a list link. */
 static struct env_write **write_next(struct env_write *req)
 {
     return (struct env_write **)&req->impl[0];
 }
 
-/* The owner's write at the front is encrypted to its end. */
-static void front_is_sent(struct tls_stream *s)
+/* Moves the first write, which is now fully encrypted, to the `sent` list. */
+static void finish_first_write(struct tls_stream *s)
 {
     struct plain_write *w = s->writes;
     struct env_write **last = &s->sent;
@@ -107,8 +110,8 @@ static void front_is_sent(struct tls_stream *s)
     mem_free(w);
 }
 
-/* Moves the front by so many bytes of its piece. */
-static void front_skip(struct tls_stream *s, size_t size)
+/* Advances the first write by `size` bytes within its current iovec. */
+static void advance_first_write(struct tls_stream *s, size_t size)
 {
     struct plain_write *w = s->writes;
     w->done += size;
@@ -118,26 +121,26 @@ static void front_skip(struct tls_stream *s, size_t size)
         w->at++;
     }
     if (w->at == w->n) {
-        front_is_sent(s);
+        finish_first_write(s);
     }
 }
 
-/* The next bytes for a record: in place where a piece fills it, else gathered
- * from several. */
+/* Returns the plaintext of the next record: in place if one iovec fills it, or
+ * else gathered from several. */
 static size_t next_record(struct tls_stream *s, const void **from)
 {
     struct plain_write *w = s->writes;
     size_t left = w->at == w->n ? 0 : w->iov[w->at].iov_len - w->done;
     if (left >= RECORD_BYTES) {
         *from = (const uint8_t *)w->iov[w->at].iov_base + w->done;
-        front_skip(s, RECORD_BYTES);
+        advance_first_write(s, RECORD_BYTES);
         return RECORD_BYTES;
     }
     size_t n = 0;
     *from = s->all->record;
     while ((w = s->writes) != NULL && n < RECORD_BYTES) {
-        if (w->at == w->n) { /* a write of nothing */
-            front_is_sent(s);
+        if (w->at == w->n) { /* an empty write */
+            finish_first_write(s);
             continue;
         }
         size_t take = w->iov[w->at].iov_len - w->done;
@@ -145,14 +148,14 @@ static size_t next_record(struct tls_stream *s, const void **from)
         memcpy(s->all->record + n,
                (const uint8_t *)w->iov[w->at].iov_base + w->done, take);
         n += take;
-        front_skip(s, take);
+        advance_first_write(s, take);
     }
     return n;
 }
 
 static void on_written(struct env_write *req, enum err status);
 
-/* One piece is under way at a time. */
+/* Only one write to the inner stream is in flight at a time. */
 static void send_out(struct tls_stream *s)
 {
     struct buffer *out = tls_session_out(s->session);
@@ -167,7 +170,8 @@ static void send_out(struct tls_stream *s)
     env_stream_write(s->inner, &s->write, &all, 1);
 }
 
-/* What is encrypted is bounded; the rest stays with its owner. */
+/* Encrypts and sends a bounded amount. The rest stays in the owner's
+ * buffers. */
 static void flush(struct tls_stream *s)
 {
     if (s->writing) {
@@ -224,7 +228,7 @@ static void on_written(struct env_write *req, enum err status)
     }
     if (status == ERR_OK) {
         flush(s);
-    } else { /* its owner may read nothing, and wait for the rest */
+    } else { /* the owner may be waiting for its writes without reading */
         s->failed = true;
         env_defer(s->base.env, &s->turn);
     }
@@ -271,7 +275,7 @@ static void read_end(struct tls_stream *s, enum err status)
     s->base.ops->read(&s->base, 0, status);
 }
 
-/* Gives the owner what can be decrypted, as long as it takes it. */
+/* Delivers decrypted data for as long as the owner accepts it. */
 static void deliver(struct tls_stream *s)
 {
     while (s->started && !s->paused && !s->read_ended && !s->closing) {
@@ -287,7 +291,7 @@ static void deliver(struct tls_stream *s)
             s->base.ops->read(&s->base, got, ERR_OK);
             continue;
         }
-        flush(s); /* the library may have something to say */
+        flush(s); /* OpenSSL may have produced output */
         if (r == TLS_WANTS_MORE) {
             return;
         }
@@ -295,8 +299,8 @@ static void deliver(struct tls_stream *s)
     }
 }
 
-/* What is kept is read before anything new. */
-static void on_turn(struct env_deferred *d)
+/* Delivers buffered input before reading more. */
+static void deliver_buffered(struct env_deferred *d)
 {
     struct tls_stream *s = d->arg;
     deliver(s);
@@ -335,11 +339,11 @@ static void end(struct tls_stream *s)
     if (!s->shaking) {
         tls_session_end(s->session);
     }
-    send_out(s); /* the last words, if there is room for them */
+    send_out(s); /* the closing alert, if it can be sent now */
     env_stream_close(s->inner);
 }
 
-/* ---- shaking hands ------------------------------------------------------- */
+/* ---- handshakes ---------------------------------------------------------- */
 static void finish_when_empty(struct env_tls *all)
 {
     if (all->stopping && all->n_streams == 0) {
@@ -355,7 +359,7 @@ static void unqueue(struct tls_stream *s)
     }
 }
 
-static void shaking_ends(struct tls_stream *s)
+static void handshake_end(struct tls_stream *s)
 {
     unqueue(s);
     env_timer_stop(&s->deadline);
@@ -364,11 +368,12 @@ static void shaking_ends(struct tls_stream *s)
     s->shaking = false;
 }
 
-/* Whoever waits for it hears of it. `why` as env_tls_cb says. */
-static void give_up(struct tls_stream *s, enum err status, const char *why)
+/* Aborts the handshake and notifies its caller. `why` is as in env_tls_cb. */
+static void handshake_fail(struct tls_stream *s, enum err status,
+                           const char *why)
 {
     end(s);
-    shaking_ends(s);
+    handshake_end(s);
     if (s->cb != NULL) {
         s->cb(s->cb_arg, NULL, why);
     } else {
@@ -378,12 +383,12 @@ static void give_up(struct tls_stream *s, enum err status, const char *why)
 
 static void on_deadline(struct env_timer *timer)
 {
-    give_up(timer->arg, ERR_TIMEOUT, "the TLS handshake timed out");
+    handshake_fail(timer->arg, ERR_TIMEOUT, "the TLS handshake timed out");
 }
 
-static void shaken(struct tls_stream *s)
+static void handshake_succeeded(struct tls_stream *s)
 {
-    shaking_ends(s);
+    handshake_end(s);
     if (s->cb != NULL) {
         s->cb(s->cb_arg, &s->base, "");
         return;
@@ -396,8 +401,9 @@ static void shaken(struct tls_stream *s)
     }
 }
 
-/* Whether one more may get on in this turn of the loop. */
-static bool is_turn_room(struct env_tls *all)
+/* Counts a handshake step. False if this loop iteration has reached its
+ * limit. */
+static bool take_handshake_budget(struct env_tls *all)
 {
     uint64_t now = env_now_ms(all->env);
     if (now != all->turn_ms) {
@@ -407,10 +413,10 @@ static bool is_turn_room(struct env_tls *all)
     return all->n_turn++ < LIMIT_TURN_HANDSHAKES;
 }
 
-static void shake(struct tls_stream *s)
+static void handshake_step(struct tls_stream *s)
 {
     char why[256];
-    if (!is_turn_room(s->all)) {
+    if (!take_handshake_budget(s->all)) {
         s->queued = true;
         DL_APPEND2(s->all->queue, s, queue_prev, queue_next);
         if (!env_timer_running(&s->all->next_turn)) {
@@ -424,23 +430,23 @@ static void shake(struct tls_stream *s)
             return;
         case TLS_DONE:
             flush(s);
-            shaken(s);
+            handshake_succeeded(s);
             return;
         case TLS_ENDED:
         case TLS_FAILED:
             tls_session_why(s->session, why, sizeof why);
-            give_up(s, ERR_REFUSED, why);
+            handshake_fail(s, ERR_REFUSED, why);
             return;
     }
 }
 
-static void on_next_turn(struct env_timer *timer)
+static void resume_handshakes(struct env_timer *timer)
 {
     struct env_tls *all = timer->arg;
     for (int i = 0; i < LIMIT_TURN_HANDSHAKES && all->queue != NULL; i++) {
         struct tls_stream *s = all->queue;
         unqueue(s);
-        shake(s);
+        handshake_step(s);
         if (!s->queued && !s->closing) {
             env_stream_resume(s->inner);
         }
@@ -450,10 +456,11 @@ static void on_next_turn(struct env_timer *timer)
     }
 }
 
-/* ---- what the inner stream tells ----------------------------------------- */
-/* The library answers some of what comes by itself (new keys, a handshake that
- * is not wanted): who sends much of that has to take the answers. */
-static bool is_behind(const struct tls_stream *s)
+/* ---- callbacks of the inner stream --------------------------------------- */
+/* OpenSSL replies to some input automatically (key updates, renegotiation
+ * attempts). Reading pauses while the other side does not read those
+ * replies. */
+static bool has_output_backlog(const struct tls_stream *s)
 {
     return s->writing && tls_session_out(s->session)->size >= RECORD_BYTES;
 }
@@ -463,7 +470,7 @@ static struct iovec inner_alloc(struct env_stream *inner)
     struct tls_stream *s = env_stream_arg(inner);
     bool reads =
         s->shaking ? !s->queued : s->started && !s->paused && !s->read_ended;
-    s->held = is_behind(s);
+    s->held = has_output_backlog(s);
     return reads && !s->closing && !s->held
                ? (struct iovec){s->all->piece, piece_bytes(s)}
                : (struct iovec){NULL, 0};
@@ -478,7 +485,8 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     if (status != ERR_OK) {
         if (s->shaking) {
             tls_session_cut(s->session);
-            give_up(s, ERR_CLOSED, ""); /* it was there */
+            /* the TCP connection had been established */
+            handshake_fail(s, ERR_CLOSED, "");
         } else {
             read_end(s, status);
         }
@@ -486,11 +494,11 @@ static void inner_read(struct env_stream *inner, size_t size, enum err status)
     }
     tls_session_feed(s->session, s->all->piece, size);
     if (s->shaking) {
-        shake(s);
+        handshake_step(s);
     } else {
         deliver(s);
     }
-    if (s->session != NULL) { /* else it has moved */
+    if (s->session != NULL) { /* NULL if it moved to another shard */
         tls_session_keep(s->session);
     }
 }
@@ -502,9 +510,9 @@ static void inner_connected(struct env_stream *inner, enum err status)
         return;
     }
     if (status != ERR_OK) {
-        give_up(s, status, "");
+        handshake_fail(s, status, "");
     } else {
-        shake(s);
+        handshake_step(s);
     }
 }
 
@@ -514,7 +522,7 @@ static void inner_closed(struct env_stream *inner)
     struct env_tls *all = s->all;
     ASSERT(!s->writing && !s->shaking && !s->turn.queued);
     while (s->writes != NULL) {
-        front_is_sent(s);
+        finish_first_write(s);
     }
     struct env_write *left = s->sent;
     s->sent = NULL;
@@ -537,14 +545,14 @@ static const struct env_stream_ops inner_ops = {
     .closed = inner_closed,
 };
 
-/* ---- what the owner does with it ----------------------------------------- */
+/* ---- stream operations --------------------------------------------------- */
 static void tls_close(struct env_stream *stream)
 {
     struct tls_stream *s = tls_of(stream);
     bool dialling = s->shaking && !s->closing;
     end(s);
     if (dialling) {
-        shaking_ends(s);
+        handshake_end(s);
     }
 }
 
@@ -565,7 +573,7 @@ static const struct env_stream_impl tls_impl = {
     .move = tls_move,
 };
 
-/* ---- beginning ----------------------------------------------------------- */
+/* ---- accepting and connecting -------------------------------------------- */
 static struct tls_stream *stream_new(struct env_tls *all,
                                      struct tls_session *session,
                                      const char *peer)
@@ -576,13 +584,13 @@ static struct tls_stream *stream_new(struct env_tls *all,
     snprintf(s->base.peer, sizeof s->base.peer, "%s", peer);
     s->all = all;
     s->session = session;
-    s->turn = (struct env_deferred){.cb = on_turn, .arg = s};
+    s->turn = (struct env_deferred){.cb = deliver_buffered, .arg = s};
     env_timer_init(all->env, &s->deadline, on_deadline, s);
     all->n_streams++;
     return s;
 }
 
-static void shaking_begins(struct tls_stream *s, uint64_t ms)
+static void handshake_begin(struct tls_stream *s, uint64_t ms)
 {
     s->shaking = true;
     DL_APPEND(s->all->shaking, s);
@@ -590,15 +598,15 @@ static void shaking_begins(struct tls_stream *s, uint64_t ms)
     env_timer_start(&s->deadline, ms);
 }
 
-static void accept_by(struct env_tls *all, struct env_stream *inner,
-                      struct tls_session *session, uint64_t ms, env_tls_cb cb,
-                      void *arg)
+static void accept_with_session(struct env_tls *all, struct env_stream *inner,
+                                struct tls_session *session, uint64_t ms,
+                                env_tls_cb cb, void *arg)
 {
     struct tls_stream *s = stream_new(all, session, env_stream_peer(inner));
     s->inner = inner;
     s->cb = cb;
     s->cb_arg = arg;
-    shaking_begins(s, ms);
+    handshake_begin(s, ms);
     env_stream_start(inner, &inner_ops, s);
 }
 
@@ -610,17 +618,18 @@ void env_tls_accept(struct env_tls *all, struct env_stream *inner,
         cb(arg, NULL, "");
         return;
     }
-    accept_by(all, inner, tls_session_new(context, env_wall_ms(all->env)),
-              LIMIT_HANDSHAKE_MS, cb, arg);
+    accept_with_session(all, inner,
+                        tls_session_new(context, env_wall_ms(all->env)),
+                        LIMIT_HANDSHAKE_MS, cb, arg);
 }
 
 void env_tls_accept_any(struct env_tls *all, struct env_stream *inner,
                         struct tls_context *context, env_tls_cb cb, void *arg)
 {
     ASSERT(!all->stopping);
-    accept_by(all, inner,
-              tls_session_accept_peer(context, env_wall_ms(all->env)),
-              LIMIT_PEER_HANDSHAKE_MS, cb, arg);
+    accept_with_session(all, inner,
+                        tls_session_accept_peer(context, env_wall_ms(all->env)),
+                        LIMIT_PEER_HANDSHAKE_MS, cb, arg);
 }
 
 struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
@@ -630,13 +639,14 @@ struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
     char host[LIMIT_ADDRESS] = "";
     uint16_t port;
     ASSERT(!all->stopping);
-    (void)env_address_split(address, host, &port); /* else nobody is reached */
+    /* an invalid address fails to connect below */
+    (void)env_address_split(address, host, &port);
     struct tls_stream *s = stream_new(
         all, tls_session_connect(context, host, env_wall_ms(all->env)),
         address);
     s->base.ops = ops;
     s->base.arg = arg;
-    shaking_begins(s, LIMIT_HANDSHAKE_MS);
+    handshake_begin(s, LIMIT_HANDSHAKE_MS);
     s->inner = env_stream_connect(all->env, address, &inner_ops, s);
     return &s->base;
 }
@@ -664,7 +674,8 @@ static void moved(void *arg, struct env_stream *inner)
     } else {
         struct tls_stream *s = stream_new(m->to, m->session, m->peer);
         s->inner = inner;
-        env_stream_start(inner, &inner_ops, s); /* waits for our own start */
+        /* reads once the outer stream starts */
+        env_stream_start(inner, &inner_ops, s);
         stream = &s->base;
     }
     m->accept(m->arg, stream);
@@ -679,7 +690,7 @@ void env_tls_move(struct env_stream *stream, struct env_tls *to,
     struct moving *m = mem_zalloc(sizeof *m);
     *m = (struct moving){.to = to, .accept = accept, .arg = arg};
     snprintf(m->peer, sizeof m->peer, "%s", stream->peer);
-    /* what the library itself wants to say cannot be left behind */
+    /* a session with unsent output cannot move */
     if (!s->writing && !s->failed && tls_session_out(s->session)->size == 0) {
         tls_session_keep(s->session);
         m->session = s->session;
@@ -689,7 +700,7 @@ void env_tls_move(struct env_stream *stream, struct env_tls *to,
     env_stream_move(s->inner, to->env, moved, m);
 }
 
-/* ---- who is there -------------------------------------------------------- */
+/* ---- the other side's identity ------------------------------------------- */
 static const struct tls_session *session_of(const struct env_stream *stream)
 {
     ASSERT(stream->impl == &tls_impl);
@@ -716,7 +727,7 @@ void env_tls_why(const struct env_stream *stream, char *out, size_t size)
     tls_session_why(session_of(stream), out, size);
 }
 
-/* ---- all of them --------------------------------------------------------- */
+/* ---- per-shard state ----------------------------------------------------- */
 static void finish(struct env_deferred *d)
 {
     struct env_tls *all = d->arg;
@@ -732,7 +743,7 @@ struct env_tls *env_tls_new(struct env *env)
     struct env_tls *all = mem_zalloc(sizeof *all);
     all->env = env;
     all->finish = (struct env_deferred){.cb = finish, .arg = all};
-    env_timer_init(env, &all->next_turn, on_next_turn, all);
+    env_timer_init(env, &all->next_turn, resume_handshakes, all);
     return all;
 }
 
@@ -743,7 +754,7 @@ void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg)
     all->closed = closed;
     all->closed_arg = arg;
     while (all->shaking != NULL) {
-        give_up(all->shaking, ERR_CANCELED, "");
+        handshake_fail(all->shaking, ERR_CANCELED, "");
     }
     finish_when_empty(all);
 }

@@ -1,34 +1,33 @@
-/* Streams of TLS, around those of an environment: to who has one it is a stream
- * like any other (base/env/env.h), but that another shard takes it by
- * env_tls_move.
+/* TLS streams that wrap an environment's streams. They behave like any other
+ * stream (base/env/env.h), except that env_tls_move moves them between shards.
  *
- * Happy path: a stream that was accepted is given to env_tls_accept, which
- * shakes hands and then gives a new stream, as a listener would. Failure modes:
- * the client goes, is silent for LIMIT_HANDSHAKE_MS, speaks something else or
- * is not believed: the inner stream is closed, and why is told.
+ * env_tls_accept takes an accepted stream, performs the handshake, and returns
+ * a new stream as a listener would. If the client disconnects, exceeds
+ * LIMIT_HANDSHAKE_MS, does not use TLS or is not trusted, the inner stream is
+ * closed and the reason is reported.
  *
- * What a connection holds beside what its library does: LIMIT_TLS_PIECE of
- * encrypted bytes that wait to be sent, and as much that came while its owner
- * reads nothing; LIMIT_TLS_PEER_PIECE between brokers. */
+ * Besides OpenSSL's memory, a connection buffers up to LIMIT_TLS_PIECE of
+ * encrypted output, and as much input while its owner is not reading. Between
+ * brokers the limit is LIMIT_TLS_PEER_PIECE. */
 #ifndef BASE_TLS_ENV_TLS_H
 #define BASE_TLS_ENV_TLS_H
 
 #include "base/env/env.h"
 #include "base/tls/tls.h"
 
-/* What those of one shard share. */
+/* State shared by the TLS streams of one shard. */
 struct env_tls;
 struct env_tls *env_tls_new(struct env *env);
-/* Ends the handshakes under way, and calls back once the streams that were
- * given are closed too: later, once. */
+/* Aborts all handshakes. Calls `closed` once, asynchronously, when the
+ * established streams are closed too. */
 void env_tls_close(struct env_tls *all, void (*closed)(void *arg), void *arg);
-void env_tls_free(struct env_tls *all); /* after that, and after the streams */
-/* Handshakes under way. */
+void env_tls_free(struct env_tls *all); /* only after `closed` */
+/* The number of handshakes in progress. */
 unsigned env_tls_handshake_count(const struct env_tls *all);
 
-/* The handshake is over: `stream` is to be started or closed, at once or later.
- * NULL: there is none, because of `why` (valid in the call), for people; ""
- * when the client merely went, or all are ended. */
+/* Called when the handshake ends. The callee must start or close `stream`, now
+ * or later. On failure `stream` is NULL, and `why` is a message that is valid
+ * during the call. It is "" after a mere disconnect or env_tls_close. */
 typedef void (*env_tls_cb)(void *arg, struct env_stream *stream,
                            const char *why);
 /* `inner` was accepted and not started. After env_tls_close it is closed, and
@@ -39,25 +38,25 @@ void env_tls_accept(struct env_tls *all, struct env_stream *inner,
 MUST_USE bool env_tls_subject(const struct env_stream *stream, char **out);
 
 /* ---- between brokers ----------------------------------------------------- */
-/* As env_tls_accept, but within LIMIT_PEER_HANDSHAKE_MS, and who speaks no TLS
- * gets a stream, too. */
+/* As env_tls_accept, but the timeout is LIMIT_PEER_HANDSHAKE_MS, and plaintext
+ * connections are accepted too. */
 void env_tls_accept_any(struct env_tls *all, struct env_stream *inner,
                         struct tls_context *context, env_tls_cb cb, void *arg);
-/* As env_stream_connect: it is connected when the handshake is over and the
- * other side has shown a certificate for the host of `address`. Not connected
- * are: ERR_REFUSED with env_tls_why, ERR_CLOSED when the other side was there
- * and went, ERR_TIMEOUT, or what env_stream_connect says. */
+/* As env_stream_connect. The stream is connected once the handshake is complete
+ * and the server has presented a certificate for the host in `address`. Errors:
+ * ERR_REFUSED (see env_tls_why), ERR_CLOSED if the server disconnected during
+ * the handshake, ERR_TIMEOUT, and those of env_stream_connect. */
 struct env_stream *env_tls_connect(struct env_tls *all, const char *address,
                                    struct tls_context *context,
                                    const struct env_stream_ops *ops, void *arg);
-/* As env_stream_move; what came and was not read goes with it. */
+/* As env_stream_move. Unread input moves with the stream. */
 void env_tls_move(struct env_stream *stream, struct env_tls *to,
                   env_accept_cb accept, void *arg);
 bool env_tls_is_plain(const struct env_stream *stream);
 /* As tls_session_is_host. */
 bool env_tls_is_host(const struct env_stream *stream, const char *host);
-/* Why TLS itself failed, for people, while the stream lives; "" when it has
- * not. */
+/* The TLS error message, or "" if TLS has not failed. The stream must still
+ * exist. */
 void env_tls_why(const struct env_stream *stream, char *out, size_t size);
 
 #endif

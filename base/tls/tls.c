@@ -26,10 +26,11 @@ static int64_t time_ms(const ASN1_TIME *t)
     return ASN1_TIME_to_tm(t, &tm) == 1 ? (int64_t)timegm(&tm) * 1000 : 0;
 }
 
-/* The time in which all of them are good, the first of which is our own. Of
- * authorities that signed themselves clients go by their own copy, which may be
- * a newer one. */
-static void learn_times(struct tls_context *c, const STACK_OF(X509) * chain)
+/* Computes the period in which the whole chain is valid. Our own certificate is
+ * first. Self-signed CAs are skipped: clients use their own copy, which may be
+ * newer. */
+static void compute_validity(struct tls_context *c,
+                             const STACK_OF(X509) * chain)
 {
     c->begins_ms = INT64_MIN;
     c->expires_ms = INT64_MAX;
@@ -46,7 +47,7 @@ static void learn_times(struct tls_context *c, const STACK_OF(X509) * chain)
 }
 
 /* Puts the certificate that the key belongs to first; false: there is none. */
-static bool own_first(struct tls_found *found)
+static bool move_own_certificate_first(struct tls_found *found)
 {
     for (int i = 0; i < sk_X509_num(found->certificates); i++) {
         X509 *one = sk_X509_value(found->certificates, i);
@@ -62,8 +63,8 @@ static bool own_first(struct tls_found *found)
     return false;
 }
 
-static enum err use_own(struct tls_context *c, const struct tls_options *o,
-                        char *why, size_t why_size)
+static enum err use_keystore(struct tls_context *c, const struct tls_options *o,
+                             char *why, size_t why_size)
 {
     struct tls_found found = {0};
     enum err e = tls_store_read(&o->chain, &found, why, why_size);
@@ -79,7 +80,7 @@ static enum err use_own(struct tls_context *c, const struct tls_options *o,
         snprintf(why, why_size, "There is no %s in %.300s.", missing,
                  o->chain.name);
         e = ERR_INVALID;
-    } else if (e == ERR_OK && !own_first(&found)) {
+    } else if (e == ERR_OK && !move_own_certificate_first(&found)) {
         snprintf(why, why_size,
                  "The private key does not match any certificate in %.300s: "
                  "use the certificate that was issued for this key.",
@@ -97,7 +98,7 @@ static enum err use_own(struct tls_context *c, const struct tls_options *o,
         }
         c->subject = tls_name_text(X509_get_subject_name(own));
         (void)sk_X509_unshift(found.certificates, own);
-        learn_times(c, found.certificates);
+        compute_validity(c, found.certificates);
     }
     tls_found_free(&found);
     ERR_clear_error();
@@ -105,9 +106,9 @@ static enum err use_own(struct tls_context *c, const struct tls_options *o,
 }
 
 /* ---- clients' certificates ----------------------------------------------- */
-static enum err use_trust(const struct tls_context *c,
-                          const struct tls_options *o, char *why,
-                          size_t why_size)
+static enum err use_truststore(const struct tls_context *c,
+                               const struct tls_options *o, char *why,
+                               size_t why_size)
 {
     if (o->client_auth == TLS_CLIENT_NONE) {
         return ERR_OK;
@@ -135,7 +136,8 @@ static enum err use_trust(const struct tls_context *c,
         (void)X509_STORE_add_cert(store, one);
         (void)SSL_CTX_add_client_CA(c->ctx, one);
     }
-    /* Java, too, believes what the store names, whoever signed that. */
+    /* As in Java, a certificate in the truststore is trusted whoever signed
+     * it. */
     X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     SSL_CTX_set_verify(c->ctx,
                        SSL_VERIFY_PEER | (o->client_auth == TLS_CLIENT_MUST
@@ -148,13 +150,13 @@ static enum err use_trust(const struct tls_context *c,
 }
 
 /* ---- versions and ciphers ------------------------------------------------ */
-/* The library's three, the cheapest first. The order of who calls decides, so
- * this is what brokers speak with each other; a client gets what it prefers. */
+/* OpenSSL's three default suites, cheapest first. The TLS client's order
+ * decides, so this affects only connections that brokers open. */
 #define CIPHERS_V1_3                                                       \
     "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_" \
     "SHA256"
 
-/* Adds a name to a list; false: no room. */
+/* Appends a name to a colon-separated list. False if it does not fit. */
 static bool list_add(char *list, size_t size, const char *name)
 {
     size_t used = strlen(list);
@@ -163,7 +165,8 @@ static bool list_add(char *list, size_t size, const char *name)
     return n >= 0 && used + (size_t)n < size;
 }
 
-/* Ciphers of TLS 1.3 are a list of their own, and only named by IANA. */
+/* TLS 1.3 suites are configured in a separate list, and have only IANA
+ * names. */
 static bool is_v1_3(const char *name)
 {
     return strncmp(name, "TLS_", 4) == 0 && strstr(name, "_WITH_") == NULL;
@@ -215,7 +218,7 @@ static enum err use_ciphers(const struct tls_context *c,
     return ERR_OK;
 }
 
-/* ---- all of it ----------------------------------------------------------- */
+/* ---- contexts ------------------------------------------------------------ */
 enum err tls_context_new(const struct tls_options *o, struct tls_context **out,
                          char *why, size_t why_size)
 {
@@ -228,8 +231,8 @@ enum err tls_context_new(const struct tls_options *o, struct tls_context **out,
         tls_context_free(c);
         return ERR_INVALID;
     }
-    /* Every connection proves itself anew: a session that is taken up again
-     * would outlive the certificates it began with. */
+    /* Disable session resumption: a resumed session could outlive the
+     * certificates that it began with. */
     SSL_CTX_set_session_cache_mode(c->ctx, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(c->ctx, 0);
     SSL_CTX_set_options(c->ctx, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION |
@@ -239,8 +242,9 @@ enum err tls_context_new(const struct tls_options *o, struct tls_context **out,
         SSL_CTX_set_purpose(c->ctx, X509_PURPOSE_SSL_SERVER);
     }
     c->any_host = o->any_host;
-    enum err e = o->chain.name == NULL ? ERR_OK : use_own(c, o, why, why_size);
-    e = e != ERR_OK ? e : use_trust(c, o, why, why_size);
+    enum err e =
+        o->chain.name == NULL ? ERR_OK : use_keystore(c, o, why, why_size);
+    e = e != ERR_OK ? e : use_truststore(c, o, why, why_size);
     e = e != ERR_OK ? e : use_ciphers(c, o, why, why_size);
     if (e != ERR_OK) {
         tls_context_free(c);
@@ -266,7 +270,7 @@ void tls_context_free(struct tls_context *c)
     }
 }
 
-/* ---- for all threads ----------------------------------------------------- */
+/* ---- sharing a context between threads ----------------------------------- */
 struct tls_slot {
     CRYPTO_RWLOCK *lock;
     struct tls_context *context;
@@ -311,7 +315,7 @@ struct tls_context *tls_slot_take(struct tls_slot *slot)
     return context;
 }
 
-/* ---- what is told of one ------------------------------------------------- */
+/* ---- accessors ----------------------------------------------------------- */
 int64_t tls_context_begins_ms(const struct tls_context *c)
 {
     return c->begins_ms;

@@ -1,6 +1,7 @@
-/* What a listener proves itself with and whom it believes: certificates, keys
- * and rules of TLS, read from bytes and never changed afterwards. Over OpenSSL,
- * the only cryptography there is. Connections have it by base/tls/env_tls.h. */
+/* TLS contexts: a listener's certificates, private key, trusted CAs and
+ * protocol settings. A context is built from bytes in memory and is immutable.
+ * OpenSSL does all cryptography. Connections use it through
+ * base/tls/env_tls.h. */
 #ifndef BASE_TLS_TLS_H
 #define BASE_TLS_TLS_H
 
@@ -11,14 +12,15 @@
 #include "base/err.h"
 
 enum tls_format {
-    TLS_ANY, /* as the bytes are */
+    TLS_ANY, /* detected from the contents */
     TLS_PEM,
     TLS_PKCS12,
 };
 
-/* Bytes of a file or of a setting; data NULL: none. */
+/* A store's contents, from a file or a setting. `data` is NULL if it is
+ * absent. */
 struct tls_store {
-    const char *name; /* for people: the file, or the key that has the bytes */
+    const char *name; /* for messages: the file or the configuration key */
     enum tls_format format;
     const void *data;
     size_t size;
@@ -26,56 +28,57 @@ struct tls_store {
     const char *key_password; /* of a JKS store's key; NULL: `password` */
     bool truststore;          /* only its certificates are needed */
 };
-/* By the first bytes. */
+/* Detect the format from the first bytes. */
 bool tls_store_is_jks(const struct tls_store *store);
 bool tls_store_is_pkcs12(const struct tls_store *store);
 
 enum tls_client_auth { TLS_CLIENT_NONE, TLS_CLIENT_REQUESTED, TLS_CLIENT_MUST };
 
 struct tls_options {
-    /* Own certificate first; without a name: it shows none, and is for who
-     * calls others alone; with its private key, */
+    /* Our certificate, the rest of its chain, and its private key. If `name` is
+     * NULL, the context presents no certificate and is for outgoing connections
+     * only. */
     struct tls_store chain;
-    struct tls_store key;   /* or that apart (PEM; its password opens it) */
-    struct tls_store trust; /* who signs certificates of clients */
+    struct tls_store key;   /* or the key separately (PEM, with its password) */
+    struct tls_store trust; /* the CAs that sign clients' certificates */
     enum tls_client_auth client_auth;
-    /* Between brokers: the dialer, too, shows a server's certificate, which
-     * then needs no clientAuth. */
+    /* Between brokers: the connecting side also presents a server certificate,
+     * which then needs no clientAuth. */
     bool server_certificates;
     bool any_host; /* a server's certificate need not name the dialled host */
     bool v1_2, v1_3;
-    /* Names as IANA and Java have them, separated by commas; "": the
-     * library's choice. */
+    /* Comma-separated IANA names, as in Java. "": OpenSSL's default. */
     const char *ciphers;
 };
 
-/* Shared by counting, from any thread. */
+/* Reference-counted and thread-safe. */
 struct tls_context;
-/* ERR_INVALID with a sentence: what is wrong with which store, and what helps.
- * No secret is in it. */
+/* On failure, returns ERR_INVALID with a message that names the store, the
+ * problem and the fix. The message contains no secret. */
 MUST_USE enum err tls_context_new(const struct tls_options *options,
                                   struct tls_context **out, char *why,
                                   size_t why_size);
 struct tls_context *tls_context_ref(struct tls_context *context);
-void tls_context_free(struct tls_context *context); /* one reference; or NULL */
+/* Drops one reference. Accepts NULL. */
+void tls_context_free(struct tls_context *context);
 
-/* The newest context, for whoever begins a connection, on any thread. */
+/* Holds the current context for new connections. Thread-safe. */
 struct tls_slot;
 struct tls_slot *tls_slot_new(void); /* empty */
 void tls_slot_free(struct tls_slot *slot);
 void tls_slot_put(struct tls_slot *slot, struct tls_context *context);
-/* One reference; NULL: it is empty. */
+/* Returns a new reference, or NULL if the slot is empty. */
 struct tls_context *tls_slot_take(struct tls_slot *slot);
 
-/* From when until when all certificates that are shown are good, in
- * milliseconds since 1970. */
+/* The period in which all presented certificates are valid, in milliseconds
+ * since 1970. */
 int64_t tls_context_begins_ms(const struct tls_context *context);
 int64_t tls_context_expires_ms(const struct tls_context *context);
-/* Whose certificate it is, for people; lives with it. */
+/* The certificate's subject, for messages. Lives as long as the context. */
 const char *tls_context_subject(const struct tls_context *context);
 
-/* The names in a certificate as Java writes them (X500Principal.getName):
- * "CN=alice,O=Example"; "" when it has none. To be freed (mem_free). */
+/* Formats a distinguished name as Java's X500Principal.getName does:
+ * "CN=alice,O=Example", or "" if it is empty. Free the result with mem_free. */
 struct X509_name_st;
 char *tls_name_text(const struct X509_name_st *name);
 

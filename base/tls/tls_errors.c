@@ -6,8 +6,8 @@
 
 #include "base/tls/tls_impl.h"
 
-/* The other side did not believe what it was shown. */
-static bool is_disbelief(int reason)
+/* Whether the other side rejected our certificate. */
+static bool is_certificate_alert(int reason)
 {
     return reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA ||
            reason == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE ||
@@ -28,7 +28,7 @@ static void client_text(const struct tls_failure *f, char *out, size_t size)
         snprintf(out, size,
                  "the client sent data that is not TLS, but this listener is "
                  "SSL: check the client's security.protocol");
-    } else if (is_disbelief(f->reason)) {
+    } else if (is_certificate_alert(f->reason)) {
         snprintf(out, size,
                  "the client rejected this broker's certificate: check the "
                  "client's truststore, and the host name that it connects to");
@@ -49,7 +49,7 @@ static const char one_sided[] =
     "not valid for both ends of a connection: its extendedKeyUsage needs "
     "serverAuth and clientAuth";
 
-static void unbelieved_text(long unbelieved, char *out, size_t size)
+static void verify_error_text(long unbelieved, char *out, size_t size)
 {
     if (unbelieved == X509_V_ERR_HOSTNAME_MISMATCH ||
         unbelieved == X509_V_ERR_IP_ADDRESS_MISMATCH) {
@@ -89,7 +89,7 @@ static void broker_text(const struct tls_failure *f, char *out, size_t size)
                  "renew it");
     } else if (f->reason == SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE) {
         snprintf(out, size, "the certificate of this broker is %s", one_sided);
-    } else if (is_disbelief(f->reason)) {
+    } else if (is_certificate_alert(f->reason)) {
         snprintf(out, size,
                  "the peer rejected the certificate of this broker: add its CA "
                  "to the peer's truststore");
@@ -98,7 +98,7 @@ static void broker_text(const struct tls_failure *f, char *out, size_t size)
                  "the peer presented no certificate, but brokers must "
                  "authenticate with one");
     } else if (f->reason == SSL_R_CERTIFICATE_VERIFY_FAILED) {
-        unbelieved_text(f->unbelieved, out, size);
+        verify_error_text(f->unbelieved, out, size);
     } else {
         snprintf(out, size, "the TLS handshake failed: %s",
                  library_text(f->reason));

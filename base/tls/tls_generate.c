@@ -12,7 +12,7 @@ struct plan {
     int days;
 };
 
-static bool extend(X509 *to, int kind, const char *value)
+static bool add_extension(X509 *to, int kind, const char *value)
 {
     X509V3_CTX context = {0};
     X509V3_set_ctx(&context, to, to, NULL, NULL, 0);
@@ -22,15 +22,15 @@ static bool extend(X509 *to, int kind, const char *value)
     return ok;
 }
 
-static bool name_it(X509_NAME *name, const char *text)
+static bool set_common_name(X509_NAME *name, const char *text)
 {
     return X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8,
                                       (const unsigned char *)text, -1, -1,
                                       0) == 1;
 }
 
-/* The key's own hash is a number that no other certificate has. */
-static bool number_it(X509 *c)
+/* Uses the public key's hash as a unique serial number. */
+static bool set_serial_number(X509 *c)
 {
     unsigned char hash[EVP_MAX_MD_SIZE];
     unsigned n = 0;
@@ -41,8 +41,8 @@ static bool number_it(X509 *c)
     return ASN1_STRING_set(X509_get_serialNumber(c), hash, 16) == 1;
 }
 
-/* That of the authority, when `key` is the signer's; NULL: it cannot be made.
- */
+/* Creates the CA's certificate if `key` is `signer`, or else the broker's.
+ * Returns NULL on failure. */
 static X509 *certificate_new(const struct plan *p, EVP_PKEY *key,
                              EVP_PKEY *signer)
 {
@@ -54,12 +54,13 @@ static X509 *certificate_new(const struct plan *p, EVP_PKEY *key,
         X509_set_version(c, X509_VERSION_3) == 1 &&
         X509_time_adj_ex(X509_getm_notBefore(c), -1, 0, &now) != NULL &&
         X509_time_adj_ex(X509_getm_notAfter(c), p->days, 0, &now) != NULL &&
-        X509_set_pubkey(c, key) == 1 && number_it(c) &&
-        name_it(X509_get_subject_name(c), own ? "broker" : p->authority) &&
-        name_it(X509_get_issuer_name(c), p->authority) &&
-        extend(c, NID_basic_constraints,
-               own ? "CA:FALSE" : "critical,CA:TRUE") &&
-        (!own || extend(c, NID_subject_alt_name, p->hosts)) &&
+        X509_set_pubkey(c, key) == 1 && set_serial_number(c) &&
+        set_common_name(X509_get_subject_name(c),
+                        own ? "broker" : p->authority) &&
+        set_common_name(X509_get_issuer_name(c), p->authority) &&
+        add_extension(c, NID_basic_constraints,
+                      own ? "CA:FALSE" : "critical,CA:TRUE") &&
+        (!own || add_extension(c, NID_subject_alt_name, p->hosts)) &&
         X509_sign(c, signer, EVP_sha256()) > 0;
     if (!ok) {
         X509_free(c);

@@ -5,10 +5,11 @@
 #include "base/buffer.h"
 #include "base/err.h"
 
-/* Appends PEM: an authority called `name`, and a private key with its
- * certificate, signed by that, for servers at `hosts` ("DNS:a,IP:127.0.0.1"),
- * from now on (`wall_ms`) for so many days. The authority's key is kept
- * nowhere, so that it signs nothing else. ERR_INVALID: OpenSSL makes none. */
+/* Appends, as PEM, a CA certificate called `name` to `authority`, and a private
+ * key with a server certificate signed by that CA to `own`. The certificate is
+ * for `hosts` ("DNS:a,IP:127.0.0.1"), and expires `days` after `wall_ms`. The
+ * CA's key is discarded, so it can sign nothing else. Returns ERR_INVALID if
+ * OpenSSL fails. */
 MUST_USE enum err tls_generate(const char *name, const char *hosts,
                                int64_t wall_ms, int days,
                                struct buffer *authority, struct buffer *own);

@@ -1,4 +1,4 @@
-/* Private to base/tls*.c and base/tls/env_tls.c. */
+/* Private to base/tls/. */
 #ifndef BASE_TLS_TLS_IMPL_H
 #define BASE_TLS_TLS_IMPL_H
 
@@ -13,24 +13,24 @@ struct tls_context {
     atomic_uint references;
     int64_t begins_ms, expires_ms;
     bool any_host;
-    char *subject; /* NULL: as yet */
+    char *subject; /* NULL until a certificate is loaded */
 };
 
 /* Why a session failed (tls_errors.c). */
 struct tls_failure {
     bool any;
     bool broker;     /* the other side is a broker, else a client */
-    bool no_tls;     /* it began with other bytes */
-    bool cut;        /* it answered, and went before the handshake's end */
-    int reason;      /* the library's */
-    long unbelieved; /* why its certificate was not, or X509_V_OK */
+    bool no_tls;     /* its first bytes were not TLS */
+    bool cut;        /* it responded, then disconnected during the handshake */
+    int reason;      /* OpenSSL's reason code */
+    long unbelieved; /* why its certificate failed verification, or X509_V_OK */
 };
-/* "" when it has not. */
+/* Formats the failure. Writes "" if there was none. */
 void tls_failure_text(const struct tls_failure *f, char *out, size_t size);
 
-/* How the library reads and writes the bytes of a session. */
+/* The BIO through which OpenSSL reads and writes a session's bytes. */
 BIO_METHOD *tls_bio_new(void);
-/* What the library complained of last, for people; its list is empty then. */
+/* Returns OpenSSL's last error as text, and clears its error queue. */
 const char *tls_error_text(void);
 
 #endif

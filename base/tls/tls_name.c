@@ -1,5 +1,5 @@
-/* Names in certificates, as Java writes them: RFC 2253, but for kinds of names
- * beyond its list, which stand there by number and with their bytes. */
+/* Formats distinguished names as Java does. This follows RFC 2253; attribute
+ * types that it does not list are written as an OID and the encoded value. */
 #include <openssl/objects.h>
 #include <openssl/x509.h>
 #include <string.h>
@@ -8,8 +8,8 @@
 #include "base/mem.h"
 #include "base/tls/tls.h"
 
-/* What RFC 2253 has words for. */
-static const char *kind_word(int nid)
+/* The RFC 2253 keyword of an attribute type, or NULL. */
+static const char *attribute_keyword(int nid)
 {
     switch (nid) {
         case NID_commonName:
@@ -83,7 +83,7 @@ static void put_entry(BIO *to, const X509_NAME_ENTRY *entry)
 {
     const ASN1_OBJECT *kind = X509_NAME_ENTRY_get_object(entry);
     const ASN1_STRING *value = X509_NAME_ENTRY_get_data(entry);
-    const char *word = kind_word(OBJ_obj2nid(kind));
+    const char *word = attribute_keyword(OBJ_obj2nid(kind));
     unsigned char *text = NULL;
     int n = word == NULL ? -1 : ASN1_STRING_to_UTF8(&text, value);
     if (n >= 0) {
@@ -103,7 +103,8 @@ static int set_of(const X509_NAME *name, int i)
     return X509_NAME_ENTRY_set(X509_NAME_get_entry(name, i));
 }
 
-/* The last names come first, those that stand together in their own order. */
+/* Writes the RDNs in reverse order. The attributes within an RDN keep their
+ * order. */
 static void put_name(BIO *to, const X509_NAME *name)
 {
     int begin, count = X509_NAME_entry_count(name);

@@ -11,28 +11,28 @@
 #include "base/mem.h"
 #include "base/tls/tls_impl.h"
 
-/* The first byte of every connection of TLS. */
+/* The first byte of every TLS connection. */
 #define RECORD_HANDSHAKE 0x16
-/* Hosts of brokers stand in subjectAltName alone: what a client's certificate
- * is called may be the name of a host, too. */
+/* A broker's host must be in subjectAltName, because the common name of a
+ * client's certificate may also be a host name. */
 #define HOST_FLAGS X509_CHECK_FLAG_NEVER_CHECK_SUBJECT
 
 struct tls_session {
     struct tls_context *context;
     SSL *ssl;
-    const uint8_t *came; /* the caller's */
+    const uint8_t *came; /* new input, owned by the caller */
     size_t n_came;
-    struct buffer kept; /* what came before it, */
-    size_t kept_at;     /* read up to here */
+    struct buffer kept; /* earlier input */
+    size_t kept_at;     /* read position in `kept` */
     struct buffer out;
-    bool any;      /* bytes came, */
-    uint8_t first; /* and this was the first */
-    bool either;   /* who answers a broker: plain bytes are taken */
+    bool any;      /* some input has arrived */
+    uint8_t first; /* its first byte */
+    bool either;   /* an incoming peer connection, which may be plaintext */
     bool plain;
     struct tls_failure failure;
 };
 
-/* ---- where the library reads and writes ---------------------------------- */
+/* ---- OpenSSL's BIO ------------------------------------------------------- */
 static size_t least(size_t a, size_t b)
 {
     return a < b ? a : b;
@@ -101,7 +101,7 @@ BIO_METHOD *tls_bio_new(void)
     return m;
 }
 
-/* ---- life ---------------------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 struct tls_session *tls_session_new(struct tls_context *context,
                                     int64_t wall_ms)
 {
@@ -184,7 +184,7 @@ void tls_session_free(struct tls_session *s)
     mem_free(s);
 }
 
-/* ---- bytes of the network ------------------------------------------------ */
+/* ---- network input and output -------------------------------------------- */
 void tls_session_feed(struct tls_session *s, const void *p, size_t size)
 {
     ASSERT(s->n_came == 0);
@@ -227,9 +227,9 @@ static enum tls_result result_of(struct tls_session *s, int status)
     }
 }
 
-/* SSL_get_error wants the thread's list of errors empty before each step. To
- * look costs a fraction of what it costs to clear it. */
-static void forget_errors(void)
+/* SSL_get_error needs the thread's error queue to be empty before each step.
+ * Peeking is much cheaper than clearing. */
+static void clear_errors(void)
 {
     if (ERR_peek_error() != 0) {
         ERR_clear_error();
@@ -242,9 +242,10 @@ enum tls_result tls_session_handshake(struct tls_session *s)
         s->plain = true;
         return TLS_DONE;
     }
-    forget_errors();
+    clear_errors();
     int status = SSL_do_handshake(s->ssl);
-    if (status == 1 && tls_session_is_broker(s)) { /* is never idle */
+    if (status == 1 && tls_session_is_broker(s)) {
+        /* peer connections are never idle, so keep their buffers */
         SSL_clear_mode(s->ssl, SSL_MODE_RELEASE_BUFFERS);
     }
     return status == 1 ? TLS_DONE : result_of(s, status);
@@ -266,9 +267,9 @@ enum tls_result tls_session_read(struct tls_session *s, void *to, size_t size,
     }
     if (s->n_came == 0 && s->kept.size == 0 && SSL_pending(s->ssl) == 0 &&
         !s->failure.any && SSL_get_shutdown(s->ssl) == 0) {
-        return TLS_WANTS_MORE; /* the library takes long to find that out */
+        return TLS_WANTS_MORE; /* much faster than calling OpenSSL */
     }
-    forget_errors();
+    clear_errors();
     int status = SSL_read_ex(s->ssl, to, size, got);
     return status == 1 ? TLS_DONE : result_of(s, status);
 }
@@ -280,7 +281,7 @@ bool tls_session_write(struct tls_session *s, const void *from, size_t size)
         return true;
     }
     size_t written = 0;
-    forget_errors();
+    clear_errors();
     if (SSL_write_ex(s->ssl, from, size, &written) == 1) {
         return written == size;
     }
@@ -298,7 +299,7 @@ void tls_session_end(struct tls_session *s)
     ERR_clear_error();
 }
 
-/* ---- what is told of it -------------------------------------------------- */
+/* ---- accessors ----------------------------------------------------------- */
 void tls_session_why(const struct tls_session *s, char *out, size_t size)
 {
     struct tls_failure f = s->failure;
@@ -306,9 +307,9 @@ void tls_session_why(const struct tls_session *s, char *out, size_t size)
     tls_failure_text(&f, out, size);
 }
 
-/* Java takes no certificate without names, unless they stand beside the
- * subject, where nobody may overlook them (RFC 5280, 4.1.2.6). */
-static bool names_somebody(X509 *shown)
+/* Java rejects a certificate with an empty subject, unless it has a critical
+ * subjectAltName (RFC 5280, 4.1.2.6). */
+static bool has_identity(X509 *shown)
 {
     int at = X509_get_ext_by_NID(shown, NID_subject_alt_name, -1);
     return X509_NAME_entry_count(X509_get_subject_name(shown)) > 0 ||
@@ -323,7 +324,7 @@ bool tls_session_subject(const struct tls_session *s, char **out)
     if (shown == NULL || SSL_get_verify_result(s->ssl) != X509_V_OK) {
         return true;
     }
-    if (!names_somebody(shown)) {
+    if (!has_identity(shown)) {
         return false;
     }
     *out = tls_name_text(X509_get_subject_name(shown));

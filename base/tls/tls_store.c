@@ -1,5 +1,5 @@
-/* Stores of certificates and keys: PEM, also squeezed into one line as settings
- * have it, and PKCS12, which Java's keytool has written since Java 9. */
+/* Parses keystores and truststores: PEM, also on a single line as in settings,
+ * and PKCS12, which keytool has written since Java 9. */
 #include "base/tls/tls_store.h"
 
 #include <ctype.h>
@@ -17,7 +17,7 @@
 #define BEGIN "-----BEGIN "
 #define END "-----END "
 #define DASHES "-----"
-#define LINE 64 /* characters; longer ones are refused by some readers */
+#define LINE 64 /* some PEM parsers reject longer lines */
 
 void tls_found_free(struct tls_found *found)
 {
@@ -46,8 +46,7 @@ static const char *find(const char *at, const char *end, const char *word)
                      : memmem(at, (size_t)(end - at), word, strlen(word));
 }
 
-/* The body of a block, in lines as they should be: it may stand in one, or
- * behind blanks. */
+/* Rewraps a PEM block's body, which may be indented or all on one line. */
 static void put_lines(struct buffer *out, const char *at, const char *end)
 {
     size_t n = 0;
@@ -93,7 +92,8 @@ struct asked {
     bool was; /* the key is encrypted */
 };
 
-/* Instead of asking on a terminal. */
+/* OpenSSL's password callback, which keeps it from prompting on the
+ * terminal. */
 static int give_password(char *to, int size, int writing, void *arg)
 {
     struct asked *asked = arg;
@@ -113,7 +113,7 @@ static BIO *bytes_of(const struct buffer *text)
                            (int)text->size);
 }
 
-/* False: one of them is damaged. */
+/* Returns false if a certificate is corrupt. */
 static bool pem_certificates(const struct buffer *text, struct tls_found *found)
 {
     BIO *in = bytes_of(text);
@@ -164,7 +164,7 @@ static enum err pem_read(const struct tls_store *store, struct tls_found *found,
             store->name);
         return ERR_INVALID;
     }
-    if (!whole) { /* perhaps it is just being written */
+    if (!whole) { /* the file may be partly written */
         snprintf(why, why_size,
                  "A certificate or key in %.300s is corrupt or truncated: "
                  "replace it with a complete copy.",
@@ -179,29 +179,29 @@ static OSSL_PROVIDER *legacy;
 
 static void legacy_load(void)
 {
-    (void)ERR_set_mark(); /* what is told is why the store was not read */
+    (void)ERR_set_mark(); /* keep the store's own error for the message */
     legacy = OSSL_PROVIDER_try_load(NULL, "legacy", 1);
     (void)ERR_pop_to_mark();
 }
 
-/* Before 2021 keytool encrypted by RC2, which OpenSSL has in a module. That is
- * loaded for the first store that needs it, and stays: other threads are in the
- * library. False: this machine has none. */
+/* Before 2021 keytool encrypted with RC2, which is in OpenSSL's legacy
+ * provider. That is loaded on first need and never unloaded, because other
+ * threads use OpenSSL. Returns false if it is not installed. */
 static bool has_legacy(void)
 {
     static CRYPTO_ONCE once = CRYPTO_ONCE_STATIC_INIT;
     return CRYPTO_THREAD_run_once(&once, legacy_load) == 1 && legacy != NULL;
 }
 
-/* Of the failure that the library has just told. */
+/* Whether OpenSSL's pending error is due to an unavailable algorithm. */
 static bool lacks_algorithm(void)
 {
     int library = ERR_GET_LIB(ERR_peek_error());
     return library == ERR_LIB_EVP || library == ERR_LIB_CRYPTO;
 }
 
-static enum err pkcs12_refuse(const struct tls_store *store, char *why,
-                              size_t why_size)
+static enum err pkcs12_error(const struct tls_store *store, char *why,
+                             size_t why_size)
 {
     if (lacks_algorithm()) {
         snprintf(why, why_size,
@@ -223,12 +223,12 @@ static enum err pkcs12_read(const struct tls_store *store,
     const unsigned char *at = store->data;
     PKCS12 *p12 = d2i_PKCS12(NULL, &at, (long)store->size);
     if (p12 == NULL) {
-        return pkcs12_refuse(store, why, why_size);
+        return pkcs12_error(store, why, why_size);
     }
     bool sealed = PKCS12_mac_present(p12) == 1;
     if (!sealed && store->password != NULL) {
-        /* as Java's own of whom it believes since 18, but the library wants a
-         * seal where there is a password */
+        /* Java's own truststore has had no MAC since Java 18, but OpenSSL
+         * requires one if a password is given */
         (void)PKCS12_set_mac(p12, store->password, -1, NULL, 0, 1, NULL);
     }
     if (sealed && PKCS12_verify_mac(p12, store->password, -1) != 1 &&
@@ -236,7 +236,7 @@ static enum err pkcs12_read(const struct tls_store *store,
         PKCS12_free(p12);
         if (ERR_GET_REASON(ERR_peek_last_error()) != 0 &&
             ERR_GET_LIB(ERR_peek_error()) != ERR_LIB_PKCS12) {
-            return pkcs12_refuse(store, why, why_size);
+            return pkcs12_error(store, why, why_size);
         }
         ERR_clear_error();
         snprintf(why, why_size,
@@ -257,7 +257,7 @@ static enum err pkcs12_read(const struct tls_store *store,
     }
     PKCS12_free(p12);
     if (ok != 1) {
-        return pkcs12_refuse(store, why, why_size);
+        return pkcs12_error(store, why, why_size);
     }
     ERR_clear_error();
     if (key != NULL) {
@@ -274,7 +274,7 @@ static enum err pkcs12_read(const struct tls_store *store,
     return ERR_OK;
 }
 
-/* ---- any ----------------------------------------------------------------- */
+/* ---- all formats --------------------------------------------------------- */
 static bool begins(const struct tls_store *store, const char *bytes, size_t n)
 {
     return store->size >= n && memcmp(store->data, bytes, n) == 0;
@@ -301,7 +301,8 @@ enum err tls_store_read(const struct tls_store *store, struct tls_found *found,
                  store->name);
         return ERR_INVALID;
     }
-    if (tls_store_is_jks(store)) { /* as in Java, whatever its type says */
+    if (tls_store_is_jks(store)) {
+        /* as in Java, regardless of the configured type */
         return tls_jks_read(store, found, why, why_size);
     }
     bool is_der = tls_store_is_pkcs12(store);

@@ -1,4 +1,4 @@
-/* Private to base/tls*.c: certificates and keys out of the bytes of a store. */
+/* Private to base/tls/: extracts the certificates and the key from a store. */
 #ifndef BASE_TLS_TLS_STORE_H
 #define BASE_TLS_TLS_STORE_H
 
@@ -6,17 +6,17 @@
 
 #include "base/tls/tls.h"
 
-/* All zero has none. */
+/* A zeroed struct is empty. */
 struct tls_found {
     EVP_PKEY *key;
-    STACK_OF(X509) *
-        certificates; /* that of the key first, where it is known */
+    STACK_OF(X509) * certificates; /* the key's certificate first, if known */
 };
 void tls_found_free(struct tls_found *found);
 /* Takes the certificate; NULL is ignored. */
 void tls_found_add(struct tls_found *found, X509 *certificate);
 
-/* Adds what is in the store. ERR_INVALID with a sentence. */
+/* Adds the store's contents to `found`. On failure, returns ERR_INVALID with a
+ * message in `why`. */
 MUST_USE enum err tls_store_read(const struct tls_store *store,
                                  struct tls_found *found, char *why,
                                  size_t why_size);
