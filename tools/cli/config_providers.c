@@ -47,7 +47,7 @@ void providers_free(struct providers *p)
     mem_free(p);
 }
 
-/* ---- what is known of them ----------------------------------------------- */
+/* ---- provider settings --------------------------------------------------- */
 static const char *find(const struct providers *p, const char *key)
 {
     const struct property *one = p->first;
@@ -71,7 +71,7 @@ bool providers_take(struct providers *p, const char *key, const char *value)
     return true;
 }
 
-/* Of one of them: "class", "param.allowed.paths"; NULL: not set. */
+/* A provider's setting, such as "class" or "param.allowed.paths", or NULL. */
 static const char *setting(const struct providers *p, const char *provider,
                            const char *name)
 {
@@ -80,7 +80,8 @@ static const char *setting(const struct providers *p, const char *provider,
     return find(p, key);
 }
 
-/* The next of a list with commas and blanks between; false: there is none. */
+/* Consumes and trims the next item of a comma-separated list. False at the
+ * end. */
 static bool next_item(const char **list, char *out, size_t size)
 {
     const char *at = *list + strspn(*list, ", \t");
@@ -105,7 +106,7 @@ static bool is_listed(const struct providers *p, const char *provider)
     return false;
 }
 
-/* ---- what they may give -------------------------------------------------- */
+/* ---- access restrictions ------------------------------------------------- */
 /* Some part of the name matches param.allowlist.pattern. */
 static bool name_is_allowed(const char *pattern, const char *name)
 {
@@ -127,7 +128,8 @@ static bool name_is_allowed(const char *pattern, const char *name)
     return found;
 }
 
-/* The path is, or lies below, one of param.allowed.paths, links followed. */
+/* Whether the path is in or under one of param.allowed.paths, after resolving
+ * symbolic links. */
 static bool path_is_allowed(const char *allowed, const char *path)
 {
     char *real = allowed != NULL ? realpath(path, NULL) : NULL;
@@ -145,9 +147,10 @@ static bool path_is_allowed(const char *allowed, const char *path)
     return found;
 }
 
-/* ---- what they give ------------------------------------------------------ */
-/* All of a file as text, however it was saved, without the end of its last
- * line: nobody means that of a password. NULL: `why`. */
+/* ---- reading values ------------------------------------------------------ */
+/* Reads a whole file as text, in any supported encoding. Drops the final
+ * newline, which is never meant to be part of a password. On failure, returns
+ * NULL with the reason in `why`. */
 static char *read_text(const char *path, char *why, size_t why_size)
 {
     struct input in;
@@ -175,10 +178,10 @@ static char *read_text(const char *path, char *why, size_t why_size)
 
 struct looking {
     const char *key;
-    char *value; /* the last one */
+    char *value; /* the key's last value in the file */
 };
 
-static bool look_at(void *arg, const struct properties_line *line)
+static bool match_line(void *arg, const struct properties_line *line)
 {
     struct looking *l = arg;
     if (line->problem == NULL && strcmp(line->key, l->key) == 0) {
@@ -188,19 +191,21 @@ static bool look_at(void *arg, const struct properties_line *line)
     return true;
 }
 
-static char *of_file(const struct reference *r, char *why, size_t why_size)
+static char *read_from_file(const struct reference *r, char *why,
+                            size_t why_size)
 {
     struct looking l = {.key = r->key};
     char *text = read_text(r->path, why, why_size);
     if (text != NULL) {
-        properties_read(text, strlen(text), r->path, look_at, &l);
+        properties_read(text, strlen(text), r->path, match_line, &l);
         snprintf(why, why_size, "the file has no such key");
     }
     mem_free(text);
     return l.value;
 }
 
-static char *of_directory(const struct reference *r, char *why, size_t why_size)
+static char *read_from_directory(const struct reference *r, char *why,
+                                 size_t why_size)
 {
     char path[LIMIT_PATH + PART_MAX];
     snprintf(path, sizeof path, "%s/%s", r->path, r->key);
@@ -211,15 +216,15 @@ static char *of_directory(const struct reference *r, char *why, size_t why_size)
     return read_text(path, why, why_size);
 }
 
-static char *of_environment(const struct reference *r, char *why,
-                            size_t why_size)
+static char *read_from_environment(const struct reference *r, char *why,
+                                   size_t why_size)
 {
     const char *value = getenv(r->key);
     snprintf(why, why_size, "the environment variable is not set");
     return value != NULL ? mem_strdup(value) : NULL;
 }
 
-/* NULL: `why`, a phrase. */
+/* Resolves a reference. On failure, returns NULL with the reason in `why`. */
 static char *look_up(const struct providers *p, const struct reference *r,
                      char *why, size_t why_size)
 {
@@ -227,9 +232,9 @@ static char *look_up(const struct providers *p, const struct reference *r,
         const char *name;
         char *(*get)(const struct reference *r, char *why, size_t why_size);
         bool path;
-    } classes[] = {{"EnvVarConfigProvider", of_environment, false},
-                   {"FileConfigProvider", of_file, true},
-                   {"DirectoryConfigProvider", of_directory, true}};
+    } classes[] = {{"EnvVarConfigProvider", read_from_environment, false},
+                   {"FileConfigProvider", read_from_file, true},
+                   {"DirectoryConfigProvider", read_from_directory, true}};
     const char *given = setting(p, r->provider, "class");
     const char *dot = given != NULL ? strrchr(given, '.') : NULL;
     const char *class = dot != NULL ? dot + 1 : given;
@@ -276,7 +281,8 @@ static bool copy_part(char *out, size_t size, const char *from, const char *to)
     return n < size;
 }
 
-/* Of "${" at `at`; the end is behind it. False: it is something else. */
+/* Parses the reference whose "${" is at `at`, and sets *end past it. False if
+ * it is not a reference. */
 static bool read_reference(const char *at, struct reference *r,
                            const char **end)
 {

@@ -10,10 +10,12 @@
 struct providers;
 struct providers *providers_new(void);
 void providers_free(struct providers *p);
-/* Learns a key that is about them; the first value counts. False: it is not. */
+/* Records a config.providers setting; its first value wins. Returns false for
+ * any other key. */
 bool providers_take(struct providers *p, const char *key, const char *value);
-/* The value with everything that it refers to; mem_free is the caller's. NULL:
- * `why`, a sentence. Else `why` is "" or what may not be what was meant. */
+/* Returns `value` with its references resolved; free it with mem_free. On
+ * failure, returns NULL with the reason in `why`. On success, `why` is a
+ * warning or "". */
 char *providers_fill(const struct providers *p, const char *value, char *why,
                      size_t why_size);
 

@@ -66,8 +66,8 @@ static size_t left(const struct input_buffer *b)
     return b->end - b->begin;
 }
 
-/* What was taken makes room first. */
-static void make_room(struct input_buffer *b, size_t n)
+/* Ensures `n` free bytes, by reclaiming consumed ones before growing. */
+static void reserve_space(struct input_buffer *b, size_t n)
 {
     if (b->begin > 0 && b->room - b->end < n) {
         memmove(b->p, b->p + b->begin, left(b));
@@ -80,7 +80,7 @@ static void make_room(struct input_buffer *b, size_t n)
     }
 }
 
-/* False: no more is wanted. */
+/* Waits for input. Returns false if `attend` cancels reading. */
 static bool await_input(struct input *in)
 {
     struct pollfd fd = {.fd = in->fd, .events = POLLIN};
@@ -108,14 +108,15 @@ bool input_has_more(const struct input *in)
            (left(&in->text) > 0 || left(&in->raw) > 0 || file_has_more(in));
 }
 
-/* Reads what there is; one that is interrupted is cut. */
+/* Reads the available bytes. An interrupted read ends the input (input_cut). */
 static void read_some(struct input *in, struct input_buffer *to)
 {
-    make_room(to, CHUNK);
+    reserve_space(to, CHUNK);
     bool wanted = await_input(in);
     size_t most = to->room - to->end < READ_MAX ? to->room - to->end : READ_MAX;
     ssize_t n = wanted ? read(in->fd, to->p + to->end, most) : 0;
-    /* Ctrl-C ends who writes into the pipe, too, wherever that is */
+    /* EOF may be due to Ctrl-C, which also stops the pipe's writer at any
+     * point */
     wanted = wanted && (n != 0 || in->attend == NULL || in->attend(in->arg));
     if (!wanted || (n < 0 && errno == EINTR)) {
         input_cut(in);
@@ -128,11 +129,11 @@ static void read_some(struct input *in, struct input_buffer *to)
 }
 
 /* ---- encodings ----------------------------------------------------------- */
-/* Moves what can be read of `raw` to `text`. */
+/* Converts as much of `raw` as possible into `text`. */
 static void convert(struct input *in)
 {
     while (left(&in->raw) > 0 && in->why[0] == '\0') {
-        make_room(&in->text, CHUNK);
+        reserve_space(&in->text, CHUNK);
         char *from = in->raw.p + in->raw.begin;
         char *to = in->text.p + in->text.end;
         size_t from_n = left(&in->raw);
@@ -173,10 +174,10 @@ static void use_encoding(struct input *in, const char *encoding)
     convert(in);
 }
 
-/* Text in units of two bytes: of two Latin letters at its begin one is zero
- * each, or else of every line's end, unless zeros are meant: then keys may end
- * there. */
-static const char *unmarked(const char *p, size_t n, bool zeros)
+/* Detects UTF-16 without a byte-order mark: the first two characters each have
+ * one zero byte, or every newline does. The second test is skipped if `zeros`
+ * are expected, because a zero byte may then end a key. */
+static const char *guess_utf16(const char *p, size_t n, bool zeros)
 {
     size_t ends = 0;
     size_t big = 0;
@@ -197,8 +198,8 @@ static const char *unmarked(const char *p, size_t n, bool zeros)
                             : NULL;
 }
 
-/* What holds text, but is none; NULL: something else. */
-static const char *packed(const char *p, size_t n)
+/* Returns advice if the input is compressed or an archive, or else NULL. */
+static const char *compression_advice(const char *p, size_t n)
 {
     static const struct {
         const char *bytes;
@@ -223,7 +224,7 @@ static const char *packed(const char *p, size_t n)
     return NULL;
 }
 
-/* Looks at the first bytes. False: more of them are needed. */
+/* Detects the encoding from the first bytes. False if it needs more of them. */
 static bool find_encoding(struct input *in)
 {
     in->searched = 0;
@@ -252,8 +253,8 @@ static bool find_encoding(struct input *in)
         }
     }
     bool unsaid = in->encoding == NULL;
-    const char *guess = unsaid ? unmarked(in->text.p, n, in->zeros) : NULL;
-    const char *what = packed(in->text.p, n);
+    const char *guess = unsaid ? guess_utf16(in->text.p, n, in->zeros) : NULL;
+    const char *what = compression_advice(in->text.p, n);
     if (what != NULL) {
         snprintf(in->why, sizeof in->why,
                  "%s (or use --encoding " INPUT_BYTES " to send the raw bytes)",
@@ -267,7 +268,7 @@ static bool find_encoding(struct input *in)
     }
     use_encoding(in, in->encoding);
     if (in->why[0] != '\0') {
-        in->text.begin = in->text.end; /* nothing of it is a line */
+        in->text.begin = in->text.end; /* discard the input */
     }
     return true;
 }
@@ -277,7 +278,7 @@ static bool takes_bytes(const struct input *in)
     return in->encoding != NULL && strcmp(in->encoding, INPUT_BYTES) == 0;
 }
 
-/* More text, or `ended`, or `why`. */
+/* Reads more text, or sets `ended` or `why`. */
 static void fill(struct input *in)
 {
     if (in->converter != NULL) {
@@ -292,8 +293,8 @@ static void fill(struct input *in)
 }
 
 /* ---- lines --------------------------------------------------------------- */
-/* The text has been read to its end, or as far as a line may go, without a \n:
- * its lines may end in \r, as those of old spreadsheets do. */
+/* Called when no \n was found up to the end of the input or the line limit.
+ * Detects lines that end in \r, as old spreadsheets write them. */
 static bool has_cr_lines(struct input *in)
 {
     in->cr_lines =
@@ -302,7 +303,7 @@ static bool has_cr_lines(struct input *in)
     return in->cr_lines;
 }
 
-/* Where the next line ends; false: not in what was read so far. */
+/* Finds the end of the next line. False if it has not been read yet. */
 static bool find_end(struct input *in, size_t *n)
 {
     const char *p = in->text.p + in->text.begin;
@@ -320,9 +321,8 @@ static bool begins_with_mark(const char *line, size_t n)
     return n >= MARK_N && memcmp(line, MARK, MARK_N) == 0;
 }
 
-/* What is no part of the line: the \r before its end, the mark of a file that
- * was put behind another, and the \x1a that DOS ends files with. False: nothing
- * else was in it. */
+/* Strips a trailing \r, the byte-order mark of a concatenated file, and the DOS
+ * end-of-file byte \x1a. Returns false if the line had only that byte. */
 static bool strip(struct input *in, char **line, size_t *n, bool ended)
 {
     if (takes_bytes(in)) {

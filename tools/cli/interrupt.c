@@ -10,12 +10,12 @@
 #include <unistd.h>
 
 #define GRACE_S 2   /* for a slow reader to take the last record */
-#define SAME_MS 300 /* signals within this time are one */
+#define SAME_MS 300 /* signals within this time count as one */
 
 static volatile sig_atomic_t came, cut, hung_up;
 static atomic_llong came_ms;
 
-static void end_by(int signo)
+static void exit_by_signal(int signo)
 {
     signal(signo, SIG_DFL);
     raise(signo);
@@ -31,11 +31,12 @@ static void on_interrupt(int signo)
         came = 1;
         alarm(GRACE_S);
     } else if (signo != SIGHUP && now_ms - first_ms > SAME_MS) {
-        end_by(signo);
+        exit_by_signal(signo);
     }
 }
 
-/* The write that waits is begun again, on a descriptor that refuses it. */
+/* If stdout is blocked, replaces it with a read-only descriptor, so that the
+ * restarted write fails. */
 static void on_alarm(int signo)
 {
     int before = errno;
@@ -74,7 +75,7 @@ void interrupt_end_if_hung_up(void)
 {
     if (hung_up) {
         fflush(stdout);
-        end_by(SIGHUP);
+        exit_by_signal(SIGHUP);
     }
 }
 

@@ -1,21 +1,22 @@
-/* Ctrl-C and SIGTERM for verbs that end in order, also when nobody reads what
- * they print. */
+/* Graceful shutdown of subcommands on Ctrl-C and SIGTERM, even if their output
+ * is not being read. */
 #ifndef TOOLS_CLI_INTERRUPT_H
 #define TOOLS_CLI_INTERRUPT_H
 
 #include <stdbool.h>
 
-/* From now on the first one is only noted; a second one ends the process,
- * unless it comes at once: `timeout` sends its signal twice.
- * `breaks_calls`: a read or write that waits just then fails. Where standard
- * output takes nothing some seconds later, all writing to it fails. */
+/* Installs the handlers. The first signal only sets a flag. A second ends the
+ * process, unless it follows immediately, because `timeout` sends its signal
+ * twice. With `breaks_calls`, the signal fails a blocked read or write. If
+ * standard output is still blocked a few seconds later, all writes to it
+ * fail. */
 void interrupt_catch(bool breaks_calls);
-/* SIGHUP is noted as well, however often it comes, unless it is ignored. */
+/* Also catches SIGHUP, any number of times, unless it is ignored. */
 void interrupt_catch_hangup(void);
-/* When all is in order: ends the process by SIGHUP, if that came. */
+/* Call after cleanup. Ends the process with SIGHUP if one was received. */
 void interrupt_end_if_hung_up(void);
 bool interrupt_came(void);
-/* Whether standard output was given up so. */
+/* Whether standard output was abandoned because it stayed blocked. */
 bool interrupt_cut_output(void);
 
 #endif

@@ -47,7 +47,7 @@ static size_t digits(const char *p, const char *end)
     return n;
 }
 
-/* How long the number is that begins here; 0: there is none. */
+/* The length of the number at `p`, or 0 if there is none. */
 static size_t number_size(const char *p, const char *end)
 {
     const char *at = p + (*p == '-');
@@ -66,7 +66,7 @@ static size_t number_size(const char *p, const char *end)
     return (size_t)(at - p);
 }
 
-/* The number behind "\u"; -1: there is none. */
+/* The value of the "\u" escape at `p`, or -1 if there is none. */
 static int code_unit(const char *p, const char *end)
 {
     int unit = 0;
@@ -92,8 +92,8 @@ static bool is_low(int unit)
     return unit >= 0xdc00 && unit < 0xe000;
 }
 
-/* Behind the string that begins here. `*half`: where a "\ud83d" stands that has
- * no other half, of which no text can be made. */
+/* Returns the position after the string at `p`. Sets *half to any unpaired
+ * surrogate, such as "\ud83d", which is not valid text. */
 static const char *string_end(const char *p, const char *end, const char **half)
 {
     for (p++; p < end && *p != '"'; p++) {
@@ -110,8 +110,9 @@ static const char *string_end(const char *p, const char *end, const char **half)
     return p < end ? p + 1 : end;
 }
 
-/* The JSON library checks the line with a 0 for every number: they have passed
- * already, and it takes none beyond its own types. */
+/* Copies the line with every number replaced by 0, for the JSON library to
+ * validate. The numbers are checked here, because the library rejects those
+ * that overflow its types. */
 static char *without_numbers(const char *line, size_t n, const char **half)
 {
     char *copy = allocate(n + 1);
@@ -171,7 +172,7 @@ bool json_text_check(const char *line, size_t n, char *why, size_t why_size)
     return ok;
 }
 
-/* ---- going through ------------------------------------------------------- */
+/* ---- iterating ----------------------------------------------------------- */
 static const char *skip_blanks(const char *p, const char *end)
 {
     while (p < end && (*p == ' ' || *p == '\t' || *p == '\r' || *p == '\n')) {
@@ -180,7 +181,7 @@ static const char *skip_blanks(const char *p, const char *end)
     return p;
 }
 
-/* Behind the value that begins here. */
+/* Returns the position after the value at `p`. */
 static const char *value_end(const char *p, const char *end)
 {
     int depth = 0;
@@ -231,9 +232,10 @@ static json_t *string_of(const char *p, size_t n)
     return json_loadb(p, n, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
 }
 
-/* Without blanks, and its strings spelled in one way: who compares keys finds
- * them equal however they were written. It never gets longer by that. */
-static char *packed(struct json_text value, size_t *size)
+/* Removes whitespace and normalizes string escapes, so that equal keys compare
+ * equal however they were written. The result is never longer than the
+ * input. */
+static char *compact_value(struct json_text value, size_t *size)
 {
     char *out = allocate(value.n + 1);
     const char *end = value.p + value.n;
@@ -258,7 +260,7 @@ static char *packed(struct json_text value, size_t *size)
 bool json_text_bytes(struct json_text value, void **data, size_t *size)
 {
     if (*value.p != '"' && *value.p != 'n') {
-        *data = packed(value, size);
+        *data = compact_value(value, size);
         return true;
     }
     json_t *json = string_of(value.p, value.n);

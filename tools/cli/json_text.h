@@ -1,32 +1,34 @@
-/* Lines of JSON whose values are taken as they are written: a number keeps all
- * its digits, which a tree of doubles and 64-bit integers would lose. */
+/* Parses JSON lines while preserving the text of their values. A number keeps
+ * all its digits, which doubles and 64-bit integers would lose. */
 #ifndef TOOLS_CLI_JSON_TEXT_H
 #define TOOLS_CLI_JSON_TEXT_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* A part of a line that json_text_check has found good. */
+/* A slice of a line that json_text_check has accepted. */
 struct json_text {
     const char *p;
     size_t n;
 };
 
-/* What who has a list instead of lines can do. */
+/* Advice for input that is one JSON array instead of JSON lines. */
 #define JSON_TEXT_NO_LIST                                                     \
     "a JSON array is not a record; use `jq -c '.[]'` to put each element on " \
     "its own line"
 
-/* Whether the line is JSON; false: `why` is a phrase. */
+/* Whether the line is valid JSON. If not, `why` has the reason. */
 bool json_text_check(const char *line, size_t n, char *why, size_t why_size);
-/* Begins to go through an object or a list. False: `all` is neither. */
+/* Starts iterating over an object or an array. False if `all` is neither. */
 bool json_text_begin(struct json_text all, struct json_text *rest);
-/* The next item, in an object with its name (a string); false: the end. */
+/* Returns the next element, and in an object its name (a JSON string). False at
+ * the end. */
 bool json_text_next(struct json_text *rest, struct json_text *name,
                     struct json_text *value);
-/* What a value stands for: null gives NULL, a string its bytes as output_bytes
- * tells them, another value its text without blanks. free(*data) is the
- * caller's. False: "base64:" with something else behind it. */
+/* Converts a value to bytes, which the caller frees with free(). null becomes
+ * NULL, a string is decoded as output_bytes encodes it, and any other value
+ * becomes its compact text. False if "base64:" is followed by invalid
+ * base64. */
 bool json_text_bytes(struct json_text value, void **data, size_t *size);
 
 /* From now on, `fail` is called when a JSON text needs more memory than there

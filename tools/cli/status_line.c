@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #define JSON_MS 1000
-#define LINE_MS 10000 /* between two lines that are no terminal's */
+#define LINE_MS 10000 /* between lines when stderr is not a terminal */
 
 void status_line_begin(struct status_line *line, const struct cli *cli)
 {
@@ -18,7 +18,7 @@ void status_line_begin(struct status_line *line, const struct cli *cli)
     }
 }
 
-/* A line that is wider than the terminal has taken several of its rows. */
+/* Erases the last line, which may have wrapped over several rows. */
 static void wipe(struct status_line *line)
 {
     struct winsize terminal;

@@ -15,15 +15,15 @@ struct status_line {
 };
 
 void status_line_begin(struct status_line *line, const struct cli *cli);
-/* `object` is the same for programs, and owned from here on. */
+/* `object` is the JSON form of `text`. Takes ownership of it. */
 void status_line_show(struct status_line *line, const char *text,
                       json_t *object);
-/* Of what is not `done` the last line stays. */
+/* Unless the operation is `done`, its last status stays visible. */
 void status_line_end(struct status_line *line, bool done);
 /* "1.5 GiB" */
 void status_line_size(int64_t bytes, char *out, size_t size);
-/* ", about 2:10 to go", after `done` of `total` since `begun_ms`; "" while
- * nothing is done. */
+/* Estimates ", about 2:10 remaining" from `done` of `total` since `begun_ms`.
+ * Writes "" while nothing is done. */
 void status_line_left(int done, int total, int64_t begun_ms, char *out,
                       size_t size);
 

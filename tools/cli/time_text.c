@@ -7,12 +7,13 @@
 #include <string.h>
 #include <time.h>
 
-#define AGE_MAX 1000000000 /* days are far from overflowing then */
+#define AGE_MAX 1000000000 /* even this many days cannot overflow */
 #define MINUTE_MS 60000
 #define YEAR_MS (366 * 86400000LL)
 
-/* `date +%s` has ten digits until 2286; so many milliseconds are of 1970. */
-static bool read_since(const char *text, int64_t *ms)
+/* Parses a Unix time. Ten digits mean seconds: `date +%s` prints ten until
+ * 2286, and ten digits of milliseconds would be in 1970. */
+static bool read_unix_time(const char *text, int64_t *ms)
 {
     char *end;
     errno = 0;
@@ -39,7 +40,7 @@ bool time_text_span(const char *text, int64_t *ms)
     return true;
 }
 
-/* "90m", behind the minus: so long ago. */
+/* Parses an age such as "90m", after its minus sign, into a time. */
 static bool read_age(const char *text, int64_t now_ms, int64_t *ms)
 {
     int64_t age;
@@ -115,10 +116,11 @@ static bool read_date(const char *text, int64_t *ms)
 bool time_text_read(const char *text, int64_t now_ms, int64_t *ms)
 {
     return text[0] == '-' ? read_age(text + 1, now_ms, ms)
-                          : read_since(text, ms) || read_date(text, ms);
+                          : read_unix_time(text, ms) || read_date(text, ms);
 }
 
-/* 20261121, with hours, minutes and seconds or without them. */
+/* Whether the digits look like 20261121, optionally followed by a time of
+ * day. */
 static bool is_bare_date(const char *digits, size_t n)
 {
     char all[] = "00000000000000";
@@ -135,7 +137,7 @@ static bool is_bare_date(const char *digits, size_t n)
 }
 
 /* From 2001, when seconds got ten digits, until a year from now. */
-static bool is_of_our_days(int64_t ms, int64_t now_ms)
+static bool is_plausible_time(int64_t ms, int64_t now_ms)
 {
     return ms >= 1000000000000 && ms <= now_ms + YEAR_MS;
 }
@@ -143,17 +145,17 @@ static bool is_of_our_days(int64_t ms, int64_t now_ms)
 const char *time_text_doubt(const char *text, int64_t now_ms)
 {
     int64_t ms;
-    if (!isdigit((unsigned char)text[0]) || !read_since(text, &ms) ||
-        is_of_our_days(ms, now_ms)) {
+    if (!isdigit((unsigned char)text[0]) || !read_unix_time(text, &ms) ||
+        is_plausible_time(ms, now_ms)) {
         return NULL;
     }
     if (is_bare_date(text, strlen(text))) {
         return "a date; write it as in 2026-11-21T13:30";
     }
-    if (is_of_our_days(ms / 1000, now_ms)) {
+    if (is_plausible_time(ms / 1000, now_ms)) {
         return "microseconds; remove the last three digits";
     }
-    if (is_of_our_days(ms / 1000000, now_ms)) {
+    if (is_plausible_time(ms / 1000000, now_ms)) {
         return "nanoseconds; remove the last six digits";
     }
     return NULL;

@@ -11,7 +11,8 @@
 #define DEFAULT_PORT 9092
 #define BETWEEN ",; \t\r\n"
 
-/* What stands before the host; NULL: a protocol that brokers do not speak. */
+/* Skips a prefix such as "SSL://". NULL if it is not a Kafka security
+ * protocol. */
 static const char *after_protocol(const char *text)
 {
     static const char *const known[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT",
@@ -29,7 +30,8 @@ static const char *after_protocol(const char *text)
     return NULL;
 }
 
-/* A name or number alone: IPv6 has several colons, or brackets around it. */
+/* Whether the text is only a host. An IPv6 address has several colons, or
+ * brackets. */
 static bool lacks_port(const char *text)
 {
     const char *colon = strchr(text, ':');

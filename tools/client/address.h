@@ -1,4 +1,4 @@
-/* Addresses of brokers as people give them to the client commands. */
+/* Parses the broker addresses that users pass to client commands. */
 #ifndef TOOLS_CLIENT_ADDRESS_H
 #define TOOLS_CLIENT_ADDRESS_H
 
@@ -10,17 +10,15 @@
 #define ADDRESS_TEXT_SIZE (LIMIT_ADDRESS + 16)
 struct address {
     char host[LIMIT_ADDRESS];
-    int32_t port; /* -1: `text` is no address */
+    int32_t port; /* -1: `text` is invalid */
     char text[ADDRESS_TEXT_SIZE];
 };
 
-/* The next of a list, from which it is taken: "host:port, [v6]:port". As for
- * the client library a protocol may stand before ("PLAINTEXT://"), and the port
- * may be missing; between them are commas, semicolons, blanks or the ends of
- * lines. False: there is none left. */
+/* Consumes the next address of a list such as "host:port, [v6]:port". As in
+ * librdkafka, a protocol prefix ("PLAINTEXT://") and the port are optional.
+ * Separators are commas, semicolons and whitespace. False at the end. */
 bool address_next(const char **list, struct address *out);
-/* The same list with commas alone, as the client library reads it; mem_free is
- * the caller's. */
+/* Rewrites the list with only commas, for librdkafka. Free it with mem_free. */
 char *address_list(const char *list);
 /* "host:port", with brackets around an IPv6 address. */
 void address_write(const char *host, int port, char out[ADDRESS_TEXT_SIZE]);

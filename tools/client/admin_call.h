@@ -1,6 +1,6 @@
-/* One request of an administrator that the client library does not speak, with
- * what is said when nobody answers or it is refused (tools/client/wire_call.h).
- */
+/* Sends one admin request that librdkafka does not support
+ * (tools/client/wire_call.h), and prints the error if it fails or is
+ * rejected. */
 #ifndef TOOLS_CLIENT_ADMIN_CALL_H
 #define TOOLS_CLIENT_ADMIN_CALL_H
 
@@ -13,9 +13,9 @@ struct admin_answer {
     struct arena arena;
     void *frame;
 };
-/* False: *status is the exit status, and a sentence that begins with `failed`
- * ("The ACLs were not told") was printed. Either way admin_answer_free is the
- * caller's. */
+/* On failure, prints an error that begins with `failed` ("The ACLs could not be
+ * listed"), sets *status to the exit status and returns false. Always call
+ * admin_answer_free. */
 bool admin_call(const struct cli *cli, int16_t api, int version,
                 const char *failed, const void *request,
                 struct admin_answer *answer, void *response, int *status);
@@ -23,10 +23,10 @@ void admin_answer_free(struct admin_answer *answer);
 /* Whether a broker responds that does not know this feature level, and so would
  * close the connection at that level's requests. Prints nothing. */
 bool admin_broker_predates(const struct cli *cli, enum level level);
-/* The broker's words for an error, without a full stop; ours where it has none.
- */
+/* The broker's error message without its final period, or a default for the
+ * code. */
 struct wire_str admin_reason(int16_t code, struct wire_str message);
-/* Prints what the cluster says of an error; gives EXIT_FAILED. */
+/* Prints the broker's error, and returns EXIT_FAILED. */
 int admin_rejected(const struct cli *cli, const char *failed, int16_t code,
                    struct wire_str message);
 

@@ -18,8 +18,8 @@
 #include "tools/client/wire_call.h"
 
 #define TOKEN_MAX ((size_t)64 << 10)
-#define LASTS_MS 3600000 /* who does not say how long */
-#define EARLY_MS 10000   /* before its end another one is taken */
+#define LASTS_MS 3600000 /* the lifetime of a token that states none */
+#define EARLY_MS 10000   /* renew this long before expiry */
 
 #define URL "sasl.oauthbearer.token.endpoint.url"
 
@@ -37,7 +37,7 @@ bool bearer_is_asked_for(const struct cli *cli)
     return channel_logs_in(cli) && strcasecmp(mechanism, "OAUTHBEARER") == 0;
 }
 
-/* ---- where it comes from ------------------------------------------------- */
+/* ---- obtaining a token --------------------------------------------------- */
 static bool read_file(const char *path, struct buffer *out, char *why,
                       size_t why_size)
 {
@@ -68,7 +68,7 @@ static void put(struct buffer *out, const char *text)
     buffer_append(out, text, strlen(text));
 }
 
-/* As forms have it. */
+/* Appends the text, percent-encoded for a form. */
 static void put_escaped(struct buffer *out, const char *text)
 {
     static const char plain[] =
@@ -113,7 +113,8 @@ static void write_request(const struct cli *cli, const char *host,
     buffer_free(&form);
 }
 
-/* Until it is whole; who does not close ends with a brace or a line. */
+/* Reads until the response is complete. The server may keep the connection
+ * open, so parsing is also tried after each brace and newline. */
 static bool receive(struct channel *channel, struct http_response *answer)
 {
     struct buffer bytes = {0};
@@ -135,8 +136,9 @@ static bool receive(struct channel *channel, struct http_response *answer)
 }
 
 /* {"access_token": "...", "expires_in": 3600} */
-static bool read_answer(const struct http_response *answer, struct buffer *out,
-                        int64_t *lasts_ms, char *why, size_t why_size)
+static bool read_token_response(const struct http_response *answer,
+                                struct buffer *out, int64_t *lasts_ms,
+                                char *why, size_t why_size)
 {
     json_t *json =
         json_loadb((const char *)answer->body.data, answer->body.size, 0, NULL);
@@ -161,9 +163,9 @@ static bool read_answer(const struct http_response *answer, struct buffer *out,
     return token != NULL;
 }
 
-static bool ask_provider(const struct cli *cli, const char *url,
-                         struct buffer *out, int64_t *lasts_ms, char *why,
-                         size_t why_size)
+static bool request_token(const struct cli *cli, const char *url,
+                          struct buffer *out, int64_t *lasts_ms, char *why,
+                          size_t why_size)
 {
     char text[512];
     const char *path, *list = text;
@@ -196,15 +198,15 @@ static bool ask_provider(const struct cli *cli, const char *url,
              address.text);
     bool ok = channel_send(channel, request.data, request.size) &&
               receive(channel, &answer) &&
-              read_answer(&answer, out, lasts_ms, why, why_size);
+              read_token_response(&answer, out, lasts_ms, why, why_size);
     channel_free(channel);
     buffer_free(&request);
     buffer_free(&answer.body);
     return ok;
 }
 
-/* ---- what it says -------------------------------------------------------- */
-/* Its own words: brokers are who believes it or not. */
+/* ---- claims -------------------------------------------------------------- */
+/* Reads the subject and expiry without verifying them. The broker does that. */
 static void read_claims(struct bearer *b)
 {
     const char *begin = strchr(b->token, '.');
@@ -247,7 +249,7 @@ const struct bearer *bearer_take(const struct cli *cli, char *why,
     const char *path = config_url_file(url);
     if (path != NULL
             ? !read_file(path, &bytes, why, why_size)
-            : !ask_provider(cli, url, &bytes, &lasts_ms, why, why_size)) {
+            : !request_token(cli, url, &bytes, &lasts_ms, why, why_size)) {
         return NULL;
     }
     buffer_append(&bytes, "", 1);

@@ -1,6 +1,6 @@
-/* Tokens for who logs in by OAUTHBEARER: out of a file, or asked of their
- * provider with an id and a secret (client_credentials, RFC 6749), as Java's
- * clients have it (sasl.oauthbearer.token.endpoint.url). */
+/* Obtains OAUTHBEARER tokens from a file, or from the provider with a client id
+ * and secret (client_credentials, RFC 6749). As in Java clients,
+ * sasl.oauthbearer.token.endpoint.url selects the source. */
 #ifndef TOOLS_CLIENT_BEARER_H
 #define TOOLS_CLIENT_BEARER_H
 
@@ -12,13 +12,13 @@
 
 struct bearer {
     const char *token;
-    char user[SCRAM_USER_MAX + 1]; /* whose it is, as it says */
+    char user[SCRAM_USER_MAX + 1]; /* the token's subject, unverified */
     int64_t expires_ms;            /* since 1970 */
 };
-/* -X says so. */
+/* Whether the client properties select OAUTHBEARER. */
 bool bearer_is_asked_for(const struct cli *cli);
-/* One that holds a while yet; lives until the next call. NULL: `why` is a
- * phrase. */
+/* Returns a token that is not about to expire, valid until the next call. On
+ * failure, returns NULL with the reason in `why`. */
 const struct bearer *bearer_take(const struct cli *cli, char *why,
                                  size_t why_size);
 

@@ -19,9 +19,10 @@
 struct channel {
     int fd;
     SSL_CTX *ctx; /* NULL: in plain text */
-    SSL *ssl;     /* over memory: what it says goes out by send, which a peer
-                   * that is gone does not end the process by */
-    size_t sent;  /* of the encrypted output, by channel_try_send */
+    /* Uses memory BIOs, so that output goes through send() and a closed
+     * connection raises no SIGPIPE. */
+    SSL *ssl;
+    size_t sent; /* of the encrypted output, by channel_try_send */
 };
 
 /* ---- properties ---------------------------------------------------------- */
@@ -65,9 +66,9 @@ static bool send_all(int fd, const char *p, size_t size)
     return true;
 }
 
-/* What the library has to say goes out, and what it waits for comes in; false:
- * that is all. */
-static bool go_on(struct channel *c, int status)
+/* Sends OpenSSL's pending output, and reads the input that it needs. Returns
+ * true if the call should be retried. */
+static bool pump_tls(struct channel *c, int status)
 {
     char *data, piece[16384];
     int error = SSL_get_error(c->ssl, status);
@@ -91,7 +92,7 @@ bool channel_send(struct channel *c, const void *p, size_t size)
         return send_all(c->fd, p, size);
     }
     int status = SSL_write(c->ssl, p, (int)size);
-    (void)go_on(c, status);
+    (void)pump_tls(c, status);
     return status == (int)size;
 }
 
@@ -104,7 +105,7 @@ bool channel_receive(struct channel *c, void *to, size_t size)
         int n = SSL_read(c->ssl, (char *)to + got, (int)(size - got));
         if (n > 0) {
             got += (size_t)n;
-        } else if (!go_on(c, n)) {
+        } else if (!pump_tls(c, n)) {
             return false;
         }
     }
@@ -189,7 +190,7 @@ ssize_t channel_try_receive(struct channel *c, void *to, size_t size)
 }
 
 /* ---- TLS ----------------------------------------------------------------- */
-/* The text of a property; false: there is none. */
+/* Opens a property's value as a BIO. False if it is not set. */
 static bool has_text(const struct cli *cli, const char *key, BIO **out)
 {
     const char *text = channel_property(cli, key, NULL);
@@ -197,7 +198,8 @@ static bool has_text(const struct cli *cli, const char *key, BIO **out)
     return text != NULL;
 }
 
-/* Each certificate of the text; false: it has none, or one is no good. */
+/* Calls `use` for each PEM certificate. False if there is none, or `use`
+ * fails. */
 static bool each_certificate(BIO *text, SSL_CTX *ctx,
                              bool (*use)(SSL_CTX *ctx, X509 *one, int i))
 {
@@ -210,31 +212,30 @@ static bool each_certificate(BIO *text, SSL_CTX *ctx,
     }
     BIO_free(text);
     if (n > 0) {
-        ERR_clear_error(); /* of the end */
+        ERR_clear_error(); /* the end of the text leaves an error */
     }
     return fine && n > 0;
 }
 
-static bool believe(SSL_CTX *ctx, X509 *one, int i)
+static bool trust_certificate(SSL_CTX *ctx, X509 *one, int i)
 {
     (void)i;
     return X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), one) == 1;
 }
 
-/* The own one, then who signed it. */
-static bool show(SSL_CTX *ctx, X509 *one, int i)
+/* The first certificate is the client's own, and the rest are its chain. */
+static bool use_certificate(SSL_CTX *ctx, X509 *one, int i)
 {
     return i == 0 ? SSL_CTX_use_certificate(ctx, one) == 1
                   : SSL_CTX_add1_chain_cert(ctx, one) == 1;
 }
 
-/* Whom it believes: a text, a file or a directory, else what the system does.
- */
+/* Loads the trusted CAs from inline PEM, a file, a directory or the system. */
 static bool load_trust(const struct cli *cli, SSL_CTX *ctx)
 {
     BIO *text;
     if (has_text(cli, "ssl.ca.pem", &text)) {
-        return each_certificate(text, ctx, believe);
+        return each_certificate(text, ctx, trust_certificate);
     }
     const char *path = channel_property(cli, "ssl.ca.location", NULL);
     struct stat st;
@@ -259,7 +260,7 @@ static bool load_own_text(const struct cli *cli, SSL_CTX *ctx)
 {
     BIO *text;
     if (has_text(cli, "ssl.certificate.pem", &text) &&
-        !each_certificate(text, ctx, show)) {
+        !each_certificate(text, ctx, use_certificate)) {
         return false;
     }
     if (!has_text(cli, "ssl.key.pem", &text)) {
@@ -273,7 +274,7 @@ static bool load_own_text(const struct cli *cli, SSL_CTX *ctx)
     return used;
 }
 
-/* Key, certificate and who signed it, in one PKCS12 file. */
+/* Loads the key, certificate and chain from a PKCS12 file. */
 static bool load_own_store(const struct cli *cli, SSL_CTX *ctx)
 {
     const char *path = channel_property(cli, "ssl.keystore.location", NULL);
@@ -334,7 +335,7 @@ static void expect_host(const struct cli *cli, SSL *ssl, const char *host)
     }
 }
 
-static void say_why(const SSL *ssl, char *why, size_t why_size)
+static void format_tls_error(const SSL *ssl, char *why, size_t why_size)
 {
     long unbelieved = ssl == NULL ? X509_V_OK : SSL_get_verify_result(ssl);
     const char *text = ERR_reason_error_string(ERR_peek_last_error());
@@ -346,9 +347,9 @@ static void say_why(const SSL *ssl, char *why, size_t why_size)
     ERR_clear_error();
 }
 
-/* `cli`: NULL for the strictest. */
-static bool shake_hands(const struct cli *cli, struct channel *c,
-                        const char *host, char *why, size_t why_size)
+/* With a NULL `cli`, no property can relax verification. */
+static bool handshake(const struct cli *cli, struct channel *c,
+                      const char *host, char *why, size_t why_size)
 {
     c->ssl = SSL_new(c->ctx);
     SSL_set_bio(c->ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
@@ -357,19 +358,19 @@ static bool shake_hands(const struct cli *cli, struct channel *c,
     expect_host(cli, c->ssl, host);
     int status;
     while ((status = SSL_do_handshake(c->ssl)) != 1) {
-        if (!go_on(c, status)) {
-            say_why(c->ssl, why, why_size);
+        if (!pump_tls(c, status)) {
+            format_tls_error(c->ssl, why, why_size);
             return false;
         }
     }
-    (void)go_on(c, status); /* its last words */
+    (void)pump_tls(c, status); /* sends the final handshake message */
     return true;
 }
 
 static bool begin_tls(const struct cli *cli, struct channel *c,
                       const char *host, char *why, size_t why_size)
 {
-    /* which the client library takes */
+    /* librdkafka accepts this property */
     if (channel_property(cli, "ssl.ca.certificate.stores", NULL) != NULL) {
         snprintf(why, why_size,
                  "this command does not support ssl.ca.certificate.stores; use "
@@ -378,7 +379,7 @@ static bool begin_tls(const struct cli *cli, struct channel *c,
     }
     c->ctx = SSL_CTX_new(TLS_client_method());
     if (c->ctx == NULL || !load_trust(cli, c->ctx) || !load_own(cli, c->ctx)) {
-        say_why(NULL, why, why_size);
+        format_tls_error(NULL, why, why_size);
         return false;
     }
     bool trusts =
@@ -387,10 +388,10 @@ static bool begin_tls(const struct cli *cli, struct channel *c,
                    "false") == 0;
     SSL_CTX_set_verify(c->ctx, trusts ? SSL_VERIFY_NONE : SSL_VERIFY_PEER,
                        NULL);
-    return shake_hands(cli, c, host, why, why_size);
+    return handshake(cli, c, host, why, why_size);
 }
 
-/* ---- life ---------------------------------------------------------------- */
+/* ---- lifecycle ----------------------------------------------------------- */
 struct channel *channel_new(const struct cli *cli, int fd, const char *host,
                             char *why, size_t why_size)
 {
@@ -416,10 +417,10 @@ struct channel *channel_https_new(const struct cli *cli, int fd,
         (ca == NULL ? SSL_CTX_set_default_verify_paths(c->ctx) == 1
                     : SSL_CTX_load_verify_locations(c->ctx, ca, NULL) == 1);
     if (!ok) {
-        say_why(NULL, why, why_size);
+        format_tls_error(NULL, why, why_size);
     } else {
         SSL_CTX_set_verify(c->ctx, SSL_VERIFY_PEER, NULL);
-        ok = shake_hands(NULL, c, host, why, why_size);
+        ok = handshake(NULL, c, host, why, why_size);
     }
     if (!ok) {
         channel_free(c);

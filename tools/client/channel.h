@@ -1,5 +1,5 @@
-/* A connection to a broker that wire_call speaks over: as -X has it, in plain
- * text or by TLS (security.protocol, ssl.*, by librdkafka's names). */
+/* The broker connection that wire_call uses. It is plaintext or TLS, as the -X
+ * properties say (security.protocol and ssl.*, with librdkafka's names). */
 #ifndef TOOLS_CLIENT_CHANNEL_H
 #define TOOLS_CLIENT_CHANNEL_H
 
@@ -10,12 +10,13 @@
 #include "tools/cli/cli.h"
 
 struct channel;
-/* Takes the socket `fd`, whose timeouts are set; `host` is who must be there.
- * NULL: `why` is a phrase, and the socket is closed. */
+/* Takes ownership of the socket `fd`, whose timeouts must be set. `host` is the
+ * name to verify. On failure, closes the socket and returns NULL with the
+ * reason in `why`. */
 struct channel *channel_new(const struct cli *cli, int fd, const char *host,
                             char *why, size_t why_size);
-/* The same by TLS to who is no broker, and is believed by https.ca.location or
- * the system's authorities. */
+/* The same for an HTTPS server, which is verified with https.ca.location or the
+ * system's CAs. */
 struct channel *channel_https_new(const struct cli *cli, int fd,
                                   const char *host, char *why, size_t why_size);
 void channel_free(struct channel *c);
@@ -32,7 +33,7 @@ bool channel_has_unsent(const struct channel *c);
 /* The last value that -X gives a property. A command without -X has none. */
 const char *channel_property(const struct cli *cli, const char *key,
                              const char *otherwise);
-/* security.protocol says so. */
+/* Whether security.protocol selects SASL. */
 bool channel_logs_in(const struct cli *cli);
 
 #endif

@@ -2,8 +2,8 @@
 #include "tools/client/client_call.h"
 #include "tools/client/quorum_check.h"
 
-#define GRACE_MS 1000 /* the library tells by itself that time is over */
-#define NEWS_MS 250   /* until it is asked whether the controller is another */
+#define GRACE_MS 1000 /* lets librdkafka report the timeout itself */
+#define NEWS_MS 250   /* between checks for a new controller */
 #define AGAIN_MS 200
 
 bool client_call_moved(rd_kafka_resp_err_t err)
@@ -39,14 +39,14 @@ bool client_call_changes(rd_kafka_admin_op_t op)
            op == RD_KAFKA_ADMIN_OP_DELETECONSUMERGROUPOFFSETS;
 }
 
-static bool asks_controller(rd_kafka_admin_op_t op)
+static bool goes_to_controller(rd_kafka_admin_op_t op)
 {
     return changes_metadata(op) || op == RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS;
 }
 
-/* The library reads in the answer who is the controller now. (It asks for the
- * topics that it remembers, too, and lets them be created: to be called only
- * where there are none.) */
+/* A Metadata request makes librdkafka learn the current controller. It also
+ * names the handle's cached topics and may auto-create them, so call this only
+ * on a handle that has none. */
 static void find_controller(rd_kafka_t *rk)
 {
     const struct rd_kafka_metadata *m = NULL;
@@ -66,7 +66,7 @@ rd_kafka_resp_err_t client_call_once(const struct cli *cli, rd_kafka_t *rk,
     int64_t end = cli_now_ms() + left + GRACE_MS;
     call->queue = rd_kafka_queue_new(rk);
     call->options = rd_kafka_AdminOptions_new(rk, op);
-    /* some calls have no operation time-out; then this is refused */
+    /* fails for calls that have no operation timeout */
     (void)rd_kafka_AdminOptions_set_operation_timeout(call->options, left, why,
                                                       sizeof why);
     (void)rd_kafka_AdminOptions_set_request_timeout(call->options, left, why,
@@ -74,7 +74,7 @@ rd_kafka_resp_err_t client_call_once(const struct cli *cli, rd_kafka_t *rk,
     send(cli, rk, wanted, call);
     call->event = rd_kafka_queue_poll(call->queue, NEWS_MS);
     while (call->event == NULL && cli_now_ms() < end) {
-        if (asks_controller(op)) {
+        if (goes_to_controller(op)) {
             find_controller(rk);
         }
         call->event = rd_kafka_queue_poll(call->queue, NEWS_MS);

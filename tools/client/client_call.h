@@ -1,8 +1,8 @@
-/* Admin calls of the client library, through changes of who answers them.
+/* librdkafka admin calls that survive a failover.
  *
- * The library waits for the controller that it knows, and does not ask whether
- * there is another one by now: that is done here. A call whose broker went away
- * with it is sent again, as long as --wait lets it. */
+ * librdkafka keeps waiting for the controller that it knows, so this module
+ * checks for a new one. If the connection is lost during a call, the call is
+ * retried until --wait expires. */
 #ifndef TOOLS_CLIENT_CLIENT_CALL_H
 #define TOOLS_CLIENT_CLIENT_CALL_H
 
@@ -12,28 +12,29 @@ struct client_call {
     rd_kafka_queue_t *queue;
     rd_kafka_AdminOptions_t *options; /* with what is left of --wait */
     rd_kafka_event_t *event;
-    bool again; /* an answer was lost, so it may have been done before */
+    /* a response was lost, so an earlier attempt may have succeeded */
+    bool again;
 };
-/* Makes the call, with its options, for its queue. */
+/* Starts the librdkafka call with call->options and call->queue. */
 typedef void (*client_call_send)(const struct cli *cli, rd_kafka_t *rk,
                                  const void *wanted,
                                  const struct client_call *call);
 
-/* The answer; NULL: *status is the exit status and a sentence was printed.
- * Either way client_call_end is the caller's. */
+/* Returns the result event. On failure, prints an error, sets *status and
+ * returns NULL. Always call client_call_end. */
 rd_kafka_event_t *client_call(const struct cli *cli, rd_kafka_t *rk,
                               rd_kafka_admin_op_t op, client_call_send send,
                               const void *wanted, struct client_call *call,
                               int *status);
-/* The same once, for what is asked again in another way: prints nothing. */
+/* One attempt that prints nothing, for callers with their own retry logic. */
 rd_kafka_resp_err_t client_call_once(const struct cli *cli, rd_kafka_t *rk,
                                      rd_kafka_admin_op_t op,
                                      client_call_send send, const void *wanted,
                                      struct client_call *call);
 void client_call_end(struct client_call *call);
 
-/* The broker that was asked does not answer (any more), or is not the one to
- * ask (any more): another one may do it soon. */
+/* Whether the error means that the broker is unreachable or no longer
+ * responsible, so that a retry may soon succeed elsewhere. */
 bool client_call_moved(rd_kafka_resp_err_t err);
 /* Whether the operation changes the cluster. */
 bool client_call_changes(rd_kafka_admin_op_t op);

@@ -21,21 +21,21 @@
 
 #define FILE_MAX ((size_t)1 << 20)
 
-/* What was read, until the process ends. */
+/* The files' contents, kept until the process exits. */
 static struct buffer *texts;
 static int n_texts, n_properties;
 
 struct reading {
     struct cli *cli;
-    rd_kafka_conf_t *known; /* says which names the library has */
-    int n;                  /* properties that were taken */
+    rd_kafka_conf_t *known; /* to check which properties librdkafka knows */
+    int n;                  /* properties added so far */
     bool pem;               /* ssl.keystore is PEM: certificate and key */
     const char *keystore;
     char *truststore_password, *provider_password; /* NULL: not set */
     struct providers *providers;
 };
 
-static void take(struct reading *r, const char *key, const char *value)
+static void add_property(struct reading *r, const char *key, const char *value)
 {
     size_t size = strlen(key) + strlen(value) + 2;
     char *text = mem_alloc(size);
@@ -44,7 +44,7 @@ static void take(struct reading *r, const char *key, const char *value)
     mem_free(text);
 }
 
-/* What a line of JAAS may say, and Java's newer names of the same. */
+/* JAAS options and their newer Java property names, mapped to librdkafka's. */
 static const struct {
     const char *java, *property;
 } logins[] = {
@@ -70,7 +70,7 @@ static bool take_named(struct reading *r, const char *java, const char *value)
         i++;
     }
     if (i < n) {
-        take(r, logins[i].property, value);
+        add_property(r, logins[i].property, value);
     }
     return i < n;
 }
@@ -102,8 +102,8 @@ static void check_type(const struct reading *r, const char *key,
     }
 }
 
-/* As Java's clients do with every value: a blank behind it is not seen. */
-static void cut_blanks(char *value)
+/* Trims trailing whitespace, as Java clients do for every value. */
+static void trim_end(char *value)
 {
     size_t n = strlen(value);
     while (n > 0 && isspace((unsigned char)value[n - 1])) {
@@ -112,8 +112,9 @@ static void cut_blanks(char *value)
     value[n] = '\0';
 }
 
-/* Who gives values that lie elsewhere is known before they are asked for. */
-static bool learn_line(void *arg, const struct properties_line *line)
+/* First pass: collects the config providers, before any value refers to
+ * them. */
+static bool collect_providers(void *arg, const struct properties_line *line)
 {
     struct reading *r = arg;
     if (line->problem == NULL) {
@@ -122,8 +123,8 @@ static bool learn_line(void *arg, const struct properties_line *line)
     return true;
 }
 
-/* Java finds PEM in any text, also one that a properties file made a single
- * line of; others want its lines. */
+/* Restores the line breaks of PEM text. Java accepts PEM that a properties file
+ * has joined into one line, but other parsers do not. */
 static void take_pem(struct reading *r, const char *key, const char *value)
 {
     static const char mark[] = "-----";
@@ -151,12 +152,12 @@ static void take_pem(struct reading *r, const char *key, const char *value)
         }
     }
     buffer_append(&pem, "", 1);
-    take(r, key, (const char *)pem.data);
+    add_property(r, key, (const char *)pem.data);
     buffer_free(&pem);
 }
 
-/* Of Java's classes the first that the library has: it takes no list that
- * mixes eager and cooperative ones, as Java's default does. */
+/* Uses the first Java assignor that librdkafka supports. librdkafka rejects a
+ * list that mixes eager and cooperative assignors, as Java's default does. */
 static void take_assignor(struct reading *r, const char *key, const char *value)
 {
     static const struct {
@@ -168,15 +169,17 @@ static void take_assignor(struct reading *r, const char *key, const char *value)
         for (size_t i = 0; i < sizeof assignors / sizeof *assignors; i++) {
             const char *java = assignors[i].java;
             if (strncmp(at, java, strlen(java)) == 0) {
-                take(r, key, assignors[i].name);
+                add_property(r, key, assignors[i].name);
                 return;
             }
         }
     }
 }
 
-/* Java's names that the library has not, or means something else by. */
-static bool take_java(struct reading *r, const char *key, const char *value)
+/* Translates Java properties that librdkafka lacks or interprets
+ * differently. */
+static bool translate_java_property(struct reading *r, const char *key,
+                                    const char *value)
 {
     char module[256];
     if (strcmp(key, "sasl.jaas.config") == 0) {
@@ -187,7 +190,7 @@ static bool take_java(struct reading *r, const char *key, const char *value)
                       command_config_option(r->cli), key);
         }
     } else if (strcmp(key, "ssl.truststore.location") == 0) {
-        take(r, "ssl.ca.location", value);
+        add_property(r, "ssl.ca.location", value);
     } else if (strcmp(key, "ssl.truststore.certificates") == 0) {
         take_pem(r, "ssl.ca.pem", value);
     } else if (strcmp(key, "ssl.keystore.certificate.chain") == 0) {
@@ -204,19 +207,19 @@ static bool take_java(struct reading *r, const char *key, const char *value)
     } else if (strcmp(key, "ssl.keystore.location") == 0) {
         r->keystore = mem_strdup(value);
     } else if (strcmp(key, "ssl.endpoint.identification.algorithm") == 0) {
-        take(r, key, value[0] == '\0' ? "none" : value);
+        add_property(r, key, value[0] == '\0' ? "none" : value);
     } else if (strcmp(key, "partition.assignment.strategy") == 0 &&
                strchr(value, '.') != NULL) {
         take_assignor(r, key, value);
     } else if (strcmp(key, "auto.offset.reset") == 0) {
-        take(r, key, strcmp(value, "none") == 0 ? "error" : value);
+        add_property(r, key, strcmp(value, "none") == 0 ? "error" : value);
     } else {
         return strncmp(key, "sasl.", 5) == 0 && take_named(r, key, value);
     }
     return true;
 }
 
-/* What only Java has (classes, mostly) means nothing here. */
+/* Java-only properties, mostly class names, are ignored. */
 static bool has_effect(const struct reading *r, const char *key)
 {
     size_t n = 0;
@@ -272,11 +275,11 @@ static bool take_line(void *arg, const struct properties_line *line)
     if (value == NULL) {
         return true;
     }
-    cut_blanks(value);
-    bool used = take_java(r, line->key, value);
+    trim_end(value);
+    bool used = translate_java_property(r, line->key, value);
     if (!used && rd_kafka_conf_set(r->known, line->key, value, why,
                                    sizeof why) != RD_KAFKA_CONF_UNKNOWN) {
-        take(r, line->key, value);
+        add_property(r, line->key, value);
         used = true;
     }
     if (!used) {
@@ -336,10 +339,10 @@ static void take_keystore(struct reading *r)
                                         cli, "ssl.key.password", NULL)});
     }
     if (pem != NULL) {
-        take(r, "ssl.certificate.location", pem);
-        take(r, "ssl.key.location", pem);
+        add_property(r, "ssl.certificate.location", pem);
+        add_property(r, "ssl.key.location", pem);
     } else {
-        take(r, "ssl.keystore.location", r->keystore);
+        add_property(r, "ssl.keystore.location", r->keystore);
     }
 }
 
@@ -361,7 +364,7 @@ static void convert_truststore(struct reading *r, const char *property,
                                                            .password = password,
                                                            .truststore = true});
     if (pem != NULL) {
-        take(r, property, pem);
+        add_property(r, property, pem);
     }
 }
 
@@ -392,8 +395,8 @@ void command_config_read(struct cli *cli)
         r.keystore = NULL;
         r.pem = false;
         r.providers = providers_new();
-        properties_read((const char *)text.data, text.size, path, learn_line,
-                        &r);
+        properties_read((const char *)text.data, text.size, path,
+                        collect_providers, &r);
         properties_read((const char *)text.data, text.size, path, take_line,
                         &r);
         if (r.keystore != NULL) {

@@ -32,7 +32,7 @@ bool coordinator_again(const struct cli *cli)
     return true;
 }
 
-/* `address` gets where it is. */
+/* Sends FindCoordinator, and stores the coordinator's address. */
 static int16_t find(const struct cli *cli, struct coordinator_call *call,
                     char address[ADDRESS_TEXT_SIZE])
 {
@@ -62,7 +62,8 @@ static int16_t find(const struct cli *cli, struct coordinator_call *call,
     return error;
 }
 
-static int16_t ask_once(const struct cli *cli, struct coordinator_call *call)
+static int16_t request_once(const struct cli *cli,
+                            struct coordinator_call *call)
 {
     char why[512], address[ADDRESS_TEXT_SIZE];
     int16_t error = find(cli, call, address);
@@ -88,14 +89,14 @@ static int16_t ask_once(const struct cli *cli, struct coordinator_call *call)
 
 bool coordinator_try(const struct cli *cli, struct coordinator_call *call)
 {
-    call->error = ask_once(cli, call);
+    call->error = request_once(cli, call);
     return call->error == KAFKA_NONE;
 }
 
 bool coordinator_ask(const struct cli *cli, struct coordinator_call *call)
 {
     do {
-        call->error = ask_once(cli, call);
+        call->error = request_once(cli, call);
     } while (coordinator_error_passes(call->error) && coordinator_again(cli));
     return call->error == KAFKA_NONE;
 }

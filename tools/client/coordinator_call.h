@@ -1,5 +1,5 @@
-/* One request to the coordinator of a group or a transactional id, over the
- * project's own codec: again while another broker takes that over. */
+/* Sends one request to the coordinator of a group or a transactional id, with
+ * Flotilla's own codec. Retries while the coordinator moves. */
 #ifndef TOOLS_CLIENT_COORDINATOR_CALL_H
 #define TOOLS_CLIENT_COORDINATOR_CALL_H
 
@@ -14,25 +14,25 @@ struct coordinator_call {
     int16_t api;
     int version;
     const void *request;
-    void *response; /* good until coordinator_call_free */
-    /* What the answer says of this name. */
+    void *response; /* valid until coordinator_call_free */
+    /* Extracts the error code for `name` from the response. */
     int16_t (*error_of)(const void *response);
     /* out */
     int16_t error;
-    int32_t node; /* who coordinates it */
+    int32_t node; /* the coordinator */
     /* private */
     struct arena arena;
     void *frame;
 };
-/* Once, whatever the answer is: for what brokers of an older release may not
- * know. False: call->error, and there is nothing to free. */
+/* One attempt without retries, for requests that older brokers may not support.
+ * On failure, returns false with call->error set and nothing to free. */
 bool coordinator_try(const struct cli *cli, struct coordinator_call *call);
-/* The same, until another one has taken over. */
+/* The same, with retries until a coordinator is available or time runs out. */
 bool coordinator_ask(const struct cli *cli, struct coordinator_call *call);
 void coordinator_call_free(struct coordinator_call *call);
-/* Whether there is time for another try, after a moment. */
+/* Sleeps briefly before a retry. Returns false if there is no time left. */
 bool coordinator_again(const struct cli *cli);
-/* Another one coordinates it, or will soon. */
+/* Whether the error is temporary, as when the coordinator moves or loads. */
 bool coordinator_error_passes(int16_t error);
 
 #endif

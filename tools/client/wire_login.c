@@ -18,12 +18,12 @@
 
 struct login {
     struct channel *channel;
-    struct buffer message; /* to be sent, then the answer */
+    struct buffer message; /* the request, and then the response */
     char *why;
     size_t why_size;
 };
 
-static bool choose(struct login *l, const char *mechanism)
+static bool send_handshake(struct login *l, const char *mechanism)
 {
     struct sasl_handshake_request request = {wire_str_of(mechanism)};
     struct sasl_handshake_response response;
@@ -47,7 +47,7 @@ static bool choose(struct login *l, const char *mechanism)
     return ok;
 }
 
-static bool say(struct login *l)
+static bool send_authenticate(struct login *l)
 {
     struct sasl_authenticate_request request = {
         {l->message.data, (int32_t)l->message.size}};
@@ -75,22 +75,22 @@ static bool say(struct login *l)
     return ok;
 }
 
-static bool by_plain(struct login *l, const char *user, const char *password)
+static bool login_plain(struct login *l, const char *user, const char *password)
 {
     buffer_append(&l->message, "", 1);
     buffer_append(&l->message, user, strlen(user) + 1);
     buffer_append(&l->message, password, strlen(password));
-    return say(l);
+    return send_authenticate(l);
 }
 
-static bool by_scram(struct login *l, enum scram_mechanism m, const char *user,
-                     const char *password)
+static bool login_scram(struct login *l, enum scram_mechanism m,
+                        const char *user, const char *password)
 {
     struct scram_client c = {
         .mechanism = m, .user = user, .password = password};
     struct buffer answer = {0};
     scram_client_first(&c, &l->message);
-    bool ok = say(l);
+    bool ok = send_authenticate(l);
     if (ok) {
         buffer_append(&answer, l->message.data, l->message.size);
         buffer_clear(&l->message);
@@ -99,7 +99,7 @@ static bool by_scram(struct login *l, enum scram_mechanism m, const char *user,
         snprintf(l->why, l->why_size,
                  "the broker sent an invalid SCRAM challenge");
     }
-    ok = ok && say(l);
+    ok = ok && send_authenticate(l);
     if (ok &&
         !scram_client_end(&c, (const char *)l->message.data, l->message.size)) {
         snprintf(l->why, l->why_size,
@@ -112,30 +112,30 @@ static bool by_scram(struct login *l, enum scram_mechanism m, const char *user,
     return ok;
 }
 
-static bool by_token(struct login *l, const struct cli *cli)
+static bool login_oauthbearer(struct login *l, const struct cli *cli)
 {
     const struct bearer *b = bearer_take(cli, l->why, l->why_size);
     static const char begin[] =
         "n,,\x01"
         "auth=Bearer ",
                       end[] = "\x01\x01";
-    if (b == NULL || !choose(l, "OAUTHBEARER")) {
+    if (b == NULL || !send_handshake(l, "OAUTHBEARER")) {
         return false;
     }
     buffer_append(&l->message, begin, sizeof begin - 1);
     buffer_append(&l->message, b->token, strlen(b->token));
     buffer_append(&l->message, end, sizeof end - 1);
-    bool ok = say(l);
-    if (ok && l->message.size > 0) { /* it is not believed */
+    bool ok = send_authenticate(l);
+    if (ok && l->message.size > 0) { /* the token was rejected */
         buffer_clear(&l->message);
         buffer_append(&l->message, end, 1);
-        ok = say(l);
+        ok = send_authenticate(l);
     }
     return ok;
 }
 
-static bool by_kerberos(struct login *l, const struct cli *cli,
-                        const char *host)
+static bool login_gssapi(struct login *l, const struct cli *cli,
+                         const char *host)
 {
     struct gss *g;
     char service[512];
@@ -151,14 +151,14 @@ static bool by_kerberos(struct login *l, const struct cli *cli,
              channel_property(cli, "sasl.kerberos.service.name", "kafka"),
              host);
     exchange.talk = gss_talk_new(g, service);
-    bool ok = choose(l, "GSSAPI");
+    bool ok = send_handshake(l, "GSSAPI");
     while (ok && r == GSS_GOES_ON) {
         r = gssapi_client_step(&exchange, heard.data, heard.size, &l->message);
         if (r == GSS_FAILED) {
             snprintf(l->why, l->why_size, "Kerberos: %s",
                      gss_why(exchange.talk));
         }
-        ok = r != GSS_FAILED && say(l);
+        ok = r != GSS_FAILED && send_authenticate(l);
         buffer_clear(&heard);
         buffer_append(&heard, l->message.data, l->message.size);
         buffer_clear(&l->message);
@@ -180,17 +180,17 @@ bool wire_login(const struct cli *cli, struct channel *channel,
     const char *password = channel_property(cli, "sasl.password", "");
     bool ok;
     if (strcasecmp(mechanism, "PLAIN") == 0) {
-        ok = choose(&l, "PLAIN") && by_plain(&l, user, password);
+        ok = send_handshake(&l, "PLAIN") && login_plain(&l, user, password);
     } else if (strcasecmp(mechanism, "SCRAM-SHA-256") == 0) {
-        ok = choose(&l, "SCRAM-SHA-256") &&
-             by_scram(&l, SCRAM_SHA_256, user, password);
+        ok = send_handshake(&l, "SCRAM-SHA-256") &&
+             login_scram(&l, SCRAM_SHA_256, user, password);
     } else if (strcasecmp(mechanism, "SCRAM-SHA-512") == 0) {
-        ok = choose(&l, "SCRAM-SHA-512") &&
-             by_scram(&l, SCRAM_SHA_512, user, password);
+        ok = send_handshake(&l, "SCRAM-SHA-512") &&
+             login_scram(&l, SCRAM_SHA_512, user, password);
     } else if (strcasecmp(mechanism, "OAUTHBEARER") == 0) {
-        ok = by_token(&l, cli);
+        ok = login_oauthbearer(&l, cli);
     } else if (strcasecmp(mechanism, "GSSAPI") == 0) {
-        ok = by_kerberos(&l, cli, host);
+        ok = login_gssapi(&l, cli, host);
     } else {
         snprintf(why, why_size,
                  "unsupported sasl.mechanism=%.100s: expected PLAIN, "

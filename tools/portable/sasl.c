@@ -1,14 +1,13 @@
-/* libsasl2 for the binary that has its libraries in it. The client library
- * wants it for Kerberos alone, and it is made of plug-ins, which no binary can
- * have in it: so it is loaded when somebody asks for Kerberos, where it is
- * installed. */
+/* A libsasl2 shim for the portable binary. librdkafka needs libsasl2 only for
+ * Kerberos, and its plug-ins cannot be linked statically. So the system's
+ * library is loaded when Kerberos is first used. */
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 
-/* As <sasl/sasl.h> has them. */
+/* Declarations that match <sasl/sasl.h>. */
 enum { SASL_OK = 0, SASL_FAIL = -1 };
 struct sasl_conn;
 int sasl_client_init(const void *callbacks);
@@ -66,7 +65,7 @@ static void load(void)
     real.there = all && real.client_init(NULL) == SASL_OK;
 }
 
-/* Is called at every start of a client, whatever it will ask for. */
+/* librdkafka calls this at every start, even without Kerberos. */
 int sasl_client_init(const void *callbacks)
 {
     (void)callbacks;
@@ -105,7 +104,7 @@ void sasl_dispose(struct sasl_conn **c)
     }
 }
 
-/* ---- of a connection, which only the real one makes ---------------------- */
+/* ---- connections, which exist only if the library was loaded ------------- */
 int sasl_client_start(struct sasl_conn *c, const char *mechanisms,
                       void **prompts, const char **out, unsigned *size,
                       const char **mechanism)

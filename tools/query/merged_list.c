@@ -13,11 +13,11 @@
 #include "tools/query/nodes.h"
 
 #define METADATA_VERSION 7 /* the first with leaders' epochs */
-#define ELECTION_MS 5000   /* what has no leader by then has no majority */
-#define FIRST_CALL_MS \
-    2000 /* for a broker's part; doubled for one that is slow */
+/* a partition without a leader by then has no majority */
+#define ELECTION_MS 5000
+#define FIRST_CALL_MS 2000 /* per broker; doubled if one is slow */
 
-/* What one broker says of the topic. */
+/* One broker's metadata of the internal topic. */
 struct view {
     struct arena arena;
     void *frame;
@@ -33,14 +33,15 @@ struct round {
     int call_ms;
     json_t *rows;
     int n;
-    bool *told;   /* of each partition */
+    bool *told;   /* per partition: its leader responded */
     bool slow;    /* a broker needed more than call_ms */
-    bool loading; /* a broker will tell soon */
+    bool loading; /* a coordinator is still loading */
     bool hidden;
 };
 
-/* view_free is the caller's, also when it fails. */
-static bool view_ask(struct wire_call call, const char *name, struct view *out)
+/* Always call view_free, also after a failure. */
+static bool view_fetch(struct wire_call call, const char *name,
+                       struct view *out)
 {
     char why[256];
     struct metadata_request in;
@@ -80,9 +81,10 @@ static bool leads_any(const struct view *v, int32_t node)
     return false;
 }
 
-/* It has listed those that it led, by its own word, before and after. */
-static void mark_told(struct round *r, int32_t node, const struct view *before,
-                      const struct view *after)
+/* Marks the partitions that the broker reported leading, in the same epoch,
+ * both before and after its listing. */
+static void mark_covered(struct round *r, int32_t node,
+                         const struct view *before, const struct view *after)
 {
     for (int i = 0; i < before->n && i < after->n; i++) {
         const struct metadata_response_partition *a = &before->partitions[i],
@@ -96,16 +98,16 @@ static void mark_told(struct round *r, int32_t node, const struct view *before,
     }
 }
 
-static int16_t ask_part(struct round *r, struct wire_call call, int32_t node)
+static int16_t fetch_part(struct round *r, struct wire_call call, int32_t node)
 {
     struct view before, after;
     int16_t error = KAFKA_NETWORK_EXCEPTION;
-    if (view_ask(call, r->g->topic, &before)) {
+    if (view_fetch(call, r->g->topic, &before)) {
         error = r->g->ask(r->g->arg, call, node, r->rows);
     }
     if (error == KAFKA_NONE) {
-        if (view_ask(call, r->g->topic, &after)) {
-            mark_told(r, node, &before, &after);
+        if (view_fetch(call, r->g->topic, &after)) {
+            mark_covered(r, node, &before, &after);
         } else {
             error = KAFKA_NETWORK_EXCEPTION;
         }
@@ -115,8 +117,8 @@ static int16_t ask_part(struct round *r, struct wire_call call, int32_t node)
     return error;
 }
 
-static void ask_broker(struct round *r,
-                       const struct metadata_response_broker *b)
+static void query_broker(struct round *r,
+                         const struct metadata_response_broker *b)
 {
     char host[LIMIT_ADDRESS], address[ADDRESS_TEXT_SIZE];
     struct wire_kept kept = {0};
@@ -129,7 +131,7 @@ static void ask_broker(struct round *r,
         .kept = &kept};
     snprintf(host, sizeof host, "%.*s", (int)b->host.n, b->host.p);
     address_write(host, b->port, address);
-    int16_t error = ask_part(r, call, b->node_id);
+    int16_t error = fetch_part(r, call, b->node_id);
     wire_kept_close(&kept);
     if (error == KAFKA_NONE) {
         return;
@@ -142,7 +144,7 @@ static void ask_broker(struct round *r,
                                               : kafka_error_name(error));
 }
 
-static void ask_all(struct round *r, const struct view *v)
+static void query_all(struct round *r, const struct view *v)
 {
     struct gather *g = r->g;
     int untold = 0;
@@ -152,14 +154,15 @@ static void ask_all(struct round *r, const struct view *v)
     r->told = mem_zalloc((size_t)v->n * sizeof *r->told + 1);
     for (int i = 0; i < v->m.n_brokers; i++) {
         if (v->n == 0 || leads_any(v, v->m.brokers[i].node_id)) {
-            ask_broker(r, &v->m.brokers[i]);
+            query_broker(r, &v->m.brokers[i]);
         }
     }
     for (int i = 0; i < r->n; i++) {
         untold += !r->told[i];
     }
     if (r->n > 0 && untold == 0) {
-        g->lacks[0] = '\0'; /* others lead in place of who did not answer */
+        /* the brokers that did not respond lead nothing now */
+        g->lacks[0] = '\0';
     } else if (untold > 0 && g->lacks[0] == '\0') {
         snprintf(g->lacks, sizeof g->lacks,
                  "%d of the %d partitions of %s %s no leader", untold, r->n,
@@ -168,29 +171,30 @@ static void ask_all(struct round *r, const struct view *v)
     mem_free(r->told);
 }
 
-/* False: nobody answers, and all is as it was. */
-static bool go_round(struct round *r)
+/* Queries all brokers once. If none responds, returns false and changes
+ * nothing. */
+static bool run_round(struct round *r)
 {
     struct view v;
     const struct wire_call call = {.cli = r->cli,
                                    .addresses = client_addresses(r->cli),
                                    .timeout_ms = client_timeout_ms(r->cli),
                                    .patient = true};
-    bool answered = view_ask(call, r->g->topic, &v);
+    bool answered = view_fetch(call, r->g->topic, &v);
     if (answered) {
         json_decref(r->rows);
         r->rows = json_object();
         r->slow = r->loading = false;
-        ask_all(r, &v);
+        query_all(r, &v);
     }
     view_free(&v);
     return answered;
 }
 
-/* Who may not see the topic does not see what has no leader there. Three
- * replicas do without one broker; with more of them down, or half of all, the
- * list does not count as whole. */
-static void tell_unsure(const struct cli *cli, struct gather *g)
+/* A user who may not describe the topic cannot see its leaderless partitions.
+ * Three replicas tolerate one failure, so the list counts as incomplete if more
+ * brokers are down, or at least half of them. */
+static void check_down_brokers(const struct cli *cli, struct gather *g)
 {
     char why[256];
     struct nodes nodes;
@@ -223,8 +227,8 @@ json_t *gather(const struct cli *cli, struct gather *g, int *status)
         return NULL;
     }
     int64_t end_ms = cli_now_ms() + ELECTION_MS;
-    /* a round that has no time to end would tell less than the one before */
-    while (go_round(&r) && g->lacks[0] != '\0' &&
+    /* a round without time to finish would return less than the last one */
+    while (run_round(&r) && g->lacks[0] != '\0' &&
            (r.slow || r.loading || cli_now_ms() < end_ms) &&
            client_timeout_ms(cli) > FIRST_CALL_MS / 4 &&
            coordinator_again(cli)) {
@@ -235,7 +239,7 @@ json_t *gather(const struct cli *cli, struct gather *g, int *status)
         return NULL;
     }
     if (r.hidden && g->lacks[0] == '\0') {
-        tell_unsure(cli, g);
+        check_down_brokers(cli, g);
     }
     const char *name;
     json_t *row, *rows = json_array();

@@ -11,19 +11,20 @@
 struct gather {
     const char *topic;
     const char *what; /* "groups" */
-    /* Asks broker `node` by `call`, in which api and version are to be set, and
-     * puts each row into the object `rows`, by its name. Gives the answer's
-     * error; KAFKA_NETWORK_EXCEPTION: none came. */
+    /* Sets the API and version in `call`, queries broker `node`, and stores
+     * each row in the object `rows` under its name. Returns the response's
+     * error, or KAFKA_NETWORK_EXCEPTION if there is no response. */
     int16_t (*ask)(const void *arg, struct wire_call call, int32_t node,
                    json_t *rows);
     const void *arg;
-    char lacks[400]; /* out: why the list is partial; "": it is whole */
+    char lacks[400]; /* out: why the list is incomplete, or "" */
 };
 
-/* The rows, in no order; elections are waited for some seconds. NULL: *status,
- * and a sentence was printed. */
+/* Returns the rows, unordered. Waits a few seconds for elections. On failure,
+ * prints an error, sets *status and returns NULL. */
 json_t *gather(const struct cli *cli, struct gather *g, int *status);
-/* The exit status of who has printed the list; says so if it is partial. */
+/* Call after printing the list. Returns the exit status, and warns if the list
+ * is incomplete. */
 int merged_list_status(const struct cli *cli, const struct gather *g);
 
 #endif

@@ -1,4 +1,4 @@
-/* The partitions that move now, as a broker lists them. */
+/* Lists the partition reassignments in progress. */
 #ifndef TOOLS_QUERY_MOVE_LIST_H
 #define TOOLS_QUERY_MOVE_LIST_H
 
@@ -6,8 +6,9 @@
 
 #include "tools/cli/cli.h"
 
-/* A row for each: topic, partition, from, to, and the state "moving". NULL:
- * refused with *error, or that is 0 and `why` says why nobody answers. */
+/* Returns a row for each: topic, partition, from, to, and the state "moving".
+ * On failure, returns NULL with the broker's code in *error. If no broker
+ * responded, *error is 0 and `why` has the reason. */
 json_t *move_list_query(const struct cli *cli, const char *addresses,
                         int timeout_ms, int16_t *error, char *why,
                         size_t why_size);

@@ -17,7 +17,9 @@
 #include "tools/client/probe.h"
 #include "tools/client/wire_call.h"
 
-#define VOTES_MS 1000 /* without a majority nobody tells who votes */
+#define VOTES_MS                                                \
+    1000 /* without a majority, DescribeQuorum gets no response \
+          */
 #define PROBE_MS 1000
 #define CLUSTER_VERSION 2
 #define METADATA_VERSION 12
@@ -32,7 +34,7 @@ enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 }; /* Kafka's */
 enum answer { ANSWER_NONE, ANSWER_REFUSED, ANSWER_TOLD };
 
 /* ---- one broker ---------------------------------------------------------- */
-static int for_one(int timeout_ms)
+static int broker_timeout_ms(int timeout_ms)
 {
     return timeout_ms < NODE_CALL_MS ? timeout_ms : NODE_CALL_MS;
 }
@@ -81,8 +83,8 @@ int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
 typedef void (*config_cb)(void *arg, struct wire_str key,
                           struct wire_str value);
 
-/* What is set of the resource's keys; `each` is told. */
-static enum answer ask_resource(
+/* Sends DescribeConfigs, and calls `each` for every key returned. */
+static enum answer query_resource(
     const struct cli *cli, const char *addresses, int timeout_ms,
     struct describe_configs_request_resource resource, config_cb each,
     void *arg)
@@ -112,11 +114,11 @@ static enum answer ask_resource(
     return ok ? ANSWER_TOLD : answered ? ANSWER_REFUSED : ANSWER_NONE;
 }
 
-/* Of broker `id`, -1: of all. */
-static enum answer ask_configs(const struct cli *cli, const char *addresses,
-                               int32_t id, int timeout_ms,
-                               struct wire_str *keys, int n_keys,
-                               config_cb each, void *arg)
+/* For broker `id`, or -1 for the cluster-wide defaults. */
+static enum answer query_configs(const struct cli *cli, const char *addresses,
+                                 int32_t id, int timeout_ms,
+                                 struct wire_str *keys, int n_keys,
+                                 config_cb each, void *arg)
 {
     char name[16] = "";
     if (id >= 0) {
@@ -124,7 +126,7 @@ static enum answer ask_configs(const struct cli *cli, const char *addresses,
     }
     const struct describe_configs_request_resource resource = {
         RESOURCE_BROKER, wire_str_of(name), keys, n_keys};
-    return ask_resource(cli, addresses, timeout_ms, resource, each, arg);
+    return query_resource(cli, addresses, timeout_ms, resource, each, arg);
 }
 
 static void read_any(void *arg, struct wire_str key, struct wire_str value)
@@ -142,7 +144,7 @@ bool nodes_ask_throttled(const struct cli *cli, const char *addresses,
     const struct describe_configs_request_resource resource = {
         RESOURCE_TOPIC, wire_str_of(topic), keys, 2};
     bool any = false;
-    (void)ask_resource(cli, addresses, timeout_ms, resource, read_any, &any);
+    (void)query_resource(cli, addresses, timeout_ms, resource, read_any, &any);
     return any;
 }
 
@@ -185,7 +187,7 @@ bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
                               wire_str_of(RECEIVES_KEY)};
     *out = (struct node_settings){0};
     enum answer answer =
-        ask_configs(cli, address, id, timeout_ms, keys, 4, read_setting, out);
+        query_configs(cli, address, id, timeout_ms, keys, 4, read_setting, out);
     out->silent = answer == ANSWER_NONE;
     out->told = answer == ANSWER_TOLD;
     return out->told;
@@ -210,8 +212,8 @@ bool nodes_ask_flag(const struct cli *cli, const char *addresses,
     struct wire_str keys[] = {wire_str_of(key)};
     struct flag flag = {value, out};
     *out = false;
-    return ask_configs(cli, addresses, -1, timeout_ms, keys, 1, read_flag,
-                       &flag) == ANSWER_TOLD;
+    return query_configs(cli, addresses, -1, timeout_ms, keys, 1, read_flag,
+                         &flag) == ANSWER_TOLD;
 }
 
 bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
@@ -220,8 +222,9 @@ bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
     struct wire_str keys[] = {wire_str_of(key)};
     struct flag flag = {value, out};
     *out = false;
-    return ask_configs(cli, address, id, for_one(client_timeout_ms(cli)), keys,
-                       1, read_flag, &flag) == ANSWER_TOLD;
+    return query_configs(cli, address, id,
+                         broker_timeout_ms(client_timeout_ms(cli)), keys, 1,
+                         read_flag, &flag) == ANSWER_TOLD;
 }
 
 static void read_is_set(void *arg, struct wire_str key, struct wire_str value)
@@ -235,8 +238,9 @@ bool nodes_has_own_setting(const struct cli *cli, const char *address,
 {
     struct wire_str keys[] = {wire_str_of(key)};
     bool set = false;
-    (void)ask_configs(cli, address, id, for_one(client_timeout_ms(cli)), keys,
-                      1, read_is_set, &set);
+    (void)query_configs(cli, address, id,
+                        broker_timeout_ms(client_timeout_ms(cli)), keys, 1,
+                        read_is_set, &set);
     return set;
 }
 
@@ -245,8 +249,8 @@ int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
 {
     struct wire_str keys[] = {wire_str_of(key)};
     int64_t number = 0;
-    (void)ask_configs(cli, addresses, -1, timeout_ms, keys, 1, read_number,
-                      &number);
+    (void)query_configs(cli, addresses, -1, timeout_ms, keys, 1, read_number,
+                        &number);
     return number;
 }
 
@@ -256,9 +260,9 @@ bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
     return nodes_ask_flag(cli, addresses, timeout_ms, BALANCE_KEY, "once", out);
 }
 
-/* ---- all of them --------------------------------------------------------- */
-static bool ask_cluster(const struct wire_call *call, struct nodes *out,
-                        char *why, size_t why_size)
+/* ---- all brokers --------------------------------------------------------- */
+static bool query_cluster(const struct wire_call *call, struct nodes *out,
+                          char *why, size_t why_size)
 {
     struct describe_cluster_request in;
     struct wire_call c = *call;
@@ -270,8 +274,8 @@ static bool ask_cluster(const struct wire_call *call, struct nodes *out,
                      why_size);
 }
 
-static bool ask_metadata(const struct wire_call *call, struct nodes *out,
-                         char *why, size_t why_size)
+static bool query_metadata(const struct wire_call *call, struct nodes *out,
+                           char *why, size_t why_size)
 {
     struct metadata_request in;
     struct wire_call c = *call;
@@ -310,8 +314,9 @@ bool nodes_among(const int32_t *ids, int n, int32_t id)
     return false;
 }
 
-/* False: no controller answers, though this user may ask one. */
-static bool ask_votes(const struct cli *cli, struct nodes *nodes)
+/* Finds the voters. False if no controller responds although the user is
+ * authorized. */
+static bool query_voters(const struct cli *cli, struct nodes *nodes)
 {
     char why[256];
     void *frame;
@@ -349,7 +354,7 @@ bool nodes_have_controller(const struct cli *cli)
 {
     struct nodes none = {0};
     arena_init(&none.arena, ANSWER_BYTES_MAX);
-    bool answers = ask_votes(cli, &none);
+    bool answers = query_voters(cli, &none);
     nodes_free(&none);
     return answers;
 }
@@ -374,7 +379,7 @@ void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of)
 
 void nodes_ask_controller(const struct cli *cli, struct nodes *nodes)
 {
-    if (ask_votes(cli, nodes)) {
+    if (query_voters(cli, nodes)) {
         return;
     }
     int n_silent = 0;
@@ -455,7 +460,7 @@ bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
                                    .patient = true};
     *out = (struct nodes){0};
     arena_init(&out->arena, ANSWER_BYTES_MAX);
-    if (!ask_cluster(&call, out, why, why_size)) {
+    if (!query_cluster(&call, out, why, why_size)) {
         nodes_free(out);
         return false;
     }
@@ -477,7 +482,7 @@ void nodes_ask_isolated(const struct cli *cli, struct nodes *nodes)
             continue;
         }
         arena_init(&own.arena, ANSWER_BYTES_MAX);
-        if (ask_cluster(&call, &own, why, sizeof why) &&
+        if (query_cluster(&call, &own, why, sizeof why) &&
             wire_str_equal(own.cluster.cluster_id, nodes->cluster.cluster_id)) {
             make_list(&own);
             const struct node *self = nodes_find(&own, n->id);
@@ -498,8 +503,8 @@ bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
                                    .patient = true};
     *out = (struct nodes){0};
     arena_init(&out->arena, ANSWER_BYTES_MAX);
-    if (!ask_cluster(&call, out, why, why_size) ||
-        !ask_metadata(&call, out, why, why_size)) {
+    if (!query_cluster(&call, out, why, why_size) ||
+        !query_metadata(&call, out, why, why_size)) {
         nodes_free(out);
         return false;
     }
@@ -508,12 +513,15 @@ bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
         struct node *node = &out->list[i];
         (void)nodes_ask_settings(
             cli, node->up ? node->address : addresses, node->id,
-            node->up ? for_one(timeout_ms) : timeout_ms, &node->settings);
+            node->up ? broker_timeout_ms(timeout_ms) : timeout_ms,
+            &node->settings);
         if (node->up && node->settings.cordoned &&
             node->settings.drain < DRAIN_REPLICAS) {
-            struct probe_disk disk; /* one of several may be meant */
+            /* perhaps only one of its directories is cordoned */
+            struct probe_disk disk;
             node->settings.cordoned =
-                !probe_disk(cli, node->address, for_one(timeout_ms), &disk) ||
+                !probe_disk(cli, node->address, broker_timeout_ms(timeout_ms),
+                            &disk) ||
                 disk.all_cordoned;
         }
     }
@@ -526,8 +534,8 @@ bool nodes_ask_moves(const struct cli *cli, const char *addresses,
 {
     int16_t error;
     int64_t end = cli_now_ms() + timeout_ms;
-    json_t *before = move_list_query(cli, addresses, for_one(timeout_ms),
-                                     &error, why, why_size);
+    json_t *before = move_list_query(
+        cli, addresses, broker_timeout_ms(timeout_ms), &error, why, why_size);
     int64_t left = end - cli_now_ms();
     if (!nodes_ask(cli, addresses, left > 0 ? (int)left : 1, out, why,
                    why_size)) {

@@ -1,5 +1,5 @@
-/* The brokers of a cluster and what they hold, as brokers tell it over the
- * Kafka wire: also those that are down. */
+/* Queries a cluster's brokers and their replicas over the Kafka protocol,
+ * including brokers that are down. */
 #ifndef TOOLS_QUERY_NODES_H
 #define TOOLS_QUERY_NODES_H
 
@@ -15,18 +15,19 @@
 #include "tools/cli/cli.h"
 
 #define MOVE_LIMIT_KEY "moves.bytes.per.second"
-/* For what only one broker can tell: if it hangs, there is time for the rest.
- */
+/* The timeout for a single broker, so that a hung one leaves time for the
+ * rest. */
 #define NODE_CALL_MS 3000
 
-/* What is set for one broker. */
+/* One broker's settings. */
 struct node_settings {
-    bool told;               /* else the rest is not known */
-    bool silent;             /* who was asked did not answer */
+    bool told;               /* the settings below are known */
+    bool silent;             /* the queried broker did not respond */
     int64_t sends, receives; /* Kafka's throttles, bytes a second; 0: none */
     enum drain drain;
-    bool cordoned; /* it gets no new replicas; as nodes_ask_settings alone knows
-                    * it, one of its disks at least does not */
+    /* It gets no new replicas. After only nodes_ask_settings, this means that
+     * at least one of its directories is cordoned. */
+    bool cordoned;
 };
 
 /* The brokers' verdict. All zero for a fit broker. */
@@ -46,7 +47,7 @@ struct node {
     struct node_settings settings;
     int leaders, replicas;
     int64_t bytes; /* of its replicas; -1: not known */
-    int votes;     /* on the metadata: 1 or 0; -1: not known */
+    int votes;     /* 1 for a metadata voter, else 0; -1: unknown */
 };
 
 struct nodes {
@@ -56,29 +57,30 @@ struct nodes {
     struct metadata_response metadata; /* of all topics */
     int n;
     struct node *list; /* sorted by id */
-    /* by nodes_ask_moves alone */
-    json_t *moves;  /* as move_list has them; NULL: nobody says */
+    /* Set only by nodes_ask_moves. */
+    json_t *moves;  /* rows from move_list.h; NULL: unknown */
     json_t *before; /* the same, read before the metadata */
     bool paused;
-    int64_t limit; /* of bytes a second; 0: auto */
+    int64_t limit; /* bytes per second; 0: auto */
 };
 
-/* `addresses` are asked until one answers, for `timeout_ms`, as -X of `cli` has
- * it. False: `why` is a phrase, and there is nothing to free. */
+/* Tries `addresses` until one responds, for up to `timeout_ms`, with the -X
+ * properties of `cli`. On failure, returns false with the reason in `why` and
+ * nothing to free. */
 bool nodes_ask(const struct cli *cli, const char *addresses, int timeout_ms,
                struct nodes *out, char *why, size_t why_size);
-/* The same with what moves. The metadata lists the replicas of such a partition
- * from before and after together: who plans needs these. */
+/* The same, including reassignments. Planning needs them, because the metadata
+ * lists a moving partition's old and new replicas together. */
 bool nodes_ask_moves(const struct cli *cli, const char *addresses,
                      int timeout_ms, struct nodes *out, char *why,
                      size_t why_size);
-/* Its row of `moves`, or of one that has just ended; NULL: it stays. */
+/* The partition's current or just finished move, or NULL. */
 json_t *nodes_move_of(const struct nodes *nodes, struct wire_str topic,
                       int32_t partition);
 /* Whether there is such a partition, and it has no replica on that broker. */
 bool nodes_is_without(const struct nodes *nodes, const char *topic,
                       int32_t partition, int32_t id);
-/* Only who they are and whether they are up; asks for no partitions. */
+/* Fetches only the brokers and whether they are up, without partitions. */
 bool nodes_ask_brokers(const struct cli *cli, const char *addresses,
                        int timeout_ms, struct nodes *out, char *why,
                        size_t why_size);
@@ -89,38 +91,41 @@ void nodes_free(struct nodes *nodes);
 /* NULL: it is not registered. */
 struct node *nodes_find(const struct nodes *nodes, int32_t id);
 bool nodes_among(const int32_t *ids, int n, int32_t id);
-/* Sets `votes` of each, if the metadata's leader tells in time. Without one
- * nobody declares a broker down: then those are that do not answer themselves,
- * and a sentence says so. */
+/* Sets each broker's `votes`, if the controller responds in time. Without a
+ * controller no broker is declared down, so this probes each one, marks the
+ * unreachable ones as down, and prints a warning. */
 void nodes_ask_controller(const struct cli *cli, struct nodes *nodes);
-/* Its three parts, for who has another list of brokers. */
+/* The three steps of that function, for callers with their own list of
+ * brokers. */
 bool nodes_have_controller(const struct cli *cli);
 bool nodes_is_silent(const struct cli *cli, const char *address);
 void nodes_warn_of_silent(const struct cli *cli, int n_silent, int of);
-/* Bytes of the replicas on a broker that is up; asks that. -1: not known. */
+/* Queries a running broker for the size of its replicas. -1: unknown. */
 int64_t nodes_ask_bytes(const struct cli *cli, const struct node *node,
                         int timeout_ms);
-/* What is set for broker `id`: told by itself when it is up (`address`), else
- * by any other. False: nobody says. */
+/* Fetches the settings of broker `id`. `address` is its own if it is up, or
+ * else any other broker's. False if the request fails. */
 bool nodes_ask_settings(const struct cli *cli, const char *address, int32_t id,
                         int timeout_ms, struct node_settings *out);
-/* Whether a key has this value for all brokers. False: nobody says. */
+/* Sets *out to whether a cluster-wide key has this value. False if the request
+ * fails. */
 bool nodes_ask_flag(const struct cli *cli, const char *addresses,
                     int timeout_ms, const char *key, const char *value,
                     bool *out);
-/* The same as broker `id` at `address` has it, also from its file. */
+/* The same for broker `id` at `address`, including its configuration file. */
 bool nodes_ask_own_flag(const struct cli *cli, const char *address, int32_t id,
                         const char *key, const char *value, bool *out);
 /* Whether broker `id` at `address` reports a non-empty value for the key. */
 bool nodes_has_own_setting(const struct cli *cli, const char *address,
                            int32_t id, const char *key);
-/* The number that a key has for all brokers; 0: none, or nobody says. */
+/* The value of a numeric cluster-wide key, or 0 if it is unset or
+ * unavailable. */
 int64_t nodes_ask_number(const struct cli *cli, const char *addresses,
                          int timeout_ms, const char *key);
-/* Whether the cluster is being made even (metadata/placement/balance.h). */
+/* Whether the cluster is being balanced (metadata/placement/balance.h). */
 bool nodes_ask_balancing(const struct cli *cli, const char *addresses,
                          int timeout_ms, bool *out);
-/* Whether the topic names throttled replicas; false too when nobody says. */
+/* Whether the topic has throttled replicas. Also false if the request fails. */
 bool nodes_ask_throttled(const struct cli *cli, const char *addresses,
                          int timeout_ms, const char *topic);
 

@@ -6,17 +6,17 @@
 #include "tools/client/client.h"
 #include "tools/client/wire_call.h"
 
-#define METADATA_VERSION 8 /* tells both kinds */
+#define METADATA_VERSION 8 /* reports topic and cluster operations */
 #define UNTOLD INT32_MIN
-#define ALL_ON_CLUSTER 8096 /* a bit for each operation that is told */
+#define ALL_ON_CLUSTER 8096 /* a bit for each operation that is reported */
 
 bool permissions_allow(int32_t operations, enum acl_operation operation)
 {
     return operations == UNTOLD || (operations & (1 << operation)) != 0;
 }
 
-/* `name` NULL: on the cluster. */
-static int32_t ask(const struct cli *cli, const char *name)
+/* The authorized operations on a topic, or on the cluster if `name` is NULL. */
+static int32_t authorized_operations(const struct cli *cli, const char *name)
 {
     char why[256];
     void *frame = NULL;
@@ -52,18 +52,19 @@ static int32_t ask(const struct cli *cli, const char *name)
 bool permissions_on_topic(const struct cli *cli, const char *topic,
                           enum acl_operation operation)
 {
-    return permissions_allow(ask(cli, topic), operation);
+    return permissions_allow(authorized_operations(cli, topic), operation);
 }
 
 bool permissions_on_cluster(const struct cli *cli, enum acl_operation operation)
 {
-    return permissions_allow(ask(cli, NULL), operation);
+    return permissions_allow(authorized_operations(cli, NULL), operation);
 }
 
 bool permissions_to_delete_topic(const struct cli *cli, const char *topic)
 {
     return permissions_on_topic(cli, topic, ACL_DELETE) ||
-           (ask(cli, NULL) & ALL_ON_CLUSTER) == ALL_ON_CLUSTER;
+           (authorized_operations(cli, NULL) & ALL_ON_CLUSTER) ==
+               ALL_ON_CLUSTER;
 }
 
 int permissions_lacking(const struct cli *cli, int status,

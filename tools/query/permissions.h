@@ -7,20 +7,21 @@
 #include "metadata/security/acl.h"
 #include "tools/cli/cli.h"
 
-/* `operations`: as answers have them, a bit each. */
+/* `operations` is the authorized operations bit field of a response. */
 bool permissions_allow(int32_t operations, enum acl_operation operation);
 bool permissions_on_topic(const struct cli *cli, const char *topic,
                           enum acl_operation operation);
 bool permissions_on_cluster(const struct cli *cli,
                             enum acl_operation operation);
-/* DELETE on the cluster is never told; who has all that are is taken to have
- * it, too. */
+/* Brokers never report DELETE on the cluster. A user with all reported cluster
+ * permissions is assumed to have it. */
 bool permissions_to_delete_topic(const struct cli *cli, const char *topic);
-/* Says which right is lacking; `name` NULL: on the cluster. Gives `status`. */
+/* Prints which permission is missing, and returns `status`. `name` is NULL for
+ * the cluster. */
 int permissions_lacking(const struct cli *cli, int status,
                         enum acl_operation operation, enum acl_resource kind,
                         const char *name);
-/* EXIT_DONE with the right to alter the cluster, else permissions_lacking. */
+/* EXIT_DONE if the user may alter the cluster, or else permissions_lacking. */
 int permissions_to_alter(const struct cli *cli, int status);
 
 #endif

@@ -11,7 +11,7 @@
 struct one {
     const char *text;
     bool pattern;
-    bool internal; /* it means the cluster's own topics, too */
+    bool internal; /* also matches internal topics */
     regex_t regex;
 };
 
@@ -22,7 +22,7 @@ struct topic_match {
 
 #define OFFSETS "__consumer_offsets"
 #define TRANSACTIONS "__transaction_state"
-#define SHARES "__share_group_state" /* Kafka's alone */
+#define SHARES "__share_group_state" /* exists only in Apache Kafka */
 
 bool topic_is_internal(const char *name)
 {
@@ -63,7 +63,7 @@ void topic_match_free(struct topic_match *match)
     mem_free(match);
 }
 
-static bool means(const struct one *o, const char *topic)
+static bool matches(const struct one *o, const char *topic)
 {
     if (!o->pattern) {
         return strcmp(o->text, topic) == 0;
@@ -75,7 +75,7 @@ static bool means(const struct one *o, const char *topic)
 bool topic_match_means(const struct topic_match *match, const char *topic)
 {
     for (int i = 0; i < match->n; i++) {
-        if (means(&match->all[i], topic)) {
+        if (matches(&match->all[i], topic)) {
             return true;
         }
     }
@@ -123,7 +123,7 @@ int topic_match_find(const struct cli *cli, const struct topic_match *match,
     for (int i = 0; i < match->n && status == EXIT_DONE; i++) {
         bool any = false;
         for (int t = 0; t < m->topic_cnt && status == EXIT_DONE; t++) {
-            if (!means(&match->all[i], m->topics[t].topic)) {
+            if (!matches(&match->all[i], m->topics[t].topic)) {
                 continue;
             }
             any = true;

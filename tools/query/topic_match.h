@@ -1,5 +1,5 @@
-/* Several topics as people name them: by name, or by a pattern, which begins
- * with ^ as it does for the client library, or is meant by --regex. */
+/* Selects topics by name or by pattern. An argument is a pattern if it begins
+ * with ^, as in librdkafka, or with --regex. */
 #ifndef TOOLS_QUERY_TOPIC_MATCH_H
 #define TOOLS_QUERY_TOPIC_MATCH_H
 
@@ -9,27 +9,27 @@
 
 struct topic_match;
 
-/* Whether it is one of the cluster's own, which Kafka's clients pass over, too.
- * Others that begin with __ are their users'. */
+/* Whether this is an internal topic, which Kafka's clients also skip. Other
+ * names that begin with __ belong to users. */
 bool topic_is_internal(const char *name);
 
 /* From all arguments of the command; ends the process with EXIT_USAGE for a
  * malformed pattern. */
 struct topic_match *topic_match_new(const struct cli *cli);
 void topic_match_free(struct topic_match *match);
-/* Adds the partitions of all topics that are meant (those of --partition) to
- * the list, in order. Patterns pass over the cluster's own topics, unless they
- * begin with __. Gives an exit status: a name that there is not, a pattern that
- * no topic has; a sentence was printed then. */
+/* Adds the partitions of all matching topics to the list, in order, limited by
+ * --partition. Patterns skip internal topics unless they begin with __. Returns
+ * an exit status, and prints an error if a name or pattern matches no topic. */
 int topic_match_find(const struct cli *cli, const struct topic_match *match,
                      const struct rd_kafka_metadata *m,
                      rd_kafka_topic_partition_list_t *list);
 bool topic_match_means(const struct topic_match *match, const char *topic);
 bool topic_match_has_pattern(const struct topic_match *match);
-/* For a group, which gets the topics that will be made later as well. */
+/* The subscription for a consumer group, which also covers topics created
+ * later. */
 rd_kafka_topic_partition_list_t *topic_match_subscription(
     const struct topic_match *match);
-/* What the subscription has to pass over: `topic.blacklist`, NULL: nothing. */
+/* The subscription's `topic.blacklist`, or NULL. */
 const char *topic_match_without(const struct topic_match *match);
 
 #endif

@@ -19,9 +19,9 @@ struct found {
     int n;
 };
 
-/* As secrets are mounted into containers, where whoever is there is trusted and
- * the mode is 0444. A service of systemd may see all of /etc so
- * (ProtectSystem), though others live there, too. */
+/* Detects a secret mounted read-only into a container, where mode 0444 is
+ * normal and every user is trusted. A systemd service does not count:
+ * ProtectSystem may make /etc read-only on a shared machine. */
 static bool is_mounted_secret(const char *path)
 {
     struct statvfs fs;
@@ -29,8 +29,8 @@ static bool is_mounted_secret(const char *path)
            (fs.f_flag & ST_RDONLY) != 0;
 }
 
-/* Whether each directory above it lets others pass. */
-static bool is_reached(const char *path)
+/* Whether other users can traverse every parent directory. */
+static bool is_reachable_by_others(const char *path)
 {
     char real[PATH_MAX];
     struct stat st;
@@ -46,13 +46,13 @@ static bool is_reached(const char *path)
     return true;
 }
 
-static void look(struct found *f, const char *path)
+static void check_file(struct found *f, const char *path)
 {
     struct stat st;
     size_t at = strlen(f->out);
     if (path == NULL || path[0] == '\0' || stat(path, &st) != 0 ||
         (st.st_mode & (S_IROTH | S_IWOTH)) == 0 ||
-        strstr(f->out, path) != NULL || !is_reached(path) ||
+        strstr(f->out, path) != NULL || !is_reachable_by_others(path) ||
         is_mounted_secret(path)) {
         return;
     }
@@ -60,7 +60,7 @@ static void look(struct found *f, const char *path)
     f->n++;
 }
 
-/* Not what only says where one lies (${file:...}). */
+/* False for a reference such as ${file:...}. */
 static bool is_literal(const char *value)
 {
     return value[0] != '\0' && strstr(value, "${") == NULL;
@@ -103,26 +103,26 @@ int key_files_open(const struct broker_config *c, const char *own, char *out,
     struct config_tls tls;
     char why[512];
     out[0] = '\0';
-    look(&f, own);
-    look(&f, broker_config_get(c, "bootstrap.users.file"));
+    check_file(&f, own);
+    check_file(&f, broker_config_get(c, "bootstrap.users.file"));
     if (config_peer_tls(c) != PEER_TLS_OFF) {
         config_peer_tls_read(c, &tls);
-        look(&f, tls.keys.location);
+        check_file(&f, tls.keys.location);
     }
     if (config_listeners_read(c, &l, why, sizeof why) != ERR_OK) {
-        return f.n; /* is told elsewhere */
+        return f.n; /* reported elsewhere */
     }
     for (int i = 0; i < l.n; i++) {
         struct config_sasl sasl;
         struct config_kerberos kerberos;
         if (l.listen[i].tls) {
             config_tls_read(c, &l.listen[i], &tls);
-            look(&f, tls.keys.location);
+            check_file(&f, tls.keys.location);
         }
         config_sasl_read(c, l.listen[i].name, &sasl);
         if (l.listen[i].sasl && config_sasl_enables(&sasl, "GSSAPI")) {
             (void)config_kerberos_read(c, l.listen[i].name, &kerberos);
-            look(&f, kerberos.keytab);
+            check_file(&f, kerberos.keytab);
         }
     }
     return f.n;

@@ -20,7 +20,7 @@ void notify(const char *format, ...)
     }
     memcpy(to.sun_path, path, strlen(path));
     if (path[0] == '@') {
-        to.sun_path[0] = '\0'; /* a name that is in no file system */
+        to.sun_path[0] = '\0'; /* an abstract socket */
     }
     char text[LIMIT_LOG_LINE];
     va_list args;
@@ -30,7 +30,7 @@ void notify(const char *format, ...)
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd >= 0) {
         size_t size = offsetof(struct sockaddr_un, sun_path) + strlen(path);
-        /* who does not listen misses it */
+        /* best effort */
         (void)sendto(fd, text, strlen(text), MSG_NOSIGNAL,
                      (struct sockaddr *)&to, (socklen_t)size);
         close(fd);

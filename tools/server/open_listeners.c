@@ -11,8 +11,8 @@
 #include "auth/oauth/https_get.h"
 #include "http/call/settings.h"
 
-static bool asks_who(const struct broker_config *c,
-                     const struct config_listener *l)
+static bool authenticates_clients(const struct broker_config *c,
+                                  const struct config_listener *l)
 {
     struct config_tls tls;
     config_tls_read(c, l, &tls);
@@ -38,7 +38,7 @@ void open_listeners_tell(const struct broker_config *c,
     char sentence[512], host[LIMIT_ADDRESS];
     int32_t port;
     if (config_listeners_read(c, &all, sentence, sizeof sentence) != ERR_OK) {
-        return; /* is told elsewhere */
+        return; /* reported elsewhere */
     }
     for (int i = 0; i < all.n; i++) {
         const struct config_listener *l = &all.listen[i];
@@ -51,7 +51,7 @@ void open_listeners_tell(const struct broker_config *c,
                      l->name);
             tell(arg, sentence);
         }
-        if (!config_is_loopback(l->host) && !asks_who(c, l)) {
+        if (!config_is_loopback(l->host) && !authenticates_clients(c, l)) {
             snprintf(
                 sentence, sizeof sentence,
                 "Listener %s accepts any client on port %d without "

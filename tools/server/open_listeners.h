@@ -1,10 +1,10 @@
-/* Where other machines get in without proving who they are. */
+/* Finds listeners that other machines can use without authenticating. */
 #ifndef TOOLS_SERVER_OPEN_LISTENERS_H
 #define TOOLS_SERVER_OPEN_LISTENERS_H
 
 #include "config/keys.h"
 
-/* A sentence for each such listener, that of brokers too. */
+/* Calls `tell` with a warning for each one, including the peer listener. */
 void open_listeners_tell(const struct broker_config *c,
                          void (*tell)(void *arg, const char *sentence),
                          void *arg);

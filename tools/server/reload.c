@@ -48,7 +48,7 @@ void reload_free(struct reload *r)
     mem_free(r);
 }
 
-static void tell(void *arg, const char *key, bool taken)
+static void log_change(void *arg, const char *key, bool taken)
 {
     struct reload *r = arg;
     r->n_changed++;
@@ -63,8 +63,8 @@ static void tell(void *arg, const char *key, bool taken)
     }
 }
 
-/* What is set in the cluster hides what the file says. */
-static void tell_hidden(void *arg, const char *key, bool taken)
+/* Warns if a dynamic setting overrides the file's new value. */
+static void warn_if_overridden(void *arg, const char *key, bool taken)
 {
     struct reload *r = arg;
     if (taken && !config_key_find(CONFIG_BROKER, key)->read_only &&
@@ -92,19 +92,19 @@ static void apply(struct reload *r)
                   why);
         broker_config_free(next);
     } else {
-        log_set_level(LOG_INFO); /* who reloads wants to see what came of it */
-        broker_config_take(r->asked, r->fresh.asked, tell, r);
+        log_set_level(LOG_INFO); /* always log the result of a reload */
+        broker_config_take(r->asked, r->fresh.asked, log_change, r);
         if (r->n_changed == 0) {
             log_info("config",
                      "reloaded the configuration: no setting changed");
         }
-        broker_reconfigure(r->broker, next); /* and with it the level */
-        broker_config_take(before, r->fresh.asked, tell_hidden, r);
+        broker_reconfigure(r->broker, next); /* also restores the log level */
+        broker_config_take(before, r->fresh.asked, warn_if_overridden, r);
     }
     broker_config_free(before);
 }
 
-static void read_again(struct env_work *work)
+static void read_config(struct env_work *work)
 {
     struct reload *r = work->arg;
     config_load(r->cli, true, &r->fresh);
@@ -126,14 +126,14 @@ static bool file_sets_any(const struct reload *r, const struct broker_config *c)
     return false;
 }
 
-/* As while it is written, or after that failed on a full disk. Taking the
- * defaults then would delete what a longer retention has kept. */
+/* The file can be empty while it is written, or after a write to a full disk.
+ * Applying the defaults could then shorten retention and delete data. */
 static bool was_emptied(const struct reload *r)
 {
     return file_sets_any(r, r->asked) && !file_sets_any(r, r->fresh.asked);
 }
 
-static void was_read(struct env_work *work)
+static void read_done(struct env_work *work)
 {
     struct reload *r = work->arg;
     r->under_way = false;
@@ -162,7 +162,8 @@ static void was_read(struct env_work *work)
 void reload_begin(struct reload *r)
 {
     struct timespec now;
-    r->again = r->under_way; /* it may have read what was there before */
+    /* the reload in progress may have read the old file */
+    r->again = r->under_way;
     if (r->under_way) {
         return;
     }
@@ -170,6 +171,7 @@ void reload_begin(struct reload *r)
     notify("RELOADING=1\nMONOTONIC_USEC=%" PRId64,
            (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000);
     r->under_way = true;
-    r->work = (struct env_work){.run = read_again, .done = was_read, .arg = r};
+    r->work =
+        (struct env_work){.run = read_config, .done = read_done, .arg = r};
     env_work_submit(r->env, ENV_POOL_IO, &r->work);
 }

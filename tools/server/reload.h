@@ -5,17 +5,16 @@
 #include "broker/broker.h"
 #include "tools/cli/cli.h"
 
-/* `asked` is what the broker was started with (config_loaded) and becomes its
- * own. */
+/* Takes ownership of `asked`, the configuration at startup (config_loaded). */
 struct reload *reload_new(const struct cli *cli, struct env *env,
                           struct broker *broker, struct broker_config *asked);
-/* Reads file, environment and -D again. What can be changed now is, what needs
- * a restart is told; if anything in them is refused, nothing changes. On shard
- * 0's thread. */
+/* Rereads the file, the environment and -D. Applies dynamic settings, and logs
+ * those that need a restart. If any setting is invalid, nothing changes. Call
+ * it on shard 0. */
 void reload_begin(struct reload *r);
-/* The broker stops: nothing changes any more. */
+/* Called at shutdown. No reload is applied afterwards. */
 void reload_stop(struct reload *r);
-/* After its env was freed. */
+/* Call after its env is freed. */
 void reload_free(struct reload *r);
 
 #endif

@@ -43,8 +43,7 @@ static void problem(struct check *c, const char *sentence)
 
 /* ---- the data directory -------------------------------------------------- */
 
-/* It, or the nearest directory above it that is there; mem_free is the
- * caller's. */
+/* Returns `path` or its nearest existing ancestor. Free it with mem_free. */
 static char *nearest(const char *path)
 {
     char *at = mem_strdup(path);
@@ -85,7 +84,7 @@ static void check_bootstrap_users(struct check *c)
     buffer_free(&records);
 }
 
-/* Of a broker that has no cluster yet. */
+/* For a broker that has not joined a cluster yet. */
 static void check_seeds(struct check *c)
 {
     char seed[LIMIT_ADDRESS], other[LIMIT_ADDRESS], why[128];
@@ -104,7 +103,7 @@ static void check_seeds(struct check *c)
     }
 }
 
-/* Whose data it is. */
+/* Checks that the data directories belong to this broker. */
 static void check_data(struct check *c)
 {
     char why[1024];
@@ -141,7 +140,8 @@ static void check_data(struct check *c)
 
 /* ---- addresses ----------------------------------------------------------- */
 
-/* Does a process serve this data? Then it has the ports. */
+/* Whether a broker is running on this data directory, and so holds the
+ * ports. */
 static bool is_running(const char *data)
 {
     char path[LIMIT_PATH];
@@ -152,7 +152,7 @@ static bool is_running(const char *data)
     return pid != 0 && kill((pid_t)pid, 0) == 0;
 }
 
-static void not_now(void *arg, struct env_stream *stream)
+static void close_connection(void *arg, struct env_stream *stream)
 {
     (void)arg;
     env_stream_close(stream);
@@ -161,7 +161,7 @@ static void not_now(void *arg, struct env_stream *stream)
 static void check_address(struct check *c, const char *address, const char *key)
 {
     struct env_listener *listener;
-    enum err e = env_listen(c->env, address, not_now, NULL, &listener);
+    enum err e = env_listen(c->env, address, close_connection, NULL, &listener);
     if (e == ERR_OK) {
         env_listener_close(listener);
     } else if (e != ERR_BUSY || !is_running(c->data)) {
@@ -174,11 +174,11 @@ static void check_address(struct check *c, const char *address, const char *key)
     }
 }
 
-/* A start does without it, and says so. */
+/* Only a warning, because the broker can start without the admin listener. */
 static void check_admin(const struct check *c, const char *address)
 {
     struct env_listener *listener;
-    enum err e = env_listen(c->env, address, not_now, NULL, &listener);
+    enum err e = env_listen(c->env, address, close_connection, NULL, &listener);
     if (e == ERR_OK) {
         env_listener_close(listener);
     } else if (e != ERR_BUSY || !is_running(c->data)) {
@@ -195,7 +195,7 @@ static void check_addresses(struct check *c)
     struct config_listeners l;
     char why[1024];
     if (config_listeners_read(c->config, &l, why, sizeof why) != ERR_OK) {
-        return; /* was told */
+        return; /* already reported */
     }
     for (int i = 0; i < l.n; i++) {
         char address[LIMIT_ADDRESS + 16];
@@ -246,7 +246,7 @@ static void check_kerberos(struct check *c)
     kerberos_free(all);
 }
 
-/* ---- what counts --------------------------------------------------------- */
+/* ---- effective settings -------------------------------------------------- */
 
 static void print_settings(const struct check *c)
 {
@@ -283,7 +283,7 @@ int server_check(const struct cli *cli)
 {
     struct check c = {.cli = cli, .env = env_uv_new(NULL)};
     struct broker_config *config = config_check(cli, &c.n_problems);
-    bool is_read = c.n_problems == 0; /* else its node id may not be */
+    bool is_read = c.n_problems == 0; /* otherwise node.id may be wrong */
     c.config = config;
     char first[LIMIT_PATH] = "";
     (void)config_log_dir(config, 0, first);

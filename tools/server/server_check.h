@@ -1,12 +1,12 @@
-/* `flotilla server --check`: would a start go well? */
+/* `flotilla server --check`: predicts whether the broker would start. */
 #ifndef TOOLS_SERVER_SERVER_CHECK_H
 #define TOOLS_SERVER_SERVER_CHECK_H
 
 #include "tools/cli/cli.h"
 
-/* Tells every problem, else what is set and by whom. Starts nothing and writes
- * nothing; ports are opened and closed again, unless a broker runs on the same
- * data. Gives the exit status. */
+/* Prints every problem, or else the settings and their sources. Starts nothing
+ * and writes nothing. Ports are opened and closed again, unless a broker is
+ * running on the same data. Returns the exit status. */
 int server_check(const struct cli *cli);
 
 #endif

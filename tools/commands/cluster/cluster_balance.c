@@ -1,6 +1,5 @@
-/* That it shall be even is set in the configuration of all brokers
- * (BALANCE_KEY); the cluster does it, and takes the key back when it is done.
- */
+/* Requests balancing by setting BALANCE_KEY in the cluster-wide configuration.
+ * The cluster does the work, and deletes the key when it is done. */
 #include "tools/commands/cluster/cluster_balance.h"
 
 #include <stdio.h>
@@ -34,7 +33,8 @@ const char cluster_balance_more[] =
     "balance:\n"
     "  flotilla plan cancel balance\n";
 
-/* The cluster takes the key back when no partition moves any more. */
+/* Includes the moves in progress, because balancing ends only when there are
+ * none. */
 static json_t *rows_of(const struct nodes *nodes, bool begun)
 {
     json_t *rows = node_plan_balance(nodes);
@@ -44,9 +44,9 @@ static json_t *rows_of(const struct nodes *nodes, bool begun)
     return rows;
 }
 
-/* Tells how far it is, while the cluster is at it. False: nobody answers. */
-static bool look(const struct cli *cli, struct status_line *line,
-                 struct move_watch *moves, int total, bool *goes_on)
+/* Shows the progress while balancing runs. False if no broker responds. */
+static bool poll_progress(const struct cli *cli, struct status_line *line,
+                          struct move_watch *moves, int total, bool *goes_on)
 {
     char why[256], text[sizeof line->shown];
     struct nodes nodes;
@@ -85,7 +85,7 @@ static int watch(const struct cli *cli, int total)
     status_line_begin(&line, cli);
     while (goes_on && heard && cli_now_ms() < end) {
         nanosleep(&pause, NULL);
-        heard = look(cli, &line, &moves, total, &goes_on);
+        heard = poll_progress(cli, &line, &moves, total, &goes_on);
     }
     status_line_end(&line, !goes_on);
     move_watch_free(&moves);
@@ -100,8 +100,9 @@ static int watch(const struct cli *cli, int total)
                      : EXIT_DONE;
 }
 
-/* Without one, what brokers tell is what was known last: the dead lead and look
- * even. False: *status, and a sentence was printed. */
+/* Without a controller the metadata is stale: dead brokers still appear to lead
+ * and to be balanced. On failure, prints an error, sets *status and returns
+ * false. */
 static bool has_controller(const struct cli *cli, int *status)
 {
     int64_t end = cli_now_ms() + ELECTION_MS;

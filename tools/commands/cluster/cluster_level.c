@@ -18,10 +18,11 @@
 
 #define ASK_MS 2000 /* a broker that needs longer is left out */
 #define ANSWER_BYTES_MAX (1 << 20)
-#define VERSIONS_VERSION 4 /* the first that tells of features from 0 on */
+/* the first that reports features with minimum version 0 */
+#define VERSIONS_VERSION 4
 #define UPDATE_VERSION 2
 
-/* ---- asking one broker --------------------------------------------------- */
+/* ---- querying one broker ------------------------------------------------- */
 static void take_features(const struct api_versions_response *r,
                           struct cluster_level *out)
 {
@@ -41,9 +42,10 @@ static void take_features(const struct api_versions_response *r,
     }
 }
 
-/* Nothing, where it does not answer or is of a release that knows no levels. */
-static void ask_one(const struct cli *cli, const char *address, int timeout_ms,
-                    struct cluster_level *out)
+/* Leaves `out` unchanged if the broker does not respond or predates feature
+ * levels. */
+static void query_broker(const struct cli *cli, const char *address,
+                         int timeout_ms, struct cluster_level *out)
 {
     void *frame;
     struct arena arena;
@@ -67,9 +69,9 @@ static void ask_one(const struct cli *cli, const char *address, int timeout_ms,
     arena_free(&arena);
 }
 
-/* ---- raising it ---------------------------------------------------------- */
-/* KAFKA_NONE or why not, with a sentence; the sentence is also there when it
- * was only asked whether it could be. */
+/* ---- raising the feature level ------------------------------------------- */
+/* Sends UpdateFeatures, and returns its error with a message in `why`. A
+ * validate-only request (`only_ask`) also gets a message on success. */
 static enum kafka_error raise_level(const struct cli *cli,
                                     const char *addresses, int timeout_ms,
                                     unsigned level, bool only_ask, char *why,
@@ -120,7 +122,7 @@ void cluster_level_ask(const struct cli *cli,
         unsigned before = out->newest;
         int left = client_timeout_ms(cli);
         address_write(b->host, b->port, address);
-        ask_one(cli, address, left < ASK_MS ? left : ASK_MS, out);
+        query_broker(cli, address, left < ASK_MS ? left : ASK_MS, out);
         if (out->newest > before) {
             memcpy(out->address, address, sizeof out->address);
         }
@@ -144,8 +146,8 @@ const char cluster_finalize_more[] =
     "longer possible. By default the cluster finalizes automatically one day\n"
     "after the last broker started (cluster.finalize.after.ms).\n";
 
-static int tell(const struct cli *cli, unsigned now, unsigned newest,
-                const char *text)
+static int print_level(const struct cli *cli, unsigned now, unsigned newest,
+                       const char *text)
 {
     if (cli_output(cli) == OUTPUT_JSON) {
         json_t *all = json_pack("{s:i, s:i, s:s}", "level", (int)now, "newest",
@@ -186,7 +188,8 @@ static int finalize(const struct cli *cli, const struct cluster_level *level)
         snprintf(why, sizeof why, "The cluster is at feature level %u.",
                  level->newest);
     }
-    return tell(cli, dry ? level->now : level->newest, level->newest, why);
+    return print_level(cli, dry ? level->now : level->newest, level->newest,
+                       why);
 }
 
 int cluster_finalize_run(struct cli *cli)
@@ -211,7 +214,7 @@ int cluster_finalize_run(struct cli *cli)
                  "The cluster is at feature level %u, the newest that its "
                  "brokers support.",
                  level.now);
-        return tell(cli, level.now, level.newest, text);
+        return print_level(cli, level.now, level.newest, text);
     }
     return finalize(cli, &level);
 }

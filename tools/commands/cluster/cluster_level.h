@@ -1,6 +1,5 @@
-/* The cluster's level: what brokers of different releases may write
- * (base/feature_level.h). flotilla cluster finalize; a part of cluster status.
- */
+/* The cluster's feature level (base/feature_level.h), for `flotilla cluster
+ * finalize` and `cluster status`. */
 #ifndef TOOLS_COMMANDS_CLUSTER_CLUSTER_LEVEL_H
 #define TOOLS_COMMANDS_CLUSTER_CLUSTER_LEVEL_H
 
@@ -9,11 +8,11 @@
 
 struct cluster_level {
     unsigned now;
-    unsigned newest;                 /* that a broker knows */
-    char address[ADDRESS_TEXT_SIZE]; /* of one that knows it */
-    char note[400]; /* when the cluster gets there, or why not; or "" */
+    unsigned newest;                 /* the highest that any broker supports */
+    char address[ADDRESS_TEXT_SIZE]; /* of a broker that supports it */
+    char note[400]; /* when the level will be raised, or why not; or "" */
 };
-/* Asks the brokers that are up. */
+/* Queries the brokers that are up. */
 void cluster_level_ask(const struct cli *cli,
                        const struct rd_kafka_metadata *metadata,
                        struct cluster_level *out);

@@ -18,14 +18,14 @@
 #define ANSWER_S 3
 #define ANSWER_PIECE 4096
 
-/* Where data is when nobody says so: in our image, in Bitnami's, by our
- * packages, by Kafka's default. */
+/* The default data directories of our image, Bitnami's image, our packages and
+ * Kafka. */
 static const char *const usual[] = {
     "/var/lib/kafka/data", "/bitnami/kafka/data", "/var/lib/flotilla/data",
     "/tmp/kafka-logs"};
 
-/* -1: errno says why. The kernel takes some hundred bytes of path, so the
- * directory is named by a descriptor. */
+/* Returns the socket, or -1 with errno set. The path goes through a descriptor,
+ * because the kernel limits socket paths to about 100 bytes. */
 static int connect_to(const char *data)
 {
     static const struct timeval most = {.tv_sec = ANSWER_S};
@@ -90,7 +90,8 @@ static json_t *reasons_of(char *answer)
     return reasons;
 }
 
-static int tell(const struct cli *cli, bool ready, bool well, json_t *reasons)
+static int print_result(const struct cli *cli, bool ready, bool well,
+                        json_t *reasons)
 {
     const char *what = ready ? "ready" : "healthy";
     size_t i;
@@ -111,8 +112,8 @@ static int tell(const struct cli *cli, bool ready, bool well, json_t *reasons)
     return well ? EXIT_DONE : EXIT_FAILED;
 }
 
-/* Nobody listens there. */
-static json_t *nobody(const char *data)
+/* The reason to report when no broker listens on the socket. */
+static json_t *not_running_reasons(const char *data)
 {
     char why[LIMIT_PATH + 256];
     snprintf(why, sizeof why,
@@ -148,7 +149,7 @@ int local_health_run(const struct cli *cli)
     bool ready = cli_has(cli, "ready");
     char data[LIMIT_PATH];
     if (!local_find(cli, data)) {
-        return tell(cli, ready, false, nobody(data));
+        return print_result(cli, ready, false, not_running_reasons(data));
     }
     struct buffer answer = {0};
     json_t *reasons;
@@ -164,5 +165,5 @@ int local_health_run(const struct cli *cli)
             output_text("the broker did not respond to the health check"));
     }
     buffer_free(&answer);
-    return tell(cli, ready, well, reasons);
+    return print_result(cli, ready, well, reasons);
 }

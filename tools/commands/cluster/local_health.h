@@ -1,6 +1,6 @@
-/* flotilla cluster health --local: what a broker on this machine says of
- * itself, by the socket in its data directory. For probes: no address, no
- * credentials, a few milliseconds. */
+/* `flotilla cluster health --local` queries a broker on this machine through
+ * the socket in its data directory. It suits probes: it needs no address or
+ * credentials, and takes a few milliseconds. */
 #ifndef TOOLS_COMMANDS_CLUSTER_LOCAL_HEALTH_H
 #define TOOLS_COMMANDS_CLUSTER_LOCAL_HEALTH_H
 
@@ -10,12 +10,12 @@
 
 int local_health_run(const struct cli *cli);
 
-/* Finds the data of a broker that runs on this machine: where --config, -D and
- * the environment say, else where it usually is. False: none answers; `data` is
- * where one should, errno says why. */
+/* Finds a running local broker's data directory from --config, -D and the
+ * environment, or else among the defaults. If none responds, returns false with
+ * errno set and the expected directory in `data`. */
 bool local_find(const struct cli *cli, char data[LIMIT_PATH]);
-/* What its admin port answers to a GET of `path`: the status and all behind it,
- * ended by \0. False: nothing in time. */
+/* Sends a GET for `path` to the admin socket. Stores the response from its
+ * status code on, NUL-terminated. False if none arrives in time. */
 bool local_get(const char *data, const char *path, struct buffer *answer);
 
 #endif

@@ -10,7 +10,7 @@
 
 bool min_isr_lacks(int min_isr, const struct rd_kafka_metadata_partition *p)
 {
-    /* it never wants more than there are */
+    /* capped at the replication factor */
     int wanted = min_isr < p->replica_cnt ? min_isr : p->replica_cnt;
     return p->leader >= 0 && p->isr_cnt < wanted;
 }
@@ -53,9 +53,10 @@ static void send_describe(const struct cli *cli, rd_kafka_t *rk,
     rd_kafka_DescribeConfigs(rk, w->list, w->n, call->options, call->queue);
 }
 
-/* `topics` has the place of each in the metadata. */
-static void ask(const struct cli *cli, rd_kafka_t *rk,
-                const struct wanted *wanted, const int *topics, int *found)
+/* `topics` has each resource's index in the metadata. */
+static void describe_topics(const struct cli *cli, rd_kafka_t *rk,
+                            const struct wanted *wanted, const int *topics,
+                            int *found)
 {
     struct client_call call;
     int status;
@@ -65,7 +66,7 @@ static void ask(const struct cli *cli, rd_kafka_t *rk,
         const rd_kafka_ConfigResource_t **told =
             rd_kafka_DescribeConfigs_result_resources(
                 rd_kafka_event_DescribeConfigs_result(call.event), &n);
-        for (size_t i = 0; i < n; i++) { /* in the order asked for */
+        for (size_t i = 0; i < n; i++) { /* in request order */
             found[topics[i]] = read_value(told[i]);
         }
     }
@@ -85,12 +86,12 @@ int *min_isr_find(const struct cli *cli, rd_kafka_t *rk,
             topics[n] = t;
             wanted[n] = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC,
                                                     m->topics[t].topic);
-            /* this key alone, whatever value is named here */
+            /* selects only this key; the value is ignored */
             rd_kafka_ConfigResource_set_config(wanted[n++], KEY, "1");
         }
     }
     if (n > 0) {
-        ask(cli, rk, &(struct wanted){wanted, n}, topics, found);
+        describe_topics(cli, rk, &(struct wanted){wanted, n}, topics, found);
     }
     rd_kafka_ConfigResource_destroy_array(wanted, n);
     mem_free(wanted);

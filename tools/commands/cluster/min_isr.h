@@ -1,5 +1,5 @@
-/* Partitions that take no records with acks=all, since fewer of their replicas
- * are in sync than min.insync.replicas wants. */
+/* Finds partitions that reject acks=all writes because they have fewer in-sync
+ * replicas than min.insync.replicas. */
 #ifndef TOOLS_COMMANDS_CLUSTER_MIN_ISR_H
 #define TOOLS_COMMANDS_CLUSTER_MIN_ISR_H
 
@@ -7,11 +7,11 @@
 
 #include "tools/cli/cli.h"
 
-/* min.insync.replicas of each topic of the metadata; 0 for those whose replicas
- * are all in sync, and where nobody tells it. mem_free is the caller's. */
+/* Returns min.insync.replicas for each topic in `m`, or 0 if all its replicas
+ * are in sync or the value is unavailable. Free the array with mem_free. */
 int *min_isr_find(const struct cli *cli, rd_kafka_t *rk,
                   const struct rd_kafka_metadata *m);
-/* Whether the partition of such a topic is below it. */
+/* Whether the partition has a leader but too few in-sync replicas. */
 bool min_isr_lacks(int min_isr, const struct rd_kafka_metadata_partition *p);
 
 #endif

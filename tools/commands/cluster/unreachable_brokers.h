@@ -9,12 +9,12 @@
 
 #include "tools/cli/cli.h"
 
-/* Unless a controller answers, the brokers of `m` that do not lead nothing
- * there any more, and are in sync nowhere; what has no majority without them
- * has no leader. Gives their ids. */
+/* If no controller responds, removes the unreachable brokers from the leaders
+ * and ISRs in `m`. A partition that is left without a majority loses its leader
+ * too. Returns the brokers' ids. */
 json_t *unreachable_brokers_remove(const struct cli *cli,
                                    const struct rd_kafka_metadata *m);
-/* The same, with a sentence when there are any. */
+/* The same, and prints a warning if there are any. */
 json_t *unreachable_brokers_report(const struct cli *cli,
                                    const struct rd_kafka_metadata *m);
 

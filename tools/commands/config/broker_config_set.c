@@ -20,7 +20,7 @@
 enum { OP_SET = 0, OP_DELETE = 1 };
 enum { RESOURCE_BROKER = 4 }; /* Kafka's */
 
-static int tell_refused(
+static int print_rejection(
     const struct cli *cli, const char *broker,
     const struct incremental_alter_configs_response_response *r)
 {
@@ -77,7 +77,7 @@ int broker_set(const struct cli *cli, int broker,
                      "The broker's IncrementalAlterConfigs response is "
                      "incomplete. Check the result with `flotilla audit`.");
     } else if (answered && out.responses[0].error_code != 0) {
-        status = tell_refused(cli, name, &out.responses[0]);
+        status = print_rejection(cli, name, &out.responses[0]);
     }
     mem_free(frame);
     arena_free(&arena);

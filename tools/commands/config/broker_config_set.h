@@ -6,11 +6,11 @@
 #include "tools/cli/cli.h"
 
 struct broker_setting {
-    const char *key, *value; /* NULL: not set any more */
+    const char *key, *value; /* a NULL value deletes the key */
 };
-/* `broker`: its id, -1 for all. Gives the exit status; a sentence was printed
- * where it was refused (EXIT_REFUSED) or nobody answers. With --dry-run the
- * cluster only checks it. */
+/* `broker` is an id, or -1 for all. Returns the exit status, and prints an
+ * error if the change is rejected (EXIT_REFUSED) or no broker responds. With
+ * --dry-run the cluster only validates it. */
 int broker_set(const struct cli *cli, int broker,
                const struct broker_setting *settings, int n);
 

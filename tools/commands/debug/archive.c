@@ -1,5 +1,5 @@
-/* The format is POSIX' ustar: a block of 512 bytes with texts and octal numbers
- * before each file, which is filled up with zeros; two empty blocks end it. */
+/* The format is POSIX ustar. Each file has a 512-byte header of strings and
+ * octal numbers, and is padded with zeros. Two empty blocks end the archive. */
 #include "tools/commands/debug/archive.h"
 
 #include <errno.h>
@@ -18,7 +18,7 @@
 struct archive {
     gzFile file;
     time_t now;
-    int failed; /* errno of the first write that did */
+    int failed; /* errno of the first failed write */
 };
 
 struct header {

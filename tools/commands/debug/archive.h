@@ -7,12 +7,14 @@
 
 struct archive;
 
-/* Readable by its owner alone. NULL: errno says why. */
+/* Creates a file that only its owner can read. Returns NULL with errno on
+ * failure. */
 struct archive *archive_new(const char *path);
 /* `name` has less than 100 characters. */
 void archive_add(struct archive *a, const char *name, const void *data,
                  size_t size);
-/* Ends and frees it; false: it could not be written, errno says why. */
+/* Finishes and frees the archive. Returns false with errno if any write
+ * failed. */
 bool archive_end(struct archive *a);
 
 #endif

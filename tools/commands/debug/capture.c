@@ -31,16 +31,16 @@ static int start(const char *path, char *const argv[], int out, int err,
     return e;
 }
 
-/* False: there is no more. */
-static bool take(int fd, struct buffer *to)
+/* Returns false at EOF or on an error. */
+static bool read_some(int fd, struct buffer *to)
 {
     ssize_t n = read(fd, buffer_reserve(to, PIECE), PIECE);
     buffer_added(to, n > 0 ? (size_t)n : 0);
     return n > 0 || (n < 0 && errno == EINTR);
 }
 
-/* False: it is late. */
-static bool take_all(int fds[2], int64_t until_ms, struct buffer *to[2])
+/* Returns false if the deadline passes. */
+static bool read_all(int fds[2], int64_t until_ms, struct buffer *to[2])
 {
     struct pollfd polled[2] = {{.fd = fds[0], .events = POLLIN},
                                {.fd = fds[1], .events = POLLIN}};
@@ -52,7 +52,7 @@ static bool take_all(int fds[2], int64_t until_ms, struct buffer *to[2])
         poll(polled, 2, left > 60000 ? 60000 : (int)left);
         for (int i = 0; i < 2; i++) {
             if (polled[i].fd >= 0 && polled[i].revents != 0 &&
-                !take(fds[i], to[i])) {
+                !read_some(fds[i], to[i])) {
                 polled[i].fd = -1;
             }
             polled[i].revents = 0;
@@ -78,7 +78,7 @@ int capture(const char *path, char *const argv[], int64_t until_ms,
     close(a[1]);
     close(b[1]);
     if (e == 0) {
-        bool in_time = take_all((int[2]){a[0], b[0]}, until_ms,
+        bool in_time = read_all((int[2]){a[0], b[0]}, until_ms,
                                 (struct buffer *[2]){out, err});
         if (!in_time) {
             kill(pid, SIGKILL);

@@ -1,8 +1,7 @@
-/* Happy path: this machine's broker is found by its configuration or data; its
- * files, its admin port and its log are read, then the cluster is asked by the
- * tool's own verbs, in processes of their own. Failure modes: any of these is
- * not there, says nothing in time, or may not be read; then the summary says so
- * and the rest is written all the same. */
+/* Finds the local broker from its configuration or data directory, and collects
+ * its files, admin endpoints and log. Then queries the cluster by running
+ * flotilla subcommands as child processes. Anything that is missing, unreadable
+ * or too slow is noted in the summary, and the rest is still written. */
 #include "tools/commands/debug/debug.h"
 
 #include <errno.h>
@@ -29,7 +28,7 @@
 #include "tools/commands/debug/secrets.h"
 #include "tools/version.h"
 
-#define LOG_BYTES ((off_t)16 << 20) /* the newest of it */
+#define LOG_BYTES ((off_t)16 << 20) /* from the end of the log */
 #define LOG_LINES "100000"
 #define ARGUMENTS_MAX 300
 #define FILES_MAX 16 /* of --command-config */
@@ -68,7 +67,7 @@ struct bundle {
     int n_files;
 };
 
-/* ---- what is in it ------------------------------------------------------- */
+/* ---- adding files -------------------------------------------------------- */
 static void add(struct bundle *b, const char *name, const void *data,
                 size_t size)
 {
@@ -163,7 +162,8 @@ static const char *config_path(const struct cli *cli)
     return cli_value(cli, "config", CONFIG_INSTALLED);
 }
 
-/* First of all: what is secret there is hidden everywhere. */
+/* Runs first, so that the secrets in the configuration are redacted
+ * everywhere. */
 static void add_config(struct bundle *b)
 {
     struct buffer text = {0}, shown = {0};
@@ -201,7 +201,7 @@ static void add_process(struct bundle *b)
     }
 }
 
-static void add_answers(struct bundle *b, bool found)
+static void add_admin_responses(struct bundle *b, bool found)
 {
     static const char *const paths[][2] = {
         {"/metrics", "broker/metrics.txt"},
@@ -226,8 +226,8 @@ static void add_answers(struct bundle *b, bool found)
     }
 }
 
-/* The file that the log goes to: what the process has for standard error, or
- * what `flotilla dev` has beside the data. */
+/* Finds the log file: the process's standard error, or the file that `flotilla
+ * dev` keeps beside the data. */
 static bool log_path(const struct bundle *b, char path[LIMIT_PATH])
 {
     struct stat st;
@@ -271,9 +271,10 @@ static void add_log(struct bundle *b)
 
 /* ---- the cluster --------------------------------------------------------- */
 
-/* Runs a verb of our own with -o json; false: it fails, and why was noted. */
-static bool ask(struct bundle *b, const char *name, const char *const words[],
-                struct buffer *out)
+/* Runs a flotilla subcommand with -o json. On failure, notes the reason in the
+ * summary and returns false. */
+static bool run_subcommand(struct bundle *b, const char *name,
+                           const char *const words[], struct buffer *out)
 {
     char wait[16];
     char *argv[ARGUMENTS_MAX + 16];
@@ -305,7 +306,7 @@ static bool ask(struct bundle *b, const char *name, const char *const words[],
     struct buffer err = {0};
     int status =
         capture("/proc/self/exe", argv, cli_now_ms() + ms + 2000, out, &err);
-    /* cluster health says by its status what it found */
+    /* `cluster health` also fails when it finds problems */
     bool ok = status == EXIT_DONE || (status == EXIT_FAILED && out->size > 0);
     if (!ok) {
         buffer_append(&err, "", 1);
@@ -323,12 +324,12 @@ static bool ask(struct bundle *b, const char *name, const char *const words[],
     return ok;
 }
 
-static json_t *ask_and_add(struct bundle *b, const char *name,
+static json_t *run_and_add(struct bundle *b, const char *name,
                            const char *const words[])
 {
     struct buffer out = {0};
     json_t *told = NULL;
-    if (ask(b, name, words, &out)) {
+    if (run_subcommand(b, name, words, &out)) {
         add(b, name, out.data, out.size);
         told = json_loadb((const char *)out.data, out.size, 0, NULL);
     }
@@ -341,7 +342,8 @@ static void add_described(struct bundle *b, const char *name, const char *noun,
                           const char *all)
 {
     struct buffer out = {0};
-    (void)ask(b, name, (const char *[]){noun, "describe", all, NULL}, &out);
+    (void)run_subcommand(b, name, (const char *[]){noun, "describe", all, NULL},
+                         &out);
     add(b, name, out.data, out.size);
     buffer_free(&out);
 }
@@ -358,37 +360,37 @@ static void add_brokers(struct bundle *b, const json_t *status)
             (long long)json_integer_value(json_object_get(broker, "node")));
         snprintf(name, sizeof name, "cluster/config-broker-%s.json", node);
         const char *words[] = {"config", "get", "--node", node, NULL};
-        json_decref(ask_and_add(b, name, words));
+        json_decref(run_and_add(b, name, words));
     }
 }
 
 static void add_cluster(struct bundle *b)
 {
-    json_t *status = ask_and_add(b, "cluster/status.json",
+    json_t *status = run_and_add(b, "cluster/status.json",
                                  (const char *[]){"cluster", "status", NULL});
     if (status == NULL) {
-        return; /* nor would the rest be answered */
+        return; /* the other queries would fail too */
     }
-    json_decref(ask_and_add(b, "cluster/health.json",
+    json_decref(run_and_add(b, "cluster/health.json",
                             (const char *[]){"cluster", "health", NULL}));
-    json_decref(ask_and_add(b, "cluster/config.json",
+    json_decref(run_and_add(b, "cluster/config.json",
                             (const char *[]){"config", "get", NULL}));
-    json_decref(ask_and_add(b, "cluster/quotas.json",
+    json_decref(run_and_add(b, "cluster/quotas.json",
                             (const char *[]){"quota", "get", NULL}));
     add_brokers(b, status);
-    json_decref(ask_and_add(b, "cluster/topics.json",
+    json_decref(run_and_add(b, "cluster/topics.json",
                             (const char *[]){"topic", "list", "--all", NULL}));
-    json_decref(ask_and_add(b, "cluster/groups.json",
+    json_decref(run_and_add(b, "cluster/groups.json",
                             (const char *[]){"group", "list", NULL}));
-    json_decref(ask_and_add(b, "cluster/links.json",
+    json_decref(run_and_add(b, "cluster/links.json",
                             (const char *[]){"link", "list", NULL}));
     add_described(b, "cluster/topics-described.json", "topic", "--every-topic");
     add_described(b, "cluster/groups-described.json", "group", "--every-group");
     json_decref(status);
 }
 
-/* ---- all of it ----------------------------------------------------------- */
-static void learn_options(struct bundle *b)
+/* ---- the command --------------------------------------------------------- */
+static void collect_option_secrets(struct bundle *b)
 {
     static const char *const options[] = {"property", "define"};
     const char *text;
@@ -425,11 +427,11 @@ static void copy_client_files(struct bundle *b)
 
 static void add_all(struct bundle *b)
 {
-    learn_options(b);
+    collect_option_secrets(b);
     copy_client_files(b);
     add_config(b);
     bool found = local_find(b->cli, b->data);
-    add_answers(b, found);
+    add_admin_responses(b, found);
     add_process(b);
     add_machine(b);
     add_log(b);
@@ -450,7 +452,7 @@ int debug_bundle_run(struct cli *cli)
     cli_once(cli, "file");
     const char *file = cli_value(cli, "file", path);
     struct bundle b = {.cli = cli};
-    (void)client_addresses(cli); /* a wrong one is told of before all else */
+    (void)client_addresses(cli); /* reports an invalid address first */
     b.archive = archive_new(file);
     if (b.archive == NULL) {
         return cli_fail(cli, EXIT_FAILED, "Cannot write %s: %s.", file,

@@ -17,7 +17,7 @@ const char generate_alerts_more[] =
     "  rule_files: [flotilla.rules.yml]\n";
 
 /* ---- rules --------------------------------------------------------------- */
-/* In single quotes, as YAML has it. */
+/* Writes a single-quoted YAML value. */
 static void put_quoted(FILE *f, const char *key, const char *text)
 {
     fprintf(f, "%s: '", key);
@@ -62,7 +62,8 @@ static bool ends_with(const char *text, const char *end)
     return n >= m && strcmp(text + n - m, end) == 0;
 }
 
-/* Labels of a line: of all brokers together, or with the broker's. */
+/* The labels of a series. They include `instance` unless the metric is
+ * aggregated across brokers. */
 static void labels_of(const struct metric *m, const char *first, char *out,
                       size_t size)
 {
@@ -126,7 +127,7 @@ static json_t *target_of(const struct metric *m, const char *quantile, int i)
         n = (size_t)snprintf(legend, sizeof legend, "{{instance}} ");
     }
     for (int k = 0; k < METRIC_LABELS_MAX && m->labels[k] != NULL; k++) {
-        /* of a broker the label has its number alone */
+        /* the `peer` label is only a broker id */
         const char *before = strcmp(m->labels[k], "peer") == 0 ? "broker " : "";
         n += (size_t)snprintf(legend + n, sizeof legend - n, "%s{{%s}} ",
                               before, m->labels[k]);

@@ -1,5 +1,5 @@
-/* flotilla generate: what monitoring systems need, made from the tables of
- * admin/ so that it fits this release. */
+/* `flotilla generate`: alert rules and a dashboard, built from the tables in
+ * admin/ so that they match this release. */
 #ifndef TOOLS_COMMANDS_DEBUG_GENERATE_H
 #define TOOLS_COMMANDS_DEBUG_GENERATE_H
 
@@ -13,9 +13,10 @@ extern const char generate_alerts_more[];
 int generate_alerts_run(struct cli *cli);
 int generate_dashboard_run(struct cli *cli);
 
-/* The rules as Prometheus reads them; free() is the caller's. */
+/* The Prometheus alert rules. The caller frees them with free(). */
 char *generate_alerts(void);
-/* What a metric's panel shows; `quantile` of histograms ("0.99"). */
+/* The PromQL query of a metric's panel. `quantile` ("0.99") is for
+ * histograms. */
 void generate_query(const struct metric *metric, const char *quantile,
                     char *out, size_t size);
 /* For Grafana to import. */

@@ -22,7 +22,7 @@ bool secrets_is_name(const char *name)
     return false;
 }
 
-static void learn(struct secrets *s, const char *text, size_t size)
+static void add_secret(struct secrets *s, const char *text, size_t size)
 {
     if (size >= SHORTEST) {
         buffer_append(&s->texts, text, size);
@@ -30,9 +30,10 @@ static void learn(struct secrets *s, const char *text, size_t size)
     }
 }
 
-/* `name="text"` or `name=text` within a value, as JAAS has them, the passwords
- * of a broker's users by `user_NAME`; true: there are such that are secret. */
-static bool learn_inner(struct secrets *s, const char *value)
+/* Collects secrets from `name="text"` or `name=text` pairs inside a value, as
+ * in JAAS, where `user_NAME` is a password too. Returns whether it found
+ * any. */
+static bool collect_embedded(struct secrets *s, const char *value)
 {
     bool any = false;
     for (const char *at = strchr(value, '='); at != NULL;
@@ -51,7 +52,7 @@ static bool learn_inner(struct secrets *s, const char *value)
             if (quote == '\0') {
                 memcpy(ends, " ;,&", 5);
             }
-            learn(s, text, strcspn(text, ends));
+            add_secret(s, text, strcspn(text, ends));
             any = true;
         }
     }
@@ -59,7 +60,7 @@ static bool learn_inner(struct secrets *s, const char *value)
 }
 
 /* scheme://user:password@host */
-static bool learn_address(struct secrets *s, const char *value)
+static bool collect_url_passwords(struct secrets *s, const char *value)
 {
     bool any = false;
     for (const char *at = strstr(value, "://"); at != NULL;
@@ -69,7 +70,7 @@ static bool learn_address(struct secrets *s, const char *value)
         const char *end = memrchr(at, '@', n);
         const char *colon = memchr(at, ':', n);
         if (end != NULL && colon != NULL && colon < end) {
-            learn(s, colon + 1, (size_t)(end - colon - 1));
+            add_secret(s, colon + 1, (size_t)(end - colon - 1));
             any = true;
         }
     }
@@ -78,10 +79,10 @@ static bool learn_address(struct secrets *s, const char *value)
 
 bool secrets_collect(struct secrets *s, const char *name, const char *value)
 {
-    bool inner = learn_inner(s, value);
-    bool address = learn_address(s, value);
+    bool inner = collect_embedded(s, value);
+    bool address = collect_url_passwords(s, value);
     if (secrets_is_name(name)) {
-        learn(s, value, strlen(value));
+        add_secret(s, value, strlen(value));
         return true;
     }
     return inner || address;
@@ -92,8 +93,8 @@ struct showing {
     struct buffer *out;
 };
 
-/* What is no key, like the rest of a line that was broken in two, may be
- * anything. */
+/* Text that is not a key, such as the rest of a broken line, could be a
+ * secret. */
 static bool is_key(const char *name)
 {
     return config_key_find(CONFIG_BROKER, name) != NULL ||
@@ -133,7 +134,7 @@ void secrets_properties(struct secrets *s, const char *text, size_t size,
     properties_read(text, size, "the file", show_line, &to);
 }
 
-/* The secret that stands at `at`, the longest; 0: none. */
+/* The length of the longest secret at `at`, or 0. */
 static size_t found_at(const struct secrets *s, const char *at, size_t left)
 {
     size_t most = 0;

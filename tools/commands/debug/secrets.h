@@ -1,5 +1,5 @@
-/* What nobody else may read: found by the names that it is set by, and hidden
- * wherever it stands. */
+/* Redacts secrets. They are recognized by the names of their settings, and then
+ * hidden wherever they occur. */
 #ifndef TOOLS_COMMANDS_DEBUG_SECRETS_H
 #define TOOLS_COMMANDS_DEBUG_SECRETS_H
 
@@ -9,23 +9,24 @@
 
 #define SECRETS_HIDDEN "[hidden]"
 
-/* All zero has none. */
+/* A zeroed struct is empty. */
 struct secrets {
     struct buffer texts; /* each ended by \0 */
 };
 
-/* Is what has this name a password, a key, a token or the like? However it is
- * written. */
+/* Whether the name suggests a password, key, token or the like. Ignores
+ * case. */
 bool secrets_is_name(const char *name);
-/* Learns them from one setting; true: its value is not to be shown, because of
- * its name or since it has such settings in itself (a JAAS line, an address
+/* Collects the secrets of one setting. Returns true if the value must be
+ * hidden, because of its name or because it embeds secrets (a JAAS line, a URL
  * with user:password@). */
 bool secrets_collect(struct secrets *s, const char *name, const char *value);
-/* A properties file as it can be shown: its keys without comments. Learns. */
+/* Appends a redacted properties file without comments, and collects its
+ * secrets. */
 void secrets_properties(struct secrets *s, const char *text, size_t size,
                         struct buffer *out);
-/* Appends the bytes with every secret that was learned replaced; those shorter
- * than four characters are in every text. */
+/* Appends the bytes with every collected secret replaced. Secrets of fewer than
+ * four characters are not replaced, because they occur in any text. */
 void secrets_hide(const struct secrets *s, const void *data, size_t size,
                   struct buffer *out);
 void secrets_free(struct secrets *s);

@@ -25,14 +25,15 @@ static void path_of(const char *dir, const char *file, char out[LIMIT_PATH])
     snprintf(out, LIMIT_PATH, "%s/%s", dir, file);
 }
 
-static bool is_there(const char *dir, const char *file)
+static bool file_exists(const char *dir, const char *file)
 {
     char path[LIMIT_PATH];
     path_of(dir, file, path);
     return access(path, F_OK) == 0;
 }
 
-/* A new file that nobody else reads; it is there whole or not at all. */
+/* Creates a temporary file that only the owner can read. file_end renames it
+ * into place. */
 static FILE *file_begin(const char *dir, const char *file)
 {
     char path[LIMIT_PATH + 4];
@@ -64,7 +65,7 @@ static bool write_whole(const char *dir, const char *file, const void *text,
     return file_end(f, dir, file) && ok;
 }
 
-/* One for all brokers: they are on one machine. */
+/* All brokers share one certificate, because they run on one machine. */
 static bool make_certificates(const char *dir)
 {
     struct buffer authority = {0}, own = {0};
@@ -91,7 +92,7 @@ static bool make_password(const char *dir)
     return f != NULL && file_end(f, dir, "password");
 }
 
-/* People may have put their own there. */
+/* The user may have replaced the generated password. */
 static bool read_password(const char *dir, char *out, size_t size)
 {
     char path[LIMIT_PATH];
@@ -107,7 +108,7 @@ static bool read_password(const char *dir, char *out, size_t size)
     return ok && out[0] != '\0' && strpbrk(out, "\"\\") == NULL;
 }
 
-/* ---- what is written ----------------------------------------------------- */
+/* ---- configuration files ------------------------------------------------- */
 void dev_put_path(FILE *f, const char *key, const char *dir, const char *file)
 {
     char path[LIMIT_PATH];
@@ -160,14 +161,15 @@ static bool write_client(const char *dir, const char *file, bool java,
                 password, dir);
     }
     path_of(dir, file, path);
-    /* on a full disk the one that is there may do */
+    /* on a full disk, an identical existing file is enough */
     bool ok = fclose(f) == 0 &&
               (write_whole(dir, file, text, size) || file_has(path, text));
     free(text);
     return ok;
 }
 
-static void login_by(struct cli *cli, const char *key, const char *value)
+static void set_client_property(struct cli *cli, const char *key,
+                                const char *value)
 {
     size_t size = strlen(key) + strlen(value) + 2;
     char *text = mem_alloc(size);
@@ -179,9 +181,9 @@ static void login_by(struct cli *cli, const char *key, const char *value)
 bool dev_secure_prepare(struct cli *cli, const char *dir, const char *bootstrap)
 {
     char password[256], ca[LIMIT_PATH];
-    bool ok = (is_there(dir, "broker.pem") && is_there(dir, "ca.pem")) ||
+    bool ok = (file_exists(dir, "broker.pem") && file_exists(dir, "ca.pem")) ||
               make_certificates(dir);
-    ok = ok && (is_there(dir, "password") || make_password(dir));
+    ok = ok && (file_exists(dir, "password") || make_password(dir));
     if (ok && !read_password(dir, password, sizeof password)) {
         cli_fail(cli, EXIT_FAILED,
                  "The first line of %s/password must be a password without "
@@ -199,10 +201,10 @@ bool dev_secure_prepare(struct cli *cli, const char *dir, const char *bootstrap)
         return false;
     }
     path_of(dir, "ca.pem", ca);
-    login_by(cli, "security.protocol", "sasl_ssl");
-    login_by(cli, "sasl.mechanism", "PLAIN");
-    login_by(cli, "sasl.username", USER);
-    login_by(cli, "sasl.password", password);
-    login_by(cli, "ssl.ca.location", ca);
+    set_client_property(cli, "security.protocol", "sasl_ssl");
+    set_client_property(cli, "sasl.mechanism", "PLAIN");
+    set_client_property(cli, "sasl.username", USER);
+    set_client_property(cli, "sasl.password", password);
+    set_client_property(cli, "ssl.ca.location", ca);
     return true;
 }

@@ -1,5 +1,5 @@
-/* What `flotilla dev --secure` puts beside the data: certificates, a password,
- * and files that clients log in by. */
+/* The files that `flotilla dev --secure` creates beside the data: certificates,
+ * a password, and client configurations. */
 #ifndef TOOLS_COMMANDS_DEV_DEV_SECURE_H
 #define TOOLS_COMMANDS_DEV_DEV_SECURE_H
 
@@ -7,13 +7,13 @@
 
 #include "tools/cli/cli.h"
 
-/* Makes what is not there yet, and writes the clients' files; from now on -X of
- * `cli` is how to log in. False: a sentence was printed. */
+/* Creates any missing files, writes the client configurations, and adds the
+ * login properties to `cli`. On failure, prints an error and returns false. */
 bool dev_secure_prepare(struct cli *cli, const char *dir,
                         const char *bootstrap);
-/* Lines of server.properties, but for `listeners`. */
+/* Writes the security settings of server.properties, except `listeners`. */
 void dev_secure_put(FILE *f, const struct cli *cli, const char *dir);
-/* A line of it, whatever the path has in it. */
+/* Writes a property whose value is a path, with escaping. */
 void dev_put_path(FILE *f, const char *key, const char *dir, const char *file);
 
 #endif

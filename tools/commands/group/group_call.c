@@ -56,7 +56,7 @@ static void send_call(const struct cli *cli, rd_kafka_t *rk, const void *what,
     }
 }
 
-/* NULL: it is about a description. */
+/* Returns NULL for a DescribeConsumerGroups result. */
 static const rd_kafka_group_result_t *result_of(rd_kafka_event_t *event)
 {
     size_t n;
@@ -84,7 +84,7 @@ const rd_kafka_topic_partition_list_t *group_call_partitions(
     return rd_kafka_group_result_partitions(result_of(call->event));
 }
 
-static bool passes(rd_kafka_resp_err_t err)
+static bool is_retriable(rd_kafka_resp_err_t err)
 {
     return err == RD_KAFKA_RESP_ERR_NOT_COORDINATOR ||
            err == RD_KAFKA_RESP_ERR_COORDINATOR_NOT_AVAILABLE ||
@@ -99,8 +99,8 @@ static bool has_members(rd_kafka_resp_err_t err)
            err == RD_KAFKA_RESP_ERR_GROUP_SUBSCRIBED_TO_TOPIC;
 }
 
-/* Of the group; also where every partition of the answer says it, which is how
- * some requests tell it. `*text` is the broker's. */
+/* The group-level error, which some requests report in every partition instead.
+ * *text is the broker's message. */
 static rd_kafka_resp_err_t error_of(rd_kafka_event_t *event, const char **text)
 {
     size_t n;
@@ -120,8 +120,9 @@ static rd_kafka_resp_err_t error_of(rd_kafka_event_t *event, const char **text)
     rd_kafka_resp_err_t first = list != NULL && list->cnt > 0
                                     ? list->elems[0].err
                                     : RD_KAFKA_RESP_ERR_NO_ERROR;
-    return passes(first) || has_members(first) ? first
-                                               : RD_KAFKA_RESP_ERR_NO_ERROR;
+    return is_retriable(first) || has_members(first)
+               ? first
+               : RD_KAFKA_RESP_ERR_NO_ERROR;
 }
 
 int group_call_fail(const struct cli *cli, const struct group_call *wanted,
@@ -144,13 +145,13 @@ int group_call_fail(const struct cli *cli, const struct group_call *wanted,
                         wanted->group, done, wanted->group);
     }
     if (client_call_changes(wanted->op) &&
-        (passes(err) || client_is_timeout(err))) {
+        (is_retriable(err) || client_is_timeout(err))) {
         snprintf(what, sizeof what, "group %.250s", wanted->group);
         return change_timed_out(cli, what);
     }
     snprintf(what, sizeof what, "Group %.300s was not %s", wanted->group, done);
-    return passes(err) ? client_no_answer(cli, what)
-                       : client_fail(cli, err, what, text);
+    return is_retriable(err) ? client_no_answer(cli, what)
+                             : client_fail(cli, err, what, text);
 }
 
 bool group_call(const struct cli *cli, rd_kafka_t *rk,
@@ -171,7 +172,7 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
               err == RD_KAFKA_RESP_ERR_GROUP_ID_NOT_FOUND))) {
             return true;
         }
-        bool again = passes(err) && client_timeout_ms(cli) > AGAIN_MS;
+        bool again = is_retriable(err) && client_timeout_ms(cli) > AGAIN_MS;
         if (event != NULL && !again) {
             *status = group_call_fail(cli, wanted, err, text);
         }
@@ -183,7 +184,7 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
     }
 }
 
-/* States by the client library's names, as `group describe` has them. */
+/* Uses librdkafka's state names, as `group describe` does. */
 static void add_group(json_t *rows, const struct list_groups_response_group *g,
                       const char *type)
 {
@@ -204,8 +205,8 @@ static void add_group(json_t *rows, const struct list_groups_response_group *g,
                                    output_text(shown), "type", type));
 }
 
-static int16_t ask_list(const void *arg, struct wire_call call, int32_t node,
-                        json_t *rows)
+static int16_t request_list(const void *arg, struct wire_call call,
+                            int32_t node, json_t *rows)
 {
     char why[256];
     void *frame;
@@ -240,7 +241,7 @@ static int16_t ask_list(const void *arg, struct wire_call call, int32_t node,
 json_t *group_call_list(const struct cli *cli, struct gather *g, int *status)
 {
     *g = (struct gather){
-        .topic = "__consumer_offsets", .what = "groups", .ask = ask_list};
+        .topic = "__consumer_offsets", .what = "groups", .ask = request_list};
     return gather(cli, g, status);
 }
 

@@ -1,5 +1,5 @@
-/* One admin request about one group. While its coordinator moves or loads, it
- * is asked again, as long as --wait lets it. */
+/* One admin request about one consumer group. It is retried while the
+ * coordinator moves or loads, until --wait expires. */
 #ifndef TOOLS_COMMANDS_GROUP_GROUP_CALL_H
 #define TOOLS_COMMANDS_GROUP_GROUP_CALL_H
 
@@ -13,8 +13,8 @@ struct group_call {
     const rd_kafka_topic_partition_list_t *offsets;
 };
 
-/* True: call->event has the answer, client_call_end is the caller's. False:
- * the group as a whole was refused; *status, a sentence was printed. */
+/* On success, call->event has the result, and the caller calls client_call_end.
+ * On a group-level error, prints it, sets *status and returns false. */
 bool group_call(const struct cli *cli, rd_kafka_t *rk,
                 const struct group_call *wanted, struct client_call *call,
                 int *status);
@@ -22,15 +22,15 @@ bool group_call(const struct cli *cli, rd_kafka_t *rk,
  * broker's message, or NULL. */
 int group_call_fail(const struct cli *cli, const struct group_call *wanted,
                     rd_kafka_resp_err_t err, const char *text);
-/* The partitions of the answer, each with an error of its own; for requests
- * about offsets. */
+/* For offset requests: the partitions in the result, each with its own
+ * error. */
 const rd_kafka_topic_partition_list_t *group_call_partitions(
     const struct client_call *call);
 /* The groups of all brokers, {group, state, type}, as `gather` gives them;
  * fills `g`. */
 json_t *group_call_list(const struct cli *cli, struct gather *g, int *status);
-/* What the group has committed, in order. NULL: *status, a sentence was
- * printed. */
+/* The group's committed offsets, sorted. On failure, prints an error, sets
+ * *status and returns NULL. */
 rd_kafka_topic_partition_list_t *group_committed(const struct cli *cli,
                                                  rd_kafka_t *rk,
                                                  const char *group,

@@ -12,15 +12,15 @@
 #include "tools/commands/group/membership.h"
 #include "tools/query/permissions.h"
 
-#define CLASSIC_VERSION 3 /* the first with rights */
+#define CLASSIC_VERSION 3 /* the first with authorized operations */
 
-/* A group that is not there has no members. */
+/* A group that does not exist counts as having no members. */
 struct standing {
     int32_t operations;
     bool members;
-    bool unknown;                          /* what they read */
-    rd_kafka_topic_partition_list_t *list; /* or NULL; what they read is marked
-                                            */
+    bool unknown; /* the members' subscriptions are unknown */
+    /* partitions to mark if they are subscribed; or NULL */
+    rd_kafka_topic_partition_list_t *list;
 };
 
 static void mark_read(struct standing *s, struct wire_str topic)
@@ -32,8 +32,8 @@ static void mark_read(struct standing *s, struct wire_str topic)
     }
 }
 
-/* A consumer's subscription begins with a version and its topics. False: this
- * is none. */
+/* Marks the topics in a consumer's subscription, which begins with a version
+ * and the topic list. False if it is malformed. */
 static bool mark_subscribed(struct standing *s, const uint8_t *at, int32_t left)
 {
     if (left < 6) {
@@ -54,16 +54,16 @@ static bool mark_subscribed(struct standing *s, const uint8_t *at, int32_t left)
     return true;
 }
 
-static int16_t newer_error(const void *response)
+static int16_t consumer_group_error(const void *response)
 {
     const struct consumer_group_describe_response *out = response;
     return out->n_groups == 1 ? out->groups->error_code
                               : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
 }
 
-/* False: it has the classic protocol, or is not there. */
-static bool ask_newer(const struct cli *cli, const char *group,
-                      struct standing *s)
+/* Returns false if the group is classic or does not exist. */
+static bool describe_consumer_group(const struct cli *cli, const char *group,
+                                    struct standing *s)
 {
     struct wire_str name = wire_str_of(group);
     const struct consumer_group_describe_request in = {
@@ -76,7 +76,7 @@ static bool ask_newer(const struct cli *cli, const char *group,
                                     .api = API_CONSUMER_GROUP_DESCRIBE,
                                     .request = &in,
                                     .response = &out,
-                                    .error_of = newer_error};
+                                    .error_of = consumer_group_error};
     if (!coordinator_try(cli, &call)) {
         return false;
     }
@@ -103,9 +103,9 @@ static int16_t classic_error(const void *response)
                               : (int16_t)KAFKA_GROUP_ID_NOT_FOUND;
 }
 
-/* False: the coordinator does not tell. */
-static bool ask_classic(const struct cli *cli, const char *group,
-                        struct standing *s)
+/* Returns false if the coordinator is unavailable. */
+static bool describe_classic_group(const struct cli *cli, const char *group,
+                                   struct standing *s)
 {
     struct wire_str name = wire_str_of(group);
     const struct describe_groups_request in = {
@@ -157,12 +157,13 @@ static int check_other_types(const struct cli *cli, const char *group,
     return EXIT_DONE;
 }
 
-/* Without a list in `s` any member is in the way. */
+/* Without a list in `s`, any member blocks the change. */
 static int dry_run_check(const struct cli *cli, const char *group,
                          enum acl_operation operation, const char *done,
                          struct standing *s)
 {
-    if (!ask_newer(cli, group, s) && !ask_classic(cli, group, s)) {
+    if (!describe_consumer_group(cli, group, s) &&
+        !describe_classic_group(cli, group, s)) {
         char what[300];
         snprintf(what, sizeof what, "Group %.250s could not be described",
                  group);

@@ -9,8 +9,8 @@
 #include "tools/cli/cli.h"
 
 int group_dry_run_delete(const struct cli *cli, const char *group);
-/* Offsets of the list are set, or else deleted. What is refused of single
- * partitions is put into their `err`. */
+/* For setting (`set`) or deleting the listed offsets. Errors of single
+ * partitions are stored in their `err`. */
 int group_dry_run_offsets(const struct cli *cli, const char *group, bool set,
                           rd_kafka_topic_partition_list_t *list);
 

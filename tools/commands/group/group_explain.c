@@ -38,16 +38,16 @@ const char group_explain_more[] =
     "  delayed    no record is available, and some are in a backoff or delay\n"
     "  archiving  dead letters are waiting to be written\n";
 
-/* ---- what its coordinator knows ------------------------------------------ */
+/* ---- data from the coordinator ------------------------------------------- */
 static int16_t explain_error(const void *response)
 {
     return ((const struct explain_group_response *)response)->error_code;
 }
 
-/* coordinator_call_free is the caller's when true. */
-static bool ask(const struct cli *cli, const char *group,
-                struct coordinator_call *call,
-                struct explain_group_response *out)
+/* On success, the caller calls coordinator_call_free. */
+static bool request_explanation(const struct cli *cli, const char *group,
+                                struct coordinator_call *call,
+                                struct explain_group_response *out)
 {
     struct explain_group_request in = {.group_id = wire_str_of(group)};
     *call = (struct coordinator_call){.kind = COORDINATED_GROUP,
@@ -79,7 +79,7 @@ static json_t *seconds(int64_t ms)
     return ms < 0 ? json_null() : json_integer(ms / 1000);
 }
 
-/* Of what is not known there is no number; of what is read none is behind. */
+/* The lag in seconds: 0 if everything is read, and null if it is unknown. */
 static json_t *age_of(const struct explain_group_response_offset *o,
                       const json_t *row)
 {
@@ -89,8 +89,7 @@ static json_t *age_of(const struct explain_group_response_offset *o,
                : seconds(o == NULL ? -1 : o->unread_ms);
 }
 
-/* Where the broker knows of a later end than the client library told, that one
- * counts. */
+/* Uses the broker's end offset if it is later than the one from librdkafka. */
 static void add_uncommitted(json_t *group, json_t *row,
                             const struct explain_group_response_offset *o)
 {
@@ -108,7 +107,7 @@ static void add_uncommitted(json_t *group, json_t *row,
     }
 }
 
-/* With `all` also what only `explain` shows. */
+/* With `all`, also adds the fields that only `group explain` shows. */
 static void add(const struct explain_group_response *told, json_t *group,
                 bool all)
 {
@@ -142,7 +141,7 @@ static bool explained(const struct cli *cli, json_t *group, bool all)
 {
     struct explain_group_response out = {0};
     struct coordinator_call call;
-    bool told = ask(cli, cli_argument(cli, 0), &call, &out);
+    bool told = request_explanation(cli, cli_argument(cli, 0), &call, &out);
     if (!told) {
         out = (struct explain_group_response){0};
     }
@@ -158,8 +157,8 @@ void group_explained(const struct cli *cli, json_t *group)
     (void)explained(cli, group, false);
 }
 
-/* ---- why ----------------------------------------------------------------- */
-/* Who has the partition; NULL: nobody. */
+/* ---- diagnosis ----------------------------------------------------------- */
+/* The member that owns the partition, or NULL. */
 static json_t *member_of(const json_t *group, const json_t *row)
 {
     char name[300];
@@ -180,8 +179,8 @@ static json_t *member_of(const json_t *group, const json_t *row)
     return NULL;
 }
 
-/* The transaction behind which the group cannot read; NULL: there is none. */
-static const json_t *in_the_way(const json_t *open, const json_t *row)
+/* The open transaction that blocks the group, or NULL. */
+static const json_t *blocking_transaction(const json_t *open, const json_t *row)
 {
     size_t i;
     const json_t *t;
@@ -199,7 +198,7 @@ static const json_t *in_the_way(const json_t *open, const json_t *row)
     return NULL;
 }
 
-static json_t *way_sentence(const json_t *t)
+static json_t *blocked_message(const json_t *t)
 {
     const char *id = json_string_value(json_object_get(t, "transaction"));
     long long first = json_integer_value(json_object_get(t, "first"));
@@ -213,9 +212,10 @@ static json_t *way_sentence(const json_t *t)
                             first);
 }
 
-/* Of a partition that a member has, with nothing in its way. Commits come every
- * few seconds, so a group that keeps up has a lag most of the time. */
-static const char *judge_pace(const json_t *row, int64_t stuck_s, json_t **why)
+/* Classifies an assigned partition that nothing blocks. Commits come every few
+ * seconds, so even a group that keeps up usually has some lag. */
+static const char *classify_pace(const json_t *row, int64_t stuck_s,
+                                 json_t **why)
 {
     const json_t *lag = json_object_get(row, "lag");
     const json_t *age = json_object_get(row, "seconds");
@@ -236,8 +236,8 @@ static const char *judge_pace(const json_t *row, int64_t stuck_s, json_t **why)
 }
 
 /* Sets "state" and "why". `open`: transactions in its topic, or NULL. */
-static void judge(const json_t *group, json_t *row, const json_t *open,
-                  int64_t stuck_s)
+static void classify(const json_t *group, json_t *row, const json_t *open,
+                     int64_t stuck_s)
 {
     const json_t *lag = json_object_get(row, "lag");
     const json_t *member = member_of(group, row);
@@ -245,7 +245,7 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
     json_int_t committed =
         json_integer_value(json_object_get(row, "committed_ago"));
     json_int_t moved = json_integer_value(json_object_get(row, "moved_ago"));
-    const json_t *way = in_the_way(open, row);
+    const json_t *way = blocking_transaction(open, row);
     const char *state;
     json_t *why = json_string("");
     json_object_set(
@@ -267,7 +267,7 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
     } else if (way != NULL) {
         state = "waits";
         json_decref(why);
-        why = way_sentence(way);
+        why = blocked_message(way);
     } else if (json_is_integer(age) && json_integer_value(age) >= stuck_s &&
                moved >= stuck_s) {
         state = "stuck";
@@ -284,14 +284,14 @@ static void judge(const json_t *group, json_t *row, const json_t *open,
                         json_integer_value(json_object_get(member, "silent")));
     } else {
         json_decref(why);
-        state = judge_pace(row, stuck_s, &why);
+        state = classify_pace(row, stuck_s, &why);
     }
     json_object_set_new(row, "state", json_string(state));
     json_object_set_new(row, "why", why);
 }
 
-/* Rows are in the order of topics: each is looked at once. */
-static void judge_all(const struct cli *cli, json_t *group)
+/* Rows are sorted by topic, so each topic's transactions are fetched once. */
+static void classify_all(const struct cli *cli, json_t *group)
 {
     int64_t stuck_s = cli_number(cli, "stuck", STUCK_S, 0, INT32_MAX);
     size_t i;
@@ -306,7 +306,7 @@ static void judge_all(const struct cli *cli, json_t *group)
             open = txn_open_in(cli, topic);
             looked = topic;
         }
-        judge(group, row, open, stuck_s);
+        classify(group, row, open, stuck_s);
     }
     json_decref(open);
 }
@@ -362,7 +362,7 @@ int group_explain_run(struct cli *cli)
                         "changing. Retry, or use `flotilla group describe`.",
                         cli_argument(cli, 0));
     }
-    judge_all(cli, group);
+    classify_all(cli, group);
     print(cli, group);
     json_decref(group);
     return EXIT_DONE;

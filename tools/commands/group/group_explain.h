@@ -9,9 +9,8 @@
 extern const struct cli_option group_explain_options[];
 extern const char group_explain_more[];
 int group_explain_run(struct cli *cli);
-/* Adds to the rows of what a group has committed how old the oldest record is
- * that it has not read, as "seconds"; null: not known, as with brokers of an
- * older release. */
+/* Adds "seconds", the age of the oldest unread record, to the group's offset
+ * rows. It is null if unknown, as with older brokers. */
 void group_explained(const struct cli *cli, json_t *group);
 
 #endif

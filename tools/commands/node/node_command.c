@@ -1,5 +1,5 @@
-/* What is wanted of a broker is set in its dynamic configuration (DRAIN_KEY);
- * the rest is the cluster's work. */
+/* These commands only set DRAIN_KEY in the broker's dynamic configuration. The
+ * cluster does the work. */
 #include "tools/commands/node/node_command.h"
 
 #include <errno.h>
@@ -82,9 +82,9 @@ const char node_succeed_more[] =
     "Example:\n"
     "  flotilla node replace 2 --with 5 --yes\n";
 
-/* ---- asking -------------------------------------------------------------- */
-static bool ask(const struct cli *cli, bool moves, struct nodes *out,
-                int *status)
+/* ---- queries ------------------------------------------------------------- */
+static bool query(const struct cli *cli, bool moves, struct nodes *out,
+                  int *status)
 {
     char why[512];
     if (!client_meet(cli, status)) {
@@ -104,12 +104,12 @@ static bool ask(const struct cli *cli, bool moves, struct nodes *out,
 
 bool node_ask(const struct cli *cli, struct nodes *out, int *status)
 {
-    return ask(cli, false, out, status);
+    return query(cli, false, out, status);
 }
 
 bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status)
 {
-    return ask(cli, true, out, status);
+    return query(cli, true, out, status);
 }
 
 bool node_sees_all(const struct cli *cli, int *status)
@@ -253,11 +253,11 @@ int node_list_run(struct cli *cli)
     return status;
 }
 
-/* ---- what is wanted of it ------------------------------------------------ */
-/* A drain keeps new replicas away by itself: CORDON_KEY is the operator's.
- * `for_ms` 0: for good. */
-static int want(const struct cli *cli, int32_t id, enum drain drain,
-                int64_t for_ms)
+/* ---- setting the drain mode ---------------------------------------------- */
+/* A drain already keeps new replicas away, so CORDON_KEY is left to the
+ * operator. A `for_ms` of 0 means no time limit. */
+static int set_drain(const struct cli *cli, int32_t id, enum drain drain,
+                     int64_t for_ms)
 {
     char until[24];
     const struct broker_setting settings[] = {
@@ -268,7 +268,7 @@ static int want(const struct cli *cli, int32_t id, enum drain drain,
     return broker_set(cli, id, settings, for_ms > 0 ? 2 : 1);
 }
 
-/* How it stands now; without its row where it is gone. */
+/* Prints the broker's current row, unless it was removed. */
 static void print_node(const struct cli *cli, int32_t id)
 {
     struct nodes nodes;
@@ -291,7 +291,7 @@ static void print_node(const struct cli *cli, int32_t id)
 }
 
 /* ---- node drain ---------------------------------------------------------- */
-/* What cannot go anywhere is told before anything begins. */
+/* Reports replicas that cannot be moved, before anything starts. */
 static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
 {
     const json_t *first;
@@ -313,8 +313,10 @@ static int check_plan(const struct cli *cli, int32_t id, const json_t *rows)
                                           : "");
 }
 
-/* Who restarts the broker next must know what it goes on leading. */
-static void tell_kept(const struct cli *cli, int32_t id, const json_t *rows)
+/* Warns about partitions that the broker still leads, which matters for a
+ * restart. */
+static void warn_of_kept_leaders(const struct cli *cli, int32_t id,
+                                 const json_t *rows)
 {
     const json_t *first;
     int n = node_plan_stuck(rows, &first);
@@ -329,11 +331,11 @@ static void tell_kept(const struct cli *cli, int32_t id, const json_t *rows)
     }
 }
 
-/* Says what is wanted, and watches. */
-static int go(const struct cli *cli, const struct nodes *nodes, int32_t id,
-              enum drain drain, int64_t for_ms)
+/* Sets the drain mode, and shows the progress. */
+static int drain_and_watch(const struct cli *cli, const struct nodes *nodes,
+                           int32_t id, enum drain drain, int64_t for_ms)
 {
-    int status = want(cli, id, drain, for_ms);
+    int status = set_drain(cli, id, drain, for_ms);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait")) {
         status = node_watch(cli, nodes, id, drain);
     }
@@ -380,13 +382,13 @@ int node_drain_run(struct cli *cli)
     if (drain != DRAIN_LEADERS) {
         status = check_plan(cli, id, rows);
     } else {
-        tell_kept(cli, id, rows);
+        warn_of_kept_leaders(cli, id, rows);
         two_replicas_warn_drain(cli, &nodes, id);
     }
     if (status == EXIT_DONE && cli_has(cli, "dry-run")) {
-        status = want(cli, id, drain, for_ms);
+        status = set_drain(cli, id, drain, for_ms);
     } else if (status == EXIT_DONE) {
-        status = go(cli, &nodes, id, drain, for_ms);
+        status = drain_and_watch(cli, &nodes, id, drain, for_ms);
         print_node(cli, id);
     }
     json_decref(rows);
@@ -404,7 +406,7 @@ int node_undrain_run(struct cli *cli)
         return status;
     }
     const struct node *n = nodes_find(&nodes, id);
-    status = want(cli, id, DRAIN_NONE, 0);
+    status = set_drain(cli, id, DRAIN_NONE, 0);
     if (status != EXIT_DONE) {
         status = status == EXIT_REFUSED && n == NULL ? EXIT_NOT_FOUND : status;
     } else if (cli_has(cli, "dry-run") && cli_output(cli) == OUTPUT_JSON) {
@@ -426,9 +428,9 @@ int node_undrain_run(struct cli *cli)
 }
 
 /* ---- node remove --------------------------------------------------------- */
-/* `first`: moves that are asked for before the cluster chooses any. */
-static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id,
-                     json_t *first)
+/* `first`: moves to request before the cluster plans its own. */
+static int confirm_and_remove(struct cli *cli, const struct nodes *nodes,
+                              int32_t id, json_t *first)
 {
     const struct node *n = nodes_find(nodes, id);
     if (!cli_confirmed(cli,
@@ -442,7 +444,7 @@ static int remove_it(struct cli *cli, const struct nodes *nodes, int32_t id,
     if (status != EXIT_DONE) {
         return status;
     }
-    status = go(cli, nodes, id, DRAIN_REMOVE, 0);
+    status = drain_and_watch(cli, nodes, id, DRAIN_REMOVE, 0);
     if (status == EXIT_DONE && !cli_has(cli, "no-wait") &&
         cli_output(cli) != OUTPUT_JSON) {
         printf("Broker %d was removed.\n", (int)id);
@@ -467,9 +469,10 @@ static int check_successor(const struct cli *cli, const struct nodes *nodes,
                : EXIT_DONE;
 }
 
-/* The cluster does not wait for ever for a successor that is down. */
-static int tell_diverted(const struct cli *cli, int32_t with,
-                         const json_t *given)
+/* Reports replicas that went elsewhere: the cluster does not wait indefinitely
+ * for a successor that is down. */
+static int report_diverted(const struct cli *cli, int32_t with,
+                           const json_t *given)
 {
     size_t i;
     const json_t *row;
@@ -498,8 +501,9 @@ static int tell_diverted(const struct cli *cli, int32_t with,
                      diverted, (int)json_array_size(given), (int)with);
 }
 
-/* `with`: who gets its replicas; -1: the cluster chooses. */
-static int take_out(struct cli *cli, int32_t id, int32_t with)
+/* `with` is the broker that gets the replicas, or -1 to let the cluster
+ * choose. */
+static int remove_broker(struct cli *cli, int32_t id, int32_t with)
 {
     struct nodes nodes;
     int status = EXIT_DONE;
@@ -527,11 +531,12 @@ static int take_out(struct cli *cli, int32_t id, int32_t with)
         status = json_array_size(first) > 0
                      ? permissions_to_alter(cli, EXIT_REFUSED)
                      : EXIT_DONE;
-        status = status == EXIT_DONE ? want(cli, id, DRAIN_REMOVE, 0) : status;
+        status =
+            status == EXIT_DONE ? set_drain(cli, id, DRAIN_REMOVE, 0) : status;
     } else if (status == EXIT_DONE) {
-        status = remove_it(cli, &nodes, id, first);
+        status = confirm_and_remove(cli, &nodes, id, first);
         if (status == EXIT_DONE && with >= 0 && !cli_has(cli, "no-wait")) {
-            status = tell_diverted(cli, with, first);
+            status = report_diverted(cli, with, first);
         }
     }
     json_decref(first);
@@ -542,7 +547,7 @@ static int take_out(struct cli *cli, int32_t id, int32_t with)
 
 int node_remove_run(struct cli *cli)
 {
-    return take_out(cli, node_given_id(cli), -1);
+    return remove_broker(cli, node_given_id(cli), -1);
 }
 
 int node_succeed_run(struct cli *cli)
@@ -555,5 +560,5 @@ int node_succeed_run(struct cli *cli)
                   "--with must specify a different broker. To replace a "
                   "broker's disk, use `flotilla node replace-disk`.");
     }
-    return take_out(cli, id, with);
+    return remove_broker(cli, id, with);
 }

@@ -20,21 +20,22 @@ extern const struct cli_option node_succeed_options[];
 extern const char node_succeed_more[];
 int node_succeed_run(struct cli *cli);
 
-/* The broker that the first argument names; ends the process if it is none. */
+/* The broker id in the first argument. Exits if it is invalid. */
 int32_t node_given_id(const struct cli *cli);
-/* What there is. False: *status, and a sentence was printed. */
+/* Fetches the brokers and their partitions. On failure, prints an error, sets
+ * *status and returns false. */
 bool node_ask(const struct cli *cli, struct nodes *out, int *status);
-/* With what moves, as nodes_ask_moves. */
+/* The same, including reassignments, as nodes_ask_moves. */
 bool node_ask_moves(const struct cli *cli, struct nodes *out, int *status);
-/* For verbs that judge by all that a broker has: to who may not describe its
- * topics it looks empty. False: *status, and a sentence was printed. */
+/* Checks that the user may describe all topics. Subcommands that act on all of
+ * a broker's replicas need this, or it could look empty. On failure, prints an
+ * error, sets *status and returns false. */
 bool node_sees_all(const struct cli *cli, int *status);
-/* For those that only show it: a sentence, if it is not all. */
+/* For read-only subcommands: warns if some topics are hidden from the user. */
 void node_tell_hidden(const struct cli *cli);
-/* Says that there is no such broker; the exit status. */
+/* Prints that the broker does not exist, and returns the exit status. */
 int node_unknown(const struct cli *cli, int32_t id);
-/* What there is and moves, that broker among it. False: *status, and a sentence
- * was printed. */
+/* As node_ask_moves, and also fails if broker `id` is not registered. */
 bool node_ask_about(const struct cli *cli, int32_t id, struct nodes *out,
                     int *status);
 

@@ -20,7 +20,7 @@ struct planning {
     int factor; /* 0: as many replicas as now */
 };
 
-static struct image_partition held_of(
+static struct image_partition current_replicas(
     const struct metadata_response_partition *p)
 {
     struct image_partition out = {.leader = p->leader_id};
@@ -49,13 +49,13 @@ static const json_t *move_of(const struct nodes *nodes,
                          topic->partitions[i].partition_index);
 }
 
-/* What it has when the move that is under way has ended. */
-static struct image_partition wanted_of(
+/* The partition's replicas after any reassignment in progress. */
+static struct image_partition target_replicas(
     const struct nodes *nodes, const struct metadata_response_topic *topic,
     int32_t i)
 {
     const json_t *move = move_of(nodes, topic, i);
-    return move == NULL ? held_of(&topic->partitions[i])
+    return move == NULL ? current_replicas(&topic->partitions[i])
                         : listed(json_object_get(move, "to"),
                                  topic->partitions[i].leader_id);
 }
@@ -112,7 +112,8 @@ static json_t *nodes_json(const struct image_partition *p)
     return out;
 }
 
-/* Changes `p` to what it is to be; else says why not. */
+/* Changes `p` to its target replicas. Returns NULL, or why that is
+ * impossible. */
 static const char *place(struct planning *plan,
                          const struct image_partition *held,
                          struct image_partition *p)
@@ -176,7 +177,7 @@ static void plan_topic(struct planning *plan,
     struct image_partition *held = mem_zalloc((n + 1) * sizeof *held);
     topic_text(topic, name);
     for (size_t i = 0; i < n; i++) {
-        held[i] = wanted_of(plan->nodes, topic, (int32_t)i);
+        held[i] = target_replicas(plan->nodes, topic, (int32_t)i);
     }
     placement_topic(plan->brokers, plan->nodes->n, held, topic->n_partitions);
     for (size_t i = 0; i < n; i++) {
@@ -193,7 +194,7 @@ static void plan_all(struct planning *plan)
     for (int t = 0; t < m->n_topics; t++) {
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
             struct image_partition held =
-                wanted_of(plan->nodes, &m->topics[t], i);
+                target_replicas(plan->nodes, &m->topics[t], i);
             placement_count(plan->brokers, plan->nodes->n, &held);
         }
     }
@@ -251,7 +252,7 @@ void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
     plan_all(&plan);
 }
 
-/* ---- evenness ------------------------------------------------------------ */
+/* ---- balancing ----------------------------------------------------------- */
 struct spread_topic {
     char name[TOPIC_NAME_MAX + 1];
     const struct metadata_response_topic *told;
@@ -267,11 +268,11 @@ static void spread_begin(struct spread_topic *t, const struct nodes *nodes,
     t->now = mem_zalloc((n + 1) * sizeof *t->now);
     t->better = mem_zalloc((n + 1) * sizeof *t->better);
     for (size_t i = 0; i < n; i++) {
-        t->now[i] = t->better[i] = wanted_of(nodes, told, (int32_t)i);
+        t->now[i] = t->better[i] = target_replicas(nodes, told, (int32_t)i);
     }
 }
 
-/* Once over all partitions; whether anything got better. */
+/* One pass over all partitions. Returns whether it improved the balance. */
 static bool spread_pass(struct placement_broker *brokers,
                         const struct nodes *nodes, struct spread_topic *topics,
                         int n)

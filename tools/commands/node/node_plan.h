@@ -1,5 +1,5 @@
-/* Where the replicas of a broker would go, by the function that decides it in
- * the cluster (metadata/placement/placement.h), and what cannot go anywhere. */
+/* Predicts where a broker's replicas would move and which cannot, with the
+ * cluster's own placement code (metadata/placement/placement.h). */
 #ifndef TOOLS_COMMANDS_NODE_NODE_PLAN_H
 #define TOOLS_COMMANDS_NODE_NODE_PLAN_H
 
@@ -7,31 +7,31 @@
 
 #include "tools/query/nodes.h"
 
-/* A row for each partition that has a replica on broker `id`: topic, partition,
- * from, to (null where it cannot go now) and why that is; "state" where it is
- * on its way. */
+/* Returns a row for each partition with a replica on broker `id`: "topic",
+ * "partition", "from" and "to". If it cannot move now, "to" is null and "why"
+ * has the reason. A move in progress also has "state". */
 json_t *node_plan(const struct nodes *nodes, int32_t id);
-/* Of such rows those that can have broker `with` in place of `id`, and do not
- * move yet: their "to" is changed so. */
+/* Changes "to" so that broker `with` replaces `id`, in the rows that allow it
+ * and are not moving yet. Returns those rows. */
 json_t *node_plan_give(json_t *rows, int32_t id, int32_t with);
-/* As node_plan of what it leads: its leaderships, and who takes them over. */
+/* As node_plan, for the partitions that the broker leads and their next
+ * leaders. */
 json_t *node_plan_leaders(const struct nodes *nodes, int32_t id);
 /* Sets "to" and "why" in rows that are given: off broker `off` (-1: none), and
  * with `factor` replicas (0: as many as now). */
 void node_plan_named(const struct nodes *nodes, json_t *rows, int32_t off,
                      int factor);
-/* What would make the cluster even: a row for each partition that changes,
- * beyond those that move now. */
+/* The moves that would balance the cluster, besides those in progress. */
 json_t *node_plan_balance(const struct nodes *nodes);
 /* Prints such rows; in a dry run with the bytes to copy. */
 void node_plan_print(const struct cli *cli, json_t *rows);
-/* Who would lead the partition if broker `id` did not; -1: nobody can. */
+/* The broker that would lead the partition instead of `id`, or -1. */
 int32_t node_plan_successor(const struct nodes *nodes,
                             const struct metadata_response_partition *p,
                             int32_t id);
-/* Of these rows those without a way. */
+/* Counts the rows without a destination, and sets *first to the first. */
 int node_plan_stuck(const json_t *rows, const json_t **first);
-/* What helps such a row of node_plan, in sentences. */
+/* Writes advice for a node_plan row without a destination. */
 void node_plan_remedy(const json_t *row, char *out, size_t size);
 
 #endif

@@ -1,6 +1,6 @@
-/* A broker whose disk is lost may come back with an empty one: that is said in
- * its dynamic configuration (REPLACE_KEY), which the cluster takes back when
- * the broker has come; then it gets new replicas. */
+/* Lets a broker that lost its disk rejoin with an empty one, by setting
+ * REPLACE_KEY in its dynamic configuration. The cluster deletes the key when
+ * the broker has rejoined, and gives it new replicas. */
 #include "tools/commands/node/node_replace.h"
 
 #include <stdio.h>
@@ -43,8 +43,9 @@ const char node_replace_more[] =
     "  flotilla node replace-disk 2 --yes --wait 600\n";
 
 /* ---- what would be lost -------------------------------------------------- */
-static bool needs(const struct nodes *nodes,
-                  const struct metadata_response_partition *p, int32_t id)
+static bool depends_on_broker(const struct nodes *nodes,
+                              const struct metadata_response_partition *p,
+                              int32_t id)
 {
     int up = 0;
     for (int k = 0; k < p->n_replica_nodes; k++) {
@@ -56,7 +57,7 @@ static bool needs(const struct nodes *nodes,
             p->n_isr_nodes <= p->n_replica_nodes / 2);
 }
 
-/* What was on a broker that is not registered any more. */
+/* Counts a broker's replicas, even if it is no longer registered. */
 static int n_replicas(const struct nodes *nodes, int32_t id)
 {
     const struct metadata_response *m = &nodes->metadata;
@@ -72,7 +73,7 @@ static int n_replicas(const struct nodes *nodes, int32_t id)
 }
 
 /* Partitions that have no majority without this broker. */
-static json_t *needing(const struct nodes *nodes, int32_t id)
+static json_t *dependent_partitions(const struct nodes *nodes, int32_t id)
 {
     const struct metadata_response *m = &nodes->metadata;
     json_t *rows = json_array();
@@ -80,7 +81,7 @@ static json_t *needing(const struct nodes *nodes, int32_t id)
         for (int i = 0; i < m->topics[t].n_partitions; i++) {
             const struct metadata_response_partition *p =
                 &m->topics[t].partitions[i];
-            if (needs(nodes, p, id)) {
+            if (depends_on_broker(nodes, p, id)) {
                 json_array_append_new(
                     rows,
                     json_pack("{s:o, s:i, s:s}", "topic",
@@ -96,7 +97,7 @@ static json_t *needing(const struct nodes *nodes, int32_t id)
     return rows;
 }
 
-static void print_needing(const struct cli *cli, json_t *rows)
+static void print_dependent(const struct cli *cli, json_t *rows)
 {
     static const struct output_column columns[] = {
         {"TOPIC", "topic", false, false},
@@ -114,8 +115,8 @@ static void print_needing(const struct cli *cli, json_t *rows)
     }
 }
 
-/* ---- until it is done ---------------------------------------------------- */
-/* Replicas of the broker that are not in sync, of partitions that can be. */
+/* ---- waiting for completion ---------------------------------------------- */
+/* The broker's out-of-sync replicas, in partitions that can recover. */
 static json_t *missing(const struct nodes *nodes, int32_t id)
 {
     json_t *all = plans_behind(nodes, id), *rows = json_array(), *row;
@@ -124,7 +125,7 @@ static json_t *missing(const struct nodes *nodes, int32_t id)
     {
         const struct metadata_response_partition *p =
             partition_of_row(nodes, row);
-        if (p == NULL || !needs(nodes, p, id)) {
+        if (p == NULL || !depends_on_broker(nodes, p, id)) {
             json_array_append(rows, row);
         }
     }
@@ -153,7 +154,8 @@ static void show(struct status_line *line, const struct move_watch *moves,
                              n->up, "left", left, "total", n->replicas)));
 }
 
-/* False: not yet. */
+/* Polls once and shows the progress. Returns whether the broker has caught
+ * up. */
 static bool is_done(const struct cli *cli, struct status_line *line,
                     struct move_watch *moves, int32_t id)
 {
@@ -201,11 +203,11 @@ static int watch(const struct cli *cli, int32_t id)
                            (int)id, move_state_pause(cli));
 }
 
-/* ---- the verb ------------------------------------------------------------ */
-/* A broker that has just ended counts as up for some seconds, and so do all
- * after `cluster force-recover`: that is waited for, within --wait. */
-static bool ask_when_known(const struct cli *cli, int32_t id, struct nodes *out,
-                           int *status)
+/* ---- the command --------------------------------------------------------- */
+/* A broker that just stopped counts as up for a few seconds, as all brokers do
+ * after `cluster force-recover`. Waits for that to pass, within --wait. */
+static bool query_when_current(const struct cli *cli, int32_t id,
+                               struct nodes *out, int *status)
 {
     const struct timespec pause = {0, LOOK_MS * 1000000L};
     while (node_ask(cli, out, status)) {
@@ -281,7 +283,7 @@ int node_replace_run(struct cli *cli)
     int status = EXIT_DONE;
     cli_output(cli);
     if (!node_sees_all(cli, &status) ||
-        !ask_when_known(cli, id, &nodes, &status)) {
+        !query_when_current(cli, id, &nodes, &status)) {
         return status;
     }
     const struct node gone = {.id = id, .replicas = n_replicas(&nodes, id)};
@@ -291,9 +293,9 @@ int node_replace_run(struct cli *cli)
         return node_unknown(cli, id);
     }
     n = n != NULL ? n : &gone;
-    json_t *rows = needing(&nodes, id);
+    json_t *rows = dependent_partitions(&nodes, id);
     if (cli_has(cli, "dry-run")) {
-        print_needing(cli, rows);
+        print_dependent(cli, rows);
     }
     status = check(cli, n, rows);
     if (status == EXIT_DONE) {

@@ -10,28 +10,27 @@
 #include "tools/cli/status_line.h"
 
 #define LOOK_MS 500
-#define CALL_MS                                                   \
-    10000 /* a cluster that nobody of answers for so long is gone \
-           */
+/* the cluster counts as down if no broker responds in this time */
+#define CALL_MS 10000
 #define ADDRESSES_MAX 16384
-#define WAITS_MAX 20 /* told of as JSON */
+#define WAITS_MAX 20 /* stalled moves listed in the JSON output */
 
 struct watch {
     const struct cli *cli;
     int32_t id;
     enum drain until;
-    char addresses[ADDRESSES_MAX]; /* of all, for some may go */
+    char addresses[ADDRESSES_MAX]; /* all brokers, because some may stop */
     struct status_line line;
     struct move_watch moves;
     int total;
     int64_t begun_ms, end_ms;
-    /* now */
+    /* From the latest poll. */
     int left;
     int64_t bytes;
     const struct node *node; /* NULL: gone */
 };
 
-/* ---- looking ------------------------------------------------------------- */
+/* ---- counting ------------------------------------------------------------ */
 int node_transferable_leaders(const struct nodes *nodes, int32_t id)
 {
     const struct metadata_response *m = &nodes->metadata;
@@ -55,7 +54,7 @@ static int n_moving(const json_t *rows)
     return n;
 }
 
-/* Of these rows the first that stand still, each with "why". */
+/* The first WAITS_MAX stalled rows, each with "why". */
 static json_t *waits_of(const json_t *rows)
 {
     json_t *out = json_array(), *row;
@@ -71,7 +70,7 @@ static json_t *waits_of(const json_t *rows)
     return out;
 }
 
-/* ---- telling ------------------------------------------------------------- */
+/* ---- output -------------------------------------------------------------- */
 static void describe(const struct watch *w, const json_t *rows, char *text,
                      size_t size)
 {
@@ -121,7 +120,7 @@ static void show(struct watch *w, const json_t *rows)
 /* ---- the loop ------------------------------------------------------------ */
 enum look { LOOK_DONE, LOOK_GOES_ON, LOOK_TAKEN_BACK, LOOK_SILENCE };
 
-static enum look look(struct watch *w)
+static enum look poll_progress(struct watch *w)
 {
     char why[256];
     struct nodes nodes;
@@ -186,10 +185,10 @@ int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
     const struct timespec pause = {0, LOOK_MS * 1000000L};
     struct watch w = {.cli = cli, .id = id, .until = until};
     begin(&w, nodes);
-    enum look found = look(&w);
+    enum look found = poll_progress(&w);
     while (found == LOOK_GOES_ON && cli_now_ms() < w.end_ms) {
         nanosleep(&pause, NULL);
-        found = look(&w);
+        found = poll_progress(&w);
     }
     status_line_end(&w.line, found != LOOK_GOES_ON);
     move_watch_free(&w.moves);

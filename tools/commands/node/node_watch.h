@@ -1,13 +1,13 @@
-/* What is going on with a broker that is drained, until that is done: a line on
- * stderr, or with -o json an object a second. The cluster does the work; who
- * stops watching changes nothing of it. */
+/* Shows a drain's progress until it is done: a line on stderr, or with -o json
+ * one object per second. The cluster does the work, so it continues if the
+ * command stops. */
 #ifndef TOOLS_COMMANDS_NODE_NODE_WATCH_H
 #define TOOLS_COMMANDS_NODE_NODE_WATCH_H
 
 #include "tools/query/nodes.h"
 
-/* `nodes`: as they were when it began. Gives the exit status; where it is not
- * done, a sentence was printed. */
+/* `nodes` is the state at the start. Returns the exit status, and prints an
+ * error if the drain did not finish. */
 int node_watch(const struct cli *cli, const struct nodes *nodes, int32_t id,
                enum drain until);
 /* Partitions that the broker leads though another replica could. */

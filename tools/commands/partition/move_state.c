@@ -19,7 +19,7 @@
 #define DIRS_VERSION 4
 #define ANSWER_BYTES_MAX ((size_t)1 << 30)
 
-/* What one broker has on its disk; not asked when it is down. */
+/* One broker's log directories. A broker that is down is not queried. */
 struct disk {
     const struct node *node;
     bool told;
@@ -28,7 +28,7 @@ struct disk {
     struct describe_log_dirs_response dirs;
 };
 
-static void disk_ask(const struct cli *cli, struct disk *disk)
+static void disk_query(const struct cli *cli, struct disk *disk)
 {
     char why[256];
     struct describe_log_dirs_request in;
@@ -45,12 +45,13 @@ static void disk_ask(const struct cli *cli, struct disk *disk)
                            why, sizeof why);
 }
 
-static struct disk *disks_ask(const struct cli *cli, const struct nodes *nodes)
+static struct disk *disks_query(const struct cli *cli,
+                                const struct nodes *nodes)
 {
     struct disk *disks = mem_zalloc(((size_t)nodes->n + 1) * sizeof *disks);
     for (int k = 0; k < nodes->n; k++) {
         disks[k].node = &nodes->list[k];
-        disk_ask(cli, &disks[k]);
+        disk_query(cli, &disks[k]);
     }
     return disks;
 }
@@ -64,7 +65,7 @@ static void disks_free(struct disk *disks, int n)
     mem_free(disks);
 }
 
-/* Of a replica; all zero where there is none. */
+/* A replica's size and location; all zero if the broker has no such replica. */
 struct files {
     int64_t size;
     struct wire_str directory;
@@ -102,7 +103,7 @@ static const struct disk *disk_of(const struct disk *disks, int n,
     return NULL;
 }
 
-/* -1: none of those who have it says. */
+/* The bytes still to copy, or -1 if no current replica reports its size. */
 static int64_t bytes_left(const json_t *row, const struct disk *disks, int n)
 {
     const char *topic = json_string_value(json_object_get(row, "topic"));
@@ -130,7 +131,7 @@ static int64_t bytes_left(const json_t *row, const struct disk *disks, int n)
     return whole < 0 ? -1 : left;
 }
 
-static bool is_newcomer(const json_t *row, int32_t id)
+static bool is_new_replica(const json_t *row, int32_t id)
 {
     return move_state_has(json_object_get(row, "to"), id) &&
            !move_state_has(json_object_get(row, "from"), id);
@@ -146,15 +147,15 @@ static int64_t bytes_copied(const json_t *row, const struct disk *disks, int n)
 {
     int64_t sum = 0;
     for (int i = 0; i < n; i++) {
-        sum += is_newcomer(row, disks[i].node->id)
+        sum += is_new_replica(row, disks[i].node->id)
                    ? files_of(row, &disks[i]).size
                    : 0;
     }
     return sum;
 }
 
-/* The most that one of its directories has free; -1: it does not say. */
-static int64_t room_on(const struct disk *disk)
+/* The most free space in any of the broker's directories, or -1 if unknown. */
+static int64_t free_space_on(const struct disk *disk)
 {
     int64_t most = -1;
     for (int d = 0; disk->told && d < disk->dirs.n_results; d++) {
@@ -164,22 +165,22 @@ static int64_t room_on(const struct disk *disk)
     return most;
 }
 
-/* A broker that is to have it, and cannot hold it. */
-static json_t *lacks_room(const json_t *row, const struct disk *disks, int n)
+/* A message if a destination broker lacks the disk space, or else JSON null. */
+static json_t *lacks_space(const json_t *row, const struct disk *disks, int n)
 {
     size_t i;
     json_t *node;
     json_array_foreach(json_object_get(row, "to"), i, node)
     {
         const struct disk *disk = disk_of(disks, n, json_integer_value(node));
-        if (disk == NULL || room_on(disk) < 0) {
+        if (disk == NULL || free_space_on(disk) < 0) {
             continue;
         }
         json_t *alone = json_copy((json_t *)(uintptr_t)row);
         json_object_set_new(alone, "to", json_pack("[O]", node));
         int64_t left = bytes_left(alone, disks, n);
         json_decref(alone);
-        if (left > room_on(disk)) {
+        if (left > free_space_on(disk)) {
             return json_sprintf(
                 "broker %d does not have enough free disk space",
                 (int)disk->node->id);
@@ -188,7 +189,8 @@ static json_t *lacks_room(const json_t *row, const struct disk *disks, int n)
     return json_null();
 }
 
-/* Brokers that are to have it, or must agree, and are down. */
+/* A message about down brokers that are destinations or are needed for a
+ * majority. */
 static json_t *lacks_brokers(const json_t *row, const struct disk *disks, int n)
 {
     char text[256] = "";
@@ -231,7 +233,8 @@ static json_t *lacks_brokers(const json_t *row, const struct disk *disks, int n)
     return used == 0 ? NULL : json_string(text);
 }
 
-/* Of a broker that counts as up, and should have the replica; NULL: nothing. */
+/* A message about a problem on a broker that counts as up and should have the
+ * replica, or NULL. */
 static json_t *trouble_at(const json_t *row, const struct disk *disk)
 {
     if (disk->node->up && !disk->told) {
@@ -262,13 +265,13 @@ static json_t *waits_for(const json_t *row, const struct nodes *nodes,
     json_t *why = lacks_brokers(row, disks, nodes->n);
     for (int i = 0; i < nodes->n && why == NULL; i++) {
         int32_t id = disks[i].node->id;
-        if (is_newcomer(row, id) || (p != NULL && p->leader_id == id) ||
+        if (is_new_replica(row, id) || (p != NULL && p->leader_id == id) ||
             (!led && move_state_has(json_object_get(row, "from"), id))) {
             why = trouble_at(row, &disks[i]);
         }
     }
     if (why == NULL) {
-        why = led ? lacks_room(row, disks, nodes->n)
+        why = led ? lacks_space(row, disks, nodes->n)
                   : json_string("the partition has no leader");
     }
     return json_is_null(why) && nodes->paused &&
@@ -285,7 +288,7 @@ void move_state_fill(const struct cli *cli, const struct nodes *nodes,
     if (json_array_size(rows) == 0) {
         return;
     }
-    struct disk *disks = disks_ask(cli, nodes);
+    struct disk *disks = disks_query(cli, nodes);
     json_array_foreach(rows, i, row)
     {
         int64_t left = bytes_left(row, disks, nodes->n);
@@ -313,7 +316,7 @@ void move_state_add(const struct cli *cli, json_t *rows)
 void move_state_add_files(const struct cli *cli, const struct nodes *nodes,
                           json_t *rows)
 {
-    struct disk *disks = disks_ask(cli, nodes);
+    struct disk *disks = disks_query(cli, nodes);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
         const struct disk *disk = disk_of(
@@ -342,8 +345,8 @@ int64_t move_state_sum(const json_t *rows)
     return sum;
 }
 
-/* Adds to what each newcomer of the row receives, by its id; the most that one
- * of them has then. */
+/* Adds the row's bytes to each new replica's broker in `received`. Returns the
+ * largest total among those brokers. */
 static int64_t add_shares(json_t *received, const json_t *row)
 {
     const json_t *to = json_object_get(row, "to");
@@ -370,7 +373,8 @@ static int64_t add_shares(json_t *received, const json_t *row)
     return most;
 }
 
-/* Each broker has a limit of its own: who receives most takes longest. */
+/* The limit applies per broker, so the one that receives the most takes
+ * longest. */
 static int64_t seconds_at(const json_t *rows, int64_t rate)
 {
     json_t *received = json_object();
@@ -417,7 +421,7 @@ const char *move_state_pause(const struct cli *cli)
     return paused ? "; " MOVE_PAUSED : "";
 }
 
-/* ---- newcomers ----------------------------------------------------------- */
+/* ---- hiding new replicas ------------------------------------------------- */
 bool move_state_has(const json_t *list, json_int_t node)
 {
     size_t i;
@@ -442,7 +446,7 @@ static void leave_out(struct rd_kafka_metadata_partition *p, const json_t *from)
     p->replica_cnt = n;
 }
 
-static bool any_lacks(const struct rd_kafka_metadata *m)
+static bool any_under_replicated(const struct rd_kafka_metadata *m)
 {
     for (int t = 0; t < m->topic_cnt; t++) {
         for (int i = 0; i < m->topics[t].partition_cnt; i++) {
@@ -456,8 +460,8 @@ static bool any_lacks(const struct rd_kafka_metadata *m)
 }
 
 /* Whether the partition is shown in the middle of a move from these brokers. */
-static bool is_amid(const struct rd_kafka_metadata_partition *p,
-                    const json_t *from)
+static bool is_mid_move(const struct rd_kafka_metadata_partition *p,
+                        const json_t *from)
 {
     size_t n = 0;
     for (int i = 0; i < p->replica_cnt; i++) {
@@ -481,39 +485,41 @@ static void leave_out_all(const struct rd_kafka_metadata *m,
             struct rd_kafka_metadata_partition *p = &t->partitions[k];
             if (p->id ==
                     json_integer_value(json_object_get(row, "partition")) &&
-                (!older || is_amid(p, from))) {
+                (!older || is_mid_move(p, from))) {
                 leave_out(p, from);
             }
         }
     }
 }
 
-/* The moves of now, which are left out of `m`; NULL: nothing lacks there, or
- * nobody says. */
-static json_t *explain(const struct cli *cli, const struct rd_kafka_metadata *m)
+/* Fetches the current moves, and removes their new replicas from `m`. NULL if
+ * all replicas are in sync, or the request fails. */
+static json_t *hide_new_replicas(const struct cli *cli,
+                                 const struct rd_kafka_metadata *m)
 {
     int status = 0;
-    json_t *moves = any_lacks(m) ? partition_moving(cli, &status) : NULL;
+    json_t *moves =
+        any_under_replicated(m) ? partition_moving(cli, &status) : NULL;
     leave_out_all(m, moves, false);
     return moves;
 }
 
-/* Metadata and moves are two answers, and a move may end between them. What the
- * moves do not explain is read again, so that they are known from before it and
- * from after it. */
+/* Metadata and moves come from two requests, and a move may end between them.
+ * If the moves do not explain every out-of-sync replica, the metadata is read
+ * again, so that the moves are known from both before and after it. */
 const struct rd_kafka_metadata *move_state_metadata(const struct cli *cli,
                                                     rd_kafka_t *rk, int *status)
 {
     const struct rd_kafka_metadata *m = client_metadata(cli, rk, status);
     const struct rd_kafka_metadata *again = NULL;
-    json_t *before = m == NULL ? NULL : explain(cli, m);
-    if (before != NULL && any_lacks(m) &&
+    json_t *before = m == NULL ? NULL : hide_new_replicas(cli, m);
+    if (before != NULL && any_under_replicated(m) &&
         rd_kafka_metadata(rk, 1, NULL, &again, client_timeout_ms(cli)) ==
             RD_KAFKA_RESP_ERR_NO_ERROR &&
         gateway_real_metadata(cli, &again) == RD_KAFKA_RESP_ERR_NO_ERROR) {
         rd_kafka_metadata_destroy(m);
         m = again;
-        json_decref(explain(cli, m));
+        json_decref(hide_new_replicas(cli, m));
         leave_out_all(m, before, true);
     }
     json_decref(before);

@@ -13,30 +13,31 @@
 #define STILL_MS 4000
 #define RATE_MS 10000
 #define RATE_LEAST_MS 1000
-/* A limit lets ranges through, not bytes: while it has allowed less than this,
- * it may be why nothing came. */
+/* Throttles admit whole ranges, not single bytes. One that has allowed less
+ * than this so far may be why a copy made no progress. */
 #define RANGES_BYTES (4 << 20)
 
-/* ---- who stands still ---------------------------------------------------- */
+/* ---- stalled moves ------------------------------------------------------- */
 static json_int_t number(const json_t *row, const char *key)
 {
     return json_integer_value(json_object_get(row, key));
 }
 
-static bool is_under_way(const json_t *row)
+static bool is_in_progress(const json_t *row)
 {
     return json_object_get(row, "state") != NULL;
 }
 
-/* Notes it in `now`; for how long it has not got on. A copy that is begun anew
- * gets on when it has more than it had. */
-static int64_t still_ms(const json_t *before, json_t *now, const json_t *row,
-                        int64_t ms)
+/* Records the row's progress in `now`, and returns how long it has been
+ * stalled. A restarted copy makes progress only once it passes its earlier
+ * maximum. */
+static int64_t stalled_ms(const json_t *before, json_t *now, const json_t *row,
+                          int64_t ms)
 {
     char name[TOPIC_NAME_MAX + 32];
     snprintf(name, sizeof name, "%s/%d%s",
              json_string_value(json_object_get(row, "topic")),
-             (int)number(row, "partition"), is_under_way(row) ? "" : "?");
+             (int)number(row, "partition"), is_in_progress(row) ? "" : "?");
     json_t *mark = json_object_get(before, name);
     if (mark != NULL && number(row, "copied") <= number(mark, "copied") &&
         move_watch_why(row) == NULL) {
@@ -49,7 +50,8 @@ static int64_t still_ms(const json_t *before, json_t *now, const json_t *row,
     return 0;
 }
 
-/* The first that is to get a replica; NULL: some only leave. */
+/* The first broker that gains a replica, or NULL if replicas are only
+ * removed. */
 static const struct node *receiver_of(const struct nodes *nodes,
                                       const json_t *row)
 {
@@ -63,7 +65,7 @@ static const struct node *receiver_of(const struct nodes *nodes,
     return NULL;
 }
 
-/* NULL: this rate does not explain it. */
+/* A message if this rate limit explains a stall of `ms`, or else NULL. */
 static json_t *held_by(const char *what, int64_t rate, int64_t ms)
 {
     char size[32];
@@ -74,12 +76,12 @@ static json_t *held_by(const char *what, int64_t rate, int64_t ms)
     return json_sprintf("throttled by %s to %s/s", what, size);
 }
 
-/* What all rows of one look are judged by. */
+/* Context shared by all rows of one poll. */
 struct look {
     const struct cli *cli;
     const struct nodes *nodes;
-    json_t *served;    /* brokers to which something has come */
-    json_t *throttled; /* by topic, of those that were asked about */
+    json_t *served;    /* brokers that have received data */
+    json_t *throttled; /* cache of whether each topic is throttled */
 };
 
 static bool is_throttled(const struct look *l, const json_t *row)
@@ -100,7 +102,7 @@ static json_t *why_throttled(const struct look *l, const json_t *row,
     json_t *why = held_by("follower.replication.throttled.rate",
                           to->settings.receives, ms);
     for (int i = 0; why == NULL && i < l->nodes->n;
-         i++) { /* the least counts */
+         i++) { /* the lowest rate applies */
         why = held_by("leader.replication.throttled.rate",
                       l->nodes->list[i].settings.sends, ms);
     }
@@ -157,8 +159,8 @@ static void explain(const struct look *l, json_t *row, int64_t ms)
     json_object_set_new(row, "waits", why);
 }
 
-static void find_still(struct move_watch *w, const struct cli *cli,
-                       const struct nodes *nodes, json_t *rows, int64_t now)
+static void find_stalled(struct move_watch *w, const struct cli *cli,
+                         const struct nodes *nodes, json_t *rows, int64_t now)
 {
     json_t *seen = json_object(), *served = json_array(),
            *stills = json_array(), *row;
@@ -167,11 +169,11 @@ static void find_still(struct move_watch *w, const struct cli *cli,
     size_t i;
     json_array_foreach(rows, i, row)
     {
-        int64_t ms = still_ms(w->seen, seen, row, now);
+        int64_t ms = stalled_ms(w->seen, seen, row, now);
         const struct node *to = receiver_of(nodes, row);
         json_array_append_new(stills, json_integer(ms));
-        any_goes = any_goes || is_under_way(row);
-        if (ms < STILL_MS && to != NULL && is_under_way(row) &&
+        any_goes = any_goes || is_in_progress(row);
+        if (ms < STILL_MS && to != NULL && is_in_progress(row) &&
             move_watch_why(row) == NULL && !move_state_has(served, to->id)) {
             json_array_append_new(served, json_integer(to->id));
         }
@@ -179,7 +181,7 @@ static void find_still(struct move_watch *w, const struct cli *cli,
     json_array_foreach(rows, i, row)
     {
         int64_t ms = json_integer_value(json_array_get(stills, i));
-        if (ms >= STILL_MS && is_under_way(row)) {
+        if (ms >= STILL_MS && is_in_progress(row)) {
             explain(&look, row, ms);
         } else if (ms >= STILL_MS && !any_goes &&
                    json_array_size(nodes->moves) == 0) {
@@ -196,7 +198,7 @@ static void find_still(struct move_watch *w, const struct cli *cli,
     w->seen = seen;
 }
 
-/* ---- how fast ------------------------------------------------------------ */
+/* ---- copy rate ----------------------------------------------------------- */
 static void find_rate(struct move_watch *w, int64_t now)
 {
     const struct move_mark mark = {now, w->left};
@@ -217,7 +219,7 @@ void move_watch_poll(struct move_watch *w, const struct cli *cli,
     int64_t now = cli_now_ms();
     w->paused = nodes->paused;
     w->left = move_state_sum(rows);
-    find_still(w, cli, nodes, rows, now);
+    find_stalled(w, cli, nodes, rows, now);
     find_rate(w, now);
 }
 
@@ -227,7 +229,7 @@ void move_watch_free(struct move_watch *w)
     w->seen = NULL;
 }
 
-/* ---- telling ------------------------------------------------------------- */
+/* ---- output -------------------------------------------------------------- */
 const char *move_watch_why(const json_t *row)
 {
     const char *why = json_string_value(json_object_get(row, "waits"));
@@ -239,7 +241,7 @@ static int64_t seconds_left(const struct move_watch *w)
     return (w->left + w->rate - 1) / w->rate;
 }
 
-static void tell_waits(const json_t *rows, char *text, size_t size)
+static void append_waits(const json_t *rows, char *text, size_t size)
 {
     const json_t *first = NULL;
     size_t n = 0, used = strlen(text);
@@ -247,7 +249,7 @@ static void tell_waits(const json_t *rows, char *text, size_t size)
         const json_t *row = json_array_get(rows, i);
         const char *why = move_watch_why(row);
         if (why != NULL && strcmp(why, MOVE_PAUSED) != 0) {
-            /* what will not pass by itself is told before what will */
+            /* report a lasting problem before a temporary one */
             bool graver = n++ == 0 || (json_object_get(first, "held") != NULL &&
                                        json_object_get(row, "held") == NULL);
             first = graver ? row : first;
@@ -274,7 +276,7 @@ void move_watch_append_progress(const struct move_watch *w, const json_t *rows,
                  rate, (long long)(seconds_left(w) / 60),
                  (int)(seconds_left(w) % 60));
     }
-    tell_waits(rows, text, size);
+    append_waits(rows, text, size);
 }
 
 json_t *move_watch_json(const struct move_watch *w, json_t *object)

@@ -1,5 +1,5 @@
-/* What only several looks at partitions that are to move show: how fast that
- * goes, and which of them stand still. */
+/* Tracks reassignments over several polls, to find the copy rate and stalled
+ * moves. */
 #ifndef TOOLS_COMMANDS_PARTITION_MOVE_WATCH_H
 #define TOOLS_COMMANDS_PARTITION_MOVE_WATCH_H
 
@@ -10,23 +10,23 @@ struct move_watch {
     json_t *seen; /* by partition: the most that was copied, and when */
     struct move_mark {
         int64_t ms, left;
-    } older, newer;     /* the rate is that since the older one */
-    int64_t left, rate; /* bytes, and a second; 0: not known */
+    } older, newer;     /* the rate is measured since `older` */
+    int64_t left, rate; /* bytes, and bytes per second; 0: unknown */
     bool paused;
 };
 
-/* As move_state_fill. Who has not got on for some seconds, and no cause is to
- * be seen, gets "waits" as well, and "held" if that is only for the limit or
- * its turn. */
+/* As move_state_fill. A row that has stalled for a few seconds without a
+ * visible cause also gets "waits", and "held" if it is only throttled or
+ * queued. */
 void move_watch_poll(struct move_watch *w, const struct cli *cli,
                      const struct nodes *nodes, json_t *rows);
-/* Why the row does not get on or cannot go anywhere; NULL: it does. */
+/* Why the row is stalled or has no destination, or else NULL. */
 const char *move_watch_why(const json_t *row);
-/* Appends the rate, the time left and what waits to a line of progress. */
+/* Appends the rate, the remaining time and any stalled moves to a progress
+ * line. */
 void move_watch_append_progress(const struct move_watch *w, const json_t *rows,
                                 char *text, size_t size);
-/* The same as "rate", "seconds" and "paused" of `object`, which is given back.
- */
+/* Sets "rate", "seconds" and "paused" in `object`, and returns it. */
 json_t *move_watch_json(const struct move_watch *w, json_t *object);
 void move_watch_free(struct move_watch *w);
 

@@ -1,5 +1,4 @@
-/* The requests are sent by wire_call: the client library does not speak them.
- */
+/* librdkafka does not support these requests, so they use wire_call. */
 #include "tools/commands/partition/partition_command.h"
 
 #include <errno.h>
@@ -80,7 +79,7 @@ static const struct output_column columns[] = {
     {"FROM", "from", false, false},   {"TO", "to", false, false},
     {"STATE", "state", false, false}, {0}};
 
-/* ---- asking -------------------------------------------------------------- */
+/* ---- requests ------------------------------------------------------------ */
 struct asked {
     struct arena arena;
     void *frame;
@@ -92,10 +91,11 @@ static void asked_free(struct asked *a)
     arena_free(&a->arena);
 }
 
-/* The answer lives until asked_free. False: *status, and a sentence was
- * printed. */
-static bool ask(const struct cli *cli, int16_t api, const void *request,
-                void *response, struct asked *a, int *status)
+/* The response is valid until asked_free. On failure, prints an error, sets
+ * *status and returns false. */
+static bool send_request(const struct cli *cli, int16_t api,
+                         const void *request, void *response, struct asked *a,
+                         int *status)
 {
     const struct wire_call call = {.cli = cli,
                                    .addresses = client_addresses(cli),
@@ -108,8 +108,8 @@ static bool ask(const struct cli *cli, int16_t api, const void *request,
            change_call(&call, request, &a->arena, response, &a->frame, status);
 }
 
-/* Of the whole request. */
-static int tell_error(const struct cli *cli, int16_t error)
+/* Prints a top-level error of the response. */
+static int print_error(const struct cli *cli, int16_t error)
 {
     return cli_fail(cli, EXIT_REFUSED,
                     "The cluster rejected the reassignment request (%s, %d).",
@@ -128,7 +128,7 @@ json_t *partition_moving(const struct cli *cli, int *status)
                         &error, why, sizeof why);
     if (rows == NULL) {
         *status = error != 0
-                      ? tell_error(cli, error)
+                      ? print_error(cli, error)
                       : cli_fail(cli, EXIT_TIMED_OUT,
                                  "No broker responds at %s (%s). Run `flotilla "
                                  "cluster health` for details.",
@@ -163,8 +163,8 @@ int partition_moves_run(struct cli *cli)
     return status;
 }
 
-/* ---- what is meant ------------------------------------------------------- */
-/* The brokers of --to; how many. */
+/* ---- arguments ----------------------------------------------------------- */
+/* Parses the broker ids of --to, and returns their number. */
 static int read_nodes(const struct cli *cli, int32_t out[REPLICAS_MAX])
 {
     const char *text = cli_value(cli, "to", "");
@@ -187,8 +187,8 @@ static int read_nodes(const struct cli *cli, int32_t out[REPLICAS_MAX])
     return n;
 }
 
-/* Adds rows for what an argument names. False: *status, and a sentence was
- * printed. */
+/* Adds a row for each partition that an argument names. On failure, prints an
+ * error, sets *status and returns false. */
 static bool add_named(const struct cli *cli,
                       const struct rd_kafka_metadata *metadata,
                       const char *text, json_t *rows, int *status)
@@ -261,7 +261,7 @@ json_t *partition_named(const struct cli *cli, int *status)
 }
 
 /* ---- changing ------------------------------------------------------------ */
-static int tell_refused(
+static int print_rejection(
     const struct cli *cli,
     const struct alter_partition_reassignments_request_topic *topic,
     const struct alter_partition_reassignments_response_partition *p,
@@ -280,7 +280,8 @@ static int tell_refused(
                     why.p, kafka_error_name(error), error);
 }
 
-/* Of the request, a topic for each row: the answer is in the same order. */
+/* The request has one topic entry per row, and the response has the same
+ * order. */
 static int move_all(const struct cli *cli, json_t *rows, bool back)
 {
     size_t count = json_array_size(rows);
@@ -315,14 +316,14 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
         topics[i].partitions = &partitions[i];
         topics[i].n_partitions = 1;
     }
-    bool answered =
-        ask(cli, API_ALTER_PARTITION_REASSIGNMENTS, &in, &out, &a, &status);
+    bool answered = send_request(cli, API_ALTER_PARTITION_REASSIGNMENTS, &in,
+                                 &out, &a, &status);
     for (size_t i = 0; !answered && i < count; i++) {
         json_object_set_new(json_array_get(rows, i), "state",
                             json_string("unknown"));
     }
     if (answered && out.error_code != 0) {
-        status = tell_error(cli, out.error_code);
+        status = print_error(cli, out.error_code);
     } else if (answered) {
         for (size_t i = 0; i < count && (int)i < out.n_responses; i++) {
             const struct alter_partition_reassignments_response_partition *p =
@@ -330,7 +331,8 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
             json_t *row = json_array_get(rows, i);
             int16_t error =
                 out.responses[i].n_partitions > 0 ? p->error_code : 0;
-            /* taken back: of several it is no error, if some do move */
+            /* when cancelling, this is no error if another partition is
+             * moving */
             bool idle = back && error == KAFKA_NO_REASSIGNMENT_IN_PROGRESS;
             n_idle += idle;
             json_object_set_new(
@@ -340,7 +342,7 @@ static int move_all(const struct cli *cli, json_t *rows, bool back)
                             : error == KAFKA_REQUEST_TIMED_OUT ? "unknown"
                                                                : "refused"));
             if (error != 0 && !idle) {
-                status = tell_refused(cli, &topics[i], p, error);
+                status = print_rejection(cli, &topics[i], p, error);
             }
         }
         if (n_idle == count) {
@@ -389,11 +391,11 @@ static bool is_moving(const json_t *row)
            0;
 }
 
-/* Marks what is done, and gives a row for each of the others. NULL: *status,
- * and a sentence was printed. */
+/* Marks the finished rows, and returns a row for each of the others. On
+ * failure, prints an error, sets *status and returns NULL. */
 typedef json_t *(*look_fn)(const struct cli *cli, json_t *rows, int *status);
 
-static json_t *look_at_moves(const struct cli *cli, json_t *rows, int *status)
+static json_t *poll_moves(const struct cli *cli, json_t *rows, int *status)
 {
     json_t *now = partition_moving(cli, status);
     json_t *left = now == NULL ? NULL : json_array();
@@ -409,7 +411,7 @@ static json_t *look_at_moves(const struct cli *cli, json_t *rows, int *status)
     return left;
 }
 
-static json_t *look_at_leaders(const struct cli *cli, json_t *rows, int *status)
+static json_t *poll_leaders(const struct cli *cli, json_t *rows, int *status)
 {
     struct nodes nodes;
     if (!node_ask(cli, &nodes, status)) {
@@ -459,11 +461,12 @@ static void show(const struct cli *cli, struct status_line *line,
                       (json_int_t)watch->left, "waits", waits)));
 }
 
-/* Until all are done, or --wait is over; a copy takes what it takes. */
+/* Waits until all rows are done or --wait expires. Copies have no default
+ * timeout. */
 static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
 {
     const struct timespec pause = {0, LOOK_MS * 1000000L};
-    bool endless = look == look_at_moves && !cli_has(cli, "wait");
+    bool endless = look == poll_moves && !cli_has(cli, "wait");
     int64_t shown = cli_now_ms(),
             end = endless ? INT64_MAX : shown + client_patience_ms(cli);
     size_t n = json_array_size(rows);
@@ -495,10 +498,10 @@ static int wait_for(const struct cli *cli, json_t *rows, look_fn look)
                              n);
 }
 
-/* ---- the verbs ----------------------------------------------------------- */
-/* In the order given; of a whole topic each partition begins with the next
- * broker, else the first would lead them all. */
-static json_t *wanted_of(const json_t *row, const int32_t *nodes, int n)
+/* ---- the subcommands ----------------------------------------------------- */
+/* The target replicas, in the given order. For a whole topic the list rotates
+ * with each partition, so that the first broker does not lead them all. */
+static json_t *target_replicas(const json_t *row, const int32_t *nodes, int n)
 {
     json_t *to = json_array();
     json_int_t first =
@@ -511,9 +514,9 @@ static json_t *wanted_of(const json_t *row, const int32_t *nodes, int n)
     return to;
 }
 
-/* The replicas of one that moves are those of before and after together:
- * nothing can be derived from them. */
-static int refuse_moving(const struct cli *cli, const json_t *rows)
+/* A moving partition lists both its old and its new replicas, so no target can
+ * be derived from them. */
+static int reject_if_moving(const struct cli *cli, const json_t *rows)
 {
     int status = EXIT_DONE;
     json_t *now = partition_moving(cli, &status);
@@ -532,8 +535,8 @@ static int refuse_moving(const struct cli *cli, const json_t *rows)
     return status;
 }
 
-/* As the cluster answers who takes back what does not move. */
-static int refuse_idle(const struct cli *cli, const json_t *rows)
+/* Predicts the cluster's error for cancelling when nothing is moving. */
+static int reject_if_idle(const struct cli *cli, const json_t *rows)
 {
     int status = EXIT_DONE;
     bool moves = false;
@@ -549,9 +552,9 @@ static int refuse_idle(const struct cli *cli, const json_t *rows)
                           "being moved (NO_REASSIGNMENT_IN_PROGRESS).");
 }
 
-/* Rows that have their "to" are carried out, or only told. */
-static int carry_out(const struct cli *cli, json_t *rows, bool back,
-                     look_fn look)
+/* Moves each row to its "to", or only prints the rows in a dry run. */
+static int execute_moves(const struct cli *cli, json_t *rows, bool back,
+                         look_fn look)
 {
     int status = EXIT_DONE;
     bool dry = cli_has(cli, "dry-run");
@@ -562,8 +565,8 @@ static int carry_out(const struct cli *cli, json_t *rows, bool back,
         json_object_del(row, "why");
     }
     if (dry) {
-        status =
-            back ? refuse_idle(cli, rows) : partition_target_check(cli, rows);
+        status = back ? reject_if_idle(cli, rows)
+                      : partition_target_check(cli, rows);
         if (status != EXIT_DONE) {
             return status;
         }
@@ -608,18 +611,18 @@ int partition_move_run(struct cli *cli)
     }
     for (size_t i = 0; i < json_array_size(rows); i++) {
         json_t *row = json_array_get(rows, i);
-        json_object_set_new(row, "to",
-                            n == 0 ? json_null() : wanted_of(row, nodes, n));
+        json_object_set_new(
+            row, "to", n == 0 ? json_null() : target_replicas(row, nodes, n));
     }
     if (placed) {
-        status = refuse_moving(cli, rows);
+        status = reject_if_moving(cli, rows);
     }
     if (placed && status == EXIT_DONE) {
         status = partition_target_place(cli, rows, off, factor);
     }
     if (status == EXIT_DONE) {
         two_replicas_warn_moves(cli, rows);
-        status = carry_out(cli, rows, back, look_at_moves);
+        status = execute_moves(cli, rows, back, poll_moves);
     }
     json_decref(rows);
     return status;
@@ -635,12 +638,12 @@ int partition_transfer_run(struct cli *cli)
     if (rows == NULL) {
         return status;
     }
-    status = refuse_moving(cli, rows);
+    status = reject_if_moving(cli, rows);
     if (status == EXIT_DONE) {
         status = partition_target_lead(cli, rows, leader);
     }
     if (status == EXIT_DONE) {
-        status = carry_out(cli, rows, false, look_at_leaders);
+        status = execute_moves(cli, rows, false, poll_leaders);
     }
     json_decref(rows);
     return status;

@@ -17,16 +17,16 @@ int partition_transfer_run(struct cli *cli);
 extern const struct cli_option partition_moves_options[];
 int partition_moves_run(struct cli *cli);
 
-/* Rows (topic, partition, from, to, state) of the partitions that move now.
- * NULL: *status, and a sentence was printed. */
+/* Rows (topic, partition, from, to, state) of the reassignments in progress. On
+ * failure, prints an error, sets *status and returns NULL. */
 json_t *partition_moving(const struct cli *cli, int *status);
-/* Those of `rows` that move go back; their "state" says so. Gives the exit
+/* Cancels the rows' reassignments and updates their "state". Returns the exit
  * status. */
 int partition_move_cancel(const struct cli *cli, json_t *rows);
-/* Asks for the moves of these rows, each to its "to"; the same. */
+/* The same for starting each row's reassignment to its "to". */
 int partition_move_begin(const struct cli *cli, json_t *rows);
-/* Rows (topic, partition, from, whole) of what the arguments name. NULL:
- * *status, and a sentence was printed. */
+/* Rows (topic, partition, from, whole) of the partitions in the arguments. On
+ * failure, prints an error, sets *status and returns NULL. */
 json_t *partition_named(const struct cli *cli, int *status);
 /* The row of the same topic and partition; NULL: there is none. */
 json_t *partition_find(const json_t *rows, const json_t *sought);

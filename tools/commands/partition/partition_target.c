@@ -5,7 +5,7 @@
 #include "tools/commands/node/node_plan.h"
 #include "tools/commands/node/node_command.h"
 
-static int refuse(const struct cli *cli, const json_t *row, const char *why)
+static int reject(const struct cli *cli, const json_t *row, const char *why)
 {
     return cli_fail(cli, EXIT_REFUSED, "Partition %s/%d: %s.",
                     json_string_value(json_object_get(row, "topic")),
@@ -13,12 +13,12 @@ static int refuse(const struct cli *cli, const json_t *row, const char *why)
                     why);
 }
 
-static int refuse_broker(const struct cli *cli, const json_t *row, int32_t id,
+static int reject_broker(const struct cli *cli, const json_t *row, int32_t id,
                          const char *why)
 {
     char text[128];
     snprintf(text, sizeof text, "broker %d %s", (int)id, why);
-    return refuse(cli, row, text);
+    return reject(cli, row, text);
 }
 
 const struct metadata_response_partition *partition_of_row(
@@ -39,8 +39,8 @@ const struct metadata_response_partition *partition_of_row(
     return NULL;
 }
 
-static bool ask(const struct cli *cli, int32_t id, struct nodes *out,
-                int *status)
+static bool query(const struct cli *cli, int32_t id, struct nodes *out,
+                  int *status)
 {
     return id < 0 ? node_ask_moves(cli, out, status)
                   : node_ask_about(cli, id, out, status);
@@ -52,12 +52,12 @@ int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
     struct nodes nodes;
     const json_t *stuck;
     int status = EXIT_DONE;
-    if (!ask(cli, off, &nodes, &status)) {
+    if (!query(cli, off, &nodes, &status)) {
         return status;
     }
     node_plan_named(&nodes, rows, off, factor);
     if (node_plan_stuck(rows, &stuck) > 0) {
-        status = refuse(cli, stuck,
+        status = reject(cli, stuck,
                         json_string_value(json_object_get(stuck, "why")));
     }
     nodes_free(&nodes);
@@ -69,12 +69,12 @@ static int put_first(const struct cli *cli, const struct nodes *nodes,
 {
     const struct metadata_response_partition *p = partition_of_row(nodes, row);
     if (p == NULL) {
-        return refuse(cli, row, "the partition was deleted");
+        return reject(cli, row, "the partition was deleted");
     }
     id = id >= 0 ? id : node_plan_successor(nodes, p, p->leader_id);
     const struct node *n = nodes_find(nodes, id);
     if (n == NULL) {
-        return refuse(cli, row,
+        return reject(cli, row,
                       "no other replica is eligible to be the leader; see "
                       "`flotilla partition describe`");
     }
@@ -90,7 +90,7 @@ static int put_first(const struct cli *cli, const struct nodes *nodes,
             ? "is not in sync (not in the ISR), so it cannot become the leader"
             : NULL;
     if (why != NULL) {
-        return refuse_broker(cli, row, id, why);
+        return reject_broker(cli, row, id, why);
     }
     json_t *to = json_pack("[i]", (int)id);
     for (int k = 0; k < p->n_replica_nodes; k++) {
@@ -106,7 +106,7 @@ int partition_target_lead(const struct cli *cli, json_t *rows, int32_t leader)
 {
     struct nodes nodes;
     int status = EXIT_DONE;
-    if (!ask(cli, leader, &nodes, &status)) {
+    if (!query(cli, leader, &nodes, &status)) {
         return status;
     }
     for (size_t i = 0; i < json_array_size(rows) && status == EXIT_DONE; i++) {
@@ -135,7 +135,7 @@ static int check_row(const struct cli *cli, const struct nodes *nodes,
                  "the replica list is longer than the maximum replication "
                  "factor, %d",
                  GROUP_REPLICAS_MAX);
-        return refuse(cli, row, why);
+        return reject(cli, row, why);
     }
     for (size_t i = 0; i < json_array_size(to); i++) {
         int32_t id = (int32_t)json_integer_value(json_array_get(to, i));
@@ -148,7 +148,7 @@ static int check_row(const struct cli *cli, const struct nodes *nodes,
                 ? "is cordoned, so it accepts no new replicas"
                 : NULL;
         if (why != NULL) {
-            return refuse_broker(cli, row, id, why);
+            return reject_broker(cli, row, id, why);
         }
     }
     return EXIT_DONE;

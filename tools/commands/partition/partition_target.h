@@ -1,5 +1,5 @@
-/* Which brokers the partitions that a user names are to have, and what speaks
- * against that. Rows are those of partition_named. */
+/* Computes and validates the target replicas of the partitions that a user
+ * names. The rows come from partition_named. */
 #ifndef TOOLS_COMMANDS_PARTITION_PARTITION_TARGET_H
 #define TOOLS_COMMANDS_PARTITION_PARTITION_TARGET_H
 
@@ -7,19 +7,19 @@
 
 #include "tools/query/nodes.h"
 
-/* Each gives the exit status; where that is not 0, a sentence was printed. */
+/* Each function returns the exit status, and prints an error unless it is 0. */
 
 /* Sets "to": without broker `off` (-1: any), and `factor` replicas (0: as many
  * as now). */
 int partition_target_place(const struct cli *cli, json_t *rows, int32_t off,
                            int factor);
-/* Sets "to": the same brokers with `leader` first (-1: the next one in sync
- * beside the one that leads). */
+/* Sets "to" to the same brokers with `leader` first (-1: the next in-sync
+ * follower). */
 int partition_target_lead(const struct cli *cli, json_t *rows, int32_t leader);
-/* What the cluster would refuse of "to". */
+/* Predicts whether the cluster would reject "to". */
 int partition_target_check(const struct cli *cli, const json_t *rows);
 
-/* What is told of a row's partition; NULL: it is gone. */
+/* The metadata of a row's partition, or NULL if it no longer exists. */
 const struct metadata_response_partition *partition_of_row(
     const struct nodes *nodes, const json_t *row);
 

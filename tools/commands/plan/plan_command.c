@@ -48,7 +48,7 @@ const char plan_limit_more[] =
     "  flotilla plan limit 200MB\n"
     "  flotilla plan limit auto\n";
 
-/* ---- looking ------------------------------------------------------------- */
+/* ---- list and show ------------------------------------------------------- */
 int plan_list_run(struct cli *cli)
 {
     static const struct output_column columns[] = {
@@ -134,7 +134,7 @@ int plan_show_run(struct cli *cli)
 }
 
 /* ---- changing ------------------------------------------------------------ */
-/* What was set, or would be. */
+/* Sets a cluster-wide key and prints the result, also in a dry run. */
 static int change(const struct cli *cli, const char *key, const char *value,
                   const char *sentence)
 {
@@ -213,8 +213,8 @@ int plan_limit_run(struct cli *cli)
     return change(cli, MOVE_LIMIT_KEY, limit == 0 ? NULL : value, sentence);
 }
 
-/* Nothing more of it begins. */
-static int take_back(const struct cli *cli, const char *name)
+/* Deletes the plan's setting, so that it starts no more moves. */
+static int stop_plan(const struct cli *cli, const char *name)
 {
     const struct broker_setting balance = {BALANCE_KEY, NULL};
     const struct broker_setting drain = {DRAIN_KEY, NULL};
@@ -261,7 +261,7 @@ int plan_cancel_run(struct cli *cli)
             json_array_append(back, row);
         }
     }
-    status = take_back(cli, name);
+    status = stop_plan(cli, name);
     if (status == EXIT_DONE && json_array_size(back) > 0) {
         status = cli_has(cli, "dry-run")
                      ? permissions_to_alter(cli, EXIT_REFUSED)

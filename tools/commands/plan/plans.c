@@ -11,9 +11,9 @@
 #include "tools/cli/output.h"
 #include "tools/commands/partition/partition_command.h"
 
-/* The rate is that of so many looks, half a second apart: of few where they
- * agree, else of more, so that a disk that stalls for a moment counts little.
- */
+/* The rate is measured over polls half a second apart. A few are enough if they
+ * agree. Otherwise more are taken, so that a brief disk stall has little
+ * effect. */
 #define SAMPLE_NS 500000000
 #define SAMPLES_LEAST 3
 #define SAMPLES_MOST 10
@@ -28,7 +28,7 @@ static bool same_partition(const json_t *a, const json_t *b)
                       json_object_get(b, "partition"));
 }
 
-/* Where the partition's move is; -1: it does not move. */
+/* The index of the partition's move, or -1. */
 static int find(const json_t *moving, const json_t *of)
 {
     size_t i;
@@ -63,7 +63,7 @@ static void add_plan(json_t *plans, const char *name, json_t *rows)
     json_decref(rows);
 }
 
-/* Those that move are told as they do, the others as they would. */
+/* Replaces each planned row with its actual move, if that has started. */
 static json_t *with_moves(json_t *planned, json_t *moving)
 {
     json_t *out = json_array(), *row;
@@ -158,7 +158,7 @@ static void add_sync(json_t *plans, const struct nodes *nodes, int32_t id)
     add_plan(plans, name, rows);
 }
 
-/* ---- how each stands ----------------------------------------------------- */
+/* ---- the state of each plan ---------------------------------------------- */
 static void sum_up(json_t *plan, bool paused)
 {
     char text[512] = "";
@@ -175,7 +175,7 @@ static void sum_up(json_t *plan, bool paused)
         known = known && json_is_integer(left);
         bytes += json_integer_value(left);
         n_moving += json_object_get(row, "state") != NULL;
-        /* what will not pass by itself is told before what will */
+        /* report a lasting problem before a temporary one */
         bool first =
             why != NULL && (held ? n_waiting == 0 : n_waiting == n_held);
         n_waiting += why != NULL;
@@ -219,8 +219,8 @@ static json_t *all_rows(const json_t *plans)
     return all;
 }
 
-static json_t *look(const struct cli *cli, struct move_watch *watch,
-                    int *status)
+static json_t *poll_plans(const struct cli *cli, struct move_watch *watch,
+                          int *status)
 {
     struct nodes nodes;
     bool balancing = false;
@@ -228,7 +228,7 @@ static json_t *look(const struct cli *cli, struct move_watch *watch,
         return NULL;
     }
     if (nodes.moves == NULL) {
-        nodes.moves = partition_moving(cli, status); /* says why not */
+        nodes.moves = partition_moving(cli, status); /* prints the error */
     }
     if (nodes.moves == NULL) {
         nodes_free(&nodes);
@@ -239,7 +239,7 @@ static json_t *look(const struct cli *cli, struct move_watch *watch,
                               client_timeout_ms(cli), &balancing);
     add_drains(plans, &nodes, moving);
     if (balancing) {
-        /* it ends when no partition moves, whoever has asked for that */
+        /* balancing ends only when all moves have, whatever started them */
         json_t *planned = node_plan_balance(&nodes);
         json_array_extend(moving, planned);
         json_decref(planned);
@@ -270,7 +270,8 @@ static void add_rate(json_t *now, const json_t *before, int64_t ms)
         return;
     }
     json_int_t copied = json_integer_value(had) - json_integer_value(left);
-    /* what does not move changes its size, too: by retention, or settling */
+    /* retention and flushing also change the size of a partition that is not
+     * moving */
     bool moves = json_integer_value(json_object_get(now, "moving")) > 0;
     json_int_t rate = moves && copied > 0 ? copied * 1000 / ms : 0;
     json_object_set_new(now, "rate", json_integer(rate));
@@ -308,7 +309,7 @@ static void add_rates(json_t *plans, json_t *before, int64_t ms)
     }
 }
 
-/* Of all plans together. */
+/* The sum of a field over all plans. */
 static json_int_t sum_of(const json_t *plans, const char *key)
 {
     json_int_t sum = 0;
@@ -336,13 +337,14 @@ json_t *plans_query(const struct cli *cli, bool rates, int *status)
     const struct timespec pause = {0, SAMPLE_NS};
     int64_t begun = cli_now_ms(), looked = begun;
     struct move_watch watch = {0};
-    json_t *first = look(cli, &watch, status), *plans = json_incref(first);
+    json_t *first = poll_plans(cli, &watch, status),
+           *plans = json_incref(first);
     json_int_t slowest = INT64_MAX, fastest = 0;
     for (int n = 1; rates && json_array_size(plans) > 0; n++) {
         json_t *before = plans;
         nanosleep(&pause, NULL);
         int64_t now = cli_now_ms();
-        plans = look(cli, &watch, status);
+        plans = poll_plans(cli, &watch, status);
         add_rates(plans, before, now - looked);
         json_decref(before);
         looked = now;

@@ -1,5 +1,5 @@
-/* What the cluster is about to change of its replicas, gathered from what is
- * set (drained brokers, balance, a pause) and from the partitions that move. */
+/* The cluster's pending replica changes, derived from its settings (drained
+ * brokers, balancing, pause) and the reassignments in progress. */
 #ifndef TOOLS_COMMANDS_PLAN_PLANS_H
 #define TOOLS_COMMANDS_PLAN_PLANS_H
 
@@ -7,18 +7,25 @@
 
 #include "tools/query/nodes.h"
 
-/* An object for each plan: "plan", its name: drain-2, remove-2, balance, moves
- * (what was asked for one by one, or is done by itself), sync-2 (replicas that
- * are there and lack something); "state": moving, waits, paused; "partitions",
- * how many are not done, "moving", of these; "bytes" that are still to be
- * copied; "rate" of bytes a second and "seconds" left (null: not known);
- * "waits", for what; "rows", its partitions as node_plan and move_state have
- * them. Takes up to five seconds, to see how fast it goes, where `rates`. NULL:
- * *status, and a sentence was printed. */
+/* Returns an object for each plan:
+ *
+ *   plan        its name: drain-2, remove-2, balance, moves (individual or
+ *               automatic ones), or sync-2 (existing replicas that are behind)
+ *   state       moving, waits or paused
+ *   partitions  how many are unfinished
+ *   moving      how many of those are in progress
+ *   bytes       still to copy
+ *   rate        bytes per second; null: unknown
+ *   seconds     remaining time; null: unknown
+ *   waits       what blocks it
+ *   rows        its partitions, as in node_plan and move_state
+ *
+ * With `rates`, measuring takes up to five seconds. On failure, prints an
+ * error, sets *status and returns NULL. */
 json_t *plans_query(const struct cli *cli, bool rates, int *status);
-/* A row for each replica that the broker has, but not all of. */
+/* A row for each of the broker's out-of-sync replicas. */
 json_t *plans_behind(const struct nodes *nodes, int32_t id);
-/* Of them the one of this name; NULL: there is none. */
+/* The plan with this name, or NULL. */
 json_t *plans_find(json_t *plans, const char *name);
 
 #endif

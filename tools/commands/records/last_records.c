@@ -1,4 +1,5 @@
-/* Each partition is read in stretches, backwards, until they have enough. */
+/* Reads each partition backwards, one offset range at a time, until it has
+ * found enough records. */
 #include "tools/commands/records/last_records.h"
 
 #include <stdio.h>
@@ -11,16 +12,16 @@
 #include "tools/query/where.h"
 
 #define POLL_MS 100
-#define GROWTH 8 /* of a stretch over the one before */
+#define GROWTH 8 /* size of a range relative to the previous one */
 
 struct search {
-    rd_kafka_topic_partition_t *p; /* its offset: where the stretch begins */
+    rd_kafka_topic_partition_t *p; /* its offset is the start of the range */
     rd_kafka_topic_t *rkt;
-    int64_t low;     /* where the partition begins */
-    int64_t to;      /* the stretch ends before it */
-    int64_t lacking; /* records, without those of the stretch */
-    int64_t seen;    /* in the stretch */
-    /* a ring of the last `lacking` offsets seen, where it may have more */
+    int64_t low;     /* the log start offset */
+    int64_t to;      /* end of the range, exclusive */
+    int64_t lacking; /* records still needed, not counting this range */
+    int64_t seen;    /* records in this range */
+    /* A ring of the last `lacking` offsets seen, if the range may have more. */
     int64_t *ring, room;
     bool reading;
 };
@@ -40,8 +41,8 @@ static bool may_have_more(const struct search *s)
     return s->to - s->p->offset > s->lacking;
 }
 
-/* The stretch before what was read, if one is needed. */
-static void begin_stretch(struct searches *all, struct search *s, int64_t size)
+/* Starts reading the preceding range, if one is needed. */
+static void begin_range(struct searches *all, struct search *s, int64_t size)
 {
     int64_t before = s->p->offset - s->low;
     if (before <= s->lacking) {
@@ -70,13 +71,13 @@ static void stop(struct searches *all, struct search *s)
     all->n_reading--;
 }
 
-static void end_stretch(struct searches *all, struct search *s)
+static void end_range(struct searches *all, struct search *s)
 {
     int64_t size = s->to - s->p->offset;
     stop(all, s);
     if (s->seen < s->lacking) {
         s->lacking -= s->seen;
-        begin_stretch(all, s, size < INT64_MAX / GROWTH ? size * GROWTH : size);
+        begin_range(all, s, size < INT64_MAX / GROWTH ? size * GROWTH : size);
     } else if (may_have_more(s)) {
         s->p->offset = s->ring[s->seen % s->lacking];
     }
@@ -105,7 +106,7 @@ static int compare(const void *key, const void *with)
                : (m->partition > p->partition) - (m->partition < p->partition);
 }
 
-static void take(struct searches *all, const rd_kafka_message_t *m)
+static void handle_message(struct searches *all, const rd_kafka_message_t *m)
 {
     bool at_end = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
     struct search *s = m->rkt == NULL ? NULL
@@ -127,11 +128,11 @@ static void take(struct searches *all, const rd_kafka_message_t *m)
         count(s, m->offset);
     }
     if (at_end || m->offset >= s->to - 1) {
-        end_stretch(all, s);
+        end_range(all, s);
     }
 }
 
-static int give_up(const struct searches *all)
+static int report_timeout(const struct searches *all)
 {
     char what[300];
     const struct search *s = all->all;
@@ -143,7 +144,7 @@ static int give_up(const struct searches *all)
     return client_no_answer(all->cli, what);
 }
 
-static void read_stretches(struct searches *all)
+static void read_ranges(struct searches *all)
 {
     struct client_pace pace = {0};
     client_due(&pace);
@@ -151,11 +152,11 @@ static void read_stretches(struct searches *all)
            !interrupt_came()) {
         rd_kafka_message_t *m = rd_kafka_consume_queue(all->queue, POLL_MS);
         if (m != NULL) {
-            take(all, m);
+            handle_message(all, m);
             rd_kafka_message_destroy(m);
             pace.moved_ms = cli_now_ms();
         } else if (client_stalled(all->cli, &pace)) {
-            all->status = give_up(all);
+            all->status = report_timeout(all);
         }
     }
 }
@@ -172,9 +173,9 @@ static void search_all(struct searches *all, int64_t n,
         s->rkt = rd_kafka_topic_new(all->rk, s->p->topic, NULL);
         s->low = lows->elems[all->n].offset;
         s->lacking = n;
-        begin_stretch(all, s, n);
+        begin_range(all, s, n);
     }
-    read_stretches(all);
+    read_ranges(all);
     for (int i = 0; i < all->n; i++) {
         if (all->all[i].reading && !client_is_given_up()) {
             stop(all, &all->all[i]);
@@ -196,7 +197,7 @@ int last_records_find(const struct cli *cli, const struct key_filter *filter,
     client_set(cli, conf, "auto.offset.reset", "earliest");
     client_set(cli, conf, "enable.partition.eof", "true");
     client_set(cli, conf, "allow.auto.create.topics", "false");
-    /* a fetch that waits at an end keeps the next stretch waiting */
+    /* a fetch that waits at the log end delays the next range */
     client_set(cli, conf, "fetch.wait.max.ms", "10");
     struct searches all = {.cli = cli,
                            .filter = filter,

@@ -12,7 +12,8 @@
 /* ---- text ---------------------------------------------------------------- */
 #define EXCERPT 40 /* bytes of a line, in a message */
 
-/* Whole characters alone; what is no text stays out of the message. */
+/* The start of a line, for a message: only whole characters, and no binary
+ * data. */
 static void excerpt(const char *line, size_t n, char out[EXCERPT + 1])
 {
     size_t size = n < EXCERPT ? n : EXCERPT;
@@ -61,8 +62,8 @@ bool line_record_from_text(char *line, size_t n, const struct line_form *form,
 }
 
 /* ---- JSON ---------------------------------------------------------------- */
-/* What `consume --json` tells of a record; those of `names` that are behind
- * "headers" are passed over, unless the timestamp is to be kept. */
+/* The fields that `consume --json` prints. Those after HEADERS are ignored,
+ * except a timestamp that is to be kept. */
 enum field { KEY, VALUE, PARTITION, HEADERS, TOPIC, OFFSET, TIMESTAMP, FIELDS };
 static const char *const names[FIELDS] = {
     "key", "value", "partition", "headers", "topic", "offset", "timestamp"};
@@ -194,7 +195,7 @@ bool line_record_from_json(const char *line, size_t n, struct line_record *r,
     while (json_text_next(&rest, &name, &value)) {
         char text[64];
         enum field f = find_field(name, text, sizeof text);
-        /* one that is meant, but written in another way, would be lost */
+        /* a misspelled field would otherwise be silently lost */
         if (f == FIELDS) {
             snprintf(why, why_size,
                      "unknown field %s; the fields are key, value, headers and "

@@ -17,21 +17,23 @@ struct line_record {
 
 /* How a line of text is read. */
 struct line_form {
-    const char *separator; /* what ends the key; NULL: there are none */
+    const char *separator; /* ends the key; NULL: lines have no keys */
     size_t separator_n;
-    bool key_optional; /* a line without it has no key, else it is no record */
-    bool null;         /* what is empty is null */
+    /* a line without the separator has no key, and is no error */
+    bool key_optional;
+    bool null; /* an empty key or value becomes null */
 };
 
-/* From a line of text, into which `r` points then. False: `why`. */
+/* Parses a text line. `r` points into it. On failure, returns false with the
+ * reason in `why`. */
 bool line_record_from_text(char *line, size_t n, const struct line_form *form,
                            struct line_record *r, char *why, size_t why_size);
-/* From a line that `consume --json` could have written; the headers are added
- * to those that `r` has, its partition counts only where `r` has none. False:
- * `why` is a phrase. Either way line_record_free is the caller's. */
+/* Parses a line in the format of `consume --json`. Its headers are added to
+ * those in `r`, and its partition applies only if `r` has none. On failure,
+ * returns false with the reason in `why`. Always call line_record_free. */
 bool line_record_from_json(const char *line, size_t n, struct line_record *r,
                            char *why, size_t why_size);
-/* All but the headers, which go with what is sent. */
+/* Frees all but the headers, which belong to the produced message. */
 void line_record_free(struct line_record *r);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include "tools/cli/cli.h"
 
-/* Ends the process with EXIT_USAGE when the format has what there is not. */
+/* Exits with EXIT_USAGE if the format is invalid. */
 void record_print_check(const struct cli *cli, const char *format);
 /* `format` NULL: JSON. */
 void record_print(FILE *to, const char *format, const rd_kafka_message_t *m);

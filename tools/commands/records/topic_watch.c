@@ -22,10 +22,10 @@ struct topic_watch {
     const struct cli *cli;
     const struct topic_match *match;
     int64_t looked_ms, due_ms;
-    json_t *brokers; /* addresses, as the last answer had them */
-    size_t turn;     /* who is asked: the next one after a silence */
-    json_t *ids;     /* by name: its id, then the one that it had before */
-    json_t *there;   /* as keys, the names that the last answer had */
+    json_t *brokers; /* addresses from the last response */
+    size_t turn;     /* the broker to query; advances if it does not respond */
+    json_t *ids;     /* by name: the topic's current and previous ids */
+    json_t *there;   /* the set of names in the last response */
 };
 
 struct topic_watch *topic_watch_new(const struct cli *cli,
@@ -48,8 +48,10 @@ void topic_watch_free(struct topic_watch *watch)
     mem_free(watch);
 }
 
-/* A broker that is behind may tell of the one before once more. */
-static bool is_anew(struct topic_watch *w, const char *name, struct uuid id)
+/* Whether the topic was recreated. A lagging broker may still report the
+ * previous id, which does not count. */
+static bool is_recreated(struct topic_watch *w, const char *name,
+                         struct uuid id)
 {
     struct uuid ids[2] = {id, id};
     const char *known = json_string_value(json_object_get(w->ids, name));
@@ -80,8 +82,9 @@ static void keep_brokers(struct topic_watch *w,
     }
 }
 
-static void tell(struct topic_watch *w, const struct metadata_response *m,
-                 topic_seen seen, void *arg)
+static void report_topics(struct topic_watch *w,
+                          const struct metadata_response *m, topic_seen seen,
+                          void *arg)
 {
     const char *gone;
     json_t *unused, *before = w->there;
@@ -100,7 +103,8 @@ static void tell(struct topic_watch *w, const struct metadata_response *m,
         json_object_set_new_nocheck(w->there, name, json_true());
         json_object_del(before, name);
         if (t->error_code == KAFKA_NONE && t->n_partitions > 0) {
-            seen(arg, name, t->n_partitions, is_anew(w, name, t->topic_id));
+            seen(arg, name, t->n_partitions,
+                 is_recreated(w, name, t->topic_id));
         }
     }
     json_object_foreach(before, gone, unused)
@@ -110,9 +114,10 @@ static void tell(struct topic_watch *w, const struct metadata_response *m,
     json_decref(before);
 }
 
-/* For patterns all topics, else those named; mem_free(in->topics) is the
- * caller's. */
-static void ask_for(const struct topic_watch *w, struct metadata_request *in)
+/* Requests all topics for a pattern, or else the named ones. The caller frees
+ * in->topics with mem_free. */
+static void build_request(const struct topic_watch *w,
+                          struct metadata_request *in)
 {
     metadata_request_init(in);
     in->allow_auto_topic_creation = false;
@@ -157,11 +162,11 @@ void topic_watch_look_now(struct topic_watch *watch, topic_seen seen, void *arg)
         .timeout_ms = CALL_MS,
         .api = API_METADATA,
         .version = METADATA_VERSION};
-    ask_for(watch, &in);
+    build_request(watch, &in);
     arena_init(&arena, WIRE_CALL_ANSWER_MAX);
     if (wire_call(&call, &in, &arena, &out, &frame, why, sizeof why)) {
         keep_brokers(watch, &out);
-        tell(watch, &out, seen, arg);
+        report_topics(watch, &out, seen, arg);
     } else {
         watch->turn++;
     }

@@ -1,4 +1,4 @@
-/* Asked by wire_call: a client of the library has one isolation level. */
+/* Uses wire_call, because a librdkafka client has only one isolation level. */
 #include "tools/commands/records/uncommitted_records.h"
 
 #include <stdio.h>
@@ -19,7 +19,7 @@
 
 enum { READ_UNCOMMITTED, READ_COMMITTED };
 
-/* What one leader is asked about, and what it says of each. */
+/* The ListOffsets request to one leader, and its results. */
 struct asked {
     struct wire_call call;
     struct list_offsets_request request;
@@ -44,8 +44,9 @@ static void add(struct asked *a, const rd_kafka_topic_partition_t *p)
     a->of[a->n++] = p;
 }
 
-/* The end of each; -1 where it is not told in the order of asking. */
-static void ask(struct asked *a, int8_t isolation, int64_t *ends)
+/* Fetches each end offset. It is -1 if it is missing or out of request
+ * order. */
+static void fetch_ends(struct asked *a, int8_t isolation, int64_t *ends)
 {
     char why[256];
     void *frame;
@@ -72,20 +73,20 @@ static void ask(struct asked *a, int8_t isolation, int64_t *ends)
     arena_free(&arena);
 }
 
-/* In this order: without a transaction the stable end has reached what was
- * written before, however much is written meanwhile. */
+/* Reads the high watermark first. Without an open transaction, the last stable
+ * offset is then at least as high, whatever is written in between. */
 static void find_held(struct asked *a, void *arg)
 {
     struct uncommitted *held = arg;
     bool more = false;
-    ask(a, READ_UNCOMMITTED, a->written);
+    fetch_ends(a, READ_UNCOMMITTED, a->written);
     for (int k = 0; k < a->n; k++) {
         more = more || a->written[k] > a->of[k]->offset;
     }
     if (!more) {
         return;
     }
-    ask(a, READ_COMMITTED, a->stable);
+    fetch_ends(a, READ_COMMITTED, a->stable);
     for (int k = 0; k < a->n; k++) {
         const rd_kafka_topic_partition_t *p = a->of[k];
         if (a->stable[k] == p->offset && a->written[k] > p->offset &&
@@ -108,7 +109,8 @@ static void asked_init(struct asked *a, struct arena *arena, size_t room)
     a->stable = arena_array(arena, room, sizeof *a->stable);
 }
 
-/* About those of `ends` whose offset is below `wanted`. */
+/* Calls `ask_leader` for each leader, with its partitions in `ends` whose
+ * offset is below `wanted`. */
 static void each_leader(const struct cli *cli, rd_kafka_t *rk,
                         const rd_kafka_topic_partition_list_t *ends,
                         int64_t wanted,
@@ -166,7 +168,7 @@ struct both_ends {
 static void find_both(struct asked *a, void *arg)
 {
     const struct both_ends *both = arg;
-    ask(a, READ_UNCOMMITTED, a->written);
+    fetch_ends(a, READ_UNCOMMITTED, a->written);
     bool told = false;
     for (int k = 0; k < a->n; k++) {
         told = told || a->written[k] >= 0;
@@ -174,7 +176,7 @@ static void find_both(struct asked *a, void *arg)
     if (!told) {
         return;
     }
-    ask(a, READ_COMMITTED, a->stable);
+    fetch_ends(a, READ_COMMITTED, a->stable);
     for (int k = 0; k < a->n; k++) {
         both->ends[a->of[k] - both->list->elems] =
             (struct uncommitted_end){a->written[k], a->stable[k]};

@@ -8,28 +8,29 @@
 #include "tools/cli/cli.h"
 
 struct uncommitted {
-    int n; /* partitions; the rest is of one of them */
+    int n; /* affected partitions; the other fields describe one */
     char topic[256];
     int32_t partition;
     int64_t offset;
 };
 
-/* Those of the list whose offset is where an open transaction begins, and below
- * `wanted`. The list is in the order of topics. A leader that does not answer
- * soon is passed over. */
+/* Finds the partitions in `ends` whose offset is the start of an open
+ * transaction and below `wanted`. The list must be sorted by topic. Slow
+ * leaders are skipped. */
 struct uncommitted uncommitted_find(const struct cli *cli, rd_kafka_t *rk,
                                     const rd_kafka_topic_partition_list_t *ends,
                                     int64_t wanted);
-/* Where a partition ends, and where for readers of committed records; -1: its
- * leader did not tell soon. */
+/* A partition's high watermark and last stable offset; -1 if its leader did not
+ * respond in time. */
 struct uncommitted_end {
     int64_t written, stable;
 };
-/* One for each of the list, which is in the order of topics; to be freed. */
+/* Returns one entry per partition; the caller frees the array. The list must be
+ * sorted by topic. */
 struct uncommitted_end *uncommitted_ends(
     const struct cli *cli, rd_kafka_t *rk,
     const rd_kafka_topic_partition_list_t *list);
-/* A sentence on standard error, if there are any. */
+/* Prints a warning on standard error if any partition is affected. */
 void uncommitted_report(const struct cli *cli, const struct uncommitted *held);
 
 #endif

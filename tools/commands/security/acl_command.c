@@ -1,6 +1,6 @@
-/* The requests are sent by wire_call. `acl test` decides here, by what the
- * cluster tells and by the broker's own code (metadata/security/acl.h), so that
- * it can say why. */
+/* The requests use wire_call. `acl test` fetches the ACLs and evaluates them
+ * locally with the broker's own code (metadata/security/acl.h), so that it can
+ * explain the result. */
 #include "tools/commands/security/acl_command.h"
 
 #include <ctype.h>
@@ -56,8 +56,8 @@ const char acl_test_more[] = WORDS
     "Example:\n"
     "  flotilla acl test alice write topic:orders --from 10.1.2.3\n";
 
-/* ---- words --------------------------------------------------------------- */
-/* Also as Kafka spells it: DescribeConfigs, DESCRIBE_CONFIGS. */
+/* ---- arguments ----------------------------------------------------------- */
+/* Also accepts Kafka's spellings: DescribeConfigs, DESCRIBE_CONFIGS. */
 static bool spells(const char *word, const char *text, size_t n)
 {
     const char *end = text + n;
@@ -82,7 +82,7 @@ static int8_t number_of(const struct acl_word *words, const char *text,
     return 0;
 }
 
-/* An ACL as the arguments have it. */
+/* An ACL parsed from the arguments. */
 struct wanted {
     struct create_acls_request_creation acl;
     char principal[ACL_TEXT_MAX + 1], name[ACL_TEXT_MAX + 1];
@@ -147,8 +147,8 @@ static void read_wanted(const struct cli *cli, struct wanted *w)
     w->acl.host = wire_str_of(from);
 }
 
-/* ---- asking -------------------------------------------------------------- */
-/* admin_answer_free is the caller's, also when it fails. */
+/* ---- requests ------------------------------------------------------------ */
+/* Always call admin_answer_free, also after a failure. */
 static bool call(const struct cli *cli, int16_t api, const void *request,
                  struct admin_answer *answer, void *response, int *status)
 {
@@ -158,7 +158,8 @@ static bool call(const struct cli *cli, int16_t api, const void *request,
                       request, answer, response, status);
 }
 
-static int refused(const struct cli *cli, int16_t code, struct wire_str message)
+static int print_rejection(const struct cli *cli, int16_t code,
+                           struct wire_str message)
 {
     return code == KAFKA_SECURITY_DISABLED
                ? cli_fail(cli, EXIT_FAILED,
@@ -169,7 +170,7 @@ static int refused(const struct cli *cli, int16_t code, struct wire_str message)
                                 message);
 }
 
-/* ---- told ---------------------------------------------------------------- */
+/* ---- output -------------------------------------------------------------- */
 static json_t *resource_of(int8_t type, int8_t pattern, struct wire_str name)
 {
     char text[ACL_TEXT_MAX + 64];
@@ -221,7 +222,7 @@ static void print_rows(const struct cli *cli, json_t *rows)
 }
 
 /* ---- allow, deny --------------------------------------------------------- */
-/* An ACL about what cannot exist would look like a lock, and be none. */
+/* Rejects an invalid topic name, because such an ACL would protect nothing. */
 static void check_topic(const struct cli *cli, const struct wanted *w)
 {
     bool dots = w->acl.resource_pattern_type == ACL_PREFIXED &&
@@ -236,9 +237,10 @@ static void check_topic(const struct cli *cli, const struct wanted *w)
     }
 }
 
-/* Users, groups and transactional ids may have any name, also one that was
- * meant as a pattern or a list. A user with = in it is a certificate's. */
-static void tell_literal(const struct cli *cli, const char *name, bool user)
+/* Warns about a name that looks like a pattern or a list. It is still valid for
+ * a user, group or transactional id. A name with = is a certificate's
+ * subject. */
+static void warn_if_literal(const struct cli *cli, const char *name, bool user)
 {
     bool list = strchr(name, ',') != NULL && strchr(name, '=') == NULL;
     bool pattern = strchr(name, '*') != NULL && strcmp(name, "*") != 0;
@@ -265,8 +267,8 @@ static int add(struct cli *cli, enum acl_permission permission)
     int status;
     read_wanted(cli, &w);
     check_topic(cli, &w);
-    tell_literal(cli, w.principal + strlen(TYPE), true);
-    tell_literal(cli, w.name, false);
+    warn_if_literal(cli, w.principal + strlen(TYPE), true);
+    warn_if_literal(cli, w.name, false);
     w.acl.permission_type = (int8_t)permission;
     if (call(cli, API_CREATE_ACLS, &request, &answer, &response, &status)) {
         if (response.n_results != 1) {
@@ -274,8 +276,8 @@ static int add(struct cli *cli, enum acl_permission permission)
                               "The broker's CreateAcls response is incomplete. "
                               "Check the result with `flotilla acl list`.");
         } else if (response.results[0].error_code != 0) {
-            status = refused(cli, response.results[0].error_code,
-                             response.results[0].error_message);
+            status = print_rejection(cli, response.results[0].error_code,
+                                     response.results[0].error_message);
         } else {
             json_t *rows = json_array();
             json_array_append_new(rows, row_of(&w.acl));
@@ -315,7 +317,7 @@ static int print_removed(const struct cli *cli,
             .operation = m->operation,
             .permission_type = m->permission_type};
         if (m->error_code != 0) {
-            status = refused(cli, m->error_code, m->error_message);
+            status = print_rejection(cli, m->error_code, m->error_message);
         } else {
             json_array_append_new(rows, row_of(&acl));
         }
@@ -331,7 +333,7 @@ static int print_removed(const struct cli *cli,
                : status;
 }
 
-/* Both what allows it and what denies it. */
+/* Removes both the allow and the deny ACL. */
 int acl_remove_run(struct cli *cli)
 {
     struct wanted w;
@@ -354,8 +356,8 @@ int acl_remove_run(struct cli *cli)
                               "The broker's DeleteAcls response is incomplete. "
                               "Check the result with `flotilla acl list`.");
         } else if (response.filter_results[0].error_code != 0) {
-            status = refused(cli, response.filter_results[0].error_code,
-                             response.filter_results[0].error_message);
+            status = print_rejection(cli, response.filter_results[0].error_code,
+                                     response.filter_results[0].error_message);
         } else {
             status = print_removed(cli, &response.filter_results[0]);
         }
@@ -365,9 +367,9 @@ int acl_remove_run(struct cli *cli)
 }
 
 /* ---- list ---------------------------------------------------------------- */
-static bool ask_all(const struct cli *cli, struct wire_str principal,
-                    struct admin_answer *answer,
-                    struct describe_acls_response *response, int *status)
+static bool describe_all(const struct cli *cli, struct wire_str principal,
+                         struct admin_answer *answer,
+                         struct describe_acls_response *response, int *status)
 {
     const struct describe_acls_request request = {
         .resource_type_filter = ACL_RESOURCE_ANY,
@@ -380,7 +382,7 @@ static bool ask_all(const struct cli *cli, struct wire_str principal,
     return call(cli, API_DESCRIBE_ACLS, &request, answer, response, status);
 }
 
-/* The ACLs of an answer, one after the other. */
+/* Visits each ACL in a response. */
 static void each(const struct describe_acls_response *r,
                  void (*visit)(void *arg,
                                const struct create_acls_request_creation *acl),
@@ -419,10 +421,11 @@ int acl_list_run(struct cli *cli)
     bool typed = user != NULL && strncmp(user, TYPE, strlen(TYPE)) == 0;
     snprintf(principal, sizeof principal, "%s%s", typed ? "" : TYPE,
              user == NULL ? "" : user);
-    if (ask_all(cli, user == NULL ? WIRE_NULL_STR : wire_str_of(principal),
-                &answer, &response, &status)) {
+    if (describe_all(cli, user == NULL ? WIRE_NULL_STR : wire_str_of(principal),
+                     &answer, &response, &status)) {
         if (response.error_code != 0) {
-            status = refused(cli, response.error_code, response.error_message);
+            status = print_rejection(cli, response.error_code,
+                                     response.error_message);
         } else {
             json_t *rows = json_array();
             each(&response, add_row, rows);
@@ -438,7 +441,7 @@ int acl_list_run(struct cli *cli)
 #define SUPER "super.users"
 #define WITHOUT "allow.everyone.if.no.acl.found"
 
-/* What a broker's configuration says beside the ACLs. */
+/* The broker settings that affect authorization. */
 struct settings {
     char *super_users; /* owned; NULL: none */
     bool allow_without;
@@ -484,7 +487,7 @@ static bool take_settings(const struct cli *cli, rd_kafka_event_t *event,
     return true;
 }
 
-/* Of the first broker that there is: all should have the same. */
+/* Reads them from the first broker. All brokers should have the same values. */
 static bool read_settings(const struct cli *cli, struct settings *out,
                           int *status)
 {
@@ -499,7 +502,7 @@ static bool read_settings(const struct cli *cli, struct settings *out,
         snprintf(id, sizeof id, "%d", gateway_first_broker(m));
         rd_kafka_ConfigResource_t *resource =
             rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_BROKER, id);
-        /* these keys alone, whatever values are named here */
+        /* selects only these keys; the values are ignored */
         rd_kafka_ConfigResource_set_config(resource, SUPER, "");
         rd_kafka_ConfigResource_set_config(resource, WITHOUT, "");
         rd_kafka_event_t *event =
@@ -590,8 +593,8 @@ static void print_decision(const struct cli *cli, bool allowed, json_t *because)
     json_decref(told);
 }
 
-/* Would it count for a client that comes from where it says? */
-static bool counts_there(const struct acl *acl, struct acl_question q)
+/* Whether the ACL would apply to a client at the ACL's own host. */
+static bool applies_at_its_host(const struct acl *acl, struct acl_question q)
 {
     struct acls one = {0};
     acls_add(&one, acl);
@@ -601,14 +604,16 @@ static bool counts_there(const struct acl *acl, struct acl_question q)
     return counts;
 }
 
-/* A question without an address is answered by the ACLs for all addresses. */
-static void tell_left_out(const struct cli *cli, const struct acls *acls,
-                          const struct acl_question *q)
+/* A test without an address uses only the ACLs for all hosts. Warns about the
+ * rest. */
+static void warn_of_host_acls(const struct cli *cli, const struct acls *acls,
+                              const struct acl_question *q)
 {
     int n = 0;
     const struct acl *first = NULL;
     for (int i = 0; i < acls->n; i++) {
-        if (!acls->list[i].any_host && counts_there(&acls->list[i], *q)) {
+        if (!acls->list[i].any_host &&
+            applies_at_its_host(&acls->list[i], *q)) {
             first = n++ == 0 ? &acls->list[i] : first;
         }
     }
@@ -623,7 +628,7 @@ static void tell_left_out(const struct cli *cli, const struct acls *acls,
     }
 }
 
-/* Who may create or delete in the cluster may do so with any topic. */
+/* Create or Delete permission on the cluster applies to every topic. */
 static struct acl_decision decide_as_brokers(const struct acls *acls,
                                              struct acl_question q,
                                              bool *of_cluster)
@@ -667,7 +672,7 @@ static int decide(const struct cli *cli, const struct wanted *w,
         print_decision(cli, super || d.allowed, because);
         json_decref(because);
         if (!super && strcmp(from, "*") == 0) {
-            tell_left_out(cli, &acls, &q);
+            warn_of_host_acls(cli, &acls, &q);
         }
         status = super || d.allowed ? EXIT_DONE : EXIT_FAILED;
     }
@@ -689,9 +694,10 @@ int acl_test_run(struct cli *cli)
                   "Specify a single operation and a single resource, not `all` "
                   "or a prefix.");
     }
-    if (ask_all(cli, WIRE_NULL_STR, &answer, &response, &status)) {
+    if (describe_all(cli, WIRE_NULL_STR, &answer, &response, &status)) {
         status = response.error_code != 0
-                     ? refused(cli, response.error_code, response.error_message)
+                     ? print_rejection(cli, response.error_code,
+                                       response.error_message)
                      : decide(cli, &w, &response);
     }
     admin_answer_free(&answer);

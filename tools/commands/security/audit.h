@@ -1,4 +1,4 @@
-/* flotilla audit: who changed the cluster. */
+/* `flotilla audit` shows the audit log of cluster changes. */
 #ifndef TOOLS_COMMANDS_SECURITY_AUDIT_H
 #define TOOLS_COMMANDS_SECURITY_AUDIT_H
 

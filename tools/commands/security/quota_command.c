@@ -1,5 +1,4 @@
-/* The requests are sent by wire_call: the client library does not speak them.
- */
+/* librdkafka does not support these requests, so they use wire_call. */
 #include "tools/commands/security/quota_command.h"
 
 #include <math.h>
@@ -55,7 +54,7 @@ const char quota_set_more[] =
     "  flotilla quota set consumer_byte_rate=5000000 --client-id '<default>'\n"
     "  flotilla quota set --client-id importer --unset producer_byte_rate\n";
 
-/* ---- who ----------------------------------------------------------------- */
+/* ---- entities ------------------------------------------------------------ */
 static const char *const types[] = {"user", "client-id", "ip"};
 enum { N_TYPES = 3 };
 
@@ -75,7 +74,7 @@ static void check_names(const struct cli *cli)
     }
 }
 
-/* ---- asking -------------------------------------------------------------- */
+/* ---- requests ------------------------------------------------------------ */
 static bool call(const struct cli *cli, int16_t api, const void *request,
                  struct admin_answer *answer, void *response, int *status)
 {
@@ -142,8 +141,8 @@ static void print_quotas(const struct cli *cli,
     json_decref(rows);
 }
 
-/* Of whom the options name; unless `strict` also with more names than these.
- * The rest as admin_call. */
+/* Describes the quotas of the entity in the options. Unless `strict`, includes
+ * entities with further components. Otherwise as admin_call. */
 static bool describe(const struct cli *cli, bool strict,
                      struct admin_answer *answer,
                      struct describe_client_quotas_response *response,
@@ -219,7 +218,7 @@ static void read_ops(const struct cli *cli,
     }
 }
 
-/* True as well where it may not be told. */
+/* Whether the key is set. Also true if the quotas could not be read. */
 static bool may_have(const struct describe_client_quotas_response *r,
                      const char *key)
 {
@@ -232,9 +231,9 @@ static bool may_have(const struct describe_client_quotas_response *r,
     return has;
 }
 
-/* Brokers take away without a word what is not there, whether key or name is
- * misspelt. Marks in `idle` the ops that change nothing; gives an exit status.
- */
+/* Brokers silently accept the removal of a quota that is not set, even with a
+ * misspelled key or name. Marks such operations in `idle`, and returns an exit
+ * status. */
 static int check_unset(const struct cli *cli,
                        const struct alter_client_quotas_request_entry *entry,
                        bool idle[KEYS_MAX])
@@ -300,7 +299,7 @@ int quota_set_run(struct cli *cli)
     struct admin_answer answer;
     int status;
     check_names(cli);
-    /* as ACLs have it: such a quota would be nobody's, but can be taken away */
+    /* ACL syntax: such a quota would match no user, but may still be removed */
     if (cli_n_arguments(cli) > 0 &&
         strncmp(cli_value(cli, "user", ""), "User:", 5) == 0) {
         cli_usage(cli,

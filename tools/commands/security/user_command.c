@@ -1,5 +1,5 @@
-/* Passwords do not leave this process: what the cluster gets of one is salted
- * and hashed, as Kafka's tools send it. */
+/* Passwords never leave this process. As with Kafka's tools, the cluster
+ * receives only a salted hash. */
 #include "tools/commands/security/user_command.h"
 
 #include <signal.h>
@@ -39,7 +39,8 @@ const char user_delete_more[] =
     "The user's open connections and ACLs are not affected.\n";
 
 /* ---- the password -------------------------------------------------------- */
-/* A line without its end; false: there is none, or it is too long. */
+/* Reads a line without its terminator. False if it is missing, empty or too
+ * long. */
 static bool read_line(char out[PASSWORD_MAX])
 {
     if (fgets(out, PASSWORD_MAX, stdin) == NULL) {
@@ -52,26 +53,27 @@ static bool read_line(char out[PASSWORD_MAX])
 }
 
 static const int ending[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};
-static struct termios before; /* the terminal, when a password was asked for */
+static struct termios before; /* the terminal's settings before the prompt */
 
-static void on_ending(int signo)
+static void on_fatal_signal(int signo)
 {
     tcsetattr(STDIN_FILENO, TCSADRAIN, &before);
-    raise(signo); /* the handler is gone: it ends */
+    raise(signo); /* the handler was reset, so this ends the process */
 }
 
-/* A process that ends meanwhile leaves the terminal as it was. */
+/* Restores the terminal if a signal ends the process during the prompt. */
 static void guard_terminal(bool guarded)
 {
-    struct sigaction act = {.sa_handler = guarded ? on_ending : SIG_DFL,
+    struct sigaction act = {.sa_handler = guarded ? on_fatal_signal : SIG_DFL,
                             .sa_flags = (int)SA_RESETHAND};
     for (size_t i = 0; i < sizeof ending / sizeof ending[0]; i++) {
         sigaction(ending[i], &act, NULL);
     }
 }
 
-/* On a terminal, which does not show it. */
-static bool ask(const char *what, const char *user, char out[PASSWORD_MAX])
+/* Prompts on the terminal, without echo. */
+static bool prompt_password(const char *what, const char *user,
+                            char out[PASSWORD_MAX])
 {
     if (tcgetattr(STDIN_FILENO, &before) != 0) {
         return false;
@@ -79,7 +81,7 @@ static bool ask(const char *what, const char *user, char out[PASSWORD_MAX])
     struct termios silent = before;
     silent.c_lflag &= ~(tcflag_t)ECHO;
     guard_terminal(true);
-    /* first, as it drops what was typed before */
+    /* before the prompt, because this discards pending input */
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
     cli_print(stderr, "%s for %s: ", what, user);
     bool given = read_line(out);
@@ -89,8 +91,8 @@ static bool ask(const char *what, const char *user, char out[PASSWORD_MAX])
     return given;
 }
 
-/* The first line of a file, maybe one that Windows saved. */
-static bool read_given(char out[PASSWORD_MAX])
+/* Reads the first line of standard input, which may be in a Windows format. */
+static bool read_from_stdin(char out[PASSWORD_MAX])
 {
     struct input in;
     char *line;
@@ -110,14 +112,14 @@ static bool read_password(const struct cli *cli, const char *user,
 {
     char again[PASSWORD_MAX];
     if (!isatty(STDIN_FILENO)) {
-        return read_given(out) ||
+        return read_from_stdin(out) ||
                cli_fail(cli, EXIT_FAILED,
                         "Cannot read the password of user %s: the first line "
                         "of standard input must be 1 to %d bytes of text.",
                         user, PASSWORD_MAX - 1) == EXIT_DONE;
     }
-    if (!ask("Password", user, out) ||
-        !ask("Repeat the password", user, again)) {
+    if (!prompt_password("Password", user, out) ||
+        !prompt_password("Repeat the password", user, again)) {
         return cli_fail(cli, EXIT_FAILED,
                         "The password must be 1 to %d bytes long. User %s was "
                         "not changed.",
@@ -143,7 +145,7 @@ static void check_name(const struct cli *cli, const char *name)
     }
 }
 
-/* Sends it; each user has a result. */
+/* Sends the request, and checks each user's result. */
 static int change(const struct cli *cli,
                   const struct alter_user_scram_credentials_request *request)
 {
@@ -171,7 +173,7 @@ int user_create_run(struct cli *cli)
     char password[PASSWORD_MAX];
     const char *user = cli_argument(cli, 0);
     check_name(cli, user);
-    if (strncmp(user, "User:", 5) == 0) { /* as ACLs have it */
+    if (strncmp(user, "User:", 5) == 0) { /* ACL syntax */
         cli_usage(cli, "%s: specify the user name without the User: prefix.",
                   user);
     }
@@ -266,8 +268,8 @@ int user_list_run(struct cli *cli)
 }
 
 /* ---- delete -------------------------------------------------------------- */
-/* The mechanisms that the user has a credential of; their number, or -1 with
- * *status. */
+/* Finds the mechanisms for which the user has a credential. Returns their
+ * number, or -1 with *status set. */
 static int find_user(const struct cli *cli, const char *name,
                      int8_t mechanisms[MECHANISMS], int *status)
 {

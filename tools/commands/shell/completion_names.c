@@ -26,10 +26,10 @@ static void answer_free(struct answer *a)
     arena_free(&a->arena);
 }
 
-/* Unlike the client library it does not try again what is refused: somebody
- * waits for the next key. */
-static bool ask_metadata(const struct cli *cli, bool topics, struct answer *a,
-                         int *status)
+/* Unlike librdkafka, this does not retry, because the user is waiting at a
+ * prompt. */
+static bool fetch_metadata(const struct cli *cli, bool topics, struct answer *a,
+                           int *status)
 {
     char why[512];
     struct metadata_request request;
@@ -72,7 +72,7 @@ int names_of_topics(const struct cli *cli)
 {
     struct answer a;
     int status;
-    if (!ask_metadata(cli, true, &a, &status)) {
+    if (!fetch_metadata(cli, true, &a, &status)) {
         return status;
     }
     for (int32_t i = 0; i < a.metadata.n_topics; i++) {
@@ -84,7 +84,7 @@ int names_of_topics(const struct cli *cli)
     return EXIT_DONE;
 }
 
-/* Each broker knows those that it coordinates. */
+/* Each broker lists only the groups that it coordinates. */
 static void print_groups(const struct cli *cli,
                          const struct metadata_response_broker *b)
 {
@@ -117,7 +117,7 @@ int names_of_groups(const struct cli *cli)
 {
     struct answer a;
     int status;
-    if (!ask_metadata(cli, false, &a, &status)) {
+    if (!fetch_metadata(cli, false, &a, &status)) {
         return status;
     }
     for (int32_t i = 0; i < a.metadata.n_brokers; i++) {

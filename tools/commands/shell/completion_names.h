@@ -5,7 +5,7 @@
 
 #include "tools/cli/cli.h"
 
-/* Give exit statuses; a sentence was printed when nobody answers. */
+/* Both return the exit status, and print an error if no broker responds. */
 int names_of_topics(const struct cli *cli);
 int names_of_groups(const struct cli *cli);
 

@@ -50,8 +50,8 @@ bool txn_request_list(const struct cli *cli, const struct node *node,
     return false;
 }
 
-static void tell_error(const struct cli *cli,
-                       const struct coordinator_call *call, int *status)
+static void print_error(const struct cli *cli,
+                        const struct coordinator_call *call, int *status)
 {
     if (call->error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND) {
         *status = cli_fail(
@@ -82,7 +82,7 @@ bool txn_request_coordinator(const struct cli *cli,
     if (coordinator_ask(cli, call)) {
         return true;
     }
-    tell_error(cli, call, status);
+    print_error(cli, call, status);
     return false;
 }
 
@@ -116,13 +116,13 @@ bool txn_describe(const struct cli *cli, const char *id,
     if (txn_request_state(cli, id, call, out)) {
         return true;
     }
-    tell_error(cli, call, status);
+    print_error(cli, call, status);
     return false;
 }
 
 json_t *txn_text(struct wire_str s)
 {
-    char text[1 << 15]; /* as long as a string of the wire may be */
+    char text[1 << 15]; /* the protocol's maximum string length */
     snprintf(text, sizeof text, "%.*s", (int)(s.n > 0 ? s.n : 0), s.p);
     return output_text(text);
 }

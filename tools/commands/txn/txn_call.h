@@ -1,5 +1,5 @@
-/* Requests about transactions, to brokers and to coordinators, by wire_call:
- * the client library does not speak them. */
+/* Transaction requests to brokers and coordinators. librdkafka does not support
+ * them, so they use wire_call. */
 #ifndef TOOLS_COMMANDS_TXN_TXN_CALL_H
 #define TOOLS_COMMANDS_TXN_TXN_CALL_H
 
@@ -15,28 +15,28 @@ struct txn_answer {
     struct arena arena;
     void *frame;
 };
-/* The answer lives until txn_answer_free, which is the caller's also after an
- * error. */
+/* The response is valid until txn_answer_free. Call that after an error too. */
 bool txn_request(const struct cli *cli, const char *addresses, int16_t api,
                  int version, const void *request, void *response,
                  struct txn_answer *a);
 void txn_answer_free(struct txn_answer *a);
-/* Those that the broker coordinates, once it has read all of them. False: it
- * does not say, and there is nothing to free. */
+/* Lists the transactions that the broker coordinates, retrying while it loads.
+ * On failure, returns false with nothing to free. */
 bool txn_request_list(const struct cli *cli, const struct node *node,
                       const struct list_transactions_request *in,
                       struct list_transactions_response *out,
                       struct txn_answer *a);
 
-/* Asks the id's coordinator. False: *status, and a sentence was printed. */
+/* Sends a request to the id's coordinator. On failure, prints an error, sets
+ * *status and returns false. */
 bool txn_request_coordinator(const struct cli *cli,
                              struct coordinator_call *call, int *status);
-/* The state of an id; coordinator_call_free is the caller's when true. False:
- * call->error. */
+/* Describes a transactional id. On success, the caller calls
+ * coordinator_call_free. On failure, returns false with call->error set. */
 bool txn_request_state(const struct cli *cli, const char *id,
                        struct coordinator_call *call,
                        struct describe_transactions_response *out);
-/* The same; false: *status, and a sentence was printed. */
+/* The same, but on failure also prints an error and sets *status. */
 bool txn_describe(const struct cli *cli, const char *id,
                   struct coordinator_call *call,
                   struct describe_transactions_response *out, int *status);

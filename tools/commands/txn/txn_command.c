@@ -58,7 +58,7 @@ const char txn_abort_more[] =
     "  flotilla txn abort --hanging --producer 17\n";
 
 /* ---- list ---------------------------------------------------------------- */
-/* Those that the broker coordinates; `in` is the request. */
+/* Lists the transactions that one broker coordinates. `in` is the request. */
 static int16_t list_of(const void *in, struct wire_call call, int32_t node,
                        json_t *rows)
 {
@@ -130,9 +130,9 @@ int txn_list_run(struct cli *cli)
 }
 
 /* ---- describe ------------------------------------------------------------ */
-/* Where in the partition the producer's open transaction begins: whoever reads
- * committed records only gets no further. Null: it has written nothing there,
- * or the leader does not say. */
+/* The first offset of the producer's open transaction, where read_committed
+ * consumers stop. Null if it has not written there, or the leader does not
+ * respond. */
 static json_t *first_offset(const struct cli *cli, const struct nodes *nodes,
                             struct wire_str topic, int32_t partition,
                             int64_t producer)
@@ -266,7 +266,8 @@ static int16_t begin_error(const void *response)
     return ((const struct init_producer_id_response *)response)->error_code;
 }
 
-/* Takes its producer's place: what that has left open is aborted then. */
+/* Fences the producer with InitProducerId, which aborts its open
+ * transaction. */
 static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
 {
     struct init_producer_id_request in;
@@ -289,7 +290,7 @@ static int fence(const struct cli *cli, const char *id, int32_t timeout_ms)
     return status;
 }
 
-/* `*row` says what became of it. */
+/* On success, appends the outcome to `rows`. */
 static int abort_one(const struct cli *cli, const char *id, json_t *rows)
 {
     struct describe_transactions_response out;

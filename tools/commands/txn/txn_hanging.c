@@ -1,8 +1,8 @@
-/* A transaction's coordinator knows each of its partitions before anything is
- * written there, and until its marker is. So three looks tell what hangs: what
- * is open in the partitions; what the coordinators know of these producers;
- * what of the first is open still. In between no other broker may have become
- * a coordinator: then it is looked anew. */
+/* A coordinator knows each partition of a transaction from before the first
+ * write until the marker. So three queries find hanging transactions: which are
+ * open in the partitions, which of those the coordinators know, and which are
+ * still open afterwards. If a coordinator moves meanwhile, the scan is
+ * repeated. */
 #include "tools/commands/txn/txn_hanging.h"
 
 #include <errno.h>
@@ -25,7 +25,7 @@
 
 #define STATE_TOPIC "__transaction_state"
 
-/* What is looked at; -1 and "": all. */
+/* The scan's filter. -1 and "" match everything. */
 struct place {
     char topic[256];
     int32_t partition;
@@ -111,7 +111,7 @@ static void add_open(const struct place *at,
     }
 }
 
-static int n_untold(const struct describe_producers_response *out)
+static int count_errors(const struct describe_producers_response *out)
 {
     int n = 0;
     for (int t = 0; t < out->n_topics; t++) {
@@ -122,8 +122,8 @@ static int n_untold(const struct describe_producers_response *out)
     return n;
 }
 
-/* Partitions that are looked at and that the broker leads: a request for them,
- * with what it has taken from `a`. How many there are. */
+/* Builds a request, allocated in `a`, for the selected partitions that the
+ * broker leads. Returns their number. */
 static int led_by(const struct nodes *nodes, int32_t id, const struct place *at,
                   struct arena *a, struct describe_producers_request *in)
 {
@@ -155,9 +155,10 @@ static int led_by(const struct nodes *nodes, int32_t id, const struct place *at,
     return n;
 }
 
-/* How many partitions have no leader, or one that does not say. */
-static int ask_open(const struct cli *cli, const struct nodes *nodes,
-                    const struct place *at, json_t *rows)
+/* Adds the open transactions to `rows`. Returns the number of partitions
+ * without a leader or a response. */
+static int query_open(const struct cli *cli, const struct nodes *nodes,
+                      const struct place *at, json_t *rows)
 {
     struct arena requests;
     struct describe_producers_request in;
@@ -175,7 +176,7 @@ static int ask_open(const struct cli *cli, const struct nodes *nodes,
         if (txn_request(cli, node->address, API_DESCRIBE_PRODUCERS, 0, &in,
                         &out, &a)) {
             add_open(at, &out, rows);
-            n = n_untold(&out);
+            n = count_errors(&out);
         }
         untold += n;
         txn_answer_free(&a);
@@ -203,8 +204,8 @@ static bool has_partition(
     return false;
 }
 
-/* Marks the rows that belong to the transaction of this id. False: its
- * coordinator does not say. */
+/* Marks the rows that belong to this id's transaction. False if its coordinator
+ * does not respond. */
 static bool mark_known(const struct cli *cli, struct wire_str id, json_t *rows)
 {
     struct describe_transactions_response out;
@@ -231,8 +232,8 @@ static bool mark_known(const struct cli *cli, struct wire_str id, json_t *rows)
     return told || call.error == KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
 }
 
-static bool ask_known(const struct cli *cli, const struct nodes *nodes,
-                      json_t *rows)
+static bool query_coordinators(const struct cli *cli, const struct nodes *nodes,
+                               json_t *rows)
 {
     struct list_transactions_request in;
     size_t n = json_array_size(rows), i;
@@ -251,7 +252,7 @@ static bool ask_known(const struct cli *cli, const struct nodes *nodes,
         struct list_transactions_response out;
         struct txn_answer a;
         if (!nodes->list[k].up) {
-            continue; /* and coordinates nothing: see is_same_state */
+            continue; /* is_same_state checks that it coordinates nothing */
         }
         told = txn_request_list(cli, &nodes->list[k], &in, &out, &a);
         for (int t = 0; told && t < out.n_transaction_states; t++) {
@@ -266,7 +267,7 @@ static bool ask_known(const struct cli *cli, const struct nodes *nodes,
     return told;
 }
 
-/* ---- all three looks ----------------------------------------------------- */
+/* ---- the whole scan ------------------------------------------------------ */
 static const struct metadata_response_topic *state_topic(
     const struct nodes *nodes)
 {
@@ -284,7 +285,7 @@ static bool is_up(const struct nodes *nodes, int32_t id)
     return node != NULL && node->up;
 }
 
-/* Do the same brokers coordinate, each of them there all the time? */
+/* Whether every coordinator stayed the same and stayed up. */
 static bool is_same_state(const struct nodes *before, const struct nodes *after)
 {
     const struct metadata_response_topic *a = state_topic(before),
@@ -323,10 +324,11 @@ static bool is_in(const json_t *rows, const json_t *wanted)
     return false;
 }
 
-/* What is open there, each with who coordinates it under "transaction" unless
- * it hangs; *untold partitions have no leader that says. NULL: that cannot be
- * told now, or *status and a sentence was printed. */
-static json_t *look(const struct cli *cli, const struct place *at, int *untold,
+/* Returns the open transactions, each with its id in "transaction" unless it is
+ * hanging. *untold counts the partitions that could not be checked. Returns
+ * NULL if the scan must be repeated, or after printing an error and setting
+ * *status. */
+static json_t *scan(const struct cli *cli, const struct place *at, int *untold,
                     int *status)
 {
     struct nodes before, after;
@@ -336,9 +338,9 @@ static json_t *look(const struct cli *cli, const struct place *at, int *untold,
         json_decref(still);
         return NULL;
     }
-    *untold = ask_open(cli, &before, at, rows);
-    bool told = ask_known(cli, &before, rows);
-    int later = ask_open(cli, &before, at, still);
+    *untold = query_open(cli, &before, at, rows);
+    bool told = query_coordinators(cli, &before, rows);
+    int later = query_open(cli, &before, at, still);
     *untold = later > *untold ? later : *untold;
     told = told && node_ask(cli, &after, status);
     if (told) {
@@ -364,10 +366,11 @@ json_t *txn_open_in(const struct cli *cli, const char *topic)
     struct place at = {.partition = -1, .first = -1, .producer = -1};
     int untold, status;
     snprintf(at.topic, sizeof at.topic, "%s", topic);
-    return look(cli, &at, &untold, &status);
+    return scan(cli, &at, &untold, &status);
 }
 
-static bool is_there(const struct cli *cli, const struct place *at, int *status)
+static bool target_exists(const struct cli *cli, const struct place *at,
+                          int *status)
 {
     struct nodes nodes;
     if (at->topic[0] == '\0') {
@@ -396,14 +399,15 @@ static bool is_there(const struct cli *cli, const struct place *at, int *status)
     return topic && partition;
 }
 
-/* Looks until that can be told. NULL: *status, and a sentence was printed. */
-static json_t *look_again(const struct cli *cli, const struct place *at,
-                          int *untold, int *status)
+/* Repeats the scan until it is conclusive. On failure, prints an error, sets
+ * *status and returns NULL. */
+static json_t *scan_with_retries(const struct cli *cli, const struct place *at,
+                                 int *untold, int *status)
 {
     json_t *rows = NULL;
     *status = EXIT_DONE;
     do {
-        rows = look(cli, at, untold, status);
+        rows = scan(cli, at, untold, status);
     } while (rows == NULL && *status == EXIT_DONE && coordinator_again(cli));
     if (rows == NULL && *status == EXIT_DONE) {
         *status = cli_fail(cli, EXIT_TIMED_OUT,
@@ -414,14 +418,14 @@ static json_t *look_again(const struct cli *cli, const struct place *at,
     return rows;
 }
 
-/* The same; with rows *status may be EXIT_PARTLY. */
+/* The same. *status may be EXIT_PARTLY even if rows are returned. */
 static json_t *find(const struct cli *cli, const struct place *at, int *status)
 {
     int untold = 0;
-    if (!is_there(cli, at, status)) {
+    if (!target_exists(cli, at, status)) {
         return NULL;
     }
-    json_t *rows = look_again(cli, at, &untold, status);
+    json_t *rows = scan_with_retries(cli, at, &untold, status);
     if (rows != NULL && untold > 0) {
         *status = cli_fail(
             cli, EXIT_PARTLY,
@@ -432,7 +436,7 @@ static json_t *find(const struct cli *cli, const struct place *at, int *status)
     return rows;
 }
 
-/* ---- the verbs ----------------------------------------------------------- */
+/* ---- the subcommands ----------------------------------------------------- */
 static const struct output_column columns[] = {
     {"TOPIC", "topic", false, false},
     {"PARTITION", "partition", true, false},
@@ -503,8 +507,9 @@ int txn_hanging_list(struct cli *cli)
     return status;
 }
 
-/* What the leader says of the marker. */
-static enum kafka_error mark(const struct cli *cli, const json_t *row)
+/* Sends an abort marker to the leader, and returns its error code. */
+static enum kafka_error write_abort_marker(const struct cli *cli,
+                                           const json_t *row)
 {
     json_int_t coordinator =
         json_integer_value(json_object_get(row, "coordinator_epoch"));
@@ -562,11 +567,12 @@ static int64_t number_of(const json_t *row, const char *key)
     return json_integer_value(json_object_get(row, key));
 }
 
-/* Its producer may have gone on since it was found, with the same epoch: the
- * marker would end what it writes now. False: *status, DONE where it was
- * `marked` and has ended; else a sentence was printed. */
-static bool hangs_still(const struct cli *cli, const json_t *row, bool marked,
-                        int *status)
+/* Checks again just before aborting. The producer may have continued with the
+ * same epoch, and the marker would end its new transaction. On false, *status
+ * is EXIT_DONE if the transaction was `marked` and has ended; otherwise an
+ * error was printed. */
+static bool is_still_hanging(const struct cli *cli, const json_t *row,
+                             bool marked, int *status)
 {
     const char *topic = json_string_value(json_object_get(row, "topic"));
     struct place at = {.partition = (int32_t)number_of(row, "partition"),
@@ -577,7 +583,7 @@ static bool hangs_still(const struct cli *cli, const json_t *row, bool marked,
     json_t *now = NULL;
     do {
         json_decref(now);
-        now = look_again(cli, &at, &untold, status);
+        now = scan_with_retries(cli, &at, &untold, status);
     } while (now != NULL && untold > 0 && coordinator_again(cli));
     if (now == NULL) {
         return false;
@@ -612,11 +618,11 @@ static int abort_one(const struct cli *cli, json_t *row)
     int partition = (int)json_integer_value(json_object_get(row, "partition"));
     json_object_set_new(row, "state", json_string("open"));
     do {
-        if (!hangs_still(cli, row, marked, &status)) {
+        if (!is_still_hanging(cli, row, marked, &status)) {
             error = KAFKA_NONE;
             break;
         }
-        error = mark(cli, row);
+        error = write_abort_marker(cli, row);
         marked = true;
     } while ((error == KAFKA_NOT_LEADER_OR_FOLLOWER ||
               error == KAFKA_NOT_ENOUGH_REPLICAS ||
@@ -641,9 +647,9 @@ static int abort_one(const struct cli *cli, json_t *row)
                     topic, partition, kafka_error_name((int16_t)error), error);
 }
 
-/* Those that somebody coordinates are no business of ours; a sentence for each.
- */
-static int refuse_known(const struct cli *cli, json_t *rows)
+/* Removes the rows that a coordinator knows, because they are not hanging. With
+ * --partition, prints an error for each. */
+static int reject_known(const struct cli *cli, json_t *rows)
 {
     int status = EXIT_DONE;
     for (size_t i = json_array_size(rows); i-- > 0;) {
@@ -706,7 +712,7 @@ int txn_hanging_abort(struct cli *cli)
     if (rows == NULL) {
         return status;
     }
-    int refused = refuse_known(cli, rows);
+    int refused = reject_known(cli, rows);
     size_t n = json_array_size(rows);
     if (n == 0 && refused == EXIT_DONE && cli_has(cli, "partition")) {
         refused =

@@ -1,5 +1,5 @@
-/* Transactions that hang: open in a partition, but no coordinator knows of them
- * there, so nobody will end them. */
+/* Hanging transactions: open in a partition, but unknown to every coordinator,
+ * so that they never end. */
 #ifndef TOOLS_COMMANDS_TXN_TXN_HANGING_H
 #define TOOLS_COMMANDS_TXN_TXN_HANGING_H
 
@@ -7,7 +7,7 @@
 
 #include "tools/cli/cli.h"
 
-/* Options that say where. */
+/* The options that select them. */
 #define TXN_HANGING_OPTIONS                                                   \
     {"hanging", 0, NULL, "hanging transactions, which no coordinator knows"}, \
     {                                                                         \
@@ -15,15 +15,15 @@
             "only transactions in this topic or partition"                    \
     }
 
-/* All transactions that are open in a topic's partitions: "topic", "partition",
- * "first" (offset), and "transaction" unless it hangs. NULL: that cannot be
- * told now. */
+/* The open transactions in a topic: "topic", "partition", "first" (offset), and
+ * "transaction" unless it is hanging. NULL if they cannot be determined now. */
 json_t *txn_open_in(const struct cli *cli, const char *topic);
-/* Whether these are meant, not transactional ids. */
+/* Whether the options select transactions by partition, not by transactional
+ * id. */
 bool txn_hanging_selected(const struct cli *cli);
-/* The exit status; what is found is printed. */
+/* Prints the transactions found, and returns the exit status. */
 int txn_hanging_list(struct cli *cli);
-/* Of --first and --producer, too. */
+/* Aborts them. Also filters by --first and --producer. */
 int txn_hanging_abort(struct cli *cli);
 
 #endif
